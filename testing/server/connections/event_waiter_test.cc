@@ -210,7 +210,7 @@ class FakeLockServer {
   std::unique_ptr<http::Server> server_;
 };
 
-class VigilTest : public ::testing::Test {
+class EventWaiterTest : public ::testing::Test {
  protected:
   // Returns the arguments for this server, with a user and a password.
   static Arguments arguments(const FakeAuthServer& server) {
@@ -240,7 +240,7 @@ class VigilTest : public ::testing::Test {
   std::shared_ptr<client::CallEventQueue> queue = std::make_shared<client::CallEventQueue>();
 };
 
-TEST_F(VigilTest, ALeaseIsKeptAliveWhenTheStreamAndTheTokenEnd) {
+TEST_F(EventWaiterTest, ALeaseIsKeptAliveWhenTheStreamAndTheTokenEnd) {
   FakeAuthServer server{env, 3};
   const Arguments given = arguments(server);
   Context context{env, given, output};
@@ -256,7 +256,7 @@ TEST_F(VigilTest, ALeaseIsKeptAliveWhenTheStreamAndTheTokenEnd) {
   EXPECT_FALSE(keeper.is_lost());
 }
 
-TEST_F(VigilTest, AWatchContinuesWithANewTokenUntilTheLoginFails) {
+TEST_F(EventWaiterTest, AWatchContinuesWithANewTokenUntilTheLoginFails) {
   FakeAuthServer server{env, 2};
   const Arguments given = arguments(server);
   Context context{env, given, output};
@@ -273,7 +273,7 @@ TEST_F(VigilTest, AWatchContinuesWithANewTokenUntilTheLoginFails) {
   }
 }
 
-TEST_F(VigilTest, OtherEndpointsAreAskedWhenALoginFails) {
+TEST_F(EventWaiterTest, OtherEndpointsAreAskedWhenALoginFails) {
   const FakeAuthServer closed{env, 0};
   const FakeAuthServer open{env, 1};
   const auto ask_both = [&](const char* what) {
@@ -286,19 +286,19 @@ TEST_F(VigilTest, OtherEndpointsAreAskedWhenALoginFails) {
   EXPECT_EQ(open.hashes, 1);
 }
 
-TEST_F(VigilTest, WaitingForALockContinuesWhenAProxyEndsTheStream) {
+TEST_F(EventWaiterTest, WaitingForALockContinuesWhenAProxyEndsTheStream) {
   FakeLockServer server{env};
   EXPECT_EQ(server.lock(), 7);
   EXPECT_EQ(server.left, 1);
 }
 
-TEST_F(VigilTest, TheLockIsNotHeldIfTheKeyWasDeleted) {
+TEST_F(EventWaiterTest, TheLockIsNotHeldIfTheKeyWasDeleted) {
   EXPECT_EQ(FakeLockServer(env, 0).lock(), kExitError);
   EXPECT_EQ(FakeLockServer(env, FakeLockServer::kCreated + 1).lock(), kExitError)
       << "the key was replaced";
 }
 
-TEST_F(VigilTest, TheKeyIsDeletedIfWaitingForTheLockFails) {
+TEST_F(EventWaiterTest, TheKeyIsDeletedIfWaitingForTheLockFails) {
   FakeLockServer server{env,
                         FakeLockServer::kCreated,
                         {rpc::Code::kPermissionDenied, "etcdserver: permission denied"}};
@@ -307,7 +307,7 @@ TEST_F(VigilTest, TheKeyIsDeletedIfWaitingForTheLockFails) {
 }
 
 // Some supervisors start a process with SIGCHLD ignored.
-TEST_F(VigilTest, TheEndOfACommandIsNoticedWhenSigchldWasIgnored) {
+TEST_F(EventWaiterTest, TheEndOfACommandIsNoticedWhenSigchldWasIgnored) {
   const auto before = std::signal(SIGCHLD, SIG_IGN);
   {
     EventWaiter waiter;
@@ -318,7 +318,7 @@ TEST_F(VigilTest, TheEndOfACommandIsNoticedWhenSigchldWasIgnored) {
   EXPECT_EQ(std::signal(SIGCHLD, before), SIG_IGN);
 }
 
-TEST_F(VigilTest, ASignalFromTheTerminalIsNotSentToTheCommandAgain) {
+TEST_F(EventWaiterTest, ASignalFromTheTerminalIsNotSentToTheCommandAgain) {
   const auto interrupt = [] {  // sends SIGINT like a terminal after Ctrl-C
     siginfo_t info{};
     info.si_code = SI_KERNEL;
@@ -338,11 +338,12 @@ TEST_F(VigilTest, ASignalFromTheTerminalIsNotSentToTheCommandAgain) {
   EXPECT_EQ(waiter.signal(), SIGINT) << "only this process has received the signal";
   ::kill(child, SIGKILL);
   child_exit_code(child, true);
+  // If SIGCHLD and the next SIGINT were pending together, the system would deliver SIGINT first.
+  ASSERT_EQ(waiter.next(news), EventWaiter::WaitResult::kChild);
   const pid_t apart = start_child({"setsid", "sleep", "600"}, {});
   while (::getpgid(apart) == ::getpgrp()) {
   }
   interrupt();
-  ASSERT_EQ(waiter.next(news), EventWaiter::WaitResult::kChild);
   ASSERT_EQ(waiter.next(news), EventWaiter::WaitResult::kSignal);
   EXPECT_EQ(waiter.signal(), SIGINT) << "the command is in another session";
   ::kill(apart, SIGKILL);
