@@ -315,8 +315,8 @@ class Run {
     node.propose(kGroup, Registers::command(operation.act, operation.key, operation.argument),
                  route_, [this, client, place](const Outcome& outcome, StateMachine*) {
                    // A rejected command has a position in the log, but no effect.
-                   const bool rejected = outcome.fate == quorate::Fate::kRefused &&
-                                         outcome.position != LogPosition{};
+                   const bool rejected =
+                       outcome.fate == quorate::Fate::kRefused && outcome.position != LogPosition{};
                    count("rejected command", rejected ? 1 : 0);
                    answered(client, place, outcome.fate, outcome.result);
                  });
