@@ -22,7 +22,6 @@ using google::protobuf::MessageFactory;
 // Names of fields that can contain secrets or much data.
 constexpr std::array<std::string_view, 5> kHidden{"password", "hashedPassword", "token", "value",
                                                   "blob"};
-constexpr std::size_t kMostText = 1000;
 
 // Returns whether the method is for operators, and either changes something or reads the whole
 // store.
@@ -41,6 +40,9 @@ bool accesses_keys(std::string_view path) {
   return path.find(".KV/") != path.npos || path.find(".Watch/") != path.npos ||
          path.find(".Election/") != path.npos || path.find(".Lock/") != path.npos;
 }
+
+// Returns whether the method deletes keys that its request does not name.
+bool revokes_lease(std::string_view path) { return path.ends_with("/LeaseRevoke"); }
 
 // Decodes the request of a method, such as `/etcdserverpb.Auth/UserAdd`. Returns null if the method
 // or the request is invalid.
@@ -131,12 +133,14 @@ class AuditLog::RecordedCall final : public rpc::Handler {
   void describe(std::string_view bytes) {
     record_->request.clear();
     const std::unique_ptr<Message> request = decode_request(path_, bytes);
-    if (request == nullptr || (!is_command(path_) && !log_.has_audited_key(*request))) {
+    const bool is_recorded = request != nullptr && (is_command(path_) || revokes_lease(path_) ||
+                                                    log_.has_audited_key(*request));
+    if (!is_recorded) {
       return;
     }
     record_->user = log_.tokens_.identify(call_.metadata()).user;
     remove_secrets(*request);
-    record_->request = request->ShortDebugString().substr(0, kMostText);
+    record_->request = request->ShortDebugString();
     if (record_->request.empty()) {
       record_->request = "{}";
     }
@@ -156,7 +160,8 @@ void AuditLog::observe(rpc::Router& router) {
   }
   router.intercept([this](const rpc::Method& method, rpc::Call& call) {
     const bool is_recorded =
-        is_command(method.path) || (!settings_.key_prefixes.empty() && accesses_keys(method.path));
+        is_command(method.path) || (!settings_.key_prefixes.empty() &&
+                                    (accesses_keys(method.path) || revokes_lease(method.path)));
     return is_recorded ? std::make_unique<RecordedCall>(*this, method, call) : method.begin(call);
   });
 }
