@@ -42,7 +42,20 @@ Result<Address> Address::parse(std::string_view text) {
   return address;
 }
 
+std::optional<Address> parse_unix_url(std::string_view url) {
+  for (const std::string_view scheme : {"unix://", "unixs://"}) {
+    if (url.starts_with(scheme) && url.size() > scheme.size()) {
+      const std::string path{url.substr(scheme.size())};
+      return Address{path.starts_with('/') ? path : "./" + path, 0};
+    }
+  }
+  return std::nullopt;
+}
+
 std::string describe(const Address& address) {
+  if (address.is_path()) {
+    return address.host;
+  }
   const bool bare_colons = address.host.find(':') != std::string::npos;
   return (bare_colons ? "[" + address.host + "]" : address.host) + ":" +
          std::to_string(address.port);

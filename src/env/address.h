@@ -1,7 +1,8 @@
-// Network addresses of the form `host:port`.
+// Network addresses of the form `host:port`, and paths of UNIX sockets.
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -10,15 +11,24 @@
 namespace quorate::env {
 
 struct Address {
-  std::string host;  // a name, an IPv4 address, or an IPv6 address without brackets
+  // A name, an IPv4 address, or an IPv6 address without brackets. A text with a slash is the path
+  // of a UNIX socket, which has no port.
+  std::string host;
   std::uint16_t port = 0;
+
+  [[nodiscard]] bool is_path() const { return host.find('/') != std::string::npos; }
 
   // Parses `host:port`. An IPv6 address must be in brackets.
   static Result<Address> parse(std::string_view text);
   friend bool operator==(const Address&, const Address&) = default;
 };
 
-// Returns `host:port` in the form that Address::parse() accepts.
+// Returns the path in a URL such as `unix:///run/quorate.sock`, or `unixs://` for a socket with
+// TLS. As in etcd, a path without a leading slash begins in the working directory. Returns nullopt
+// for other URLs.
+std::optional<Address> parse_unix_url(std::string_view url);
+
+// Returns the path, or `host:port` in the form that Address::parse() accepts.
 std::string describe(const Address& address);
 
 }  // namespace quorate::env

@@ -21,10 +21,8 @@ constexpr std::string_view kStatus = "/etcdserverpb.Maintenance/Status";
 
 env::Address address_of(const std::string& endpoint) {
   std::string_view text = endpoint;
-  if (text.starts_with("unix")) {
-    throw CommandError{kExitBadArguments,
-                       "endpoint " + in_quotes(endpoint) +
-                           ": UNIX sockets are not supported yet; use http://host:port"};
+  if (const auto path = env::parse_unix_url(text)) {
+    return *path;
   }
   for (const std::string_view scheme : {"http://", "https://"}) {
     text.remove_prefix(text.starts_with(scheme) ? scheme.size() : 0);
@@ -48,7 +46,7 @@ bool uses_tls(const Arguments& arguments, const std::vector<std::string>& endpoi
     return std::ranges::any_of(endpoints,
                                [&](const std::string& each) { return each.starts_with(scheme); });
   };
-  const bool https = begins_with("https://");
+  const bool https = begins_with("https://") || begins_with("unixs://");
   const bool http = begins_with("http://");
   if (http && https) {
     throw CommandError{kExitBadArguments,

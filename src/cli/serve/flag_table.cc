@@ -146,6 +146,14 @@ Result<void> cipher_suites(ServeOptions& options, const std::string& value) {
   options.client_tls.cipher_suites = options.peer_tls.cipher_suites = split(value);
   return {};
 }
+Result<void> skip_address_check(ServeOptions& options, const std::string& value) {
+  const auto read = read_bool(value);
+  if (!read) {
+    return read.error();
+  }
+  options.peer_tls.checks_client_address = !read.value();
+  return {};
+}
 template <tls::TlsOptions ServeOptions::* Port>
 Result<void> client_certificates(ServeOptions& options, const std::string& value) {
   const auto read = read_bool(value);
@@ -226,6 +234,9 @@ const ServeFlag kFlags[] = {
      reader::truth<&O::json>},
     {"cors", kSupported, kValue, "origins from which browsers may send requests, with commas",
      reader::list<&O::allow_origins>},
+    {"host-whitelist", kSupported, kValue,
+     "host names that requests without TLS may use, with commas; default: all",
+     reader::list<&O::allowed_hosts>},
 
     // ---- TLS
     {"cert-file", kSupported, kValue, "certificate of this member for clients, in PEM format",
@@ -262,6 +273,17 @@ const ServeFlag kFlags[] = {
     {"peer-cert-allowed-hostname", kSupported, kValue,
      "host name that the certificate of a member must contain",
      reader::tls_list<&O::peer_tls, &T::allowed_hosts>},
+    {"experimental-peer-skip-client-san-verification", kSupported, kSwitch,
+     "accept members from addresses that their certificates do not contain", skip_address_check},
+    {"auto-tls", kSupported, kSwitch,
+     "create a certificate for clients, which no CA signs, if there is no --cert-file",
+     reader::truth<&O::client_auto_tls>},
+    {"peer-auto-tls", kSupported, kSwitch,
+     "create a certificate for members, which no CA signs, if there is no --peer-cert-file",
+     reader::truth<&O::peer_auto_tls>},
+    {"self-signed-cert-validity", kSupported, kValue,
+     "number of years for which the certificates of --auto-tls are valid",
+     reader::number<&O::self_signed_years, 1, 100>},
     {"cipher-suites", kSupported, kValue, "permitted cipher suites, with commas", cipher_suites},
     {"tls-min-version", kSupported, kValue, "TLS1.2 or TLS1.3",
      tls_limit<&T::lowest_version, TLS1_2_VERSION>},
@@ -337,6 +359,8 @@ const ServeFlag kFlags[] = {
 constexpr std::string_view kIgnoredFlags[] = {"backend-batch-interval",
                                               "backend-batch-limit",
                                               "backend-bbolt-freelist-type",
+                                              "client-cert-file",
+                                              "client-key-file",
                                               "discovery-fallback",
                                               "discovery-proxy",
                                               "discovery-srv-name",
@@ -372,7 +396,6 @@ constexpr std::string_view kIgnoredFlags[] = {"backend-batch-interval",
                                               "proxy-write-timeout",
                                               "raft-read-timeout",
                                               "raft-write-timeout",
-                                              "self-signed-cert-validity",
                                               "snapshot-count",
                                               "socket-reuse-address!",
                                               "socket-reuse-port!",
@@ -387,16 +410,10 @@ struct UnsupportedFlag {
   std::string_view idle = {};     // etcd's value that turns the feature off
 };
 constexpr UnsupportedFlag kUnsupportedFlags[] = {
-    {"auto-tls!"},
-    {"client-cert-file"},
-    {"client-key-file"},
     {"discovery", "name all members in --initial-cluster"},
     {"discovery-srv", "name all members in --initial-cluster"},
     {"experimental-compact-hash-check-enabled!"},
-    {"experimental-peer-skip-client-san-verification!"},
-    {"host-whitelist", {}, "*"},
     {"listen-client-http-urls", "--listen-client-urls serves HTTP and gRPC alike"},
-    {"peer-auto-tls!"},
     {"proxy", "let clients name the members, or forward their connections by any TCP proxy", "off"},
     {"unsafe-no-fsync!"},
 };
@@ -442,7 +459,10 @@ const std::vector<ServeFlag>& all_flags() {
 }
 
 const ServeFlag* find_flag(std::string_view name) {
-  const auto at = std::ranges::find(all_flags(), name, &ServeFlag::name);
+  auto at = std::ranges::find(all_flags(), name, &ServeFlag::name);
+  if (at == all_flags().end()) {  // etcd 3.6 has removed the prefix from several flags
+    at = std::ranges::find(all_flags(), "experimental-" + std::string{name}, &ServeFlag::name);
+  }
   return at != all_flags().end() ? &*at : nullptr;
 }
 

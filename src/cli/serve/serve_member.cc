@@ -200,12 +200,19 @@ std::shared_ptr<tls::TlsPort> ServeMember::make_tls_port(
   return std::make_shared<tls::TlsPort>(credentials, std::move(options));
 }
 
+// If the member's own certificate has expired, the other files are loaded nevertheless, because
+// they may revoke the certificates of clients.
 void ServeMember::reload_certificates() {
   ServerConfig loaded = config_;
-  if (const auto result = load_certificates(options_, loaded); !result) {
-    return log_.write(Severity::kError,
-                      "cannot reload the certificates, so the previous ones remain in use: " +
-                          result.error().message);
+  auto result = load_certificates(options_, loaded);
+  if (!result) {
+    log_.write(Severity::kError, "cannot reload all certificates: " + result.error().message);
+    ServeOptions options = options_;
+    options.client_tls.accepts_expired = options.peer_tls.accepts_expired = true;
+    result = load_certificates(options, loaded);
+  }
+  if (!result) {
+    return log_.write(Severity::kError, "the previous certificates remain in use");
   }
   loop_.post([this, client = loaded.client_tls, peer = loaded.peer_tls] {
     if (client_tls_) {

@@ -50,9 +50,12 @@ struct ServeOptions : http::HttpOptions {
   std::vector<std::string> listen_peer_urls{"http://localhost:2380"};
   std::vector<std::string> initial_advertise_peer_urls{"http://localhost:2380"};
   std::vector<std::string> listen_metrics_urls;
-  tls::TlsOptions client_tls;   // for the ports of --listen-client-urls and --listen-metrics-urls
-  tls::TlsOptions peer_tls;     // for the connections between members
-  std::string initial_cluster;  // default: only this member
+  tls::TlsOptions client_tls;  // for the ports of --listen-client-urls and --listen-metrics-urls
+  tls::TlsOptions peer_tls{.checks_client_address = true};  // for connections between members
+  bool client_auto_tls = false;
+  bool peer_auto_tls = false;
+  std::uint64_t self_signed_years = 1;  // how long the certificates of --auto-tls are valid
+  std::string initial_cluster;          // default: only this member
   std::string initial_cluster_state = "new";
   bool force_new_cluster = false;
   std::string initial_cluster_token = "etcd-cluster";

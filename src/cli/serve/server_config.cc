@@ -26,8 +26,8 @@ Result<ListenUrl> parse_url(const char* flag, std::string_view url) {
   const bool uses_tls = url.starts_with(kTls);
   const std::string_view scheme = uses_tls ? kTls : "http://";
   const std::string named = std::string{flag} + ": '" + std::string{url} + "'";
-  if (url.starts_with("unix")) {
-    return invalid(named + " is a UNIX socket, which is not supported; use http://127.0.0.1:PORT");
+  if (auto path = env::parse_unix_url(url)) {
+    return ListenUrl{std::move(*path), url.starts_with("unixs")};
   }
   if (!url.starts_with(scheme)) {
     return invalid(named + " is not a URL such as http://127.0.0.1:2379");
@@ -65,6 +65,10 @@ Result<std::vector<env::Address>> addresses_of(const char* flag, const Urls& url
   }
   std::vector<env::Address> all;
   for (const ListenUrl& url : parsed.value()) {
+    if (url.at.is_path()) {
+      return invalid(std::string{flag} + ": members do not connect through UNIX sockets; use a " +
+                     "URL such as http://127.0.0.1:2380");
+    }
     all.push_back(url.at);
   }
   return all;
@@ -296,6 +300,22 @@ Result<void> store_removal_marker(const ServeOptions& options, const ServerConfi
 
 namespace {
 
+// Returns the content of a certificate for --auto-tls, with the hosts of these URLs.
+tls::CertificateRequest request_certificate(const ServeOptions& options,
+                                            const std::vector<const Urls*>& urls) {
+  tls::CertificateRequest request{.common_name = options.name, .hosts = {"localhost"}};
+  request.days = 365 * static_cast<int>(options.self_signed_years);
+  for (const Urls* each : urls) {
+    const auto parsed = parse_urls("", *each);
+    for (const ListenUrl& url : parsed ? parsed.value() : std::vector<ListenUrl>{}) {
+      if (!url.at.is_path() && std::ranges::count(request.hosts, url.at.host) == 0) {
+        request.hosts.push_back(url.at.host);
+      }
+    }
+  }
+  return request;
+}
+
 // Checks the TLS flags of a port, and loads its certificates. `prefix` is the beginning of the
 // flags' names. Refuses flags that protect less than an operator expects.
 Result<std::shared_ptr<const tls::Credentials>> load_credentials(tls::TlsOptions options,
@@ -303,13 +323,16 @@ Result<std::shared_ptr<const tls::Credentials>> load_credentials(tls::TlsOptions
                                                                  const char* url_flag,
                                                                  bool uses_tls) {
   const std::string certificate = "--" + prefix + "cert-file";
-  const bool has_certificate = !options.certificate.empty();
-  if (has_certificate == options.key.empty()) {
+  if (options.certificate.empty() != options.key.empty()) {
     return invalid(certificate + " and --" + prefix + "key-file belong together; set both");
   }
+  if (!options.certificate.empty()) {
+    options.self_signed.reset();  // as in etcd, the files have priority over --auto-tls
+  }
+  const bool has_certificate = !options.certificate.empty() || options.self_signed;
   if (uses_tls && !has_certificate) {
     return invalid(std::string{url_flag} + ": https:// needs " + certificate + " and --" + prefix +
-                   "key-file");
+                   "key-file, or --" + prefix + "auto-tls");
   }
   const bool restricts = options.requires_client_certificate || !options.trusted_ca.empty() ||
                          !options.revoked.empty() || !options.allowed_common_names.empty() ||
@@ -354,6 +377,15 @@ Result<void> load_certificates(const ServeOptions& options, ServerConfig& config
   }
   tls::TlsOptions peer = options.peer_tls;
   peer.protocols = {"quorate"};
+  if (options.peer_auto_tls && peer.certificate.empty()) {
+    if (!peer.trusted_ca.empty() || peer.requires_client_certificate) {
+      return invalid(
+          "--peer-auto-tls: no CA signs these certificates, so --peer-trusted-ca-file and "
+          "--peer-client-cert-auth would reject them; set --peer-cert-file instead");
+    }
+    peer.self_signed = request_certificate(options, {&listens});
+    peer.verifies_server = false;
+  }
   auto loaded = load_credentials(peer, "peer-", "--listen-peer-urls", peers_use_tls);
   if (!loaded) {
     return loaded.error();
@@ -362,6 +394,10 @@ Result<void> load_certificates(const ServeOptions& options, ServerConfig& config
   tls::TlsOptions client = options.client_tls;
   client.protocols = {"h2", "http/1.1"};
   client.names_users = options.client_tls.requires_client_certificate;
+  if (options.client_auto_tls) {
+    client.self_signed =
+        request_certificate(options, {&options.listen_client_urls, &options.advertise_client_urls});
+  }
   const bool clients_use_tls = std::ranges::any_of(config.listen_clients, &ListenUrl::uses_tls) ||
                                std::ranges::any_of(config.listen_metrics, &ListenUrl::uses_tls);
   loaded = load_credentials(client, "", "--listen-client-urls", clients_use_tls);

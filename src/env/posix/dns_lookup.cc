@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <netdb.h>
 #include <sys/eventfd.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -44,6 +45,11 @@ int call_getaddrinfo(const Address& address, int flags, std::vector<SocketAddres
 }  // namespace
 
 Address address_of(const SocketAddress& address) {
+  if (address.family() == AF_UNIX) {
+    sockaddr_un path{};
+    std::memcpy(&path, &address.storage, std::min<std::size_t>(address.size, sizeof path - 1));
+    return {path.sun_path, 0};
+  }
   std::array<char, INET6_ADDRSTRLEN> text{};
   if (address.family() == AF_INET6) {
     sockaddr_in6 six{};
@@ -58,6 +64,18 @@ Address address_of(const SocketAddress& address) {
 }
 
 std::optional<SocketAddress> resolve_without_dns(const Address& address) {
+  if (address.is_path()) {
+    sockaddr_un path{};
+    path.sun_family = AF_UNIX;
+    if (address.host.size() >= sizeof path.sun_path) {
+      return std::nullopt;
+    }
+    address.host.copy(path.sun_path, address.host.size());
+    SocketAddress socket;
+    std::memcpy(&socket.storage, &path, sizeof path);
+    socket.size = sizeof path;
+    return socket;
+  }
   const Address number{address.host == "localhost" ? "127.0.0.1" : address.host, address.port};
   std::vector<SocketAddress> found;
   if (call_getaddrinfo(number, AI_NUMERICHOST | AI_NUMERICSERV, found) != 0) {

@@ -26,11 +26,11 @@ struct SocketAddress {
   [[nodiscard]] int family() const { return storage.ss_family; }
 };
 
-// Returns the IP address and the port.
+// Returns the IP address and the port, or the path.
 Address address_of(const SocketAddress& address);
 
-// Converts an IPv4 or IPv6 address, or `localhost` (127.0.0.1), without a DNS lookup. Returns
-// nullopt for other names.
+// Converts an IPv4 or IPv6 address, `localhost` (127.0.0.1), or a path, without a DNS lookup.
+// Returns nullopt for other names, and for a path that is too long.
 std::optional<SocketAddress> resolve_without_dns(const Address& address);
 
 // A DNS lookup. It runs on a thread of its own, because the system's resolver can block for half a

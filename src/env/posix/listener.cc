@@ -5,6 +5,7 @@
 #include <sys/epoll.h>
 #include <sys/socket.h>
 #include <sys/timerfd.h>
+#include <unistd.h>
 
 #include <cerrno>
 #include <system_error>
@@ -52,6 +53,11 @@ class ListeningSocket final : public EventHandler {
       from.size = sizeof from.storage;
       Descriptor accepted{
           ::accept4(socket_.number(), from.get(), &from.size, SOCK_NONBLOCK | SOCK_CLOEXEC)};
+      if (accepted.valid() && from.family() == AF_UNIX) {
+        // The client's end has no path, so log lines contain that of this end.
+        from.size = sizeof from.storage;
+        ::getsockname(accepted.number(), from.get(), &from.size);
+      }
       if (accepted.valid()) {
         accept_(PosixStream::adopt(reactor_.lock(), std::move(accepted), from));
       } else if (errno == EMFILE || errno == ENFILE) {
@@ -94,6 +100,9 @@ class PosixListener final : public Listener {
                 Address address)
       : reactor_(std::move(reactor)), door_(std::move(door)), address_(std::move(address)) {}
   ~PosixListener() override {
+    if (address_.is_path()) {
+      ::unlink(address_.host.c_str());
+    }
     door_->close();
     reactor_->destroy_later(std::move(door_));
   }
@@ -108,21 +117,36 @@ class PosixListener final : public Listener {
 
 Error cannot_listen(const Address& at, int number) {
   std::string why = std::generic_category().message(number);
-  if (number == EADDRINUSE) {
+  if (number == EADDRINUSE && at.is_path()) {
+    why = "another program listens there, or the path names another file";
+  } else if (number == EADDRINUSE) {
     const std::string port = std::to_string(at.port);
     why = "the port is in use by another program; stop it (`ss -ltnp 'sport = :" + port +
           "'` shows it), or choose another port";
   } else if (number == EADDRNOTAVAIL) {
     why = "no interface of this machine has this address; `ip address` lists them";
   } else if (number == EACCES) {
-    why = "ports below 1024 need root privileges; choose a higher port";
+    why = at.is_path() ? "this user may not create a file in the folder"
+                       : "ports below 1024 need root privileges; choose a higher port";
   }
   return {ErrorCode::kIo, "cannot listen at " + describe(at) + ": " + why};
+}
+
+// Deletes the file of a UNIX socket if no program listens there any more, for example after a
+// crash.
+void delete_old_socket(const SocketAddress& at, const std::string& path) {
+  const Descriptor socket{::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)};
+  if (::connect(socket.number(), at.get(), at.size) != 0 && errno == ECONNREFUSED) {
+    ::unlink(path.c_str());
+  }
 }
 
 // Opens a listening socket. `bound` becomes its address, with the port that the system has chosen.
 Result<Descriptor> open_port(const Address& at, SocketAddress& bound) {
   const auto address = resolve_without_dns(at);
+  if (!address && at.is_path()) {
+    return invalid("cannot listen at " + describe(at) + ": the path is too long for a socket");
+  }
   if (!address) {
     return invalid("cannot listen at " + describe(at) +
                    ": give an IP address of this machine, 0.0.0.0 for all of them, or localhost");
@@ -138,6 +162,9 @@ Result<Descriptor> open_port(const Address& at, SocketAddress& bound) {
   if (address->family() == AF_INET6) {
     const int no = 0;
     ::setsockopt(socket.number(), IPPROTO_IPV6, IPV6_V6ONLY, &no, sizeof no);
+  }
+  if (at.is_path()) {
+    delete_old_socket(*address, at.host);
   }
   bound.size = sizeof bound.storage;
   if (::bind(socket.number(), address->get(), address->size) != 0 ||

@@ -79,6 +79,15 @@ Owned<X509> begin_certificate(const std::string& common_name, int days, EVP_PKEY
   return made;
 }
 
+// Permits the use by servers with these hosts, and by clients.
+void add_uses(X509* to, const std::vector<std::string>& hosts) {
+  add_extension(to, nullptr, NID_key_usage, "critical,digitalSignature");
+  add_extension(to, nullptr, NID_ext_key_usage, "serverAuth,clientAuth");
+  if (!hosts.empty()) {
+    add_extension(to, nullptr, NID_subject_alt_name, alternative_names(hosts));
+  }
+}
+
 Result<KeyPair> finish(const Owned<X509>& made, const Owned<EVP_PKEY>& key, EVP_PKEY* signer) {
   if (X509_sign(made.get(), signer, EVP_sha256()) == 0) {
     return invalid("cannot sign the certificate: " + take_openssl_error());
@@ -134,13 +143,17 @@ Result<KeyPair> create_certificate(const KeyPair& ca, const CertificateRequest& 
   const Owned<EVP_PKEY> key{EVP_EC_gen("P-256")};
   const Owned<X509> made = begin_certificate(request.common_name, request.days, key.get());
   X509_set_issuer_name(made.get(), X509_get_subject_name(issuer.get()));
-  add_extension(made.get(), issuer.get(), NID_key_usage, "critical,digitalSignature");
-  add_extension(made.get(), issuer.get(), NID_ext_key_usage, "serverAuth,clientAuth");
   add_extension(made.get(), issuer.get(), NID_authority_key_identifier, "keyid");
-  if (!request.hosts.empty()) {
-    add_extension(made.get(), issuer.get(), NID_subject_alt_name, alternative_names(request.hosts));
-  }
+  add_uses(made.get(), request.hosts);
   return finish(made, key, signer.get());
+}
+
+Result<KeyPair> create_self_signed_certificate(const CertificateRequest& request) {
+  const Owned<EVP_PKEY> key{EVP_EC_gen("P-256")};
+  const Owned<X509> made = begin_certificate(request.common_name, request.days, key.get());
+  X509_set_issuer_name(made.get(), X509_get_subject_name(made.get()));
+  add_uses(made.get(), request.hosts);
+  return finish(made, key, key.get());
 }
 
 Result<CertificateReport> examine_certificate(const std::string& path, const std::string& ca,

@@ -25,6 +25,9 @@ struct CertificateRequest {
 Result<KeyPair> create_ca(const std::string& common_name, int days);
 // Creates a certificate for servers and clients, and signs it with the CA.
 Result<KeyPair> create_certificate(const KeyPair& ca, const CertificateRequest& request);
+// Creates a certificate for servers that is signed with its own key. It encrypts connections, but
+// does not prove who the server is.
+Result<KeyPair> create_self_signed_certificate(const CertificateRequest& request);
 
 // The content of a certificate in plain words, and the reasons why a connection would fail.
 struct CertificateReport {

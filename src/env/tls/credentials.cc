@@ -1,18 +1,23 @@
 #include "env/tls/credentials.h"
 
+#include <netdb.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 
 #include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstdio>
+#include <cstring>
 #include <ctime>
 #include <string_view>
 #include <system_error>
 #include <utility>
+
+#include "env/address.h"
 
 namespace quorate::tls {
 namespace {
@@ -20,9 +25,14 @@ namespace {
 struct Deleter {
   void operator()(std::FILE* file) const { std::fclose(file); }
   void operator()(X509* certificate) const { X509_free(certificate); }
+  void operator()(EVP_PKEY* key) const { EVP_PKEY_free(key); }
+  void operator()(BIO* bio) const { BIO_free(bio); }
+  void operator()(GENERAL_NAMES* names) const { GENERAL_NAMES_free(names); }
+  void operator()(addrinfo* list) const { ::freeaddrinfo(list); }
 };
 using File = std::unique_ptr<std::FILE, Deleter>;
 using Certificate = std::unique_ptr<X509, Deleter>;
+using Names = std::unique_ptr<GENERAL_NAMES, Deleter>;
 
 Result<File> open(const std::string& path) {
   File file{std::fopen(path.c_str(), "re")};
@@ -101,6 +111,80 @@ std::string common_name(const X509* certificate) {
                          static_cast<std::size_t>(std::max(size, 0))};
   OPENSSL_free(text);
   return name;
+}
+
+// Creates a certificate that no CA has signed, and uses it.
+Result<void> use_new_certificate(SSL_CTX* context, const CertificateRequest& request) {
+  const auto made = create_self_signed_certificate(request);
+  if (!made) {
+    return made.error();
+  }
+  const auto read_from = [](const std::string& text) {
+    return std::unique_ptr<BIO, Deleter>{
+        BIO_new_mem_buf(text.data(), static_cast<int>(text.size()))};
+  };
+  const Certificate certificate{
+      PEM_read_bio_X509(read_from(made.value().certificate).get(), nullptr, nullptr, nullptr)};
+  const std::unique_ptr<EVP_PKEY, Deleter> key{
+      PEM_read_bio_PrivateKey(read_from(made.value().key).get(), nullptr, nullptr, nullptr)};
+  const bool is_used = SSL_CTX_use_certificate(context, certificate.get()) == 1 &&
+                       SSL_CTX_use_PrivateKey(context, key.get()) == 1;
+  return is_used ? Result<void>{}
+                 : invalid("cannot use a new certificate: " + take_openssl_error());
+}
+
+// Returns the IP address without its port. An IPv4 client at an IPv6 port has an address such as
+// `::ffff:10.0.0.1`.
+std::string ip_of(const std::string& peer) {
+  constexpr std::string_view kIpv4{"::ffff:"};
+  const auto address = env::Address::parse(peer);
+  std::string ip = address ? address.value().host : peer;
+  return ip.starts_with(kIpv4) ? ip.substr(kIpv4.size()) : ip;
+}
+
+using Addresses = std::unique_ptr<addrinfo, Deleter>;
+
+Addresses addresses_of(const std::string& host, int flags) {
+  addrinfo hints{};
+  hints.ai_socktype = SOCK_STREAM;
+  hints.ai_flags = flags;
+  addrinfo* list = nullptr;
+  return Addresses{::getaddrinfo(host.c_str(), nullptr, &hints, &list) == 0 ? list : nullptr};
+}
+
+std::string name_of(const addrinfo& address) {
+  std::array<char, NI_MAXHOST> name{};
+  const int result = ::getnameinfo(address.ai_addr, address.ai_addrlen, name.data(), name.size(),
+                                   nullptr, 0, NI_NAMEREQD);
+  return result == 0 ? name.data() : "";
+}
+
+// Returns whether one of the host names belongs to the IP address. Like etcd, first looks up the
+// name of the address, which can match a wildcard, and then the addresses of the names.
+bool dns_confirms(X509* certificate, const Names& names, const std::string& ip) {
+  const Addresses client = addresses_of(ip, AI_NUMERICHOST);
+  if (!client) {
+    return false;
+  }
+  if (const std::string name = name_of(*client); !name.empty() && has_host(certificate, name)) {
+    return true;
+  }
+  for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
+    const GENERAL_NAME* name = sk_GENERAL_NAME_value(names.get(), i);
+    if (name->type != GEN_DNS) {
+      continue;
+    }
+    const std::string host{reinterpret_cast<const char*>(ASN1_STRING_get0_data(name->d.dNSName)),
+                           static_cast<std::size_t>(ASN1_STRING_length(name->d.dNSName))};
+    const Addresses found = host.starts_with("*") ? nullptr : addresses_of(host, 0);
+    for (const addrinfo* each = found.get(); each != nullptr; each = each->ai_next) {
+      if (each->ai_addrlen == client->ai_addrlen &&
+          std::memcmp(each->ai_addr, client->ai_addr, each->ai_addrlen) == 0) {
+        return true;
+      }
+    }
+  }
+  return false;
 }
 
 }  // namespace
@@ -219,19 +303,11 @@ Result<Credentials::Context> Credentials::create_context(const std::string& cert
     SSL_CTX_set_cipher_list(made, old.value().c_str());
     SSL_CTX_set_ciphersuites(made, tls13.value().c_str());
   }
-  if (!certificate.empty()) {
-    for (const auto& checked : {check_dates(certificate), check_key_permissions(key)}) {
-      if (!checked) {
-        return checked.error();
-      }
-    }
-    if (SSL_CTX_use_certificate_chain_file(made, certificate.c_str()) != 1) {
-      return invalid("cannot use the certificate " + certificate + ": " + take_openssl_error());
-    }
-    if (SSL_CTX_use_PrivateKey_file(made, key.c_str(), SSL_FILETYPE_PEM) != 1) {
-      return invalid(key + " is not the private key of the certificate " + certificate + ": " +
-                     take_openssl_error());
-    }
+  const auto used = options_.self_signed  ? use_new_certificate(made, *options_.self_signed)
+                    : certificate.empty() ? Result<void>{}
+                                          : use_certificate(made, certificate, key);
+  if (!used) {
+    return used.error();
   }
   if (options_.trusted_ca.empty()) {
     SSL_CTX_set_default_verify_paths(made);
@@ -244,6 +320,24 @@ Result<Credentials::Context> Credentials::create_context(const std::string& cert
   }
   ERR_clear_error();
   return context;
+}
+
+Result<void> Credentials::use_certificate(SSL_CTX* context, const std::string& certificate,
+                                          const std::string& key) const {
+  const auto dates = options_.accepts_expired ? Result<void>{} : check_dates(certificate);
+  for (const auto& checked : {dates, check_key_permissions(key)}) {
+    if (!checked) {
+      return checked;
+    }
+  }
+  if (SSL_CTX_use_certificate_chain_file(context, certificate.c_str()) != 1) {
+    return invalid("cannot use the certificate " + certificate + ": " + take_openssl_error());
+  }
+  if (SSL_CTX_use_PrivateKey_file(context, key.c_str(), SSL_FILETYPE_PEM) != 1) {
+    return invalid(key + " is not the private key of the certificate " + certificate + ": " +
+                   take_openssl_error());
+  }
+  return {};
 }
 
 Result<void> Credentials::load_revoked() {
@@ -312,6 +406,21 @@ Result<void> Credentials::check(SSL& connection) const {
   return is_allowed ? Result<void>{}
                     : invalid("its certificate " + describe(certificate) +
                               " contains none of the allowed names");
+}
+
+Result<void> Credentials::check_client_address(SSL& connection, const std::string& peer) const {
+  X509* const certificate = SSL_get0_peer_certificate(&connection);
+  if (!options_.checks_client_address || certificate == nullptr) {
+    return {};
+  }
+  const Names names{static_cast<GENERAL_NAMES*>(
+      X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr))};
+  const std::string ip = ip_of(peer);
+  const bool is_allowed =
+      !names || has_host(certificate, ip) || dns_confirms(certificate, names, ip);
+  return is_allowed ? Result<void>{}
+                    : invalid("its certificate " + describe(certificate) +
+                              " does not contain its address " + ip);
 }
 
 }  // namespace quorate::tls

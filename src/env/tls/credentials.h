@@ -5,10 +5,12 @@
 #include <openssl/ssl.h>
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "base/result.h"
+#include "env/tls/certificates.h"
 
 namespace quorate::tls {
 
@@ -16,6 +18,11 @@ namespace quorate::tls {
 struct TlsOptions {
   std::string certificate = {};  // may also contain the certificates of intermediate CAs
   std::string key = {};
+  // If it is set, a new certificate is created with this content, and used instead of
+  // `certificate`. No CA has signed it.
+  std::optional<CertificateRequest> self_signed = {};
+  // Accepts an own certificate that has expired. This permits the reload of the other files.
+  bool accepts_expired = false;
   // Used instead of `certificate` and `key` for outgoing connections, if they are set.
   std::string client_certificate = {};
   std::string client_key = {};
@@ -23,6 +30,9 @@ struct TlsOptions {
   // connections accept the CAs of the operating system.
   std::string trusted_ca = {};
   bool requires_client_certificate = false;  // for incoming connections
+  // For incoming connections: if the certificate of the client contains hosts, its address must be
+  // one of them. This may need a DNS lookup.
+  bool checks_client_address = false;
   bool names_users = false;     // the common name of a client's certificate is the name of its user
   bool verifies_server = true;  // for outgoing connections
   std::string revoked = {};     // a certificate revocation list (CRL)
@@ -47,6 +57,9 @@ class Credentials {
   // Checks the certificate of the other side against the revocation list and the allowed names.
   // OpenSSL has already verified its signature and dates.
   [[nodiscard]] Result<void> check(SSL& connection) const;
+  // Checks TlsOptions::checks_client_address for the client at `peer`, such as `10.0.0.1:4242`. May
+  // block for seconds.
+  [[nodiscard]] Result<void> check_client_address(SSL& connection, const std::string& peer) const;
   // Returns the user that the certificate of the client names, or an empty string.
   [[nodiscard]] std::string user_of(SSL& connection) const;
 
@@ -60,6 +73,8 @@ class Credentials {
   explicit Credentials(TlsOptions options);
   [[nodiscard]] Result<Context> create_context(const std::string& certificate,
                                                const std::string& key) const;
+  Result<void> use_certificate(SSL_CTX* context, const std::string& certificate,
+                               const std::string& key) const;
   Result<void> load_revoked();
   static int choose_protocol(SSL* connection, const unsigned char** chosen, unsigned char* size,
                              const unsigned char* offered, unsigned int offered_size, void* self);

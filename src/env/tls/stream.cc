@@ -12,6 +12,7 @@ namespace quorate::tls {
 namespace {
 
 constexpr std::size_t kMaxRecord = std::size_t{16} << 10U;  // plain text in a TLS record
+constexpr std::size_t kMaxHandshakes = 1000;                // of incoming connections at a port
 constexpr char kHandshakeRecord = 0x16;                     // the first byte of each TLS connection
 // A browser or curl shows this text if the user has written http:// instead of https://.
 constexpr std::string_view kAnswerWithoutTls =
@@ -76,6 +77,17 @@ void TlsPort::replace(std::shared_ptr<const Credentials> credentials) {
     if (streams_.contains(stream)) {  // the end of one connection can end others
       stream->check_again();
     }
+  }
+}
+
+void TlsPort::add_handshake(TlsStream& stream) {
+  handshakes_.push_back(&stream);
+  if (handshakes_.size() > kMaxHandshakes) {
+    TlsStream* const oldest = handshakes_.front();
+    handshakes_.erase(handshakes_.begin());
+    const std::string why = "too many clients have not completed their TLS handshake";
+    report_rejection(oldest->peer(), why);
+    oldest->fail(why);
   }
 }
 
@@ -165,11 +177,15 @@ TlsStream::TlsStream(std::shared_ptr<TlsPort> port, std::unique_ptr<env::Stream>
       self_(std::make_shared<TlsStream*>(this)) {
   port_->streams_.insert(this);
   below_->listen(*this);
+  if (!is_client()) {
+    port_->add_handshake(*this);
+  }
 }
 
 TlsStream::~TlsStream() {
   *self_ = nullptr;
   port_->streams_.erase(this);
+  port_->remove_handshake(*this);
   if (state_ == TlsState::kOpen) {
     SSL_shutdown(
         session_->ssl.get());  // so that the other side knows that it has received all data
@@ -207,13 +223,16 @@ struct TlsStream::HandshakeStep {
   std::string error;
   std::string rest;  // the bytes after the handshake
 
-  void run(Session& session, std::string_view input) {
+  void run(Session& session, std::string_view input, const std::string& client) {
     session.received = input;
     ERR_clear_error();
     const int result = SSL_do_handshake(session.ssl.get());
     done = result == 1;
     if (SSL_get_error(session.ssl.get(), result) == SSL_ERROR_SSL) {
       error = explain_failure(session.ssl.get());
+    } else if (done && !client.empty()) {
+      const auto allowed = session.credentials->check_client_address(*session.ssl, client);
+      error = allowed ? "" : allowed.error().message;
     }
     rest = std::exchange(session.received, {});
   }
@@ -243,8 +262,9 @@ void TlsStream::shake_hands() {
   }
   is_shaking_ = true;
   const auto step = std::make_shared<HandshakeStep>();
-  auto work = [session = session_, input = std::exchange(input_, {}), step] {
-    step->run(*session, input);
+  auto work = [session = session_, input = std::exchange(input_, {}), step,
+               client = is_client() ? std::string{} : peer()] {
+    step->run(*session, input, client);
   };
   if (!port_->options_.offload) {
     work();
@@ -288,6 +308,7 @@ void TlsStream::on_established() {
     }
   }
   state_ = TlsState::kOpen;
+  port_->remove_handshake(*this);
   encrypt(std::exchange(early_, {}));
   flush();
   const auto self = self_;
@@ -301,6 +322,7 @@ void TlsStream::on_established() {
 
 void TlsStream::use_plain_text() {
   state_ = TlsState::kPlainText;
+  port_->remove_handshake(*this);
   if (port_->options_.on_plain_text) {
     port_->options_.on_plain_text(peer());
   }

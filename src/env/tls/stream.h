@@ -50,12 +50,17 @@ class TlsPort final : public std::enable_shared_from_this<TlsPort> {
 
   std::unique_ptr<env::Stream> connect(std::unique_ptr<env::Stream> below, const env::Address& to,
                                        bool permits_plain_text);
+  // Records an incoming connection until its handshake is complete. If there are too many, closes
+  // the oldest one, so that clients without a certificate cannot use up the memory.
+  void add_handshake(TlsStream& stream);
+  void remove_handshake(TlsStream& stream) { std::erase(handshakes_, &stream); }
   void report_rejection(const std::string& peer, const std::string& why) const;
 
   std::shared_ptr<const Credentials> credentials_;
   const TlsPortOptions options_;
   std::set<TlsStream*> streams_;
-  std::set<std::string> without_tls_;  // addresses to which the next connection uses no TLS
+  std::vector<TlsStream*> handshakes_;  // the oldest one first
+  std::set<std::string> without_tls_;   // addresses to which the next connection uses no TLS
 };
 
 // Returns the layer of a new port with default options. Without credentials, connections remain
@@ -84,6 +89,8 @@ class TlsStream final : public env::Stream, private env::StreamEvents {
 
   // Closes the connection if the port's current credentials refuse the certificate.
   void check_again();
+  // Closes the connection because of an error.
+  void fail(const std::string& why);
 
  private:
   enum class TlsState : std::uint8_t {
@@ -114,7 +121,6 @@ class TlsStream final : public env::Stream, private env::StreamEvents {
   void read(std::string_view bytes);
   void encrypt(std::span<const Bytes> parts);
   void flush();
-  void fail(const std::string& why);
 
   const std::shared_ptr<TlsPort> port_;
   const std::unique_ptr<env::Stream> below_;

@@ -1,10 +1,12 @@
 #include "server/http/http_router.h"
 
+#include <algorithm>
 #include <string>
 #include <string_view>
 #include <utility>
 
 #include "base/assert.h"
+#include "env/address.h"
 #include "server/http/grpc_call.h"
 #include "server/http/grpc_headers.h"
 
@@ -70,6 +72,12 @@ std::unique_ptr<Receiver> HttpRouter::begin(Exchange& exchange) {
   if (serves_ == Serves::kEverything && exchange.has_trailers() && is_grpc(request)) {
     return begin_grpc(call_context_, exchange, router_.find(target));
   }
+  if (!permits_host(request)) {
+    answer(exchange, short_page(421,
+                                "This server does not accept requests for this host name. Use "
+                                "https://, or add the name to --host-whitelist.\n"));
+    return nullptr;
+  }
   const std::string_view path = target.substr(0, target.find('?'));
   if (request.get(":method") == "OPTIONS") {
     // Browsers send OPTIONS to find out what they may call (CORS).
@@ -80,6 +88,21 @@ std::unique_ptr<Receiver> HttpRouter::begin(Exchange& exchange) {
     return begin_json(exchange, path);
   }
   return begin_page(exchange, path);
+}
+
+// Checks HttpOptions::allowed_hosts.
+bool HttpRouter::permits_host(const Headers& request) const {
+  const std::vector<std::string>& allowed = call_context_.options.allowed_hosts;
+  const auto permits = [&allowed](std::string_view host) {
+    return std::ranges::find(allowed, host) != allowed.end();
+  };
+  if (uses_tls_ || allowed.empty() || permits("*")) {
+    return true;
+  }
+  const std::string_view name =
+      request.find("host") ? request.get("host") : request.get(":authority");
+  const auto with_port = env::Address::parse(name);
+  return permits(with_port ? std::string_view{with_port.value().host} : name);
 }
 
 std::unique_ptr<Receiver> HttpRouter::begin_json(Exchange& exchange, std::string_view path) {

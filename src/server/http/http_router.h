@@ -17,8 +17,12 @@ class HttpRouter {
   enum class Serves : std::uint8_t { kEverything, kPages };
 
   HttpRouter(const rpc::Router& router, const Gateway& gateway, const CallContext& call_context,
-             Serves serves)
-      : router_(router), gateway_(gateway), call_context_(call_context), serves_(serves) {}
+             Serves serves, bool uses_tls)
+      : router_(router),
+        gateway_(gateway),
+        call_context_(call_context),
+        serves_(serves),
+        uses_tls_(uses_tls) {}
 
   // Returns the receiver of a new exchange, or null if the response is already sent.
   std::unique_ptr<Receiver> begin(Exchange& exchange);
@@ -26,12 +30,14 @@ class HttpRouter {
  private:
   std::unique_ptr<Receiver> begin_json(Exchange& exchange, std::string_view path);
   std::unique_ptr<Receiver> begin_page(Exchange& exchange, std::string_view path);
+  [[nodiscard]] bool permits_host(const Headers& request) const;
   void answer(Exchange& exchange, const rpc::Page& page, const Headers& more = {});
 
   const rpc::Router& router_;
   const Gateway& gateway_;
   const CallContext& call_context_;
-  Serves serves_;
+  const Serves serves_;
+  const bool uses_tls_;
 };
 
 }  // namespace quorate::http

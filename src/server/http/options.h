@@ -80,6 +80,10 @@ struct HttpOptions {
   bool json = true;
   // Origins from which browsers may call the server (CORS). `*` allows all origins.
   std::vector<std::string> allow_origins{"*"};
+  // Host names that requests without TLS may use; `*` or an empty list permits all. This protects a
+  // server in a private network from web pages whose host name points to it (DNS rebinding). It
+  // does not apply to gRPC, which web pages cannot use.
+  std::vector<std::string> allowed_hosts{"*"};
 };
 
 }  // namespace quorate::http

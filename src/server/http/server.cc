@@ -51,8 +51,9 @@ Server::Server(env::Env& env, HttpOptions options, const rpc::Router& router,
       drain_alarm_([this](Instant) { close_all(); }),
       json_worker_(env, "json") {
   for (const ListenAddress& listen_address : listen_addresses_) {
-    routers_.push_back(
-        std::make_unique<HttpRouter>(router, gateway_, call_context_, listen_address.serves));
+    routers_.push_back(std::make_unique<HttpRouter>(router, gateway_, call_context_,
+                                                    listen_address.serves,
+                                                    listen_address.layer.to_accepted != nullptr));
     session_contexts_.push_back(std::make_unique<SessionContext>(
         SessionContext{options_, *routers_.back(), wheel_, call_context_.now}));
   }

@@ -168,7 +168,8 @@ class World {
   Gateway gateway_{fill()};
   std::shared_ptr<Postbox> mailbox_ = std::make_shared<Postbox>();
   CallContext call_context_{options_, wheel_, [this] { return now_; }, mailbox_};
-  HttpRouter router_for_http_{router_, gateway_, call_context_, HttpRouter::Serves::kEverything};
+  HttpRouter router_for_http_{router_, gateway_, call_context_, HttpRouter::Serves::kEverything,
+                              false};
   SessionContext context_{options_, router_for_http_, wheel_, call_context_.now};
 };
 
