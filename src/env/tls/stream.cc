@@ -177,9 +177,6 @@ TlsStream::TlsStream(std::shared_ptr<TlsPort> port, std::unique_ptr<env::Stream>
       self_(std::make_shared<TlsStream*>(this)) {
   port_->streams_.insert(this);
   below_->listen(*this);
-  if (!is_client()) {
-    port_->add_handshake(*this);
-  }
 }
 
 TlsStream::~TlsStream() {
@@ -241,7 +238,7 @@ struct TlsStream::HandshakeStep {
 void TlsStream::begin_session() {
   session_ = std::make_shared<Session>(port_->credentials_, is_client());
   if (!is_client()) {
-    return;
+    return port_->add_handshake(*this);
   }
   SSL* const ssl = session_->ssl.get();
   X509_VERIFY_PARAM* const expected = SSL_get0_param(ssl);

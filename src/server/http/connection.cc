@@ -15,20 +15,28 @@ constexpr std::string_view kPreface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 constexpr Duration kLeavingTime = std::chrono::seconds{2};
 // How much longer a closing connection stays open while the client still reads the last output.
 constexpr Duration kReadingTime = std::chrono::seconds{30};
+// Input is processed in parts of this size. After each part, the connection may have to wait.
+constexpr std::size_t kInputPart = 1024;
 
 }  // namespace
 
-Connection::Connection(SessionContext& context, ConnectionOwner& owner,
-                       std::unique_ptr<env::Stream> stream)
+Connection::Connection(SessionContext& context, ConnectionOwner& owner, FairShares& shares,
+                       std::unique_ptr<env::Stream> stream, bool uses_tls)
     : context_(context),
       owner_(owner),
+      shares_(shares),
       stream_(std::move(stream)),
       alarm_([this](Instant) { on_timeout(); }) {
   stream_->listen(*this);
   context_.wheel.set(alarm_, context_.now() + context_.options.header_deadline);
+  shares_.add(*this, stream_->peer());
+  if (uses_tls && !shares_.admit_handshake(*this, context_.now())) {
+    update_reading();
+  }
 }
 
 Connection::~Connection() {
+  shares_.remove(*this);
   if (session_ && state_ != ConnectionState::kClosed) {
     session_->lost();
   }
@@ -37,11 +45,53 @@ Connection::~Connection() {
 // ---- Input
 
 void Connection::received(std::string_view bytes) {
-  if (state_ == ConnectionState::kListening) {
-    detect_protocol(bytes);
-  } else if (state_ == ConnectionState::kSpeaking) {
-    session_->receive(bytes);
+  if (state_ == ConnectionState::kListening && begun_.empty() && delayed_.empty()) {
+    shares_.identify(*this, stream_->user());
   }
+  delayed_ += is_waiting() ? bytes : process(bytes, false);
+  if (is_waiting()) {
+    update_reading();
+    count_memory();
+    owner_.flush_later(*this);  // makes the owner call FairShares::run()
+  }
+}
+
+void Connection::resume() {
+  const std::string_view rest = process(std::string_view{delayed_}.substr(resumed_), true);
+  resumed_ = delayed_.size() - rest.size();
+  if (rest.empty()) {
+    std::string{}.swap(delayed_);  // frees the memory
+    resumed_ = 0;
+    count_memory();
+  }
+  update_reading();
+}
+
+// Passes input to the session as long as the client's share permits. Returns the bytes that must
+// wait. With `is_admitted`, the first part does not wait.
+std::string_view Connection::process(std::string_view bytes, bool is_admitted) {
+  Instant now = context_.now();
+  while (!bytes.empty() && state_ <= ConnectionState::kSpeaking) {
+    if (!std::exchange(is_admitted, false) && !shares_.admit_input(*this, now)) {
+      return bytes;
+    }
+    const std::string_view part = bytes.substr(0, kInputPart);
+    bytes.remove_prefix(part.size());
+    state_ == ConnectionState::kListening ? detect_protocol(part) : session_->receive(part);
+    const Instant began = std::exchange(now, context_.now());
+    shares_.charge(*this, now, now - began, part.size());
+    count_memory();
+  }
+  return {};
+}
+
+void Connection::count_memory() {
+  shares_.set_memory(*this,
+                     delayed_.size() + stream_->unsent() + (session_ ? session_->memory() : 0));
+}
+
+void Connection::count_response(std::size_t bytes) {
+  shares_.charge(*this, context_.now(), Duration{0}, bytes);
 }
 
 void Connection::detect_protocol(std::string_view bytes) {
@@ -86,7 +136,7 @@ void Connection::want(bool more) {
 
 void Connection::update_reading() {
   if (state_ != ConnectionState::kClosed) {
-    stream_->want(session_wants_ && reads_);
+    stream_->want(session_wants_ && reads_ && !is_waiting());
   }
 }
 
@@ -116,6 +166,7 @@ void Connection::flush() {
   if (!full_ && session_->is_over()) {
     leave();
   }
+  count_memory();
 }
 
 // Copies `piece` to the output buffer. Other connections use the same buffer, so flush() must pass
@@ -151,6 +202,9 @@ void Connection::drained() {
 }
 
 bool Connection::half_closed() {
+  if (is_waiting()) {
+    return true;  // the event occurs again when the connection continues to read
+  }
   return state_ == ConnectionState::kSpeaking
              ? session_->on_half_close()
              : state_ == ConnectionState::kLeaving && closes_when_sent_;
@@ -186,6 +240,7 @@ void Connection::close() {
   }
   state_ = ConnectionState::kClosed;
   alarm_.cancel();
+  shares_.remove(*this);
   owner_.closed(*this);
 }
 

@@ -18,6 +18,7 @@
 
 #include "env/actor.h"
 #include "quorate/bytes.h"
+#include "server/http/fair_shares.h"
 #include "server/http/session.h"
 
 namespace quorate::http {
@@ -40,21 +41,21 @@ class ConnectionOwner {
   virtual BytesBuilder& output_buffer() = 0;
 };
 
-class Connection final : private env::StreamEvents, private SessionOwner {
+class Connection final : public MeteredConnection, private env::StreamEvents, private SessionOwner {
  public:
-  Connection(SessionContext& context, ConnectionOwner& owner, std::unique_ptr<env::Stream> stream);
+  Connection(SessionContext& context, ConnectionOwner& owner, FairShares& shares,
+             std::unique_ptr<env::Stream> stream, bool uses_tls);
   ~Connection() override;
 
   // Passes output of the session to the stream, until the stream has too many unsent bytes.
   void flush();
   void drain();
   // Closes the connection without sending the remaining output.
-  void close();
+  void close() override;
   [[nodiscard]] bool is_closed() const { return state_ == ConnectionState::kClosed; }
 
   // Used only by the owner.
   bool flush_scheduled = false;
-  bool is_for_pages = false;
 
  private:
   enum class ConnectionState : std::uint8_t { kListening, kSpeaking, kLeaving, kClosed };
@@ -65,14 +66,19 @@ class Connection final : private env::StreamEvents, private SessionOwner {
   bool half_closed() override;
   void closed(const Error& /*why*/) override { close(); }
 
+  void resume() override;
+
   void has_output() override { owner_.flush_later(*this); }
   void confirm_protocol() override;
   void on_timeout() override;
   bool client_is_reading() override;
   void want(bool more) override;
+  void count_response(std::size_t bytes) override;
   [[nodiscard]] std::string peer() const override { return stream_->peer(); }
   [[nodiscard]] std::string user() const override { return stream_->user(); }
 
+  std::string_view process(std::string_view bytes, bool is_admitted);
+  void count_memory();
   void detect_protocol(std::string_view bytes);
   void append(std::string_view piece);
   void send_gathered();
@@ -81,10 +87,13 @@ class Connection final : private env::StreamEvents, private SessionOwner {
 
   SessionContext& context_;
   ConnectionOwner& owner_;
+  FairShares& shares_;
   std::unique_ptr<env::Stream> stream_;
   std::unique_ptr<Session> session_;
   ConnectionState state_ = ConnectionState::kListening;
-  std::string begun_;  // received bytes, while the protocol is unknown
+  std::string begun_;        // received bytes, while the protocol is unknown
+  std::string delayed_;      // received bytes that wait for the client's share of time
+  std::size_t resumed_ = 0;  // the part of `delayed_` that is processed
   bool session_wants_ = true;
   bool full_ = false;  // so much output is unsent that no more is produced
   bool reads_ = true;  // false: stops reading, because too much output is unsent

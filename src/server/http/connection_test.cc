@@ -38,7 +38,8 @@ class ConnectionTest : public ::testing::Test, private ConnectionOwner {
   std::string heard;
   std::size_t unsent = 0;
   bool is_read = true;
-  Connection connection{world.context(), *this, std::make_unique<Wire>(*this)};
+  FairShares shares{world.options(), 1};
+  Connection connection{world.context(), *this, shares, std::make_unique<Wire>(*this), false};
 
  private:
   struct Wire final : env::Stream {

@@ -28,6 +28,8 @@ class Receiver {
   virtual void received(std::string_view bytes) = 0;
   // Called when the body is complete.
   virtual void ended() = 0;
+  // Returns the memory for the parts of the body that are not processed yet.
+  [[nodiscard]] virtual std::size_t buffered() const { return 0; }
   // Called when a part of the response was sent. Exchange::unsent() returns the size of the rest.
   virtual void on_sent() {}
   // Called when the client cancels the request or the connection is lost. No other event follows.
@@ -59,6 +61,9 @@ class Exchange {
   // Aborts the response. The client notices that it is incomplete.
   virtual void break_off() = 0;
 
+  // Charges the client for a response of this size (fair_shares.h). The events of a watch are not
+  // charged, because other clients cause them.
+  virtual void count_response(std::size_t bytes) = 0;
   // Returns the number of response bytes that are not sent yet.
   [[nodiscard]] virtual std::size_t unsent() const = 0;
   // Returns the counter of unsent bytes that all exchanges of the connection share. Returns null if

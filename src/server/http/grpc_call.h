@@ -15,6 +15,7 @@ class GrpcCall final : public ServerCall {
 
   void received(std::string_view bytes) override;
   void ended() override;
+  [[nodiscard]] std::size_t buffered() const override { return reader_.buffered(); }
 
  private:
   void put_message(const Bytes& message) override;

@@ -28,6 +28,7 @@ class GrpcReader {
   [[nodiscard]] const std::optional<rpc::Status>& failed() const { return failed_; }
   // Returns whether the last message is incomplete.
   [[nodiscard]] bool is_within() const { return !buffer_.empty() && !is_whole(); }
+  [[nodiscard]] std::size_t buffered() const { return buffer_.capacity(); }
 
  private:
   [[nodiscard]] bool is_whole() const {

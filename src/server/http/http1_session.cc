@@ -299,6 +299,12 @@ std::string_view Http1Session::produce() {
   return sending_;
 }
 
+// A response counts only up to the limit for slow clients, as in Http2Session::memory().
+std::size_t Http1Session::memory() const {
+  const std::size_t body = current_ && current_->receiver ? current_->receiver->buffered() : 0;
+  return pending_.size() + body + std::min(out_.size(), context_.options.max_client_bytes);
+}
+
 void Http1Session::drain() {
   last_ = true;
   if (!current_) {

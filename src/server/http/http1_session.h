@@ -26,6 +26,7 @@ class Http1Session final : public Session {
 
   void receive(std::string_view bytes) override;
   std::string_view produce() override;
+  [[nodiscard]] std::size_t memory() const override;
   [[nodiscard]] bool is_over() const override { return over_ && out_.empty(); }
   [[nodiscard]] bool has_read_everything() const override { return read_everything_; }
   void drain() override;
@@ -48,6 +49,7 @@ class Http1Session final : public Session {
     void finish(const Headers& trailers) override;
     void respond_only(int status, const Headers& fields) override;
     void break_off() override;
+    void count_response(std::size_t bytes) override { session_.owner_.count_response(bytes); }
     [[nodiscard]] std::size_t unsent() const override { return session_.out_.size(); }
 
     std::unique_ptr<Receiver> receiver;

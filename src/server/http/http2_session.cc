@@ -150,6 +150,14 @@ bool Http2Session::reads_while_full() const {
   return nghttp2_session_get_outbound_queue_size(handle_) < context_.options.max_waiting_frames;
 }
 
+// Responses that are exempt from the limits for slow clients count only up to these limits, because
+// a single one can be larger than the memory that all connections may use.
+std::size_t Http2Session::memory() const {
+  const std::size_t unsent = backlog_->unsent();
+  return request_bytes_ +
+         std::min(unsent, backlog_->exempt.counted(unsent) + context_.options.max_client_bytes);
+}
+
 void Http2Session::receive(std::string_view bytes) {
   if (state_ == Http2State::kBroken || state_ == Http2State::kEnding) {
     return;

@@ -27,6 +27,7 @@
 #include "server/http/http2_stream.h"
 #include "server/http/nghttp2_helpers.h"
 #include "server/http/session.h"
+#include "server/http/token_bucket.h"
 
 namespace quorate::http {
 
@@ -76,18 +77,17 @@ class ResetPolicy {
  public:
   ResetPolicy(std::uint64_t burst, std::uint64_t a_second)
       : each_(Duration{std::chrono::seconds{1}} / std::max<std::uint64_t>(a_second, 1)),
-        reach_(each_ * burst) {}
+        resets_(each_ * burst) {}
 
   // Counts a cancelled call. Returns false if the client has cancelled too many.
   bool reset(Instant now) {
-    paid_until_ = std::max(paid_until_, now) + each_;
-    return paid_until_ <= now + reach_;
+    resets_.charge(now, each_);
+    return resets_.within_limit_at() <= now;
   }
 
  private:
   Duration each_;
-  Duration reach_;
-  Instant paid_until_;
+  TokenBucket resets_;
 };
 
 class Http2Session final : public Session, public CallbackExceptions<Http2Session> {
@@ -98,6 +98,7 @@ class Http2Session final : public Session, public CallbackExceptions<Http2Sessio
   void receive(std::string_view bytes) override;
   std::string_view produce() override;
   [[nodiscard]] bool reads_while_full() const override;
+  [[nodiscard]] std::size_t memory() const override;
   [[nodiscard]] bool is_over() const override;
   [[nodiscard]] bool has_read_everything() const override { return state_ == Http2State::kGoing; }
   void drain() override;
@@ -110,6 +111,9 @@ class Http2Session final : public Session, public CallbackExceptions<Http2Sessio
   [[nodiscard]] std::string peer() const { return owner_.peer(); }
   [[nodiscard]] std::string user() const { return owner_.user(); }
   void has_output() { owner_.has_output(); }
+  void count_response(std::size_t bytes) { owner_.count_response(bytes); }
+  // Reports that the memory for the request of a stream has changed.
+  void count_request(std::size_t before, std::size_t after) { request_bytes_ += after - before; }
   // Reports that the receiver has processed `bytes` bytes. This opens the flow-control windows of
   // the stream and the connection again.
   void consume(std::int32_t stream, std::size_t bytes);
@@ -143,6 +147,7 @@ class Http2Session final : public Session, public CallbackExceptions<Http2Sessio
   SessionOwner& owner_;
   nghttp2_session* handle_ = nullptr;
   Http2Stream* streams_ = nullptr;  // a linked list, newest first; owned
+  std::size_t request_bytes_ = 0;   // the memory for the requests of all streams
   std::vector<std::int32_t> sent_;
   std::vector<std::int32_t> notified_;
   Http2State state_ = Http2State::kOpen;

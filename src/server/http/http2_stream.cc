@@ -110,7 +110,17 @@ ssize_t read_from_stream(nghttp2_session* /*session*/, std::int32_t /*id*/, std:
 
 }  // namespace
 
+Http2Stream::~Http2Stream() {
+  session_.count_request(request_bytes_, 0);
+  count_unsent(0);
+}
+
 // ---- The request
+
+void Http2Stream::count_request() {
+  const std::size_t bytes = kOverhead + request_.bytes() + (receiver_ ? receiver_->buffered() : 0);
+  session_.count_request(std::exchange(request_bytes_, bytes), bytes);
+}
 
 void Http2Stream::add_field(std::string_view name, std::string_view value) {
   if (headers_too_large_) {
@@ -126,6 +136,7 @@ void Http2Stream::add_field(std::string_view name, std::string_view value) {
 }
 
 void Http2Stream::begin() {
+  count_request();
   if (headers_too_large_) {
     return respond_only(431, {});
   }
@@ -139,6 +150,7 @@ void Http2Stream::received(std::string_view bytes) {
   came_ += bytes.size();
   if (receiver_ && !finished_) {
     receiver_->received(bytes);
+    count_request();
   }
   session_.consume(id_, bytes.size());
   dropped_ += finished_ ? bytes.size() : 0;
@@ -186,6 +198,8 @@ std::string Http2Stream::peer() const { return session_.peer(); }
 std::string Http2Stream::user() const { return session_.user(); }
 
 std::shared_ptr<rpc::SendBacklog> Http2Stream::backlog() const { return session_.backlog(); }
+
+void Http2Stream::count_response(std::size_t bytes) { session_.count_response(bytes); }
 
 void Http2Stream::count_unsent(std::size_t now) {
   rpc::SendBacklog& backlog = *session_.backlog();

@@ -51,7 +51,7 @@ class Http2Stream final : public Exchange {
   Http2Stream(Http2Session& session, std::int32_t id) : session_(session), id_(id) {
     request_.reserve(kUsualHead);
   }
-  ~Http2Stream() override { count_unsent(0); }
+  ~Http2Stream() override;
 
   // Links of the session's list of streams.
   Http2Stream* newer = nullptr;
@@ -87,15 +87,18 @@ class Http2Stream final : public Exchange {
   void finish(const Headers& trailers) override;
   void respond_only(int status, const Headers& fields) override;
   void break_off() override;
+  void count_response(std::size_t bytes) override;
   [[nodiscard]] std::size_t unsent() const override { return unsent_; }
   [[nodiscard]] std::shared_ptr<rpc::SendBacklog> backlog() const override;
 
  private:
   static constexpr std::size_t kUsualHead = 256;
+  static constexpr std::size_t kOverhead = 2048;  // the memory of a stream and its call, roughly
   static constexpr std::size_t kMostHeardOut = std::size_t{1} << 20U;
 
   void submit_head(int status, const Headers& fields, bool is_all);
   void resume();
+  void count_request();
   void count_unsent(std::size_t now);
   void reset(std::uint32_t error);
   void refuse_malformed();
@@ -107,6 +110,7 @@ class Http2Stream final : public Exchange {
   Headers request_;
   Headers trailers_;
   std::unique_ptr<Receiver> receiver_;
+  std::size_t request_bytes_ = 0;  // the memory that the session has counted for the request
 
   bool headers_too_large_ = false;
   bool responded_ = false;

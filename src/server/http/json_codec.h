@@ -44,6 +44,7 @@ class JsonSplitter {
   [[nodiscard]] bool is_too_long() const { return too_long_; }
   // Returns whether the last object is incomplete.
   [[nodiscard]] bool is_within() const { return !buffer_.empty(); }
+  [[nodiscard]] std::size_t buffered() const { return buffer_.capacity(); }
 
  private:
   bool scan();

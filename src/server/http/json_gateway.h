@@ -54,6 +54,7 @@ class GatewayCall final : public ServerCall {
 
   void received(std::string_view bytes) override;
   void ended() override;
+  [[nodiscard]] std::size_t buffered() const override { return splitter_.buffered(); }
   void lost() override;
 
  private:

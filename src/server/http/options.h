@@ -15,10 +15,16 @@ namespace quorate::http {
 
 struct HttpOptions {
   // ---- Connections
-  std::size_t max_connections = 20'000;  // further connections are closed at once
+  std::size_t max_connections = 20'000;
   // The maximum number of connections to ports that serve only web pages. This limit is separate,
   // so that clients cannot block health checks.
   std::size_t max_page_connections = 256;
+  // The memory of all connections for running requests and unsent responses.
+  std::size_t max_connection_memory = std::size_t{1} << 30U;
+  // The number of TLS handshakes that one IP address may begin per second.
+  std::uint64_t handshakes_a_second = 500;
+  // Whether a client must leave time for the other clients (fair_shares.h).
+  bool fair_shares = true;
   // Time within which a request head must be complete. For the first head, this time starts with
   // the connection. For later heads, it starts with their first byte.
   Duration header_deadline = std::chrono::seconds{10};

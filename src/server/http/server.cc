@@ -1,5 +1,6 @@
 #include "server/http/server.h"
 
+#include <algorithm>
 #include <future>
 #include <utility>
 
@@ -51,9 +52,8 @@ Server::Server(env::Env& env, HttpOptions options, const rpc::Router& router,
       drain_alarm_([this](Instant) { close_all(); }),
       json_worker_(env, "json") {
   for (const ListenAddress& listen_address : listen_addresses_) {
-    routers_.push_back(std::make_unique<HttpRouter>(router, gateway_, call_context_,
-                                                    listen_address.serves,
-                                                    listen_address.layer.to_accepted != nullptr));
+    routers_.push_back(std::make_unique<HttpRouter>(
+        router, gateway_, call_context_, listen_address.serves, listen_address.uses_tls()));
     session_contexts_.push_back(std::make_unique<SessionContext>(
         SessionContext{options_, *routers_.back(), wheel_, call_context_.now}));
   }
@@ -85,11 +85,13 @@ void Server::work() {
   }
   tasks_.clear();
   wheel_.run(env_.now());
+  const Instant resumes_at =
+      std::min(shares_.run(call_context_.now), page_shares_.run(call_context_.now));
   flush();
   if (to_flush_.empty()) {
     closed_.clear();
   }
-  actor_->alarm(wheel_.next());
+  actor_->alarm(std::min(wheel_.next(), resumes_at));
   if (draining_ && connections_.empty() && drained_) {
     drain_alarm_.cancel();
     std::exchange(drained_, nullptr)();
@@ -154,18 +156,14 @@ void Server::start_listening() {
 
 void Server::accept(SessionContext& context, const ListenAddress& listen_address,
                     std::unique_ptr<env::Stream> stream) {
-  const bool is_for_pages = listen_address.serves == HttpRouter::Serves::kPages;
-  const bool has_room = is_for_pages
-                            ? page_connections_ < options_.max_page_connections
-                            : connections_.size() - page_connections_ < options_.max_connections;
-  if (draining_ || !has_room) {
+  FairShares& shares = listen_address.serves == HttpRouter::Serves::kPages ? page_shares_ : shares_;
+  if (draining_ || !shares.make_room_for(stream->peer())) {
     return;
   }
   ConnectionOwner& owner = *this;
-  auto connection =
-      std::make_unique<Connection>(context, owner, listen_address.layer.accept(std::move(stream)));
-  connection->is_for_pages = is_for_pages;
-  page_connections_ += is_for_pages ? 1 : 0;
+  auto connection = std::make_unique<Connection>(context, owner, shares,
+                                                 listen_address.layer.accept(std::move(stream)),
+                                                 listen_address.uses_tls());
   Connection* key = connection.get();
   connections_.emplace(key, std::move(connection));
   // Wakes the actor, so that it sets its timer again: the new connection may have the earliest
@@ -180,7 +178,6 @@ void Server::closed(Connection& connection) {
   if (found != connections_.end()) {
     closed_.push_back(std::move(found->second));
     connections_.erase(found);
-    page_connections_ -= connection.is_for_pages ? 1 : 0;
     flush_later(connection);
   }
 }

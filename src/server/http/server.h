@@ -27,6 +27,8 @@ struct ListenAddress {
   env::Address at;
   HttpRouter::Serves serves = HttpRouter::Serves::kEverything;
   env::StreamLayer layer;  // adds TLS
+
+  [[nodiscard]] bool uses_tls() const { return layer.to_accepted != nullptr; }
 };
 
 class Server final : private ConnectionOwner {
@@ -73,8 +75,9 @@ class Server final : private ConnectionOwner {
   std::vector<std::unique_ptr<SessionContext>> session_contexts_;
 
   std::vector<std::unique_ptr<env::Listener>> listeners_;
+  FairShares shares_{options_, options_.max_connections};
+  FairShares page_shares_{options_, options_.max_page_connections};  // for ports with only pages
   std::unordered_map<Connection*, std::unique_ptr<Connection>> connections_;
-  std::size_t page_connections_ = 0;  // connections to ports that serve only pages
   std::vector<Connection*> to_flush_;
   std::vector<std::unique_ptr<Connection>> closed_;
   BytesBuilder builder_;

@@ -110,6 +110,7 @@ void ServerCall::send(const Bytes& message) {
   QUORATE_ASSERT(method_.server_streams || sent_ == 0,
                  method_.path + " must send only one response");
   if (!method_.server_streams) {
+    exchange_.count_response(message.size());
     return send_exempt(message);
   }
   if (const auto bound = exceeded_limit()) {

@@ -46,6 +46,8 @@ class SessionOwner {
   virtual bool client_is_reading() = 0;
   // Resumes (true) or pauses (false) reading from the socket.
   virtual void want(bool more) = 0;
+  // Charges the client for a response of this size (fair_shares.h).
+  virtual void count_response(std::size_t bytes) = 0;
   [[nodiscard]] virtual std::string peer() const = 0;
   // Returns the user that the client's certificate names, or an empty string.
   [[nodiscard]] virtual std::string user() const = 0;
@@ -67,6 +69,8 @@ class Session {
   // Returns whether the connection should continue to read although too much output is unsent. The
   // session must then itself limit the output that the new input causes.
   [[nodiscard]] virtual bool reads_while_full() const { return false; }
+  // Returns the approximate memory of the running requests and the unsent responses.
+  [[nodiscard]] virtual std::size_t memory() const = 0;
   // Returns whether the session has ended. The connection closes when all output is sent.
   [[nodiscard]] virtual bool is_over() const = 0;
   // Returns whether the session has read everything that the client sent. If not, closing the

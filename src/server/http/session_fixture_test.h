@@ -203,6 +203,7 @@ class Client : public SessionOwner {
   bool is_wanted = true;
 
  private:
+  void count_response(std::size_t /*bytes*/) override {}
   void has_output() override {}
   void confirm_protocol() override { is_greeted = true; }
   void on_timeout() override { is_cut = true; }
