@@ -70,7 +70,7 @@ quorate_module(server
   LINK protobuf::libprotobuf crypto crypt Threads::Threads)
 quorate_module(testing/sim DEPS base)
 quorate_module(testing/explorer LONG Shrink.*:RandomWalk.No*:BoundsTest.InTheFirst* DEPS raft wire base testing/sim LINK Threads::Threads)
-quorate_module(testing/sim/env DEPS env base)
+quorate_module(testing/sim/env DEPS env/tls env base)
 quorate_module(testing/sim/runtime
   LONG Cluster.Under*:Cluster.Corrupt*:Cluster.After*:Cluster.Nodes*:Cluster.Failing*:Cluster.ADisk*
   DEPS testing/sim/env testing/explorer runtime library wal raft wire env base
@@ -82,7 +82,7 @@ quorate_module(testing/sim/store
 quorate_module(testing/course THREADS DEPS raft wire base LINK Threads::Threads)
 quorate_module(testing/bench DEPS library runtime env/posix raft wal transport wire env base LINK Threads::Threads)
 quorate_module(testing/bench/etcd
-  DEPS testing/bench client server/http server/proto env/posix env base
+  DEPS testing/bench client server/http server/proto env/tls env/posix env base
   LINK quorate_nghttp2 protobuf::libprotobuf)
 quorate_module(testing/live
   THREADS

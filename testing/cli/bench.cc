@@ -37,6 +37,7 @@ void request_stop(int number) {
 struct Common {
   std::string directory = "/var/tmp";
   bool json = false;
+  bool uses_tls = false;
 };
 
 // Runs one benchmark, and returns the exit code. `body` receives the setting, and the progress
@@ -64,7 +65,8 @@ int run(const char* name, const Common& common, Body body) {
   Progress progress{"measurements"};
   const bench::Setting setting{common.directory, &interrupted,
                                [&progress](const std::string& now, std::size_t done,
-                                           std::size_t all) { progress.show(done, all, now); }};
+                                           std::size_t all) { progress.show(done, all, now); },
+                               common.uses_tls};
   const Result<void> done = body(setting, progress);
   progress.clear();
   if (!done) {
@@ -342,6 +344,8 @@ void add_etcd(CLI::App& bench, int& exit_code) {
                    "How often `failover` kills the leader in each turn")
       ->check(CLI::Range(1, 1000))
       ->capture_default_str();
+  command->add_flag("--tls", arguments->common.uses_tls,
+                    "Use TLS with certificates on both sides, for clients and between members");
   command->callback([arguments, &exit_code] { exit_code = run_etcd(*arguments); });
 }
 

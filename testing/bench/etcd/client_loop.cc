@@ -52,27 +52,47 @@ class OneAnswer final : public client::CallListener {
 
 // ---- GrpcConnection
 
-Result<std::unique_ptr<GrpcConnection>> GrpcConnection::open(std::uint16_t port) {
+Result<std::unique_ptr<GrpcConnection>> GrpcConnection::open(const ClientPort& port) {
   env::Descriptor socket{::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)};
+  const std::string name = "127.0.0.1:" + std::to_string(port.number);
   sockaddr_in address{};
   address.sin_family = AF_INET;
   address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  address.sin_port = htons(port);
+  address.sin_port = htons(port.number);
   if (!socket.valid() || ::connect(socket.number(), reinterpret_cast<const sockaddr*>(&address),
                                    sizeof address) != 0) {
-    return env::refused("reach", "127.0.0.1:" + std::to_string(port), errno);
+    return env::refused("reach", name, errno);
   }
   const int yes = 1;
   ::setsockopt(socket.number(), IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes);
-  if (::fcntl(socket.number(), F_SETFL, O_NONBLOCK) != 0) {
-    return env::refused("set up", "127.0.0.1:" + std::to_string(port), errno);
+  TlsState tls{port.tls ? port.tls->connect() : nullptr, SSL_free};
+  if (tls) {
+    SSL_set_fd(tls.get(), socket.number());
+    SSL_set_mode(tls.get(), SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
+    if (SSL_connect(tls.get()) != 1) {
+      return Error{ErrorCode::kIo, "TLS with " + name + " failed: " + tls::take_openssl_error()};
+    }
   }
-  return std::unique_ptr<GrpcConnection>{new GrpcConnection{std::move(socket)}};
+  if (::fcntl(socket.number(), F_SETFL, O_NONBLOCK) != 0) {
+    return env::refused("set up", name, errno);
+  }
+  return std::unique_ptr<GrpcConnection>{new GrpcConnection{std::move(socket), std::move(tls)}};
 }
 
-GrpcConnection::GrpcConnection(env::Descriptor socket)
-    : socket_(std::move(socket)), session_(kWindows) {
+GrpcConnection::GrpcConnection(env::Descriptor socket, TlsState tls)
+    : socket_(std::move(socket)), tls_(std::move(tls)), session_(kWindows) {
   head_.authority = "127.0.0.1";
+}
+
+// These two functions return the same results and errno as the system calls.
+ssize_t GrpcConnection::send(const char* from, std::size_t size) {
+  return tls_ ? SSL_write(tls_.get(), from, static_cast<int>(size))
+              : ::send(socket_.number(), from, size, MSG_NOSIGNAL);
+}
+
+ssize_t GrpcConnection::receive(char* into, std::size_t size) {
+  return tls_ ? SSL_read(tls_.get(), into, static_cast<int>(size))
+              : ::recv(socket_.number(), into, size, 0);
 }
 
 void GrpcConnection::begin(std::string_view path, std::string_view message, bool stays_open,
@@ -90,12 +110,11 @@ Result<void> GrpcConnection::write() {
     unsent_.append(piece);
   }
   while (is_blocked()) {
-    const ssize_t sent = ::send(socket_.number(), unsent_.data() + written_,
-                                unsent_.size() - written_, MSG_NOSIGNAL);
+    const ssize_t sent = send(unsent_.data() + written_, unsent_.size() - written_);
     if (sent < 0 && errno == EAGAIN) {
       return {};
     }
-    if (sent < 0 && errno != EINTR) {
+    if (sent <= 0 && errno != EINTR) {
       return lose(std::strerror(errno));
     }
     written_ += static_cast<std::size_t>(std::max<ssize_t>(sent, 0));
@@ -107,7 +126,7 @@ Result<void> GrpcConnection::write() {
 
 Result<void> GrpcConnection::read() {
   static thread_local std::array<char, kReadAtOnce> buffer;
-  const ssize_t came = ::recv(socket_.number(), buffer.data(), buffer.size(), 0);
+  const ssize_t came = receive(buffer.data(), buffer.size());
   if (came < 0 && (errno == EAGAIN || errno == EINTR)) {
     return {};
   }
@@ -129,7 +148,7 @@ ClientLoop::ClientLoop() : epoll_(::epoll_create1(EPOLL_CLOEXEC)) {
   QUORATE_ASSERT(epoll_.valid());
 }
 
-Result<GrpcConnection*> ClientLoop::connect(std::uint16_t port) {
+Result<GrpcConnection*> ClientLoop::connect(const ClientPort& port) {
   auto opened = GrpcConnection::open(port);
   if (!opened) {
     return opened.error();

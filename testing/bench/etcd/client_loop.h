@@ -12,16 +12,23 @@
 #include "base/result.h"
 #include "client/grpc_session.h"
 #include "env/posix/descriptor.h"
+#include "env/tls/credentials.h"
 #include "quorate/time.h"
 
 namespace quorate::bench {
+
+// A client port of 127.0.0.1.
+struct ClientPort {
+  std::uint16_t number = 0;
+  std::shared_ptr<const tls::Credentials> tls;  // null without TLS
+};
 
 // One connection to a server. Its functions never block. ClientLoop calls them when the socket is
 // ready.
 class GrpcConnection {
  public:
-  // Connects to a port of 127.0.0.1.
-  static Result<std::unique_ptr<GrpcConnection>> open(std::uint16_t port);
+  // Connects to the port. Blocks until the TLS handshake is complete.
+  static Result<std::unique_ptr<GrpcConnection>> open(const ClientPort& port);
 
   // Starts a call of `/package.Service/Method`. If `stays_open` is set, the client can send more
   // messages, as in a watch. `events` must live until the call or this connection ends.
@@ -38,10 +45,15 @@ class GrpcConnection {
   [[nodiscard]] int socket() const { return socket_.number(); }
 
  private:
-  explicit GrpcConnection(env::Descriptor socket);
+  using TlsState = std::unique_ptr<SSL, decltype(&SSL_free)>;
+
+  GrpcConnection(env::Descriptor socket, TlsState tls);
+  ssize_t send(const char* from, std::size_t size);
+  ssize_t receive(char* into, std::size_t size);
   Error lose(const std::string& why);
 
   env::Descriptor socket_;
+  TlsState tls_;  // null without TLS
   client::GrpcSession session_;
   client::CallHead head_;
   std::string unsent_;
@@ -54,8 +66,8 @@ class ClientLoop {
   ClientLoop(const ClientLoop&) = delete;
   ClientLoop& operator=(const ClientLoop&) = delete;
 
-  // Opens a connection to a port of 127.0.0.1. It exists until drop() or the end of this loop.
-  Result<GrpcConnection*> connect(std::uint16_t port);
+  // Opens a connection to the port. It exists until drop() or the end of this loop.
+  Result<GrpcConnection*> connect(const ClientPort& port);
   void drop(GrpcConnection* connection);
   // Sends all requests, waits up to `patience` for data, and reads the data. If a connection is
   // lost, drops it and returns an error.

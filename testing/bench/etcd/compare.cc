@@ -23,6 +23,9 @@ class Comparison {
     if (asked_.works.empty()) {
       asked_.works = all_etcd_works();
     }
+    if (setting.uses_tls) {
+      std::erase(asked_.works, "h2load-put-10x10");  // h2load cannot send a certificate
+    }
     all_ = std::size_t{asked_.turns} * asked_.works.size() * 2;
   }
 

@@ -105,6 +105,23 @@ Result<Sample> list(const BenchmarkContext& context, const std::string& work) {
                      context.cluster.cpu_us() - cpu_before);
 }
 
+// Opens a new connection for each serializable read.
+Result<Sample> connect_and_read(const BenchmarkContext& context, const std::string& work) {
+  Latencies latencies;
+  const double cpu_before = context.cluster.cpu_us();
+  const Instant begun = env::read_clock();
+  Instant now = begun;
+  while (now < begun + context.length) {
+    if (auto read = context.cluster.await_read(context.leader, false); !read) {
+      return read.error();
+    }
+    const Instant before = std::exchange(now, env::read_clock());
+    latencies.add(static_cast<double>((now - before).count()));
+  }
+  return load_sample(work, latencies, static_cast<double>((now - begun).count()),
+                     context.cluster.cpu_us() - cpu_before);
+}
+
 // ---- The benchmark with h2load, in which all puts write the same value to the same key
 
 Result<void> write_body(const std::string& path) {
@@ -154,7 +171,7 @@ Result<Sample> h2load(const BenchmarkContext& context, const std::string& work) 
   const auto printed = run_program(
       {program.value(), "-t1", "-n" + std::to_string(calls), "-c10", "-m10", "-d", body, "-H",
        "content-type: application/grpc", "-H", "te: trailers", "--log-file=" + log,
-       "http://127.0.0.1:" + std::to_string(context.cluster.port(context.leader)) +
+       "http://127.0.0.1:" + std::to_string(context.cluster.port(context.leader).number) +
            "/etcdserverpb.KV/Put"});
   const auto elapsed_us = static_cast<double>((env::read_clock() - begun).count());
   const double cpu_us = context.cluster.cpu_us() - cpu_before;
@@ -207,6 +224,7 @@ const std::vector<SteadyWork>& all_steady() {
       watch_work("watch-100", 100),
       watch_work("watch-1000", 1000),
       {"list-100k", list},
+      {"connect-1x1", connect_and_read},
       {"h2load-put-10x10", h2load},
   };
   return kAll;

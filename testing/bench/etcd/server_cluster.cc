@@ -159,7 +159,12 @@ constexpr Duration kTryPatience = std::chrono::seconds{10};
 constexpr Duration kBetweenTries = std::chrono::milliseconds{5};
 
 std::string member_name(std::size_t which) { return "m" + std::to_string(which + 1); }
-std::string local_url(std::uint16_t port) { return "http://127.0.0.1:" + std::to_string(port); }
+
+// Returns the path of the program `quorate`, which is in the same folder as this program.
+std::string quorate_program() {
+  std::error_code unknown;
+  return std::filesystem::read_symlink("/proc/self/exe", unknown).parent_path() / "quorate";
+}
 
 etcdserverpb::RangeRequest some_read(bool linearizable) {
   etcdserverpb::RangeRequest request;
@@ -175,13 +180,8 @@ std::string name_of(ServerKind kind) { return kind == ServerKind::kEtcd ? "etcd"
 Result<std::unique_ptr<ServerCluster>> ServerCluster::start(const Setting& setting,
                                                             ServerKind kind) {
   std::unique_ptr<ServerCluster> cluster{new ServerCluster{setting, kind}};
-  std::error_code unknown;
-  auto program =
-      kind == ServerKind::kEtcd
-          ? find_program("etcd", "etcd-server")
-          : Result<std::string>{
-                (std::filesystem::read_symlink("/proc/self/exe", unknown).parent_path() / "quorate")
-                    .string()};
+  auto program = kind == ServerKind::kEtcd ? find_program("etcd", "etcd-server")
+                                           : Result<std::string>{quorate_program()};
   if (!program) {
     return program.error();
   }
@@ -191,6 +191,9 @@ Result<std::unique_ptr<ServerCluster>> ServerCluster::start(const Setting& setti
     return directory.error();
   }
   cluster->directory_ = std::move(directory.value());
+  if (auto made = setting.uses_tls ? cluster->create_certificates() : Result<void>{}; !made) {
+    return made.error();
+  }
   const auto ports = choose_ports(2 * kSize);
   if (!ports) {
     return ports.error();
@@ -210,6 +213,31 @@ Result<std::unique_ptr<ServerCluster>> ServerCluster::start(const Setting& setti
   return cluster;
 }
 
+// Creates one certificate, which all members and clients use.
+Result<void> ServerCluster::create_certificates() {
+  const std::string path = directory_->path() + "/";
+  const auto made = run_program({quorate_program(), "cert", "create", "all", "--host", "127.0.0.1",
+                                 "--dir", directory_->path()});
+  auto loaded = tls::Credentials::load({.certificate = path + "all.pem",
+                                        .key = path + "all.key",
+                                        .trusted_ca = path + "ca.pem",
+                                        .protocols = {"h2"}});
+  if (!made || !loaded) {
+    return made ? loaded.error() : made.error();
+  }
+  tls_ = std::move(loaded.value());
+  for (const std::string prefix : {"--", "--peer-"}) {
+    tls_flags_.insert(tls_flags_.end(), {prefix + "cert-file=" + path + "all.pem",
+                                         prefix + "key-file=" + path + "all.key",
+                                         prefix + "trusted-ca-file=" + path + "ca.pem"});
+  }
+  return {};
+}
+
+std::string ServerCluster::url(std::uint16_t port) const {
+  return (tls_ ? "https://127.0.0.1:" : "http://127.0.0.1:") + std::to_string(port);
+}
+
 std::string ServerCluster::directory(std::size_t which) const {
   return directory_->path() + "/" + member_name(which);
 }
@@ -217,14 +245,14 @@ std::string ServerCluster::directory(std::size_t which) const {
 std::vector<std::string> ServerCluster::words(std::size_t which) const {
   std::string all;
   for (std::size_t i = 0; i < kSize; ++i) {
-    all += (i == 0 ? "" : ",") + member_name(i) + "=" + local_url(peer_ports_[i]);
+    all += (i == 0 ? "" : ",") + member_name(i) + "=" + url(peer_ports_[i]);
   }
   std::vector<std::string> words{program_};
   if (kind_ == ServerKind::kQuorate) {
     words.emplace_back("serve");
   }
-  const std::string client = local_url(client_ports_[which]);
-  const std::string peer = local_url(peer_ports_[which]);
+  const std::string client = url(client_ports_[which]);
+  const std::string peer = url(peer_ports_[which]);
   words.insert(words.end(), {"--name",
                              member_name(which),
                              "--data-dir",
@@ -245,6 +273,7 @@ std::vector<std::string> ServerCluster::words(std::size_t which) const {
                              "bench",
                              "--log-level",
                              "error"});
+  words.insert(words.end(), tls_flags_.begin(), tls_flags_.end());
   return words;
 }
 
@@ -262,7 +291,7 @@ Result<void> ServerCluster::await_read(std::size_t which, bool linearizable) {
   std::string last = "it has not opened its port";
   while (env::read_clock() < end && processes_[which]->runs()) {
     ClientLoop loop;
-    if (auto connection = loop.connect(client_ports_[which])) {
+    if (auto connection = loop.connect(port(which))) {
       const auto answer =
           ask<etcdserverpb::RangeResponse>(loop, *connection.value(), "/etcdserverpb.KV/Range",
                                            some_read(linearizable), kTryPatience);
@@ -291,7 +320,7 @@ Result<std::size_t> ServerCluster::leader() {
     std::array<std::uint64_t, kSize> leaders{};
     for (std::size_t i = 0; i < kSize; ++i) {
       ClientLoop loop;
-      auto connection = loop.connect(client_ports_[i]);
+      auto connection = loop.connect(port(i));
       if (!connection) {
         return connection.error();
       }
@@ -325,7 +354,7 @@ double ServerCluster::cpu_us() const {
 
 Result<std::int64_t> ServerCluster::revision() {
   ClientLoop loop;
-  auto connection = loop.connect(client_ports_[0]);
+  auto connection = loop.connect(port(0));
   if (!connection) {
     return connection.error();
   }
@@ -336,7 +365,7 @@ Result<std::int64_t> ServerCluster::revision() {
 
 Result<std::uint32_t> ServerCluster::hash(std::size_t which, std::int64_t revision) {
   ClientLoop loop;
-  auto connection = loop.connect(client_ports_[which]);
+  auto connection = loop.connect(port(which));
   if (!connection) {
     return connection.error();
   }

@@ -63,7 +63,7 @@ class ServerCluster {
   static Result<std::unique_ptr<ServerCluster>> start(const Setting& setting, ServerKind kind);
 
   [[nodiscard]] ServerKind kind() const { return kind_; }
-  [[nodiscard]] std::uint16_t port(std::size_t which) const { return client_ports_[which]; }
+  [[nodiscard]] ClientPort port(std::size_t which) const { return {client_ports_[which], tls_}; }
   [[nodiscard]] ServerProcess& process(std::size_t which) { return *processes_[which]; }
   // Returns the data directory of a member.
   [[nodiscard]] std::string directory(std::size_t which) const;
@@ -84,6 +84,8 @@ class ServerCluster {
 
  private:
   ServerCluster(const Setting& setting, ServerKind kind) : setting_(setting), kind_(kind) {}
+  Result<void> create_certificates();
+  [[nodiscard]] std::string url(std::uint16_t port) const;
   [[nodiscard]] std::vector<std::string> words(std::size_t which) const;
   Result<std::uint32_t> hash(std::size_t which, std::int64_t revision);
 
@@ -91,6 +93,8 @@ class ServerCluster {
   ServerKind kind_;
   std::string program_;
   std::unique_ptr<TemporaryDirectory> directory_;
+  std::shared_ptr<const tls::Credentials> tls_;  // for clients; null without TLS
+  std::vector<std::string> tls_flags_;
   std::array<std::uint16_t, kSize> client_ports_{};
   std::array<std::uint16_t, kSize> peer_ports_{};
   std::array<std::unique_ptr<ServerProcess>, kSize> processes_;

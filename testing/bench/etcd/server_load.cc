@@ -55,7 +55,7 @@ class Loader {
     read_ = read.SerializeAsString();
   }
 
-  Result<ServerLoadDone> run(std::uint16_t port) {
+  Result<ServerLoadDone> run(const ClientPort& port) {
     for (std::uint32_t i = 0; i < load_.connections; ++i) {
       auto connection = loop_.connect(port);
       if (!connection) {
@@ -182,7 +182,7 @@ std::string key_of(std::uint64_t number) {
   return key;
 }
 
-Result<ServerLoadDone> run_server_load(const Setting& setting, std::uint16_t port,
+Result<ServerLoadDone> run_server_load(const Setting& setting, const ClientPort& port,
                                        const ServerLoad& load) {
   Loader loader{setting, load};
   return loader.run(port);
@@ -237,7 +237,7 @@ class Filler final : public client::CallListener {
 
 }  // namespace
 
-Result<std::uint64_t> fill(const Setting& setting, std::uint16_t port, std::uint64_t keys) {
+Result<std::uint64_t> fill(const Setting& setting, const ClientPort& port, std::uint64_t keys) {
   ClientLoop loop;
   auto connection = loop.connect(port);
   if (!connection) {
@@ -300,7 +300,7 @@ Result<void> read_list(const Setting& setting, ClientLoop& loop, GrpcConnection&
 
 }  // namespace
 
-Result<ListLoadDone> run_list_load(const Setting& setting, std::uint16_t port,
+Result<ListLoadDone> run_list_load(const Setting& setting, const ClientPort& port,
                                    const ListLoad& load) {
   ClientLoop loop;
   auto connection = loop.connect(port);

@@ -7,6 +7,7 @@
 #include "base/result.h"
 #include "quorate/time.h"
 #include "testing/bench/bench.h"
+#include "testing/bench/etcd/client_loop.h"
 #include "testing/bench/figures.h"
 
 namespace quorate::bench {
@@ -33,8 +34,8 @@ struct ServerLoadDone {
   Latencies latencies;
 };
 
-// Sends the load to this port of 127.0.0.1. Returns an error if a call fails or finds no value.
-Result<ServerLoadDone> run_server_load(const Setting& setting, std::uint16_t port,
+// Sends the load to this port. Returns an error if a call fails or finds no value.
+Result<ServerLoadDone> run_server_load(const Setting& setting, const ClientPort& port,
                                        const ServerLoad& load);
 
 // Returns the key with this number: `k` and fifteen digits.
@@ -42,7 +43,7 @@ std::string key_of(std::uint64_t number);
 
 // Writes the keys key_of(0) to key_of(keys - 1), a hundred in each transaction. Returns the number
 // of transactions, by which the revision grows.
-Result<std::uint64_t> fill(const Setting& setting, std::uint16_t port, std::uint64_t keys);
+Result<std::uint64_t> fill(const Setting& setting, const ClientPort& port, std::uint64_t keys);
 
 // A client that reads all keys, page after page. It reads all pages at the revision of the first
 // one, so that the list is consistent.
@@ -60,7 +61,7 @@ struct ListLoadDone {
   Latencies latencies;  // the latency of each page
 };
 
-Result<ListLoadDone> run_list_load(const Setting& setting, std::uint16_t port,
+Result<ListLoadDone> run_list_load(const Setting& setting, const ClientPort& port,
                                    const ListLoad& load);
 
 }  // namespace quorate::bench
