@@ -29,6 +29,8 @@ constexpr std::chrono::minutes kShrinkTime{1};
 constexpr std::uint64_t kEnoughSeeds = 100;
 // In a run with fewer requests, it is not an error if most of them fail.
 constexpr std::size_t kEnoughRequests = 100;
+// With --quiet, the pauses between the requests of a client are this many times longer.
+constexpr int kQuietPauses = 20;
 
 struct Arguments {
   std::uint64_t seed = 1;
@@ -38,6 +40,8 @@ struct Arguments {
   unsigned jobs = 1;
   bool server = false;
   bool calm = false;
+  bool quiet = false;
+  bool tls = false;
   bool trace = false;
   bool json = false;
   std::vector<std::uint64_t> faults;    // empty: all
@@ -57,6 +61,8 @@ simenv::RunReport run_nodes(const Arguments& arguments, std::uint64_t seed) {
   setup.length = arguments.time;
   setup.faults = !arguments.calm;
   setup.only_faults = all_or(arguments.faults);
+  setup.pause *= arguments.quiet ? kQuietPauses : 1;
+  setup.uses_tls = arguments.tls;
   setup.only_requests = all_or(arguments.requests);
   if (arguments.trace) {
     setup.trace = print_trace;
@@ -74,6 +80,9 @@ simenv::RunReport run_server(const Arguments& arguments, std::uint64_t seed) {
   setup.users = seed % 2 == 0 ? kUsers : 0;
   setup.replaces_members = seed % 3 == 1 && !arguments.calm;
   setup.faults = !arguments.calm;
+  setup.pause =
+      std::chrono::milliseconds{20 + seed % 4 * 40} * (arguments.quiet ? kQuietPauses : 1);
+  setup.uses_tls = arguments.tls;
   Random random{seed};
   setup.delays = simenv::Delays::draw(random, std::chrono::seconds{1}, std::chrono::seconds{1});
   setup.only_faults = all_or(arguments.faults);
@@ -106,6 +115,8 @@ std::string command_for(const Arguments& arguments, std::uint64_t seed) {
   command += arguments.nodes != 0 ? " --nodes " + std::to_string(arguments.nodes) : "";
   command += " --for " + arguments.length;
   command += arguments.calm ? " --calm" : "";
+  command += arguments.quiet ? " --quiet" : "";
+  command += arguments.tls ? " --tls" : "";
   return command + list_of(" --faults ", arguments.faults) +
          list_of(" --requests ", arguments.requests);
 }
@@ -247,6 +258,9 @@ void add_sim_command(CLI::App& app, int& exit_code) {
   command->add_flag("--server", arguments->server,
                     "Simulate complete servers, with leases, locks, watches and users");
   command->add_flag("--calm", arguments->calm, "Inject no faults");
+  command->add_flag("--tls", arguments->tls, "Use TLS between the nodes, which is much slower");
+  command->add_flag("--quiet", arguments->quiet,
+                    "Send fewer requests, so that more faults fit into the same CPU time");
   CLI::Option* trace =
       command->add_flag("--trace", arguments->trace, "Print every event")->excludes(seeds);
   command->add_flag("--json", arguments->json, "Print the steps of the trace as JSON lines")

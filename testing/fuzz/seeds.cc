@@ -187,6 +187,9 @@ void add_clients(Corpus& corpus) {
              R"({"compare":[{"key":"YQ==","target":"VERSION","result":1,"version":"2"}],)"
              R"("success":[{"request_put":{"key":"aw==","value":"MQ=="}},{"requestTxn":{}}]})");
   corpus.add("json", R"({"x":[null,true,-1.5e+3,"\u00e9\n",{}]} {"failure":[]})");
+  // A handshake of TLS 1.2 and of TLS 1.3, and a message in each direction.
+  corpus.add("tls", "\0\0\xff\1\xff\0\xff\1\xff\6\2hi\0\7\7\2ho\1\7"sv);
+  corpus.add("tls", "\1\0\xff\1\xff\0\xff\6\2hi\0\7\7\2ho\1\7"sv);
   // docs/kv.md: put a=1.
   corpus.add("kv_command", "\1\0\0\0\0\1a\0011\7\1\0\0"sv);
 }

@@ -50,6 +50,8 @@ step(ci busy check ${quorate_lab} check --jobs ${JOBS})
 step(ci busy check_random ${quorate_lab} check --random 1..4000 --jobs ${JOBS} --output build/random-failure.transcript)
 step(ci busy sim ${quorate_lab} sim --seeds 1..1000 --jobs ${JOBS})
 step(ci busy sim_server ${quorate_lab} sim --server --seeds 1..120 --for 30s --jobs ${JOBS})
+step(ci busy sim_tls sh -c
+  "${quorate_lab} sim --tls --seeds 97..104 --jobs ${JOBS} && ${quorate_lab} sim --tls --server --seeds 99..100 --jobs ${JOBS}")
 step(ci busy lab ${quorate_lab} lab --runs 200 --jobs ${JOBS})
 step(ci busy lab_elections ${quorate_lab} lab Election --runs 10000 --jobs ${JOBS})
 step(ci busy lab_table bash -o pipefail -c
@@ -88,6 +90,7 @@ math(EXPR LAST_RANDOM "${SEED} + 200000")
 # 60 simulated days of nodes, and 5 of servers
 math(EXPR LAST_SIM "${SEED} + 60 * 1440")
 math(EXPR LAST_SERVER "${SEED} + 5 * 1440")
+math(EXPR LAST_TLS "${SEED} + 500")
 step(night busy all_tests scripts/dev/test release)
 step(night busy asan_long scripts/dev/test asan -L long)
 step(night busy tsan scripts/dev/test tsan)
@@ -98,6 +101,7 @@ step(night busy check_random_many ${quorate_lab} check --random ${SEED}..${LAST_
 step(night busy repair_model sh -c "scripts/dev/build release repair_model && build/bin/repair_model --night")
 step(night busy sim_many ${quorate_lab} sim --seeds ${SEED}..${LAST_SIM} --for 1m --jobs ${JOBS})
 step(night busy sim_server_many ${quorate_lab} sim --server --seeds ${SEED}..${LAST_SERVER} --for 1m --jobs ${JOBS})
+step(night busy sim_tls_many ${quorate_lab} sim --tls --seeds ${SEED}..${LAST_TLS} --jobs ${JOBS})
 step(night busy mutants_all scripts/dev/mutants)
 step(night busy fuzz_long scripts/dev/fuzz 240)
 step(night busy rocks_killed env QUORATE_CRASH_ROUNDS=1000 QUORATE_CRASH_FIRST=${SEED}

@@ -377,6 +377,7 @@ Result<void> load_certificates(const ServeOptions& options, ServerConfig& config
   }
   tls::TlsOptions peer = options.peer_tls;
   peer.protocols = {"quorate"};
+  peer.resumes_sessions = false;  // members stay connected
   if (options.peer_auto_tls && peer.certificate.empty()) {
     if (!peer.trusted_ca.empty() || peer.requires_client_certificate) {
       return invalid(

@@ -66,7 +66,7 @@ Owned<X509> begin_certificate(const std::string& common_name, int days, EVP_PKEY
   X509_set_version(made.get(), X509_VERSION_3);
   std::array<unsigned char, 16> serial{};
   RAND_bytes(serial.data(), serial.size());
-  serial[0] &= 0x7fU;  // serial numbers are positive
+  serial[0] = 0x40;  // so that all serial numbers are positive, and have the same length
   BIGNUM* const number = BN_bin2bn(serial.data(), serial.size(), nullptr);
   BN_to_ASN1_INTEGER(number, X509_get_serialNumber(made.get()));
   BN_free(number);
@@ -79,6 +79,11 @@ Owned<X509> begin_certificate(const std::string& common_name, int days, EVP_PKEY
   return made;
 }
 
+Owned<EVP_PKEY> create_key(const CertificateRequest& request) {
+  return Owned<EVP_PKEY>{request.uses_ed25519 ? EVP_PKEY_Q_keygen(nullptr, nullptr, "ED25519")
+                                              : EVP_EC_gen("P-256")};
+}
+
 // Permits the use by servers with these hosts, and by clients.
 void add_uses(X509* to, const std::vector<std::string>& hosts) {
   add_extension(to, nullptr, NID_key_usage, "critical,digitalSignature");
@@ -89,7 +94,8 @@ void add_uses(X509* to, const std::vector<std::string>& hosts) {
 }
 
 Result<KeyPair> finish(const Owned<X509>& made, const Owned<EVP_PKEY>& key, EVP_PKEY* signer) {
-  if (X509_sign(made.get(), signer, EVP_sha256()) == 0) {
+  const bool has_own_digest = EVP_PKEY_get_id(signer) == EVP_PKEY_ED25519;
+  if (X509_sign(made.get(), signer, has_own_digest ? nullptr : EVP_sha256()) == 0) {
     return invalid("cannot sign the certificate: " + take_openssl_error());
   }
   return KeyPair{write_pem([&](BIO* bio) { PEM_write_bio_X509(bio, made.get()); }),
@@ -140,7 +146,7 @@ Result<KeyPair> create_certificate(const KeyPair& ca, const CertificateRequest& 
   if (!issuer || !signer) {
     return invalid("the CA has no valid certificate and key: " + take_openssl_error());
   }
-  const Owned<EVP_PKEY> key{EVP_EC_gen("P-256")};
+  const Owned<EVP_PKEY> key = create_key(request);
   const Owned<X509> made = begin_certificate(request.common_name, request.days, key.get());
   X509_set_issuer_name(made.get(), X509_get_subject_name(issuer.get()));
   add_extension(made.get(), issuer.get(), NID_authority_key_identifier, "keyid");
@@ -149,7 +155,7 @@ Result<KeyPair> create_certificate(const KeyPair& ca, const CertificateRequest& 
 }
 
 Result<KeyPair> create_self_signed_certificate(const CertificateRequest& request) {
-  const Owned<EVP_PKEY> key{EVP_EC_gen("P-256")};
+  const Owned<EVP_PKEY> key = create_key(request);
   const Owned<X509> made = begin_certificate(request.common_name, request.days, key.get());
   X509_set_issuer_name(made.get(), X509_get_subject_name(made.get()));
   add_uses(made.get(), request.hosts);

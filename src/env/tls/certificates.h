@@ -19,6 +19,8 @@ struct CertificateRequest {
   std::string common_name = {};
   std::vector<std::string> hosts = {};  // host names and IP addresses
   int days = 365;                       // how long the certificate is valid
+  // Uses an Ed25519 key instead of ECDSA with P-256. Browsers do not support such keys.
+  bool uses_ed25519 = false;
 };
 
 // Creates a CA. It can only sign certificates.

@@ -285,7 +285,7 @@ Result<Credentials::Context> Credentials::create_context(const std::string& cert
   SSL_CTX_set_max_proto_version(made, options_.highest_version);
   SSL_CTX_set_options(made, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
   SSL_CTX_set_mode(made, SSL_MODE_RELEASE_BUFFERS);
-  SSL_CTX_set_num_tickets(made, 1);
+  SSL_CTX_set_num_tickets(made, options_.resumes_sessions ? 1 : 0);
   // Without this id, OpenSSL rejects resumed sessions of clients that have a certificate.
   static constexpr std::array<unsigned char, 7> kSessions{'q', 'u', 'o', 'r', 'a', 't', 'e'};
   SSL_CTX_set_session_id_context(made, kSessions.data(), kSessions.size());

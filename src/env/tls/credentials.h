@@ -40,6 +40,7 @@ struct TlsOptions {
   // names or one of the host names.
   std::vector<std::string> allowed_common_names = {};
   std::vector<std::string> allowed_hosts = {};
+  bool resumes_sessions = true;  // gives clients a ticket that shortens their next handshake
   int lowest_version = TLS1_2_VERSION;
   int highest_version = TLS1_3_VERSION;
   std::vector<std::string> cipher_suites = {};  // IANA names, as in Go; empty: OpenSSL's defaults

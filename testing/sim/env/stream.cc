@@ -317,7 +317,8 @@ void StreamEnd::deliver(StreamEnd& to, Piece piece) {
     byte = static_cast<char>(static_cast<unsigned char>(byte) ^ (1U << random.below(8)));
   }
   event_queue().hash.add((machine().index() << 8U) + other_->index());
-  event_queue().hash.add(std::string_view{piece.bytes}.substr(0, 64));
+  // The hash omits the content, because TLS encrypts it with new keys in each run.
+  event_queue().hash.add(static_cast<std::uint64_t>(micros(event_queue().now())));
   event_queue().hash.add(piece.bytes.size());
   if (piece.last) {
     to.last_piece_received_ = true;

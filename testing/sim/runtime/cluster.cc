@@ -10,6 +10,7 @@
 
 #include "testing/explorer/random_walk.h"
 #include "testing/explorer/step.h"
+#include "testing/sim/env/tls.h"
 #include "testing/sim/linearizable.h"
 #include "testing/sim/runtime/disk_faults.h"
 #include "testing/sim/runtime/registers.h"
@@ -196,6 +197,7 @@ class Run {
       options.directory = "/data";
       options.create = true;
       options.listen = {name_of_node(id), kPort};
+      options.peer_layer = setup_.uses_tls ? tls_layer() : env::StreamLayer{};
       options.core = setup_.core;
       options.log.segment_bytes = setup_.segment_bytes;
       options.snapshots.after_bytes = setup_.snapshot_after_bytes;

@@ -49,6 +49,7 @@ struct ClusterSetup {
   std::int64_t drift_ppm = 0;                 // clocks run too fast or too slow by up to this much
   std::size_t padding = 0;                    // bytes added to the values of puts
   Delays delays = {};
+  bool uses_tls = false;
 
   // If set, only the faults and requests with these numbers occur in the run.
   std::optional<std::vector<std::uint64_t>> only_faults = {};

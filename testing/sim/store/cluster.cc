@@ -88,7 +88,7 @@ class StoreRun {
  private:
   static KeyClients::Setup key_setup(const StoreSetup& setup) {
     KeyClients::Setup keys;
-    keys.pause = Duration{static_cast<std::int64_t>(20'000 + setup.seed % 4 * 40'000)};
+    keys.pause = setup.pause;
     keys.padding = setup.seed % 5 == 0 ? 300 : 0;
     return keys;
   }
@@ -99,6 +99,7 @@ class StoreRun {
     setup_.delays.apply_to(world_, machine);
     MemberSetup member{place.member, place.machine, members.all().empty(), members,
                        setup_.snapshot_after_bytes};
+    member.uses_tls = setup_.uses_tls;
     member.request_deadline += 4 * setup_.delays.round_trip();
     machine.run(
         [this, member](env::Env& env) { return Member::start(env, world_, member, shared_); });

@@ -22,10 +22,13 @@ struct StoreSetup {
   std::uint64_t seed = 1;
   std::size_t members = 3;
   Duration length = std::chrono::seconds{15};  // the time with clients and faults
+  // The average time between two requests of a client that reads and writes keys.
+  Duration pause = std::chrono::milliseconds{60};
   // The number of users besides root. 0 disables authentication.
   std::size_t users = 0;
   bool replaces_members = false;
   bool faults = true;
+  bool uses_tls = false;  // between the members
   simenv::Delays delays = {};
   std::uint64_t snapshot_after_bytes = 20'000;
   // If set, only the faults with these numbers happen.

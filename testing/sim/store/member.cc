@@ -8,6 +8,7 @@
 #include "server/cluster/cluster_version.h"
 #include "server/cluster/member_attributes.h"
 #include "server/cluster/service_context.h"
+#include "testing/sim/env/tls.h"
 
 namespace quorate::storesim {
 namespace {
@@ -140,6 +141,7 @@ Result<void> Member::open() {
   options.directory = "/data";
   options.create = true;
   options.listen = {setup_.machine, kPeerPort};
+  options.peer_layer = setup_.uses_tls ? simenv::tls_layer() : env::StreamLayer{};
   options.log.segment_bytes = setup_.segment_bytes;
   options.snapshots.after_bytes = setup_.snapshot_after_bytes;
   options.core.set_timeouts(options.core.heartbeat_interval, options.core.election_timeout);

@@ -75,6 +75,7 @@ struct MemberSetup {
   std::uint32_t segment_bytes = 256U << 10U;
   // Shorter than in a real server, so that more requests have an unknown outcome.
   Duration request_deadline = std::chrono::milliseconds{1500};
+  bool uses_tls = false;
 };
 
 class Member final : public simenv::Program, private RuntimeObserver {
