@@ -1,0 +1,288 @@
+#!/usr/bin/env python3
+"""Attacks the leader of a cluster with TLS, while a well-behaved client writes and reads.
+
+usage: abuse.py SERVER [--measure] [ATTACK...]
+
+Checks for each attack that all requests of the well-behaved client succeed, that the leader stays the leader, and that
+its memory stays bounded. The last line is `N passed, M failed`.
+
+With --measure, also prints the median latencies of the well-behaved client, divided by those without an attack.
+"""
+
+import contextlib
+import http.client
+import itertools
+import json
+import multiprocessing
+import os
+import pathlib
+import resource
+import socket
+import ssl
+import statistics
+import struct
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+
+from serving import PATIENCE, Trial, encoded, kill, members_of, until
+
+CONNECTION_MEMORY = 32 << 20
+MOST_GROWTH = 300 << 20  # of the leader's peak memory, in all attacks together
+DATA, HEADERS, PRIORITY, RST_STREAM, SETTINGS, PING, WINDOW_UPDATE, CONTINUATION = 0, 1, 2, 3, 4, 6, 8, 9
+END_STREAM, END_HEADERS = 1, 4
+
+
+def frame(kind, flags, stream, payload=b""):
+    return struct.pack(">I", len(payload))[1:] + struct.pack(">BBI", kind, flags, stream) + payload
+
+
+def head(method, path, *more):
+    fields = [(":method", method), (":scheme", "https"), (":path", path), *more]
+    return b"".join(bytes([0, len(name)]) + name.encode() + bytes([len(value)]) + value.encode() for name, value in fields)
+
+
+def call(method):
+    return head("POST", "/etcdserverpb.KV/" + method, ("content-type", "application/grpc"))
+
+
+def streams():
+    return itertools.count(1, 2)
+
+
+# ---- Attacks with HTTP/2. Each function yields the bytes that one connection sends after its preface.
+
+def rapid_reset():
+    start = call("Range")
+    for stream in streams():
+        yield frame(HEADERS, END_HEADERS, stream, start) + frame(RST_STREAM, 0, stream, b"\0\0\0\x08")
+
+
+def continuation_flood():
+    yield frame(HEADERS, 0, 1, call("Range"))
+    yield from itertools.repeat(frame(CONTINUATION, 0, 1, b"\0\1a\1b"))
+
+
+def settings_flood():
+    return itertools.repeat(frame(SETTINGS, 0, 0))
+
+
+def ping_flood():
+    return itertools.repeat(frame(PING, 0, 0, bytes(8)))
+
+
+def empty_frames():
+    yield frame(HEADERS, END_HEADERS, 1, call("Range"))
+    yield from itertools.repeat(frame(DATA, 0, 1))
+
+
+def priority_flood():
+    for stream in streams():
+        yield frame(PRIORITY, 0, stream, struct.pack(">IB", stream + 2, 1))
+
+
+def oversized_headers():
+    """Each request has 60 KB of headers, which header compression reduces to a few bytes."""
+    start = call("Range")
+    yield frame(HEADERS, END_HEADERS, 1, start + b"\x40\1a\x7f\xa1\x1e" + b"x" * 4000)
+    for stream in itertools.count(3, 2):
+        yield frame(HEADERS, END_HEADERS, stream, start + b"\xbe" * 15)
+
+
+def slow_writers():
+    """Each request sends 160 KB of a message of 1 MB."""
+    for stream in streams():
+        yield frame(HEADERS, END_HEADERS, stream, call("Put")) + frame(DATA, 0, stream, b"\0\0\x10\0\0")
+        yield from itertools.repeat(frame(DATA, 0, stream, bytes(16000)), 10)
+
+
+def slow_readers():
+    """The client requests pages, but its flow-control window has no room for them."""
+    yield frame(SETTINGS, 0, 0, struct.pack(">HI", 4, 0))
+    for stream in streams():
+        yield frame(HEADERS, END_HEADERS | END_STREAM, stream, head("GET", "/metrics"))
+
+
+class Attacker:
+    """Runs an attack in another process."""
+
+    def __init__(self, port, folder):
+        self.port, self.folder = port, folder
+        self.tls = ssl.create_default_context(cafile=folder / "ca.pem")
+        self.tls.set_alpn_protocols(["h2"])
+        self.effective = multiprocessing.Event()  # the attack has reached its full strength, or the server has stopped it
+
+    def connect(self):
+        return socket.create_connection(("127.0.0.1", self.port))
+
+    def flood(self, attack, must_be_closed):
+        """Sends the frames of an attack over 20 connections, and opens them again when the server closes them."""
+        frames = attack()
+        data = bytearray(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, 0, 0))
+        while len(data) < 3_000_000:  # less than the flow-control window of a connection
+            data += next(frames)
+
+        def send():
+            while True:
+                with contextlib.suppress(OSError), self.tls.wrap_socket(self.connect(), server_hostname="127.0.0.1") as to:
+                    to.sendall(data[:100_000])
+                    if not must_be_closed:
+                        self.effective.set()
+                    to.sendall(data[100_000:])
+                    while to.recv(65536):
+                        pass
+                self.effective.set()
+
+        for _ in range(20):
+            threading.Thread(target=send).start()
+
+    def half_open_handshakes(self):
+        hello = ssl.MemoryBIO()
+        with contextlib.suppress(ssl.SSLWantReadError):
+            self.tls.wrap_bio(ssl.MemoryBIO(), hello, server_hostname="127.0.0.1").do_handshake()
+        hello, connections = hello.read(), []
+        for _ in range(10_000):
+            connections.append(self.connect())
+            connections[-1].sendall(hello)
+        self.effective.set()
+        threading.Event().wait()
+
+    def tls_garbage(self):
+        for count in itertools.count():
+            with contextlib.suppress(OSError), self.connect() as to:
+                to.sendall(b"\x16\3\1" + os.urandom(2000))
+                to.recv(100)
+            if count == 300:
+                self.effective.set()
+
+    def many_calls(self, method, message):
+        """Keeps 5,000 calls running over 200 connections."""
+        (self.folder / "body").write_bytes(struct.pack(">BI", 0, len(message)) + message)
+        with subprocess.Popen(["setpriv", "--pdeathsig", "KILL", "h2load", "-c200", "-m25", "-D600", "-d", self.folder / "body",
+                               "-H", "content-type: application/grpc", f"https://127.0.0.1:{self.port}/etcdserverpb.KV/{method}"],
+                              stdout=subprocess.PIPE, text=True) as load:
+            if any("Application protocol" in line for line in load.stdout):
+                self.effective.set()
+            load.wait()
+
+    @contextlib.contextmanager
+    def running(self, attack):
+        def run():
+            os.nice(19)  # a real attacker has its own machine
+            attack(self)
+
+        self.effective.clear()
+        process = multiprocessing.Process(target=run)
+        process.start()
+        try:
+            yield
+        finally:
+            process.kill()
+            process.join()
+
+
+def flood_of(attack, must_be_closed=True):
+    return attack.__name__, lambda attacker: attacker.flood(attack, must_be_closed)
+
+
+ATTACKS = dict([
+    *map(flood_of, [continuation_flood, ping_flood, oversized_headers, slow_writers, slow_readers]),
+    *(flood_of(each, must_be_closed=False) for each in [rapid_reset, settings_flood, empty_frames, priority_flood]),
+    ("half_open_handshakes", Attacker.half_open_handshakes),
+    ("tls_garbage", Attacker.tls_garbage),
+    ("many_puts", lambda attacker: attacker.many_calls("Put", b"\x0a\1x\x12\x64" + b"v" * 100)),
+    ("many_reads", lambda attacker: attacker.many_calls("Range", b"\x0a\1x")),
+])
+
+
+class Client:
+    """The well-behaved client, which has another IP address than the attacker."""
+
+    def __init__(self, port, folder):
+        self.connection = http.client.HTTPSConnection("127.0.0.1", port, timeout=PATIENCE, source_address=("127.0.0.2", 0),
+                                                      context=ssl.create_default_context(cafile=folder / "ca.pem"))
+
+    def ask(self, path, request):
+        self.connection.request("POST", "/v3/" + path, json.dumps(request).encode())
+        response = self.connection.getresponse()
+        answer = json.load(response)
+        assert response.status == 200, answer
+        return answer
+
+    def status(self):
+        answer = self.ask("maintenance/status", {})
+        return answer.get("leader") == answer["header"]["member_id"], answer["raftTerm"]
+
+    def latencies(self, count):
+        """Opens a new connection, and returns the median latencies of puts and of reads."""
+        self.connection.close()
+        times = {"kv/put": [], "kv/range": []}
+        for _, (path, took) in itertools.product(range(count), times.items()):
+            begun = time.monotonic()
+            self.ask(path, {"key": encoded("k")})
+            took.append(time.monotonic() - begun)
+        return [statistics.median(took) for took in times.values()]
+
+
+def peak_memory(member):
+    status = pathlib.Path(f"/proc/{member.process.pid}/status").read_text()
+    return int(status.partition("VmHWM:")[2].split()[0]) << 10
+
+
+def check_attacks(trial, leader, folder, names, measures):
+    client, attacker = Client(leader.client, folder), Attacker(leader.client, folder)
+    count = 1000 if measures else 30
+    status, memory = client.status(), peak_memory(leader)
+    normal = client.latencies(count)
+    if measures:
+        print(f"without an attack: put {normal[0] * 1e3:.2f} ms, read {normal[1] * 1e3:.2f} ms\n\n{'attack':24}  put  read")
+    for name in names:
+        with attacker.running(ATTACKS[name]):
+            trial.check(f"{name} has an effect", until(lambda: client.latencies(1) and attacker.effective.is_set()))
+            put, read = client.latencies(count)
+        trial.check(f"the leader stays the leader during {name}", client.status() == status)
+        growth = peak_memory(leader) - memory
+        trial.check(f"the memory is bounded during {name}", growth < MOST_GROWTH, f": {growth >> 20} MiB more")
+        if measures:
+            print(f"{name:24} {put / normal[0]:4.1f}  {read / normal[1]:4.1f}", flush=True)
+
+
+def check_renegotiation(trial, member):
+    with subprocess.Popen(["openssl", "s_client", "-tls1_2", "-connect", f"127.0.0.1:{member.client}"], text=True,
+                          stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as client:
+        print("R", file=client.stdin, flush=True)
+        trial.check("the server refuses a renegotiation", "no renegotiation" in client.stderr.read())
+
+
+def main():
+    server = str(pathlib.Path(sys.argv[1]).resolve())
+    names = [word for word in sys.argv[2:] if word != "--measure"] or list(ATTACKS)
+    if unknown := set(names) - set(ATTACKS):
+        sys.exit(f"there is no attack {', '.join(unknown)}; there are {', '.join(ATTACKS)}")
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    with tempfile.TemporaryDirectory(dir="/var/tmp") as name:
+        folder = pathlib.Path(name)
+        subprocess.run([server, "cert", "create", "member", "--host", "127.0.0.1", "--dir", folder], check=True,
+                       capture_output=True)
+        members = members_of(server, folder, ["m1", "m2", "m3"])
+        trial = Trial(members)
+        try:
+            for member in members:
+                member.command = [word.replace(f"http://127.0.0.1:{member.client}", f"https://127.0.0.1:{member.client}")
+                                  for word in member.command]
+                member.command += ["--cert-file", f"{folder}/member.pem", "--key-file", f"{folder}/member.key",
+                                   "--max-connection-memory", str(CONNECTION_MEMORY)]
+            ready = [member.start() for member in members]
+            until(lambda: all(each() for each in ready))
+            leader = until(lambda: next((each for each in members if Client(each.client, folder).status()[0]), None))
+            check_attacks(trial, leader, folder, names, "--measure" in sys.argv)
+            check_renegotiation(trial, leader)
+        finally:
+            kill(members)
+        return trial.close()
+
+
+if __name__ == "__main__":
+    sys.exit(main())
