@@ -41,7 +41,7 @@ quorate_module(env/tls DEPS env base LINK ssl crypto)
 quorate_module(wal DEPS wire raft env base)
 quorate_module(transport DEPS wire raft env base)
 quorate_module(runtime DEPS raft wal transport wire env base)
-quorate_module(library THREADS DEPS wire env/tls env/posix env base runtime raft)
+quorate_module(library THREADS DEPS wire transport env/tls env/posix env base runtime raft)
 
 if(NOT QUORATE_FUZZ)  # the fuzz targets have a precompiled header, which needs the same flags for all code
   quorate_library()

@@ -42,6 +42,12 @@ struct NodeEvent {
     kInternalError,  // a bug in Quorate: this node no longer takes part in the group
     kDiverged,       // the state machines of this node and of `node` have different states
     kNote,           // other information for an operator
+    // This node leads in `term`, and has applied all entries of earlier leaders. Work that only the
+    // leader may do can begin now. The next event kRole ends this state.
+    kLeaderReady,
+    kMembers,    // another list of members is in effect; Group::status() returns it
+    kQuiescent,  // the group is idle, and sends no heartbeats (NodeOptions::quiesce_after)
+    kAwake,      // the group is no longer quiescent
   };
   Kind kind = Kind::kNote;
   GroupId group;  // 0 if the event is about the whole node
@@ -55,5 +61,7 @@ struct NodeEvent {
   std::string text;  // a description for people; never empty
 };
 QUORATE_API const char* describe(NodeEvent::Kind kind);
+// Returns a line for a log, such as `group 1: leader: n2 leads in term 3`.
+QUORATE_API std::string describe(const NodeEvent& event);
 
 }  // namespace quorate

@@ -54,7 +54,7 @@ class QUORATE_API MemoryMachine : public StateMachine {
 
   Result<std::string> open() final;
   Result<void> apply(std::span<const Command> batch, std::string_view position,
-                     std::vector<Result<std::string>>& results) final;
+                     std::vector<Result<std::string>>& results) override;
   Result<FinishSnapshot> snapshot(const std::string& folder) final;
   Result<void> restore(const std::string& folder, std::string_view position) final;
   std::uint64_t hash() override;  // a hash of the bytes of save()

@@ -20,13 +20,14 @@
 
 #include <cstddef>
 #include <functional>
-#include <future>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "quorate/event.h"
 #include "quorate/export.h"
+#include "quorate/future.h"
 #include "quorate/group.h"
 #include "quorate/group_status.h"
 #include "quorate/options.h"
@@ -44,6 +45,19 @@ class NodeImplementation;
 struct HeaderLayout {
   Version version;
   std::size_t options_size = 0;
+};
+
+// One sample of a metric. docs/slow.md explains the metrics.
+struct MetricValue {
+  std::string name;
+  std::map<std::string, std::string> labels;
+  double value = 0;
+};
+
+// The members that remove a group (Node::remove).
+enum class Removal : std::uint8_t {
+  kThisNode,    // the group continues without this node
+  kAllMembers,  // the group ends: the program removes it from all its members
 };
 
 class QUORATE_API Node {
@@ -87,22 +101,30 @@ class QUORATE_API Node {
   // Returns a handle for a group. Requests to a group that is not on this node are refused.
   [[nodiscard]] Group group(GroupId id = kFirstGroup) const;
 
-  // ---- More groups
+  // ---- More groups. Future::then() passes the outcome to a callback.
 
   // Creates a group with these members as voters. Call this function on each member, with the same
   // list. The group is durable when the outcome is done. Requires: the group has never existed. The
   // library cannot check this.
-  [[nodiscard]] std::future<Outcome> create(GroupId group, const std::vector<Member>& members);
+  Future<Outcome> create(GroupId group, const std::vector<Member>& members);
   // Prepares this node to join an existing group. After this, the program must call Group::add() at
   // the leader of the group.
-  [[nodiscard]] std::future<Outcome> join(GroupId group);
+  Future<Outcome> join(GroupId group);
+  // Removes a group from this node: destroys its state machine, and deletes its log and snapshots.
+  // After this, the program deletes the files of the state machine, and removes the group from
+  // NodeOptions::groups. With Removal::kThisNode, the request is refused while this node is a voter
+  // of the group, because the other members rely on its votes and entries: first call
+  // Group::remove() at the leader. After Removal::kAllMembers, never use the id of the group again.
+  Future<Outcome> remove(GroupId group, Removal removal = Removal::kThisNode);
 
-  // ---- Status. Both functions return an error within a callback, or if the node is closed.
+  // ---- Status. These functions return an error if the node is closed.
 
   // Returns the status of all groups on this node, ordered by id.
-  [[nodiscard]] std::future<Result<std::vector<GroupStatus>>> status() const;
+  Future<Result<std::vector<GroupStatus>>> status() const;
   // Returns counters, gauges and latencies in Prometheus' text format.
-  [[nodiscard]] std::future<Result<std::string>> metrics() const;
+  Future<Result<std::string>> metrics() const;
+  // Returns the same metrics as numbers.
+  Future<Result<std::vector<MetricValue>>> metric_values() const;
 
   // Stops the node: transfers leadership if possible, answers all pending requests, and closes the
   // directory. The transfer takes half a second at most. All later requests are refused. Returns an

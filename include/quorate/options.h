@@ -6,11 +6,15 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <vector>
 
 #include "quorate/event.h"
+#include "quorate/export.h"
+#include "quorate/result.h"
 #include "quorate/types.h"
 
 namespace quorate {
@@ -20,6 +24,12 @@ namespace quorate {
 struct Member {
   NodeId id;
   std::string address;
+  // Any data of the program, such as a zone or the address of its own RPC server. All members can
+  // read it in GroupStatus::members. Group::change() replaces it.
+  std::string data = {};
+  // If a voter with a higher priority than the leader has caught up, the leader transfers the
+  // leadership to this voter.
+  std::int32_t priority = 0;
 };
 
 // The group that every node has by default.
@@ -57,6 +67,36 @@ struct TlsFiles {
   std::string trusted_ca = {};  // the CAs that have signed the certificates of the other nodes
 };
 
+// Options in which one group differs from the other groups of a node. The fields of NodeOptions
+// with the same names describe them, and are their defaults.
+struct GroupOptions {
+  std::optional<std::chrono::milliseconds> heartbeat_interval = {};
+  std::optional<std::chrono::milliseconds> election_timeout = {};
+  std::optional<std::chrono::milliseconds> quiesce_after = {};
+  std::optional<std::uint64_t> snapshot_after_bytes = {};
+};
+
+// Conditions for one command or read.
+struct RequestOptions {
+  // The request ends after this time at the latest. Then the fate of a command is unknown, and a
+  // read is refused. This option replaces NodeOptions::request_deadline.
+  std::optional<std::chrono::milliseconds> deadline = {};
+  // A stop of this token ends the request at once, in the same way as the deadline.
+  std::stop_token cancel = {};
+  // If this is not 0, the request is refused unless this node leads in this term. With the term of
+  // the event NodeEvent::kLeaderReady, no command of another leader can come between the requests.
+  Term term = {};
+
+  // ---- Only for reads with ReadKind::kLocal
+
+  // The read waits until this node has applied this entry. With the position of an earlier command,
+  // a client reads its own write at any member.
+  Index min_index = {};
+  // The read sees every write that was acknowledged at least this long ago. The node asks the
+  // leader only if its last such read is older than this time.
+  std::optional<std::chrono::milliseconds> max_staleness = {};
+};
+
 // The configuration of a node.
 struct NodeOptions {
   // The directory for the node's data. No other process may use it at the same time. The first
@@ -85,6 +125,14 @@ struct NodeOptions {
   // Set them on all nodes of a cluster, or on none. Without them, every program that can reach the
   // port of a node can read and change its data.
   TlsFiles tls = {};
+  // The address at which the node listens for clients of typed state machines (client.h), such as
+  // `0.0.0.0:5001`. By default, there is no such port.
+  std::string client_address = {};
+  // Like `tls`, for the client port. Use another CA, or else each client can act as a node.
+  TlsFiles client_tls = {};
+  // Makes this node a witness: it votes and acknowledges entries, but stores no commands, has no
+  // state machine, and never leads (docs/membership.md). The first start decides this for good.
+  bool witness = false;
   // The groups that this node creates at its first start, or joins with Start::kJoin.
   // Node::create() creates more groups.
   std::vector<GroupId> groups = {kFirstGroup};
@@ -140,8 +188,20 @@ struct NodeOptions {
   // The maximum number of pending requests. Further requests are refused as Refusal::kBusy.
   std::size_t max_waiting_requests = 65536;
 
+  // Options for single groups, also for those that Node::create() creates later.
+  std::map<GroupId, GroupOptions> group_options = {};
+
   // Receives all events. Several threads may call it at the same time. It must not block.
   std::function<void(const NodeEvent&)> on_event = {};
 };
+
+// Returns the options for a command line of this form, or an error that explains the form:
+//
+//     PROGRAM DIRECTORY ADDRESS [--new] [--clients ADDRESS] [--tls FOLDER NAME] MEMBER...
+//
+// The members are addresses, and get the ids 1, 2, 3 and so on. `--new` stands for
+// Start::kNewCluster. `--tls` uses the files that `quorate cert create NAME --dir FOLDER` has
+// created. The node forwards commands to the leader.
+QUORATE_API Result<NodeOptions> options_from_arguments(int count, const char* const* arguments);
 
 }  // namespace quorate

@@ -49,6 +49,8 @@ class [[nodiscard]] Result {
     expect_value();
     return *std::get_if<T>(&state_);
   }
+  T* operator->() { return &value(); }
+  const T* operator->() const { return &value(); }
   [[nodiscard]] const Error& error() const {
     if (ok()) {
       fail_result("it succeeded, and has no error");

@@ -53,6 +53,9 @@ class QUORATE_API Sessions {
   // Returns the result of the command. Calls `run` only if the command was not executed before and
   // is not refused.
   std::string execute(std::string_view command, const Run& run);
+  // Like execute(), but the lifetimes of sessions are microseconds instead of numbers of commands.
+  // `now` must be the same on all members.
+  std::string execute(std::string_view command, Timestamp now, const Run& run);
   // Returns the table as bytes: about 20 bytes for each open session, and the results that its
   // client has not confirmed yet.
   [[nodiscard]] std::string save() const;

@@ -14,6 +14,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <span>
 #include <stdexcept>
 #include <string>
@@ -22,6 +23,7 @@
 
 #include "quorate/export.h"
 #include "quorate/result.h"
+#include "quorate/time.h"
 #include "quorate/types.h"
 
 namespace quorate {
@@ -96,6 +98,10 @@ class QUORATE_API StateMachine {
   // call does only what must happen before the next command. By default, it returns an empty
   // function, and the node calls hash() instead.
   virtual FinishHash begin_hash() { return {}; }
+
+  // Internal, for typed state machines (typed.h): returns the time on the leader's clock at which
+  // the next timer expires. The leader then appends a command that contains only this time.
+  [[nodiscard]] virtual std::optional<Timestamp> next_timer() const { return std::nullopt; }
 
   // Returns the state machine that queries receive. A wrapper returns the state machine inside it.
   [[nodiscard]] virtual const StateMachine& query_target() const { return *this; }

@@ -25,6 +25,9 @@ using Instant = LogicalClock::time_point;
 // Later than every other point in time.
 inline constexpr Instant kNever = Instant::max();
 
+// A date and a time of day, in microseconds since 1970. The leader writes it into typed commands.
+using Timestamp = std::chrono::sys_time<Duration>;
+
 // Converts between a point in time and the microseconds since the origin of the program's clock.
 constexpr std::int64_t micros(Instant at) { return at.time_since_epoch().count(); }
 constexpr Instant instant(std::int64_t micros) { return Instant{Duration{micros}}; }

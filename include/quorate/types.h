@@ -5,6 +5,7 @@
 #include <compare>
 #include <cstddef>
 #include <cstdint>
+#include <iosfwd>
 #include <string>
 
 #include "quorate/export.h"
@@ -46,14 +47,15 @@ class Identifier {
   std::uint64_t value_ = 0;
 };
 
-// A hash function for unordered containers. Do not iterate over such a container, because its order
-// is not deterministic.
-struct IdHash {
-  template <class Tag>
-  std::size_t operator()(Identifier<Tag> id) const {
-    return static_cast<std::size_t>(id.value() * 0x9e3779b97f4a7c15U);
-  }
-};
+// Prints the number. quorate/fmt.h does the same for the library fmt.
+template <class Char, class Traits, class Tag>
+auto& operator<<(std::basic_ostream<Char, Traits>& out, Ordinal<Tag> number) {
+  return out << number.value();
+}
+template <class Char, class Traits, class Tag>
+auto& operator<<(std::basic_ostream<Char, Traits>& out, Identifier<Tag> id) {
+  return out << id.value();
+}
 
 // A Raft term. 0 is before the first election.
 using Term = Ordinal<struct TermTag>;
@@ -93,3 +95,13 @@ QUORATE_API std::string describe(const LogPosition& position);
 using RequestId = Identifier<struct RequestTag>;
 
 }  // namespace quorate
+
+// Hash functions for unordered containers.
+template <class Tag>
+struct std::hash<quorate::Ordinal<Tag>> {
+  std::size_t operator()(quorate::Ordinal<Tag> number) const noexcept { return number.value(); }
+};
+template <class Tag>
+struct std::hash<quorate::Identifier<Tag>> {
+  std::size_t operator()(quorate::Identifier<Tag> id) const noexcept { return id.value(); }
+};

@@ -23,6 +23,8 @@ class Env {
   virtual Files& files() = 0;
   // Returns a monotonic time that also advances while the machine is suspended.
   [[nodiscard]] virtual Instant now() = 0;
+  // Returns the date and the time of day. This clock can jump in both directions.
+  [[nodiscard]] virtual Timestamp wall_clock() { return Timestamp{now().time_since_epoch()}; }
   // Returns an unpredictable number, for identities and seeds.
   [[nodiscard]] virtual std::uint64_t random() = 0;
   // Starts an actor that never blocks. On a real machine, all such actors of an environment share

@@ -178,7 +178,7 @@ Result<NodeOptions> node_options(const quorate_node_config& config) {
 
 namespace {
 
-static_assert(static_cast<std::uint32_t>(NodeEvent::Kind::kNote) + 1 == QUORATE_EVENT_NOTE);
+static_assert(static_cast<std::uint32_t>(NodeEvent::Kind::kAwake) + 1 == QUORATE_EVENT_AWAKE);
 static_assert(static_cast<std::uint32_t>(NodeEvent::Kind::kFenced) + 1 == QUORATE_EVENT_FENCED);
 static_assert(static_cast<std::uint32_t>(Role::kLeader) + 1 == QUORATE_LEADER);
 static_assert(static_cast<std::uint32_t>(Health::kInternalError) == QUORATE_HEALTH_INTERNAL_ERROR);

@@ -17,8 +17,8 @@
 namespace quorate::conformance {
 namespace {
 
-using testing::Contains;
-using testing::IsEmpty;
+using ::testing::Contains;
+using ::testing::IsEmpty;
 
 std::vector<std::string> names_of(const std::vector<Failure>& failures) {
   std::vector<std::string> names;

@@ -25,9 +25,11 @@ std::optional<Kind> kind_of(StateChange what) {
       return Kind::kSnapshotInstalled;
     case StateChange::kRemoved:
       return Kind::kRemoved;
-    case StateChange::kTruncated:
     case StateChange::kBecameQuiescent:
+      return Kind::kQuiescent;
     case StateChange::kWokeUp:
+      return Kind::kAwake;
+    case StateChange::kTruncated:
       return std::nullopt;
   }
   return std::nullopt;
@@ -122,6 +124,17 @@ void EventPublisher::on_leader_change(GroupId group, NodeId leader, Term term) {
   on_event(event);
 }
 
+void EventPublisher::on_leader_ready(GroupId group, Term term) {
+  NodeEvent event;
+  event.kind = Kind::kLeaderReady;
+  event.group = group;
+  event.role = Role::kLeader;
+  event.term = term;
+  event.text = "this node leads in term " + std::to_string(term.value()) +
+               ", and has applied all earlier entries";
+  on_event(event);
+}
+
 void EventPublisher::note(const std::string& text) {
   NodeEvent event;
   event.text = text;
@@ -194,8 +207,21 @@ const char* describe(NodeEvent::Kind kind) {
       return "diverged";
     case Kind::kNote:
       return "note";
+    case Kind::kLeaderReady:
+      return "leader_ready";
+    case Kind::kMembers:
+      return "members";
+    case Kind::kQuiescent:
+      return "quiescent";
+    case Kind::kAwake:
+      return "awake";
   }
   return "?";
+}
+
+std::string describe(const NodeEvent& event) {
+  return (event.group == GroupId{} ? "" : describe(event.group) + ": ") + describe(event.kind) +
+         ": " + event.text;
 }
 
 }  // namespace quorate

@@ -28,7 +28,7 @@ class EventPublisher final : public RuntimeObserver {
   enum class RequestKind : std::uint8_t { kCommand, kRead, kOther };
   static constexpr std::size_t kRequestKinds = 3;
   static constexpr std::size_t kFates = 4;
-  static constexpr std::size_t kEvents = 16;
+  static constexpr std::size_t kEvents = 20;
 
   struct TimedRequest {
     RequestKind what = RequestKind::kOther;
@@ -86,6 +86,7 @@ class EventPublisher final : public RuntimeObserver {
   void note(const std::string& text) override;
   void on_event(const NodeEvent& event) override;
   void on_leader_change(GroupId group, NodeId leader, Term term) override;
+  void on_leader_ready(GroupId group, Term term) override;
   void on_hash(GroupId group, Index applied, std::uint64_t hash) override;
   void on_sync(Duration took, std::uint64_t /*written*/, const Bytes* /*first*/) override {
     const std::scoped_lock lock{mutex_};

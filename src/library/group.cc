@@ -105,7 +105,7 @@ Result<Configuration> configuration_of(const MembershipTarget& wanted, const Con
   return target;
 }
 
-void change_members(NodeImplementation& node, GroupId group, Done done,
+void change_members(NodeImplementation& node, GroupId group, Done&& done,
                     const ReviseConfiguration& revise) {
   node.request(RequestKind::kOther, std::move(done), [&](Runtime& runtime, Done answer) {
     runtime.change(group, revise, std::move(answer));
@@ -114,40 +114,32 @@ void change_members(NodeImplementation& node, GroupId group, Done done,
 
 }  // namespace
 
-// Refuses a command that does not fit into a frame, because the leader could never replicate it.
-// Copies the command first: if there is no memory for the copy, throws and does not call `done`.
-void Group::propose(std::string_view command, Done done) const {
-  const bool fits = command.size() <= kMaxCommandBytes;
-  const Bytes copy = fits ? Bytes::copy_of(command) : Bytes{};
-  node_->request(RequestKind::kCommand, std::move(done), [&](Runtime& runtime, Done answer) {
-    if (!fits) {
-      return answer(refused(Refusal::kInvalid, "command: " + std::to_string(command.size()) +
-                                                   " bytes; at most " +
-                                                   std::to_string(kMaxCommandBytes)));
-    }
-    runtime.propose(id_, copy, node_->route(), without_machine(std::move(answer)));
-  });
+void Group::submit(std::string_view command, bool is_timed, const RequestOptions& options,
+                   Callback<Outcome>&& done) const {
+  node_->propose(id_, command, node_->route(), is_timed, options, std::move(done));
 }
 
-void Group::read(ReadKind kind, Query query) const { node_->read(id_, kind, std::move(query)); }
+void Group::read(ReadKind kind, Query query, const RequestOptions& options) const {
+  node_->read(id_, kind, node_->route(), options, std::move(query));
+}
 
 // ---- Members
 
-void Group::add(Member member, Done done) const {
+void Group::add(Member member, Callback<Outcome> done) const {
   change_members(*node_, id_, std::move(done),
                  [member = std::move(member)](const Configuration& now) {
                    return with_learner(now, member, true);
                  });
 }
 
-void Group::add_learner(Member member, Done done) const {
+void Group::add_learner(Member member, Callback<Outcome> done) const {
   change_members(*node_, id_, std::move(done),
                  [member = std::move(member)](const Configuration& now) {
                    return with_learner(now, member, false);
                  });
 }
 
-void Group::promote(NodeId learner, Done done) const {
+void Group::promote(NodeId learner, Callback<Outcome> done) const {
   node_->request(RequestKind::kOther, std::move(done), [&](Runtime& runtime, Done answer) {
     runtime.status(id_, [&runtime, id = id_, learner,
                          answer = std::move(answer)](const Result<Status>& status) {
@@ -162,12 +154,12 @@ void Group::promote(NodeId learner, Done done) const {
   });
 }
 
-void Group::remove(NodeId member, Done done) const {
+void Group::remove(NodeId member, Callback<Outcome> done) const {
   change_members(*node_, id_, std::move(done),
                  [member](const Configuration& now) { return without(now, member); });
 }
 
-void Group::change(MembershipTarget target, Done done) const {
+void Group::change(MembershipTarget target, Callback<Outcome> done) const {
   change_members(*node_, id_, std::move(done),
                  [target = std::move(target)](const Configuration& now) {
                    return configuration_of(target, now);
@@ -176,24 +168,24 @@ void Group::change(MembershipTarget target, Done done) const {
 
 // ---- Other requests
 
-void Group::transfer(NodeId target, Done done) const {
+void Group::transfer(NodeId target, Callback<Outcome> done) const {
   node_->request(RequestKind::kOther, std::move(done), [&](Runtime& runtime, Done answer) {
     runtime.transfer(id_, target, std::move(answer));
   });
 }
 
-void Group::skip_failed_command(Index index, Done done) const {
+void Group::skip_failed_command(Index index, Callback<Outcome> done) const {
   node_->request(RequestKind::kOther, std::move(done), [&](Runtime& runtime, Done answer) {
     runtime.skip_failed_command(id_, index, std::move(answer));
   });
 }
 
-void Group::snapshot(Done done) const {
+void Group::snapshot(Callback<Outcome> done) const {
   node_->request(RequestKind::kOther, std::move(done),
                  [&](Runtime& runtime, Done answer) { runtime.snapshot(id_, std::move(answer)); });
 }
 
-void Group::status(std::function<void(Result<GroupStatus>)> done) const {
+void Group::status(Callback<Result<GroupStatus>> done) const {
   const auto told = std::make_shared<Result<GroupStatus>>(
       Error{ErrorCode::kNotFound, describe(id_) + ": the node was closed"});
   node_->request(
@@ -211,23 +203,21 @@ void Group::status(std::function<void(Result<GroupStatus>)> done) const {
       });
 }
 
-std::future<Result<GroupStatus>> Group::status() const {
-  const auto promise = std::make_shared<std::promise<Result<GroupStatus>>>();
-  if (const auto refusal = detail::refused_in_callback()) {
-    promise->set_value(invalid(refusal->detail));
-    return promise->get_future();
-  }
-  status([promise](Result<GroupStatus> status) { promise->set_value(std::move(status)); });
-  return promise->get_future();
+void Group::set_options(GroupOptions options, Callback<Outcome> done) const {
+  node_->request(RequestKind::kOther, std::move(done), [&](Runtime& runtime, Done answer) {
+    const auto valid = check_group_options(options);
+    valid ? runtime.set_options(id_, options, std::move(answer))
+          : answer(refused(Refusal::kInvalid, valid.error().message));
+  });
 }
 
-std::optional<Outcome> detail::refused_in_callback() {
+std::optional<Outcome> detail::cannot_wait() {
   if (!UserCallbackScope::is_active()) {
     return std::nullopt;
   }
-  return refused(Refusal::kInvalid,
-                 "a callback or a state machine of a node cannot wait for a future; use the form "
-                 "that calls back, or another thread");
+  return unknown(
+      "a callback or a state machine of a node cannot wait for a future; use then(), co_await, or "
+      "another thread");
 }
 
 Outcome detail::query_failed(std::string detail) {

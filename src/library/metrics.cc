@@ -1,7 +1,9 @@
 #include "library/metrics.h"
 
 #include <array>
+#include <charconv>
 #include <functional>
+#include <sstream>
 #include <utility>
 
 #include "base/prometheus_writer.h"
@@ -120,6 +122,29 @@ std::string metrics_text(NodeId node, const EventPublisher& publisher,
     }
   }
   return text.take();
+}
+
+// Each sample is a line such as `name{node="1",kind="read"} 7`. No label contains a quote.
+std::vector<MetricValue> parse_metrics(const std::string& text) {
+  std::vector<MetricValue> values;
+  std::istringstream lines{text};
+  for (std::string line; std::getline(lines, line);) {
+    if (line.starts_with('#')) {
+      continue;
+    }
+    MetricValue& sample = values.emplace_back();
+    std::size_t at = line.find('{');
+    sample.name = line.substr(0, at);
+    while (line[at] != '}') {
+      const std::size_t equals = line.find('=', at);
+      const std::size_t end = line.find('"', equals + 2);
+      sample.labels[line.substr(at + 1, equals - at - 1)] =
+          line.substr(equals + 2, end - equals - 2);
+      at = end + 1;
+    }
+    std::from_chars(line.data() + at + 2, line.data() + line.size(), sample.value);
+  }
+  return values;
 }
 
 }  // namespace quorate

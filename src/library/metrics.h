@@ -6,10 +6,14 @@
 
 #include "library/event_publisher.h"
 #include "quorate/group_status.h"
+#include "quorate/node.h"
 
 namespace quorate {
 
 std::string metrics_text(NodeId node, const EventPublisher& publisher,
                          const std::vector<GroupStatus>& groups);
+
+// Returns the samples in a result of metrics_text().
+std::vector<MetricValue> parse_metrics(const std::string& text);
 
 }  // namespace quorate

@@ -14,29 +14,18 @@
 namespace quorate {
 namespace {
 
-std::future<Outcome> ready_future(Outcome outcome) {
-  std::promise<Outcome> promise;
-  promise.set_value(std::move(outcome));
-  return promise.get_future();
-}
-
-// Returns a future of the value that `look` finds. If a callback of the node calls this function,
-// the future contains an error, because waiting would block the node.
-template <class Value, class Look>
-std::future<Result<Value>> future_or_refusal(Look look) {
-  const auto promise = std::make_shared<std::promise<Result<Value>>>();
-  if (const auto refusal = detail::refused_in_callback()) {
-    promise->set_value(invalid(refusal->detail));
-  } else {
-    look([promise](Result<Value> value) { promise->set_value(std::move(value)); });
-  }
-  return promise->get_future();
-}
-
 // Returns `node`, or a closed node if the Node object was moved from.
 const std::shared_ptr<NodeImplementation>& node_or_closed(
     const std::shared_ptr<NodeImplementation>& node) {
   return node != nullptr ? node : NodeImplementation::closed_one();
+}
+
+// Returns the future of a request. `ask` receives the runtime, and the callback for the answer.
+template <class Ask>
+Future<Outcome> future_of_request(const std::shared_ptr<NodeImplementation>& node, Ask ask) {
+  return Future<Outcome>::of([&](auto done) {
+    node_or_closed(node)->request(EventPublisher::RequestKind::kOther, std::move(done), ask);
+  });
 }
 
 // Closes the node in a new thread, because a thread of the node cannot wait for its own end.
@@ -101,40 +90,51 @@ NodeId Node::id() const { return node_or_closed(implementation_)->id(); }
 
 Group Node::group(GroupId id) const { return Group{node_or_closed(implementation_), id}; }
 
-std::future<Outcome> Node::create(GroupId group, const std::vector<Member>& members) {
-  const auto locations = locations_of(members);
-  if (!locations) {
-    return ready_future(refused(Refusal::kInvalid, locations.error().message));
-  }
-  return detail::future_of([&](Done done) {
-    node_or_closed(implementation_)
-        ->request(EventPublisher::RequestKind::kOther, std::move(done),
-                  [&](Runtime& runtime, Done answer) {
-                    runtime.create(group, locations.value(), std::move(answer));
-                  });
+Future<Outcome> Node::create(GroupId group, const std::vector<Member>& members) {
+  return future_of_request(implementation_, [&](Runtime& runtime, Done answer) {
+    const auto locations = locations_of(members);
+    locations ? runtime.create(group, locations.value(), std::move(answer))
+              : answer(refused(Refusal::kInvalid, locations.error().message));
   });
 }
 
-std::future<Outcome> Node::join(GroupId group) {
-  return detail::future_of([&](Done done) {
-    node_or_closed(implementation_)
-        ->request(
-            EventPublisher::RequestKind::kOther, std::move(done),
-            [group](Runtime& runtime, Done answer) { runtime.join(group, std::move(answer)); });
+Future<Outcome> Node::join(GroupId group) {
+  return future_of_request(implementation_, [group](Runtime& runtime, Done answer) {
+    runtime.join(group, std::move(answer));
   });
 }
 
-std::future<Result<std::vector<GroupStatus>>> Node::status() const {
-  return future_or_refusal<std::vector<GroupStatus>>(
+Future<Outcome> Node::remove(GroupId group, Removal removal) {
+  return future_of_request(implementation_, [&](Runtime& runtime, Done answer) {
+    runtime.remove(
+        group, removal == Removal::kAllMembers,
+        [node = implementation_.get(), group, answer = std::move(answer)](Outcome outcome) {
+          outcome.done() ? node->forget(group) : void();
+          answer(std::move(outcome));
+        });
+  });
+}
+
+Future<Result<std::vector<GroupStatus>>> Node::status() const {
+  return Future<Result<std::vector<GroupStatus>>>::of(
       [&](auto done) { node_or_closed(implementation_)->statuses(std::move(done)); });
 }
 
-std::future<Result<std::string>> Node::metrics() const {
-  return future_or_refusal<std::string>([&](const auto& done) {
+Future<Result<std::string>> Node::metrics() const {
+  return Future<Result<std::string>>::of([&](const auto& done) {
     const auto& node = node_or_closed(implementation_);
     node->statuses([done, node](const Result<std::vector<GroupStatus>>& all) {
       done(all ? Result<std::string>{metrics_text(node->id(), node->publisher(), all.value())}
                : Result<std::string>{all.error()});
+    });
+  });
+}
+
+Future<Result<std::vector<MetricValue>>> Node::metric_values() const {
+  using Values = Result<std::vector<MetricValue>>;
+  return Future<Values>::of([&](const auto& done) {
+    metrics().then([done](const Result<std::string>& text) {
+      done(text ? Values{parse_metrics(text.value())} : Values{text.error()});
     });
   });
 }

@@ -20,6 +20,11 @@ Value wait_for(Ask ask) {
   return future.get();
 }
 
+RequestConditions conditions_of(const RequestOptions& options, bool is_timed = false) {
+  return {Interrupter::deadline_of(options), options.cancel, options.term, options.min_index,
+          is_timed};
+}
+
 }  // namespace
 
 Result<std::shared_ptr<NodeImplementation>> NodeImplementation::open(const NodeOptions& options,
@@ -41,6 +46,9 @@ Result<std::shared_ptr<NodeImplementation>> NodeImplementation::open(const NodeO
     if (const auto begun = node->begin_groups(options); !begun) {
       node->close();
       return begun.error();
+    }
+    if (node->client_port_ != nullptr) {
+      node->client_port_->begin();
     }
     return node;
   } catch (const std::system_error& refusal) {
@@ -64,6 +72,11 @@ const std::shared_ptr<NodeImplementation>& NodeImplementation::closed_one() {
 // Starts the runtime, and waits until it listens on its port. An actor of the runtime opens the
 // port, so a callback reports the error.
 Result<void> NodeImplementation::start(const NodeOptions& options, Node::Machines machines) {
+  auto port = ClientPort::open(env_, options, *this);  // before the start changes the disk
+  if (!port) {
+    return port.error();
+  }
+  client_port_ = std::move(port.value());
   auto settings = runtime_options_of(options, env_);
   if (!settings) {
     return settings.error();
@@ -72,11 +85,19 @@ Result<void> NodeImplementation::start(const NodeOptions& options, Node::Machine
   cluster_ = settings.value().cluster;
   make_comparison();
   worker_ = std::make_unique<env::Worker>(env_);
+  interrupter_ = std::make_unique<Interrupter>(env_);
   const auto listening = std::make_shared<std::promise<Result<env::Address>>>();
   settings.value().listening = [listening](Result<env::Address> at) {
     listening->set_value(std::move(at));
   };
-  auto opened = Runtime::open(env_, settings.value(), std::move(machines), publisher_.get());
+  const auto remember_check = [this, machines = std::move(machines)](GroupId group) {
+    auto machine = machines(group);
+    const auto* typed = dynamic_cast<const detail::TypedMachineBase*>(machine.get());
+    const std::scoped_lock lock{groups_mutex_};
+    command_checks_[group] = typed != nullptr ? typed->command_check() : nullptr;
+    return machine;
+  };
+  auto opened = Runtime::open(env_, settings.value(), remember_check, publisher_.get());
   if (!opened) {
     return opened.error();
   }
@@ -172,7 +193,32 @@ Result<void> NodeImplementation::begin_groups(const NodeOptions& options) {
 
 Outcome NodeImplementation::closed() { return refused(Refusal::kShutDown, "the node was closed"); }
 
-void NodeImplementation::read(GroupId group, ReadKind kind, Group::Query query) {
+// Refuses a command that does not fit into a frame, because the leader could never replicate it.
+// Copies the command first: if there is no memory for the copy, throws and does not call `done`.
+void NodeImplementation::propose(GroupId group, std::string_view command, RequestRoute route,
+                                 bool is_timed, const RequestOptions& options, Done&& done) {
+  const bool fits = command.size() <= kMaxCommandBytes;
+  Bytes copy = fits ? Bytes::copy_of(command) : Bytes{};
+  const auto ask = [&](Runtime& runtime, auto answer) {
+    if (!fits) {
+      return answer(refused(Refusal::kInvalid, "command: " + std::to_string(command.size()) +
+                                                   " bytes; at most " +
+                                                   std::to_string(kMaxCommandBytes)));
+    }
+    runtime.propose(
+        group, std::move(copy), route,
+        [answer = std::move(answer)](Outcome&& outcome, StateMachine*) {
+          answer(std::move(outcome));
+        },
+        conditions_of(options, is_timed));
+  };
+  request(EventPublisher::RequestKind::kCommand, std::move(done), ask, options);
+}
+
+// A read with `max_staleness` is local if a recent one has asked the leader: this member has then
+// applied all writes that were acknowledged before that read began. This needs no common clock.
+void NodeImplementation::read(GroupId group, ReadKind kind, RequestRoute route,
+                              const RequestOptions& options, Group::Query query) {
   using Once = OnceCallback<const StateMachine*>;
   const auto once =
       std::make_shared<Once>(std::move(query), *publisher_, EventPublisher::RequestKind::kRead);
@@ -182,20 +228,50 @@ void NodeImplementation::read(GroupId group, ReadKind kind, Group::Query query) 
                                        "; there are kLinearizable, kLease and kLocal"),
         nullptr);
   }
-  const bool open = with_runtime([&](Runtime& runtime) {
-    runtime.read(group, kind, route_, [once](const Outcome& outcome, const StateMachine* machine) {
-      const auto asked = call_user_code("query_target()", [&] {
-        return Result<const StateMachine*>{machine != nullptr ? &machine->query_target() : nullptr};
-      });
-      if (!asked) {
-        return once->answer(refused(Refusal::kInvalid, asked.error().message), nullptr);
-      }
-      once->answer(outcome, asked.value());
+  if (kind == ReadKind::kLocal && options.term != Term{}) {
+    return once->answer(refused(Refusal::kInvalid, "term: a local read has no term"), nullptr);
+  }
+  const bool refreshes =
+      kind == ReadKind::kLocal && options.max_staleness && !is_fresh(group, *options.max_staleness);
+  const Instant began = refreshes ? env_.now() : kNever;
+  const auto answer = [this, once, group, began](const Outcome& outcome, StateMachine* machine) {
+    if (began != kNever && outcome.done()) {
+      const std::scoped_lock lock{groups_mutex_};
+      fresh_at_[group] = std::max(fresh_at_[group], began);
+    }
+    const auto asked = call_user_code("query_target()", [&] {
+      return Result<const StateMachine*>{machine != nullptr ? &machine->query_target() : nullptr};
     });
+    asked ? once->answer(outcome, asked.value())
+          : once->answer(refused(Refusal::kInvalid, asked.error().message), nullptr);
+  };
+  const bool open = with_runtime([&](Runtime& runtime) {
+    interrupter_->watch(once, options);
+    runtime.read(group, refreshes ? ReadKind::kLinearizable : kind, route, answer,
+                 conditions_of(options));
   });
   if (!open) {
     once->answer(closed(), nullptr);
   }
+}
+
+bool NodeImplementation::is_fresh(GroupId group, std::chrono::milliseconds max_staleness) {
+  const std::scoped_lock lock{groups_mutex_};
+  const auto found = fresh_at_.find(group);
+  return found != fresh_at_.end() &&
+         std::chrono::ceil<std::chrono::milliseconds>(env_.now() - found->second) <= max_staleness;
+}
+
+void NodeImplementation::forget(GroupId group) {
+  const std::scoped_lock lock{groups_mutex_};
+  fresh_at_.erase(group);
+  command_checks_.erase(group);
+}
+
+detail::TypedMachineBase::CommandCheck NodeImplementation::command_check(GroupId group) {
+  const std::scoped_lock lock{groups_mutex_};
+  const auto found = command_checks_.find(group);
+  return found != command_checks_.end() ? found->second : nullptr;
 }
 
 // Passes the statuses of all groups to `done`, or an error if the node stops first.
@@ -234,12 +310,17 @@ void NodeImplementation::statuses(std::function<void(Result<std::vector<GroupSta
 void NodeImplementation::close() {
   const std::lock_guard hold{closing_};
   gate_.close();
+  if (client_port_ != nullptr) {
+    client_port_->end();
+  }
   if (runtime_ == nullptr) {
     return;
   }
   wait_for<bool>([&](const auto& stopped) { runtime_->stop([stopped] { stopped(true); }); });
   runtime_.reset();
   worker_.reset();
+  interrupter_.reset();
+  client_port_.reset();
 }
 
 GroupStatus NodeImplementation::status_of(GroupId group, const Status* status) const {
@@ -271,7 +352,8 @@ GroupStatus NodeImplementation::status_of(GroupId group, const Status* status) c
   told.learners = status->configuration.learners;
   if (const auto members = Members::decode(status->configuration.context)) {
     for (const Location& member : members.value().all()) {
-      told.members.push_back({member.id, env::describe(member.address)});
+      told.members.push_back(
+          {member.id, env::describe(member.address), member.data, member.priority});
     }
   }
   for (const PeerStatus& peer : status->peers) {

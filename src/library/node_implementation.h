@@ -5,6 +5,7 @@
 #include <atomic>
 #include <functional>
 #include <future>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -14,8 +15,11 @@
 #include "base/result.h"
 #include "env/posix/env.h"
 #include "env/worker.h"
+#include "library/client_port.h"
 #include "library/event_publisher.h"
+#include "library/once_callback.h"
 #include "library/shutdown_gate.h"
+#include "quorate/detail/typed_machine.h"
 #include "quorate/group.h"
 #include "quorate/group_status.h"
 #include "quorate/node.h"
@@ -26,47 +30,6 @@
 #include "runtime/user_callback.h"
 
 namespace quorate {
-
-// OnceCallback: answers a request exactly once, by calling `tell` with the outcome. If the node
-// ends while the request is in progress, the destructor reports an unknown outcome.
-//
-// A read also passes the state machine to `tell`. `publisher` counts the request. If `tell` throws,
-// `publisher` reports an event, because the caller cannot catch exceptions in a thread of the
-// library.
-template <class... Rest>
-class OnceCallback {
- public:
-  using Tell = std::function<void(Outcome, Rest...)>;
-
-  OnceCallback(Tell tell, EventPublisher& publisher, EventPublisher::RequestKind asked)
-      : tell_(std::move(tell)), publisher_(publisher), request_(publisher.begin(asked)) {}
-  OnceCallback(const OnceCallback&) = delete;
-  OnceCallback& operator=(const OnceCallback&) = delete;
-  ~OnceCallback() {
-    if (tell_) {
-      answer(unknown("the node was closed before the request was settled"), Rest{}...);
-    }
-  }
-
-  void answer(Outcome outcome, Rest... rest) {
-    // Covers the destructors of the variables that `tell` has captured, which are user code, too.
-    const UserCallbackScope inside;
-    publisher_.settled(request_, outcome.fate);
-    Tell tell = std::exchange(tell_, nullptr);
-    const auto told = call_user_code("a callback", [&] {
-      tell(std::move(outcome), rest...);
-      return Result<void>{};
-    });
-    if (!told) {
-      publisher_.note(told.error().message + "; the request is not affected");
-    }
-  }
-
- private:
-  Tell tell_;
-  EventPublisher& publisher_;
-  EventPublisher::TimedRequest request_;
-};
 
 class NodeImplementation {
  public:
@@ -97,16 +60,27 @@ class NodeImplementation {
   // Sends a request that is answered exactly once. `ask` receives the runtime, and the callback for
   // the answer.
   template <class Ask>
-  void request(EventPublisher::RequestKind what, Done done, Ask ask) {
+  void request(EventPublisher::RequestKind what, Done&& done, Ask ask,
+               const RequestOptions& options = {}) {
     const auto once = std::make_shared<OnceCallback<>>(std::move(done), *publisher_, what);
     const bool open = with_runtime([&](Runtime& runtime) {
+      if (options.deadline || options.cancel.stop_possible()) {
+        interrupter_->watch(once, options);
+      }
       ask(runtime, [once](Outcome outcome) { once->answer(std::move(outcome)); });
     });
     if (!open) {
       once->answer(closed());
     }
   }
-  void read(GroupId group, ReadKind kind, Group::Query query);
+  void propose(GroupId group, std::string_view command, RequestRoute route, bool is_timed,
+               const RequestOptions& options, Done&& done);
+  void read(GroupId group, ReadKind kind, RequestRoute route, const RequestOptions& options,
+            Group::Query query);
+  // Deletes the information about a group that was removed.
+  void forget(GroupId group);
+  // Returns the function that checks the commands of a typed state machine, or null.
+  [[nodiscard]] detail::TypedMachineBase::CommandCheck command_check(GroupId group);
   void statuses(std::function<void(Result<std::vector<GroupStatus>>)> done);
 
   // Stops the runtime and destroys it. A second caller waits until the first one has finished.
@@ -125,6 +99,7 @@ class NodeImplementation {
   Result<void> start(const NodeOptions& options, Node::Machines machines);
   Result<void> begin_groups(const NodeOptions& options);
   static Outcome closed();
+  bool is_fresh(GroupId group, std::chrono::milliseconds max_staleness);
 
   env::PosixEnv env_;
   std::unique_ptr<EventPublisher> publisher_;
@@ -135,6 +110,12 @@ class NodeImplementation {
   std::mutex closing_;
   std::unique_ptr<ConsistencyChecker> comparison_;
   std::unique_ptr<env::Worker> worker_;  // prepares the statuses of many groups
+  std::unique_ptr<Interrupter> interrupter_;
+  std::mutex groups_mutex_;  // guards the next two members
+  // When the last read with `max_staleness` began that has asked the leader.
+  std::map<GroupId, Instant> fresh_at_;
+  std::map<GroupId, detail::TypedMachineBase::CommandCheck> command_checks_;
+  std::unique_ptr<ClientPort> client_port_;
   std::unique_ptr<Runtime> runtime_;
   std::atomic<Runtime*> attached_{nullptr};  // copy of runtime_ that actors can read
 };

@@ -95,6 +95,11 @@ Result<void> check_numbers(const NodeOptions& options) {
                      " ms; at least " + std::to_string(each.least.count()) + ", and at most a day");
     }
   }
+  for (const auto& [group, own] : options.group_options) {
+    if (const auto valid = check_group_options(own); !valid) {
+      return invalid("the options of " + describe(group) + ": " + valid.error().message);
+    }
+  }
   if (options.max_waiting_requests == 0) {
     return invalid("max_waiting_requests: 0; must be at least 1, or every request is refused");
   }
@@ -146,28 +151,65 @@ Result<void> check_start(const NodeOptions& options, NodeId self, const Members&
   return {};
 }
 
-// Returns the layer that adds TLS to the connections with other nodes.
-Result<env::StreamLayer> tls_layer(const TlsFiles& files) {
+}  // namespace
+
+Result<env::StreamLayer> tls_layer(const std::string& field, const TlsFiles& files,
+                                   const std::string& protocol) {
   if (files.certificate.empty() && files.key.empty() && files.trusted_ca.empty()) {
     return env::StreamLayer{};
   }
   if (files.certificate.empty() || files.key.empty() || files.trusted_ca.empty()) {
-    return invalid(
-        "tls: set the certificate, the key and the CA; otherwise, every program could "
-        "connect as a node");
+    return invalid(field +
+                   ": set the certificate, the key and the CA; otherwise, every program could "
+                   "connect");
   }
   tls::TlsOptions options;
   options.certificate = files.certificate;
   options.key = files.key;
   options.trusted_ca = files.trusted_ca;
   options.requires_client_certificate = true;
-  options.protocols = {"quorate"};
+  options.resumes_sessions = false;
+  options.protocols = {protocol};
   const auto credentials = tls::Credentials::load(std::move(options));
   return credentials ? Result<env::StreamLayer>{tls::layer_of(credentials.value())}
-                     : invalid("tls: " + credentials.error().message);
+                     : invalid(field + ": " + credentials.error().message);
 }
 
-}  // namespace
+Result<void> check_group_options(const GroupOptions& options) {
+  NodeOptions same;
+  same.heartbeat_interval = options.heartbeat_interval.value_or(same.heartbeat_interval);
+  same.election_timeout = options.election_timeout.value_or(same.election_timeout);
+  same.quiesce_after = options.quiesce_after.value_or(same.quiesce_after);
+  return check_numbers(same);
+}
+
+Result<NodeOptions> options_from_arguments(int count, const char* const* arguments) {
+  const std::vector<std::string> words(arguments, arguments + count);
+  const Error usage = invalid(
+      "usage: " + (words.empty() ? "PROGRAM" : words[0]) +
+      " DIRECTORY ADDRESS [--new] [--clients ADDRESS] [--tls FOLDER NAME] MEMBER...\n"
+      "  ADDRESS and each MEMBER are HOST:PORT. Use --new only at the first start of a cluster.");
+  if (words.size() < 4) {
+    return usage;
+  }
+  NodeOptions options{.directory = words[1], .address = words[2], .members = {}, .forward = true};
+  for (std::size_t i = 3; i < words.size(); ++i) {
+    if (words[i] == "--new") {
+      options.start = Start::kNewCluster;
+    } else if (words[i] == "--clients" && i + 1 < words.size()) {
+      options.client_address = words[++i];
+    } else if (words[i] == "--tls" && i + 2 < words.size()) {
+      const std::string name = words[i + 1] + "/" + words[i + 2];
+      options.tls = options.client_tls = {name + ".pem", name + ".key", words[i + 1] + "/ca.pem"};
+      i += 2;
+    } else if (words[i].starts_with('-')) {
+      return usage;
+    } else {
+      options.members.push_back({NodeId{options.members.size() + 1}, words[i]});
+    }
+  }
+  return options;
+}
 
 Result<void> add_member(Members& members, Location location) {
   const auto other = std::ranges::find(members.all(), location.address, &Location::address);
@@ -194,8 +236,9 @@ Result<Members> locations_of(const std::vector<Member>& members) {
     if (!address) {
       return address.error();
     }
-    if (const auto placed = add_member(locations, {member.id, std::move(address.value())});
-        !placed) {
+    Location location{member.id,  std::move(address.value()), false, {}, member.priority,
+                      member.data};
+    if (const auto placed = add_member(locations, std::move(location)); !placed) {
       return placed.error();
     }
   }
@@ -230,7 +273,7 @@ Result<RuntimeOptions> runtime_options_of(const NodeOptions& options, env::Env& 
   if (const auto right = check_start(options, self.value(), members.value()); !right) {
     return right.error();
   }
-  auto layer = tls_layer(options.tls);
+  auto layer = tls_layer("tls", options.tls, "quorate");
   if (!layer) {
     return layer.error();
   }
@@ -256,6 +299,8 @@ Result<RuntimeOptions> runtime_options_of(const NodeOptions& options, env::Env& 
   settings.core.set_timeouts(options.heartbeat_interval, options.election_timeout);
   settings.core.quiesce_after = options.quiesce_after;
   settings.core.lease_reads = options.lease_reads;
+  settings.group_options = options.group_options;
+  settings.is_witness = options.witness;
   for (const Location& member : members.value().all()) {
     settings.contacts[member.id] = member.address;
   }

@@ -1,4 +1,5 @@
 // The class Sessions, and the state machine that with_sessions() returns.
+#include <algorithm>
 #include <utility>
 #include <variant>
 
@@ -31,6 +32,13 @@ std::string run_payload(const Sessions::Run& run, std::string_view payload) {
 }
 
 }  // namespace
+
+// The table counts microseconds instead of commands then. Each command still gets its own number.
+std::string Sessions::execute(std::string_view command, Timestamp now, const Run& run) {
+  const auto time = std::max<std::int64_t>(now.time_since_epoch().count(), 0);
+  state_->taken = std::max(state_->taken, static_cast<std::uint64_t>(time));
+  return execute(command, run);
+}
 
 std::string Sessions::execute(std::string_view command, const Run& run) {
   SessionTable& table = state_->table;

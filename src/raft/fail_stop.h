@@ -56,6 +56,7 @@ class FailStopRaft {
   // report, without the payloads of entries.
   Result<void> step(Instant now, Event event, Output& output);
   void collect(Instant now, Output& output);
+  Result<void> set_durations(const Options& options) { return raft_.set_durations(options); }
 
   [[nodiscard]] bool poisoned() const { return report_ != nullptr; }
   // Returns a description of the bug: the failed assertion, the state of the member, and its last

@@ -40,6 +40,7 @@ struct ProposeTask {
   RequestRoute route = RequestRoute::kThisMember;
   ResultCallback callback;
   Instant deadline;
+  RequestConditions conditions = {};
 };
 struct ReadTask {
   GroupId group;
@@ -47,6 +48,7 @@ struct ReadTask {
   RequestRoute route = RequestRoute::kThisMember;
   ResultCallback callback;
   Instant deadline;
+  RequestConditions conditions = {};
 };
 struct ChangeMembershipTask {
   GroupId group;
@@ -72,6 +74,19 @@ struct StatusTask {
 // Requests the status of all groups, in the order in which this node has started them.
 struct AllStatusesTask {
   std::function<void(std::vector<std::pair<GroupId, Status>>)> done;
+};
+// Removes a group from this node. The Raft driver stops the replica, the log writer deletes its
+// log, the applier destroys its state machine, and the snapshotter deletes its snapshots and calls
+// `done`.
+struct RemoveGroupTask {
+  GroupId group;
+  bool ends_everywhere = false;  // this node may still be a voter
+  Done done;
+};
+// Reports when the next timer of a state machine expires (StateMachine::next_timer).
+struct SetCommandTimer {
+  GroupId group;
+  std::optional<Timestamp> due;
 };
 // Requests a snapshot of the current state.
 struct RequestSnapshotTask {
@@ -174,7 +189,7 @@ using DriverTask =
                  RequestSnapshotTask, PeerResponseTask, CallFunction, CoreEvent, AddReplica,
                  CreateReplica, DiskStatus, MachineFailed, MachineReplaced, FenceReplica,
                  CorruptEntryFound, CorruptSnapshotFound, RepairCompleted, AnswerMissingEntry,
-                 SendToPeer, StopDriver>;
+                 SendToPeer, StopDriver, RemoveGroupTask, SetCommandTimer>;
 
 // ---- Tasks of the log writer
 
@@ -226,10 +241,14 @@ struct TakeSnapshot {
 struct RemakeSnapshot {
   LogPosition rotten;
 };
+// Replaces SnapshotPolicy::after_bytes for one group.
+struct SetSnapshotInterval {
+  std::uint64_t bytes = 0;
+};
 struct ApplierTask {
   GroupId group;
   std::variant<ApplyBatch, SkipCommands, RestoreSnapshot, RunQuery, SnapshotEnded, HashEnded,
-               TakeSnapshot, RemakeSnapshot>
+               TakeSnapshot, RemakeSnapshot, SetSnapshotInterval, RemoveGroupTask>
       what;
 };
 
@@ -301,7 +320,7 @@ struct DeleteOlderSnapshots {
 struct SnapshotterTask {
   GroupId group;
   std::variant<CompleteSnapshot, CompleteHash, SnapshotOffered, SnapshotPieceReceived,
-               OfferedSnapshotGone, DeleteOlderSnapshots>
+               OfferedSnapshotGone, DeleteOlderSnapshots, RemoveGroupTask>
       what;
 };
 

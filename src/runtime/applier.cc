@@ -65,7 +65,9 @@ void Applier::work() {
   std::vector<NewGroup> new_groups;
   new_groups_.take(new_groups);
   for (NewGroup& new_group : new_groups) {
-    begin(groups_[new_group.group], std::move(new_group.open_machine));
+    const auto [state, is_new] = groups_.try_emplace(new_group.group);
+    state->second.after_bytes = is_new ? policy_.after_bytes : state->second.after_bytes;
+    begin(state->second, std::move(new_group.open_machine));
   }
   for (ApplierTask& task : tasks_) {
     const auto state = groups_.find(task.group);
@@ -78,9 +80,18 @@ void Applier::work() {
                    [&](SnapshotEnded& it) { on_snapshot_ended(task.group, state->second, it); },
                    [&](HashEnded& it) { on_hash_ended(task.group, state->second, it); },
                    [&](TakeSnapshot& it) { on_take_snapshot(task.group, state->second, it); },
+                   [&](SetSnapshotInterval& it) { set_snapshot_interval(state->second, it.bytes); },
+                   [&](RemoveGroupTask& it) { state->second.removal = std::move(it); },
                    [&](RemakeSnapshot& it) { on_remake_snapshot(task.group, state->second, it); }},
         task.what);
-    if (state->second.is_outdated && !state->second.snapshotting && !state->second.hashing) {
+    if (state->second.snapshotting || state->second.hashing) {
+      continue;  // another thread may still use the state machine
+    }
+    if (state->second.removal) {
+      RemoveGroupTask removal = std::move(*state->second.removal);
+      groups_.erase(state);
+      finish_({task.group, std::move(removal)});
+    } else if (state->second.is_outdated) {
       replace_machine(task.group, state->second);
     }
   }
@@ -88,10 +99,11 @@ void Applier::work() {
 }
 
 void Applier::begin(GroupState& state, OpenMachine open_machine) {
+  const std::uint64_t after_bytes = state.after_bytes;
   state = {};
   state.open_machine = std::move(open_machine);
   state.hashes = HashSchedule{hashes_, env_.now()};
-  state.snapshot_after = choose_snapshot_interval();
+  set_snapshot_interval(state, after_bytes);
   state.skipped = skipped_commands(state.open_machine.at);
   state.delivered = state.open_machine.at.last.index;
 }
@@ -109,6 +121,10 @@ void Applier::on_apply_batch(GroupId group, GroupState& state, ApplyBatch& batch
     return;
   }
   driver_.post(CoreEvent{group, Applied{state.open_machine.at.last.index}});
+  if (const auto timer = state.open_machine.machine->next_timer(); timer != state.timer) {
+    state.timer = timer;
+    driver_.post(SetCommandTimer{group, timer});
+  }
   snapshot_if_due(group, state);
 }
 
@@ -337,7 +353,7 @@ void Applier::on_snapshot_ended(GroupId group, GroupState& state, SnapshotEnded&
   }
   state.without_links = true;
   state.next_snapshot = env_.now() + kSnapshotRetryDelay;
-  if (policy_.after_bytes == 0 && state.failure.empty()) {
+  if (state.after_bytes == 0 && state.failure.empty()) {
     flush_if_due(group, state);  // the flush was postponed until the end of the snapshot
   }
 }
@@ -360,7 +376,7 @@ void Applier::on_take_snapshot(GroupId group, GroupState& state, TakeSnapshot& t
   }
   // Without automatic snapshots, other members request most snapshots, and immediately repeat a
   // refused request. The pause after a failure prevents an attempt for each of these requests.
-  if (policy_.after_bytes == 0 && env_.now() < state.next_snapshot) {
+  if (state.after_bytes == 0 && env_.now() < state.next_snapshot) {
     return take.done(refused(Refusal::kBusy, "the last snapshot has failed; try again later"));
   }
   if (const auto begun = begin_snapshot(group, state); !begun) {
@@ -391,15 +407,16 @@ void Applier::on_remake_snapshot(GroupId group, GroupState& state, RemakeSnapsho
   static_cast<void>(begin_snapshot(group, state));
 }
 
-std::uint64_t Applier::choose_snapshot_interval() {
-  return policy_.after_bytes + env_.random() % (policy_.after_bytes / 4 + 1);
+void Applier::set_snapshot_interval(GroupState& state, std::uint64_t bytes) {
+  state.after_bytes = bytes;
+  state.snapshot_after = bytes + env_.random() % (bytes / 4 + 1);
 }
 
 void Applier::snapshot_if_due(GroupId group, GroupState& state) {
   if (!knows_members(state.open_machine.at)) {
     return;
   }
-  if (policy_.after_bytes == 0) {
+  if (state.after_bytes == 0) {
     return flush_if_due(group, state);
   }
   if (state.snapshotting || state.open_machine.bytes_since_snapshot < state.snapshot_after) {
@@ -439,12 +456,12 @@ Result<void> Applier::begin_snapshot(GroupId group, GroupState& state) {
     return invalid("the members at " + describe(last) + " are not known yet");
   }
   // If snapshots are not automatic, the next flush stays due, because this snapshot may fail.
-  if (policy_.after_bytes > 0) {
+  if (state.after_bytes > 0) {
     state.open_machine.bytes_since_snapshot = 0;
   }
   const bool without_links =
       state.without_links || !state.open_machine.machine->snapshot_links_are_final();
-  state.snapshot_after = choose_snapshot_interval();
+  set_snapshot_interval(state, state.after_bytes);
   state.snapshot_begun = env_.now();
   const auto folder = snapshots_.begin(group, last, without_links);
   auto finish =

@@ -67,7 +67,10 @@ class Applier {
   struct GroupState {
     OpenMachine open_machine;
     HashSchedule hashes{{}, {}};
-    std::uint64_t snapshot_after = 0;  // SnapshotPolicy::after_bytes, and a random part of it
+    std::uint64_t after_bytes = 0;           // SnapshotPolicy::after_bytes of this group
+    std::uint64_t snapshot_after = 0;        // `after_bytes`, and a random part of it
+    std::optional<Timestamp> timer;          // the last result of StateMachine::next_timer()
+    std::optional<RemoveGroupTask> removal;  // waits until no snapshot or hash uses the machine
     bool snapshotting = false;
     Instant snapshot_begun;
     bool hashing = false;  // the snapshotter is computing a hash
@@ -104,7 +107,7 @@ class Applier {
   bool apply_commands(GroupId group, GroupState& state, DueProposals& due);
   void begin_hash(GroupId group, GroupState& state);
   void complete_proposals(const GroupState& state, DueProposals& due);
-  std::uint64_t choose_snapshot_interval();
+  void set_snapshot_interval(GroupState& state, std::uint64_t bytes);
   void snapshot_if_due(GroupId group, GroupState& state);
   void flush_if_due(GroupId group, GroupState& state);
   Result<void> begin_snapshot(GroupId group, GroupState& state);
@@ -123,7 +126,7 @@ class Applier {
   env::Mailbox<NewGroup> new_groups_;
   env::Mailbox<ApplierTask> mailbox_;
   std::vector<ApplierTask> tasks_;
-  std::unordered_map<GroupId, GroupState, IdHash> groups_;
+  std::unordered_map<GroupId, GroupState> groups_;
   std::vector<Command> commands_;
   std::vector<Result<std::string>> results_;
   std::unique_ptr<env::Actor> actor_;

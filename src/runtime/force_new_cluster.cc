@@ -6,6 +6,7 @@
 #include "runtime/known_peer_incarnations.h"
 #include "runtime/members.h"
 #include "runtime/runtime_observer.h"
+#include "runtime/witness.h"
 #include "wal/wal.h"
 
 namespace quorate {
@@ -80,6 +81,9 @@ Result<std::vector<ForcedGroup>> force_new_cluster(env::Files& files,
   const auto identity = wal::DataDirectory::read_identity(files, directory);
   if (!identity) {
     return identity.error();
+  }
+  if (files.exists(env::join(directory, kWitnessFile))) {
+    return invalid(directory + " belongs to a witness, which has no commands; use another member");
   }
   const NodeId self = identity.value().node;
   auto taken = wal::DataDirectory::open(files, directory, identity.value().cluster, self);

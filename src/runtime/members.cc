@@ -11,6 +11,7 @@ namespace {
 constexpr std::uint8_t kOneAddress = 1;
 constexpr std::uint8_t kSeveralAddresses = 2;
 constexpr std::uint8_t kSkippedCommands = 3;
+constexpr std::uint8_t kMemberData = 4;
 constexpr std::uint64_t kPromote = 1;
 
 }  // namespace
@@ -26,7 +27,7 @@ Result<Members> Members::decode(const Bytes& context) {
   }
   wire::Decoder decoder{context, "members"};
   const std::uint8_t version = decoder.byte();
-  if (version < kOneAddress || version > kSkippedCommands) {
+  if (version < kOneAddress || version > kMemberData) {
     decoder.fail("an unknown version; a newer Quorate has written them");
   }
   const std::uint64_t count = decoder.number();
@@ -38,13 +39,17 @@ Result<Members> Members::decode(const Bytes& context) {
     if (version != kOneAddress) {
       decoder("others", member.others);
     }
+    if (version >= kMemberData) {
+      member.priority = static_cast<std::int32_t>(decoder.number());
+      decoder("data", member.data);
+    }
     if (!decoder.failed() && (member.id == kNoNode || (!members.members_.empty() &&
                                                        members.members_.back().id >= member.id))) {
       decoder.fail("the ids are not sorted");
     }
     members.members_.push_back(std::move(member));
   }
-  if (version == kSkippedCommands) {
+  if (version >= kSkippedCommands) {
     decoder("skipped", members.skipped_);
   }
   decoder.expect_end();
@@ -55,20 +60,23 @@ Result<Members> Members::decode(const Bytes& context) {
 }
 
 Bytes Members::encode() const {
-  const bool several =
-      !skipped_.empty() ||
-      std::ranges::any_of(members_, [](const Location& member) { return !member.others.empty(); });
-  std::string out(1, static_cast<char>(!skipped_.empty() ? kSkippedCommands
-                                       : several         ? kSeveralAddresses
-                                                         : kOneAddress));
+  std::uint8_t version = skipped_.empty() ? kOneAddress : kSkippedCommands;
+  for (const Location& member : members_) {
+    version = std::max({version, member.others.empty() ? kOneAddress : kSeveralAddresses,
+                        member.priority == 0 && member.data.empty() ? kOneAddress : kMemberData});
+  }
+  std::string out(1, static_cast<char>(version));
   wire::append(out, members_.size());
   for (const Location& member : members_) {
     wire::append(out, member.id, member.promote ? kPromote : 0, member.address);
-    if (several) {
+    if (version >= kSeveralAddresses) {
       wire::append(out, member.others);
     }
+    if (version >= kMemberData) {
+      wire::append(out, std::uint64_t{static_cast<std::uint32_t>(member.priority)}, member.data);
+    }
   }
-  if (!skipped_.empty()) {
+  if (version >= kSkippedCommands) {
     wire::append(out, skipped_);
   }
   return Bytes::copy_of(std::string_view{out});

@@ -3,13 +3,14 @@
 // so replicated with the configuration.
 //
 //     members = version count member... [count (index term)...]
-//     member  = id flags port host [count (port host)...]
+//     member  = id flags port host [count (port host)...] [priority data]
 //
 // The version is one byte. Numbers are varints. A host is its size and its bytes. Members are
 // sorted by id. Flag 1 means that the learner is promoted when it has caught up. In version 1, each
 // member has one address. Version 2 adds a list of further addresses, and is written only if a
 // member has several addresses. Version 3 also has the positions of the skipped commands, and is
-// written only if there are any.
+// written only if there are any. Version 4 adds the priority and the data of each member, and is
+// written only if a member has one of them.
 #pragma once
 
 #include <string>
@@ -29,6 +30,8 @@ struct Location {
   env::Address address;
   bool promote = false;                // the learner becomes a voter when it has caught up
   std::vector<env::Address> others{};  // further addresses of the member
+  std::int32_t priority = 0;           // Member::priority
+  std::string data{};                  // Member::data
 
   friend bool operator==(const Location&, const Location&) = default;
 };

@@ -6,14 +6,11 @@
 #include "base/assert.h"
 #include "quorate/raft/codec.h"
 #include "quorate/raft/options.h"
+#include "runtime/outcome_layout.h"
 #include "wire/schema.h"
 
 namespace quorate {
 
-constexpr std::uint8_t last_of(Fate) { return static_cast<std::uint8_t>(Fate::kUnknown); }
-constexpr std::uint8_t last_of(Refusal) {
-  return static_cast<std::uint8_t>(Refusal::kInternalError);
-}
 constexpr std::uint8_t last_of(EntryMissing::Why) {
   return static_cast<std::uint8_t>(EntryMissing::Why::kCompacted);
 }
@@ -84,10 +81,7 @@ static void layout(auto& io, Is<PeerRequest> auto& v) {
   io("number", v.number), io("kind", v.kind), io("group", v.group), io("body", v.body);
 }
 static void layout(auto& io, Is<PeerResponse> auto& v) {
-  auto& outcome = v.outcome;
-  io("number", v.number), io("fate", outcome.fate), io("why", outcome.why);
-  io("position", outcome.position), io("leader", outcome.leader);
-  io("result", outcome.result), io("detail", outcome.detail);
+  io("number", v.number), io("outcome", v.outcome);
 }
 
 namespace {

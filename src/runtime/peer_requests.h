@@ -45,6 +45,7 @@ enum PeerRequestKind : std::uint64_t {
   kLeaseRequest = 2,
   kMemberChange = 3,
   kKeyHashRequest = 4,
+  kAppendTimedCommand = 5,  // like kAppendCommand, but the leader writes its time into the command
 };
 
 struct PeerRequestTask {

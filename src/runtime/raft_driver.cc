@@ -1,6 +1,7 @@
 #include "runtime/raft_driver.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "base/assert.h"
@@ -20,7 +21,9 @@ RaftDriver::RaftDriver(env::Env& env, NodeId self, DriverLimits limits, Duration
       election_timeout_(election_timeout),
       observer_(observer),
       sent_(env.random() / 2),
-      repairs_(self) {}
+      repairs_(self) {
+  turn_.env = &env;
+}
 
 void RaftDriver::connect(DriverActors actors, Send send, MembershipCallbacks membership_callbacks) {
   actors_ = actors;
@@ -51,6 +54,7 @@ Instant RaftDriver::work() {
     continue_stop();
   }
   run_scheduled_replicas();
+  drop_removed_replicas();
   const Instant repairs_want = repair();
   send_output();
   in_turn_ = false;
@@ -88,6 +92,8 @@ void RaftDriver::dispatch(DriverTask& task) {
                         [&](RepairCompleted& it) { on_repair_completed(it); },
                         [&](AnswerMissingEntry& it) { on_answer_missing_entry(it); },
                         [&](SendToPeer& it) { on_send_to_peer(it); },
+                        [&](RemoveGroupTask& it) { on_remove_group(it); },
+                        [&](SetCommandTimer& it) { on_set_command_timer(it); },
                         [&](StopDriver& it) { on_stop_driver(it); }},
              task);
 }
@@ -111,6 +117,7 @@ void RaftDriver::run_due_timers() {
 
 void RaftDriver::run_scheduled_replicas() {
   turn_.now = now_;
+  turn_.timestamp.reset();
   // A turn of one group schedules no other group, so `scheduled_` does not change in this loop.
   for (Replica* group : scheduled_) {
     group->is_scheduled = false;
@@ -224,6 +231,13 @@ void RaftDriver::on_core_event(CoreEvent& task) {
     if (const auto* install = std::get_if<InstallSnapshot>(&received->message.body)) {
       repairs_.on_snapshot(task.group, install->snapshot, actions_);
     }
+  } else if (const auto removed = removing_.find(task.group); removed != removing_.end()) {
+    // Only the write that deletes the group has no number.
+    const auto* persisted = std::get_if<Persisted>(&task.event);
+    if (persisted != nullptr && persisted->number == WriteNumber{}) {
+      turn_.machine.push_back({task.group, std::move(removed->second)});
+      removing_.erase(removed);
+    }
   } else if (std::holds_alternative<Persisted>(task.event) && !stopped_) {
     auto created = creating_.extract(task.group);  // the log contains the new group now
     QUORATE_ASSERT(!created.empty());
@@ -267,6 +281,61 @@ void RaftDriver::on_create_replica(CreateReplica& begin) {
   record.taken_snapshot = std::move(before_all);
   turn_.writes.push_back({std::move(record), begin.group});
   creating_.emplace(begin.group, std::move(begin));
+}
+
+void RaftDriver::on_remove_group(RemoveGroupTask& remove) {
+  if (const auto rejection = rejection_for(remove.group)) {
+    return remove.done(*rejection);
+  }
+  Replica& group = *find(remove.group);
+  const Raft& raft = group.raft();
+  const BasicStatus at = raft.basic_status();
+  // A voter is still needed while the configuration that leaves it out is not committed.
+  const bool is_needed = !at.removed && (raft.configuration().is_voter(self_) ||
+                                         at.configuration_index > at.committed);
+  if (is_needed && !remove.ends_everywhere) {
+    return remove.done(refused(Refusal::kInvalid,
+                               "this node is still a voter of " + describe(remove.group) +
+                                   "; first remove it with Group::remove() at the leader, or end "
+                                   "the group with Removal::kAllMembers"));
+  }
+  if (removing_.contains(remove.group) ||
+      std::ranges::count(repairs_.running(), remove.group) > 0) {
+    return remove.done(refused(Refusal::kNotReady, "the group is being removed or repaired"));
+  }
+  group.add_event(Stop{});
+  schedule(group);
+  removing_.emplace(remove.group, std::move(remove));
+}
+
+// Destroys the replicas that on_remove_group() has stopped, and lets the log writer delete their
+// logs. Requires: no replica is scheduled.
+void RaftDriver::drop_removed_replicas() {
+  for (const auto& [id, remove] : removing_) {
+    if (const auto removed = groups_.extract(id)) {
+      std::erase(replicas_, removed.mapped().get());
+      removed.mapped()->abandon("the group was removed from this node");
+      wal::GroupWrite& write = turn_.writes.emplace_back();
+      write.group = id;
+      write.forget = true;
+    }
+  }
+}
+
+Outcome RaftDriver::set_durations(GroupId group, const Options& options) {
+  if (const auto rejection = rejection_for(group)) {
+    return *rejection;
+  }
+  const auto changed = find(group)->set_durations(options);
+  schedule(*find(group));
+  return changed ? done_at({}) : refused(Refusal::kInvalid, changed.error().message);
+}
+
+void RaftDriver::on_set_command_timer(SetCommandTimer& timer) {
+  if (Replica* group = find(timer.group)) {
+    group->set_command_timer(timer.due);
+    schedule(*group);
+  }
 }
 
 void RaftDriver::on_disk_status(DiskStatus& disk) {
@@ -316,10 +385,12 @@ void RaftDriver::on_machine_failed(MachineFailed& failed) {
 // other, beginning with the position `voter` in the configuration. A voter whose state machine has
 // failed, too, ignores the request (Replica::end).
 void RaftDriver::offer_leadership(GroupId id, std::size_t voter) {
-  const Replica& group = *find(id);
-  const std::vector<NodeId>& voters = group.raft().configuration().voters;
-  if (group.failed_command() == LogPosition{} || group.leader() != self_ ||
-      voter >= voters.size()) {
+  const Replica* group = find(id);
+  if (group == nullptr || group->failed_command() == LogPosition{} || group->leader() != self_) {
+    return;
+  }
+  const std::vector<NodeId>& voters = group->raft().configuration().voters;
+  if (voter >= voters.size()) {
     return;
   }
   if (voters[voter] == self_) {
@@ -333,7 +404,9 @@ void RaftDriver::offer_leadership(GroupId id, std::size_t voter) {
 }
 
 void RaftDriver::on_machine_replaced(MachineReplaced& replaced) {
-  find(replaced.group)->resume();
+  if (Replica* group = find(replaced.group)) {
+    group->resume();
+  }
   report_event(observer_, NodeEvent::Kind::kRepaired, replaced.group,
                "the state machine continues without the skipped commands");
 }
@@ -520,11 +593,14 @@ void RaftDriver::on_stop_driver(StopDriver& stop) {
   stop_by_ = now_ + limits_.transfer_timeout;
   for (Replica* group : replicas_) {
     const Status status = group->raft().status();
+    const Members members = group->members();
     const PeerStatus* best = nullptr;
     for (const PeerStatus& peer : status.peers) {
-      // Prefers members that answer, and among them the one with the most entries.
-      const auto rank = [](const PeerStatus& each) {
-        return std::pair{each.pace == ProgressState::kReplicate, each.match};
+      // Prefers members that answer, then those with a high priority, then those with many entries.
+      const auto rank = [&members](const PeerStatus& each) {
+        const Location* member = members.find(each.id);
+        return std::tuple{each.pace == ProgressState::kReplicate,
+                          member != nullptr ? member->priority : 0, each.match};
       };
       if (peer.voter && (best == nullptr || rank(peer) > rank(*best))) {
         best = &peer;

@@ -71,6 +71,8 @@ class RaftDriver final : public DriverMailbox, public PeerTransportEvents {
   // Sets the receivers of the results. Requires: work() was not called yet.
   void connect(DriverActors actors, Send send, MembershipCallbacks membership_callbacks);
   void run_on(env::Actor* actor) { actor_ = actor; }
+  // Makes this node a witness (witness.h). Requires: work() was not called yet.
+  void become_witness() { is_witness_ = true; }
 
   // ---- Thread-safe
 
@@ -105,6 +107,8 @@ class RaftDriver final : public DriverMailbox, public PeerTransportEvents {
 
   // Runs one turn. Returns the time by which the next turn must follow.
   Instant work();
+  // Changes the durations in the options of a core.
+  Outcome set_durations(GroupId group, const Options& options);
   void handle_kind(std::uint64_t kind, PeerRequests::RequestHandler handler);
   void received(NodeId from, const Bytes& body) override;
   void connected(NodeId peer) override;
@@ -150,6 +154,8 @@ class RaftDriver final : public DriverMailbox, public PeerTransportEvents {
   void on_answer_missing_entry(AnswerMissingEntry& judge);
   void on_send_to_peer(SendToPeer& post);
   void on_stop_driver(StopDriver& stop);
+  void on_remove_group(RemoveGroupTask& remove);
+  void on_set_command_timer(SetCommandTimer& timer);
 
   // ---- Messages and connections of other nodes (raft_driver_messages.cc)
 
@@ -176,6 +182,8 @@ class RaftDriver final : public DriverMailbox, public PeerTransportEvents {
   void retry(ProposeTask ask, Outcome refusal);
   void retry(ReadTask ask, Outcome refusal);
   template <class Ask>
+  void add_request(Replica& group, Event&& event, Ask&& ask);
+  template <class Ask>
   ResultCallback retry_callback(Ask ask);
   void forward(NodeId leader, ProposeTask ask);
   void send_request(NodeId to, PeerRequest request, Instant deadline, bool repeatable, Done done);
@@ -185,9 +193,12 @@ class RaftDriver final : public DriverMailbox, public PeerTransportEvents {
   void end(ResultCallback callback, Outcome outcome);
   [[nodiscard]] std::optional<Outcome> rejection_for(GroupId group) const;
   [[nodiscard]] std::optional<Outcome> write_rejection_for(GroupId group) const;
+  template <class Ask>
+  [[nodiscard]] std::optional<Outcome> final_rejection_for(const Ask& ask);
   [[nodiscard]] Outcome missing_group(GroupId group) const;
 
   void adopt(std::shared_ptr<Replica> group);
+  void drop_removed_replicas();
   void offer_leadership(GroupId id, std::size_t voter);
   void report_member_addresses(const Configuration& configuration);
   void report_addresses(const Members& members);
@@ -220,10 +231,11 @@ class RaftDriver final : public DriverMailbox, public PeerTransportEvents {
   std::vector<DriverTask> tasks_;
   // True during a turn. Also true before the first turn, because no group exists yet.
   bool in_turn_ = true;
-  std::unordered_map<GroupId, std::shared_ptr<Replica>, IdHash> groups_;
+  std::unordered_map<GroupId, std::shared_ptr<Replica>> groups_;
   std::vector<Replica*> replicas_;  // all groups, in the order in which they were added
   std::map<GroupId, CreateReplica> creating_;
-  std::set<NodeId> known_nodes_;  // the members of all groups on this node
+  std::map<GroupId, RemoveGroupTask> removing_;  // until the log has durably deleted the group
+  std::set<NodeId> known_nodes_;                 // the members of all groups on this node
 
   std::vector<PeerMessage> received_;
   // Nodes without a connection, and the time at which they count as lost. kNever: they do already.
@@ -250,6 +262,7 @@ class RaftDriver final : public DriverMailbox, public PeerTransportEvents {
   Instant last_quiescent_;
 
   DiskStatus disk_;
+  bool is_witness_ = false;
   bool stopping_ = false;
   bool stopped_ = false;
   Instant stop_by_ = kNever;

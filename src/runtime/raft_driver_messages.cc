@@ -9,6 +9,7 @@
 #include "runtime/disk_reader.h"
 #include "runtime/raft_driver.h"
 #include "runtime/snapshotter.h"
+#include "runtime/witness.h"
 
 namespace quorate {
 
@@ -53,6 +54,10 @@ void RaftDriver::on_group_message(NodeId from, GroupMessage& received) {
   if (group == nullptr) {
     return repairs_.add_member(received.group, from);
   }
+  if (auto* append = is_witness_ ? std::get_if<Append>(&received.message.body) : nullptr) {
+    std::ranges::for_each(append->entries, remove_command);
+    received.entries = {};
+  }
   if (!stopped_) {
     group->add_event(Received{std::move(received.message)}, {}, {}, std::move(received.entries));
     schedule(*group);
@@ -81,6 +86,10 @@ void RaftDriver::on_snapshot_gone(NodeId from, SnapshotGone& gone) {
 }
 
 void RaftDriver::on_lost_entry_request(NodeId from, LostEntryRequest& request) {
+  if (is_witness_) {
+    return post(AnswerMissingEntry{
+        from, request.term, {request.group, request.position, EntryMissing::Why::kNotNow}});
+  }
   actors_.reader->put({request.group, SendLostEntry{from, request}});
 }
 
@@ -88,6 +97,9 @@ void RaftDriver::on_lost_entry_request(NodeId from, LostEntryRequest& request) {
 // `reaching` is committed. Without a leader, the core may not know this, and no snapshot would ever
 // cover the entry.
 void RaftDriver::on_snapshot_offer_request(NodeId from, SnapshotOfferRequest& request) {
+  if (is_witness_) {
+    return;  // its snapshots are empty
+  }
   if (request.committed != Term{}) {
     post(CoreEvent{request.group, CommittedElsewhere{{request.reaching, request.committed}}});
   }
@@ -95,6 +107,9 @@ void RaftDriver::on_snapshot_offer_request(NodeId from, SnapshotOfferRequest& re
 }
 
 void RaftDriver::on_entry_found(NodeId /*from*/, EntryFound& found) {
+  if (is_witness_) {
+    remove_command(found.entry);
+  }
   repairs_.on_entry_found(found, actions_);
 }
 

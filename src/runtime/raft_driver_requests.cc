@@ -32,9 +32,8 @@ bool is_temporary_there(const Outcome& outcome) {
          outcome.why != Refusal::kInvalid;
 }
 
-template <class Ask>
-bool is_late(const Ask& ask, Instant now) {
-  return ask.route == RequestRoute::kThroughLeader && ask.deadline <= now;
+bool is_command(const PeerRequest& request) {
+  return request.kind == kAppendCommand || request.kind == kAppendTimedCommand;
 }
 
 Outcome no_leader() {
@@ -71,9 +70,26 @@ Outcome RaftDriver::missing_group(GroupId group) const {
   return refused(Refusal::kInvalid, describe(group) + " is not on this node");
 }
 
+// Returns the refusal of a proposal or a read that this node must not repeat.
+template <class Ask>
+std::optional<Outcome> RaftDriver::final_rejection_for(const Ask& ask) {
+  if (ask.route == RequestRoute::kThroughLeader && ask.deadline <= now_) {
+    return no_leader();
+  }
+  if (ask.conditions.cancel.stop_requested()) {
+    return refused(Refusal::kTimedOut, "the request was cancelled");
+  }
+  if (is_witness_) {
+    const Replica* group = find(ask.group);
+    return refused(Refusal::kNotLeader, "this node is a witness, and has no state machine",
+                   group != nullptr ? group->leader() : kNoNode);
+  }
+  return std::nullopt;
+}
+
 void RaftDriver::on_propose(ProposeTask& ask) {
-  if (is_late(ask, now_)) {
-    return end(std::move(ask.callback), no_leader());
+  if (auto refusal = final_rejection_for(ask)) {
+    return end(std::move(ask.callback), std::move(*refusal));
   }
   if (auto refusal = write_rejection_for(ask.group)) {
     return retry(std::move(ask), std::move(*refusal));
@@ -83,18 +99,13 @@ void RaftDriver::on_propose(ProposeTask& ask) {
     return end(std::move(ask.callback),
                refused(Refusal::kBusy, "too many commands wait to be committed and executed"));
   }
-  Bytes payload = ask.payload;
-  const Instant deadline = ask.deadline;
-  ResultCallback callback = ask.route == RequestRoute::kThroughLeader
-                                ? retry_callback(std::move(ask))
-                                : std::move(ask.callback);
-  group.add_event(Propose{{}, std::move(payload)}, {std::move(callback), deadline});
-  schedule(group);
+  Event event = Propose{{}, ask.payload};
+  add_request(group, std::move(event), std::move(ask));
 }
 
 void RaftDriver::on_read(ReadTask& ask) {
-  if (is_late(ask, now_)) {
-    return end(std::move(ask.callback), no_leader());
+  if (auto refusal = final_rejection_for(ask)) {
+    return end(std::move(ask.callback), std::move(*refusal));
   }
   if (auto refusal = rejection_for(ask.group)) {
     return retry(std::move(ask), std::move(*refusal));
@@ -103,7 +114,8 @@ void RaftDriver::on_read(ReadTask& ask) {
     return end(std::move(ask.callback),
                refused(Refusal::kBusy, "too many reads wait for the state machines"));
   }
-  if (ask.kind == ReadKind::kLocal) {
+  const bool is_local = ask.kind == ReadKind::kLocal;
+  if (is_local && ask.conditions.min_index == Index{}) {
     turn_.machine.push_back({ask.group, RunQuery{std::move(ask.callback)}});
     return;
   }
@@ -112,12 +124,25 @@ void RaftDriver::on_read(ReadTask& ask) {
     return end(std::move(ask.callback),
                refused(Refusal::kBusy, "too many reads wait for earlier entries"));
   }
-  const ReadKind kind = ask.kind;
-  const Instant deadline = ask.deadline;
-  ResultCallback callback = ask.route == RequestRoute::kThroughLeader
-                                ? retry_callback(std::move(ask))
-                                : std::move(ask.callback);
-  group.add_event(Read{{}, kind}, {std::move(callback), deadline});
+  if (is_local) {
+    group.read_after(ask.conditions.min_index, {std::move(ask.callback), ask.deadline}, turn_);
+    return schedule(group);
+  }
+  Event event = Read{{}, ask.kind};
+  add_request(group, std::move(event), std::move(ask));
+}
+
+// Passes the event of a proposal or a read to the replica.
+template <class Ask>
+void RaftDriver::add_request(Replica& group, Event&& event, Ask&& ask) {
+  ReplicaEvent request{.event = std::move(event),
+                       .completion = {{}, ask.deadline},
+                       .term = ask.conditions.term,
+                       .is_timed = ask.conditions.is_timed};
+  request.completion.callback = ask.route == RequestRoute::kThroughLeader
+                                    ? retry_callback(std::forward<Ask>(ask))
+                                    : std::move(ask.callback);
+  group.add_request(std::move(request));
   schedule(group);
 }
 
@@ -151,7 +176,8 @@ void RaftDriver::retry(ReadTask ask, Outcome refusal) {
 
 // Sends a command to the leader. Sends it again only if it certainly was not appended.
 void RaftDriver::forward(NodeId leader, ProposeTask ask) {
-  PeerRequest request{0, kAppendCommand, ask.group, ask.payload};
+  PeerRequest request{0, ask.conditions.is_timed ? kAppendTimedCommand : kAppendCommand, ask.group,
+                      ask.payload};
   const Instant deadline = ask.deadline;
   queued_command_bytes_ += ask.payload.size();
   send_request(leader, std::move(request), deadline, false,
@@ -242,7 +268,7 @@ void RaftDriver::send_request(NodeId to, PeerRequest request, Instant deadline, 
     return on_peer_request(self_, request);
   }
   const Bytes body = encode(request);
-  const bool is_urgent = request.kind != kAppendCommand;
+  const bool is_urgent = !is_command(request);
   if (!(is_urgent && send_(to, Channel::kControl, body)) && !send_(to, Channel::kLog, body)) {
     sent_.end(to, request.number,
               refused(Refusal::kNotReady, raft::text_of(to) + " is not connected"));
@@ -253,13 +279,15 @@ void RaftDriver::on_peer_request(NodeId from, PeerRequest& request) {
   const auto respond = [this, from, number = request.number](Outcome outcome) {
     post(PeerResponseTask{from, number, std::move(outcome), env_.now() + kResponseLifetime});
   };
-  if (request.kind == kAppendCommand) {
+  if (is_command(request)) {
     // A leader with a full disk appends the command, too, because the other members can commit it.
     if (auto refusal = rejection_for(request.group)) {
       return respond(std::move(*refusal));
     }
     Replica& group = *find(request.group);
-    group.add_event(Propose{{}, std::move(request.body), from}, {}, {from, request.number});
+    group.add_request({.event = Propose{{}, std::move(request.body), from},
+                       .forwarded_by = {from, request.number},
+                       .is_timed = request.kind == kAppendTimedCommand});
     return schedule(group);
   }
   const auto handler = handlers_.find(request.kind);

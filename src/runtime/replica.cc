@@ -12,6 +12,11 @@ constexpr Duration kPromotionCheckInterval = std::chrono::milliseconds{50};
 // The length of a promotion round (see promote_learners). A learner can be this far behind when it
 // becomes a voter, and may then delay commits for as long.
 constexpr Duration kRound = std::chrono::seconds{1};
+// The shortest and the longest pause before a leader tries to transfer the leadership to a voter
+// with a higher priority. A transfer that fails delays commands, so the pause doubles after each
+// attempt.
+constexpr Duration kFirstHandoverPause = std::chrono::seconds{1};
+constexpr Duration kLongestHandoverPause = std::chrono::seconds{32};
 // The limit of messages that wait for a write. It is enough for an answer to each append that a
 // leader has in flight. Without a limit, answers would accumulate while a disk hangs.
 constexpr std::size_t kMaxDeferredMessages = 256;
@@ -81,6 +86,12 @@ void Replica::turn(DriverTurn& turn) {
   if (has_learners_to_promote_) {
     promote_learners(turn);
   }
+  if (handover_ != nullptr) {
+    prefer_better_leader(turn);
+  }
+  if (command_timer_ != nullptr) {
+    expire_command_timer(turn);
+  }
   core_.collect(turn.now, turn.output);
   if (traced_) {
     observer_->on_step(turn.now, at, core_.raft().basic_status(), nullptr, turn.output);
@@ -126,6 +137,19 @@ void Replica::step(ReplicaEvent& pending, DriverTurn& turn) {
       turn.output.answers.push_back({id, Refused{Refusal::kShutDown, {}, *end_reason_}});
     }
     return handle_answers(pending, id, turn);
+  }
+  if (pending.term != Term{}) {
+    if (const BasicStatus at = raft().basic_status();
+        at.role != Role::kLeader || at.term != pending.term) {
+      const std::string why =
+          "this node does not lead in term " + std::to_string(pending.term.value());
+      turn.output.answers.push_back(
+          {id, Refused{Refusal::kNotLeader, at.leader != at.id ? at.leader : kNoNode, why}});
+      return handle_answers(pending, id, turn);
+    }
+  }
+  if (pending.is_timed) {
+    write_timestamp(std::get<Propose>(pending.event).payload, turn.wall_clock());
   }
   const Result<void> result = step_core(std::move(pending.event), turn);
   if (!result && request) {
@@ -272,12 +296,81 @@ void Replica::carry_out(DriverTurn& turn) {
   // After a truncation, another configuration can have the index of the previous one.
   if (core_.raft().configuration_index() != configuration_index_ ||
       std::ranges::count(output.state_changes, StateChange::kTruncated) > 0) {
+    const Index before = configuration_index_;
     update_configuration();
+    if (configuration_index_ != before) {
+      report_event(observer_, NodeEvent::Kind::kMembers, id_,
+                   "the members are " + describe(raft().configuration()));
+    }
   }
-  // A leader that may promote a learner wakes up even if the group is quiescent.
-  wake_at_ = has_learners_to_promote_ && may_promote() ? std::min(output.wake_at, next_promotion_)
-                                                       : output.wake_at;
+  wake_at_ = std::min(output.wake_at, next_leader_duty());
   notify_observer(turn);
+}
+
+// Returns when a leader needs a turn for its own tasks, even if the group is quiescent.
+Instant Replica::next_leader_duty() const {
+  if (!has_learners_to_promote_ && handover_ == nullptr && command_timer_ == nullptr) {
+    return kNever;
+  }
+  const BasicStatus at = raft().basic_status();
+  if (at.role != Role::kLeader || at.stopped) {
+    return kNever;
+  }
+  return std::min({has_learners_to_promote_ && may_promote() ? next_promotion_ : kNever,
+                   handover_ != nullptr ? handover_->next : kNever,
+                   command_timer_ != nullptr ? command_timer_->wake_at() : kNever});
+}
+
+void Replica::set_command_timer(std::optional<Timestamp> due) {
+  if (!due) {
+    return command_timer_.reset();
+  }
+  if (command_timer_ == nullptr) {
+    command_timer_ = std::make_unique<CommandTimer>();
+  }
+  command_timer_->set(*due);
+}
+
+void Replica::expire_command_timer(DriverTurn& turn) {
+  const BasicStatus at = raft().basic_status();
+  if (at.role == Role::kLeader && command_timer_->expire(turn.now, turn.wall_clock(), at.term)) {
+    ReplicaEvent request{Propose{{}, Bytes::copy_of(kTimeOnlyCommand)},
+                         {[](const Outcome&, StateMachine*) {}, turn.now + kResponseLifetime}};
+    request.is_timed = true;
+    step(request, turn);
+  }
+}
+
+// Transfers the leadership to the voter with the highest priority that has caught up, if its
+// priority is higher than this member's. A new leader waits first, because the previous leader may
+// have transferred the leadership in order to stop.
+void Replica::prefer_better_leader(DriverTurn& turn) {
+  const BasicStatus at = raft().basic_status();
+  if (at.role == Role::kLeader && at.term != handover_->term) {
+    *handover_ = {at.term, turn.now + kFirstHandoverPause, kFirstHandoverPause, at.committed};
+  }
+  if (at.role != Role::kLeader || turn.now < handover_->next) {
+    return;
+  }
+  const Members members = this->members();
+  const Location* best = members.find(at.id);
+  for (const PeerStatus& peer : raft().status().peers) {
+    const Location* member = members.find(peer.id);
+    const bool has_caught_up =
+        peer.pace == ProgressState::kReplicate && peer.match >= handover_->committed;
+    if (peer.voter && has_caught_up && member != nullptr && member->priority > best->priority) {
+      best = member;
+    }
+  }
+  handover_->committed = at.committed;
+  handover_->next = turn.now + kFirstHandoverPause;
+  if (best->id != at.id) {
+    handover_->pause = std::min(2 * handover_->pause, kLongestHandoverPause);
+    handover_->next = turn.now + handover_->pause;
+    ReplicaEvent request{TransferLeadership{{}, best->id},
+                         {[](const Outcome&, StateMachine*) {}, kNever}};
+    step(request, turn);
+  }
 }
 
 void Replica::persist(DriverTurn& turn) {
@@ -409,6 +502,12 @@ void Replica::update_configuration() {
         const Location* member = members ? members.value().find(id) : nullptr;
         return member != nullptr && member->promote;
       });
+  const Location* self = members ? members.value().find(raft().basic_status().id) : nullptr;
+  const bool has_better_leader =
+      self != nullptr && std::ranges::any_of(members.value().all(), [self](const Location& other) {
+        return other.priority > self->priority;
+      });
+  handover_ = has_better_leader ? std::make_unique<Handover>() : nullptr;
   if (observer_ != nullptr) {
     observer_->on_configuration(id_, core_.raft().configuration());
   }
@@ -427,6 +526,10 @@ void Replica::notify_observer(DriverTurn& turn) {
   const Term led_in = at.leader == kNoNode ? Term{} : at.term;
   if (std::exchange(reported_leader_term_, led_in) != led_in) {
     observer_->on_leader_change(id_, at.leader, at.term);
+  }
+  if (at.role == Role::kLeader && ready_term_ != at.term && raft().term_at(at.applied) == at.term) {
+    ready_term_ = at.term;
+    observer_->on_leader_ready(id_, at.term);
   }
   if (committed_ != at.committed || applied_ != at.applied) {
     committed_ = at.committed;

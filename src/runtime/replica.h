@@ -17,10 +17,12 @@
 
 #include "base/ring.h"
 #include "base/vector_reuse.h"
+#include "env/env.h"
 #include "quorate/raft/codec.h"
 #include "quorate/raft/output.h"
 #include "raft/fail_stop.h"
 #include "runtime/actor_tasks.h"
+#include "runtime/command_timer.h"
 #include "runtime/members.h"
 #include "runtime/peer_messages.h"
 #include "runtime/pending_proposals.h"
@@ -43,7 +45,9 @@ struct ReplicaEvent {
   Event event;
   Completion completion{};
   ForwardedBy forwarded_by{};
-  Bytes entries = {};  // the encoded entries of a received append
+  Bytes entries = {};     // the encoded entries of a received append
+  Term term = {};         // RequestConditions::term
+  bool is_timed = false;  // RequestConditions::is_timed
 };
 
 // EventQueues: a queue of events for each group. All queues share one piece of memory, and are
@@ -122,7 +126,12 @@ class EncodedEntries {
 
 // The events that wait for the driver's turn, and the results of the turn, for all groups.
 struct DriverTurn {
+  // Returns the time of day. Reads the clock only once in a turn.
+  Timestamp wall_clock() { return timestamp ? *timestamp : timestamp.emplace(env->wall_clock()); }
+
+  env::Env* env = nullptr;
   Instant now;
+  std::optional<Timestamp> timestamp;
   EventQueues event_queues;
   Output output;           // reused for each group
   EncodedEntries encoded;  // reused for each group
@@ -154,6 +163,15 @@ class Replica {
   void add_event(Event event, Completion completion = {}, ForwardedBy by = {}, Bytes entries = {}) {
     event_queues_->add(events_, {std::move(event), std::move(completion), by, std::move(entries)});
   }
+  void add_request(ReplicaEvent&& request) { event_queues_->add(events_, std::move(request)); }
+  // Serves a read of this member's state as soon as it has applied the entry at `index`.
+  void read_after(Index index, Completion completion, DriverTurn& turn) {
+    pending_work();
+    serve_read(std::move(completion), index, turn);
+  }
+  Result<void> set_durations(const Options& options) { return core_.set_durations(options); }
+  // Sets the time at which the next timer of the state machine expires.
+  void set_command_timer(std::optional<Timestamp> due);
   // Calls the completion when this member has applied the entry at `position`. The leader has
   // appended this entry for a command that this member had forwarded.
   void await(LogPosition position, Completion completion);
@@ -214,6 +232,14 @@ class Replica {
     }
   };
 
+  // The attempts of a leader to transfer the leadership to a voter with a higher priority.
+  struct Handover {
+    Term term;
+    Instant next;
+    Duration pause{0};
+    Index committed;  // at the last check; a voter with these entries has caught up
+  };
+
   void step(ReplicaEvent& pending, DriverTurn& turn);
   Result<void> step_core(Event&& event, DriverTurn& turn);
   void fence(const std::string& evidence, DriverTurn& turn);
@@ -232,6 +258,9 @@ class Replica {
   void expire_reads(DriverTurn& turn);
   [[nodiscard]] bool may_promote() const;
   void promote_learners(DriverTurn& turn);
+  void prefer_better_leader(DriverTurn& turn);
+  void expire_command_timer(DriverTurn& turn);
+  [[nodiscard]] Instant next_leader_duty() const;
   void update_configuration();
   void notify_observer(DriverTurn& turn);
   RequestId assign_request_id(Event& event);
@@ -250,6 +279,7 @@ class Replica {
   Index configuration_index_;
   NodeId leader_;
   Term reported_leader_term_;  // the term of the last reported leader; 0: none
+  Term ready_term_;            // the term of the last event kLeaderReady
   Index committed_;            // as last reported to the observer, like `applied_`
   Index applied_;
   std::unique_ptr<const std::string> end_reason_;  // the argument of end(), or null
@@ -258,7 +288,10 @@ class Replica {
   bool has_learners_to_promote_ = false;  // whether learners shall become voters
   Instant next_promotion_ = Instant::min();
   Instant round_began_ = Instant::min();  // when the promotion round began (see promote_learners)
-  Index round_target_;                    // the commit index when the round began
+  std::unique_ptr<CommandTimer> command_timer_;  // null while the state machine has no timer
+  std::unique_ptr<Handover>
+      handover_;        // null unless a voter has a higher priority than this member
+  Index round_target_;  // the commit index when the round began
 };
 
 }  // namespace quorate

@@ -3,6 +3,8 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
+#include <stop_token>
 #include <string>
 #include <utility>
 
@@ -10,6 +12,7 @@
 #include "quorate/raft/configuration.h"
 #include "quorate/raft/entry.h"
 #include "quorate/state_machine.h"
+#include "quorate/time.h"
 #include "quorate/types.h"
 #include "raft/using_raft.h"
 
@@ -39,6 +42,16 @@ enum class RequestRoute : std::uint8_t {
   kThisMember,  // this member alone; the request is refused if another member is the leader
   // The leader. Until a leader accepts the request or its deadline passes, this node repeats it.
   kThroughLeader,
+};
+
+// The conditions of a proposal or a read. RequestOptions (quorate/options.h) describes most of
+// them.
+struct RequestConditions {
+  std::optional<Duration> deadline = {};  // the default is RuntimeOptions::deadline
+  std::stop_token cancel = {};
+  Term term = {};
+  Index min_index = {};
+  bool is_timed = false;  // the leader writes its time into the command (command_timer.h)
 };
 
 }  // namespace quorate

@@ -16,6 +16,7 @@
 #include "runtime/snapshotter.h"
 #include "runtime/tcp_peer_transport.h"
 #include "runtime/user_callback.h"
+#include "runtime/witness.h"
 #include "wal/snapshot_store.h"
 
 namespace quorate {
@@ -98,6 +99,16 @@ Options core_options() {
   return core;
 }
 
+Options with_group_options(Options core, const GroupOptions& group) {
+  if (group.heartbeat_interval || group.election_timeout) {
+    core.set_timeouts(
+        group.heartbeat_interval ? *group.heartbeat_interval : core.heartbeat_interval,
+        group.election_timeout ? *group.election_timeout : core.election_timeout);
+  }
+  core.quiesce_after = group.quiesce_after ? *group.quiesce_after : core.quiesce_after;
+  return core;
+}
+
 struct Runtime::Parts {
   Parts(env::Env& an_env, RuntimeOptions some_options, MachineFactory some_machines,
         RuntimeObserver* an_observer)
@@ -132,9 +143,10 @@ struct Runtime::Parts {
   bool has_opened_transport = false;
   std::mutex reserved_groups_mutex;
   // The groups that are running or starting. None of them may get a second state machine.
-  std::unordered_set<GroupId, IdHash> reserved_groups;
+  std::unordered_set<GroupId> reserved_groups;
 
   Result<void> open();
+  Result<void> check_witness();
   Result<void> begin_groups();
   Result<std::set<GroupId>> groups_with_losses();
   Result<void> record_losses(const std::vector<wal::GroupWrite>& writes);
@@ -159,7 +171,9 @@ struct Runtime::Parts {
   void begin(GroupId group, Configuration members, Done done);
   template <class Ask>
   void submit(Ask ask);
-  [[nodiscard]] Instant deadline() { return env.now() + options.deadline; }
+  [[nodiscard]] Instant deadline(std::optional<Duration> own = {}) {
+    return env.now() + own.value_or(options.deadline);
+  }
   bool reserve_group(GroupId group);
   void release_group(GroupId group);
 };
@@ -216,8 +230,25 @@ Result<void> Runtime::Parts::open() {
   wal = std::move(opened.value().wal);
   groups = std::move(opened.value().groups);
   reserved_groups.insert(groups.begin(), groups.end());
+  if (auto checked = check_witness(); !checked) {
+    return checked;
+  }
   connect();
   return begin_groups();
+}
+
+// Marks the directory of a new witness. Returns an error if the node had the other role before.
+Result<void> Runtime::Parts::check_witness() {
+  const std::string marker = env::join(options.directory, kWitnessFile);
+  if (env.files().exists(marker) == options.is_witness) {
+    return {};
+  }
+  if (options.is_witness && groups.empty()) {
+    return env::replace(env.files(), marker, "This node stores no commands.\n");
+  }
+  return invalid("witness: " + options.directory + " belongs to " +
+                 (options.is_witness ? "an ordinary node" : "a witness") +
+                 ", which cannot change its role; remove this node, and add a new one");
 }
 
 // Creates the actors and connects them.
@@ -260,6 +291,11 @@ void Runtime::Parts::connect() {
                    }});
   actor = env.start_actor("loop", [this] { work(); });
   driver->run_on(actor.get());
+  if (options.is_witness) {
+    driver->become_witness();
+    snapshot->become_witness();
+    machines = [](GroupId) { return std::make_unique<WitnessMachine>(); };
+  }
 }
 
 Result<void> Runtime::Parts::begin_groups() {
@@ -521,13 +557,19 @@ Result<std::string> Runtime::Parts::answer_discovery(const Bytes& question) {
 }
 
 std::shared_ptr<Replica> Runtime::Parts::make_group(GroupId id, RecoveredReplica replica) {
-  Options core = options.core;
+  const auto found = options.group_options.find(id);
+  const GroupOptions own = found != options.group_options.end() ? found->second : GroupOptions{};
+  Options core = with_group_options(options.core, own);
   core.id = options.id;
+  core.may_lead = !options.is_witness;
   core.run_id = env.random() | 1U;
   core.seed = env.random();
   auto raft = Raft::create(core, std::move(replica.core), env.now());
   QUORATE_ASSERT(raft.ok(), raft.error().message);
   machine->add_group(id, std::move(replica.open_machine));
+  if (own.snapshot_after_bytes) {
+    machine->put({id, SetSnapshotInterval{*own.snapshot_after_bytes}});
+  }
   return std::make_shared<Replica>(id, std::move(raft.value()), history, observer);
 }
 
@@ -624,6 +666,11 @@ Result<std::unique_ptr<Runtime>> Runtime::open(env::Env& env, const RuntimeOptio
   if (auto valid = parts->options.core.validate(); !valid) {
     return valid.error();
   }
+  for (const auto& [group, own] : options.group_options) {
+    if (auto valid = with_group_options(parts->options.core, own).validate(); !valid) {
+      return invalid("the options of " + describe(group) + ": " + valid.error().message);
+    }
+  }
   if (auto can = can_listen(env, options); !can) {
     return can.error();
   }
@@ -659,14 +706,43 @@ void Runtime::create(GroupId group, const Members& members, Done done) {
 
 void Runtime::join(GroupId group, Done done) { parts_->begin(group, {}, std::move(done)); }
 
-void Runtime::propose(GroupId group, Bytes command, RequestRoute route, ResultCallback callback) {
-  parts_->submit(
-      ProposeTask{group, std::move(command), route, std::move(callback), parts_->deadline()});
+void Runtime::remove(GroupId group, bool ends_everywhere, Done done) {
+  done = [parts = parts_.get(), group, done = std::move(done)](Outcome outcome) {
+    if (outcome.done()) {
+      parts->release_group(group);
+    }
+    done(std::move(outcome));
+  };
+  parts_->driver->post(RemoveGroupTask{group, ends_everywhere, std::move(done)});
 }
 
-void Runtime::read(GroupId group, ReadKind kind, RequestRoute route, ResultCallback callback) {
-  const RequestRoute needed = kind == ReadKind::kLocal ? RequestRoute::kThisMember : route;
-  parts_->submit(ReadTask{group, kind, needed, std::move(callback), parts_->deadline()});
+void Runtime::set_options(GroupId group, const GroupOptions& options, Done done) {
+  parts_->driver->post(CallFunction{[&parts = *parts_, group, options, done = std::move(done)] {
+    const Outcome outcome =
+        parts.driver->set_durations(group, with_group_options(parts.options.core, options));
+    if (outcome.done()) {
+      parts.machine->put({group, SetSnapshotInterval{options.snapshot_after_bytes.value_or(
+                                     parts.options.snapshots.after_bytes)}});
+    }
+    done(outcome);
+  }});
+}
+
+// A request for one term is not repeated, because no other leader has this term.
+void Runtime::propose(GroupId group, Bytes command, RequestRoute route, ResultCallback callback,
+                      RequestConditions conditions) {
+  const RequestRoute needed = conditions.term != Term{} ? RequestRoute::kThisMember : route;
+  const Instant deadline = parts_->deadline(conditions.deadline);
+  parts_->submit(ProposeTask{group, std::move(command), needed, std::move(callback), deadline,
+                             std::move(conditions)});
+}
+
+void Runtime::read(GroupId group, ReadKind kind, RequestRoute route, ResultCallback callback,
+                   RequestConditions conditions) {
+  const bool is_here = kind == ReadKind::kLocal || conditions.term != Term{};
+  const Instant deadline = parts_->deadline(conditions.deadline);
+  parts_->submit(ReadTask{group, kind, is_here ? RequestRoute::kThisMember : route,
+                          std::move(callback), deadline, std::move(conditions)});
 }
 
 void Runtime::change(GroupId group, ReviseConfiguration revise, Done done) {

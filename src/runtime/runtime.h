@@ -21,6 +21,7 @@
 
 #include "base/result.h"
 #include "env/env.h"
+#include "quorate/options.h"
 #include "quorate/raft/options.h"
 #include "quorate/state_machine.h"
 #include "runtime/actor_tasks.h"
@@ -38,6 +39,9 @@ namespace quorate {
 // because each message wakes the peer. Lost appends can be sent again from memory. Snapshots have
 // practically no timeout, because the disk reader reports lost transfers.
 Options core_options();
+
+// Returns the options of the core for a group with its own options.
+Options with_group_options(Options core, const GroupOptions& group);
 
 struct RuntimeOptions {
   ClusterId cluster;
@@ -57,6 +61,8 @@ struct RuntimeOptions {
   std::function<Result<std::unique_ptr<PeerTransport>>(env::Actor&, PeerTransportEvents&)>
       transport;
   Options core = core_options();  // for every group; the node sets id, run_id and seed
+  std::map<GroupId, GroupOptions> group_options;  // differences from `core` and `snapshots`
+  bool is_witness = false;                        // see witness.h
   wal::WalOptions log;
   SnapshotPolicy snapshots;
   HashPolicy hashes;  // after which entries the observer receives the hash of the state machine
@@ -96,12 +102,18 @@ class Runtime final : public PeerRequests {
   // Prepares this node for a group to which a membership change adds it. The replica takes part as
   // soon as the leader sends it a message.
   void join(GroupId group, Done done);
+  // Removes a group with its log and snapshots (Node::remove). Unless the group `ends_everywhere`,
+  // the request is refused while this node is a voter.
+  void remove(GroupId group, bool ends_everywhere, Done done);
+  void set_options(GroupId group, const GroupOptions& options, Done done);
 
   // Appends the command to the log through the leader, and calls `callback` when this member has
   // applied it. A command that may have been appended is never proposed again.
-  void propose(GroupId group, Bytes command, RequestRoute route, ResultCallback callback);
+  void propose(GroupId group, Bytes command, RequestRoute route, ResultCallback callback,
+               RequestConditions conditions = {});
   // A local read needs no leader, so it ignores `route`.
-  void read(GroupId group, ReadKind kind, RequestRoute route, ResultCallback callback);
+  void read(GroupId group, ReadKind kind, RequestRoute route, ResultCallback callback,
+            RequestConditions conditions = {});
   // Passes the current configuration to `revise`, and changes the group to the returned one.
   void change(GroupId group, ReviseConfiguration revise, Done done);
   void transfer(GroupId group, NodeId target, Done done);

@@ -51,6 +51,9 @@ class RuntimeObserver {
   }
   // Reports that the group has another leader, or none. Called by the Raft driver.
   virtual void on_leader_change(GroupId /*group*/, NodeId /*leader*/, Term /*term*/) {}
+  // Reports that this member leads, and has applied all entries of earlier terms. Called by the
+  // Raft driver.
+  virtual void on_leader_ready(GroupId /*group*/, Term /*term*/) {}
   // Reports the state machine's hash after an entry (RuntimeOptions::hashes). Called by the
   // applier.
   virtual void on_hash(GroupId /*group*/, Index /*applied*/, std::uint64_t /*hash*/) {}

@@ -6,6 +6,7 @@
 
 #include "base/overloaded.h"
 #include "base/vector_reuse.h"
+#include "quorate/raft/options.h"
 #include "runtime/user_callback.h"
 
 namespace quorate {
@@ -42,6 +43,7 @@ void Snapshotter::work() {
                           [&](SnapshotOffered& it) { on_snapshot_offered(task, it); },
                           [&](SnapshotPieceReceived& it) { on_snapshot_piece_received(task, it); },
                           [&](OfferedSnapshotGone& it) { on_offered_snapshot_gone(task, it); },
+                          [&](RemoveGroupTask& it) { on_remove_group(task, it); },
                           [&](DeleteOlderSnapshots& it) { on_delete_older_snapshots(task, it); }},
                task.what);
   }
@@ -97,6 +99,14 @@ void Snapshotter::on_delete_older_snapshots(const SnapshotterTask& task,
   }
 }
 
+// If the node stops before this, its next start deletes the snapshots.
+void Snapshotter::on_remove_group(const SnapshotterTask& task, RemoveGroupTask& remove) {
+  transfers_.erase(task.group);
+  DeleteOlderSnapshots all{{Index{raft::kEndOfCounts}, Term{}}};
+  on_delete_older_snapshots(task, all);
+  remove.done(done_at({}));
+}
+
 // ---- Snapshots of other nodes
 
 // Returns whether the current transfer continues in spite of a new offer. A replica under repair
@@ -148,12 +158,15 @@ void Snapshotter::on_snapshot_offered(const SnapshotterTask& task, SnapshotOffer
 // Prepares the transfer of an offered snapshot. Refuses the manifest of another snapshot.
 Result<wal::IncomingSnapshot> Snapshotter::open(GroupId group, const SnapshotMeta& wanted,
                                                 const Bytes& text) {
-  const auto manifest = wal::Manifest::decode(text.text());
+  auto manifest = wal::Manifest::decode(text.text());
   if (!manifest) {
     return manifest.error();
   }
   if (manifest.value().group != group || manifest.value().meta != wanted) {
     return invalid("the files belong to another snapshot");
+  }
+  if (is_witness_) {
+    manifest.value().files.clear();
   }
   return snapshots_.receive(manifest.value());
 }

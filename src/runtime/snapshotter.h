@@ -27,6 +27,8 @@ class Snapshotter {
 
   // Sets the function that notifies the applier of a finished or failed snapshot or hash.
   void set_applier(std::function<void(ApplierTask)> tell) { to_applier_ = std::move(tell); }
+  // Makes the snapshotter omit all files of received snapshots (witness.h).
+  void become_witness() { is_witness_ = true; }
   void put(SnapshotterTask task) { mailbox_.put(std::move(task), *actor_); }
   void put_all(std::vector<SnapshotterTask>& tasks) { mailbox_.put_all(tasks, *actor_); }
   void end() { actor_->end(); }
@@ -52,6 +54,7 @@ class Snapshotter {
   void on_snapshot_offered(const SnapshotterTask& task, SnapshotOffered& offered);
   void on_snapshot_piece_received(const SnapshotterTask& task, SnapshotPieceReceived& came);
   void on_offered_snapshot_gone(const SnapshotterTask& task, OfferedSnapshotGone& gone);
+  void on_remove_group(const SnapshotterTask& task, RemoveGroupTask& remove);
   void on_delete_older_snapshots(const SnapshotterTask& task, DeleteOlderSnapshots& keep);
   bool must_continue(IncomingTransfer& transfer, SnapshotOffered& offered);
   Result<wal::IncomingSnapshot> open(GroupId group, const SnapshotMeta& wanted, const Bytes& text);
@@ -65,6 +68,7 @@ class Snapshotter {
   wal::SnapshotStore& snapshots_;
   DriverMailbox& driver_;
   RuntimeObserver* observer_;
+  bool is_witness_ = false;
   std::function<void(ApplierTask)> to_applier_;
   env::Mailbox<SnapshotterTask> mailbox_;
   std::vector<SnapshotterTask> tasks_;

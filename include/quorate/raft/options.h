@@ -47,6 +47,8 @@ struct QUORATE_API Options {
   Duration read_timeout = std::chrono::milliseconds{500};
   Duration transfer_timeout = std::chrono::milliseconds{250};
 
+  // If this is false, the member votes, but never campaigns. A witness needs this.
+  bool may_lead = true;
   bool pre_vote = true;
   bool check_quorum = true;
   // A new leader appends an empty entry, because earlier entries only commit together with one of

@@ -70,6 +70,10 @@ class QUORATE_API Raft {
   // to step() after this call.
   void advance(Instant now, Output& output);
 
+  // Adopts the durations of `options`, and ignores its other fields. Call collect() afterwards.
+  // Returns an error if they are invalid, or would change the election timeout of lease reads.
+  Result<void> set_durations(const Options& options);
+
   // Answers all pending requests with `why`. The member must not be used afterwards.
   void abandon(Refusal why, Output& output);
 

@@ -14,6 +14,10 @@ namespace quorate::env {
 
 Instant PosixEnv::now() { return read_clock(); }
 
+Timestamp PosixEnv::wall_clock() {
+  return std::chrono::time_point_cast<Duration>(std::chrono::system_clock::now());
+}
+
 std::uint64_t PosixEnv::random() {
   std::uint64_t number = 0;
   ssize_t got = 0;

@@ -16,6 +16,7 @@ class PosixEnv final : public Env {
   Files& files() override { return files_; }
   // Returns the microseconds since the machine was started (CLOCK_BOOTTIME).
   [[nodiscard]] Instant now() override;
+  [[nodiscard]] Timestamp wall_clock() override;
   // Returns a number from the kernel's random generator.
   [[nodiscard]] std::uint64_t random() override;
   std::unique_ptr<Actor> start_actor(const std::string& name, Actor::Work work) override;

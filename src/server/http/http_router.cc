@@ -22,7 +22,8 @@ void show_page(Exchange& exchange, const HttpOptions& options, const rpc::Page& 
   fields.add("content-type", page.content_type);
   add_cors(fields, options, exchange.request());
   fields.add("content-length", std::to_string(page.body.size()));
-  exchange.count_response(page.body.size());
+  constexpr std::size_t kTextFactor = 10;  // formatting a page takes much longer than copying it
+  exchange.count_response(kTextFactor * page.body.size());
   exchange.respond(page.status, fields);
   if (exchange.request().get(":method") != "HEAD") {
     exchange.write(Bytes::copy_of(page.body));

@@ -353,6 +353,8 @@ struct Sources {
   const CallTimes& times;
   const Defragmenter& defragmenter;
   env::Worker& worker;
+  // Each running request has a copy, so use_count() is about the number of these requests.
+  std::shared_ptr<bool> running = std::make_shared<bool>();
 };
 
 std::string write_page(const Sources& from, const Status& standing,
@@ -390,6 +392,10 @@ void show_error(const rpc::Reply& reply, const std::string& why) {
 // Writes the page. While the disk of the store is full, the store does not answer, and the page
 // omits the store's values.
 void show(const Sources& from, const rpc::Reply& reply) {
+  constexpr int kMostRunning = 32;  // more would delay the commands of other clients
+  if (from.running.use_count() > kMostRunning) {
+    return show_error(reply, "too many requests for this page are running; try again later\n");
+  }
   from.context.backend.raft_status([from, reply](Result<Status> standing) {
     if (!standing) {
       return show_error(reply, standing.error().message);

@@ -8,10 +8,10 @@
 #include <set>
 #include <utility>
 
-#include "testing/explorer/random_walk.h"
 #include "testing/explorer/step.h"
 #include "testing/sim/env/tls.h"
 #include "testing/sim/linearizable.h"
+#include "testing/sim/runtime/cluster_observer.h"
 #include "testing/sim/runtime/disk_faults.h"
 #include "testing/sim/runtime/registers.h"
 #include "testing/sim/runtime/session_client.h"
@@ -20,92 +20,12 @@
 namespace quorate::simenv {
 namespace {
 
-constexpr GroupId kGroup{1};
+constexpr GroupId kGroup = kSimulatedGroup;
 constexpr std::uint16_t kPort = 7000;
 constexpr Duration kConvergence = std::chrono::seconds{20};
 
-std::string name_of_node(NodeId id) { return "n" + std::to_string(id.value()); }
-
-// Observes all nodes: counts rare events, checks that a term has one leader, and writes the trace.
-class Watcher final : public RuntimeObserver {
- public:
-  Watcher(const ClusterSetup& setup, std::map<std::string, std::size_t>& counts)
-      : setup_(setup), counts_(counts) {
-    for (const char* name : {"election", "snapshot installed", "quiescent group", "repaired log",
-                             "refused request", "rejected command", "unknown outcome"}) {
-      counts_[name] = 0;
-    }
-  }
-
-  void on_state_change(GroupId /*group*/, const BasicStatus& at, StateChange what) override {
-    // A node can win an election and learn of a later term in the same turn.
-    if (what == StateChange::kBecameLeader && at.role == Role::kLeader) {
-      ++counts_["election"];
-      const NodeId first = leaders_.emplace(at.term, at.id).first->second;
-      if (first != at.id) {
-        bug("two leaders in one term: " + name_of_node(first) + " and " + describe(at));
-      }
-    }
-    counts_["snapshot installed"] += what == StateChange::kSnapshotInstalled ? 1 : 0;
-    counts_["quiescent group"] += what == StateChange::kBecameQuiescent ? 1 : 0;
-  }
-  void note(const std::string& text) override {
-    if (text.find("a bug") != std::string::npos) {
-      bug(text);
-    }
-    counts_["repaired log"] += text.find("the log is repaired") != std::string::npos ? 1 : 0;
-  }
-  [[nodiscard]] bool traces() const override { return setup_.trace != nullptr; }
-  void on_step(Instant now, const BasicStatus& before, const BasicStatus& after, const Event* event,
-               const Output& output) override {
-    for (const std::string& line : trace(setup_.trace_format, now, before, after, event, output)) {
-      setup_.trace(line);
-    }
-  }
-
-  // Returns the leader of the newest term, or kNoNode.
-  [[nodiscard]] NodeId leader() const {
-    return leaders_.empty() ? kNoNode : leaders_.rbegin()->second;
-  }
-  [[nodiscard]] const std::string& first_bug() const { return bug_; }
-
- private:
-  void bug(const std::string& text) { bug_ = bug_.empty() ? text : bug_; }
-
-  const ClusterSetup& setup_;
-  std::map<std::string, std::size_t>& counts_;
-  std::map<Term, NodeId> leaders_;
-  std::string bug_;
-};
-
 class NodeProgram final : public Program {
  public:
-  using Apply = std::function<void()>;  // called before each batch is applied
-
-  static std::unique_ptr<Program> start(env::Env& env, const RuntimeOptions& options,
-                                        const Members& members, const ClusterSetup& setup,
-                                        Apply before_apply, Watcher& watcher,
-                                        std::string& refusal) {
-    const Registers::Persistence persistence{.file = setup.durable_machine ? "/registers" : "",
-                                             .every_batches = 20,
-                                             .sessions = setup.sessions,
-                                             .before_apply = std::move(before_apply)};
-    const auto machine = [&env, persistence](GroupId) {
-      const bool wrapped = persistence.sessions && persistence.file.empty();
-      return wrapped ? std::unique_ptr<StateMachine>{new SessionRegisters{env.files()}}
-                     : std::make_unique<Registers>(env.files(), persistence);
-    };
-    auto node = Runtime::open(env, options, machine, &watcher);
-    if (!node) {
-      refusal = node.error().message;
-      return nullptr;
-    }
-    refusal.clear();
-    if (node.value()->groups().empty()) {
-      node.value()->create(kGroup, members, [](const Outcome&) {});
-    }
-    return std::make_unique<NodeProgram>(std::move(node.value()));
-  }
   explicit NodeProgram(std::unique_ptr<Runtime> node) : node_(std::move(node)) {}
   Runtime& node() { return *node_; }
 
@@ -118,7 +38,7 @@ class Run {
   explicit Run(const ClusterSetup& setup)
       : setup_(setup),
         random_(setup.seed * 2 + 1),
-        watcher_(setup_, report_.counts),
+        observer_(setup_, report_.counts),
         world_(setup.seed),
         disks_(world_, damaged()),
         faults_(
@@ -129,7 +49,11 @@ class Run {
         clients_(setup.clients) {
     for (std::size_t i = 1; i <= setup.nodes; ++i) {
       const NodeId id{i};
-      members_.set({id, {name_of_node(id), kPort}, false});
+      members_.set({id,
+                    {name_of_node(id), kPort},
+                    false,
+                    {},
+                    setup.priorities ? static_cast<std::int32_t>(i) : 0});
       refusals_.emplace_back();
       apply_delays_.emplace_back();
     }
@@ -160,7 +84,14 @@ class Run {
       converge();
       count("halted node", may_stay_down(damaged()) ? 1 : 0);
     }
-    if (report_.wrong.empty() && setup_.faults) {
+    if (report_.wrong.empty() && setup_.typed) {
+      expect_expired_timers();
+    }
+    if (report_.wrong.empty() && setup_.priorities) {
+      expect_preferred_leader();
+    }
+    // The witness may have entries that only the lost leader has, too. Then no other node can lead.
+    if (report_.wrong.empty() && setup_.faults && !setup_.witness) {
       lose_leader();
     }
     if (report_.wrong.empty() && setup_.corrupt_all_logs_at_end) {
@@ -190,7 +121,7 @@ class Run {
     Machine& machine = world_.add(name_of_node(id));
     setup_.delays.apply_to(world_, machine);
     machine.disk().behavior().ignores_syncs = setup_.ignores_syncs;
-    machine.run([this, id, &machine](env::Env& env) {
+    machine.run([this, id](env::Env& env) {
       RuntimeOptions options;
       options.cluster = ClusterId{1};
       options.id = id;
@@ -199,19 +130,14 @@ class Run {
       options.listen = {name_of_node(id), kPort};
       options.peer_layer = setup_.uses_tls ? tls_layer() : env::StreamLayer{};
       options.core = setup_.core;
+      options.is_witness = is_witness(id.value() - 1);
       options.log.segment_bytes = setup_.segment_bytes;
       options.snapshots.after_bytes = setup_.snapshot_after_bytes;
       options.deadline += 5 * setup_.delays.round_trip();
       for (const Location& member : members_.all()) {
         options.contacts[member.id] = member.address;
       }
-      const auto delay = [&machine, &delay = apply_delays_[id.value() - 1]] {
-        if (delay > Duration{0}) {
-          machine.busy(delay);
-        }
-      };
-      return NodeProgram::start(env, options, members_, setup_, delay, watcher_,
-                                refusals_[id.value() - 1]);
+      return start_node(env, options);
     });
     const auto drift = static_cast<std::uint64_t>(setup_.drift_ppm);
     machine.drift_clock(static_cast<std::int64_t>(random_.between(0, 2 * drift)) -
@@ -219,6 +145,62 @@ class Run {
     machine.start();
   }
 
+  std::unique_ptr<Program> start_node(env::Env& env, const RuntimeOptions& options) {
+    const std::size_t i = options.id.value() - 1;
+    auto node = Runtime::open(
+        env, options, [this, &env, i](GroupId group) { return make_machine(env, i, group); },
+        &observer_);
+    refusals_[i] = node ? "" : node.error().message;
+    if (!node) {
+      return nullptr;
+    }
+    const std::vector<GroupId>& groups = node.value()->groups();
+    if (std::ranges::any_of(groups, [this](GroupId each) { return removed_.contains(each); })) {
+      report_.note("a removed group exists again after a restart");
+    }
+    if (std::ranges::count(groups, kGroup) == 0) {
+      node.value()->create(kGroup, members_, [](const Outcome&) {});
+    }
+    return std::make_unique<NodeProgram>(std::move(node.value()));
+  }
+
+  std::unique_ptr<StateMachine> make_machine(env::Env& env, std::size_t i, GroupId group) {
+    if (group != kGroup) {
+      return std::make_unique<Registers>(env.files());
+    }
+    if (setup_.typed) {
+      return MemoryRegisters::typed(env.files(),
+                                    [this](const std::string& bug) { observer_.bug(bug); });
+    }
+    if (setup_.sessions && !setup_.durable_machine) {
+      return MemoryRegisters::in_sessions(env.files());
+    }
+    const auto delay = [this, i] {
+      if (apply_delays_[i] > Duration{0}) {
+        machine(i).busy(apply_delays_[i]);
+      }
+    };
+    return std::make_unique<Registers>(
+        env.files(), Registers::Persistence{.file = setup_.durable_machine ? "/registers" : "",
+                                            .every_batches = 20,
+                                            .sessions = setup_.sessions,
+                                            .before_apply = delay});
+  }
+
+  // Proposes a result of Registers::command().
+  void propose(Runtime& node, const Bytes& command, RequestRoute route, const Done& done) const {
+    if (!setup_.typed) {
+      return node.propose(kGroup, command, route, without_machine(done));
+    }
+    const auto decode = [done](Outcome outcome, StateMachine*) {
+      outcome.result = outcome.done() ? MemoryRegisters::typed_result(outcome.result) : "";
+      done(std::move(outcome));
+    };
+    node.propose(kGroup, MemoryRegisters::typed_command(command), route, decode,
+                 {.is_timed = true});
+  }
+
+  [[nodiscard]] bool is_witness(std::size_t i) const { return setup_.witness && i == damaged(); }
   // Returns the index of the node with the damaged disk.
   [[nodiscard]] std::size_t damaged() const { return setup_.seed % setup_.nodes; }
   Machine& machine(std::size_t i) { return *world_.machines()[i]; }
@@ -230,7 +212,7 @@ class Run {
     return all;
   }
   Machine* leader() {
-    const NodeId leader = watcher_.leader();
+    const NodeId leader = observer_.leader();
     return leader == kNoNode ? nullptr : &machine(leader.value() - 1);
   }
   Runtime* node(std::size_t i) {
@@ -314,14 +296,14 @@ class Run {
                 });
       return;
     }
-    node.propose(kGroup, Registers::command(operation.act, operation.key, operation.argument),
-                 route_, [this, client, place](const Outcome& outcome, StateMachine*) {
-                   // A rejected command has a position in the log, but no effect.
-                   const bool rejected =
-                       outcome.fate == quorate::Fate::kRefused && outcome.position != LogPosition{};
-                   count("rejected command", rejected ? 1 : 0);
-                   answered(client, place, outcome.fate, outcome.result);
-                 });
+    propose(node, Registers::command(operation.act, operation.key, operation.argument), route_,
+            [this, client, place](const Outcome& outcome) {
+              // A rejected command has a position in the log, but no effect.
+              const bool rejected =
+                  outcome.fate == quorate::Fate::kRefused && outcome.position != LogPosition{};
+              count("rejected command", rejected ? 1 : 0);
+              answered(client, place, outcome.fate, outcome.result);
+            });
   }
 
   void send_in_session(std::size_t client, std::size_t place, const sim::Operation& operation) {
@@ -414,6 +396,40 @@ class Run {
     if (setup_.disk_faults) {
       disks_.add_to(faults_);
     }
+    if (setup_.temporary_groups) {
+      faults_.add("temporary group", 4,
+                  [this](Faults::Fault& fault) { use_temporary_group(fault); });
+    }
+  }
+
+  // Creates a group on one node, and removes it while it writes commands and a snapshot.
+  void use_temporary_group(Faults::Fault& fault) {
+    const std::size_t i = fault.victim->index();
+    fault.happened = node(i) != nullptr;
+    if (!fault.happened) {
+      return;
+    }
+    const GroupId group{++last_group_};
+    Members alone;
+    alone.set(members_.all()[i]);
+    node(i)->create(group, alone, [](const Outcome&) {});
+    const Duration remove_after = fault.random.between(Duration{1}, 2 * fault.length);
+    for (const Duration before : {Duration{5000}, Duration{500}, Duration{0}}) {
+      world_.after(remove_after + (Duration{5000} - before), [this, i, group, before] {
+        if (Runtime* one = node(i)) {
+          one->propose(group, Registers::command(sim::Act::kPut, "k", "v"),
+                       RequestRoute::kThisMember, [](const Outcome&, StateMachine*) {});
+          one->snapshot(group, [](const Outcome&) {});
+          before == Duration{0} ? remove_group(*one, group) : void();
+        }
+      });
+    }
+  }
+
+  void remove_group(Runtime& node, GroupId group) {
+    node.remove(group, true, [this, group](const Outcome& outcome) {
+      count("removed group", outcome.done() && removed_.insert(group).second ? 1 : 0);
+    });
   }
 
   // Corrupts one of the last entries of a node. Before this, the node becomes the leader, and some
@@ -446,8 +462,8 @@ class Run {
         (fault.random.one_in(3) ? target.learners : target.voters).push_back(member.id);
       }
     }
-    // The other voters must be a majority, because the node with the damaged disk can fail.
-    const bool damage = setup_.corrupt_one_log || setup_.disk_faults;
+    // The other voters must be a majority, because this node can fail or is a witness.
+    const bool damage = setup_.corrupt_one_log || setup_.disk_faults || setup_.witness;
     const auto others = target.voters.size() -
                         (damage ? std::ranges::count(target.voters, NodeId{damaged() + 1}) : 0);
     fault.happened = 2 * others > target.voters.size();
@@ -535,16 +551,15 @@ class Run {
   // Proposes a command at all nodes, of which only the leader accepts it. Leaves out the nodes that
   // have not answered the previous one, because a long queue would delay all later commands.
   void propose_last_write(const std::shared_ptr<LastWrite>& write) {
-    for_each_node([&write](Runtime& node) {
+    for_each_node([&](Runtime& node) {
       if (!write->proposed.insert(&node).second) {
         return;
       }
-      node.propose(kGroup, Registers::command(sim::Act::kPut, "last", "word"),
-                   RequestRoute::kThisMember,
-                   [write, &node](const Outcome& outcome, StateMachine*) {
-                     write->proposed.erase(&node);
-                     write->done |= outcome.fate == quorate::Fate::kDone;
-                   });
+      propose(node, Registers::command(sim::Act::kPut, "last", "word"), RequestRoute::kThisMember,
+              [write, &node](const Outcome& outcome) {
+                write->proposed.erase(&node);
+                write->done |= outcome.fate == quorate::Fate::kDone;
+              });
     });
   }
 
@@ -573,7 +588,7 @@ class Run {
     const auto agreed = [&] {
       std::set<std::uint64_t> different;
       for (std::size_t i = 0; i < setup_.nodes; ++i) {
-        if (!may_stay_down(i)) {
+        if (!may_stay_down(i) && !is_witness(i)) {
           different.insert((*hashes)[i]);
         }
       }
@@ -607,7 +622,7 @@ class Run {
     const Instant end = world_.now() + kConvergence + 10 * setup_.delays.round_trip();
     while (world_.now() < end) {
       propose_last_write(write);  // as in converge()
-      const NodeId leader = watcher_.leader();
+      const NodeId leader = observer_.leader();
       const auto found = std::make_shared<std::optional<Status>>();
       if (Runtime* leads = leader != kNoNode ? node(leader.value() - 1) : nullptr) {
         leads->status(kGroup, [found](const Result<Status>& status) {
@@ -621,6 +636,35 @@ class Run {
       }
     }
     return std::nullopt;
+  }
+
+  // Checks that the leader lets all timers expire, although no client writes any more.
+  void expect_expired_timers() {
+    const auto expired = std::make_shared<bool>(false);
+    const Instant end = world_.now() + kConvergence + 10 * setup_.delays.round_trip();
+    while (!*expired && world_.now() < end) {
+      for_each_node([&](Runtime& node) {
+        node.read(
+            kGroup, ReadKind::kLocal, route_, [expired](const Outcome&, StateMachine* machine) {
+              const auto* registers = dynamic_cast<Readable*>(machine);
+              *expired |=
+                  registers != nullptr && registers->get(MemoryRegisters::kRunningTimers) == "0";
+            });
+      });
+      world_.run_for(std::chrono::milliseconds{200});
+    }
+    if (!*expired) {
+      report_.note("some timers never expire:" + describe_nodes());
+    }
+  }
+
+  void expect_preferred_leader() {
+    const std::optional<Status> status = wait_for_membership();
+    const auto leads = [&] { return observer_.leader() == status->configuration.voters.back(); };
+    if (status && !world_.run_until(leads, std::chrono::minutes{2})) {
+      report_.note("the voter with the highest priority does not become the leader:" +
+                   describe_nodes());
+    }
   }
 
   // Kills the leader, unless the group needs it for a majority. The others must elect a new one.
@@ -675,8 +719,8 @@ class Run {
     for (const Violation& violation : world_.violations()) {
       report_.note(violation.machine + " " + violation.actor + ": " + violation.what);
     }
-    if (!watcher_.first_bug().empty()) {
-      report_.note(watcher_.first_bug());
+    if (!observer_.first_bug().empty()) {
+      report_.note(observer_.first_bug());
     }
   }
 
@@ -715,11 +759,13 @@ class Run {
   RunReport report_;
   Random random_;
   Members members_;
-  Watcher watcher_;
+  ClusterObserver observer_;
   std::vector<std::string> refusals_;   // by node: why it has refused to start
   std::vector<Duration> apply_delays_;  // by node: how long it takes to apply a batch
   std::vector<sim::Operation> history_;
   std::vector<bool> kept_;  // by operation; false: it had no effect, so it is not checked
+  std::uint64_t last_group_ = kGroup.value();
+  std::set<GroupId> removed_;
   Instant asking_until_;
   std::size_t waiting_ = 0;
   World world_;
@@ -732,48 +778,5 @@ class Run {
 }  // namespace
 
 RunReport run_cluster(const ClusterSetup& setup) { return Run{setup}.judge(); }
-
-ClusterSetup draw_cluster(std::uint64_t seed) {
-  Random random{seed};
-  ClusterSetup setup;
-  setup.seed = seed;
-  setup.nodes = random.one_in(3) ? 5 : 3;
-  if (random.one_in(2)) {
-    setup.core = sim::draw_options(random);
-    setup.core.snapshot_timeout = core_options().snapshot_timeout;
-  } else {
-    setup.core.set_timeouts(setup.core.heartbeat_interval, setup.core.election_timeout);
-  }
-  setup.core.compaction_tail = std::min<std::uint64_t>(setup.core.compaction_tail, 20);
-  if (random.one_in(2)) {  // almost the largest drift that lease reads permit
-    setup.drift_ppm = 450 * static_cast<std::int64_t>(setup.core.lease_drift_permille);
-  }
-  setup.durable_machine = random.one_in(2);
-  const std::uint64_t trouble = random.below(8);
-  setup.corrupt_one_log = trouble < 2;
-  setup.disk_faults = trouble == 2 || trouble == 3;
-  setup.damage_all_disks_at_end = trouble == 4;
-  setup.sessions = trouble == 5;
-  if (trouble < 5) {  // small segments, so that there are old ones to damage
-    setup.segment_bytes = 16U << 10U;
-    setup.padding = 400;
-  }
-  setup.through_leader = random.one_in(2);
-  constexpr Duration kLongest = std::chrono::seconds{1};
-  setup.delays = Delays::draw(random, std::min(kLongest, 4 * setup.core.election_timeout),
-                              std::min(kLongest, setup.core.persist_timeout));
-  if (setup.delays.round_trip() > Duration{0}) {
-    // With the lowest limits, a leader sends only one command per round trip. On a slow link, this
-    // is less than the clients send.
-    const Options defaults;
-    setup.core.max_append_bytes = defaults.max_append_bytes;
-    setup.core.max_inflight_bytes = defaults.max_inflight_bytes;
-    setup.core.max_inflight_messages = defaults.max_inflight_messages;
-  }
-  if (setup.delays.sync > Duration{0}) {  // a slow disk needs seconds to begin a new segment
-    setup.segment_bytes = ClusterSetup{}.segment_bytes;
-  }
-  return setup;
-}
 
 }  // namespace quorate::simenv

@@ -30,6 +30,14 @@ struct ClusterSetup {
   bool durable_machine = false;
   // Clients use sessions, and repeat each command until they receive the result (session_client.h).
   bool sessions = false;
+  // The state machine is typed, and each command starts a timer. The nodes' clocks are different.
+  bool typed = false;
+  // One node is a witness. If data is damaged during the run, it is the data of this node.
+  bool witness = false;
+  // Each member has its id as its priority, so the last voter must become the leader.
+  bool priorities = false;
+  // The nodes create further groups, and remove them.
+  bool temporary_groups = false;
   // Any node accepts requests, and forwards them to the leader.
   bool through_leader = false;
   // Bits in the log of one node are flipped during the run, except in the last write, because

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "quorate/session.h"
+#include "quorate/typed.h"
 #include "wire/checksum.h"
 #include "wire/decoder.h"
 #include "wire/encoder.h"
@@ -35,6 +36,42 @@ class InMemory final : public MemoryMachine {
 
  private:
   Registers registers_;
+};
+
+struct ChangeRegister {
+  std::string command;
+};
+struct TimerExpired {
+  std::uint64_t number = 0;
+};
+struct TimedRegisters {
+  using Commands = quorate::Commands<ChangeRegister, TimerExpired>;
+
+  std::string apply(const ChangeRegister& change, Timers<TimedRegisters>& timers) {
+    check_time(timers.now());
+    auto result = Registers::execute(values, change.command);
+    if (!result) {
+      throw Rejected{result.error().message};
+    }
+    ++started;
+    const Duration delay = started % 50 * std::chrono::milliseconds{20};
+    running[started] = timers.start(delay, TimerExpired{started}).due;
+    return std::move(result.value());
+  }
+  void apply(TimerExpired timer, Timestamp now) {
+    check_time(now);
+    const auto expired = running.extract(timer.number);
+    bug = expired && expired.mapped() <= now ? bug : "a timer has expired too early or twice";
+  }
+  void check_time(Timestamp now) {
+    bug = now >= std::exchange(last, now) ? bug : "the time of the state machine has gone back";
+  }
+
+  std::map<std::string, std::string> values;
+  std::map<std::uint64_t, Timestamp> running;
+  std::uint64_t started = 0;
+  Timestamp last;
+  std::string bug;
 };
 
 }  // namespace
@@ -81,7 +118,8 @@ Result<void> Registers::apply(std::span<const Command> batch, std::string_view p
   return keeps ? flush() : Result<void>{};
 }
 
-Result<std::string> Registers::execute(std::string_view command) {
+Result<std::string> Registers::execute(std::map<std::string, std::string>& values,
+                                       std::string_view command) {
   wire::Decoder decoder{command, "command"};
   const auto act = static_cast<sim::Act>(decoder.byte());
   const std::string key{decoder.text()};
@@ -93,7 +131,7 @@ Result<std::string> Registers::execute(std::string_view command) {
   if (argument.starts_with(kRejected)) {
     return invalid("the argument begins with " + std::string{kRejected});
   }
-  std::string& value = values_[key];
+  std::string& value = values[key];
   switch (act) {
     case sim::Act::kGet:
       return value;
@@ -186,23 +224,58 @@ Result<void> Registers::load(const std::string& state) {
   return decoder.failed() ? Result<void>{decoder.error()} : Result<void>{};
 }
 
-// ---- With sessions
+// ---- In a MemoryMachine
 
-SessionRegisters::SessionRegisters(env::Files& files) : files_(files) {
+std::unique_ptr<MemoryRegisters> MemoryRegisters::in_sessions(env::Files& files) {
+  std::unique_ptr<MemoryRegisters> made{new MemoryRegisters{files}};
   auto inner = std::make_unique<InMemory>(files);
-  registers_ = &inner->registers();
-  machine_ = with_sessions(std::move(inner));
+  made->get_ = [&registers = inner->registers()](const std::string& key) {
+    return registers.get(key);
+  };
+  made->machine_ = with_sessions(std::move(inner));
+  return made;
 }
 
-std::string SessionRegisters::get(const std::string& key) const { return registers_->get(key); }
+std::unique_ptr<MemoryRegisters> MemoryRegisters::typed(
+    env::Files& files, std::function<void(const std::string&)> on_bug) {
+  std::unique_ptr<MemoryRegisters> made{new MemoryRegisters{files}};
+  auto inner = std::make_unique<detail::TypedMachine<TimedRegisters>>();
+  made->get_ = [&state = inner->state()](const std::string& key) {
+    const auto at = state.values.find(key);
+    return key == kRunningTimers      ? std::to_string(state.running.size())
+           : at != state.values.end() ? at->second
+                                      : std::string{};
+  };
+  made->check_ = [&state = inner->state(), on_bug = std::move(on_bug)] {
+    state.bug.empty() ? void() : on_bug(state.bug);
+  };
+  made->machine_ = std::move(inner);
+  return made;
+}
 
-Result<StateMachine::FinishSnapshot> SessionRegisters::snapshot(const std::string& folder) {
+Bytes MemoryRegisters::typed_command(const Bytes& command) {
+  return Bytes::copy_of(
+      encode_command<TimedRegisters>(ChangeRegister{std::string{command.text()}}));
+}
+
+std::string MemoryRegisters::typed_result(std::string_view result) {
+  return detail::ValueReader{result}.next<std::string>();
+}
+
+Result<void> MemoryRegisters::apply(std::span<const Command> batch, std::string_view position,
+                                    std::vector<Result<std::string>>& results) {
+  auto applied = machine_->apply(batch, position, results);
+  check_();
+  return applied;
+}
+
+Result<StateMachine::FinishSnapshot> MemoryRegisters::snapshot(const std::string& folder) {
   return FinishSnapshot{[&files = files_, folder, state = machine_->save()] {
     return write_snapshot(files, folder, state);
   }};
 }
 
-Result<void> SessionRegisters::restore(const std::string& folder, std::string_view /*position*/) {
+Result<void> MemoryRegisters::restore(const std::string& folder, std::string_view /*position*/) {
   const auto state = read_snapshot(files_, folder);
   return state ? machine_->load(state.value()) : Result<void>{state.error()};
 }

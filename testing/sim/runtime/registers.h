@@ -49,7 +49,9 @@ class Registers : public StateMachine, public Readable {
   // Returns the payload of a command. A get has none, because it only reads the state machine.
   static Bytes command(sim::Act act, std::string_view key, std::string_view argument);
   // Applies a command, and returns its result. Only a swap has a result: the old value.
-  Result<std::string> execute(std::string_view command);
+  Result<std::string> execute(std::string_view command) { return execute(values_, command); }
+  static Result<std::string> execute(std::map<std::string, std::string>& values,
+                                     std::string_view command);
   // Return and restore all values, as bytes with a checksum.
   [[nodiscard]] std::string state() const;
   Result<void> load(const std::string& state);
@@ -75,27 +77,42 @@ class Registers : public StateMachine, public Readable {
   std::uint64_t batches_ = 0;
 };
 
-// SessionRegisters: a MemoryMachine with with_sessions(), as an application would use it. This
-// class writes its snapshots to the simulated disk, because a MemoryMachine would use the real one.
-class SessionRegisters final : public StateMachine, public Readable {
+// MemoryRegisters: registers in a MemoryMachine, as an application would use it. This class writes
+// the snapshots to the simulated disk, because a MemoryMachine would use the real one.
+class MemoryRegisters final : public StateMachine, public Readable {
  public:
-  explicit SessionRegisters(env::Files& files);
+  // The key under which typed() reports the number of timers that have not expired yet.
+  static constexpr const char* kRunningTimers = "running timers";
 
-  [[nodiscard]] std::string get(const std::string& key) const override;
+  // Returns a state machine that uses with_sessions().
+  static std::unique_ptr<MemoryRegisters> in_sessions(env::Files& files);
+  // Returns a typed state machine, in which each command starts a timer. It calls `on_bug` if the
+  // time goes back, or if a timer expires too early or twice.
+  static std::unique_ptr<MemoryRegisters> typed(env::Files& files,
+                                                std::function<void(const std::string&)> on_bug);
+  // Converts a result of Registers::command() for typed(), and converts the result back.
+  static Bytes typed_command(const Bytes& command);
+  static std::string typed_result(std::string_view result);
+
+  [[nodiscard]] std::string get(const std::string& key) const override { return get_(key); }
 
   Result<std::string> open() override { return machine_->open(); }
   Result<void> apply(std::span<const Command> batch, std::string_view position,
-                     std::vector<Result<std::string>>& results) override {
-    return machine_->apply(batch, position, results);
-  }
+                     std::vector<Result<std::string>>& results) override;
   Result<FinishSnapshot> snapshot(const std::string& folder) override;
   Result<void> restore(const std::string& folder, std::string_view position) override;
   std::uint64_t hash() override { return machine_->hash(); }
+  [[nodiscard]] std::optional<Timestamp> next_timer() const override {
+    return machine_->next_timer();
+  }
 
  private:
+  explicit MemoryRegisters(env::Files& files) : files_(files) {}
+
   env::Files& files_;
-  const Registers* registers_;  // the Registers in machine_
   std::unique_ptr<MemoryMachine> machine_;
+  std::function<std::string(const std::string& key)> get_;
+  std::function<void()> check_ = [] {};  // called after each batch
 };
 
 }  // namespace quorate::simenv

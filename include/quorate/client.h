@@ -1,0 +1,88 @@
+// Client: sends typed commands (typed.h) from any machine to a group. Each node of the group needs
+// a client port (NodeOptions::client_address).
+//
+//     quorate::Client<Counter> counter{{"10.0.0.1:5001", "10.0.0.2:5001", "10.0.0.3:5001"}};
+//     quorate::Response<std::int64_t> total = counter.call(Add{5}).get();
+//
+// The client finds the leader, and repeats each command until it has the result or the deadline has
+// passed. A session (session.h) ensures that the group executes the command at most once. Commands
+// that are in progress at the same time can take effect in any order.
+#pragma once
+
+#include <chrono>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "quorate/typed.h"
+
+namespace quorate {
+
+// The options of a Client.
+struct ClientSettings {
+  GroupId group = kFirstGroup;
+  // The time after which a call ends, unless its RequestOptions contain another deadline.
+  std::chrono::milliseconds deadline{10'000};
+  // The certificate of this client, and the CA of the nodes (NodeOptions::client_tls).
+  TlsFiles tls = {};
+};
+
+namespace detail {
+
+// The part of a Client that does not depend on the program's types.
+class QUORATE_API ClientBase {
+ public:
+  ClientBase(const std::vector<std::string>& addresses, const ClientSettings& settings);
+  ClientBase(const ClientBase&) = delete;
+  ClientBase& operator=(const ClientBase&) = delete;
+  ~ClientBase();
+
+  // Sends an encoded command or query. Outcome::result is its encoded result.
+  void send(std::string command, bool is_query, const RequestOptions& options,
+            Callback<Outcome> done);
+
+ private:
+  class Connector;
+  std::shared_ptr<Connector> connector_;
+};
+
+}  // namespace detail
+
+// A client of the state machine `Machine`. It can be copied, and used by any thread. When the last
+// copy is destroyed, the remaining calls end with an unknown outcome.
+template <class Machine>
+class Client {
+ public:
+  // `addresses` are client ports, `host:port`. One running node is enough to reach the group. If an
+  // address or a TLS file is invalid, each call is refused with the reason.
+  explicit Client(const std::vector<std::string>& addresses, const ClientSettings& settings = {})
+      : base_(std::make_shared<detail::ClientBase>(addresses, settings)) {}
+
+  // Sends a command or a query. If the Response has no value, Outcome::fate states whether the
+  // command may have taken effect. Of the options, only `deadline` and `cancel` apply.
+  template <class Command>
+  auto call(const Command& command, const RequestOptions& options = {}) const {
+    return Future<Response<detail::ResultOf<Machine, Command>>>::of(
+        [&](auto done) { call(command, options, std::move(done)); });
+  }
+  template <class Command, std::invocable<Response<detail::ResultOf<Machine, Command>>> Function>
+  void call(const Command& command, Function done) const {
+    call(command, {}, std::move(done));
+  }
+  template <class Command, class Function>
+  void call(const Command& command, const RequestOptions& options, Function done) const {
+    std::string bytes;
+    detail::put_command<Machine>(bytes, command);
+    base_->send(std::move(bytes), detail::IsQuery<Machine, Command>, options,
+                [done = std::move(done)](Outcome&& outcome) mutable {
+                  using Value = detail::ResultOf<Machine, Command>;
+                  done(detail::decode_response<Value>(std::move(outcome)));
+                });
+  }
+
+ private:
+  std::shared_ptr<detail::ClientBase> base_;
+};
+
+}  // namespace quorate

@@ -1,0 +1,320 @@
+// Internal: encodes the commands, results and snapshots of typed state machines (typed.h).
+// docs/formats/typed.md describes the format.
+//
+// A struct begins with one byte, which contains the number of fields that follow and a checksum of
+// their kinds. The last fields are omitted if they have their default values. So a program with a
+// new field can read old data, and an old program can read new data until the field is used.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <bit>
+#include <cstddef>
+#include <cstdint>
+#include <cstring>
+#include <stdexcept>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "quorate/detail/fields.h"
+#include "quorate/export.h"
+
+namespace quorate::detail {
+
+static_assert(std::endian::native == std::endian::little, "the format is little-endian");
+
+// The exception for data that this version of the program cannot decode.
+struct QUORATE_API DecodingError : std::runtime_error {
+  DecodingError(const std::string& why, bool other_version)
+      : std::runtime_error(why), is_other_version(other_version) {}
+  bool is_other_version;  // false if no version of the program can decode the data
+};
+
+// Returns a number for the encoding of a type. All integers with a sign have the same kind, and so
+// have all integers without one. So a field can become wider.
+template <class T>
+consteval unsigned kind_of() {
+  if constexpr (std::is_enum_v<T>) {
+    return kind_of<std::underlying_type_t<T>>();
+  } else if constexpr (std::is_floating_point_v<T>) {
+    return sizeof(T) == 8 ? 1 : 2;
+  } else if constexpr (IsDuration<T> || IsTimePoint<T>) {
+    return kind_of<typename T::rep>();
+  } else if constexpr (std::is_integral_v<T> || IsId<T>) {
+    return std::is_signed_v<T> && !std::is_same_v<T, char> ? 3 : 4;
+  } else if constexpr (IsContainer<T>) {
+    return std::is_same_v<T, std::string> ? 5 : 6;
+  } else {
+    return IsOptional<T> ? 7 : IsVariant<T> ? 8 : IsTuple<T> ? 9 : 10;
+  }
+}
+
+// The number of fields of a struct.
+template <class T>
+inline constexpr std::size_t kFieldCount = std::tuple_size_v<FieldsOf<T>>;
+// The first byte of a struct, for each number of fields that can follow. The checksum is a
+// polynomial over GF(16). It changes if one field gets another kind, or if two different kinds are
+// exchanged.
+template <class T>
+inline constexpr auto kFirstBytes = []<std::size_t... I>(std::index_sequence<I...>) {
+  static_assert(sizeof...(I) <= kMaxFields, "fields() returns more than 15 fields");
+  const std::array<unsigned, sizeof...(I)> kinds{
+      kind_of<std::remove_cvref_t<std::tuple_element_t<I, FieldsOf<T>>>>()...};
+  std::array<unsigned char, sizeof...(I) + 1> bytes{};
+  unsigned sum = 0;
+  std::size_t count = 0;
+  for (const unsigned kind : kinds) {
+    sum = (sum << 1U ^ (sum >= 8 ? 0b10011U : 0U)) ^ kind;
+    ++count;
+    bytes[count] = static_cast<unsigned char>(sum << 4U | count);
+  }
+  return bytes;
+}(std::make_index_sequence<kFieldCount<T>>{});
+
+// Calls `visit` with each position and the elements of both tuples at this position.
+template <class Tuple, class Visit>
+void for_each_pair(const Tuple& first, const Tuple& second, Visit visit) {
+  [&]<std::size_t... I>(std::index_sequence<I...>) {
+    (visit(I, std::get<I>(first), std::get<I>(second)), ...);
+  }(std::make_index_sequence<std::tuple_size_v<Tuple>>{});
+}
+
+// Returns the fields of a constant struct. The caller only reads them.
+template <class T>
+auto fields_to_read(const T& value) {
+  return fields_of(const_cast<T&>(value));  // NOLINT(cppcoreguidelines-pro-type-const-cast)
+}
+
+// Returns whether two values have the same encoding.
+template <class T>
+bool is_equal(const T& first, const T& second) {
+  if constexpr (std::is_floating_point_v<T>) {
+    return std::memcmp(&first, &second, sizeof(T)) == 0;  // NOLINT: 0.0 and -0.0 must differ
+  } else if constexpr (IsNumber<T> || IsDuration<T> || IsTimePoint<T> || IsId<T>) {
+    return first == second;
+  } else if constexpr (IsContainer<T>) {
+    using Element = typename T::value_type;
+    return first.size() == second.size() &&
+           std::equal(first.begin(), first.end(), second.begin(),
+                      [](const Element& a, const Element& b) { return is_equal(a, b); });
+  } else if constexpr (IsOptional<T>) {
+    return first.has_value() == second.has_value() && (!first || is_equal(*first, *second));
+  } else if constexpr (IsVariant<T>) {
+    return first.index() == second.index() && [&]<std::size_t... I>(std::index_sequence<I...>) {
+      return ((first.index() == I && is_equal(std::get<I>(first), std::get<I>(second))) || ...);
+    }(std::make_index_sequence<std::variant_size_v<T>>{});
+  } else if constexpr (IsTuple<T>) {
+    bool equal = true;
+    for_each_pair(first, second, [&](std::size_t, const auto& a, const auto& b) {
+      equal = equal && is_equal(a, b);
+    });
+    return equal;
+  } else {
+    return is_equal(fields_to_read(first), fields_to_read(second));
+  }
+}
+
+// ---- Encoding
+
+// Appends a varint (LEB128).
+inline void put_number(std::string& out, std::uint64_t number) {
+  for (; number >= 128; number >>= 7U) {
+    out.push_back(static_cast<char>(number | 128U));
+  }
+  out.push_back(static_cast<char>(number));
+}
+
+// Appends the encoding of a value.
+template <class T>
+void put_value(std::string& out, const T& value) {
+  if constexpr (std::is_enum_v<T>) {
+    put_value(out, static_cast<std::underlying_type_t<T>>(value));
+  } else if constexpr (std::is_same_v<T, char>) {  // its sign depends on the processor
+    put_number(out, static_cast<unsigned char>(value));
+  } else if constexpr (std::is_floating_point_v<T>) {
+    out.append(std::bit_cast<std::array<char, sizeof value>>(value).data(), sizeof value);
+  } else if constexpr (std::is_signed_v<T>) {
+    const auto bits = static_cast<std::uint64_t>(std::int64_t{value});
+    put_number(out, value < 0 ? ~(bits << 1U) : bits << 1U);
+  } else if constexpr (std::is_integral_v<T>) {
+    put_number(out, value);
+  } else if constexpr (IsId<T>) {
+    put_number(out, value.value());
+  } else if constexpr (IsDuration<T>) {
+    put_value(out, value.count());
+  } else if constexpr (IsTimePoint<T>) {
+    put_value(out, value.time_since_epoch());
+  } else if constexpr (std::is_same_v<T, std::string>) {
+    put_number(out, value.size());
+    out.append(value);
+  } else if constexpr (IsContainer<T>) {
+    put_number(out, value.size());
+    for (const auto& element : value) {
+      put_value<typename T::value_type>(out, element);
+    }
+  } else if constexpr (IsOptional<T>) {
+    put_value(out, value.has_value());
+    value ? put_value(out, *value) : void();
+  } else if constexpr (IsVariant<T>) {
+    put_number(out, value.index());
+    std::visit([&out](const auto& alternative) { put_value(out, alternative); }, value);
+  } else if constexpr (IsTuple<T>) {
+    std::apply([&out](const auto&... each) { (put_value(out, each), ...); }, value);
+  } else {
+    static const T kDefault{};
+    const auto fields = fields_to_read(value);
+    std::size_t count = 0;
+    for_each_pair(fields, fields_to_read(kDefault),
+                  [&](std::size_t i, const auto& a, const auto& b) {
+                    count = is_equal(a, b) ? count : i + 1;
+                  });
+    out.push_back(static_cast<char>(kFirstBytes<T>[count]));
+    for_each_pair(fields, fields, [&](std::size_t i, const auto& field, const auto& /*same*/) {
+      i < count ? put_value(out, field) : void();
+    });
+  }
+}
+
+// ---- Decoding
+
+// Decodes values from bytes. All functions throw DecodingError.
+class ValueReader {
+ public:
+  // `max_depth` limits nested structs, so that the data of a client cannot exhaust the stack.
+  explicit ValueReader(std::string_view in, std::size_t max_depth = SIZE_MAX)
+      : in_(in), depth_left_(max_depth) {}
+
+  // Returns the next `size` bytes.
+  std::string_view bytes(std::uint64_t size) {
+    if (size > in_.size()) {
+      throw DecodingError{"the data is cut short", false};
+    }
+    const std::string_view taken{in_.data(), size};
+    in_.remove_prefix(size);
+    return taken;
+  }
+  // Returns the next varint.
+  std::uint64_t number() {
+    std::uint64_t number = 0;
+    for (unsigned shift = 0; shift < 64; shift += 7) {
+      const std::uint64_t next = static_cast<unsigned char>(bytes(1).front());
+      number |= (next & 127U) << shift;
+      if (next < 128) {
+        return number;
+      }
+    }
+    throw DecodingError{"a number has more than 64 bits", false};
+  }
+  // Checks that all bytes were decoded.
+  void expect_end() const {
+    if (!in_.empty()) {
+      throw DecodingError{"the data continues after its end", false};
+    }
+  }
+
+  // Replaces `value` with the next value.
+  template <class T>
+  void take(T& value) {
+    if constexpr (std::is_enum_v<T>) {
+      value = static_cast<T>(next<std::underlying_type_t<T>>());
+    } else if constexpr (std::is_same_v<T, char>) {
+      value = static_cast<char>(next<unsigned char>());
+    } else if constexpr (std::is_floating_point_v<T>) {
+      std::memcpy(&value, bytes(sizeof value).data(), sizeof value);
+    } else if constexpr (std::is_signed_v<T>) {
+      const std::uint64_t bits = number();
+      narrow(static_cast<std::int64_t>((bits & 1U) != 0 ? ~(bits >> 1U) : bits >> 1U), value);
+    } else if constexpr (std::is_integral_v<T>) {
+      narrow(number(), value);
+    } else if constexpr (IsId<T>) {
+      value = T{number()};
+    } else if constexpr (IsDuration<T>) {
+      value = T{next<typename T::rep>()};
+    } else if constexpr (IsTimePoint<T>) {
+      value = T{next<typename T::duration>()};
+    } else if constexpr (std::is_same_v<T, std::string>) {
+      value = bytes(number());
+    } else if constexpr (IsContainer<T>) {
+      take_container(value);
+    } else if constexpr (IsOptional<T>) {
+      value = next<bool>() ? T{std::in_place, next<typename T::value_type>()} : T{};
+    } else if constexpr (IsVariant<T>) {
+      take_variant(value, std::make_index_sequence<std::variant_size_v<T>>{});
+    } else if constexpr (IsTuple<T>) {
+      std::apply([this](auto&... each) { (this->take(each), ...); }, value);
+    } else {
+      take_struct(value);
+    }
+  }
+  // Returns the next value.
+  template <class T>
+  T next() {
+    T value{};
+    take(value);
+    return value;
+  }
+
+ private:
+  template <class Wide, class T>
+  static void narrow(Wide wide, T& value) {
+    value = static_cast<T>(wide);
+    if (static_cast<Wide>(value) != wide) {
+      throw DecodingError{"the number " + std::to_string(wide) + " is too large for its field",
+                          true};
+    }
+  }
+  template <class T>
+  void take_container(T& value) {
+    value.clear();
+    std::uint64_t left = number();
+    if (left > in_.size()) {
+      throw DecodingError{"the data is cut short", false};
+    }
+    for (; left > 0; --left) {
+      if constexpr (requires { typename T::mapped_type; }) {
+        value.insert(value.end(), next<std::pair<typename T::key_type, typename T::mapped_type>>());
+      } else {
+        value.insert(value.end(), next<typename T::value_type>());
+      }
+    }
+  }
+  template <class T, std::size_t... I>
+  void take_variant(T& value, std::index_sequence<I...> /*alternatives*/) {
+    const std::uint64_t index = number();
+    if (!((index == I && (take(value.template emplace<I>()), true)) || ...)) {
+      throw DecodingError{"a variant has an alternative that this program does not know", true};
+    }
+  }
+  template <class T>
+  void take_struct(T& value) {
+    const auto first = static_cast<unsigned char>(bytes(1).front());
+    const std::size_t count = first & 15U;
+    if (count > kFieldCount<T> || kFirstBytes<T>[count] != first) {
+      fail_fields(type_name<T>(), count, kFieldCount<T>);
+    }
+    if (depth_left_-- == 0) {
+      throw DecodingError{"the structs are nested too deeply", false};
+    }
+    T defaults{};  // the struct that contains `value` can have given it other values
+    for_each_pair(fields_of(value), fields_of(defaults),
+                  [&](std::size_t i, auto& field, auto& unset) {
+                    i < count ? this->take(field) : void(field = std::move(unset));
+                  });
+    ++depth_left_;
+  }
+  [[noreturn, gnu::cold]] static void fail_fields(std::string_view type, std::size_t count,
+                                                  std::size_t known) {
+    throw DecodingError{
+        std::string{type} + (count > known
+                                 ? " has " + std::to_string(count) +
+                                       " fields, but this program knows " + std::to_string(known)
+                                 : " has fields of other types than in this program"),
+        true};
+  }
+
+  std::string_view in_;
+  std::size_t depth_left_;
+};
+
+}  // namespace quorate::detail

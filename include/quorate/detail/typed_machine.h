@@ -1,0 +1,284 @@
+// Internal: makes a StateMachine of a typed state machine (typed.h), and checks the types of the
+// program.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <type_traits>
+#include <utility>
+#include <vector>
+
+#include "quorate/detail/encoding.h"
+#include "quorate/future.h"
+#include "quorate/memory_machine.h"
+#include "quorate/session.h"
+#include "quorate/time.h"
+
+namespace quorate {
+
+template <class... Command>
+struct Commands;
+struct RemovedCommand;
+template <class Machine>
+class Timers;
+struct TimerId;
+
+namespace detail {
+
+// The first byte of a command with a timestamp. The next eight bytes are the leader's time.
+enum class TimedKind : std::uint8_t { kTimeOnly = 0xa0, kCommand = 0xa1, kInSession = 0xa2 };
+inline constexpr std::size_t kTimedHeadBytes = 9;
+// The limit for nested structs in a command.
+inline constexpr std::size_t kMaxCommandDepth = 200;
+
+// Returns the head of a command with a timestamp. The leader fills in the time.
+inline std::string timed_head(TimedKind kind) {
+  std::string head(kTimedHeadBytes, '\0');
+  head[0] = static_cast<char>(kind);
+  return head;
+}
+
+// The part of a typed state machine that does not depend on the program's types: the time, the
+// timers and the sessions.
+class QUORATE_API TypedMachineBase : public MemoryMachine {
+ public:
+  // Throws DecodingError unless this program can decode the command.
+  using CommandCheck = void (*)(std::string_view command);
+
+  // Returns the time of the last command.
+  [[nodiscard]] Timestamp now() const { return now_; }
+  // Starts a timer that executes the command after this delay.
+  TimerId start_timer(Duration delay, std::string command);
+  // Cancels a timer. Returns false if it has expired or was cancelled before.
+  bool cancel_timer(const TimerId& timer);
+  // Executes a command whose apply() is const. Returns the encoded result.
+  [[nodiscard]] virtual std::string query(std::string_view command) const = 0;
+  // Returns the function with which the client port checks commands.
+  [[nodiscard]] virtual CommandCheck command_check() const = 0;
+
+  // ---- The functions of MemoryMachine
+
+  Result<void> apply(std::span<const Command> batch, std::string_view position,
+                     std::vector<Result<std::string>>& results) final;
+  std::string execute(std::string_view entry) final;
+  [[nodiscard]] std::string save() const final;
+  Result<void> load(std::string_view saved) final;
+  [[nodiscard]] std::optional<Timestamp> next_timer() const final;
+
+ protected:
+  // `version` is the version of the program's state machine, or 0.
+  explicit TypedMachineBase(std::uint64_t version) : version_(version) {}
+
+ private:
+  virtual std::string run(std::string_view command) = 0;
+  virtual void save_state(std::string& out) const = 0;
+  virtual void load_state(ValueReader& in) = 0;
+
+  void advance_time(Timestamp leader_time);
+  std::string run_or_reject(std::string_view command);
+  [[nodiscard]] std::string name_needed_version(const DecodingError& error,
+                                                std::uint64_t version) const;
+
+  const std::uint64_t version_;
+  // The highest version in all commands so far. A snapshot contains it instead of `version_`, so
+  // that members with different versions save the same bytes.
+  std::uint64_t newest_version_ = 0;
+  Timestamp now_;
+  Term term_;                    // of the last command
+  Duration ahead_of_leader_{0};  // the difference between now_ and the leader's clock
+  std::uint64_t started_timers_ = 0;
+  std::map<std::pair<Timestamp, std::uint64_t>, std::string> timers_;  // the values are commands
+  Sessions sessions_;
+};
+
+// ---- The functions apply() of a state machine
+
+// Whether apply() takes the timers or the time as its second argument. A query gets only the time.
+template <class Machine, class Command>
+concept TakesTime =
+    requires(Machine& machine, Command command,
+             std::conditional_t<std::is_const_v<Machine>, Timestamp, Timers<Machine>&> time) {
+      machine.apply(std::move(command), time);
+    };
+// Whether the state machine has an apply() for the command.
+template <class Machine, class Command>
+concept HasApply = TakesTime<Machine, Command> || requires(Machine& machine, Command command) {
+  machine.apply(std::move(command));
+};
+// Whether the command only reads the state.
+template <class Machine, class Command>
+concept IsQuery = HasApply<const Machine, Command>;
+
+// Calls apply(). Returns std::monostate instead of void.
+template <class Machine, class Command, class Time>
+auto call_apply(Machine& machine, Command command, Time& time) {
+  const auto call = [&]() -> decltype(auto) {
+    if constexpr (TakesTime<Machine, Command>) {
+      return machine.apply(std::move(command), time);
+    } else if constexpr (HasApply<Machine, Command>) {  // otherwise is_valid_command() fails
+      return machine.apply(std::move(command));
+    }
+  };
+  if constexpr (std::is_void_v<decltype(call())>) {
+    call();
+    return std::monostate{};
+  } else {
+    return call();
+  }
+}
+// The result of a command.
+template <class Machine, class Command>
+using ResultOf = decltype(call_apply(std::declval<Machine&>(), std::declval<Command>(),
+                                     std::declval<Timers<Machine>&>()));
+
+// ---- Checks. Each mistake leads to one error, because no further code is compiled after it.
+
+// Checks one of the commands in the list of a state machine.
+template <class Machine, class Command>
+consteval bool is_valid_command() {
+  if constexpr (std::is_same_v<Command, RemovedCommand>) {
+    return true;
+  } else if constexpr (!HasApply<Machine, Command>) {
+    static_assert(!sizeof(Command), "the state machine has no apply() for one of its Commands");
+    return false;
+  } else {
+    return all_of(can_be_encoded<Command>(), can_be_encoded<ResultOf<Machine, Command>>());
+  }
+}
+// Checks a state machine and all its commands.
+template <class Machine>
+consteval bool is_valid_machine() {
+  if constexpr (requires { typename Machine::Commands; }) {
+    return []<class... Listed>(Commands<Listed...>* /*list*/) {
+      return all_of(is_valid_command<Machine, Listed>()..., can_be_encoded<Machine>());
+    }(static_cast<typename Machine::Commands*>(nullptr));
+  } else {
+    static_assert(!sizeof(Machine),
+                  "the state machine must list its commands: "
+                  "using Commands = quorate::Commands<First, Second>;");
+    return false;
+  }
+}
+
+// Returns Machine::kVersion, or 0 if the state machine has none.
+template <class Machine>
+consteval std::uint64_t version_of() {
+  if constexpr (requires { Machine::kVersion; }) {
+    return Machine::kVersion;
+  } else {
+    return 0;
+  }
+}
+
+// ---- Commands and results as bytes
+
+// Appends the version of the program, the position of the command in the list, and its fields.
+template <class Machine, class Command>
+void put_command(std::string& out, const Command& command,
+                 std::uint64_t version = version_of<Machine>()) {
+  if constexpr (is_valid_machine<Machine>()) {
+    constexpr auto kPosition = []<class... Listed>(Commands<Listed...>* /*list*/) {
+      std::size_t position = 0;
+      const bool is_listed = ((std::is_same_v<Command, Listed> || (++position, false)) || ...);
+      return is_listed ? position : SIZE_MAX;
+    }(static_cast<typename Machine::Commands*>(nullptr));
+    static_assert(kPosition != SIZE_MAX,
+                  "this command is not one of the state machine's Commands: add it at their end");
+    put_number(out, version);
+    put_number(out, kPosition);
+    put_value(out, command);
+  }
+}
+
+// Decodes the result of put_command(), and calls `use` with the command.
+template <class Machine, class Use>
+void take_command(std::string_view bytes, Use use) {
+  ValueReader in{bytes, kMaxCommandDepth};
+  in.number();
+  const std::uint64_t position = in.number();
+  const auto take = [&]<class Command>(Command* /*type*/) {
+    if constexpr (std::is_same_v<Command, RemovedCommand>) {
+      return false;
+    } else {
+      auto command = in.next<Command>();
+      in.expect_end();
+      use(std::move(command));
+      return true;
+    }
+  };
+  const bool is_known = [&]<class... Listed>(Commands<Listed...>* /*list*/) {
+    std::uint64_t each = 0;
+    return ((each++ == position && take(static_cast<Listed*>(nullptr))) || ...);
+  }(static_cast<typename Machine::Commands*>(nullptr));
+  if (!is_known) {
+    throw DecodingError{"this program does not know command number " +
+                            std::to_string(position + 1) + " of " +
+                            std::string{type_name<Machine>()},
+                        true};
+  }
+}
+
+// Returns the outcome of a command with its decoded result.
+template <class T>
+Response<T> decode_response(Outcome&& outcome) {
+  Response<T> response{std::move(outcome)};
+  try {
+    if (response.outcome.done()) {
+      response.value.emplace(ValueReader{response.outcome.result}.next<T>());
+    }
+  } catch (const DecodingError& error) {
+    response.outcome.detail = std::string{"its result cannot be decoded: "} + error.what();
+  }
+  return response;
+}
+
+// The state machine that a node runs for a typed one.
+template <class Machine>
+class TypedMachine final : public TypedMachineBase {
+ public:
+  TypedMachine() : TypedMachineBase(version_of<Machine>()) {}
+
+  // Returns the state machine of the program.
+  [[nodiscard]] const Machine& state() const { return state_; }
+
+  // ---- The functions of TypedMachineBase
+
+  [[nodiscard]] std::string query(std::string_view command) const override {
+    std::string result;
+    take_command<Machine>(command, [&]<class Command>(Command decoded) {
+      if constexpr (IsQuery<Machine, Command>) {
+        Timestamp time = now();
+        put_value(result, call_apply(state_, std::move(decoded), time));
+      } else {
+        throw Rejected{std::string{type_name<Command>()} + " is not a query"};
+      }
+    });
+    return result;
+  }
+  [[nodiscard]] CommandCheck command_check() const override {
+    return [](std::string_view command) { take_command<Machine>(command, [](const auto&) {}); };
+  }
+
+ private:
+  std::string run(std::string_view command) override {
+    std::string result;
+    Timers<Machine> timers{*this};
+    take_command<Machine>(command, [&](auto decoded) {
+      put_value(result, call_apply(state_, std::move(decoded), timers));
+    });
+    return result;
+  }
+  void save_state(std::string& out) const override { put_value(out, state_); }
+  void load_state(ValueReader& in) override { in.take(state_); }
+
+  Machine state_{};
+};
+
+}  // namespace detail
+}  // namespace quorate

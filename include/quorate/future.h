@@ -1,0 +1,199 @@
+// The three ways to receive the outcome of a request: wait for it, pass a callback, or await it in
+// a coroutine.
+//
+//     Outcome outcome = group.propose("+1").get();
+//     group.propose("+1", [](Outcome outcome) { ... });
+//     Outcome outcome = co_await group.propose("+1");
+//
+// Callbacks and coroutines continue on a thread of the library, which must not block. Future::on()
+// moves them to a thread of the program:
+//
+//     const quorate::Scheduler pool = [&io](auto task) { asio::post(io, std::move(task)); };
+//     Outcome outcome = co_await group.propose("+1").on(pool);
+#pragma once
+
+#include <chrono>
+#include <concepts>
+#include <condition_variable>
+#include <functional>
+#include <future>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <type_traits>
+#include <utility>
+
+#include "quorate/export.h"
+#include "quorate/outcome.h"
+#include "quorate/result.h"
+
+namespace quorate {
+
+// A std::function that also accepts a function that can only be moved.
+template <class... Arguments>
+class Callback : public std::function<void(Arguments...)> {
+ public:
+  template <class Function>
+    requires(!std::same_as<Function, Callback> && std::invocable<Function&, Arguments...>)
+  Callback(Function function)  // NOLINT(google-explicit-constructor)
+      : std::function<void(Arguments...)>(copyable(std::move(function))) {}
+
+ private:
+  template <class Function>
+  static auto copyable(Function function) {
+    if constexpr (std::is_copy_constructible_v<Function>) {
+      return function;
+    } else {
+      return [shared = std::make_shared<Function>(std::move(function))](Arguments... arguments) {
+        (*shared)(std::forward<Arguments>(arguments)...);
+      };
+    }
+  }
+};
+
+// Runs a task later, on a thread that the program chooses. Any thread may call it.
+using Scheduler = std::function<void(std::function<void()> task)>;
+
+// The value that a request has returned, or the reason why there is none.
+template <class T>
+struct Response {
+  Outcome outcome;
+  std::optional<T> value = {};  // exists only if the outcome is done
+
+  explicit operator bool() const { return value.has_value(); }
+  // Returns the value. If there is none, throws std::logic_error with the reason.
+  const T& operator*() const { return *operator->(); }
+  const T* operator->() const {
+    if (!value.has_value()) {
+      fail_result(describe(outcome));
+    }
+    return &*value;
+  }
+  // Prints the value, or the reason why there is none.
+  template <class Char, class Traits>
+    requires requires(std::basic_ostream<Char, Traits>& out, const T& printed) { out << printed; }
+  friend std::basic_ostream<Char, Traits>& operator<<(std::basic_ostream<Char, Traits>& out,
+                                                      const Response& response) {
+    return response ? out << *response : out << describe(response.outcome);
+  }
+};
+
+namespace detail {
+
+// Returns an unknown outcome if this thread runs a callback or a state machine. The library needs
+// this thread to complete requests, so it must not wait for one.
+QUORATE_API std::optional<Outcome> cannot_wait();
+
+}  // namespace detail
+
+// The future outcome of a request that was already sent. Use only one of get(), then(), co_await
+// and the conversion to std::future, and use it once.
+template <class T>
+class [[nodiscard]] Future {
+ public:
+  // Calls `send` with the callback that completes this future.
+  template <class Send>
+  static Future of(Send&& send) {
+    Future future;
+    std::forward<Send>(send)(
+        Callback<T>{[state = future.state_](T value) { state->complete(std::move(value)); }});
+    return future;
+  }
+
+  // Waits for the outcome. Within a callback or a state machine, it does not wait, and reports an
+  // unknown outcome or an error instead.
+  T get() {
+    if (auto outcome = detail::cannot_wait()) {
+      return instead(std::move(*outcome));
+    }
+    wait();
+    return std::move(*state_->value);
+  }
+  // Wait until get() would return at once. Requires: not called by a callback or a state machine.
+  void wait() const {
+    std::unique_lock lock{state_->mutex};
+    state_->completed.wait(lock, [this] { return state_->value.has_value(); });
+  }
+  [[nodiscard]] std::future_status wait_for(std::chrono::nanoseconds time) const {
+    std::unique_lock lock{state_->mutex};
+    return state_->completed.wait_for(lock, time, [this] { return state_->value.has_value(); })
+               ? std::future_status::ready
+               : std::future_status::timeout;
+  }
+  // Calls `callback` with the outcome. If the outcome already exists, it does so before it returns.
+  void then(Callback<T> callback) {
+    if (!state_->continue_with(callback)) {
+      callback(std::move(*state_->value));
+    }
+  }
+  // Returns a future whose callback or coroutine continues in a task of `scheduler`.
+  Future on(Scheduler scheduler) {
+    return of([&](Callback<T> complete) {
+      then([scheduler = std::move(scheduler), complete = std::move(complete)](T value) {
+        scheduler([complete, moved = std::make_shared<T>(std::move(value))] {
+          complete(std::move(*moved));
+        });
+      });
+    });
+  }
+  operator std::future<T>() && {  // NOLINT(google-explicit-constructor)
+    std::promise<T> promise;
+    std::future<T> future = promise.get_future();
+    then([promise = std::move(promise)](T value) mutable { promise.set_value(std::move(value)); });
+    return future;
+  }
+
+  // ---- For co_await
+
+  [[nodiscard]] bool await_ready() const { return false; }
+  template <class Coroutine>
+  bool await_suspend(Coroutine coroutine) {
+    Callback<T> resume = [state = state_.get(), coroutine](T value) mutable {
+      state->value.emplace(std::move(value));
+      coroutine.resume();
+    };
+    const auto state = state_;  // another thread may resume the coroutine, and destroy this object
+    return state->continue_with(resume);
+  }
+  T await_resume() { return std::move(*state_->value); }
+
+ private:
+  struct SharedState {
+    void complete(T result) {
+      std::unique_lock lock{mutex};
+      if (!next) {
+        value.emplace(std::move(result));
+        return completed.notify_all();
+      }
+      lock.unlock();
+      std::exchange(next, nullptr)(std::move(result));
+    }
+    // Takes the callback, and returns true, unless the value already exists.
+    bool continue_with(Callback<T>& callback) {
+      const std::scoped_lock lock{mutex};
+      if (value) {
+        return false;
+      }
+      next.swap(callback);
+      return true;
+    }
+
+    std::mutex mutex;
+    std::condition_variable completed;
+    std::optional<T> value;
+    std::function<void(T)> next;
+  };
+
+  Future() = default;
+  static T instead(Outcome outcome) {
+    if constexpr (std::is_constructible_v<T, Error>) {
+      return Error{ErrorCode::kInvalid, std::move(outcome.detail)};
+    } else {
+      return T{std::move(outcome)};
+    }
+  }
+
+  std::shared_ptr<SharedState> state_ = std::make_shared<SharedState>();
+};
+
+}  // namespace quorate

@@ -1,0 +1,171 @@
+// Typed state machines: commands are plain structs, and the state machine is a plain struct with
+// one function apply() for each command. The library encodes the commands, results and snapshots.
+//
+//     struct Add { std::int64_t amount; };
+//     struct Counter {
+//       using Commands = quorate::Commands<Add>;
+//       std::int64_t total = 0;
+//       std::int64_t apply(Add add) { return total += add.amount; }
+//     };
+//
+//     auto counter = quorate::open<Counter>(options);
+//     quorate::Response<std::int64_t> total = counter->propose(Add{5}).get();
+//
+// - apply() must be deterministic. To reject a command, it throws Rejected before it changes the
+//   state.
+// - apply() can have a second parameter: the Timestamp of the command, or `Timers<Machine>&`.
+// - If apply() is const, its command is a query. It runs as a read, and is not written to the log.
+//
+// docs/typed.md lists the types of fields. docs/upgrades.md explains how to add fields and
+// commands.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <type_traits>
+#include <utility>
+
+#include "quorate/detail/typed_machine.h"
+#include "quorate/node.h"
+
+namespace quorate {
+
+// The commands of a state machine. The position of a command in this list identifies it in the log,
+// so new commands belong at the end.
+template <class... Command>
+struct Commands {};
+// Keeps the position of a command that the program no longer uses.
+struct RemovedCommand {};
+
+// Identifies a timer. A state machine can store it.
+struct TimerId {
+  Timestamp due;
+  std::uint64_t number = 0;
+};
+
+// The time and the timers of a state machine, during one call of apply().
+template <class Machine>
+class Timers {
+ public:
+  explicit Timers(detail::TypedMachineBase& machine) : machine_(machine) {}
+
+  // Returns the timestamp of the command. It comes from the leader's clock, is the same on all
+  // members, and never goes back.
+  [[nodiscard]] Timestamp now() const { return machine_.now(); }
+  operator Timestamp() const { return now(); }  // NOLINT(google-explicit-constructor)
+
+  // Starts a timer. After the delay, all members apply `command` once, at the same position in the
+  // log. Timers survive restarts and changes of the leader. The result of the command is dropped.
+  template <class Command>
+  TimerId start(Duration delay, const Command& command) {
+    std::string bytes;
+    detail::put_command<Machine>(bytes, command, 0);  // the members can have different versions
+    return machine_.start_timer(delay, std::move(bytes));
+  }
+  // Cancels a timer. Returns false if it has expired or was cancelled before.
+  bool cancel(const TimerId& timer) { return machine_.cancel_timer(timer); }
+
+ private:
+  detail::TypedMachineBase& machine_;
+};
+
+// Creates a StateMachine for Node::open() or for the conformance suite.
+template <class Machine>
+std::unique_ptr<MemoryMachine> typed_machine() {
+  if constexpr (detail::is_valid_machine<Machine>()) {
+    return std::make_unique<detail::TypedMachine<Machine>>();
+  } else {
+    return nullptr;
+  }
+}
+
+// Returns a command as bytes with this timestamp, for tests that call a StateMachine directly.
+template <class Machine, class Command>
+std::string encode_command(const Command& command, Timestamp time = {}) {
+  std::string bytes(1, static_cast<char>(detail::TimedKind::kCommand));
+  bytes.append(std::bit_cast<std::array<char, sizeof time>>(time).data(), sizeof time);
+  detail::put_command<Machine>(bytes, command);
+  return bytes;
+}
+
+// A handle for a group with a typed state machine. It can be copied, and used by any thread.
+template <class Machine>
+class Replicated {
+ public:
+  // Uses a group whose state machine comes from typed_machine(). The node runs at least as long as
+  // a copy of this handle exists.
+  explicit Replicated(std::shared_ptr<Node> node, GroupId group = kFirstGroup)
+      : node_(std::move(node)), group_(node_->group(group)) {}
+
+  // Replicates a command and applies it, as Group::propose() does. The Response contains the result
+  // of apply().
+  template <class Command>
+  auto propose(const Command& command, const RequestOptions& options = {}) const {
+    return Future<Response<detail::ResultOf<Machine, Command>>>::of(
+        [&](auto done) { propose(command, options, std::move(done)); });
+  }
+  template <class Command, std::invocable<Response<detail::ResultOf<Machine, Command>>> Function>
+  void propose(const Command& command, Function done) const {
+    propose(command, {}, std::move(done));
+  }
+  template <class Command, class Function>
+  void propose(const Command& command, const RequestOptions& options, Function done) const {
+    using Value = detail::ResultOf<Machine, Command>;
+    std::string bytes = detail::timed_head(detail::TimedKind::kCommand);
+    detail::put_command<Machine>(bytes, command);
+    if constexpr (!detail::is_valid_machine<Machine>()) {
+      return;
+    } else if constexpr (detail::IsQuery<Machine, Command>) {
+      const auto query = [command](const detail::TypedMachine<Machine>& machine) {
+        Timestamp time = machine.now();
+        return detail::call_apply(machine.state(), command, time);
+      };
+      group_.read(query, ReadKind::kLinearizable, options).then(std::move(done));
+    } else {
+      group_.submit(bytes, true, options, [done = std::move(done)](Outcome&& outcome) mutable {
+        done(detail::decode_response<Value>(std::move(outcome)));
+      });
+    }
+  }
+
+  // Calls `query` with the state machine, and returns a Future of its Response. The query is a
+  // function or a pointer to a member, such as `&Counter::total`.
+  template <class Query>
+  auto read(Query query, ReadKind kind = ReadKind::kLinearizable,
+            const RequestOptions& options = {}) const {
+    static_assert(std::is_invocable_v<Query&, const Machine&>,
+                  "a query must accept a const reference to the state machine");
+    return group_.read(
+        [query = std::move(query)](const detail::TypedMachine<Machine>& machine) mutable {
+          return std::invoke(query, machine.state());
+        },
+        kind, options);
+  }
+
+  // Return the group, for its members and status, and the node.
+  [[nodiscard]] const Group& group() const { return group_; }
+  [[nodiscard]] const std::shared_ptr<Node>& node() const { return node_; }
+
+ private:
+  std::shared_ptr<Node> node_;
+  Group group_;
+};
+
+// Opens a node whose groups all have this state machine, as Node::open() does. Returns a handle for
+// the first group in `options`. The node stops when the last handle is destroyed.
+template <class Machine>
+Result<Replicated<Machine>> open(const Result<NodeOptions>& options) {
+  if (!options) {
+    return options.error();
+  }
+  auto node = Node::open(options.value(), [](GroupId) { return typed_machine<Machine>(); });
+  if (!node) {
+    return node.error();
+  }
+  return Replicated<Machine>{std::make_shared<Node>(std::move(node.value())),
+                             options->groups.empty() ? kFirstGroup : options->groups.front()};
+}
+
+}  // namespace quorate

@@ -1,0 +1,70 @@
+// The messages between a Client (quorate/client.h) and the client port of a node. Each message is
+// one frame (transport/frame.h). A client may send many requests, whose responses arrive in any
+// order.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "base/result.h"
+#include "quorate/options.h"
+#include "quorate/outcome.h"
+#include "runtime/outcome_layout.h"
+#include "transport/frame.h"
+#include "wire/schema.h"
+
+namespace quorate {
+
+// The name of the protocol in a TLS handshake.
+inline constexpr const char* kClientProtocol = "quorate-client";
+inline constexpr auto kClientRequestFrame = static_cast<net::FrameType>(32);
+inline constexpr auto kClientResponseFrame = static_cast<net::FrameType>(33);
+inline constexpr std::size_t kMaxClientRequest = kMaxCommandBytes + 1024;
+// The maximum number of unanswered requests of a connection. It is lower than the number of results
+// that a session can keep.
+inline constexpr std::uint64_t kMaxClientRequests = 1000;
+
+struct ClientRequest {
+  std::uint64_t number = 0;
+  GroupId group;
+  bool is_query = false;
+  bool may_forward =
+      false;               // a node that does not lead forwards the request, and does not refuse it
+  std::string_view bytes;  // a query, or a command of a session (session_codec.h)
+};
+void layout(auto& io, Is<ClientRequest> auto& v) {
+  io("number", v.number), io("group", v.group), io("is_query", v.is_query);
+  io("may_forward", v.may_forward), io("bytes", v.bytes);
+}
+
+struct ClientResponse {
+  std::uint64_t number = 0;
+  NodeId node;  // the sender
+  Outcome outcome;
+};
+void layout(auto& io, Is<ClientResponse> auto& v) {
+  io("number", v.number), io("node", v.node), io("outcome", v.outcome);
+}
+
+template <class Message>
+std::string encode_client_message(const Message& message) {
+  std::string out;
+  wire::append(out, message);
+  return out;
+}
+
+// Decodes a frame of the expected type. A request points into the frame.
+template <class Message>
+Result<Message> decode_client_message(const net::Frame& frame, net::FrameType expected) {
+  if (frame.type != expected) {
+    return invalid("the other side speaks another protocol; check the port");
+  }
+  Message message;
+  wire::Decoder decoder{frame.body.text(), "frame"};
+  decoder("body", message);
+  decoder.expect_end();
+  return decoder.failed() ? Result<Message>{decoder.error()} : std::move(message);
+}
+
+}  // namespace quorate

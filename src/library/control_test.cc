@@ -1,0 +1,228 @@
+// Tests the conditions of requests, the forms of their completion, and the control of groups.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <coroutine>
+#include <fstream>
+#include <sstream>
+#include <unordered_set>
+
+#include "library/typed_fixture_test.h"
+
+namespace quorate::testing {
+namespace {
+
+using namespace std::chrono_literals;
+using ::testing::HasSubstr;
+using ControlTest = TypedApiTest;
+
+// ---- Conditions
+
+TEST_F(ControlTest, ARequestWithoutAMajorityEndsAtItsDeadlineOrWhenItIsCancelled) {
+  begin_accounts();
+  accounts_.erase(1);
+  accounts_.erase(2);
+  EXPECT_FALSE(account(0).propose(Deposit{0}, {.deadline = 20ms}).get());
+  const auto read =
+      account(0).read(&Account::balance, ReadKind::kLinearizable, {.deadline = 20ms}).get();
+  EXPECT_EQ(read.outcome.fate, Fate::kRefused);
+  wait_until([&] { return status(0).leader == kNoNode; });
+  std::stop_source source;
+  auto cancelled = account(0).propose(Deposit{7}, {.cancel = source.get_token()});
+  source.request_stop();
+  EXPECT_THAT(cancelled.get().outcome.detail, HasSubstr("cancelled"));
+  open_account(1);
+  EXPECT_EQ(*deposit(0, 1), 1) << "the cancelled command was still waiting for a leader";
+}
+
+TEST_F(ControlTest, AReadyLeaderCanLimitCommandsToItsTerm) {
+  std::atomic<std::uint64_t> ready_in = 0;
+  begin_accounts([&](NodeOptions& options, std::size_t) {
+    options.on_event = [&](const NodeEvent& event) {
+      if (event.kind == NodeEvent::Kind::kLeaderReady) {
+        EXPECT_THAT(describe(event), HasSubstr("group 1: leader_ready: this node leads in term"));
+        ready_in = event.term.value();
+      }
+    };
+  });
+  std::size_t first = 0;
+  Term term;
+  wait_until([&] {
+    term = Term{ready_in};
+    first = leader();
+    return term != Term{} && account(first).propose(Deposit{0}, {.term = term}).get();
+  });
+  const std::size_t next = (first + 1) % 3;
+  EXPECT_EQ(account(next).propose(Deposit{1}, {.term = term}).get().outcome.why,
+            Refusal::kNotLeader);
+  wait_until([&] {
+    account(leader()).group().transfer(members_[next].id).wait();
+    return ready_in > term.value();
+  });
+  EXPECT_THAT(account(leader()).propose(Deposit{1}, {.term = term}).get().outcome.detail,
+              HasSubstr("does not lead in term"));
+  accounts_.clear();
+}
+
+TEST_F(ControlTest, ALocalReadWaitsForAnIndex) {
+  begin_accounts();
+  const Index next = deposit(0, 1).outcome.position.index + 50;
+  auto read = account(1).read(&Account::balance, ReadKind::kLocal, {.min_index = next});
+  while (deposit(0, 1).outcome.position.index < next) {
+  }
+  EXPECT_GE(read.get().outcome.position.index, next);
+}
+
+TEST_F(ControlTest, ALocalReadNeedsTheLeaderOnlyIfItsStateMayBeTooOld) {
+  begin_accounts();
+  const auto read = [&](std::chrono::milliseconds staleness, std::chrono::milliseconds deadline) {
+    return account(0)
+        .read(&Account::balance, ReadKind::kLocal,
+              {.deadline = deadline, .max_staleness = staleness})
+        .get();
+  };
+  deposit(1, 3);
+  EXPECT_EQ(*read(1h, 1min), 3);
+  accounts_.erase(1);
+  accounts_.erase(2);
+  EXPECT_EQ(*read(1h, 1min), 3);
+  EXPECT_FALSE(read(0ms, 50ms));
+}
+
+// ---- Completions
+
+// The smallest type that a coroutine can return.
+struct DetachedCoroutine {
+  struct promise_type {
+    DetachedCoroutine get_return_object() { return {}; }
+    std::suspend_never initial_suspend() { return {}; }
+    std::suspend_never final_suspend() noexcept { return {}; }
+    void return_void() {}
+    void unhandled_exception() { throw; }
+  };
+};
+
+DetachedCoroutine deposit_twice(Replicated<Account> account, Scheduler scheduler,
+                                std::thread::id& thread, std::int64_t& balance) {
+  co_await account.propose(Deposit{1});
+  balance = *co_await account.propose(Deposit{1}).on(scheduler);
+  thread = std::this_thread::get_id();
+}
+
+TEST_F(ControlTest, ACoroutineContinuesOnTheSchedulerOfTheProgram) {
+  begin_accounts();
+  deposit(0, 0);
+  const auto task = std::make_shared<std::promise<std::function<void()>>>();
+  std::thread::id thread;
+  std::int64_t balance = 0;
+  auto scheduled = task->get_future();
+  deposit_twice(
+      account(0), [task](auto next) { task->set_value(std::move(next)); }, thread, balance);
+  scheduled.get()();
+  EXPECT_EQ(balance, 2);
+  EXPECT_EQ(thread, std::this_thread::get_id());
+}
+
+TEST_F(ControlTest, ACallbackNeedNotBeCopyable) {
+  begin_accounts();
+  std::promise<bool> promise;
+  auto done = promise.get_future();
+  account(0).group().status([promise = std::move(promise)](const auto& status) mutable {
+    promise.set_value(status.ok());
+  });
+  EXPECT_TRUE(done.get());
+}
+
+TEST_F(ControlTest, IdsAndMetricsAreValues) {
+  std::ostringstream text;
+  text << NodeId{3} << Index{4};
+  EXPECT_EQ(text.str(), "34");
+  EXPECT_EQ((std::unordered_set{GroupId{1}, GroupId{1}}).size(), 1U);
+  begin_accounts();
+  const auto metrics = account(0).node()->metric_values().get().value();
+  const auto voters = std::ranges::find(metrics, "quorate_group_voters", &MetricValue::name);
+  ASSERT_NE(voters, metrics.end());
+  EXPECT_EQ(voters->value, 3);
+  EXPECT_EQ(voters->labels, (std::map<std::string, std::string>{{"group", "1"}, {"node", "1"}}));
+}
+
+// ---- Groups
+
+TEST_F(ControlTest, TheVoterWithTheHighestPriorityBecomesTheLeader) {
+  begin_accounts([](NodeOptions& options, std::size_t) {
+    options.members[2].priority = 5;
+    options.members[2].data = "zone b";
+  });
+  accounts_.erase(2);
+  deposit(leader(), 1);
+  open_account(2);
+  wait_until([&] { return status(2).role == Role::kLeader; });
+  EXPECT_EQ(status(0).members[2].data, "zone b");
+}
+
+TEST_F(ControlTest, TheOptionsOfAGroupChangeWhileItRuns) {
+  begin_accounts([](NodeOptions& options, std::size_t i) {
+    options.group_options[kFirstGroup].snapshot_after_bytes = i == 0 ? 1 : 1U << 30U;
+  });
+  deposit(0, 1);
+  wait_until([&] { return status(0).snapshot > Index{}; });
+  EXPECT_EQ(status(1).snapshot, Index{});
+  EXPECT_THAT(account(0).group().set_options({.heartbeat_interval = 1h}).get().detail,
+              HasSubstr("heartbeat_interval"));
+  for (std::size_t i = 0; i < 3; ++i) {
+    EXPECT_TRUE(account(i).group().set_options({.quiesce_after = 10ms}).get().done());
+  }
+  wait_until([&] { return status(0).asleep; });
+}
+
+TEST_F(ControlTest, AGroupIsRemovedWithItsData) {
+  begin_accounts();
+  deposit(0, 1);
+  ASSERT_TRUE(account(0).group().snapshot().get().done());
+  const auto node = account(0).node();
+  EXPECT_THAT(node->remove(kFirstGroup).get().detail, HasSubstr("still a voter"));
+  wait_until([&] {
+    account(leader()).group().remove(NodeId{1}).wait();
+    return status(0).removed;
+  });
+  ASSERT_TRUE(node->remove(kFirstGroup).get().done());
+  EXPECT_THAT(account(0).propose(Deposit{1}).get().outcome.detail, HasSubstr("not on this node"));
+  for (const auto& file :
+       std::filesystem::recursive_directory_iterator{directory_ / "1/snapshots"}) {
+    EXPECT_TRUE(file.is_directory()) << file.path();
+  }
+
+  ASSERT_TRUE(node->join(kFirstGroup).get().done());
+  accounts_.erase(0);
+  wait_until([&] { return account(leader()).group().add(members_[0]).get().done(); });
+  const Replicated<Account> again{node};
+  wait_until([&] { return again.read(&Account::balance, ReadKind::kLocal).get().value == 1; });
+}
+
+TEST_F(ControlTest, AWitnessCompletesAMajorityButStoresNoCommand) {
+  begin_accounts([](NodeOptions& options, std::size_t i) { options.witness = i == 2; });
+  deposit(0, 0);
+  deposit(1, 0);
+  const std::size_t first = leader();
+  accounts_.erase(1 - first);
+  const std::string secret = "the content of a command";
+  wait_until(
+      [&] { return account(first).group().propose(secret).get().position != LogPosition{}; });
+  EXPECT_THAT(account(2).read(&Account::balance).get().outcome.detail, HasSubstr("witness"));
+  accounts_.erase(2);
+  const auto has_secret = [&](std::size_t i) {
+    std::ostringstream all;
+    all << std::ifstream{directory_ / std::to_string(i + 1) / "log/0000000001.log"}.rdbuf();
+    return all.str().find(secret) != std::string::npos;
+  };
+  EXPECT_TRUE(has_secret(first));
+  EXPECT_FALSE(has_secret(2));
+
+  NodeOptions ordinary = account_options(2);
+  ordinary.witness = false;
+  EXPECT_THAT(quorate::open<Account>(ordinary).error().message, HasSubstr("belongs to a witness"));
+  EXPECT_THAT(Node::force_new_cluster(ordinary.directory).error().message, HasSubstr("witness"));
+}
+
+}  // namespace
+}  // namespace quorate::testing

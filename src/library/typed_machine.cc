@@ -1,0 +1,145 @@
+// The time, the timers and the sessions of typed state machines. docs/formats/typed.md describes
+// their commands and snapshots.
+#include <algorithm>
+#include <cstring>
+#include <stdexcept>
+
+#include "base/result.h"
+#include "quorate/typed.h"
+#include "runtime/command_timer.h"
+
+namespace quorate::detail {
+namespace {
+
+constexpr std::uint64_t kSnapshotFormat = 1;
+// Limits timestamps and delays to about 30,000 years, so that their sums cannot overflow.
+constexpr Duration kLongestTime{std::int64_t{1} << 60U};
+
+static_assert(kTimeOnlyCommand.size() == kTimedHeadBytes &&
+              kTimeOnlyCommand.front() == static_cast<char>(TimedKind::kTimeOnly));
+
+}  // namespace
+
+// ---- Commands
+
+Result<void> TypedMachineBase::apply(std::span<const Command> batch, std::string_view position,
+                                     std::vector<Result<std::string>>& results) {
+  while (!batch.empty()) {
+    const Term term = batch.front().term;
+    if (std::exchange(term_, term) != term) {
+      ahead_of_leader_ = Duration{0};  // another leader has another clock
+    }
+    const auto end = std::ranges::upper_bound(batch, term, {}, &Command::term);
+    if (auto applied = MemoryMachine::apply({batch.begin(), end}, position, results); !applied) {
+      return applied;
+    }
+    batch = {end, batch.end()};
+  }
+  return {};
+}
+
+std::string TypedMachineBase::execute(std::string_view entry) {
+  const auto kind = static_cast<TimedKind>(entry.empty() ? 0 : entry.front());
+  if (entry.size() < kTimedHeadBytes || kind < TimedKind::kTimeOnly ||
+      kind > TimedKind::kInSession) {
+    throw Rejected{"this group accepts only typed commands"};
+  }
+  Duration leader_time{0};
+  std::memcpy(&leader_time, entry.data() + 1, sizeof leader_time);
+  advance_time(Timestamp{std::clamp(leader_time, Duration{0}, kLongestTime)});
+  entry.remove_prefix(kTimedHeadBytes);
+  if (kind == TimedKind::kInSession) {
+    return sessions_.execute(entry, now_,
+                             [this](std::string_view command) { return run_or_reject(command); });
+  }
+  return kind == TimedKind::kCommand ? run_or_reject(entry) : std::string{};
+}
+
+// Rejects bytes that no version of the program can decode, because all members do the same. If
+// another version can decode them, the state machine fails, or else the members would differ.
+std::string TypedMachineBase::run_or_reject(std::string_view command) {
+  try {
+    newest_version_ = std::max(newest_version_, ValueReader{command}.number());
+    return run(command);
+  } catch (const DecodingError& error) {
+    if (!error.is_other_version) {
+      throw Rejected{std::string{"the command is invalid: "} + error.what()};
+    }
+    throw std::runtime_error{name_needed_version(error, ValueReader{command}.number())};
+  }
+}
+
+std::string TypedMachineBase::name_needed_version(const DecodingError& error,
+                                                  std::uint64_t version) const {
+  if (version <= version_) {
+    return std::string{error.what()} + "; run the version of the program that wrote this data";
+  }
+  return std::string{error.what()} + "; this program has version " + std::to_string(version_) +
+         ", and this data needs version " + std::to_string(version);
+}
+
+// ---- Time
+
+// Sets the time of the next command, and executes the timers that have expired by then. If the
+// leader's clock is behind, the time neither goes back nor stops: it continues from the last
+// timestamp, at the speed of the leader's clock.
+void TypedMachineBase::advance_time(Timestamp leader_time) {
+  ahead_of_leader_ = std::max(ahead_of_leader_, now_ - leader_time);
+  now_ = std::min(leader_time + ahead_of_leader_, Timestamp{kLongestTime});
+  while (!timers_.empty() && timers_.begin()->first.first <= now_) {
+    try {
+      run_or_reject(timers_.extract(timers_.begin()).mapped());
+    } catch (const Rejected&) {  // NOLINT(bugprone-empty-catch): no client waits for the result
+    }
+  }
+}
+
+TimerId TypedMachineBase::start_timer(Duration delay, std::string command) {
+  // Without a delay, a timer that starts itself again would keep advance_time() from returning.
+  const TimerId timer{now_ + std::clamp(delay, Duration{1}, kLongestTime), ++started_timers_};
+  timers_.emplace(std::pair{timer.due, timer.number}, std::move(command));
+  return timer;
+}
+
+bool TypedMachineBase::cancel_timer(const TimerId& timer) {
+  return timers_.erase({timer.due, timer.number}) > 0;
+}
+
+std::optional<Timestamp> TypedMachineBase::next_timer() const {
+  return timers_.empty() ? std::nullopt
+                         : std::optional{timers_.begin()->first.first - ahead_of_leader_};
+}
+
+// ---- Snapshots
+
+std::string TypedMachineBase::save() const {
+  std::string out;
+  put_value(out, std::tie(kSnapshotFormat, newest_version_, now_, term_, ahead_of_leader_,
+                          started_timers_, timers_));
+  put_value(out, sessions_.save());
+  save_state(out);
+  return out;
+}
+
+Result<void> TypedMachineBase::load(std::string_view saved) {
+  try {
+    ValueReader in{saved};
+    if (in.number() != kSnapshotFormat) {
+      return invalid("the snapshot belongs to another state machine, or to a newer Quorate");
+    }
+    auto fields =
+        std::tie(newest_version_, now_, term_, ahead_of_leader_, started_timers_, timers_);
+    in.take(fields);
+    if (auto loaded = sessions_.load(in.bytes(in.number())); !loaded) {
+      return loaded;
+    }
+    load_state(in);
+    in.expect_end();
+    return {};
+  } catch (const DecodingError& error) {
+    return invalid(error.is_other_version ? name_needed_version(error, newest_version_)
+                                          : error.what());
+  }
+}
+
+}  // namespace quorate::detail

@@ -1,0 +1,21 @@
+// The encoding of an Outcome in responses to other members and to clients (wire/encoder.h).
+#pragma once
+
+#include <cstdint>
+
+#include "quorate/outcome.h"
+#include "wire/schema.h"
+
+namespace quorate {
+
+constexpr std::uint8_t last_of(Fate) { return static_cast<std::uint8_t>(Fate::kUnknown); }
+constexpr std::uint8_t last_of(Refusal) {
+  return static_cast<std::uint8_t>(Refusal::kInternalError);
+}
+
+void layout(auto& io, Is<Outcome> auto& v) {
+  io("fate", v.fate), io("why", v.why), io("position", v.position), io("leader", v.leader);
+  io("result", v.result), io("detail", v.detail);
+}
+
+}  // namespace quorate

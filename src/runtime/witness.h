@@ -1,0 +1,47 @@
+// A witness is a voter that stores the term, the vote, the configurations and the position of each
+// entry, but no commands. The other members do not know that it is a witness, and send it whole
+// entries. The witness ensures by itself that its empty commands never reach another member:
+//
+//   - it never campaigns (raft::Options::may_lead),
+//   - it sends no entries and no snapshots to a replica under repair (raft_driver_messages.cc), and
+//   - a file in its directory prevents a start as an ordinary node.
+#pragma once
+
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "quorate/raft/entry.h"
+#include "quorate/state_machine.h"
+
+namespace quorate {
+
+// The file that marks the directory of a witness.
+inline constexpr const char* kWitnessFile = "witness";
+
+// Removes the command from an entry. Configurations remain unchanged.
+inline void remove_command(raft::Entry& entry) {
+  if (entry.kind == raft::EntryKind::kCommand) {
+    entry.payload = {};
+  }
+}
+
+// The state machine of a witness. It has no state, and its snapshots have no files.
+class WitnessMachine final : public StateMachine {
+ public:
+  Result<std::string> open() override { return std::string{}; }
+  Result<void> apply(std::span<const Command> batch, std::string_view /*position*/,
+                     std::vector<Result<std::string>>& results) override {
+    results.resize(batch.size(), std::string{});
+    return {};
+  }
+  Result<FinishSnapshot> snapshot(const std::string& /*folder*/) override {
+    return FinishSnapshot{[] { return Result<void>{}; }};
+  }
+  Result<void> restore(const std::string& /*folder*/, std::string_view /*position*/) override {
+    return {};
+  }
+};
+
+}  // namespace quorate
