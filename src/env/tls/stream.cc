@@ -48,6 +48,17 @@ std::optional<bool> begins_with_tls(std::string_view bytes) {
   return bytes.size() > kVersion ? std::optional{bytes[kVersion] == 3} : std::nullopt;
 }
 
+// Returns the name that the certificate of a server must contain. For a UNIX socket, this is the
+// name of its file without a port, as in etcd: `localhost` for `/run/localhost:2379`.
+std::string server_name(const env::Address& server) {
+  if (!server.is_path()) {
+    return server.host;
+  }
+  const std::string file = server.host.substr(server.host.rfind('/') + 1);
+  const auto with_port = env::Address::parse(file);
+  return with_port ? with_port.value().host : file;
+}
+
 }  // namespace
 
 // ---- The port
@@ -172,7 +183,7 @@ TlsStream::TlsStream(std::shared_ptr<TlsPort> port, std::unique_ptr<env::Stream>
     : port_(std::move(port)),
       below_(std::move(below)),
       permits_plain_text_(permits_plain_text),
-      host_(to.host),
+      host_(server_name(to)),
       address_(describe(to)),
       self_(std::make_shared<TlsStream*>(this)) {
   port_->streams_.insert(this);
