@@ -1,5 +1,6 @@
 #include "env/tls/certificates.h"
 
+#include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/pem.h>
 #include <openssl/rand.h>
@@ -20,6 +21,7 @@ struct ObjectDeleter {
   void operator()(X509_EXTENSION* extension) const { X509_EXTENSION_free(extension); }
   void operator()(X509_STORE* store) const { X509_STORE_free(store); }
   void operator()(X509_STORE_CTX* context) const { X509_STORE_CTX_free(context); }
+  void operator()(STACK_OF(X509) * chain) const { sk_X509_pop_free(chain, X509_free); }
 };
 template <class T>
 using Owned = std::unique_ptr<T, ObjectDeleter>;
@@ -112,14 +114,21 @@ std::string text_of_extension(const X509* certificate, int kind) {
   });
 }
 
-Result<void> check_signature(X509* certificate, const std::string& ca) {
+// Checks that a CA in the file `ca` has signed the certificate. `rest` is the rest of the
+// certificate's file, which can contain intermediate CAs.
+Result<void> check_signature(X509* certificate, BIO* rest, const std::string& ca) {
   const Owned<X509_STORE> store{X509_STORE_new()};
   if (X509_STORE_load_file(store.get(), ca.c_str()) != 1) {
     return invalid("cannot read the CA certificates in " + ca + ": " + take_openssl_error());
   }
+  const Owned<STACK_OF(X509)> chain{sk_X509_new_null()};
+  while (X509* intermediate = PEM_read_bio_X509(rest, nullptr, nullptr, nullptr)) {
+    sk_X509_push(chain.get(), intermediate);
+  }
+  ERR_clear_error();
   const Owned<X509_STORE_CTX> context{X509_STORE_CTX_new()};
-  X509_STORE_CTX_init(context.get(), store.get(), certificate, nullptr);
-  X509_STORE_CTX_set_flags(context.get(), X509_V_FLAG_NO_CHECK_TIME);
+  X509_STORE_CTX_init(context.get(), store.get(), certificate, chain.get());
+  X509_STORE_CTX_set_flags(context.get(), X509_V_FLAG_NO_CHECK_TIME | X509_V_FLAG_PARTIAL_CHAIN);
   return X509_verify_cert(context.get()) == 1
              ? Result<void>{}
              : invalid("no CA in " + ca + " has signed it: " +
@@ -176,7 +185,8 @@ Result<CertificateReport> examine_certificate(const std::string& path, const std
   if (auto valid = check_dates(certificate.get()); !valid) {
     report.problems.push_back(valid.error().message);
   }
-  if (auto known = ca.empty() ? Result<void>{} : check_signature(certificate.get(), ca); !known) {
+  if (auto known = ca.empty() ? Result<void>{} : check_signature(certificate.get(), file.get(), ca);
+      !known) {
     report.problems.push_back(known.error().message);
   }
   if (!host.empty() && !has_host(certificate.get(), host)) {

@@ -62,6 +62,22 @@ Result<void> check_dates(const std::string& path) {
   return valid ? valid : invalid(path + ": " + valid.error().message);
 }
 
+// Checks that a file contains at least one CA certificate that is valid now.
+Result<void> check_ca_dates(const std::string& path) {
+  const auto file = open(path);
+  if (!file) {
+    return file.error();
+  }
+  std::FILE* const from = file.value().get();
+  while (const Certificate ca{PEM_read_X509_AUX(from, nullptr, nullptr, nullptr)}) {
+    if (tls::check_dates(ca.get())) {
+      return {};
+    }
+  }
+  ERR_clear_error();
+  return check_dates(path);  // describes the problem of the first certificate
+}
+
 Result<void> check_key_permissions(const std::string& path) {
   struct stat status{};
   if (::stat(path.c_str(), &status) != 0) {
@@ -255,6 +271,10 @@ Credentials::Credentials(TlsOptions options) : options_(std::move(options)) {
 Result<std::shared_ptr<const Credentials>> Credentials::load(TlsOptions options) {
   const std::shared_ptr<Credentials> loaded{new Credentials{std::move(options)}};
   const TlsOptions& from = loaded->options_;
+  const bool checks_ca = !from.trusted_ca.empty() && !from.accepts_expired;
+  if (auto valid = checks_ca ? check_ca_dates(from.trusted_ca) : Result<void>{}; !valid) {
+    return valid.error();
+  }
   const bool is_same = from.client_certificate.empty();
   auto accepting = loaded->create_context(from.certificate, from.key);
   auto connecting = loaded->create_context(is_same ? from.certificate : from.client_certificate,
@@ -300,6 +320,14 @@ Result<Credentials::Context> Credentials::create_context(const std::string& cert
     if (!old || !tls13) {
       return old ? tls13.error() : old.error();
     }
+    // Disables a version without a suite. OpenSSL would choose it and fail, or use default suites.
+    const int lowest = old.value().empty() ? TLS1_3_VERSION : options_.lowest_version;
+    const int highest = tls13.value().empty() ? TLS1_2_VERSION : options_.highest_version;
+    if (lowest > highest) {
+      return invalid("none of the cipher suites belongs to a permitted TLS version; add one");
+    }
+    SSL_CTX_set_min_proto_version(made, lowest);
+    SSL_CTX_set_max_proto_version(made, highest);
     SSL_CTX_set_cipher_list(made, old.value().c_str());
     SSL_CTX_set_ciphersuites(made, tls13.value().c_str());
   }
@@ -309,6 +337,8 @@ Result<Credentials::Context> Credentials::create_context(const std::string& cert
   if (!used) {
     return used.error();
   }
+  // As in Go, an intermediate CA can be trusted without its root CA.
+  X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(made), X509_V_FLAG_PARTIAL_CHAIN);
   if (options_.trusted_ca.empty()) {
     SSL_CTX_set_default_verify_paths(made);
   } else if (SSL_CTX_load_verify_file(made, options_.trusted_ca.c_str()) != 1) {
@@ -333,9 +363,11 @@ Result<void> Credentials::use_certificate(SSL_CTX* context, const std::string& c
   if (SSL_CTX_use_certificate_chain_file(context, certificate.c_str()) != 1) {
     return invalid("cannot use the certificate " + certificate + ": " + take_openssl_error());
   }
-  if (SSL_CTX_use_PrivateKey_file(context, key.c_str(), SSL_FILETYPE_PEM) != 1) {
-    return invalid(key + " is not the private key of the certificate " + certificate + ": " +
-                   take_openssl_error());
+  // The first call accepts a key of another type, such as an RSA key for an ECDSA certificate.
+  if (SSL_CTX_use_PrivateKey_file(context, key.c_str(), SSL_FILETYPE_PEM) != 1 ||
+      SSL_CTX_check_private_key(context) != 1) {
+    return invalid(key + " is not the private key of the certificate " + certificate + " (" +
+                   take_openssl_error() + "); use the key that was created with it");
   }
   return {};
 }
