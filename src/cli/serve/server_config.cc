@@ -353,6 +353,22 @@ Result<std::shared_ptr<const tls::Credentials>> load_credentials(tls::TlsOptions
   return loaded ? loaded : invalid(certificate + ": " + loaded.error().message);
 }
 
+// Checks that a trusted CA has signed this member's own certificates. All members trust the same
+// CAs, so the others would otherwise reject this member.
+Result<void> check_peer_ca(const tls::TlsOptions& peer) {
+  for (const std::string& file : {peer.certificate, peer.client_certificate}) {
+    if (file.empty() || peer.trusted_ca.empty()) {
+      continue;
+    }
+    const auto report = tls::examine_certificate(file, peer.trusted_ca, "");
+    if (report && !report.value().problems.empty()) {
+      return invalid("--peer-trusted-ca-file: " + file + ": " + report.value().problems.front() +
+                     "; add the CA of the members to " + peer.trusted_ca);
+    }
+  }
+  return {};
+}
+
 }  // namespace
 
 // A member uses TLS for all connections to other members or for none, because the configuration of
@@ -390,6 +406,10 @@ Result<void> load_certificates(const ServeOptions& options, ServerConfig& config
   auto loaded = load_credentials(peer, "peer-", "--listen-peer-urls", peers_use_tls);
   if (!loaded) {
     return loaded.error();
+  }
+  const bool is_reload = config.peer_tls != nullptr;
+  if (auto trusted = is_reload ? Result<void>{} : check_peer_ca(peer); !trusted) {
+    return trusted;
   }
   config.peer_tls = std::move(loaded.value());
   tls::TlsOptions client = options.client_tls;
