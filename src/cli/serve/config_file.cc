@@ -20,6 +20,9 @@ constexpr std::string_view kSockets = "socket-options";
 
 // Returns the flag for a key of a section, such as `peer-cert-file` for `cert-file` in kPeers.
 std::string name_of(const std::string& section, const std::string& key) {
+  if (key == "allowed-cn" || key == "allowed-hostname") {
+    return (section == kPeers ? "peer-cert-" : "client-cert-") + key;
+  }
   return (section == kPeers ? "peer-" : section == kSockets ? "socket-" : "") + key;
 }
 
