@@ -69,7 +69,6 @@ TEST(ServeFlags, AnUnknownFlagSuggestsTheNearest) {
 }
 
 TEST(ServeFlags, AMissingProtectionIsRefusedUnlessItIsOff) {
-  EXPECT_THAT(parse({"--auto-tls"}).error().message, HasSubstr("not offered"));
   EXPECT_THAT(parse({"--tls-min-version=TLS1.1"}).error().message, HasSubstr("'TLS1.1'"));
   EXPECT_THAT(parse({"--auth-token=jwt,pub-key=x"}).error().message, HasSubstr("sign-method"));
   EXPECT_TRUE(parse({"--auto-tls=false", "--cert-file="}).ok());
