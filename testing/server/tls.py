@@ -6,14 +6,33 @@ usage: tls.py SERVER
 Prints each check that fails, and a last line `N passed, M failed`.
 """
 
+import contextlib
+import json
+import os
 import pathlib
 import shutil
+import signal
+import ssl
 import subprocess
 import sys
 import tempfile
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
-from serving import PATIENCE, Trial, kill, members_of, until
+from cryptography.hazmat.primitives.asymmetric import ed25519
+
+from certificates import LOCAL, Certificate, client_context, connect, pem_of, replace_file
+from probes import answers_frame, fetch, send_request
+from serving import PATIENCE, Trial, encoded, free_ports, kill, members_of, until
+
+TLS12, TLS13 = ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3
+
+
+def run(*words, **variables):
+    """Runs a program, and returns its output and errors."""
+    done = subprocess.run(words, capture_output=True, text=True, timeout=PATIENCE, check=False,
+                          env={"PATH": "/usr/bin:/bin", "ETCDCTL_API": "3", **variables})
+    return done.stdout + done.stderr
 
 
 def tls_flags(folder, name):
@@ -36,16 +55,11 @@ class Client:
         self.ca = ["--cacert", f"{certificates}/ca.pem"]
         self.own = [*self.ca, "--cert", f"{certificates}/alice.pem", "--key", f"{certificates}/alice.key"]
 
-    def run(self, *words):
-        done = subprocess.run(words, capture_output=True, text=True, timeout=PATIENCE, check=False,
-                              env={"PATH": "/usr/bin:/bin", "ETCDCTL_API": "3"})
-        return done.stdout + done.stderr
-
     def etcdctl(self, *words):
-        return self.run("etcdctl", "--endpoints", self.url, *self.own, *words)
+        return run("etcdctl", "--endpoints", self.url, *self.own, *words)
 
     def ctl(self, *words, flags=None):
-        return self.run(self.server, "ctl", "--endpoints", self.url, *(self.own if flags is None else flags), *words)
+        return run(self.server, "ctl", "--endpoints", self.url, *(self.own if flags is None else flags), *words)
 
 
 def check_clients(trial, client, member):
@@ -56,9 +70,9 @@ def check_clients(trial, client, member):
                 "requires a certificate" in client.ctl("get", "a", flags=client.ca))
     trial.check("a client that does not know the CA learns this",
                 "does not trust the CA" in client.ctl("get", "a", flags=[]))
-    plain = client.run("curl", "-sS", client.url.replace("https", "http"))
+    plain = run("curl", "-sS", client.url.replace("https", "http"))
     trial.check("a client without TLS learns that the port requires it", "use https://" in plain, plain)
-    other_port = client.run("curl", "-sSk", f"https://127.0.0.1:{member.peer}/version")
+    other_port = run("curl", "-sSk", f"https://127.0.0.1:{member.peer}/version")
     trial.check("a client at the port of members is rejected", "alert" in other_port, other_port)
 
 
@@ -144,18 +158,305 @@ def check_migration(trial, server, folder, certificates):
         kill(members)
 
 
-def check_refused_flags(trial, server, folder, certificates):
-    """A member must not start with less protection than its flags promise."""
-    def error_of(*words):
-        done = subprocess.run([server, "serve", "--data-dir", f"{folder}/none", *words], capture_output=True,
-                              text=True, timeout=PATIENCE, check=False)
-        return done.stderr + done.stdout
+class Setup:
+    """A folder with a CA, a certificate for members, and one for the client alice. Starts clusters in this folder."""
 
-    listen = ["--listen-client-urls", "https://127.0.0.1:1", "--advertise-client-urls", "https://127.0.0.1:1"]
-    trial.check("https:// needs a certificate", "needs --cert-file" in error_of(*listen))
-    trial.check("a certificate needs https://", "use https://" in error_of(*tls_flags(certificates, "member")[:6]))
-    trial.check("--client-cert-auth needs a CA", "--trusted-ca-file is missing" in error_of(
-        *listen, *tls_flags(certificates, "member")[:4], "--client-cert-auth"))
+    def __init__(self, server, folder):
+        folder.mkdir()
+        self.server, self.folder, self.ca = server, folder, Certificate(folder, "ca")
+        self.own, self.alice = self.ca.issue("member", hosts=LOCAL), self.ca.issue("alice")
+
+    def members(self, *flags, tls=("client",), count=1):
+        """Returns the members of a new cluster. `tls` names the ports whose URLs begin with https://."""
+        members = members_of(self.server, pathlib.Path(tempfile.mkdtemp(dir=self.folder)), [f"m{i}" for i in range(count)])
+        for member in members:
+            for i, flag in enumerate(member.command[:-1]):
+                if ("client" if "client" in flag else "peer") in tls:
+                    member.command[i + 1] = member.command[i + 1].replace("http://", "https://")
+            # A single member cannot lose an election, and starts sooner with short timeouts.
+            member.command += ["--heartbeat-interval=10", "--election-timeout=100", *flags] if count == 1 else flags
+        return members
+
+    @contextlib.contextmanager
+    def running(self, *flags, **how):
+        """Runs a cluster for the time of a `with` statement, and yields its first member."""
+        members = self.members(*flags, **how)
+        try:
+            for member, is_ready in [(member, member.start()) for member in members]:
+                until(lambda: is_ready() or member.process.poll() is not None)
+                assert is_ready(), f"a member with {flags} does not serve: {member.log.read_text()}"
+            yield members[0]
+        finally:
+            kill(members)
+
+    def ctl(self, url, *words, **variables):
+        return run(self.server, "ctl", "--endpoints", url, *words, **variables)
+
+
+def check_auto_tls(trial, setup):
+    with setup.running("--auto-tls", "--peer-auto-tls", tls=("client", "peer"), count=2) as member:
+        url = f"https://127.0.0.1:{member.client}"
+        trial.check("members with --auto-tls and --peer-auto-tls serve a client that skips the verification",
+                    setup.ctl(url, "--insecure-skip-tls-verify", "put", "a", "1") == "OK\n")
+        trial.check("quorate ctl does not trust the certificate of --auto-tls", "does not trust" in setup.ctl(url, "get", "a"))
+        trial.check("--peer-auto-tls requires TLS", answers_frame(member.peer, client_context(protocol="quorate"))
+                    and not answers_frame(member.peer, None))
+
+
+def check_unix_sockets(trial, setup):
+    """The certificate for unixs:// must contain the name of the socket's file without its port, as in etcd."""
+    plain, secure = f"unix://{setup.folder}/plain", f"unixs://{setup.folder}/localhost:1"
+    ca = f"--cacert={setup.ca.pem}"
+    with setup.running(f"--listen-client-urls={plain},{secure}", *setup.own.flags()) as member:
+        trial.check("quorate ctl writes through unix://", setup.ctl(plain, "put", "a", "1") == "OK\n")
+        trial.check("etcdctl reads through unix://", run("etcdctl", "--endpoints", plain, "get", "a") == "a\n1\n")
+        trial.check("quorate ctl reads through unixs://", setup.ctl(secure, ca, "get", "a") == "a\n1\n")
+        trial.check("unixs:// requires TLS", "requires TLS" in run("curl", "--unix-socket", secure[8:], "http://localhost"))
+        other, = setup.members(f"--listen-client-urls={plain}", tls=())
+        trial.check("a second server does not take the socket", "cannot listen" in error_at_start(other))
+        member.end(signal.SIGKILL)
+        trial.check("a member replaces its old sockets after kill -9",
+                    until(member.start()) and setup.ctl(plain, "get", "a") == "a\n1\n")
+    other, = setup.members(f"--listen-client-urls=unix://{setup.alice.key}", tls=())
+    trial.check("a socket does not replace another file", "cannot listen" in error_at_start(other) and setup.alice.key.is_file())
+
+
+def check_host_whitelist(trial, setup):
+    port, = free_ports(1)
+    with setup.running("--host-whitelist=good.example", f"--listen-metrics-urls=https://127.0.0.1:{port}",
+                       *setup.own.flags(), tls=()) as member:
+        for host, status in (("good.example", 200), ("good.example:2379", 200), ("bad.example", 421)):
+            for path, body in (("/version", None), ("/v3/maintenance/status", "{}")):
+                trial.check(f"--host-whitelist answers {path} at {host} with {status}",
+                            fetch(member.client, None, path, body, {"Host": host})[0] == status)
+        trial.check("--host-whitelist does not apply to TLS", fetch(port, client_context(), headers={"Host": "bad"})[0] == 200)
+
+
+def check_peer_addresses(trial, setup):
+    """If the certificate of a member contains hosts, the member must connect from one of them."""
+    accepted = {("127.0.0.1",): True, ("localhost",): True, (): True, ("192.0.2.1",): False}
+    for skip in ([], ["--peer-skip-client-san-verification"]):
+        with setup.running(*setup.own.flags(setup.ca, "--peer-"), *skip, tls=("peer",)) as member:
+            for hosts, expected in accepted.items():
+                context = client_context(setup.ca.issue("other", hosts=hosts), "quorate")
+                trial.check(f"the address of a member with the hosts {hosts} is checked, with the flags {skip}",
+                            answers_frame(member.peer, context) == (expected or bool(skip)))
+            trial.check("the log names the missing address",
+                        skip or until(lambda: "does not contain its address 127.0.0.1" in member.log.read_text()))
+
+
+def check_intermediate_ca(trial, setup):
+    intermediate = setup.ca.issue("intermediate", is_ca=True)
+    own = intermediate.issue("below", hosts=LOCAL)
+    with setup.running(*own.flags(intermediate), *own.flags(setup.ca, "--peer-"), tls=("client", "peer")) as member:
+        trial.check("a root CA is trusted through an intermediate CA", answers_frame(member.peer, client_context(own, "quorate")))
+        trial.check("an intermediate CA is trusted without its root CA", fetch(member.client, client_context(own))[0] == 200)
+        trial.check("this does not extend to the root CA", fetch(member.client, client_context(setup.alice))[0] is None)
+
+
+@contextlib.contextmanager
+def watching(member, certificate):
+    """Watches the key `a`. Yields a function that writes the key, and returns whether the watch receives the event."""
+    def receives_event(writer):
+        assert fetch(member.client, client_context(writer), "/v3/kv/put", json.dumps({"key": encoded("a")}))[0] == 200
+        with contextlib.suppress(ConnectionError, ssl.SSLError):
+            return b"events" in response.readline()
+        return False
+
+    with connect(member.client, client_context(certificate)) as connection:
+        with send_request(connection, "/v3/watch", json.dumps({"create_request": {"key": encoded("a")}})) as response:
+            assert b"created" in response.readline()
+            yield receives_event
+
+
+def check_revocation(trial, setup):
+    crl, own = setup.ca.revoke(), setup.ca.issue("expiring", hosts=LOCAL)
+
+    def revoke_unnoticed(client):
+        """Changes the list, but keeps its inode, size and time. So only SIGHUP makes the member read it."""
+        before = crl.stat()
+        with crl.open("r+b") as file:
+            file.write(setup.ca.revocation_list(client))  # the previous list is longer
+        os.utime(crl, ns=(before.st_atime_ns, before.st_mtime_ns))
+        member.process.send_signal(signal.SIGHUP)
+
+    def revoke_after_expiry(client):
+        setup.ca.issue("expiring", hosts=LOCAL, days=(-2, -1))
+        setup.ca.revoke(client)
+
+    with setup.running(*own.flags(setup.ca), f"--client-crl-file={crl}") as member, watching(member, setup.alice) as other:
+        for when, revoke in (("the list changes", lambda client: setup.ca.revoke(client, setup.ca.issue("carol"))),
+                             ("SIGHUP arrives", revoke_unnoticed),
+                             ("the member's own certificate has expired", revoke_after_expiry)):
+            client = setup.ca.issue("bob")
+            with watching(member, client) as receives_event:
+                revoke(client)
+                until(lambda: fetch(member.client, client_context(client))[0] is None)
+                trial.check(f"the watch of a revoked client is closed when {when}", not receives_event(setup.alice))
+                trial.check(f"the watch of another client continues when {when}", other(setup.alice))
+        trial.check("the log names the expired certificate", f"{own.pem}: the certificate has expired" in member.log.read_text())
+
+
+def negotiate(member, context, session=None):
+    """Returns the version, the cipher suite, the session, and whether it was resumed. Returns None if the request fails."""
+    with contextlib.suppress(ConnectionError, ssl.SSLError), connect(member.client, context, session) as connection:
+        send_request(connection, "/version").read()
+        return connection.version(), connection.cipher()[0], connection.session, connection.session_reused
+    return None
+
+
+def check_resumption(trial, setup):
+    with setup.running(*setup.own.flags(setup.ca), f"--client-crl-file={setup.ca.revoke()}") as member:
+        sessions = {}
+        for version in (TLS12, TLS13):
+            context = client_context(setup.alice)
+            context.maximum_version = version
+            sessions[context] = negotiate(member, context)[2]
+            trial.check(f"a client resumes its session with {version.name}", negotiate(member, context, sessions[context])[3])
+        setup.ca.revoke(setup.alice)
+        until(lambda: not negotiate(member, context))
+        trial.check("a revoked client cannot resume a session", not any(negotiate(member, *each) for each in sessions.items()))
+
+
+def check_versions_and_suites(trial, setup):
+    old, new = "ECDHE-ECDSA-AES128-GCM-SHA256", "TLS_CHACHA20_POLY1305_SHA256"
+    # flag: what is negotiated with clients whose highest versions are TLS 1.2 and TLS 1.3
+    for flag, expected in {"--tls-min-version=TLS1.2": ["TLSv1.2", "TLSv1.3"],
+                           "--tls-min-version=TLS1.3": [None, "TLSv1.3"],
+                           "--tls-max-version=TLS1.2": ["TLSv1.2", "TLSv1.2"],
+                           "--cipher-suites=TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256": [old, old],
+                           f"--cipher-suites={new}": [None, new]}.items():
+        with setup.running(*setup.own.flags(), flag) as member:
+            found = []
+            for version in (TLS12, TLS13):
+                context = client_context()
+                context.maximum_version = version
+                result = negotiate(member, context)
+                found.append(result and result[1 if "cipher" in flag else 0])
+            trial.check(f"{flag} is obeyed", found == expected, f": {found}")
+            trial.check(f"TLS 1.1 is refused with {flag}", "alert protocol version" in run(
+                "curl", "-sSk", "--tlsv1.1", "--tls-max", "1.1", "--ciphers", "ALL:@SECLEVEL=0", f"https://127.0.0.1:{member.client}"))
+
+
+def check_config_file_and_variables(trial, setup):
+    client, peer = (f"https://127.0.0.1:{port}" for port in free_ports(2))
+    files = f"  cert-file: {setup.own.pem}\n  key-file: {setup.own.key}\n  trusted-ca-file: {setup.ca.pem}\n  client-cert-auth: true"
+    config = setup.folder / "config.yaml"
+    config.write_text(f"""
+data-dir: {setup.folder}/data
+listen-client-urls: {client}
+advertise-client-urls: {client}
+listen-peer-urls: {peer}
+initial-advertise-peer-urls: {peer}
+client-transport-security:
+{files}
+peer-transport-security:
+{files}
+  allowed-cn: [member, other]
+""")
+    with setup.running(f"--config-file={config}"):
+        variables = {"ETCDCTL_CERT": setup.alice.pem, "ETCDCTL_KEY": setup.alice.key}
+        for name, value in (("ETCDCTL_CACERT", setup.ca.pem), ("ETCDCTL_INSECURE_SKIP_TLS_VERIFY", "true")):
+            trial.check(f"quorate ctl reads {name}", setup.ctl(client, "put", "a", "1", **variables, **{name: value}) == "OK\n")
+        client_port, peer_port = (int(url.rpartition(":")[2]) for url in (client, peer))
+        trial.check("a YAML file requires client certificates", fetch(client_port, client_context())[0] is None)
+        trial.check("a YAML file restricts the names of members", [True, False] == [
+            answers_frame(peer_port, client_context(each, "quorate")) for each in (setup.own, setup.alice)])
+
+
+def check_audit_and_secrets(trial, setup):
+    """Plants secrets in requests that succeed and in requests that fail, and searches all output for them."""
+    audit, password, value = setup.folder / "audit.log", "planted-password", "planted-value"
+    for tokens in ("simple", f"jwt,sign-method=ES256,priv-key={setup.alice.key}"):
+        audit.unlink(missing_ok=True)
+        with setup.running(*setup.own.flags(), f"--audit-log={audit}", "--audit-keys=/audited/", f"--auth-token={tokens}",
+                           "--log-level=debug", "--metrics=extensive", "--bcrypt-cost=4",
+                           "--experimental-warning-apply-duration=1us") as member:
+            def post(path, token="", **request):
+                return json.loads(fetch(member.client, client_context(), f"/v3/{path}", json.dumps(request),
+                                        {"Authorization": token} if token else {})[1])
+
+            post("auth/user/add", name="root", password=password)
+            post("auth/user/grant", user="root", role="root")
+            post("auth/enable")
+            post("auth/authenticate", name="root", password=password + "-wrong")
+            token = post("auth/authenticate", name="root", password=password)["token"]
+            put = {"key": encoded("/audited/a"), "value": encoded(value)}
+            for sent in (token, token + "forged"):
+                post("kv/put", sent, **put)
+                post("kv/txn", sent, compare=[{"target": "VALUE", **put}], success=[{"request_put": put}])
+                post("kv/range", sent, key=put["key"])
+                post("kv/put", sent, key=encoded("/other/a"), value=encoded(value))
+            post("kv/put", token, key=5, value=value)
+            post("auth/user/changepw", token, name="root", password=password + "-new")
+            metrics = run("curl", "-sk", f"https://127.0.0.1:{member.client}/metrics")
+            member.end()
+        records = [json.loads(line) for line in audit.read_text().splitlines()]
+        trial.check("--audit-keys records who accessed a key, and the result", [
+            (each["method"], each["user"], each["result"]) for each in records if "/audited/a" in each["request"]] == [
+            (f"KV/{method}", *who) for who in (("root", "OK"), ("", "Unauthenticated")) for method in ("Put", "Txn", "Range")],
+            str(records))
+        trial.check("--audit-keys records no other keys", "/other/" not in audit.read_text())
+        trial.check("the log describes requests, and the metrics exist", "took too long" in member.log.read_text() and "etcd_" in metrics)
+        keys = [line for each in (setup.own, setup.alice) for line in each.key.read_text().splitlines()[1:-1]]
+        secrets = [password, value, encoded(value), "$2a$", "$2b$", token, *keys]  # bcrypt's hashes begin with $2
+        for where, text in (("log", member.log.read_text()), ("audit log", audit.read_text()), ("metrics", metrics)):
+            found = [secret for secret in secrets if secret in text]
+            trial.check(f"there is no secret in the {where}", not found, f": {found}")
+
+
+def error_at_start(member):
+    """Starts a member, and returns its log if it ends with an error. Returns an empty string if it serves or only waits."""
+    is_ready = member.start()
+    until(lambda: is_ready() or member.process.poll() is not None)
+    code = member.process.poll()
+    kill([member])
+    return member.log.read_text() if code in (1, 2) else ""
+
+
+def check_bad_input(trial, setup):
+    """A member with a bad file does not start. Its error names the file, the problem and the remedy."""
+    ca, own, folder = setup.ca, setup.own, setup.folder
+    missing, garbage, other_type = folder / "missing", folder / "garbage", folder / "other-type"
+    replace_file(garbage, b"garbage")
+    replace_file(other_type, pem_of(ed25519.Ed25519PrivateKey.generate()))
+    expired, early, public = ca.issue("expired", days=(-2, -1)), ca.issue("early", days=(1, 2)), ca.issue("public")
+    public.key.chmod(0o644)
+    stranger, old_ca = Certificate(folder, "other-ca"), Certificate(folder, "old-ca", days=(-2, -1))
+
+    def check(flags, *texts):
+        member, = setup.members(*own.flags(ca), *own.flags(ca, "--peer-"), *flags, tls=("client", "peer"))
+        error = error_at_start(member)
+        trial.check(f"a member refuses {flags}", all(str(text) in error for text in texts)
+                    and not (member.log.parent / member.name).exists(), ": " + error)
+
+    for prefix, crl in (("--", "--client-crl-file"), ("--peer-", "--peer-crl-file")):
+        for flag in (prefix + "cert-file", prefix + "key-file", prefix + "trusted-ca-file", crl):
+            check([f"{flag}={missing}"], missing, "No such file")
+            check([f"{flag}={garbage}"], garbage)
+        for key in (setup.alice.key, other_type):
+            check([f"{prefix}key-file={key}"], key, own.pem, "is not the private key", "use the key")
+        check(expired.flags(prefix=prefix), expired.pem, "has expired", "replace it")
+        check([f"{prefix}trusted-ca-file={old_ca.pem}"], old_ca.pem, "has expired", "replace it")
+        check(early.flags(prefix=prefix), early.pem, "is not valid before", "correct the clock")
+        check(public.flags(prefix=prefix), public.key, "every user", "chmod o=")
+    check([f"--peer-trusted-ca-file={stranger.pem}"], own.pem, f"no CA in {stranger.pem} has signed it", "add the CA")
+    check(["--tls-min-version=TLS1.3", "--cipher-suites=TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"], "none of the cipher suites")
+
+
+def check_refused_flags(trial, setup):
+    """A member must not start with less protection than its flags promise."""
+    own = setup.own.flags()
+    for tls, flags, error in ((("client",), [], "needs --cert-file"), ((), own, "use https://"),
+                              (("client",), [*own, "--client-cert-auth"], "--trusted-ca-file is missing"),
+                              (("peer",), ["--peer-auto-tls", "--peer-client-cert-auth"], "no CA signs")):
+        trial.check(f"the error for {flags} contains '{error}'", error in error_at_start(*setup.members(*flags, tls=tls)))
+
+
+# Each of these checks gets its own Setup.
+WITH_SETUP = (check_auto_tls, check_unix_sockets, check_host_whitelist, check_peer_addresses, check_intermediate_ca,
+              check_revocation, check_resumption, check_versions_and_suites, check_config_file_and_variables,
+              check_audit_and_secrets, check_bad_input, check_refused_flags)
 
 
 def main():
@@ -182,10 +483,11 @@ def main():
             old = folder / "old"
             shutil.copytree(certificates, old)
             check_new_ca(trial, server, members, certificates, folder / "new-certs")
-            check_refused_flags(trial, server, folder, old)
             check_migration(trial, server, folder, old)
         finally:
             kill(members)
+        with ThreadPoolExecutor(3) as pool:
+            list(pool.map(lambda check: check(trial, Setup(server, folder / check.__name__)), WITH_SETUP))
         return trial.close()
 
 
