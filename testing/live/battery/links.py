@@ -31,7 +31,7 @@ class Links:
             threading.Thread(target=self.accept, args=(listener, member), daemon=True).start()
 
     def delay_all(self, seconds):
-        self.delays = {frozenset(ends): seconds for ends in itertools.combinations(self.addresses, 2)}
+        self.delays = {frozenset(ends): seconds for ends in itertools.combinations([None, *self.addresses], 2)}
 
     def end(self):
         for listener in self.listeners:
@@ -52,7 +52,8 @@ class Links:
             threading.Thread(target=self.connect, args=(near, far, target), daemon=True).start()
 
     def connect(self, near, far, target):
-        """Passes on the data of a connection. Its first piece is a hello, which contains the address of the sender."""
+        """Passes on the data of a connection. Its first piece is a hello, which contains the address of the sender.
+        With TLS, the proxy cannot read the hello, and the sender is None."""
         with contextlib.suppress(OSError):
             hello = near.recv(65536)
             source = next((member for member, address in self.addresses.items() if address.encode() in hello), None)

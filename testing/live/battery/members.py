@@ -36,6 +36,13 @@ def until(condition, what):
     return value
 
 
+def create_certificates(directory):
+    """Makes the members of a cluster in this directory use TLS for their connections to each other."""
+    hosts = [f"--host={host}" for host in ("127.0.0.1", *map(address_of, range(1, 10)))]
+    subprocess.run([BINARY, "cert", "create", "member", *hosts, "--dir", Path(directory) / "certs"], check=True,
+                   capture_output=True)
+
+
 class Member:
     def __init__(self, number, cluster):
         self.number, self.cluster = number, cluster
@@ -45,7 +52,8 @@ class Member:
 
     def start(self, members, state="new", wrapper=()):
         """Starts the server. `wrapper` is a command that runs the server, such as strace."""
-        client, listen = (f"http://{address}" for address in self.cluster.addresses[self.number])
+        client = "http://" + self.cluster.endpoint(self.number)
+        listen = self.cluster.peer_scheme + self.cluster.addresses[self.number][1]
         peer = self.cluster.peer_url(self.number)
         everybody = ",".join(f"n{each}={self.cluster.peer_url(each)}" for each in members)
         self.offset = self.log.stat().st_size if self.log.exists() else 0
@@ -54,7 +62,7 @@ class Member:
                 [*self.cluster.enter(self.number), *wrapper, str(BINARY), "serve", "--name", f"n{self.number}",
                  "--data-dir", str(self.data), "--listen-client-urls", client, "--advertise-client-urls", client,
                  "--listen-peer-urls", listen, "--initial-advertise-peer-urls", peer, "--initial-cluster", everybody,
-                 "--initial-cluster-state", state, *self.cluster.timeouts, *self.cluster.flags],
+                 "--initial-cluster-state", state, *self.cluster.timeouts, *self.cluster.tls_flags, *self.cluster.flags],
                 stdout=log, stderr=log)
         return self
 
@@ -91,6 +99,10 @@ class Cluster:
 
     def __init__(self, directory, seed, members=3, apart=False, proxies=False, timeouts=LONG_TIMEOUTS, flags=(), users=0):
         self.directory, self.timeouts, self.flags = Path(directory), timeouts, flags
+        certs = self.directory / "certs"  # see create_certificates()
+        self.tls_flags = [f"--peer-cert-file={certs}/member.pem", f"--peer-key-file={certs}/member.key",
+                          f"--peer-trusted-ca-file={certs}/ca.pem"] if certs.exists() else []
+        self.peer_scheme = "https://" if self.tls_flags else "http://"
         room = range(1, members + 2)
         self.numbers = list(room[:-1])
         self.links = Namespaces(room) if apart else None
@@ -114,7 +126,7 @@ class Cluster:
 
     def peer_url(self, number):
         """Returns the URL at which the other members connect to a member."""
-        return "http://" + (self.proxies.addresses[number] if self.proxies else self.addresses[number][1])
+        return self.peer_scheme + (self.proxies.addresses[number] if self.proxies else self.addresses[number][1])
 
     def start(self, *numbers):
         for number in numbers:
