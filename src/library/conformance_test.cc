@@ -34,7 +34,7 @@ class ConformanceTest : public ::testing::Test {
   ConformanceTest()
       : scratch_(std::filesystem::temp_directory_path() /
                  ("quorate-conformance-" +
-                  std::string{testing::UnitTest::GetInstance()->current_test_info()->name()} +
+                  std::string{::testing::UnitTest::GetInstance()->current_test_info()->name()} +
                   std::to_string(::getpid()))) {
     std::filesystem::create_directories(scratch_);
   }

@@ -190,6 +190,7 @@ void add_clients(Corpus& corpus) {
   // A handshake of TLS 1.2 and of TLS 1.3, and a message in each direction.
   corpus.add("tls", "\0\0\xff\1\xff\0\xff\1\xff\6\2hi\0\7\7\2ho\1\7"sv);
   corpus.add("tls", "\1\0\xff\1\xff\0\xff\6\2hi\0\7\7\2ho\1\7"sv);
+  corpus.add("typed", "\x81\2\7"sv);  // a struct with one field, which is a variant
   // docs/kv.md: put a=1.
   corpus.add("kv_command", "\1\0\0\0\0\1a\0011\7\1\0\0"sv);
 }

@@ -547,10 +547,15 @@ class Run {
   struct LastWrite {
     bool done = false;            // a command has been applied
     std::set<Runtime*> proposed;  // nodes that have not answered yet
+    std::size_t elections = 0;    // before these proposals
   };
   // Proposes a command at all nodes, of which only the leader accepts it. Leaves out the nodes that
   // have not answered the previous one, because a long queue would delay all later commands.
   void propose_last_write(const std::shared_ptr<LastWrite>& write) {
+    // Without Options::empty_entry, a new leader needs a new command to commit the previous one.
+    if (std::exchange(write->elections, report_.counts["election"]) != report_.counts["election"]) {
+      write->proposed.clear();
+    }
     for_each_node([&](Runtime& node) {
       if (!write->proposed.insert(&node).second) {
         return;

@@ -99,6 +99,32 @@ TEST(Cluster, UnderFaultsCommandsInSessionsTakeEffectOnce) {
 }
 
 // Tests rule 12.
+// Simulates some seeds with one feature of ClusterSetup.
+Counts run_seeds_with(bool ClusterSetup::* feature, std::uint64_t seeds = 12) {
+  return run_seeds(seeds, [feature](std::uint64_t seed) {
+    ClusterSetup setup = setup_of(seed);
+    setup.through_leader = seed % 2 == 0;
+    setup.*feature = true;
+    return setup;
+  });
+}
+
+TEST(Cluster, UnderFaultsTimeNeverGoesBackAndEachTimerExpiresOnce) {
+  EXPECT_GT(run_seeds_with(&ClusterSetup::typed)["clock jump"], 0U);
+}
+
+TEST(Cluster, UnderFaultsAWitnessCausesNoLoss) {
+  EXPECT_GT(run_seeds_with(&ClusterSetup::witness)["snapshot installed"], 0U);
+}
+
+TEST(Cluster, AfterFaultsTheVoterWithTheHighestPriorityLeads) {
+  run_seeds_with(&ClusterSetup::priorities);
+}
+
+TEST(Cluster, UnderFaultsARemovedGroupStaysRemoved) {
+  EXPECT_GT(run_seeds_with(&ClusterSetup::temporary_groups)["removed group"], 0U);
+}
+
 TEST(Cluster, CorruptEntriesOfOneLogAreFetchedFromTheOthers) {
   const Counts counts = run_seeds(40, [](std::uint64_t seed) {
     ClusterSetup setup = setup_with_old_segments(seed);
