@@ -4,6 +4,7 @@
 #include <netinet/in.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/timerfd.h>
 #include <unistd.h>
 
@@ -135,6 +136,10 @@ Error cannot_listen(const Address& at, int number) {
 // Deletes the file of a UNIX socket if no program listens there any more, for example after a
 // crash.
 void delete_old_socket(const SocketAddress& at, const std::string& path) {
+  struct stat status{};
+  if (::lstat(path.c_str(), &status) != 0 || !S_ISSOCK(status.st_mode)) {
+    return;  // connect() returns ECONNREFUSED for all other files, too
+  }
   const Descriptor socket{::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)};
   if (::connect(socket.number(), at.get(), at.size) != 0 && errno == ECONNREFUSED) {
     ::unlink(path.c_str());
