@@ -22,6 +22,7 @@ namespace {
 
 struct Deleter {
   void operator()(std::FILE* file) const { std::fclose(file); }
+  void operator()(X509* certificate) const { X509_free(certificate); }
   void operator()(EVP_MD_CTX* context) const { EVP_MD_CTX_free(context); }
   void operator()(ECDSA_SIG* signature) const { ECDSA_SIG_free(signature); }
 };
@@ -86,6 +87,16 @@ Result<std::string> read_secret(const std::string& path) {
   std::string secret(std::size_t{64} << 10U, '\0');
   secret.resize(std::fread(secret.data(), 1, secret.size(), file.value().get()));
   return secret.empty() ? invalid(path + " is empty") : Result<std::string>{std::move(secret)};
+}
+
+// Returns the public key in a PEM file, or null. As in etcd, the file may contain a certificate.
+EVP_PKEY* read_public_key(std::FILE* file) {
+  if (EVP_PKEY* const key = PEM_read_PUBKEY(file, nullptr, nullptr, nullptr)) {
+    return key;
+  }
+  std::rewind(file);
+  const std::unique_ptr<X509, Deleter> certificate{PEM_read_X509(file, nullptr, nullptr, nullptr)};
+  return certificate ? X509_get_pubkey(certificate.get()) : nullptr;
 }
 
 // Returns the size in bytes of each of the two numbers in an ECDSA signature.
@@ -154,7 +165,7 @@ Result<std::shared_ptr<const JsonWebTokens>> JsonWebTokens::load(const JwtOption
     }
     std::FILE* const from = file.value().get();
     Key key{is_private ? PEM_read_PrivateKey(from, nullptr, nullptr, nullptr)
-                       : PEM_read_PUBKEY(from, nullptr, nullptr, nullptr)};
+                       : read_public_key(from)};
     ERR_clear_error();
     if (!key) {
       return invalid(path + " contains no " + (is_private ? "private" : "public") +
