@@ -62,8 +62,10 @@ void health(ServiceContext& context, const rpc::PageRequest& request, const rpc:
     context.backend.stats().count(why.empty() ? &ServerStats::Values::healthy
                                               : &ServerStats::Values::unhealthy);
     const std::string word = why.empty() ? "true" : "false";
-    reply.send_page({why.empty() ? kOk : kUnavailable, kText,
-                     R"({"health":")" + word + R"(","reason":")" + why + "\"}"});
+    // etcd 3.4 gives no reason, and its users may compare the whole page.
+    const std::string reason = context.version.starts_with("3.4.") ? "" : R"(","reason":")" + why;
+    reply.send_page(
+        {why.empty() ? kOk : kUnavailable, kText, R"({"health":")" + word + reason + "\"}"});
   });
 }
 
