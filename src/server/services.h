@@ -75,6 +75,7 @@ class Services final : public kv::ApplyListener {
     ServiceLimits limits;
     std::string version = "3.5.21";
     bool peers_use_tls = false;
+    bool strict_reconfig_check = true;  // see LeaderView::is_strict
     Duration token_lifetime = std::chrono::minutes{5};
     std::function<std::int64_t()> date = [] { return std::int64_t{0}; };  // seconds since 1970
     Retention retention;

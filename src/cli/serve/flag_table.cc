@@ -201,6 +201,9 @@ const ServeFlag kFlags[] = {
     {"initial-cluster", kSupported, kValue, "name=peer-url,... of all members of a new cluster",
      reader::text<&O::initial_cluster>},
     {"initial-cluster-state", kSupported, kValue, "new or existing", cluster_state},
+    {"strict-reconfig-check", kSupported, kSwitch,
+     "refuse to add or remove a member if the quorum may be lost; default: true",
+     reader::truth<&O::strict_reconfig_check>},
     {"force-new-cluster", kSupported, kSwitch,
      "UNSAFE: remove all other members, after a majority was lost",
      reader::truth<&O::force_new_cluster>},
@@ -406,7 +409,6 @@ constexpr std::string_view kIgnoredFlags[] = {"backend-batch-interval",
                                               "snapshot-count",
                                               "socket-reuse-address!",
                                               "socket-reuse-port!",
-                                              "strict-reconfig-check!",
                                               "v2-deprecation"};
 
 // Flags for features that Quorate lacks. They are refused, unless their value turns the feature

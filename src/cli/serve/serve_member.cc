@@ -119,6 +119,7 @@ void ServeMember::make_backend() {
 void ServeMember::make_services() {
   server::Services::ServicesSettings served = service_settings_of(options_);
   served.peers_use_tls = config_.peer_tls != nullptr;
+  served.strict_reconfig_check = options_.strict_reconfig_check;
   served.audit = {options_.audit_keys, callbacks_.audit};
   served.signed_tokens = config_.signed_tokens;
   served.inspection.differs = [this](NodeId other) {

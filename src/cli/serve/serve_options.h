@@ -57,6 +57,7 @@ struct ServeOptions : http::HttpOptions {
   std::uint64_t self_signed_years = 1;  // how long the certificates of --auto-tls are valid
   std::string initial_cluster;          // default: only this member
   std::string initial_cluster_state = "new";
+  bool strict_reconfig_check = true;
   bool force_new_cluster = false;
   std::string initial_cluster_token = "etcd-cluster";
   std::chrono::milliseconds heartbeat_interval{50};

@@ -93,6 +93,7 @@ void collect_leader_view(ServiceContext& context,
     LeaderView& with = request->leader_view;
     with.self = context.backend.self();
     with.last = standing.value().at.last.index;
+    with.is_strict = context.strict_reconfig_check;
     with.reached_for = context.backend.reached_for();
     for (const PeerStatus& peer : standing.value().peers) {
       with.match[peer.id] = peer.match;

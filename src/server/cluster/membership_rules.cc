@@ -60,6 +60,9 @@ constexpr std::size_t quorum_of(std::size_t members) { return members / 2 + 1; }
 
 std::optional<Fault> check_quorum_to_add(bool as_voter, const MembershipView& view,
                                          const LeaderView& with) {
+  if (!with.is_strict) {
+    return std::nullopt;
+  }
   const std::size_t started = started_among(view.voters, with);
   const std::size_t members = view.voters.size() + 1;
   const bool only_one = started == 1 && members == 2;
@@ -73,7 +76,7 @@ std::optional<Fault> check_quorum_to_add(bool as_voter, const MembershipView& vi
 
 std::optional<Fault> check_quorum_to_remove(NodeId id, const MembershipView& view,
                                             const LeaderView& with) {
-  if (std::ranges::count(view.learners, id) > 0) {
+  if (!with.is_strict || std::ranges::count(view.learners, id) > 0) {
     return std::nullopt;
   }
   std::vector<NodeId> others = view.voters;

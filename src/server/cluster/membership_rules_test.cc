@@ -128,6 +128,13 @@ TEST(MembershipTest, ARunningMemberIsNotRemovedIfTheOthersAreTooFew) {
   EXPECT_EQ(cluster.asked(ChangeKind::kRemove, 3).fault, std::nullopt);  // member 3 is down
 }
 
+TEST(MembershipTest, WithoutStrictChecksAChangeMayCostTheQuorum) {
+  Cluster cluster{3};
+  cluster.loses(3);
+  cluster.with.is_strict = false;
+  EXPECT_EQ(cluster.asked(ChangeKind::kRemove, 2).fault, std::nullopt);
+}
+
 TEST(MembershipTest, ALearnerCanAlwaysBeRemoved) {
   Cluster cluster{1};
   cluster.add_learner(2);

@@ -42,6 +42,7 @@ struct ServiceContext {
   std::function<std::uint64_t()> random;
   std::function<std::int64_t()> date = [] { return std::int64_t{0}; };  // seconds since 1970
   bool peers_use_tls = false;
+  bool strict_reconfig_check = true;  // see LeaderView::is_strict
 
   void fill(pb::ResponseHeader& header, std::int64_t revision) const {
     header.set_cluster_id(backend.cluster().value());
