@@ -56,6 +56,8 @@ def check_clients(trial, client, member):
                 "requires a certificate" in client.ctl("get", "a", flags=client.ca))
     trial.check("a client that does not know the CA learns this",
                 "does not trust the CA" in client.ctl("get", "a", flags=[]))
+    trial.check("the server learns that a client does not know the CA",
+                until(lambda: "it does not trust the CA" in member.log.read_text()))
     plain = client.run("curl", "-sS", client.url.replace("https", "http"))
     trial.check("a client without TLS learns that the port requires it", "use https://" in plain, plain)
     other_port = client.run("curl", "-sSk", f"https://127.0.0.1:{member.peer}/version")
@@ -158,6 +160,30 @@ def check_refused_flags(trial, server, folder, certificates):
         *listen, *tls_flags(certificates, "member")[:4], "--client-cert-auth"))
 
 
+def check_socket_and_hosts(trial, server, folder):
+    """A member serves clients at a UNIX socket, with a certificate of --auto-tls, and checks --host-whitelist."""
+    [member] = members_of(server, folder, ["u1"])
+    socket = folder / "socket"
+    plain = f"http://127.0.0.1:{member.client}"
+    member.command += ["--listen-client-urls", f"unixs://{socket},{plain}", "--auto-tls", "--host-whitelist", "good"]
+    run = Client(server, member, folder).run
+    try:
+        socket.write_text("data")
+        member.start()
+        trial.check("a socket does not replace another file", until(member.process.poll) and socket.is_file())
+        kill([member])
+        socket.unlink()
+        trial.check("a member starts with --auto-tls", until(member.start()))
+        trial.check("a client writes through the socket", "OK" in run(
+            server, "ctl", "--endpoints", f"unixs://{socket}", "--insecure-skip-tls-verify", "put", "a", "1"))
+        trial.check("a listed host is accepted", "etcdserver" in run("curl", "-sH", "Host: good", f"{plain}/version"))
+        trial.check("another host is refused", "--host-whitelist" in run("curl", "-s", f"{plain}/version"))
+        kill([member])
+        trial.check("a member replaces its socket after a crash", until(member.start()))
+    finally:
+        kill([member])
+
+
 def main():
     server = str(pathlib.Path(sys.argv[1]).resolve())
     with tempfile.TemporaryDirectory() as name:
@@ -184,6 +210,7 @@ def main():
             check_new_ca(trial, server, members, certificates, folder / "new-certs")
             check_refused_flags(trial, server, folder, old)
             check_migration(trial, server, folder, old)
+            check_socket_and_hosts(trial, server, folder)
         finally:
             kill(members)
         return trial.close()

@@ -205,7 +205,8 @@ std::string take_openssl_error() {
     case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
       return "it does not trust the CA that has signed the certificate of this process";
     case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
-      return "it refuses the certificate of this process";
+      // Operators and etcd's tests search the log for the words in parentheses.
+      return "it refuses the certificate of this process (remote error: tls: bad certificate)";
     case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
       return "it reports that the certificate of this process has expired";
     case SSL_R_TLSV1_ALERT_NO_APPLICATION_PROTOCOL:
@@ -301,7 +302,10 @@ Result<Credentials::Context> Credentials::create_context(const std::string& cert
       return old ? tls13.error() : old.error();
     }
     SSL_CTX_set_cipher_list(made, old.value().c_str());
-    SSL_CTX_set_ciphersuites(made, tls13.value().c_str());
+    // In etcd, the list does not affect TLS 1.3, so it usually contains no suite of this version.
+    if (!tls13.value().empty()) {
+      SSL_CTX_set_ciphersuites(made, tls13.value().c_str());
+    }
   }
   const auto used = options_.self_signed  ? use_new_certificate(made, *options_.self_signed)
                     : certificate.empty() ? Result<void>{}
@@ -384,8 +388,7 @@ std::string Credentials::user_of(SSL& connection) const {
   return options_.names_users && certificate != nullptr ? common_name(certificate) : std::string{};
 }
 
-Result<void> Credentials::check(SSL& connection) const {
-  X509* const certificate = SSL_get0_peer_certificate(&connection);
+Result<void> Credentials::check(X509* certificate) const {
   if (certificate == nullptr) {
     return {};
   }

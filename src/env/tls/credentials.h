@@ -56,8 +56,9 @@ class Credentials {
   [[nodiscard]] SSL* accept() const { return SSL_new(accepting_.get()); }
   [[nodiscard]] SSL* connect() const { return SSL_new(connecting_.get()); }
   // Checks the certificate of the other side against the revocation list and the allowed names.
-  // OpenSSL has already verified its signature and dates.
-  [[nodiscard]] Result<void> check(SSL& connection) const;
+  // OpenSSL has already verified its signature and dates. Accepts null, which means that the other
+  // side needs no certificate.
+  [[nodiscard]] Result<void> check(X509* certificate) const;
   // Checks TlsOptions::checks_client_address for the client at `peer`, such as `10.0.0.1:4242`. May
   // block for seconds.
   [[nodiscard]] Result<void> check_client_address(SSL& connection, const std::string& peer) const;

@@ -22,6 +22,9 @@ constexpr std::string_view kAnswerWithoutTls =
 // Returns the reason of the latest failure in plain words.
 std::string explain_failure(SSL* connection) {
   std::string why = take_openssl_error();
+  if (SSL_get_verify_mode(connection) == SSL_VERIFY_NONE) {
+    return why;  // OpenSSL has ignored all problems of the certificate
+  }
   const auto result = static_cast<int>(SSL_get_verify_result(connection));
   switch (result) {
     case X509_V_OK:
@@ -119,9 +122,15 @@ struct TlsStream::Session {
     BIO_set_data(bio, this);
     BIO_set_init(bio, 1);
     SSL_set_bio(ssl.get(), bio, bio);
+    SSL_set_app_data(ssl.get(), this);
+    SSL_set_verify(ssl.get(), SSL_get_verify_mode(ssl.get()), check_certificate);
     is_client ? SSL_set_connect_state(ssl.get()) : SSL_set_accept_state(ssl.get());
   }
 
+  // Returns the certificate of the other side, or null.
+  [[nodiscard]] X509* certificate() const { return SSL_get0_peer_certificate(ssl.get()); }
+
+  static int check_certificate(int is_valid, X509_STORE_CTX* chain);
   static const BIO_METHOD* memory_methods();
   static int read_memory(BIO* bio, char* into, int size);
   static int write_memory(BIO* bio, const char* from, int size);
@@ -130,7 +139,29 @@ struct TlsStream::Session {
   const std::unique_ptr<SSL, Deleter> ssl;
   std::string_view received;     // bytes that OpenSSL has not read yet
   std::vector<Bytes> encrypted;  // output of OpenSSL
+  std::string refusal;           // why check_certificate() has refused the other side
 };
+
+// Calls Credentials::check() during the handshake, so that OpenSSL tells the other side that its
+// certificate is refused. OpenSSL calls this function for each certificate of the chain.
+int TlsStream::Session::check_certificate(int is_valid, X509_STORE_CTX* chain) {
+  if (is_valid == 0 || X509_STORE_CTX_get_error_depth(chain) > 0) {
+    return is_valid;
+  }
+  const auto* const connection =
+      static_cast<SSL*>(X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx()));
+  auto& session = *static_cast<Session*>(SSL_get_app_data(connection));
+  const auto allowed = session.credentials->check(X509_STORE_CTX_get0_cert(chain));
+  if (allowed) {
+    return 1;
+  }
+  // Operators and etcd's tests search the log for these words.
+  session.refusal =
+      SSL_is_server(connection) != 0 ? "client certificate authentication failed: " : "";
+  session.refusal += allowed.error().message;
+  X509_STORE_CTX_set_error(chain, X509_V_ERR_CERT_REJECTED);
+  return 0;
+}
 
 const BIO_METHOD* TlsStream::Session::memory_methods() {
   static const BIO_METHOD* const kMethods = [] {
@@ -206,7 +237,7 @@ void TlsStream::check_again() {
   if (state_ != TlsState::kOpen) {
     return;
   }
-  if (const auto allowed = port_->credentials_->check(*session_->ssl); !allowed) {
+  if (const auto allowed = port_->credentials_->check(session_->certificate()); !allowed) {
     port_->report_rejection(peer(), allowed.error().message);
     fail("the TLS connection to " + peer() + " was closed: " + allowed.error().message);
   }
@@ -226,7 +257,8 @@ struct TlsStream::HandshakeStep {
     const int result = SSL_do_handshake(session.ssl.get());
     done = result == 1;
     if (SSL_get_error(session.ssl.get(), result) == SSL_ERROR_SSL) {
-      error = explain_failure(session.ssl.get());
+      error = session.refusal.empty() ? explain_failure(session.ssl.get()) : session.refusal;
+      ERR_clear_error();
     } else if (done && !client.empty()) {
       const auto allowed = session.credentials->check_client_address(*session.ssl, client);
       error = allowed ? "" : allowed.error().message;
@@ -293,8 +325,9 @@ void TlsStream::on_step(const HandshakeStep& step) {
 }
 
 void TlsStream::on_established() {
-  // The credentials may have been replaced since the handshake began.
-  if (const auto allowed = port_->credentials_->check(*session_->ssl); !allowed) {
+  // The credentials may have been replaced since the handshake began, and the handshake of a
+  // resumed session checks no certificate.
+  if (const auto allowed = port_->credentials_->check(session_->certificate()); !allowed) {
     return reject(allowed.error().message);
   }
   // OpenSSL does not check the dates again if the client has resumed an earlier session.
@@ -328,8 +361,14 @@ void TlsStream::use_plain_text() {
 }
 
 void TlsStream::reject(const std::string& why) {
-  if (is_client()) {
+  if (is_client() && below_->unsent() == 0) {
     return fail("the TLS connection to " + peer() + " failed: " + why);
+  }
+  if (is_client()) {
+    // drained() ends the connection. Otherwise, the server would not receive OpenSSL's alert.
+    state_ = TlsState::kRejected;
+    failure_ = why;
+    return;
   }
   port_->report_rejection(peer(), why);
   if (!speaks_tls_) {
@@ -396,6 +435,8 @@ void TlsStream::drained() {
   sent_ = 0;
   if (state_ == TlsState::kOpen || state_ == TlsState::kPlainText) {
     events_->drained();
+  } else if (state_ == TlsState::kRejected && is_client()) {
+    fail("the TLS connection to " + peer() + " failed: " + failure_);
   }
 }
 

@@ -78,6 +78,7 @@ class TlsStreamTest : public ::testing::Test {
       any = at_server_.stream && deliver(*client_end_, at_server_, *server_end_, piece);
       any = at_server_.stream && (deliver(*server_end_, at_client_, *client_end_, piece) || any);
     }
+    client_end_->events().drained();
   }
   static bool deliver(MemoryStream& from, const End& receiver, const MemoryStream& to,
                       std::size_t piece) {
@@ -175,6 +176,7 @@ TEST_F(TlsStreamTest, OnlyAllowedNamesCanConnect) {
   deliver();
   EXPECT_EQ(at_server_.text, "");
   EXPECT_THAT(rejection_, AllOf(HasSubstr("'alice'"), HasSubstr("none of the allowed names")));
+  EXPECT_THAT(at_client_.end, HasSubstr("it refuses the certificate of this process"));
 }
 
 TEST_F(TlsStreamTest, ACertificateNamesTheUser) {
