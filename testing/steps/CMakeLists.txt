@@ -111,5 +111,6 @@ step(night busy lab_whole_tsan sh -c
   "scripts/dev/build tsan quorate_lab && build/tsan/bin/quorate_lab lab --on processes --seed ${SEED} --jobs 6")
 step(night waits battery_long scripts/dev/battery --minutes 180 --seed ${SEED})
 step(night waits patroni sh -c "scripts/setup night && exec ${python} testing/server/patroni.py ${quorate}")
+step(night waits etcd_suite sh -c "scripts/setup night && exec ${python} testing/server/etcd_suite.py ${quorate}")
 step(night waits docs_whole env QUORATE_WHOLE_TUTORIAL=1 ${python} testing/run_python.py packages/docs)
 step(night alone stalled_large ${python} testing/server/stalled.py ${quorate} 1024 100)

@@ -1,0 +1,111 @@
+"""Runs the end-to-end tests of etcd against `quorate serve`.
+
+usage: etcd_suite.py QUORATE [PART_OF_A_TEST_NAME...]
+
+The tests come from Debian's package golang-etcd-server-dev (scripts/setup night). All of them must
+pass, except those in etcd_suite_failures.txt, which must fail. The output of each test is in
+build/etcd_suite/logs.
+"""
+
+import concurrent.futures
+import os
+import pathlib
+import re
+import shlex
+import shutil
+import subprocess
+import sys
+import tempfile
+
+HERE = pathlib.Path(__file__).resolve().parent
+FAILURES = HERE / "etcd_suite_failures.txt"
+BUILD = HERE.parents[1] / "build/etcd_suite"
+PACKAGE = "golang-etcd-server-dev"
+TIMEOUT = "90s"  # some tests wait forever for a log message
+# All tests use the same ports. They can run at the same time only if each has its own network.
+OWN_NETWORK = ["unshare", "--map-root-user", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
+AT_ONCE = 3
+ALONE = ("TestCtlV3Elect", "TestCtlV3Lock")  # they give etcdctl only 200 ms to start
+
+# The programs that the tests start. setpriv ends the servers that a failed test leaves behind.
+ETCD = """#!/bin/sh
+# One test only starts and kills a proxy. Its result must not depend on how fast the server refuses this command.
+[ "$1" = grpc-proxy ] && sleep 2
+# The low cost of bcrypt keeps tests with many logins within their time limits on a busy machine.
+exec setpriv --pdeathsig KILL {server} serve --emulated-etcd-version {version} --bcrypt-cost 4 "$@"
+"""
+ETCDCTL = """#!/bin/sh
+# etcdctl cannot read the snapshots of Quorate. The last argument is the file.
+case "$*" in *" snapshot status "*) shift $(($# - 1)); exec {server} snapshot status -w json "$1" ;; esac
+exec etcdctl "$@"
+"""
+
+
+def output_of(*command):
+    return subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True).stdout
+
+
+def build(server):
+    """Compiles the tests, and creates the files that they expect."""
+    files = output_of("dpkg-query", "--listfiles", PACKAGE).splitlines()
+    sources = next(pathlib.Path(file) for file in files if file.endswith("/src/go.etcd.io/etcd"))
+    for folder in ("bin", "fixtures", "logs"):
+        shutil.rmtree(BUILD / folder, ignore_errors=True)
+        (BUILD / folder).mkdir(parents=True)
+    go = dict(os.environ, GO111MODULE="off", GOPATH=str(sources.parents[2]), CGO_ENABLED="0")
+    subprocess.run(["go", "test", "-c", "-vet=off", "-o", BUILD / "suite", "go.etcd.io/etcd/tests/e2e"],
+                   env=go, check=True)
+    # The server refuses private keys that every user can read.
+    for file in (sources / "integration/fixtures").iterdir():
+        shutil.copyfile(file, BUILD / "fixtures" / file.name).chmod(0o600)
+    # Some tests compare the version of the server with the version of their own sources.
+    version = re.search(r'\sVersion\s+= "(.*)"', (sources / "version/version.go").read_text())[1]
+    for name, script in (("etcd", ETCD), ("etcdctl", ETCDCTL)):
+        (BUILD / "bin" / name).write_text(script.format(server=shlex.quote(server), version=version))
+        (BUILD / "bin" / name).chmod(0o755)
+
+
+def run(test, prefix):
+    """Runs one test in a folder that looks like etcd's repository. Returns whether it has passed."""
+    log = BUILD / "logs" / f"{test}.log"
+    with tempfile.TemporaryDirectory(dir=BUILD) as name, log.open("w") as output:
+        root = pathlib.Path(name)
+        for folder in ("tests/e2e", "integration", "tmp"):
+            (root / folder).mkdir(parents=True)
+        (root / "bin").symlink_to(BUILD / "bin")
+        (root / "integration/fixtures").symlink_to(BUILD / "fixtures")
+        done = subprocess.run([*prefix, BUILD / "suite", "-test.v", f"-test.timeout={TIMEOUT}", f"-test.run=^{test}$"],
+                              cwd=root / "tests/e2e", stdin=subprocess.DEVNULL, stdout=output, stderr=output, check=False,
+                              env={"PATH": os.environ["PATH"], "TMPDIR": str(root / "tmp"), "EXPECT_DEBUG": "1"})
+    # A test that skips itself has not passed.
+    return done.returncode == 0 and f"--- PASS: {test} " in log.read_text(errors="replace")
+
+
+def main(server, *filters):
+    build(os.path.abspath(server))
+    tests = output_of(BUILD / "suite", "-test.list=^Test").split()
+    lines = [line for line in FAILURES.read_text().splitlines() if line and not line.startswith("#")]
+    listed = dict(line.split(maxsplit=1) for line in lines)
+    problems = [f"{test} is in {FAILURES.name}, but does not exist" for test in listed if test not in tests]
+    problems += [f"no test matches {part}" for part in filters if not any(part in test for test in tests)]
+    chosen = [test for test in tests if not filters or any(part in test for part in filters)]
+    can_isolate = subprocess.run([*OWN_NETWORK, "true"], capture_output=True, check=False).returncode == 0
+    prefix = OWN_NETWORK if can_isolate else []
+    results = {test: run(test, prefix) for test in chosen if test in ALONE or not can_isolate}
+    others = [test for test in chosen if test not in results]
+    with concurrent.futures.ThreadPoolExecutor(AT_ONCE) as pool:
+        results.update(zip(others, pool.map(lambda test: run(test, prefix), others)))
+    for test, passed in results.items():
+        if passed and test in listed:
+            problems.append(f"{test} passes; remove it from {FAILURES.name}")
+        elif not passed and test not in listed:
+            problems.append(f"{test}; see {BUILD}/logs/{test}.log")
+    for problem in problems:
+        print("failed: " + problem)
+    print(f"{sum(not passed and test in listed for test, passed in results.items())} tests fail as listed")
+    print(f"{sum(passed and test not in listed for test, passed in results.items())} passed, {len(problems)} failed")
+    return 1 if problems else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]) if len(sys.argv) > 1 else __doc__)
