@@ -70,6 +70,8 @@ def check_clients(trial, client, member):
                 "requires a certificate" in client.ctl("get", "a", flags=client.ca))
     trial.check("a client that does not know the CA learns this",
                 "does not trust the CA" in client.ctl("get", "a", flags=[]))
+    trial.check("the server learns that a client does not know the CA",
+                until(lambda: "it does not trust the CA" in member.log.read_text()))
     plain = run("curl", "-sS", client.url.replace("https", "http"))
     trial.check("a client without TLS learns that the port requires it", "use https://" in plain, plain)
     other_port = run("curl", "-sSk", f"https://127.0.0.1:{member.peer}/version")
@@ -324,7 +326,7 @@ def check_versions_and_suites(trial, setup):
     for flag, expected in {"--tls-min-version=TLS1.2": ["TLSv1.2", "TLSv1.3"],
                            "--tls-min-version=TLS1.3": [None, "TLSv1.3"],
                            "--tls-max-version=TLS1.2": ["TLSv1.2", "TLSv1.2"],
-                           "--cipher-suites=TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256": [old, old],
+                           "--cipher-suites=TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256": [old, "TLS_AES_256_GCM_SHA384"],
                            f"--cipher-suites={new}": [None, new]}.items():
         with setup.running(*setup.own.flags(), flag) as member:
             found = []

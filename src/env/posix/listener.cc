@@ -138,7 +138,7 @@ Error cannot_listen(const Address& at, int number) {
 void delete_old_socket(const SocketAddress& at, const std::string& path) {
   struct stat status{};
   if (::lstat(path.c_str(), &status) != 0 || !S_ISSOCK(status.st_mode)) {
-    return;
+    return;  // connect() returns ECONNREFUSED for all other files, too
   }
   const Descriptor socket{::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)};
   if (::connect(socket.number(), at.get(), at.size) != 0 && errno == ECONNREFUSED) {

@@ -221,7 +221,8 @@ std::string take_openssl_error() {
     case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
       return "it does not trust the CA that has signed the certificate of this process";
     case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
-      return "it refuses the certificate of this process";
+      // Operators and etcd's tests search the log for the words in parentheses.
+      return "it refuses the certificate of this process (remote error: tls: bad certificate)";
     case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
       return "it reports that the certificate of this process has expired";
     case SSL_R_TLSV1_ALERT_NO_APPLICATION_PROTOCOL:
@@ -320,16 +321,18 @@ Result<Credentials::Context> Credentials::create_context(const std::string& cert
     if (!old || !tls13) {
       return old ? tls13.error() : old.error();
     }
-    // Disables a version without a suite. OpenSSL would choose it and fail, or use default suites.
-    const int lowest = old.value().empty() ? TLS1_3_VERSION : options_.lowest_version;
-    const int highest = tls13.value().empty() ? TLS1_2_VERSION : options_.highest_version;
-    if (lowest > highest) {
+    if ((old.value().empty() && options_.highest_version < TLS1_3_VERSION) ||
+        (tls13.value().empty() && options_.lowest_version == TLS1_3_VERSION)) {
       return invalid("none of the cipher suites belongs to a permitted TLS version; add one");
     }
-    SSL_CTX_set_min_proto_version(made, lowest);
-    SSL_CTX_set_max_proto_version(made, highest);
+    if (old.value().empty()) {  // OpenSSL would use its default suites for TLS 1.2
+      SSL_CTX_set_min_proto_version(made, TLS1_3_VERSION);
+    }
     SSL_CTX_set_cipher_list(made, old.value().c_str());
-    SSL_CTX_set_ciphersuites(made, tls13.value().c_str());
+    // In etcd, the list does not affect TLS 1.3, so it usually contains no suite of this version.
+    if (!tls13.value().empty()) {
+      SSL_CTX_set_ciphersuites(made, tls13.value().c_str());
+    }
   }
   const auto used = options_.self_signed  ? use_new_certificate(made, *options_.self_signed)
                     : certificate.empty() ? Result<void>{}
@@ -416,8 +419,7 @@ std::string Credentials::user_of(SSL& connection) const {
   return options_.names_users && certificate != nullptr ? common_name(certificate) : std::string{};
 }
 
-Result<void> Credentials::check(SSL& connection) const {
-  X509* const certificate = SSL_get0_peer_certificate(&connection);
+Result<void> Credentials::check(X509* certificate) const {
   if (certificate == nullptr) {
     return {};
   }
