@@ -18,6 +18,8 @@ BESIDE = re.compile(r"( *[^ /#}].*[^ ]) +// (?!NOLINT)(.*)")
 FUNCTION = re.compile(r" *(?:[\w\[\]:<>*&, ]+[ *&])(\w+)\((?!\*)")
 TEMPLATE = re.compile(r" *(?:template|requires) ")
 TYPE = re.compile(r" *(?:typedef )?(?:class|struct|enum class|enum) (?:\[\[nodiscard\]\] )?(?:QUORATE_API )?(\w+)[^;]*$")
+# A specialization of a template of another library, such as std::hash. Doxygen fails, because it does not know the template.
+FOREIGN = re.compile(r"^(?://.*\n)*template .*\nstruct (?:std|fmt)::.*\n(?: .*\n)*};\n", re.M)
 
 
 def about(text, indent):
@@ -84,4 +86,4 @@ def converted(lines):
 
 
 if __name__ == "__main__":
-    print("\n".join(converted(Path(sys.argv[1]).read_text().splitlines())))
+    print("\n".join(converted(FOREIGN.sub("", Path(sys.argv[1]).read_text()).splitlines())))
