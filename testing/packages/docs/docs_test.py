@@ -28,6 +28,22 @@ INDENTED = re.compile(r"\n\n((?: {4}.*\n)+)")
 SHOWN = re.compile(r"`(quorate(?:-lab)?) ((?:[a-z][a-z-]*(?: |(?=`)))+)([^`\n]*)`")
 
 
+class Counter(Process):
+    """The counter of the README. It prints nothing before its first answer."""
+
+    def __init__(self, *command, folder):
+        self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                         stderr=subprocess.PIPE, text=True, bufsize=1, cwd=folder)
+
+    def add(self, amount):
+        """Waits until the group has a leader, and adds the amount. Returns the answer."""
+        while not self.ask("0").isdigit():
+            pass
+        while (answer := self.ask(str(amount))).startswith(("refused", "failed")):
+            pass
+        return answer
+
+
 class DocsTest(unittest.TestCase):
     def setUp(self):
         folder = tempfile.TemporaryDirectory(prefix="quorate-docs-")
@@ -49,26 +65,18 @@ class DocsTest(unittest.TestCase):
         """Runs each line as a separate process, like a reader with several terminals."""
         for number, address in enumerate(self.addresses, 1):
             text = text.replace(f"127.0.0.1:400{number}", address)
-        started = [Process(*shlex.split(line), folder=folder) for line in text.splitlines()]
+        started = [Counter(*shlex.split(line), folder=folder) for line in text.splitlines()]
         self.addCleanup(lambda: [process.kill() for process in started])
-        for process in started:
-            self.assertRegex(process.greeting, r"^n\d is ready$")
         return started
-
-    def until_taken(self, members, line):
-        while True:
-            for member in members:
-                answer = member.ask(line)
-                if not answer.startswith("refused"):
-                    return answer
 
     def survives_kill_9(self, cluster, again, folder, amounts, sums):
         members = self.terminals(cluster, folder)
-        self.assertEqual(self.until_taken(members, f"add {amounts[0]}"), sums[0])
+        self.assertEqual(members[0].add(amounts[0]), sums[0])
+        self.assertEqual(members[2].add(0), sums[0])
         members[0].kill()
-        self.assertEqual(self.until_taken(members[1:], f"add {amounts[1]}"), sums[1])
+        self.assertEqual(members[1].add(amounts[1]), sums[1])
         (first,) = self.terminals(again, folder)
-        self.assertEqual(self.until_taken([first], "get"), sums[1])
+        self.assertEqual(first.add(0), sums[1])
 
     def test_the_tutorial(self):
         install, alone, project, cmake, build, cluster, again = (
@@ -87,6 +95,16 @@ class DocsTest(unittest.TestCase):
         cluster = counter.removeprefix("make build\n")
         self.survives_kill_9(cluster, cluster.splitlines()[0].replace("--new ", ""), self.home, (5, 1), ("5", "6"))
 
+    def test_readme_with_tls(self):
+        readme = (ROOT / "README.md").read_text()
+        create, flag = (re.search(f"`({start} [^`]*)`", readme)[1] for start in ("quorate cert create", "--tls"))
+        (self.home / "build").symlink_to(BUILD)
+        lines = blocks("README.md", "sh")[0][1].splitlines()[1:]
+        for number in range(3):
+            self.shell("build/" + create.replace("n1", f"n{number + 1}"), self.home)
+            lines[number] += " " + flag.replace("n1", f"n{number + 1}")
+        self.assertEqual(self.terminals("\n".join(lines), self.home)[0].add(5), "5")
+
     def test_cxx(self):
         program = (HERE / "pages.cc").read_text()
         for page in pages():
@@ -95,6 +113,7 @@ class DocsTest(unittest.TestCase):
                 self.assertIn(f'#include "{name}"', program, f"{page}:{line} is not run; add it to testing/packages/docs/pages.cc")
                 for member, address in enumerate(self.addresses, 1):
                     text = text.replace(f"10.0.0.{member}:4001", address)
+                    text = text.replace(f"10.0.0.{member}:5001", self.addresses[-member])  # client ports
                 (self.home / name).write_text(f'#line {line} "{page}"\n{text}')
         run("c++", "-std=c++20", "-Wall", "-Wextra", f"-I{ROOT}/include", f"-I{self.home}", HERE / "pages.cc",
             "-o", self.home / "pages", BUILD / "libquorate.a", "-lssl", "-lcrypto", "-pthread")
@@ -119,7 +138,9 @@ class DocsTest(unittest.TestCase):
         for text in ("\n".join(shells[:1]), "\n".join(shells), "cmake -S . -B . -DCMAKE_PREFIX_PATH=~/.local && cmake --build ."):
             self.shell(text, self.home)
             member = Process("./counter", "data", self.addresses[0], "--new", self.addresses[0], folder=self.home)
-            self.assertEqual(self.until_taken([member], "add 5"), "5")
+            while (answer := member.ask("add 5")).startswith("refused"):
+                pass
+            self.assertEqual(answer, "5")
             member.kill()
             shutil.rmtree(self.home / "data")
 
@@ -129,6 +150,11 @@ class DocsTest(unittest.TestCase):
                 known = run(BUILD / program, *words.split(), "--help")
                 for flag in re.findall(r"--[a-z][a-z-]*", rest):
                     self.assertIn(flag, known, f"{page}: {program} {words}{rest}")
+
+    def test_metrics_that_are_named_exist(self):
+        source = (ROOT / "src/library/metrics.cc").read_text()
+        for name in re.findall(r"`(quorate_\w+)`", (ROOT / "docs/slow.md").read_text()):
+            self.assertIn(f'"{name}"', source)
 
     def test_every_block_is_run(self):
         run_here = {"cpp": pages(), "sh": pages(), "c": ["docs/c-abi.md"], "cmake": ["docs/tutorial.md", "docs/c-abi.md"],

@@ -5,10 +5,12 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <coroutine>
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
+#include <future>
 #include <iostream>
 #include <iterator>
 #include <map>
@@ -20,12 +22,14 @@
 #include <string_view>
 #include <vector>
 
+#include "quorate/client.h"
 #include "quorate/conformance.h"
 #include "quorate/memory_machine.h"
 #include "quorate/node.h"
 #include "quorate/session.h"
 
 using namespace quorate;
+using namespace std::chrono_literals;
 
 namespace {
 
@@ -43,7 +47,7 @@ void expect(const Outcome& outcome, std::source_location where = std::source_loc
   expect(outcome.done(), describe(outcome), where);
 }
 
-// The state machine that most pages use.
+// The state machine of the pages that pass commands as bytes.
 class Counter : public MemoryMachine {
  public:
   std::int64_t total() const { return total_; }
@@ -129,7 +133,6 @@ namespace state_machines {
 #include "state-machines-2.inc"
 #include "state-machines-3.inc"
 #include "state-machines-4.inc"
-#include "state-machines-5.inc"
 
 void check(const conformance::MachineUnderTest& tested) {
   for (const conformance::Failure& failure : conformance::check_state_machine(tested)) {
@@ -172,25 +175,108 @@ void run() {
   PhoneBook book;
   book.execute("eve=4\nmallory=5");
   expect(book.save().empty(), "a command with two lines is one entry, but two after a snapshot");
-  expect(complain_about_counter() == 0);
   keeps_the_book_on_disk();
 }
 
 }  // namespace state_machines
 
-namespace reads {
+// The pages that use typed state machines.
+namespace typed {
 
-void run() {
-  Cluster cluster{"reads"};
-  Group group = cluster.group();
-  expect(group.propose("5").get());
-#include "reads-1.inc"
-  expect(fresh.outcome);
-  expect(*fresh == 5);
-  expect(old.outcome);
+// The state machine of the tutorial.
+struct Add {
+  std::int64_t amount;
+};
+struct Counter {
+  using Commands = quorate::Commands<Add>;
+  std::int64_t total = 0;
+  std::int64_t apply(Add add) { return total += add.amount; }
+};
+
+// The smallest type that a coroutine can return.
+struct Task {
+  struct promise_type {
+    Task get_return_object() { return {}; }
+    std::suspend_never initial_suspend() { return {}; }
+    std::suspend_never final_suspend() noexcept { return {}; }
+    void return_void() {}
+    void unhandled_exception() { throw; }
+  };
+};
+
+#include "conformance-1.inc"
+#include "requests-2.inc"
+#include "typed-1.inc"
+
+namespace version_2 {
+#include "upgrades-1.inc"
+}  // namespace version_2
+
+// Returns the options of a node that is the only member of its cluster.
+NodeOptions alone_in(const std::string& directory) {
+  const std::vector<Member> members = {{NodeId{1}, addresses[0]}};
+  return {.directory = directory,
+          .address = addresses[0],
+          .members = members,
+          .start = Start::kNewCluster,
+          .request_deadline = 1min,
+          .forward = true};
 }
 
-}  // namespace reads
+void locks_expire() {
+  const auto locks = open<Locks>(alone_in("locks")).value();
+#include "typed-2.inc"
+  expect(until && *is_locked && *count == 1);
+  expect(!locks.propose(Lock{"printer", 1s}).get(), "the lock was given out twice");
+  expect(locks.propose(Lock{"door", 1ms}).get().outcome);
+  while (*locks.propose(IsLocked{"door"}).get()) {
+  }
+}
+
+void sends_requests() {
+  NodeOptions options = alone_in("requests");
+#include "requests-4.inc"
+  const auto counter = open<Counter>(options).value();
+#include "requests-5.inc"
+  expect(*sum == 5);
+#include "requests-1.inc"
+  expect(*total == 6 && *standard.get() == 11);
+  std::promise<std::function<void()>> task;
+  auto scheduled = task.get_future();
+  add_twice(counter, [&task](auto next) { task.set_value(std::move(next)); });
+  scheduled.get()();
+#include "reads-1.inc"
+  expect(*fresh == 13 && *old == 13);
+#include "reads-2.inc"
+  expect(*own == 14 && *recent == 14);
+#include "requests-3.inc"
+  pending.wait();
+  const Node& node = *counter.node();
+#include "slow-1.inc"
+  expect(sums[sync + "_count"] > 0);
+}
+
+// Checks that version 2 continues with the snapshot and the log of version 1.
+void upgrades() {
+  {
+    const auto counter = open<Counter>(alone_in("upgrades")).value();
+    expect(counter.propose(Add{1}).get().outcome);
+    expect(counter.group().snapshot().get());
+    expect(counter.propose(Add{2}).get().outcome);
+  }
+  const auto counter = open<version_2::Counter>(alone_in("upgrades")).value();
+  expect(*counter.propose(version_2::Add{3, "ann"}).get() == 6);
+  typed_machine<Counter>()->execute(encode_command<version_2::Counter>(version_2::Add{5}));
+}
+
+void run() {
+  expect(counter_conforms());
+  locks_expire();
+  sends_requests();
+  upgrades();
+}
+
+}  // namespace typed
 
 namespace guarantees {
 
@@ -221,19 +307,32 @@ void run() {
   expect(moved);
   group = cluster.group();
   cluster.open(5, Start::kJoin);
-#include "membership-5.inc"
+#include "membership-6.inc"
   expect(changed);
   for (const std::uint64_t id : {2, 3, 4}) {
     Node& node = cluster.nodes.at(id);
-#include "membership-7.inc"
+#include "membership-8.inc"
     expect(created);
   }
   group = cluster.group(GroupId{2});
   Node& node = cluster.nodes.at(5);
-#include "membership-8.inc"
-  expect(joined);
 #include "membership-9.inc"
+  expect(joined);
+#include "membership-10.inc"
   expect(taken_in);
+#include "membership-11.inc"
+  expect(tuned);
+#include "membership-12.inc"
+  expect(ended);
+}
+
+void starts_a_witness() {
+  NodeOptions options = typed::alone_in("witness");
+  options.members = {
+      {NodeId{1}, addresses[1]}, {NodeId{2}, addresses[2]}, {NodeId{3}, options.address}};
+#include "membership-5.inc"
+  const auto witness = open<typed::Counter>(options).value();
+  expect(witness.group().status().get()->members[2].priority < 0);
 }
 
 void move_one() {
@@ -241,7 +340,7 @@ void move_one() {
   cluster.nodes.erase(2);
   cluster.open_at(addresses[3], 2, Start::kAgain);
   const Group group = cluster.group();
-#include "membership-6.inc"
+#include "membership-7.inc"
   expect(written);
 }
 
@@ -343,9 +442,10 @@ void run() {
 int main(int count, char** words) {
   addresses.assign(words + 1, words + count);
   state_machines::run();
-  reads::run();
+  typed::run();
   guarantees::run();
   membership::run();
+  membership::starts_a_witness();
   membership::move_one();
   sessions::run();
   operate::run();
