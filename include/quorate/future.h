@@ -62,7 +62,8 @@ struct Response {
 
   explicit operator bool() const { return value.has_value(); }
   // Returns the value. If there is none, throws std::logic_error with the reason.
-  const T& operator*() const { return *operator->(); }
+  const T& operator*() const& { return *operator->(); }
+  T operator*() && { return std::move(const_cast<T&>(*operator->())); }  // NOLINT: not const here
   const T* operator->() const {
     if (!value.has_value()) {
       fail_result(describe(outcome));
@@ -80,8 +81,8 @@ struct Response {
 
 namespace detail {
 
-// Returns an unknown outcome if this thread runs a callback or a state machine. The library needs
-// this thread to complete requests, so it must not wait for one.
+// Returns an unknown outcome if the caller is a callback or a state machine, and otherwise nullopt.
+// These callers must not wait, because the library needs their thread to complete requests.
 QUORATE_API std::optional<Outcome> cannot_wait();
 
 }  // namespace detail
@@ -109,7 +110,7 @@ class [[nodiscard]] Future {
     wait();
     return std::move(*state_->value);
   }
-  // Wait until get() would return at once. Requires: not called by a callback or a state machine.
+  // Blocks until the outcome is ready. Requires: the caller is not a callback or a state machine.
   void wait() const {
     std::unique_lock lock{state_->mutex};
     state_->completed.wait(lock, [this] { return state_->value.has_value(); });
@@ -146,6 +147,7 @@ class [[nodiscard]] Future {
   // ---- For co_await
 
   [[nodiscard]] bool await_ready() const { return false; }
+  // Arranges that the coroutine continues with the outcome. Returns false if it already exists.
   template <class Coroutine>
   bool await_suspend(Coroutine coroutine) {
     Callback<T> resume = [state = state_.get(), coroutine](T value) mutable {
@@ -155,10 +157,13 @@ class [[nodiscard]] Future {
     const auto state = state_;  // another thread may resume the coroutine, and destroy this object
     return state->continue_with(resume);
   }
+  // Returns the outcome as the value of the co_await expression.
   T await_resume() { return std::move(*state_->value); }
 
  private:
+  // The state that the future shares with the callback of the request.
   struct SharedState {
+    // Passes the result to the waiting callback, or stores it.
     void complete(T result) {
       std::unique_lock lock{mutex};
       if (!next) {
@@ -168,7 +173,7 @@ class [[nodiscard]] Future {
       lock.unlock();
       std::exchange(next, nullptr)(std::move(result));
     }
-    // Takes the callback, and returns true, unless the value already exists.
+    // Stores the callback and returns true. If the value is already set, only returns false.
     bool continue_with(Callback<T>& callback) {
       const std::scoped_lock lock{mutex};
       if (value) {

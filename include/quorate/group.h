@@ -198,6 +198,7 @@ class QUORATE_API Group {
     return Future<Result<GroupStatus>>::of([&](auto done) { status(std::move(done)); });
   }
   // Replaces the options of this group on this node, until the node stops. Call it on each member.
+  // Fields that are not set return to their values in NodeOptions.
   // Raise the election timeouts of all members before you raise the heartbeat interval. With lease
   // reads, the election timeout cannot change while the group runs.
   void set_options(GroupOptions options, Callback<Outcome> done) const;

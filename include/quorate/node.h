@@ -12,7 +12,8 @@
 //     quorate::Group group = node.value().group();
 //
 // Acknowledged commands survive the loss of any minority of the members, and a crash or power
-// failure of all members. All functions are thread-safe.
+// failure of all members. A witness weakens this (docs/membership.md). All functions are
+// thread-safe.
 //
 // A child process after fork() has no threads of the node, so its requests are never answered. Fork
 // before you open a node, or call exec() in the child.
@@ -54,7 +55,7 @@ struct MetricValue {
   double value = 0;
 };
 
-// The members that remove a group (Node::remove).
+// Specifies whether Node::remove() is part of removing the group from all its members.
 enum class Removal : std::uint8_t {
   kThisNode,    // the group continues without this node
   kAllMembers,  // the group ends: the program removes it from all its members
@@ -105,16 +106,17 @@ class QUORATE_API Node {
 
   // Creates a group with these members as voters. Call this function on each member, with the same
   // list. The group is durable when the outcome is done. Requires: the group has never existed. The
-  // library cannot check this.
+  // library can check this only for this node.
   Future<Outcome> create(GroupId group, const std::vector<Member>& members);
   // Prepares this node to join an existing group. After this, the program must call Group::add() at
   // the leader of the group.
   Future<Outcome> join(GroupId group);
   // Removes a group from this node: destroys its state machine, and deletes its log and snapshots.
-  // After this, the program deletes the files of the state machine, and removes the group from
-  // NodeOptions::groups. With Removal::kThisNode, the request is refused while this node is a voter
-  // of the group, because the other members rely on its votes and entries: first call
-  // Group::remove() at the leader. After Removal::kAllMembers, never use the id of the group again.
+  // After this, the program deletes the files of the state machine. The node remembers the removal,
+  // so only join() can bring the group back. With Removal::kThisNode, the request is refused while
+  // this node is a member of the group, because the other members rely on its votes and entries:
+  // first call Group::remove() at the leader. After Removal::kAllMembers, never use the id of the
+  // group again.
   Future<Outcome> remove(GroupId group, Removal removal = Removal::kThisNode);
 
   // ---- Status. These functions return an error if the node is closed.

@@ -30,6 +30,10 @@ struct Member {
   // If a voter with a higher priority than the leader has caught up, the leader transfers the
   // leadership to this voter.
   std::int32_t priority = 0;
+  // A witness votes and acknowledges entries, but stores no commands, has no state machine, and
+  // never leads (docs/membership.md). A node is a witness if its own entry in NodeOptions::members
+  // says so at its first start.
+  bool witness = false;
 };
 
 // The group that every node has by default.
@@ -81,10 +85,10 @@ struct RequestOptions {
   // The request ends after this time at the latest. Then the fate of a command is unknown, and a
   // read is refused. This option replaces NodeOptions::request_deadline.
   std::optional<std::chrono::milliseconds> deadline = {};
-  // A stop of this token ends the request at once, in the same way as the deadline.
+  // A stop request on this token ends the request at once, as if its deadline had passed.
   std::stop_token cancel = {};
-  // If this is not 0, the request is refused unless this node leads in this term. With the term of
-  // the event NodeEvent::kLeaderReady, no command of another leader can come between the requests.
+  // If this is not 0, the request is refused unless this node leads in this term. Pass the term of
+  // NodeEvent::kLeaderReady to ensure that no other leader commits between your requests.
   Term term = {};
 
   // ---- Only for reads with ReadKind::kLocal
@@ -92,8 +96,8 @@ struct RequestOptions {
   // The read waits until this node has applied this entry. With the position of an earlier command,
   // a client reads its own write at any member.
   Index min_index = {};
-  // The read sees every write that was acknowledged at least this long ago. The node asks the
-  // leader only if its last such read is older than this time.
+  // The read sees every write that was acknowledged at least this long ago. The node contacts the
+  // leader only if no read with this option has done so within this time.
   std::optional<std::chrono::milliseconds> max_staleness = {};
 };
 
@@ -130,9 +134,6 @@ struct NodeOptions {
   std::string client_address = {};
   // Like `tls`, for the client port. Use another CA, or else each client can act as a node.
   TlsFiles client_tls = {};
-  // Makes this node a witness: it votes and acknowledges entries, but stores no commands, has no
-  // state machine, and never leads (docs/membership.md). The first start decides this for good.
-  bool witness = false;
   // The groups that this node creates at its first start, or joins with Start::kJoin.
   // Node::create() creates more groups.
   std::vector<GroupId> groups = {kFirstGroup};
@@ -197,11 +198,12 @@ struct NodeOptions {
 
 // Returns the options for a command line of this form, or an error that explains the form:
 //
-//     PROGRAM DIRECTORY ADDRESS [--new] [--clients ADDRESS] [--tls FOLDER NAME] MEMBER...
+//     PROGRAM DIRECTORY ADDRESS [--new] [--tls FOLDER NAME]
+//             [--clients ADDRESS [--client-tls FOLDER NAME]] MEMBER...
 //
 // The members are addresses, and get the ids 1, 2, 3 and so on. `--new` stands for
-// Start::kNewCluster. `--tls` uses the files that `quorate cert create NAME --dir FOLDER` has
-// created. The node forwards commands to the leader.
+// Start::kNewCluster. `--tls` and `--client-tls` use the files that
+// `quorate cert create NAME --dir FOLDER` has created. The node forwards commands to the leader.
 QUORATE_API Result<NodeOptions> options_from_arguments(int count, const char* const* arguments);
 
 }  // namespace quorate

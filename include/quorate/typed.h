@@ -144,7 +144,7 @@ class Replicated {
         kind, options);
   }
 
-  // Return the group, for its members and status, and the node.
+  // group() gives access to the members and the status. node() returns the group's node.
   [[nodiscard]] const Group& group() const { return group_; }
   [[nodiscard]] const std::shared_ptr<Node>& node() const { return node_; }
 

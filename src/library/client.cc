@@ -174,7 +174,7 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
     if (call.numbered.sequence != 0) {
       session_->give_up(call.numbered.sequence);
     }
-    // No caller could catch an exception of the callback.
+    // An exception from the callback is dropped, because no caller could catch it.
     static_cast<void>(call_user_code("a callback", [&] {
       call.done(std::move(outcome));
       return Result<void>{};
@@ -371,7 +371,8 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
 ClientBase::ClientBase(const std::vector<std::string>& addresses, const ClientSettings& settings)
     : connector_(std::make_shared<Connector>(addresses, settings)) {}
 
-// A callback runs on the client's own thread, which cannot wait for its end.
+// If a callback destroys the client, a new thread closes the connector. Callbacks run on the
+// client's thread, which cannot join itself.
 ClientBase::~ClientBase() {
   if (UserCallbackScope::is_active()) {
     env::start_thread("quorate-close", [connector = std::move(connector_)]() mutable {

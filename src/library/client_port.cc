@@ -1,5 +1,8 @@
 #include "library/client_port.h"
 
+#include <sys/resource.h>
+
+#include <algorithm>
 #include <future>
 #include <optional>
 #include <utility>
@@ -13,12 +16,19 @@
 namespace quorate {
 namespace {
 
-constexpr std::size_t kMaxCallers = 10'000;
 // The port closes the connection of a client that has not read this many bytes.
 constexpr std::size_t kMaxUnread = std::size_t{64} << 20U;
 
-// Returns why this program cannot execute a request. Otherwise, the command of one client with
-// another version would reach the log, and would stop the state machines of all members.
+// Returns the maximum number of connections. Half of the file descriptors remain for the log, the
+// snapshots and the peers.
+std::size_t max_callers() {
+  rlimit files{};
+  ::getrlimit(RLIMIT_NOFILE, &files);
+  return std::min<std::size_t>(files.rlim_cur / 2, 10'000);
+}
+
+// Returns why this program cannot execute a request, or nullopt. Without this check, a client of
+// another version could put a command into the log that stops every member's state machine.
 std::optional<std::string> find_problem(const ClientRequest& request,
                                         detail::TypedMachineBase::CommandCheck check) {
   std::string_view command = request.bytes;
@@ -122,7 +132,7 @@ void ClientPort::end() {
 }
 
 void ClientPort::accept(std::unique_ptr<env::Stream> stream) {
-  if (is_serving_ && callers_.size() < kMaxCallers) {
+  if (is_serving_ && callers_.size() < max_callers()) {
     ++accepted_;
     callers_[accepted_] =
         std::make_unique<Caller>(*this, accepted_, layer_.accept(std::move(stream)));

@@ -179,8 +179,8 @@ TEST_F(ControlTest, AGroupIsRemovedWithItsData) {
   begin_accounts();
   deposit(0, 1);
   ASSERT_TRUE(account(0).group().snapshot().get().done());
-  const auto node = account(0).node();
-  EXPECT_THAT(node->remove(kFirstGroup).get().detail, HasSubstr("still a voter"));
+  auto node = account(0).node();
+  EXPECT_THAT(node->remove(kFirstGroup).get().detail, HasSubstr("still a member"));
   wait_until([&] {
     account(leader()).group().remove(NodeId{1}).wait();
     return status(0).removed;
@@ -192,15 +192,22 @@ TEST_F(ControlTest, AGroupIsRemovedWithItsData) {
     EXPECT_TRUE(file.is_directory()) << file.path();
   }
 
-  ASSERT_TRUE(node->join(kFirstGroup).get().done());
   accounts_.erase(0);
+  ASSERT_TRUE(node->stop());
+  NodeOptions options = account_options(0);
+  options.client_address = "";
+  node = quorate::open<Account>(options).value().node();
+  EXPECT_TRUE(node->status().get().value().empty()) << "a restart has created the group again";
+  EXPECT_THAT(node->create(kFirstGroup, members_).get().detail, HasSubstr("has existed before"));
+  ASSERT_TRUE(node->join(kFirstGroup).get().done());
+  EXPECT_GT(node->group().status().get().value().term, Term{});
   wait_until([&] { return account(leader()).group().add(members_[0]).get().done(); });
   const Replicated<Account> again{node};
   wait_until([&] { return again.read(&Account::balance, ReadKind::kLocal).get().value == 1; });
 }
 
 TEST_F(ControlTest, AWitnessCompletesAMajorityButStoresNoCommand) {
-  begin_accounts([](NodeOptions& options, std::size_t i) { options.witness = i == 2; });
+  begin_accounts([](NodeOptions& options, std::size_t) { options.members[2].witness = true; });
   deposit(0, 0);
   deposit(1, 0);
   const std::size_t first = leader();
@@ -219,7 +226,7 @@ TEST_F(ControlTest, AWitnessCompletesAMajorityButStoresNoCommand) {
   EXPECT_FALSE(has_secret(2));
 
   NodeOptions ordinary = account_options(2);
-  ordinary.witness = false;
+  ordinary.members[2].witness = false;
   EXPECT_THAT(quorate::open<Account>(ordinary).error().message, HasSubstr("belongs to a witness"));
   EXPECT_THAT(Node::force_new_cluster(ordinary.directory).error().message, HasSubstr("witness"));
 }

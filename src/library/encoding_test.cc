@@ -115,6 +115,23 @@ struct NewOrder {
   std::string currency = "EUR";
 };
 
+struct OrderWithNote {
+  std::int64_t amount = 0;
+  std::string note;
+};
+
+TEST(TypedEncoding, AValueDoesNotDependOnTheDefaultsOfTheReader) {
+  EXPECT_EQ(decoded<OrderWithNote>(encoded(NewOrder{7})).note, "EUR");
+  EXPECT_EQ(decoded<NewOrder>(encoded(NewOrder{7, ""})).currency, "");
+}
+
+TEST(TypedEncoding, TheMemoryOfContainersIsLimited) {
+  using Orders = std::vector<OrderWithNote>;
+  const std::string bytes = encoded(Orders(100));
+  EXPECT_EQ(ValueReader(bytes, 10, 100 * sizeof(OrderWithNote)).next<Orders>().size(), 100U);
+  EXPECT_THROW(ValueReader(bytes, 10, 99 * sizeof(OrderWithNote)).next<Orders>(), DecodingError);
+}
+
 TEST(TypedEncoding, ANewProgramReadsOldDataWithTheDefaultsOfNewFields) {
   const auto order = decoded<NewOrder>(encoded(OldOrder{7}));
   EXPECT_EQ(order.amount, 7);
@@ -122,7 +139,7 @@ TEST(TypedEncoding, ANewProgramReadsOldDataWithTheDefaultsOfNewFields) {
 }
 
 TEST(TypedEncoding, AnOldProgramReadsNewDataUntilANewFieldIsUsed) {
-  EXPECT_EQ(decoded<OldOrder>(encoded(NewOrder{7})).amount, 7);
+  EXPECT_EQ(decoded<OldOrder>(encoded(OrderWithNote{7, ""})).amount, 7);
   const DecodingError error = error_of<OldOrder>(encoded(NewOrder{7, "USD"}));
   EXPECT_THAT(error.what(), HasSubstr("OldOrder has 2 fields, but this program knows 1"));
   EXPECT_TRUE(error.is_other_version);

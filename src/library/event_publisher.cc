@@ -73,6 +73,11 @@ EventPublisher::Trouble EventPublisher::trouble_of(GroupId group) const {
   return {};
 }
 
+void EventPublisher::forget_trouble(GroupId group) {
+  const std::scoped_lock lock{mutex_};
+  troubles_.erase(group);
+}
+
 std::vector<GroupId> EventPublisher::fenced() const {
   const std::scoped_lock lock{mutex_};
   std::vector<GroupId> groups;

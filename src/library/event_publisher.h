@@ -75,6 +75,7 @@ class EventPublisher final : public RuntimeObserver {
     std::string text;
   };
   [[nodiscard]] Trouble trouble_of(GroupId group) const;
+  void forget_trouble(GroupId group);
   // Returns the groups with a fenced replica. Such a replica has no core that reports its status.
   [[nodiscard]] std::vector<GroupId> fenced() const;
 

@@ -162,7 +162,8 @@ Result<void> NodeImplementation::begin_groups(const NodeOptions& options) {
     return members.error();
   }
   for (const GroupId group : options.groups) {
-    if (std::ranges::find(runtime_->groups(), group) != runtime_->groups().end()) {
+    if (std::ranges::find(runtime_->groups(), group) != runtime_->groups().end() ||
+        runtime_->was_removed(group)) {
       continue;
     }
     if (options.start == Start::kAgain) {
@@ -215,8 +216,9 @@ void NodeImplementation::propose(GroupId group, std::string_view command, Reques
   request(EventPublisher::RequestKind::kCommand, std::move(done), ask, options);
 }
 
-// A read with `max_staleness` is local if a recent one has asked the leader: this member has then
-// applied all writes that were acknowledged before that read began. This needs no common clock.
+// Serves a read with `max_staleness` locally if another such read recently contacted the leader.
+// This member has then applied all writes that were acknowledged before that earlier read began.
+// The clocks of the members need not be synchronized.
 void NodeImplementation::read(GroupId group, ReadKind kind, RequestRoute route,
                               const RequestOptions& options, Group::Query query) {
   using Once = OnceCallback<const StateMachine*>;
@@ -263,6 +265,7 @@ bool NodeImplementation::is_fresh(GroupId group, std::chrono::milliseconds max_s
 }
 
 void NodeImplementation::forget(GroupId group) {
+  publisher_->forget_trouble(group);
   const std::scoped_lock lock{groups_mutex_};
   fresh_at_.erase(group);
   command_checks_.erase(group);
@@ -352,8 +355,8 @@ GroupStatus NodeImplementation::status_of(GroupId group, const Status* status) c
   told.learners = status->configuration.learners;
   if (const auto members = Members::decode(status->configuration.context)) {
     for (const Location& member : members.value().all()) {
-      told.members.push_back(
-          {member.id, env::describe(member.address), member.data, member.priority});
+      told.members.push_back({member.id, env::describe(member.address), member.data,
+                              member.priority, member.is_witness});
     }
   }
   for (const PeerStatus& peer : status->peers) {

@@ -112,7 +112,7 @@ class NodeImplementation {
   std::unique_ptr<env::Worker> worker_;  // prepares the statuses of many groups
   std::unique_ptr<Interrupter> interrupter_;
   std::mutex groups_mutex_;  // guards the next two members
-  // When the last read with `max_staleness` began that has asked the leader.
+  // For each group, the start time of the last `max_staleness` read that contacted the leader.
   std::map<GroupId, Instant> fresh_at_;
   std::map<GroupId, detail::TypedMachineBase::CommandCheck> command_checks_;
   std::unique_ptr<ClientPort> client_port_;

@@ -91,9 +91,9 @@ class Interrupter {
   std::size_t clean_up_at_ = kLeastCleanUp;  // at this size, the answered requests are removed
 };
 
-// A read also passes the state machine to its callback. `publisher` counts the request. If the
-// callback throws, `publisher` reports an event, because the caller cannot catch exceptions in a
-// thread of the library.
+// Calls the callback of a request exactly once. `Rest` are its extra arguments: a read passes the
+// state machine. `publisher` counts the request, and reports an exception from the callback as an
+// event, because the caller cannot catch it on a thread of the library.
 template <class... Rest>
 class OnceCallback final : public Interruptible {
  public:
@@ -115,7 +115,7 @@ class OnceCallback final : public Interruptible {
     if (is_answered_.exchange(true)) {
       return;
     }
-    // Covers the destructors of the variables that `tell` has captured, which are user code, too.
+    // This scope also covers the destruction of `tell`, whose captures can run user code.
     const UserCallbackScope inside;
     publisher_.settled(request_, outcome.fate);
     Tell tell = std::exchange(tell_, nullptr);

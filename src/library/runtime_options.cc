@@ -8,6 +8,7 @@
 
 #include "env/tls/stream.h"
 #include "library/bootstrap.h"
+#include "runtime/witness.h"
 
 namespace quorate {
 namespace {
@@ -187,7 +188,8 @@ Result<NodeOptions> options_from_arguments(int count, const char* const* argumen
   const std::vector<std::string> words(arguments, arguments + count);
   const Error usage = invalid(
       "usage: " + (words.empty() ? "PROGRAM" : words[0]) +
-      " DIRECTORY ADDRESS [--new] [--clients ADDRESS] [--tls FOLDER NAME] MEMBER...\n"
+      " DIRECTORY ADDRESS [--new] [--tls FOLDER NAME]\n"
+      "         [--clients ADDRESS [--client-tls FOLDER NAME]] MEMBER...\n"
       "  ADDRESS and each MEMBER are HOST:PORT. Use --new only at the first start of a cluster.");
   if (words.size() < 4) {
     return usage;
@@ -198,9 +200,10 @@ Result<NodeOptions> options_from_arguments(int count, const char* const* argumen
       options.start = Start::kNewCluster;
     } else if (words[i] == "--clients" && i + 1 < words.size()) {
       options.client_address = words[++i];
-    } else if (words[i] == "--tls" && i + 2 < words.size()) {
+    } else if ((words[i] == "--tls" || words[i] == "--client-tls") && i + 2 < words.size()) {
       const std::string name = words[i + 1] + "/" + words[i + 2];
-      options.tls = options.client_tls = {name + ".pem", name + ".key", words[i + 1] + "/ca.pem"};
+      (words[i] == "--tls" ? options.tls : options.client_tls) = {name + ".pem", name + ".key",
+                                                                  words[i + 1] + "/ca.pem"};
       i += 2;
     } else if (words[i].starts_with('-')) {
       return usage;
@@ -236,8 +239,9 @@ Result<Members> locations_of(const std::vector<Member>& members) {
     if (!address) {
       return address.error();
     }
-    Location location{member.id,  std::move(address.value()), false, {}, member.priority,
-                      member.data};
+    Location location{
+        member.id,     std::move(address.value()), false, {}, member.priority, member.data,
+        member.witness};
     if (const auto placed = add_member(locations, std::move(location)); !placed) {
       return placed.error();
     }
@@ -300,7 +304,10 @@ Result<RuntimeOptions> runtime_options_of(const NodeOptions& options, env::Env& 
   settings.core.quiesce_after = options.quiesce_after;
   settings.core.lease_reads = options.lease_reads;
   settings.group_options = options.group_options;
-  settings.is_witness = options.witness;
+  const Location* const listed = members.value().find(settings.id);
+  settings.is_witness = listed != nullptr
+                            ? listed->is_witness
+                            : env.files().exists(env::join(settings.directory, kWitnessFile));
   for (const Location& member : members.value().all()) {
     settings.contacts[member.id] = member.address;
   }

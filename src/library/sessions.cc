@@ -33,7 +33,8 @@ std::string run_payload(const Sessions::Run& run, std::string_view payload) {
 
 }  // namespace
 
-// The table counts microseconds instead of commands then. Each command still gets its own number.
+// Advances the command counter to `now`, so that session lifetimes are measured in microseconds.
+// Each command still increments the counter, so its number is unique.
 std::string Sessions::execute(std::string_view command, Timestamp now, const Run& run) {
   const auto time = std::max<std::int64_t>(now.time_since_epoch().count(), 0);
   state_->taken = std::max(state_->taken, static_cast<std::uint64_t>(time));

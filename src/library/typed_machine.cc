@@ -55,8 +55,8 @@ std::string TypedMachineBase::execute(std::string_view entry) {
   return kind == TimedKind::kCommand ? run_or_reject(entry) : std::string{};
 }
 
-// Rejects bytes that no version of the program can decode, because all members do the same. If
-// another version can decode them, the state machine fails, or else the members would differ.
+// Runs a command. If no version of the program can decode it, every member rejects it. If only
+// another version can decode it, the state machine fails, so that the members do not diverge.
 std::string TypedMachineBase::run_or_reject(std::string_view command) {
   try {
     newest_version_ = std::max(newest_version_, ValueReader{command}.number());
@@ -90,12 +90,15 @@ void TypedMachineBase::advance_time(Timestamp leader_time) {
     try {
       run_or_reject(timers_.extract(timers_.begin()).mapped());
     } catch (const Rejected&) {  // NOLINT(bugprone-empty-catch): no client waits for the result
+    } catch (const std::exception& error) {
+      throw std::runtime_error{std::string{"the command of a timer has failed: "} + error.what() +
+                               "; a timer cannot be skipped, so correct the program"};
     }
   }
 }
 
 TimerId TypedMachineBase::start_timer(Duration delay, std::string command) {
-  // Without a delay, a timer that starts itself again would keep advance_time() from returning.
+  // The minimum delay prevents an endless loop in advance_time() if a timer restarts itself.
   const TimerId timer{now_ + std::clamp(delay, Duration{1}, kLongestTime), ++started_timers_};
   timers_.emplace(std::pair{timer.due, timer.number}, std::move(command));
   return timer;

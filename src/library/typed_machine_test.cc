@@ -112,7 +112,7 @@ TEST_F(TypedMachineTest, TwoVersionsSaveTheSameBytesUntilANewFieldIsUsed) {
   }
 }
 
-// docs/formats/typed.md explains these bytes. Add a test for each new format, and never change one.
+// docs/formats/typed.md explains these bytes. Never change this test: add one for each new format.
 TEST_F(TypedMachineTest, CommandsAndSnapshotsOfFormatOneAreReadable) {
   using namespace std::string_literals;
   ASSERT_TRUE(

@@ -533,5 +533,44 @@ TEST(ElectionRules, WithLeasesAHigherTermDoesNotAllowAnEarlierVote) {
   EXPECT_TRUE(granted(member, 3));
 }
 
+TEST(ElectionRules, AMemberThatHasJoinedAgainRemembersTheEndOfItsDeletedLog) {
+  Options options = plain();
+  options.deleted_log_end = at(7, 3);
+  Member member{options, fresh({})};
+  member.hear(2, 4, RequestVote{at(6, 3), false});
+  member.write();
+  EXPECT_FALSE(granted(member, 2));
+  member.hear(3, 4, RequestVote{at(7, 3), false});
+  member.write();
+  EXPECT_TRUE(granted(member, 3));
+}
+
+// Otherwise, the witness could refuse the only member that can replace the leader.
+TEST(ElectionRules, AWitnessReceivesUncommittedEntriesOnlyIfTheOtherVoterIsSilent) {
+  Member leader;
+  leader.set_witnesses({n(3)});
+  leader.campaign();
+  leader.write();
+  leader.grant(2);
+  leader.write();
+  leader.accept(2, 1);
+  leader.accept(3, 1);
+  leader.propose();
+  leader.write();
+  EXPECT_EQ(leader.peer(3).next, Index{2});
+  leader.accept(2, 2);
+  EXPECT_EQ(leader.peer(3).next, Index{3});
+
+  leader.accept(3, 2);
+  leader.propose(2);
+  leader.write();
+  while (leader.peer(2).pace == ProgressState::kReplicate) {
+    EXPECT_EQ(leader.peer(3).next, Index{3});
+    leader.beat(3);
+    leader.tick_at_deadline();
+  }
+  EXPECT_EQ(leader.peer(3).next, Index{4});
+}
+
 }  // namespace
 }  // namespace quorate::rules

@@ -56,6 +56,7 @@ class FailStopRaft {
   // report, without the payloads of entries.
   Result<void> step(Instant now, Event event, Output& output);
   void collect(Instant now, Output& output);
+  void set_witnesses(std::vector<NodeId> witnesses) { raft_.set_witnesses(std::move(witnesses)); }
   Result<void> set_durations(const Options& options) { return raft_.set_durations(options); }
 
   [[nodiscard]] bool poisoned() const { return report_ != nullptr; }

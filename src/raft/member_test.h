@@ -164,6 +164,7 @@ class Member {
   }
   void snapshot(std::uint64_t index) { take(SnapshotTaken{Index{index}}); }
   void snapshot_failed(std::uint64_t peer) { take(SnapshotFailed{n(peer)}); }
+  void set_witnesses(std::vector<NodeId> ids) { raft_.set_witnesses(std::move(ids)); }
   void wake() { take(WakeUp{}); }
   void committed_elsewhere(LogPosition last) { take(CommittedElsewhere{last}); }
   void stop() { take(Stop{}); }

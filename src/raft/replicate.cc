@@ -85,7 +85,8 @@ bool majority_without(const Core& core, const Leader& leader, const Progress& pe
   const Index last = core.log.last().index;
   const bool slow = core.persistence.oldest() <= core.now - core.options.batch_delay;
   const auto gets_it = [&](const Progress& other) {
-    return other.pace() == ProgressState::kReplicate && is_ahead(other, peer) ? last : Index{};
+    const bool is_first = is_ahead(other, peer) && !core.is_witness(other.id());
+    return other.pace() == ProgressState::kReplicate && is_first ? last : Index{};
   };
   return peer.votes() && peer.pace() == ProgressState::kReplicate && peer.next() <= last &&
          peer.next() >= core.log.window_first() && !peer.has_waiting_client() &&
@@ -97,17 +98,32 @@ bool may_wait(const Core& core, const Leader& leader, const Progress& peer) {
          (should_wait_for_more(core, leader, peer) || majority_without(core, leader, peer));
 }
 
-// Returns whether the peer needs an append. A probe is sent even if there are no new entries.
-bool wants_append(const Core& core, const Progress& peer) {
-  return (peer.next() <= core.log.last().index || peer.pace() == ProgressState::kProbe) &&
+// Returns the last entry that a witness may receive. A witness never leads, and refuses candidates
+// that lack one of its entries. If it were ahead of the other followers, the group could not
+// replace the leader. So it receives only committed entries, as long as the other voters form a
+// majority. A voter does not count if it is silent, or is still catching up with the witness.
+[[gnu::noinline]] Index last_for_witness(const Core& core, const Leader& leader,
+                                         const Progress& witness) {
+  const Index last = core.log.last().index;
+  const auto gets_it = [&](const Progress& other) {
+    const bool keeps_up =
+        other.pace() == ProgressState::kReplicate && other.next() > witness.match();
+    return keeps_up && !core.is_witness(other.id()) ? last : Index{};
+  };
+  return reached(core, leader, last, gets_it) == last ? core.log.committed() : last;
+}
+
+// Returns whether the peer needs an append with entries up to `last`. A probe is sent even if there
+// are no new entries.
+bool wants_append(const Core& core, const Progress& peer, Index last) {
+  return (peer.next() <= last || peer.pace() == ProgressState::kProbe) &&
          peer.may_append(window(core));
 }
 
 // Sends the next entries or a snapshot to the peer, and returns true. Returns false if neither is
 // available yet, or if it has sent an append without entries. Such an append does not replace a
 // heartbeat, because the peer may answer it only after a write to its disk.
-bool append_once(Core& core, Leader& leader, Progress& peer, Output& output) {
-  const Index last = core.log.last().index;
+bool append_once(Core& core, Leader& leader, Progress& peer, Index last, Output& output) {
   const Index before = peer.next().previous();
   const std::optional<Term> term = core.log.term_at(before);
   if (!term) {
@@ -232,7 +248,9 @@ void replicate(Core& core, Leader& leader, Output& output) {
     }
     bool sent = false;
     if (!may_wait(core, leader, peer)) {
-      while (wants_append(core, peer) && append_once(core, leader, peer, output)) {
+      const Index last =
+          core.is_witness(peer.id()) ? last_for_witness(core, leader, peer) : core.log.last().index;
+      while (wants_append(core, peer, last) && append_once(core, leader, peer, last, output)) {
         sent = true;
       }
     }

@@ -85,8 +85,8 @@ void end_transfer(Core& core, Refusal why, Output& output) {
 void request_election_by_best_peer(Core& core, Leader& leader, Output& output) {
   const Progress* best = nullptr;
   for (const Progress& peer : leader.peers) {
-    const bool may_lead =
-        core.configuration().is_voter(peer.id()) && peer.match() >= core.log.committed();
+    const bool may_lead = core.configuration().is_voter(peer.id()) && !core.is_witness(peer.id()) &&
+                          peer.match() >= core.log.committed();
     if (may_lead && (best == nullptr || peer.match() > best->match())) {
       best = &peer;
     }

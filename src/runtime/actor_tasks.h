@@ -25,6 +25,7 @@
 #include "runtime/pending_proposals.h"
 #include "runtime/request_outcome.h"
 #include "runtime/runtime_observer.h"
+#include "runtime/tombstones.h"
 #include "wal/corruption.h"
 
 namespace quorate {
@@ -75,13 +76,15 @@ struct StatusTask {
 struct AllStatusesTask {
   std::function<void(std::vector<std::pair<GroupId, Status>>)> done;
 };
-// Removes a group from this node. The Raft driver stops the replica, the log writer deletes its
-// log, the applier destroys its state machine, and the snapshotter deletes its snapshots and calls
-// `done`.
+// Removes a group from this node. The snapshotter writes a tombstone, the Raft driver stops the
+// replica, the log writer deletes its log, the applier destroys its state machine, and the
+// snapshotter deletes its snapshots and calls `done`.
 struct RemoveGroupTask {
   GroupId group;
-  bool ends_everywhere = false;  // this node may still be a voter
+  bool ends_everywhere = false;  // this node may still be a member
   Done done;
+  Tombstones* tombstones = nullptr;
+  std::optional<HardState> recorded = {};  // the term and the vote in the tombstone
 };
 // Reports when the next timer of a state machine expires (StateMachine::next_timer).
 struct SetCommandTimer {
@@ -122,6 +125,7 @@ struct CreateReplica {
   Configuration members;
   std::function<std::shared_ptr<Replica>()> begin;
   Done done;
+  std::optional<HardState> hard_state = {};  // from the tombstone of the group, if there is one
 };
 // Reports the state of the disk. If it is full, the log writer tries again. If it has failed, the
 // node stops.
@@ -320,7 +324,7 @@ struct DeleteOlderSnapshots {
 struct SnapshotterTask {
   GroupId group;
   std::variant<CompleteSnapshot, CompleteHash, SnapshotOffered, SnapshotPieceReceived,
-               OfferedSnapshotGone, DeleteOlderSnapshots, RemoveGroupTask>
+               OfferedSnapshotGone, DeleteOlderSnapshots, RemoveGroupTask, CallFunction>
       what;
 };
 

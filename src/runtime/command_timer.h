@@ -35,8 +35,8 @@ class CommandTimer {
     due_ = due;
     next_attempt_ = Instant::min();
   }
-  // Returns whether the leader must append the command now. A new leader does so at once, because
-  // the due time still refers to the clock of the previous leader.
+  // Returns whether the leader must append kTimeOnlyCommand now. A new leader appends it at once,
+  // because the due time still refers to the clock of the previous leader.
   bool expire(Instant now, Timestamp wall_clock, Term term) {
     const bool expires = term != term_ || (due_ <= wall_clock && next_attempt_ <= now);
     term_ = term;

@@ -13,6 +13,7 @@ constexpr std::uint8_t kSeveralAddresses = 2;
 constexpr std::uint8_t kSkippedCommands = 3;
 constexpr std::uint8_t kMemberData = 4;
 constexpr std::uint64_t kPromote = 1;
+constexpr std::uint64_t kWitness = 2;
 
 }  // namespace
 
@@ -34,7 +35,9 @@ Result<Members> Members::decode(const Bytes& context) {
   for (std::uint64_t i = 0; i < count && !decoder.failed(); ++i) {
     Location member;
     decoder("id", member.id);
-    member.promote = (decoder.number() & kPromote) != 0;
+    const std::uint64_t flags = decoder.number();
+    member.promote = (flags & kPromote) != 0;
+    member.is_witness = (flags & kWitness) != 0;
     decoder("address", member.address);
     if (version != kOneAddress) {
       decoder("others", member.others);
@@ -68,7 +71,9 @@ Bytes Members::encode() const {
   std::string out(1, static_cast<char>(version));
   wire::append(out, members_.size());
   for (const Location& member : members_) {
-    wire::append(out, member.id, member.promote ? kPromote : 0, member.address);
+    const std::uint64_t flags =
+        (member.promote ? kPromote : 0) | (member.is_witness ? kWitness : 0);
+    wire::append(out, member.id, flags, member.address);
     if (version >= kSeveralAddresses) {
       wire::append(out, member.others);
     }
@@ -80,6 +85,14 @@ Bytes Members::encode() const {
     wire::append(out, skipped_);
   }
   return Bytes::copy_of(std::string_view{out});
+}
+
+std::vector<NodeId> Members::witnesses() const {
+  std::vector<NodeId> ids;
+  for (const Location& member : members_) {
+    member.is_witness ? ids.push_back(member.id) : void();
+  }
+  return ids;
 }
 
 void Members::set(Location member) {

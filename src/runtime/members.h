@@ -6,11 +6,11 @@
 //     member  = id flags port host [count (port host)...] [priority data]
 //
 // The version is one byte. Numbers are varints. A host is its size and its bytes. Members are
-// sorted by id. Flag 1 means that the learner is promoted when it has caught up. In version 1, each
-// member has one address. Version 2 adds a list of further addresses, and is written only if a
-// member has several addresses. Version 3 also has the positions of the skipped commands, and is
-// written only if there are any. Version 4 adds the priority and the data of each member, and is
-// written only if a member has one of them.
+// sorted by id. Flag 1 means that the learner is promoted when it has caught up, and flag 2 marks a
+// witness. In version 1, each member has one address. Version 2 adds a list of further addresses,
+// and is written only if a member has several addresses. Version 3 also has the positions of the
+// skipped commands, and is written only if there are any. Version 4 adds the priority and the data
+// of each member, and is written only if a member has one of them.
 #pragma once
 
 #include <string>
@@ -32,6 +32,7 @@ struct Location {
   std::vector<env::Address> others{};  // further addresses of the member
   std::int32_t priority = 0;           // Member::priority
   std::string data{};                  // Member::data
+  bool is_witness = false;             // Member::witness
 
   friend bool operator==(const Location&, const Location&) = default;
 };
@@ -41,6 +42,8 @@ class Members {
   // Decodes the context of a configuration. An empty context has no members.
   static Result<Members> decode(const Bytes& context);
   [[nodiscard]] Bytes encode() const;
+
+  [[nodiscard]] std::vector<NodeId> witnesses() const;
 
   void set(Location member);
   void remove(NodeId id);

@@ -232,7 +232,7 @@ void RaftDriver::on_core_event(CoreEvent& task) {
       repairs_.on_snapshot(task.group, install->snapshot, actions_);
     }
   } else if (const auto removed = removing_.find(task.group); removed != removing_.end()) {
-    // Only the write that deletes the group has no number.
+    // A write without a number is the deletion of the group's log. All other writes have numbers.
     const auto* persisted = std::get_if<Persisted>(&task.event);
     if (persisted != nullptr && persisted->number == WriteNumber{}) {
       turn_.machine.push_back({task.group, std::move(removed->second)});
@@ -279,6 +279,7 @@ void RaftDriver::on_create_replica(CreateReplica& begin) {
   before_all.configuration = begin.members;
   Persist record;
   record.taken_snapshot = std::move(before_all);
+  record.hard_state = begin.hard_state;
   turn_.writes.push_back({std::move(record), begin.group});
   creating_.emplace(begin.group, std::move(begin));
 }
@@ -290,18 +291,25 @@ void RaftDriver::on_remove_group(RemoveGroupTask& remove) {
   Replica& group = *find(remove.group);
   const Raft& raft = group.raft();
   const BasicStatus at = raft.basic_status();
-  // A voter is still needed while the configuration that leaves it out is not committed.
-  const bool is_needed = !at.removed && (raft.configuration().is_voter(self_) ||
+  // A member is still needed while the configuration that leaves it out is not committed.
+  const bool is_needed = !at.removed && (raft.configuration().contains(self_) ||
                                          at.configuration_index > at.committed);
   if (is_needed && !remove.ends_everywhere) {
     return remove.done(refused(Refusal::kInvalid,
-                               "this node is still a voter of " + describe(remove.group) +
+                               "this node is still a member of " + describe(remove.group) +
                                    "; first remove it with Group::remove() at the leader, or end "
                                    "the group with Removal::kAllMembers"));
   }
   if (removing_.contains(remove.group) ||
       std::ranges::count(repairs_.running(), remove.group) > 0) {
     return remove.done(refused(Refusal::kNotReady, "the group is being removed or repaired"));
+  }
+  if (const HardState now{at.term, at.vote}; std::exchange(remove.recorded, now) != now) {
+    const auto record = [this, remove, tombstone = Tombstone{now, at.last}] {
+      const auto written = remove.tombstones->write(remove.group, tombstone);
+      written ? post(remove) : remove.done(refused(Refusal::kNotReady, written.error().message));
+    };
+    return actors_.snapshots->put({remove.group, CallFunction{record}});
   }
   group.add_event(Stop{});
   schedule(group);
@@ -514,6 +522,9 @@ void RaftDriver::on_answer_missing_entry(AnswerMissingEntry& judge) {
   Replica* group = find(missing.group);
   if (group != nullptr) {
     missing = why_missing(*group, missing.position);
+    if (is_witness_ && missing.why == EntryMissing::Why::kCompacted) {
+      missing.why = EntryMissing::Why::kNotNow;  // otherwise, the node would request a snapshot
+    }
   } else if (!repairs_.fenced(missing.group) || repairs_.has_unknown_losses(missing.group)) {
     missing = {missing.group, missing.position, EntryMissing::Why::kNotNow};
   }
@@ -602,7 +613,8 @@ void RaftDriver::on_stop_driver(StopDriver& stop) {
         return std::tuple{each.pace == ProgressState::kReplicate,
                           member != nullptr ? member->priority : 0, each.match};
       };
-      if (peer.voter && (best == nullptr || rank(peer) > rank(*best))) {
+      const bool may_lead = peer.voter && std::ranges::count(members.witnesses(), peer.id) == 0;
+      if (may_lead && (best == nullptr || rank(peer) > rank(*best))) {
         best = &peer;
       }
     }

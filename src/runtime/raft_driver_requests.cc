@@ -70,7 +70,7 @@ Outcome RaftDriver::missing_group(GroupId group) const {
   return refused(Refusal::kInvalid, describe(group) + " is not on this node");
 }
 
-// Returns the refusal of a proposal or a read that this node must not repeat.
+// Returns a refusal if this node must not try or retry the proposal or read, and otherwise nullopt.
 template <class Ask>
 std::optional<Outcome> RaftDriver::final_rejection_for(const Ask& ask) {
   if (ask.route == RequestRoute::kThroughLeader && ask.deadline <= now_) {

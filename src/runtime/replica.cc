@@ -354,11 +354,15 @@ void Replica::prefer_better_leader(DriverTurn& turn) {
   }
   const Members members = this->members();
   const Location* best = members.find(at.id);
+  if (best == nullptr) {
+    return;  // the leader is removing itself, and update_configuration() will reset handover_
+  }
   for (const PeerStatus& peer : raft().status().peers) {
     const Location* member = members.find(peer.id);
     const bool has_caught_up =
         peer.pace == ProgressState::kReplicate && peer.match >= handover_->committed;
-    if (peer.voter && has_caught_up && member != nullptr && member->priority > best->priority) {
+    const bool may_lead = peer.voter && member != nullptr && !member->is_witness;
+    if (may_lead && has_caught_up && member->priority > best->priority) {
       best = member;
     }
   }
@@ -508,6 +512,7 @@ void Replica::update_configuration() {
         return other.priority > self->priority;
       });
   handover_ = has_better_leader ? std::make_unique<Handover>() : nullptr;
+  core_.set_witnesses(members ? members.value().witnesses() : std::vector<NodeId>{});
   if (observer_ != nullptr) {
     observer_->on_configuration(id_, core_.raft().configuration());
   }

@@ -125,6 +125,7 @@ struct Runtime::Parts {
 
   std::unique_ptr<wal::Wal> wal;
   KnownPeers known_peers;
+  Tombstones tombstones{env.files(), options.directory};
   std::unique_ptr<wal::SnapshotStore> snapshots;
   std::unique_ptr<RaftDriver> driver;
   // Records the last events of all groups for bug reports.
@@ -146,7 +147,6 @@ struct Runtime::Parts {
   std::unordered_set<GroupId> reserved_groups;
 
   Result<void> open();
-  Result<void> check_witness();
   Result<void> begin_groups();
   Result<std::set<GroupId>> groups_with_losses();
   Result<void> record_losses(const std::vector<wal::GroupWrite>& writes);
@@ -230,25 +230,12 @@ Result<void> Runtime::Parts::open() {
   wal = std::move(opened.value().wal);
   groups = std::move(opened.value().groups);
   reserved_groups.insert(groups.begin(), groups.end());
-  if (auto checked = check_witness(); !checked) {
-    return checked;
+  const auto role = check_role(env.files(), options.directory, options.is_witness, groups.empty());
+  if (auto loaded = role ? tombstones.load() : role; !loaded) {
+    return loaded;
   }
   connect();
   return begin_groups();
-}
-
-// Marks the directory of a new witness. Returns an error if the node had the other role before.
-Result<void> Runtime::Parts::check_witness() {
-  const std::string marker = env::join(options.directory, kWitnessFile);
-  if (env.files().exists(marker) == options.is_witness) {
-    return {};
-  }
-  if (options.is_witness && groups.empty()) {
-    return env::replace(env.files(), marker, "This node stores no commands.\n");
-  }
-  return invalid("witness: " + options.directory + " belongs to " +
-                 (options.is_witness ? "an ordinary node" : "a witness") +
-                 ", which cannot change its role; remove this node, and add a new one");
 }
 
 // Creates the actors and connects them.
@@ -562,6 +549,7 @@ std::shared_ptr<Replica> Runtime::Parts::make_group(GroupId id, RecoveredReplica
   Options core = with_group_options(options.core, own);
   core.id = options.id;
   core.may_lead = !options.is_witness;
+  core.deleted_log_end = tombstones.find(id).value_or(Tombstone{}).last;
   core.run_id = env.random() | 1U;
   core.seed = env.random();
   auto raft = Raft::create(core, std::move(replica.core), env.now());
@@ -637,6 +625,10 @@ void Runtime::Parts::begin(GroupId group, Configuration members, Done done) {
   if (group == GroupId{}) {
     return done(refused(Refusal::kInvalid, "group 0 is invalid; the first group is 1"));
   }
+  const std::optional<Tombstone> removed = tombstones.find(group);
+  if (removed && !members.voters.empty()) {
+    return done(refused(Refusal::kInvalid, describe(group) + " has existed before; use join()"));
+  }
   if (!reserve_group(group)) {
     return done(refused(Refusal::kInvalid, describe(group) + " is on this node already"));
   }
@@ -654,9 +646,11 @@ void Runtime::Parts::begin(GroupId group, Configuration members, Done done) {
     return done(refused(Refusal::kInvalid, replica.error().message));
   }
   const auto held = std::make_shared<RecoveredReplica>(std::move(replica.value()));
+  held->core.hard_state = removed.value_or(Tombstone{}).hard_state;
   driver->post(CreateReplica{group, std::move(members),
                              [this, group, held] { return make_group(group, std::move(*held)); },
-                             std::move(done)});
+                             std::move(done),
+                             removed ? std::optional{removed->hard_state} : std::nullopt});
 }
 
 Result<std::unique_ptr<Runtime>> Runtime::open(env::Env& env, const RuntimeOptions& options,
@@ -706,6 +700,10 @@ void Runtime::create(GroupId group, const Members& members, Done done) {
 
 void Runtime::join(GroupId group, Done done) { parts_->begin(group, {}, std::move(done)); }
 
+bool Runtime::was_removed(GroupId group) const {
+  return parts_->tombstones.find(group).has_value();
+}
+
 void Runtime::remove(GroupId group, bool ends_everywhere, Done done) {
   done = [parts = parts_.get(), group, done = std::move(done)](Outcome outcome) {
     if (outcome.done()) {
@@ -713,7 +711,8 @@ void Runtime::remove(GroupId group, bool ends_everywhere, Done done) {
     }
     done(std::move(outcome));
   };
-  parts_->driver->post(RemoveGroupTask{group, ends_everywhere, std::move(done)});
+  parts_->driver->post(
+      RemoveGroupTask{group, ends_everywhere, std::move(done), &parts_->tombstones});
 }
 
 void Runtime::set_options(GroupId group, const GroupOptions& options, Done done) {
@@ -728,7 +727,8 @@ void Runtime::set_options(GroupId group, const GroupOptions& options, Done done)
   }});
 }
 
-// A request for one term is not repeated, because no other leader has this term.
+// A request with a term condition is neither forwarded nor retried, because no other leader can
+// have that term.
 void Runtime::propose(GroupId group, Bytes command, RequestRoute route, ResultCallback callback,
                       RequestConditions conditions) {
   const RequestRoute needed = conditions.term != Term{} ? RequestRoute::kThisMember : route;

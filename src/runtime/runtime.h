@@ -134,6 +134,8 @@ class Runtime final : public PeerRequests {
 
   // Returns the groups that were in the directory at the start.
   [[nodiscard]] const std::vector<GroupId>& groups() const;
+  // Returns whether this node has ever removed the group.
+  [[nodiscard]] bool was_removed(GroupId group) const;
   [[nodiscard]] std::uint64_t syncs() const;
 
  private:

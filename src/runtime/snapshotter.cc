@@ -43,6 +43,7 @@ void Snapshotter::work() {
                           [&](SnapshotOffered& it) { on_snapshot_offered(task, it); },
                           [&](SnapshotPieceReceived& it) { on_snapshot_piece_received(task, it); },
                           [&](OfferedSnapshotGone& it) { on_offered_snapshot_gone(task, it); },
+                          [&](CallFunction& it) { it.function(); },
                           [&](RemoveGroupTask& it) { on_remove_group(task, it); },
                           [&](DeleteOlderSnapshots& it) { on_delete_older_snapshots(task, it); }},
                task.what);
@@ -99,7 +100,7 @@ void Snapshotter::on_delete_older_snapshots(const SnapshotterTask& task,
   }
 }
 
-// If the node stops before this, its next start deletes the snapshots.
+// Deletes the snapshots of a removed group. If the node stops first, its next start deletes them.
 void Snapshotter::on_remove_group(const SnapshotterTask& task, RemoveGroupTask& remove) {
   transfers_.erase(task.group);
   DeleteOlderSnapshots all{{Index{raft::kEndOfCounts}, Term{}}};

@@ -1,6 +1,6 @@
 // A witness is a voter that stores the term, the vote, the configurations and the position of each
-// entry, but no commands. The other members do not know that it is a witness, and send it whole
-// entries. The witness ensures by itself that its empty commands never reach another member:
+// entry, but no commands. The leader sends it whole entries, but usually only committed ones
+// (Raft::set_witnesses). The witness ensures that its empty commands never reach another member:
 //
 //   - it never campaigns (raft::Options::may_lead),
 //   - it sends no entries and no snapshots to a replica under repair (raft_driver_messages.cc), and
@@ -12,6 +12,8 @@
 #include <string_view>
 #include <vector>
 
+#include "base/result.h"
+#include "env/files.h"
 #include "quorate/raft/entry.h"
 #include "quorate/state_machine.h"
 
@@ -19,6 +21,21 @@ namespace quorate {
 
 // The file that marks the directory of a witness.
 inline constexpr const char* kWitnessFile = "witness";
+
+// Marks the directory of a new witness. Returns an error if the node had the other role before.
+inline Result<void> check_role(env::Files& files, const std::string& directory, bool is_witness,
+                               bool is_new) {
+  const std::string marker = env::join(directory, kWitnessFile);
+  if (files.exists(marker) == is_witness) {
+    return {};
+  }
+  if (is_witness && is_new) {
+    return env::replace(files, marker, "This node stores no commands.\n");
+  }
+  return invalid("witness: " + directory + " belongs to " +
+                 (is_witness ? "an ordinary node" : "a witness") +
+                 ", which cannot change its role; remove this node, and add a new one");
+}
 
 // Removes the command from an entry. Configurations remain unchanged.
 inline void remove_command(raft::Entry& entry) {

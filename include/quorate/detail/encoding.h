@@ -2,8 +2,10 @@
 // docs/formats/typed.md describes the format.
 //
 // A struct begins with one byte, which contains the number of fields that follow and a checksum of
-// their kinds. The last fields are omitted if they have their default values. So a program with a
-// new field can read old data, and an old program can read new data until the field is used.
+// their kinds. The last fields are omitted if both their values and their defaults are zero or
+// empty. So a program with a new field can read old data, and an old program can read new data
+// until the field is used. Other defaults are always written, because they can differ between
+// members.
 #pragma once
 
 #include <algorithm>
@@ -31,8 +33,8 @@ struct QUORATE_API DecodingError : std::runtime_error {
   bool is_other_version;  // false if no version of the program can decode the data
 };
 
-// Returns a number for the encoding of a type. All integers with a sign have the same kind, and so
-// have all integers without one. So a field can become wider.
+// Returns the kind of a type: a number that identifies its encoding. All signed integers share one
+// kind, and all unsigned integers share another, so a later version can widen a field.
 template <class T>
 consteval unsigned kind_of() {
   if constexpr (std::is_enum_v<T>) {
@@ -53,9 +55,9 @@ consteval unsigned kind_of() {
 // The number of fields of a struct.
 template <class T>
 inline constexpr std::size_t kFieldCount = std::tuple_size_v<FieldsOf<T>>;
-// The first byte of a struct, for each number of fields that can follow. The checksum is a
-// polynomial over GF(16). It changes if one field gets another kind, or if two different kinds are
-// exchanged.
+// Element n is the first byte of a struct that is encoded with n fields. The byte holds n and a
+// checksum of the fields' kinds, a polynomial over GF(16). The checksum changes if one field
+// changes its kind, or if two fields of different kinds are swapped.
 template <class T>
 inline constexpr auto kFirstBytes = []<std::size_t... I>(std::index_sequence<I...>) {
   static_assert(sizeof...(I) <= kMaxFields, "fields() returns more than 15 fields");
@@ -86,32 +88,23 @@ auto fields_to_read(const T& value) {
   return fields_of(const_cast<T&>(value));  // NOLINT(cppcoreguidelines-pro-type-const-cast)
 }
 
-// Returns whether two values have the same encoding.
+// Returns whether a value is zero or empty, or consists only of such values.
 template <class T>
-bool is_equal(const T& first, const T& second) {
+bool is_zero(const T& value) {
   if constexpr (std::is_floating_point_v<T>) {
-    return std::memcmp(&first, &second, sizeof(T)) == 0;  // NOLINT: 0.0 and -0.0 must differ
+    return std::bit_cast<std::array<char, sizeof value>>(value) == std::array<char, sizeof value>{};
   } else if constexpr (IsNumber<T> || IsDuration<T> || IsTimePoint<T> || IsId<T>) {
-    return first == second;
+    return value == T{};
   } else if constexpr (IsContainer<T>) {
-    using Element = typename T::value_type;
-    return first.size() == second.size() &&
-           std::equal(first.begin(), first.end(), second.begin(),
-                      [](const Element& a, const Element& b) { return is_equal(a, b); });
+    return value.empty();
   } else if constexpr (IsOptional<T>) {
-    return first.has_value() == second.has_value() && (!first || is_equal(*first, *second));
+    return !value.has_value();
   } else if constexpr (IsVariant<T>) {
-    return first.index() == second.index() && [&]<std::size_t... I>(std::index_sequence<I...>) {
-      return ((first.index() == I && is_equal(std::get<I>(first), std::get<I>(second))) || ...);
-    }(std::make_index_sequence<std::variant_size_v<T>>{});
+    return value.index() == 0 && is_zero(std::get<0>(value));
   } else if constexpr (IsTuple<T>) {
-    bool equal = true;
-    for_each_pair(first, second, [&](std::size_t, const auto& a, const auto& b) {
-      equal = equal && is_equal(a, b);
-    });
-    return equal;
+    return std::apply([](const auto&... each) { return (is_zero(each) && ...); }, value);
   } else {
-    return is_equal(fields_to_read(first), fields_to_read(second));
+    return is_zero(fields_to_read(value));
   }
 }
 
@@ -167,7 +160,7 @@ void put_value(std::string& out, const T& value) {
     std::size_t count = 0;
     for_each_pair(fields, fields_to_read(kDefault),
                   [&](std::size_t i, const auto& a, const auto& b) {
-                    count = is_equal(a, b) ? count : i + 1;
+                    count = is_zero(a) && is_zero(b) ? count : i + 1;
                   });
     out.push_back(static_cast<char>(kFirstBytes<T>[count]));
     for_each_pair(fields, fields, [&](std::size_t i, const auto& field, const auto& /*same*/) {
@@ -181,9 +174,11 @@ void put_value(std::string& out, const T& value) {
 // Decodes values from bytes. All functions throw DecodingError.
 class ValueReader {
  public:
-  // `max_depth` limits nested structs, so that the data of a client cannot exhaust the stack.
-  explicit ValueReader(std::string_view in, std::size_t max_depth = SIZE_MAX)
-      : in_(in), depth_left_(max_depth) {}
+  // `max_depth` limits nested structs, and `max_memory` limits the total size of the elements of
+  // containers. They prevent that the data of a client exhausts the stack or the heap.
+  explicit ValueReader(std::string_view in, std::size_t max_depth = SIZE_MAX,
+                       std::size_t max_memory = SIZE_MAX)
+      : in_(in), depth_left_(max_depth), memory_left_(max_memory) {}
 
   // Returns the next `size` bytes.
   std::string_view bytes(std::uint64_t size) {
@@ -271,6 +266,10 @@ class ValueReader {
     if (left > in_.size()) {
       throw DecodingError{"the data is cut short", false};
     }
+    if (left > memory_left_ / sizeof(typename T::value_type)) {
+      throw DecodingError{"its containers need too much memory", false};
+    }
+    memory_left_ -= left * sizeof(typename T::value_type);
     for (; left > 0; --left) {
       if constexpr (requires { typename T::mapped_type; }) {
         value.insert(value.end(), next<std::pair<typename T::key_type, typename T::mapped_type>>());
@@ -315,6 +314,7 @@ class ValueReader {
 
   std::string_view in_;
   std::size_t depth_left_;
+  std::size_t memory_left_;
 };
 
 }  // namespace quorate::detail

@@ -45,7 +45,7 @@ consteval std::size_t count_fields() {
   }
 }
 
-// Returns whether the struct can be initialized with `{}` between these numbers of other values.
+// Returns whether `T{before..., {}, after...}` compiles, with one value for each given index.
 template <class T, std::size_t... Before, std::size_t... After>
 consteval bool accepts_braces(std::index_sequence<Before...> /*before*/,
                               std::index_sequence<After...> /*after*/) {
@@ -55,8 +55,8 @@ consteval bool accepts_braces(std::index_sequence<Before...> /*before*/,
       (static_cast<void>(After), AnyField<T>{})...};
   };
 }
-// Returns whether a field is a C array. count_fields() counts each element of an array, but `{}`
-// initializes the whole array, so that too many values remain.
+// Returns whether the struct contains a C array. count_fields() counts each array element, but `{}`
+// initializes a whole array, so accepts_braces() fails there with too many initializers.
 template <class T>
 consteval bool has_array() {
   constexpr std::size_t kCount = count_fields<T>();

@@ -36,6 +36,9 @@ enum class TimedKind : std::uint8_t { kTimeOnly = 0xa0, kCommand = 0xa1, kInSess
 inline constexpr std::size_t kTimedHeadBytes = 9;
 // The limit for nested structs in a command.
 inline constexpr std::size_t kMaxCommandDepth = 200;
+// The client port refuses a command whose containers need more memory than this. The state machine
+// has no such limit, because the sizes of types can differ between members.
+inline constexpr std::size_t kMaxCommandMemory = std::size_t{64} << 20U;
 
 // Returns the head of a command with a timestamp. The leader fills in the time.
 inline std::string timed_head(TimedKind kind) {
@@ -198,8 +201,8 @@ void put_command(std::string& out, const Command& command,
 
 // Decodes the result of put_command(), and calls `use` with the command.
 template <class Machine, class Use>
-void take_command(std::string_view bytes, Use use) {
-  ValueReader in{bytes, kMaxCommandDepth};
+void take_command(std::string_view bytes, Use use, std::size_t max_memory = SIZE_MAX) {
+  ValueReader in{bytes, kMaxCommandDepth, max_memory};
   in.number();
   const std::uint64_t position = in.number();
   const auto take = [&]<class Command>(Command* /*type*/) {
@@ -262,7 +265,9 @@ class TypedMachine final : public TypedMachineBase {
     return result;
   }
   [[nodiscard]] CommandCheck command_check() const override {
-    return [](std::string_view command) { take_command<Machine>(command, [](const auto&) {}); };
+    return [](std::string_view command) {
+      take_command<Machine>(command, [](const auto&) {}, kMaxCommandMemory);
+    };
   }
 
  private:

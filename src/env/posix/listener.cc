@@ -55,7 +55,7 @@ class ListeningSocket final : public EventHandler {
       Descriptor accepted{
           ::accept4(socket_.number(), from.get(), &from.size, SOCK_NONBLOCK | SOCK_CLOEXEC)};
       if (accepted.valid() && from.family() == AF_UNIX) {
-        // The client's end has no path, so log lines contain that of this end.
+        // The client's socket has no path, so log lines show the listener's path instead.
         from.size = sizeof from.storage;
         ::getsockname(accepted.number(), from.get(), &from.size);
       }
@@ -133,8 +133,8 @@ Error cannot_listen(const Address& at, int number) {
   return {ErrorCode::kIo, "cannot listen at " + describe(at) + ": " + why};
 }
 
-// Deletes the file of a UNIX socket if no program listens there any more, for example after a
-// crash. Keeps all other files, although a connection to them fails with the same error.
+// Deletes a stale UNIX socket file, on which no program listens, for example after a crash. Never
+// deletes a file that is not a socket.
 void delete_old_socket(const SocketAddress& at, const std::string& path) {
   struct stat status{};
   if (::lstat(path.c_str(), &status) != 0 || !S_ISSOCK(status.st_mode)) {

@@ -86,7 +86,7 @@ Owned<EVP_PKEY> create_key(const CertificateRequest& request) {
                                               : EVP_EC_gen("P-256")};
 }
 
-// Permits the use by servers with these hosts, and by clients.
+// Marks the certificate as valid for client authentication and for servers at `hosts`.
 void add_uses(X509* to, const std::vector<std::string>& hosts) {
   add_extension(to, nullptr, NID_key_usage, "critical,digitalSignature");
   add_extension(to, nullptr, NID_ext_key_usage, "serverAuth,clientAuth");

@@ -329,7 +329,8 @@ Result<Credentials::Context> Credentials::create_context(const std::string& cert
       SSL_CTX_set_min_proto_version(made, TLS1_3_VERSION);
     }
     SSL_CTX_set_cipher_list(made, old.value().c_str());
-    // In etcd, the list does not affect TLS 1.3, so it usually contains no suite of this version.
+    // Keeps OpenSSL's TLS 1.3 defaults if the list has no TLS 1.3 suite. Lists written for etcd
+    // usually have none, because etcd ignores the list for TLS 1.3.
     if (!tls13.value().empty()) {
       SSL_CTX_set_ciphersuites(made, tls13.value().c_str());
     }
@@ -366,7 +367,8 @@ Result<void> Credentials::use_certificate(SSL_CTX* context, const std::string& c
   if (SSL_CTX_use_certificate_chain_file(context, certificate.c_str()) != 1) {
     return invalid("cannot use the certificate " + certificate + ": " + take_openssl_error());
   }
-  // The first call accepts a key of another type, such as an RSA key for an ECDSA certificate.
+  // The second call is needed because the first one accepts a key of the wrong type, such as an RSA
+  // key for an ECDSA certificate.
   if (SSL_CTX_use_PrivateKey_file(context, key.c_str(), SSL_FILETYPE_PEM) != 1 ||
       SSL_CTX_check_private_key(context) != 1) {
     return invalid(key + " is not the private key of the certificate " + certificate + " (" +

@@ -21,7 +21,7 @@ struct TlsOptions {
   // If it is set, a new certificate is created with this content, and used instead of
   // `certificate`. No CA has signed it.
   std::optional<CertificateRequest> self_signed = {};
-  // Accepts an own certificate that has expired. This permits the reload of the other files.
+  // Loads this side's certificate even if it has expired, so that the other files can be reloaded.
   bool accepts_expired = false;
   // Used instead of `certificate` and `key` for outgoing connections, if they are set.
   std::string client_certificate = {};
@@ -59,8 +59,8 @@ class Credentials {
   // OpenSSL has already verified its signature and dates. Accepts null, which means that the other
   // side needs no certificate.
   [[nodiscard]] Result<void> check(X509* certificate) const;
-  // Checks TlsOptions::checks_client_address for the client at `peer`, such as `10.0.0.1:4242`. May
-  // block for seconds.
+  // Checks that the client's address `peer`, such as `10.0.0.1:4242`, matches its certificate
+  // (TlsOptions::checks_client_address). A DNS lookup may block for seconds.
   [[nodiscard]] Result<void> check_client_address(SSL& connection, const std::string& peer) const;
   // Returns the user that the certificate of the client names, or an empty string.
   [[nodiscard]] std::string user_of(SSL& connection) const;

@@ -376,7 +376,7 @@ void TlsStream::reject(const std::string& why) {
     return fail("the TLS connection to " + peer() + " failed: " + why);
   }
   if (is_client()) {
-    // drained() ends the connection. Otherwise, the server would not receive OpenSSL's alert.
+    // The connection stays open until drained(), so that the server receives OpenSSL's alert.
     state_ = TlsState::kRejected;
     failure_ = why;
     return;

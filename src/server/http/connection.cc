@@ -67,8 +67,8 @@ void Connection::resume() {
   update_reading();
 }
 
-// Passes input to the session as long as the client's share permits. Returns the bytes that must
-// wait. With `is_admitted`, the first part does not wait.
+// Passes input to the session until the client exceeds its fair share, and returns the rest. If
+// `is_admitted` is true, the first kInputPart bytes skip the check.
 std::string_view Connection::process(std::string_view bytes, bool is_admitted) {
   Instant now = context_.now();
   while (!bytes.empty() && state_ <= ConnectionState::kSpeaking) {

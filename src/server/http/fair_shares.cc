@@ -7,18 +7,19 @@
 namespace quorate::http {
 namespace {
 
-// A client pays this multiple of the time that its input takes. The rest is for the later steps of
-// its requests, and for the other clients.
+// A client is charged this multiple of the time spent on its input. This leaves time for the later
+// stages of its requests and for other clients.
 constexpr int kTimeFactor = 8;
 // Copying this many bytes to the disk or to the network counts as one microsecond.
 constexpr std::size_t kBytesPerMicrosecond = 1000;
-// A longer time usually means that the thread was not running, which is not the client's fault.
+// The maximum time counted for one charge. A longer measurement usually means that the thread was
+// descheduled, which is not the client's fault.
 constexpr Duration kLongestCharge = std::chrono::milliseconds{5};
-// A client that was idle may use this much time without a pause, including kTimeFactor.
+// The burst size of a client's token bucket for input, in charged time (see kTimeFactor).
 constexpr Duration kInputBurst = std::chrono::milliseconds{80};
-// Permits the handshakes of this time without a pause.
+// A client may start this duration's quota of handshakes in one burst.
 constexpr Duration kHandshakeBurst = std::chrono::milliseconds{200};
-// After this time for one client, run() leaves the event loop to others.
+// The maximum time that one call of run() spends on one client.
 constexpr Duration kLongestResume{200};
 // A client counts as connected for at least this time after its last connection was closed.
 constexpr Duration kForgetInterval = std::chrono::seconds{10};
@@ -170,7 +171,7 @@ Instant FairShares::run(const std::function<Instant()>& clock) {
     each = due == kNever ? throttled_.erase(each) : std::next(each);
     next = std::min(next, due);
   }
-  // This needs no timer: until the next event of a connection, old clients have no effect.
+  // forget_clients() needs no timer: stale clients have no effect until the next connection event.
   if (const Instant now = clock(); now >= next_forgetting_) {
     next_forgetting_ = now + kForgetInterval;
     forget_clients();

@@ -150,8 +150,9 @@ bool Http2Session::reads_while_full() const {
   return nghttp2_session_get_outbound_queue_size(handle_) < context_.options.max_waiting_frames;
 }
 
-// Responses that are exempt from the limits for slow clients count only up to these limits, because
-// a single one can be larger than the memory that all connections may use.
+// Returns the memory of requests and unsent responses. Responses that are exempt from the limits
+// for slow clients count as at most max_client_bytes, because one such response can exceed
+// max_connection_memory.
 std::size_t Http2Session::memory() const {
   const std::size_t unsent = backlog_->unsent();
   return request_bytes_ +

@@ -49,11 +49,10 @@ class Run {
         clients_(setup.clients) {
     for (std::size_t i = 1; i <= setup.nodes; ++i) {
       const NodeId id{i};
-      members_.set({id,
-                    {name_of_node(id), kPort},
-                    false,
-                    {},
-                    setup.priorities ? static_cast<std::int32_t>(i) : 0});
+      members_.set({.id = id,
+                    .address = {name_of_node(id), kPort},
+                    .priority = setup.priorities ? static_cast<std::int32_t>(i) : 0,
+                    .is_witness = is_witness(i - 1)});
       refusals_.emplace_back();
       apply_delays_.emplace_back();
     }
@@ -90,8 +89,7 @@ class Run {
     if (report_.wrong.empty() && setup_.priorities) {
       expect_preferred_leader();
     }
-    // The witness may have entries that only the lost leader has, too. Then no other node can lead.
-    if (report_.wrong.empty() && setup_.faults && !setup_.witness) {
+    if (report_.wrong.empty() && setup_.faults) {
       lose_leader();
     }
     if (report_.wrong.empty() && setup_.corrupt_all_logs_at_end) {
@@ -187,7 +185,7 @@ class Run {
                                             .before_apply = delay});
   }
 
-  // Proposes a result of Registers::command().
+  // Proposes a command that Registers::command() has encoded.
   void propose(Runtime& node, const Bytes& command, RequestRoute route, const Done& done) const {
     if (!setup_.typed) {
       return node.propose(kGroup, command, route, without_machine(done));
@@ -462,7 +460,7 @@ class Run {
         (fault.random.one_in(3) ? target.learners : target.voters).push_back(member.id);
       }
     }
-    // The other voters must be a majority, because this node can fail or is a witness.
+    // The voters must form a majority without node damaged(), which can fail or is a witness.
     const bool damage = setup_.corrupt_one_log || setup_.disk_faults || setup_.witness;
     const auto others = target.voters.size() -
                         (damage ? std::ranges::count(target.voters, NodeId{damaged() + 1}) : 0);

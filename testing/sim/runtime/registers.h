@@ -90,7 +90,8 @@ class MemoryRegisters final : public StateMachine, public Readable {
   // time goes back, or if a timer expires too early or twice.
   static std::unique_ptr<MemoryRegisters> typed(env::Files& files,
                                                 std::function<void(const std::string&)> on_bug);
-  // Converts a result of Registers::command() for typed(), and converts the result back.
+  // typed_command() converts a command from Registers::command() for the typed() state machine.
+  // typed_result() converts that machine's result back to the format of Registers.
   static Bytes typed_command(const Bytes& command);
   static std::string typed_result(std::string_view result);
 
