@@ -1,6 +1,6 @@
 // A replicated counter. Start it as three processes. The sum survives the crash of any of them.
 //
-//     counter DIRECTORY ADDRESS [--new] MEMBER_ADDRESS...
+//     counter_bytes DIRECTORY ADDRESS [--new] MEMBER_ADDRESS...
 //
 // It reads commands from standard input: `add N` works only on the leader, `get` and `status` on
 // every member.
@@ -76,13 +76,13 @@ NodeOptions options_from(int count, char** words) {
 
 int main(int count, char** words) {
   if (count < 4) {
-    std::cerr << "usage: counter DIRECTORY ADDRESS [--new] MEMBER_ADDRESS...\n";
+    std::cerr << "usage: counter_bytes DIRECTORY ADDRESS [--new] MEMBER_ADDRESS...\n";
     return 2;
   }
   auto node =
       Node::open(options_from(count, words), [](GroupId) { return std::make_unique<Counter>(); });
   if (!node) {
-    std::cerr << "counter: " << node.error().message << '\n';
+    std::cerr << "counter_bytes: " << node.error().message << '\n';
     return 1;
   }
   const Group counter = node.value().group();
