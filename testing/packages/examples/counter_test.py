@@ -1,19 +1,20 @@
-"""Tests the example `counter` in C++ and C: three processes, which are killed and restarted."""
+"""Tests the counters in C, C++ and Python that pass commands as bytes: three processes, which are killed and restarted."""
 
 import os
 import resource
 import subprocess
-import tempfile
+import sys
 import unittest
 
-from processes import BINARIES, Process, free_port
+from processes import BINARIES, EXAMPLES, Process, free_port, temporary_folder
 
 
 class CounterInCTest(unittest.TestCase):
-    BINARY = "counter_c"
+    COMMAND = [os.path.join(BINARIES, "counter_c")]
+    ENVIRONMENT = None
 
     def setUp(self):
-        self._folder = tempfile.TemporaryDirectory(prefix="quorate-counter-")
+        self._folder = temporary_folder("counter")
         self._addresses = [f"127.0.0.1:{free_port()}" for _ in range(3)]
         self.nodes = {}
         for number in (1, 2, 3):
@@ -26,8 +27,7 @@ class CounterInCTest(unittest.TestCase):
 
     def start(self, number, *flags):
         folder = os.path.join(self._folder.name, str(number))
-        node = Process(os.path.join(BINARIES, self.BINARY), folder, self._addresses[number - 1], *flags,
-                       *self._addresses)
+        node = Process(*self.COMMAND, folder, self._addresses[number - 1], *flags, *self._addresses, env=self.ENVIRONMENT)
         self.assertEqual(node.greeting, f"n{number} is ready")
         self.nodes[number] = node
 
@@ -68,10 +68,11 @@ class CounterInCTest(unittest.TestCase):
     def test_too_few_descriptors_are_an_error(self):
         """Checks that the program ends with an error message, for each limit of file descriptors that is too low."""
         address = f"127.0.0.1:{free_port()}"
-        command = [os.path.join(BINARIES, self.BINARY), os.path.join(self._folder.name, "few"), address, "--new", address]
+        command = [*self.COMMAND, os.path.join(self._folder.name, "few"), address, "--new", address]
         refused = 0
         for limit in range(8, 100):
             done = subprocess.run(command, input="", text=True, capture_output=True, check=False, timeout=60,
+                                  env=self.ENVIRONMENT,
                                   preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit)))
             if done.returncode == 0:
                 break
@@ -111,7 +112,23 @@ class CounterInCTest(unittest.TestCase):
 
 
 class CounterTest(CounterInCTest):
-    BINARY = "counter"
+    COMMAND = [os.path.join(BINARIES, "counter_bytes")]
+
+
+class CounterInPythonTest(CounterInCTest):
+    COMMAND = [sys.executable, str(EXAMPLES / "counter_python/counter_python.py")]
+    ENVIRONMENT = {**os.environ, "LD_LIBRARY_PATH": os.path.dirname(BINARIES)}
+
+    def test_the_state_machine_conforms(self):
+        """Runs the conformance suite, because the other tests take no snapshots."""
+        script = """if True:
+            from counter_python import *
+            texts = [ctypes.create_string_buffer(text) for text in (b"1", b"20", b"-3", b"400")]
+            commands = (Command * 4)(*(Command(0, 0, ctypes.addressof(text), len(text.value)) for text in texts))
+            call(quorate.quorate_check_machine, byref(COUNTER), commands, c_size_t(4), sys.argv[1].encode(), None, None)
+        """
+        subprocess.run([sys.executable, "-c", script, os.path.join(self._folder.name, "check")], check=True,
+                       env={**self.ENVIRONMENT, "PYTHONPATH": str(EXAMPLES / "counter_python")})
 
 
 if __name__ == "__main__":

@@ -1,17 +1,16 @@
 """Tests the example `sharded_map`, with 16 groups in three processes."""
 
 import os
-import tempfile
 import unittest
 
-from processes import BINARIES, Process, free_port
+from processes import BINARIES, Process, free_port, temporary_folder
 
 SHARDS = 16
 
 
 class ShardedMapTest(unittest.TestCase):
     def setUp(self):
-        self._folder = tempfile.TemporaryDirectory(prefix="quorate-sharded-map-")
+        self._folder = temporary_folder("sharded-map")
         addresses = [f"127.0.0.1:{free_port()}" for _ in range(3)]
         self.nodes = [Process(os.path.join(BINARIES, "sharded_map"), os.path.join(self._folder.name, str(number)),
                               address, "--new", *addresses)
