@@ -1,0 +1,70 @@
+// Mistakes that users of typed state machines are likely to make. headers_test.py compiles this
+// file once for each macro. The first error must contain the text in the comment behind the macro.
+// Without a macro, the file is correct.
+#include <quorate/client.h>
+
+#include <unordered_map>
+
+struct Base {
+  int inherited;
+};
+struct Unlisted {};
+
+#if defined(BASE_CLASS)  // this struct has a base class
+struct Add : Base {
+#else
+struct Add {
+#endif
+  std::int64_t amount;
+#if defined(C_ARRAY)  // this struct contains a C array
+  int numbers[3];
+#elif defined(MANY_FIELDS)    // this struct has more than 15 fields
+  int a, b, c, d, e, f, g, h, i, j, k, l, m, n, o;
+#elif defined(POINTER)        // a pointer cannot be stored
+const char* name;
+#elif defined(SMART_POINTER)  // a pointer cannot be stored
+std::unique_ptr<int> number;
+#elif defined(STRING_VIEW)    // a pointer cannot be stored
+std::string_view name;
+#endif
+};
+
+struct Counter {
+#if defined(NO_APPLY)  // has no apply() for one of its Commands
+  using Commands = quorate::Commands<Add, Unlisted>;
+#elif !defined(NO_LIST)  // the state machine must list its commands
+  using Commands = quorate::Commands<Add>;
+#endif
+
+#if defined(MUTABLE_COMMAND)  // has no apply() for one of its Commands
+  std::int64_t apply(Add& add) { return total += add.amount; }
+#elif defined(POINTER_RESULT)  // a pointer cannot be stored
+  const char* apply(const Add&) { return "done"; }
+#else
+  std::int64_t apply(const Add& add) { return total += add.amount; }
+#endif
+
+  std::int64_t total = 0;
+#if defined(HASH_TABLE)  // the order of a hash table differs between members
+  std::unordered_map<int, int> totals;
+#elif defined(PRIVATE_FIELD)  // this type has private members
+ private:
+  int calls_ = 0;
+#endif
+};
+
+void use(const quorate::Replicated<Counter>& counter, const quorate::Client<Counter>& client) {
+#if defined(PROPOSE_UNLISTED)  // is not one of the state machine's Commands
+  counter.propose(Unlisted{}).get();
+#elif defined(CALL_UNLISTED)         // is not one of the state machine's Commands
+  client.call(Unlisted{}).get();
+#elif defined(QUERY_CHANGES_STATE)   // a query must accept a const reference
+  counter.read([](Counter& changed) { return ++changed.total; }).get();
+#elif defined(QUERY_WITHOUT_RESULT)  // a query must return a value
+  counter.read([](const Counter&) {}).get();
+#elif defined(QUERY_WITH_AUTO)       // and not auto
+  counter.group().read([](const auto&) { return 1; }).get();
+#else
+  quorate::open<Counter>(quorate::NodeOptions{})->propose(Add{}).get();
+#endif
+}
