@@ -119,9 +119,7 @@ class QUORATE_API Group {
   void propose(std::string_view command, Callback<Outcome> done) const {
     submit(command, false, {}, std::move(done));
   }
-  Future<Outcome> propose(std::string_view command, const RequestOptions& options = {}) const {
-    return Future<Outcome>::of([&](auto done) { propose(command, options, std::move(done)); });
-  }
+  Future<Outcome> propose(std::string_view command, const RequestOptions& options = {}) const;
 
   // ---- Reads. Every member serves them.
 
@@ -153,21 +151,11 @@ class QUORATE_API Group {
   // their addresses.
   void change(MembershipTarget target, Callback<Outcome> done) const;
 
-  Future<Outcome> add(Member member) const {
-    return Future<Outcome>::of([&](auto done) { add(std::move(member), std::move(done)); });
-  }
-  Future<Outcome> add_learner(Member member) const {
-    return Future<Outcome>::of([&](auto done) { add_learner(std::move(member), std::move(done)); });
-  }
-  Future<Outcome> promote(NodeId learner) const {
-    return Future<Outcome>::of([&](auto done) { promote(learner, std::move(done)); });
-  }
-  Future<Outcome> remove(NodeId member) const {
-    return Future<Outcome>::of([&](auto done) { remove(member, std::move(done)); });
-  }
-  Future<Outcome> change(MembershipTarget target) const {
-    return Future<Outcome>::of([&](auto done) { change(std::move(target), std::move(done)); });
-  }
+  Future<Outcome> add(Member member) const;
+  Future<Outcome> add_learner(Member member) const;
+  Future<Outcome> promote(NodeId learner) const;
+  Future<Outcome> remove(NodeId member) const;
+  Future<Outcome> change(MembershipTarget target) const;
 
   // ---- Leadership, snapshots and status
 
@@ -175,36 +163,26 @@ class QUORATE_API Group {
   // done when the target leads. If this takes too long, the fate is Fate::kUnknown, because the
   // target may still win its election.
   void transfer(NodeId target, Callback<Outcome> done) const;
-  Future<Outcome> transfer(NodeId target) const {
-    return Future<Outcome>::of([&](auto done) { transfer(target, std::move(done)); });
-  }
+  Future<Outcome> transfer(NodeId target) const;
   // Takes a snapshot of what this node has applied. Outcome::position is the last entry that the
   // snapshot covers.
   void snapshot(Callback<Outcome> done) const;
-  Future<Outcome> snapshot() const {
-    return Future<Outcome>::of([&](auto done) { snapshot(std::move(done)); });
-  }
+  Future<Outcome> snapshot() const;
   // UNSAFE. Skips the command at this index, at which the state machines have failed. No member
   // executes it any more, not even one that joins later or runs a corrected program. Commands that
   // depend on it may then have other results. Only the leader accepts this request, and only while
   // its own state machine has failed at this command (docs/operate.md).
   void skip_failed_command(Index index, Callback<Outcome> done) const;
-  Future<Outcome> skip_failed_command(Index index) const {
-    return Future<Outcome>::of([&](auto done) { skip_failed_command(index, std::move(done)); });
-  }
+  Future<Outcome> skip_failed_command(Index index) const;
   // Returns the state of the group on this node.
   void status(Callback<Result<GroupStatus>> done) const;
-  Future<Result<GroupStatus>> status() const {
-    return Future<Result<GroupStatus>>::of([&](auto done) { status(std::move(done)); });
-  }
+  Future<Result<GroupStatus>> status() const;
   // Replaces the options of this group on this node, until the node stops. Call it on each member.
   // Fields that are not set return to their values in NodeOptions.
   // Raise the election timeouts of all members before you raise the heartbeat interval. With lease
   // reads, the election timeout cannot change while the group runs.
   void set_options(GroupOptions options, Callback<Outcome> done) const;
-  Future<Outcome> set_options(GroupOptions options) const {
-    return Future<Outcome>::of([&](auto done) { set_options(options, std::move(done)); });
-  }
+  Future<Outcome> set_options(GroupOptions options) const;
 
  private:
   friend class Node;

@@ -211,6 +211,54 @@ void Group::set_options(GroupOptions options, Callback<Outcome> done) const {
   });
 }
 
+// ---- The same requests with futures
+
+Future<Outcome> Group::propose(std::string_view command, const RequestOptions& options) const {
+  return Future<Outcome>::of([&](auto done) { propose(command, options, std::move(done)); });
+}
+
+Future<Outcome> Group::add(Member member) const {
+  return Future<Outcome>::of([&](auto done) { add(std::move(member), std::move(done)); });
+}
+
+Future<Outcome> Group::add_learner(Member member) const {
+  return Future<Outcome>::of([&](auto done) { add_learner(std::move(member), std::move(done)); });
+}
+
+Future<Outcome> Group::promote(NodeId learner) const {
+  return Future<Outcome>::of([&](auto done) { promote(learner, std::move(done)); });
+}
+
+Future<Outcome> Group::remove(NodeId member) const {
+  return Future<Outcome>::of([&](auto done) { remove(member, std::move(done)); });
+}
+
+Future<Outcome> Group::change(MembershipTarget target) const {
+  return Future<Outcome>::of([&](auto done) { change(std::move(target), std::move(done)); });
+}
+
+Future<Outcome> Group::transfer(NodeId target) const {
+  return Future<Outcome>::of([&](auto done) { transfer(target, std::move(done)); });
+}
+
+Future<Outcome> Group::snapshot() const {
+  return Future<Outcome>::of([&](auto done) { snapshot(std::move(done)); });
+}
+
+Future<Outcome> Group::skip_failed_command(Index index) const {
+  return Future<Outcome>::of([&](auto done) { skip_failed_command(index, std::move(done)); });
+}
+
+Future<Result<GroupStatus>> Group::status() const {
+  return Future<Result<GroupStatus>>::of([&](auto done) { status(std::move(done)); });
+}
+
+Future<Outcome> Group::set_options(GroupOptions options) const {
+  return Future<Outcome>::of([&](auto done) { set_options(options, std::move(done)); });
+}
+
+// ---- Helpers of the headers
+
 std::optional<Outcome> detail::cannot_wait() {
   if (!UserCallbackScope::is_active()) {
     return std::nullopt;
