@@ -10,6 +10,8 @@
 //
 //     const quorate::Scheduler pool = [&io](auto task) { asio::post(io, std::move(task)); };
 //     Outcome outcome = co_await group.propose("+1").on(pool);
+//
+// Asio's own coroutine type awaits only Asio's operations. examples/redirect shows an adapter.
 #pragma once
 
 #include <chrono>

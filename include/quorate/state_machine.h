@@ -73,7 +73,8 @@ class QUORATE_API StateMachine {
 
   // Begins a snapshot of the current state. This call does only what must happen before the next
   // command, such as creating hard links or copying a small state. The returned function then
-  // writes the files into `folder`, which exists and is empty. The node syncs them.
+  // writes the files into `folder`, which exists and is empty. It must create no subfolders. The
+  // node syncs the files.
   virtual Result<FinishSnapshot> snapshot(const std::string& folder) = 0;
   // Returns true if the files that snapshot() links into its folder never change afterwards. If the
   // previous snapshot already contains a file, the node then does not read and sync it again. The

@@ -61,7 +61,8 @@ class Timers {
   template <class Command>
   TimerId start(Duration delay, const Command& command) {
     std::string bytes;
-    detail::put_command<Machine>(bytes, command, 0);  // the members can have different versions
+    // The timer is part of the state, which must not depend on the version of a member's program.
+    detail::put_command<Machine>(bytes, command, /*version=*/0);
     return machine_.start_timer(delay, std::move(bytes));
   }
   // Cancels a timer. Returns false if it has expired or was cancelled before.

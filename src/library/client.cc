@@ -277,9 +277,9 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
       has_session_ended_ = true;
       return;
     }
-    Outcome rejected = refused(Refusal::kInvalid, result.error().message);
-    rejected.position = outcome.position;
-    finish(at, std::move(rejected));
+    Outcome refusal = refused(Refusal::kInvalid, result.error().message);
+    refusal.position = outcome.position;
+    finish(at, std::move(refusal));
   }
 
   // Drops the session that has ended, and prepares the commands for a new one. Only commands that
