@@ -168,7 +168,7 @@ TEST_F(ControlTest, TheOptionsOfAGroupChangeWhileItRuns) {
   wait_until([&] { return status(0).snapshot > Index{}; });
   EXPECT_EQ(status(1).snapshot, Index{});
   EXPECT_THAT(account(0).group().set_options({.heartbeat_interval = 1h}).get().detail,
-              HasSubstr("heartbeat_interval"));
+              HasSubstr("two heartbeat intervals"));
   for (std::size_t i = 0; i < 3; ++i) {
     EXPECT_TRUE(account(i).group().set_options({.quiesce_after = 10ms}).get().done());
   }

@@ -95,7 +95,8 @@ const Everything kEverything{std::numeric_limits<std::int64_t>::min(),
 
 TEST(TypedEncoding, EveryKindOfFieldIsDecodedToTheSameValue) {
   EXPECT_EQ(decoded<Everything>(encoded(kEverything)), kEverything);
-  EXPECT_EQ(encoded(Everything{}), "\0"s);
+  EXPECT_EQ(decoded<Everything>(encoded(Everything{})), Everything{});
+  EXPECT_EQ(encoded(Point{}), "\0"s);
 }
 
 TEST(TypedEncoding, DataThatIsCutShortIsInvalidForAllVersions) {

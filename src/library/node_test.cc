@@ -591,9 +591,9 @@ TEST_F(ApiTest, InACallbackFuturesContainAnError) {
   std::promise<void> asked;
   node(1).group().propose("1", [&](const Outcome& /*outcome*/) {
     const Group group = node(1).group();
-    EXPECT_THAT(group.propose("1").get().detail, HasSubstr("the form that calls back"));
+    EXPECT_THAT(group.propose("1").get().detail, HasSubstr("cannot wait"));
     EXPECT_EQ(group.read([](const Tally& t) { return t.total(); }).get().outcome.fate,
-              Fate::kRefused);
+              Fate::kUnknown);
     EXPECT_THAT(group.status().get().error().message, HasSubstr("another thread"));
     EXPECT_THAT(node(1).status().get().error().message, HasSubstr("another thread"));
     EXPECT_THAT(node(1).metrics().get().error().message, HasSubstr("another thread"));
@@ -601,7 +601,7 @@ TEST_F(ApiTest, InACallbackFuturesContainAnError) {
     group.propose("1", [&](const Outcome& /*outcome*/) { asked.set_value(); });
   });
   asked.get_future().wait();
-  EXPECT_EQ(total(1), 3);
+  EXPECT_EQ(total(1), 4);  // the command with the unknown outcome was sent
 }
 
 TEST_F(ApiTest, AStateMachineCannotStopItsNode) {

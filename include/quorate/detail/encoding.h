@@ -183,14 +183,14 @@ class ValueReader {
   // Returns the next `size` bytes.
   std::string_view bytes(std::uint64_t size) {
     if (size > in_.size()) {
-      throw DecodingError{"the data is cut short", false};
+      fail_invalid("the data is cut short");
     }
     const std::string_view taken{in_.data(), size};
     in_.remove_prefix(size);
     return taken;
   }
   // Returns the next varint.
-  std::uint64_t number() {
+  [[gnu::always_inline]] std::uint64_t number() {
     std::uint64_t number = 0;
     for (unsigned shift = 0; shift < 64; shift += 7) {
       const std::uint64_t next = static_cast<unsigned char>(bytes(1).front());
@@ -199,12 +199,12 @@ class ValueReader {
         return number;
       }
     }
-    throw DecodingError{"a number has more than 64 bits", false};
+    fail_invalid("a number has more than 64 bits");
   }
   // Checks that all bytes were decoded.
   void expect_end() const {
     if (!in_.empty()) {
-      throw DecodingError{"the data continues after its end", false};
+      fail_invalid("the data continues after its end");
     }
   }
 
@@ -264,10 +264,10 @@ class ValueReader {
     value.clear();
     std::uint64_t left = number();
     if (left > in_.size()) {
-      throw DecodingError{"the data is cut short", false};
+      fail_invalid("the data is cut short");
     }
     if (left > memory_left_ / sizeof(typename T::value_type)) {
-      throw DecodingError{"its containers need too much memory", false};
+      fail_invalid("its containers need too much memory");
     }
     memory_left_ -= left * sizeof(typename T::value_type);
     for (; left > 0; --left) {
@@ -293,7 +293,7 @@ class ValueReader {
       fail_fields(type_name<T>(), count, kFieldCount<T>);
     }
     if (depth_left_-- == 0) {
-      throw DecodingError{"the structs are nested too deeply", false};
+      fail_invalid("the structs are nested too deeply");
     }
     T defaults{};  // the struct that contains `value` can have given it other values
     for_each_pair(fields_of(value), fields_of(defaults),
@@ -301,6 +301,9 @@ class ValueReader {
                     i < count ? this->take(field) : void(field = std::move(unset));
                   });
     ++depth_left_;
+  }
+  [[noreturn, gnu::cold]] static void fail_invalid(const char* why) {
+    throw DecodingError{why, false};
   }
   [[noreturn, gnu::cold]] static void fail_fields(std::string_view type, std::size_t count,
                                                   std::size_t known) {

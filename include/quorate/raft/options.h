@@ -51,7 +51,7 @@ struct QUORATE_API Options {
   bool may_lead = true;
   // The last entry of an earlier log of this member, which was deleted after the member's removal.
   // The member grants no vote to a candidate whose log is less up to date than this position.
-  LogPosition deleted_log_end;
+  LogPosition deleted_log_end = {};
   bool pre_vote = true;
   bool check_quorum = true;
   // A new leader appends an empty entry, because earlier entries only commit together with one of

@@ -105,6 +105,34 @@ void TlsPort::add_handshake(TlsStream& stream) {
   }
 }
 
+void TlsPort::offload(const std::string& peer, WaitingStep step) {
+  const std::string address = peer.substr(0, peer.rfind(':'));
+  std::list<WaitingStep>& steps = steps_[address];
+  steps.push_back(std::move(step));
+  if (steps.size() == 1) {
+    offload_next(address);
+  }
+}
+
+void TlsPort::offload_next(const std::string& address) {
+  std::list<WaitingStep>& steps = steps_[address];
+  while (!steps.empty() && *steps.front().stream == nullptr) {
+    steps.pop_front();
+  }
+  if (steps.empty()) {
+    steps_.erase(address);
+    return;
+  }
+  options_.offload(std::move(steps.front().work), [self = shared_from_this(), address] {
+    const WaitingStep step = std::move(self->steps_[address].front());
+    self->steps_[address].pop_front();
+    self->offload_next(address);
+    if (*step.stream != nullptr) {
+      step.done(**step.stream);
+    }
+  });
+}
+
 void TlsPort::report_rejection(const std::string& peer, const std::string& why) const {
   if (options_.on_rejection) {
     options_.on_rejection(peer, why);
@@ -311,11 +339,8 @@ void TlsStream::shake_hands() {
     return on_step(*step);
   }
   below_->want(false);
-  port_->options_.offload(std::move(work), [self = self_, step] {
-    if (*self != nullptr) {
-      (*self)->on_step(*step);
-    }
-  });
+  port_->offload(peer(),
+                 {self_, std::move(work), [step](TlsStream& self) { self.on_step(*step); }});
 }
 
 void TlsStream::on_step(const HandshakeStep& step) {

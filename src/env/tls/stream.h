@@ -6,6 +6,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <list>
+#include <map>
 #include <memory>
 #include <set>
 #include <span>
@@ -50,17 +52,28 @@ class TlsPort final : public std::enable_shared_from_this<TlsPort> {
 
   std::unique_ptr<env::Stream> connect(std::unique_ptr<env::Stream> below, const env::Address& to,
                                        bool permits_plain_text);
+  struct WaitingStep {
+    std::shared_ptr<TlsStream*> stream;  // points to null after the stream is destroyed
+    std::function<void()> work;
+    std::function<void(TlsStream&)> done;
+  };
+
   // Records an incoming connection until its handshake is complete. If there are too many, closes
   // the oldest one, so that clients without a certificate cannot use up the memory.
   void add_handshake(TlsStream& stream);
   void remove_handshake(TlsStream& stream) { std::erase(handshakes_, &stream); }
+  // Passes a step of a handshake to the other thread. Each client address has at most one step
+  // there, so that the handshakes of one client do not delay those of other clients.
+  void offload(const std::string& peer, WaitingStep step);
+  void offload_next(const std::string& address);
   void report_rejection(const std::string& peer, const std::string& why) const;
 
   std::shared_ptr<const Credentials> credentials_;
   const TlsPortOptions options_;
   std::set<TlsStream*> streams_;
-  std::vector<TlsStream*> handshakes_;  // the oldest one first
-  std::set<std::string> without_tls_;   // addresses to which the next connection uses no TLS
+  std::vector<TlsStream*> handshakes_;                   // the oldest one first
+  std::map<std::string, std::list<WaitingStep>> steps_;  // by address; the first one is running
+  std::set<std::string> without_tls_;  // addresses to which the next connection uses no TLS
 };
 
 // Returns the layer of a new port with default options. Without credentials, connections remain

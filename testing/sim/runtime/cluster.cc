@@ -681,7 +681,12 @@ class Run {
     const std::vector<NodeId>& voters = status->configuration.voters;
     const auto others = std::ranges::count_if(
         voters, [&](NodeId id) { return id != leader && serves_group(id.value() - 1); });
-    if (2 * static_cast<std::size_t>(others) <= voters.size()) {
+    // While a voter lags, a witness may have entries that only the leader has, too.
+    const auto lags = [&](const PeerStatus& peer) {
+      return peer.pace != ProgressState::kReplicate || peer.match < status->at.committed;
+    };
+    if (2 * static_cast<std::size_t>(others) <= voters.size() ||
+        (setup_.witness && std::ranges::any_of(status->peers, lags))) {
       return;
     }
     machine(leader.value() - 1).kill();
