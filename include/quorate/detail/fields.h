@@ -22,7 +22,9 @@ template <class Parent>
 struct AnyField {
   template <class Field>
     requires(!std::is_same_v<Field, Parent>)
-  operator Field() const noexcept;  // NOLINT(google-explicit-constructor): never called
+  operator Field() const noexcept {  // NOLINT(google-explicit-constructor)
+    __builtin_unreachable();         // it is never called, but clang requires a definition
+  }
 };
 // Converts only to the base classes of `Parent`.
 template <class Parent>
