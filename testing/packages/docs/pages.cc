@@ -332,7 +332,7 @@ void starts_a_witness() {
       {NodeId{1}, addresses[1]}, {NodeId{2}, addresses[2]}, {NodeId{3}, options.address}};
 #include "membership-5.inc"
   const auto witness = open<typed::Counter>(options).value();
-  expect(witness.group().status().get()->members[2].priority < 0);
+  expect(witness.group().status().get()->members[2].witness);
 }
 
 void move_one() {
