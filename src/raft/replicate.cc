@@ -85,8 +85,8 @@ bool majority_without(const Core& core, const Leader& leader, const Progress& pe
   const Index last = core.log.last().index;
   const bool slow = core.persistence.oldest() <= core.now - core.options.batch_delay;
   const auto gets_it = [&](const Progress& other) {
-    const bool is_first = is_ahead(other, peer) && !core.is_witness(other.id());
-    return other.pace() == ProgressState::kReplicate && is_first ? last : Index{};
+    const bool is_first = other.pace() == ProgressState::kReplicate && is_ahead(other, peer);
+    return is_first && !core.is_witness(other.id()) ? last : Index{};
   };
   return peer.votes() && peer.pace() == ProgressState::kReplicate && peer.next() <= last &&
          peer.next() >= core.log.window_first() && !peer.has_waiting_client() &&
@@ -113,17 +113,23 @@ bool may_wait(const Core& core, const Leader& leader, const Progress& peer) {
   return reached(core, leader, last, gets_it) == last ? core.log.committed() : last;
 }
 
-// Returns whether the peer needs an append with entries up to `last`. A probe is sent even if there
-// are no new entries.
-bool wants_append(const Core& core, const Progress& peer, Index last) {
-  return (peer.next() <= last || peer.pace() == ProgressState::kProbe) &&
+// Returns whether the peer needs an append. A probe is sent even if there are no new entries.
+bool wants_append(const Core& core, const Progress& peer) {
+  return (peer.next() <= core.log.last().index || peer.pace() == ProgressState::kProbe) &&
          peer.may_append(window(core));
 }
 
 // Sends the next entries or a snapshot to the peer, and returns true. Returns false if neither is
 // available yet, or if it has sent an append without entries. Such an append does not replace a
 // heartbeat, because the peer may answer it only after a write to its disk.
-bool append_once(Core& core, Leader& leader, Progress& peer, Index last, Output& output) {
+bool append_once(Core& core, Leader& leader, Progress& peer, Output& output) {
+  Index last = core.log.last().index;
+  if (core.is_witness(peer.id())) [[unlikely]] {
+    last = last_for_witness(core, leader, peer);
+    if (peer.next() > last && peer.pace() == ProgressState::kReplicate) {
+      return false;
+    }
+  }
   const Index before = peer.next().previous();
   const std::optional<Term> term = core.log.term_at(before);
   if (!term) {
@@ -248,9 +254,7 @@ void replicate(Core& core, Leader& leader, Output& output) {
     }
     bool sent = false;
     if (!may_wait(core, leader, peer)) {
-      const Index last =
-          core.is_witness(peer.id()) ? last_for_witness(core, leader, peer) : core.log.last().index;
-      while (wants_append(core, peer, last) && append_once(core, leader, peer, last, output)) {
+      while (wants_append(core, peer) && append_once(core, leader, peer, output)) {
         sent = true;
       }
     }

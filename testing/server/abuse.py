@@ -153,6 +153,7 @@ class Attacker:
         for count in itertools.count():
             with contextlib.suppress(OSError), self.connect() as to:
                 to.sendall(b"\x16\3\1" + os.urandom(2000))
+                to.shutdown(socket.SHUT_WR)  # otherwise, the server could wait for the rest of a record
                 to.recv(100)
             if count == 300:
                 self.effective.set()
