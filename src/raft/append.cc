@@ -11,7 +11,7 @@ namespace {
 
 // Returns true while the record of a received snapshot is being written. No entries can be appended
 // then, because the snapshot will replace the log.
-bool must_wait(const Core& core) { return core.installing.has_value(); }
+bool must_wait(const Core& core) { return core.installing != nullptr; }
 
 void reject(const MessageContext& context, const Append& request) {
   const Log& log = context.core.log;

@@ -96,13 +96,14 @@ void on_install_snapshot(const MessageContext& context, const InstallSnapshot& r
     return;
   }
   // The log in memory is replaced when the record of the snapshot is durable.
-  core.installing = Installing{request, context.message.from, context.message.term};
+  core.installing =
+      std::make_shared<Installing>(Installing{request, context.message.from, context.message.term});
   core.persistence.install(request.snapshot);
 }
 
 void install_persisted(Core& core, Output& output) {
-  QUORATE_ASSERT(core.installing.has_value());
-  const Installing installed = *std::exchange(core.installing, std::nullopt);
+  QUORATE_ASSERT(core.installing != nullptr);
+  const Installing installed = *std::exchange(core.installing, nullptr);
   const InstallSnapshot& request = installed.request;
   core.snapshot = request.snapshot;
   core.log.reset(request.snapshot.last);
