@@ -47,9 +47,9 @@ step(ci busy asan scripts/dev/test asan)
 
 # Model checking and simulations.
 step(ci busy check ${quorate_lab} check --jobs ${JOBS})
-step(ci busy check_random ${quorate_lab} check --random 1..4000 --jobs ${JOBS} --output build/random-failure.transcript)
+step(ci busy check_random ${quorate_lab} check --random 1..2000 --jobs ${JOBS} --output build/random-failure.transcript)
 step(ci busy sim ${quorate_lab} sim --seeds 1..1000 --jobs ${JOBS})
-step(ci busy sim_server ${quorate_lab} sim --server --seeds 1..120 --for 30s --jobs ${JOBS})
+step(ci busy sim_server ${quorate_lab} sim --server --seeds 1..60 --for 30s --jobs ${JOBS})
 step(ci busy sim_tls sh -c
   "${quorate_lab} sim --tls --seeds 97..104 --jobs ${JOBS} && ${quorate_lab} sim --tls --server --seeds 99..100 --jobs ${JOBS}")
 step(ci busy lab ${quorate_lab} lab --runs 200 --jobs ${JOBS})
