@@ -80,17 +80,16 @@ bool is_ahead(const Progress& one, const Progress& other) {
 // If a peer that is ahead stops answering, this peer soon has more entries than that one, and is
 // not delayed any more. A peer that needs entries from the leader's disk is catching up, and is not
 // delayed either. If the leader's own disk is slow, one more peer must take the leader's place in
-// the majority.
+// the majority. A group with a witness delays no peer, because the witness already comes last.
 bool majority_without(const Core& core, const Leader& leader, const Progress& peer) {
   const Index last = core.log.last().index;
   const bool slow = core.persistence.oldest() <= core.now - core.options.batch_delay;
   const auto gets_it = [&](const Progress& other) {
-    const bool is_first = other.pace() == ProgressState::kReplicate && is_ahead(other, peer);
-    return is_first && !core.is_witness(other.id()) ? last : Index{};
+    return other.pace() == ProgressState::kReplicate && is_ahead(other, peer) ? last : Index{};
   };
   return peer.votes() && peer.pace() == ProgressState::kReplicate && peer.next() <= last &&
          peer.next() >= core.log.window_first() && !peer.has_waiting_client() &&
-         reached(core, leader, slow ? Index{} : last, gets_it) == last;
+         core.witnesses.empty() && reached(core, leader, slow ? Index{} : last, gets_it) == last;
 }
 
 bool may_wait(const Core& core, const Leader& leader, const Progress& peer) {
@@ -98,38 +97,34 @@ bool may_wait(const Core& core, const Leader& leader, const Progress& peer) {
          (should_wait_for_more(core, leader, peer) || majority_without(core, leader, peer));
 }
 
-// Returns the last entry that a witness may receive. A witness never leads, and refuses candidates
+// Returns the last entry that a peer may receive. A witness never leads, and refuses candidates
 // that lack one of its entries. If it were ahead of the other followers, the group could not
 // replace the leader. So it receives only committed entries, as long as the other voters form a
 // majority. A voter does not count if it is silent, or is still catching up with the witness.
-[[gnu::noinline]] Index last_for_witness(const Core& core, const Leader& leader,
-                                         const Progress& witness) {
+[[gnu::cold, gnu::noinline]] Index last_for(const Core& core, const Leader& leader,
+                                            const Progress& peer) {
   const Index last = core.log.last().index;
+  if (!core.is_witness(peer.id())) {
+    return last;
+  }
   const auto gets_it = [&](const Progress& other) {
-    const bool keeps_up =
-        other.pace() == ProgressState::kReplicate && other.next() > witness.match();
+    const bool keeps_up = other.pace() == ProgressState::kReplicate && other.next() > peer.match();
     return keeps_up && !core.is_witness(other.id()) ? last : Index{};
   };
   return reached(core, leader, last, gets_it) == last ? core.log.committed() : last;
 }
 
-// Returns whether the peer needs an append. A probe is sent even if there are no new entries.
-bool wants_append(const Core& core, const Progress& peer) {
-  return (peer.next() <= core.log.last().index || peer.pace() == ProgressState::kProbe) &&
+// Returns whether the peer needs an append with entries up to `last`. A probe is sent even if there
+// are no new entries.
+bool wants_append(const Core& core, const Progress& peer, Index last) {
+  return (peer.next() <= last || peer.pace() == ProgressState::kProbe) &&
          peer.may_append(window(core));
 }
 
 // Sends the next entries or a snapshot to the peer, and returns true. Returns false if neither is
 // available yet, or if it has sent an append without entries. Such an append does not replace a
 // heartbeat, because the peer may answer it only after a write to its disk.
-bool append_once(Core& core, Leader& leader, Progress& peer, Output& output) {
-  Index last = core.log.last().index;
-  if (core.is_witness(peer.id())) [[unlikely]] {
-    last = last_for_witness(core, leader, peer);
-    if (peer.next() > last && peer.pace() == ProgressState::kReplicate) {
-      return false;
-    }
-  }
+bool append_once(Core& core, Leader& leader, Progress& peer, Index last, Output& output) {
   const Index before = peer.next().previous();
   const std::optional<Term> term = core.log.term_at(before);
   if (!term) {
@@ -239,8 +234,9 @@ void send_heartbeat(Core& core, const Leader& leader, Progress& peer, Output& ou
 }
 
 // Sends all appends and heartbeats that are due. Appends also contain the round and the commit
-// index. So if an append was sent, these need no additional heartbeat.
-void replicate(Core& core, Leader& leader, Output& output) {
+// index. So if an append was sent, these need no additional heartbeat. `flatten` saves 2 % of the
+// instructions for a proposal.
+[[gnu::flatten]] void replicate(Core& core, Leader& leader, Output& output) {
   if (leader.asleep) {
     return;
   }
@@ -254,7 +250,9 @@ void replicate(Core& core, Leader& leader, Output& output) {
     }
     bool sent = false;
     if (!may_wait(core, leader, peer)) {
-      while (wants_append(core, peer) && append_once(core, leader, peer, output)) {
+      const Index last =
+          core.witnesses.empty() ? core.log.last().index : last_for(core, leader, peer);
+      while (wants_append(core, peer, last) && append_once(core, leader, peer, last, output)) {
         sent = true;
       }
     }
