@@ -11,6 +11,9 @@
 // outcome. After `refused` or `failed`, the client can safely send the request again.
 #include <quorate/typed.h>
 
+// Asio 1.22 does not detect the coroutines of clang.
+#define ASIO_HAS_CO_AWAIT 1
+#define ASIO_HAS_STD_COROUTINE 1
 #include <asio.hpp>
 #include <iostream>
 
