@@ -10,7 +10,7 @@
 // witness. In version 1, each member has one address. Version 2 adds a list of further addresses,
 // and is written only if a member has several addresses. Version 3 also has the positions of the
 // skipped commands, and is written only if there are any. Version 4 adds the priority and the data
-// of each member, and is written only if a member has one of them.
+// of each member, and is written only if a member has a priority or data.
 #pragma once
 
 #include <string>

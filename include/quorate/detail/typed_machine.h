@@ -102,19 +102,19 @@ class QUORATE_API TypedMachineBase : public MemoryMachine {
 
 // ---- The functions apply() of a state machine
 
-// Whether apply() takes the timers or the time as its second argument. A query gets only the time.
+// True if apply() takes the timers or the time as its second argument. A query gets only the time.
 template <class Machine, class Command>
 concept TakesTime =
     requires(Machine& machine, Command command,
              std::conditional_t<std::is_const_v<Machine>, Timestamp, Timers<Machine>&> time) {
       machine.apply(std::move(command), time);
     };
-// Whether the state machine has an apply() for the command.
+// True if the state machine has an apply() for the command.
 template <class Machine, class Command>
 concept HasApply = TakesTime<Machine, Command> || requires(Machine& machine, Command command) {
   machine.apply(std::move(command));
 };
-// Whether the command only reads the state.
+// True if the command only reads the state.
 template <class Machine, class Command>
 concept IsQuery = HasApply<const Machine, Command>;
 

@@ -341,7 +341,7 @@ Result<Credentials::Context> Credentials::create_context(const std::string& cert
   if (!used) {
     return used.error();
   }
-  // As in Go, an intermediate CA can be trusted without its root CA.
+  // Like etcd, accepts a chain that ends at a trusted intermediate CA instead of a root CA.
   X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(made), X509_V_FLAG_PARTIAL_CHAIN);
   if (options_.trusted_ca.empty()) {
     SSL_CTX_set_default_verify_paths(made);

@@ -23,7 +23,7 @@ struct HttpOptions {
   std::size_t max_connection_memory = std::size_t{1} << 30U;
   // The number of TLS handshakes that one IP address may begin per second.
   std::uint64_t handshakes_a_second = 500;
-  // Whether a client must leave time for the other clients (fair_shares.h).
+  // If true, the server limits the time that each client may use (fair_shares.h).
   bool fair_shares = true;
   // Time within which a request head must be complete. For the first head, this time starts with
   // the connection. For later heads, it starts with their first byte.
