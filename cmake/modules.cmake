@@ -174,6 +174,18 @@ function(quorate_binary name folder)
   endforeach()
 endfunction()
 
+# quorate_embed(<folder> <name> <file>)
+# Adds a file of web/dist to the library of a folder. The folder's code declares it as
+# `namespace quorate::web { std::string_view <name>(); }`.
+function(quorate_embed folder name file)
+  quorate_name_of("${folder}" module)
+  set(path "${PROJECT_SOURCE_DIR}/web/dist/${file}")
+  set(source "${PROJECT_BINARY_DIR}/embedded/${name}.cc")
+  configure_file("${PROJECT_SOURCE_DIR}/cmake/embedded.cc.in" "${source}" @ONLY)
+  set_source_files_properties("${source}" PROPERTIES OBJECT_DEPENDS "${path}" SKIP_UNITY_BUILD_INCLUSION ON)
+  target_sources(quorate_${module} PRIVATE "${source}")
+endfunction()
+
 # Adds the program repair_model. Only the nightly tests build and run it.
 function(quorate_repair_model)
   add_executable(repair_model EXCLUDE_FROM_ALL "${PROJECT_SOURCE_DIR}/testing/repair_model.cc")
