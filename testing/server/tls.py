@@ -225,9 +225,9 @@ def check_unix_sockets(trial, setup):
 
 def check_host_whitelist(trial, setup):
     port, = free_ports(1)
-    with setup.running("--host-whitelist=good.example", f"--listen-metrics-urls=https://127.0.0.1:{port}",
+    with setup.running("--host-whitelist=good.example,::1", f"--listen-metrics-urls=https://127.0.0.1:{port}",
                        *setup.own.flags(), tls=()) as member:
-        for host, status in (("good.example", 200), ("good.example:2379", 200), ("bad.example", 421)):
+        for host, status in (("good.example", 200), ("good.example:2379", 200), ("[::1]", 200), ("bad.example", 421)):
             for path, body in (("/version", None), ("/v3/maintenance/status", "{}")):
                 trial.check(f"--host-whitelist answers {path} at {host} with {status}",
                             fetch(member.client, None, path, body, {"Host": host})[0] == status)
@@ -481,7 +481,7 @@ def main():
             members[0].end(9)
             others = Client(server, members[1], certificates)
             trial.check("writes continue without one member", until(lambda: "OK" in others.etcdctl("put", "b", "2")))
-            members[0].start()
+            trial.check("the member starts again", until(members[0].start()))
             old = folder / "old"
             shutil.copytree(certificates, old)
             check_new_ca(trial, server, members, certificates, folder / "new-certs")

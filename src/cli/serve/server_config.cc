@@ -350,7 +350,8 @@ Result<std::shared_ptr<const tls::Credentials>> load_credentials(tls::TlsOptions
   }
   options.requires_client_certificate = restricts;  // as in etcd, a trusted CA is enough
   auto loaded = tls::Credentials::load(std::move(options));
-  return loaded ? loaded : invalid(certificate + ": " + loaded.error().message);
+  return loaded ? loaded
+                : invalid(std::string{"TLS for "} + url_flag + ": " + loaded.error().message);
 }
 
 // Checks that a trusted CA has signed this member's own certificates. All members trust the same
@@ -375,6 +376,7 @@ Result<void> check_peer_ca(const tls::TlsOptions& peer) {
 // the group does not contain the schemes of URLs. While a cluster changes to TLS, its members
 // accept connections with and without TLS.
 Result<void> load_certificates(const ServeOptions& options, ServerConfig& config) {
+  config.certificate_files = describe_certificate_files(options);
   const auto is_tls = [](const std::string& url) { return url.starts_with(kTls); };
   const Urls& listens = options.listen_peer_urls;
   const bool peers_use_tls = std::ranges::any_of(listens, is_tls);
@@ -432,6 +434,11 @@ Result<void> load_certificates(const ServeOptions& options, ServerConfig& config
   auto keys = server::JsonWebTokens::load(options.signed_tokens);
   if (!keys) {
     return invalid("--auth-token: " + keys.error().message);
+  }
+  const std::string& key_file = options.signed_tokens.private_key;
+  if (auto is_private = key_file.empty() ? Result<void>{} : tls::check_key_permissions(key_file);
+      !is_private) {
+    return invalid("--auth-token: " + is_private.error().message);
   }
   config.signed_tokens = std::move(keys.value());
   return {};

@@ -78,18 +78,6 @@ Result<void> check_ca_dates(const std::string& path) {
   return check_dates(path);  // describes the problem of the first certificate
 }
 
-Result<void> check_key_permissions(const std::string& path) {
-  struct stat status{};
-  if (::stat(path.c_str(), &status) != 0) {
-    return Error{ErrorCode::kIo,
-                 "cannot read " + path + ": " + std::generic_category().message(errno)};
-  }
-  return (status.st_mode & S_IRWXO) == 0
-             ? Result<void>{}
-             : invalid("every user of this machine can access the private key " + path +
-                       "; run `chmod o= " + path + "`");
-}
-
 // Returns OpenSSL's names of the cipher suites, separated by colons. TLS 1.3 has its own suites.
 Result<std::string> cipher_list(const std::vector<std::string>& suites, bool for_tls13) {
   std::string list;
@@ -256,6 +244,18 @@ Result<void> check_dates(const X509* certificate) {
              : Result<void>{};
 }
 
+Result<void> check_key_permissions(const std::string& path) {
+  struct stat status{};
+  if (::stat(path.c_str(), &status) != 0) {
+    return Error{ErrorCode::kIo,
+                 "cannot read " + path + ": " + std::generic_category().message(errno)};
+  }
+  return (status.st_mode & S_IRWXO) == 0
+             ? Result<void>{}
+             : invalid("every user of this machine can access the private key " + path +
+                       "; run `chmod o= " + path + "`");
+}
+
 bool has_host(X509* certificate, const std::string& host) {
   return X509_check_host(certificate, host.c_str(), host.size(),
                          X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, nullptr) == 1 ||
@@ -306,6 +306,10 @@ Result<Credentials::Context> Credentials::create_context(const std::string& cert
   SSL_CTX_set_max_proto_version(made, options_.highest_version);
   SSL_CTX_set_options(made, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
   SSL_CTX_set_mode(made, SSL_MODE_RELEASE_BUFFERS);
+  // Like etcd, sends only the certificates in the certificate file. By default, OpenSSL verifies
+  // its own certificate in each handshake to find the CA, and the other side must then parse the
+  // CA.
+  SSL_CTX_set_mode(made, SSL_MODE_NO_AUTO_CHAIN);
   SSL_CTX_set_num_tickets(made, options_.resumes_sessions ? 1 : 0);
   // Without this id, OpenSSL rejects resumed sessions of clients that have a certificate.
   static constexpr std::array<unsigned char, 7> kSessions{'q', 'u', 'o', 'r', 'a', 't', 'e'};

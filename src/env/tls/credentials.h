@@ -96,6 +96,8 @@ std::string describe(const X509* certificate);
 // Checks whether the certificate is valid now. The error also helps if the clock of this machine is
 // wrong.
 Result<void> check_dates(const X509* certificate);
+// Returns an error if every user of this machine can access the file of a private key.
+Result<void> check_key_permissions(const std::string& path);
 // Returns whether the certificate is valid for this host name or IP address.
 bool has_host(X509* certificate, const std::string& host);
 

@@ -103,6 +103,10 @@ bool HttpRouter::permits_host(const Headers& request) const {
   }
   const std::string_view name =
       request.find("host") ? request.get("host") : request.get(":authority");
+  const bool is_ipv6_without_port = name.starts_with('[') && name.ends_with(']');
+  if (is_ipv6_without_port) {
+    return permits(name.substr(1, name.size() - 2));
+  }
   const auto with_port = env::Address::parse(name);
   return permits(with_port ? std::string_view{with_port.value().host} : name);
 }
