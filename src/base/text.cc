@@ -44,19 +44,21 @@ std::optional<std::string> bytes_of_hex(std::string_view hex) {
 }
 
 std::string json_quoted(std::string_view text) {
+  const auto needs_escape = [](char c) {
+    return c == '"' || c == '\\' || static_cast<unsigned char>(c) < 0x20;
+  };
   std::string out = "\"";
-  for (const char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (c == '"' || c == '\\') {
-      out += '\\';
-      out += c;
-    } else if (byte < 0x20) {
-      out += "\\u00" + hex_of_bytes({&c, 1});
-    } else {
-      out += c;
+  while (true) {
+    const auto plain =
+        static_cast<std::size_t>(std::ranges::find_if(text, needs_escape) - text.begin());
+    out += text.substr(0, plain);
+    if (plain == text.size()) {
+      return std::move(out) + '"';
     }
+    const char c = text[plain];
+    out += c == '"' ? "\\\"" : c == '\\' ? "\\\\" : "\\u00" + hex_of_bytes({&c, 1});
+    text.remove_prefix(plain + 1);
   }
-  return out + "\"";
 }
 
 namespace {

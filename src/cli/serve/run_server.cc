@@ -160,17 +160,6 @@ Result<std::unique_ptr<ServeLog>> open_audit_log(const ServeOptions& options) {
   return opened ? std::move(opened) : invalid("--audit-log: " + opened.error().message);
 }
 
-std::function<void(const server::AuditRecord&)> audit_writer(const ServeLog& to) {
-  return [&to](const server::AuditRecord& record) {
-    to.write(Severity::kInfo, "audit",
-             {{"method", record.method},
-              {"user", record.user},
-              {"remote-addr", record.peer},
-              {"request", record.request},
-              {"result", record.result}});
-  };
-}
-
 void warn_of_plain_text(const ServeLog& log, const ServerConfig& config) {
   if (config.peers_permit_plain_text ||
       std::ranges::any_of(config.listen_clients, &ListenUrl::permits_plain_text)) {
@@ -223,7 +212,7 @@ int serve(ServeOptions options, ServeLog& log) {
     removed.store(true);
     ::kill(::getpid(), SIGTERM);
   };
-  callbacks.audit = audit_writer(audit_log.value() ? *audit_log.value() : log);
+  callbacks.audit_log = audit_log.value() ? audit_log.value().get() : &log;
   callbacks.should_stop = [] {
     sigset_t waiting;
     ::sigpending(&waiting);

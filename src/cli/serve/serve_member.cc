@@ -79,7 +79,7 @@ ServeMember::ServeMember(env::Env& env, const ServeLog& log, const ServeOptions&
       options_(options),
       config_(config),
       callbacks_(std::move(callbacks)),
-      certificate_files_(describe_certificate_files(options)),
+      certificate_files_(config.certificate_files),
       loop_(env, "services"),
       client_handshakes_(env, "client-tls"),
       peer_handshakes_(env, "peer-tls"),
@@ -94,6 +94,7 @@ ServeMember::~ServeMember() {
   ending_.request_stop();  // a store that waits for room on its disk gives up
   services_->end();
   loop_.end();
+  write_audit_lines();
 }
 
 void ServeMember::make_backend() {
@@ -120,7 +121,9 @@ void ServeMember::make_services() {
   server::Services::ServicesSettings served = service_settings_of(options_);
   served.peers_use_tls = config_.peer_tls != nullptr;
   served.strict_reconfig_check = options_.strict_reconfig_check;
-  served.audit = {options_.audit_keys, callbacks_.audit};
+  if (callbacks_.audit_log != nullptr) {
+    served.audit = {options_.audit_keys, [this](const auto& record) { audit(record); }};
+  }
   served.signed_tokens = config_.signed_tokens;
   served.inspection.differs = [this](NodeId other) {
     log_.write(Severity::kError,
@@ -140,6 +143,26 @@ void ServeMember::log_event(const NodeEvent& event) {
     failed_ = true;
   }
   log_.write(severity_of(event.kind), server::with_hexadecimal_ids(event.text));
+}
+
+// Collects the records of one turn of the event loop, so that they need only one system call.
+void ServeMember::audit(const server::AuditRecord& record) {
+  if (audit_lines_.empty()) {
+    loop_.post([this] { write_audit_lines(); });
+  }
+  callbacks_.audit_log->format(audit_lines_, Severity::kInfo, "audit",
+                               {{"method", record.method},
+                                {"user", record.user},
+                                {"remote-addr", record.peer},
+                                {"request", record.request},
+                                {"result", record.result}});
+}
+
+void ServeMember::write_audit_lines() {
+  if (!audit_lines_.empty()) {
+    callbacks_.audit_log->write_lines(audit_lines_);
+    audit_lines_.clear();
+  }
 }
 
 void ServeMember::log_slow_request(const server::SlowOperation& slow) {
@@ -222,10 +245,10 @@ void ServeMember::reload_certificates() {
     if (peer_tls_) {
       peer_tls_->replace(peer);
     }
+    if (client_tls_ || peer_tls_) {
+      log_.write(Severity::kInfo, "reloaded the certificates");
+    }
   });
-  if (client_tls_ || peer_tls_) {
-    log_.write(Severity::kInfo, "reloaded the certificates");
-  }
 }
 
 RuntimeOptions ServeMember::runtime_options() {

@@ -50,9 +50,9 @@ class ServeMember {
  public:
   // Any thread may call these functions.
   struct Callbacks {
-    std::function<void()> serving;  // this member serves clients, and has published its name
-    std::function<void()> removed;  // this member was removed from its cluster
-    std::function<void(const server::AuditRecord&)> audit;  // writes to the audit log
+    std::function<void()> serving;        // this member serves clients, and has published its name
+    std::function<void()> removed;        // this member was removed from its cluster
+    const ServeLog* audit_log = nullptr;  // null: nothing is audited
     // Returns whether the process should end. Called repeatedly during a long start.
     std::function<bool()> should_stop = [] { return false; };
   };
@@ -97,6 +97,8 @@ class ServeMember {
   void make_backend();
   void make_services();
   void log_event(const NodeEvent& event);
+  void audit(const server::AuditRecord& record);
+  void write_audit_lines();
   void log_slow_request(const server::SlowOperation& slow);
   void transfer_leadership();
   Outcome create_or_join_group();
@@ -133,6 +135,7 @@ class ServeMember {
   LogLimit slow_requests_;
   LogLimit tls_events_;
   std::string certificate_files_;  // used only by run_periodic_checks()
+  std::string audit_lines_;        // not written yet; used only by the event loop
   // Each of the following members uses those above it, so they must be destroyed in reverse order.
   env::Executor loop_;  // event loop of the services
   // These execute the handshakes of TLS. There are two, so that clients cannot delay members.

@@ -17,16 +17,19 @@ namespace {
 constexpr std::array<const char*, 4> kNames{"debug", "info", "warn", "error"};
 constexpr std::array<std::string_view, 3> kFatal{"dpanic", "panic", "fatal"};
 
-// Returns the current time, such as 2026-11-21T21:37:54.123Z.
-std::string now_as_text() {
+// Appends the current time, such as 2026-11-21T21:37:54.123Z.
+void append_time(std::string& line) {
+  thread_local std::time_t second = 0;
+  thread_local std::array<char, 32> text_of_second{};
   timespec now{};
   ::clock_gettime(CLOCK_REALTIME, &now);
-  std::tm parts{};
-  ::gmtime_r(&now.tv_sec, &parts);
-  std::array<char, 32> text{};
-  const std::size_t size = std::strftime(text.data(), text.size(), "%FT%T", &parts);
+  if (std::exchange(second, now.tv_sec) != now.tv_sec) {
+    std::tm parts{};
+    ::gmtime_r(&now.tv_sec, &parts);
+    std::strftime(text_of_second.data(), text_of_second.size(), "%FT%T.", &parts);
+  }
   const std::string thousandths = std::to_string(1000 + now.tv_nsec / 1'000'000);
-  return std::string{text.data(), size} + "." + thousandths.substr(1) + "Z";
+  line.append(text_of_second.data()).append(thousandths, 1).append("Z");
 }
 
 }  // namespace
@@ -76,29 +79,38 @@ ServeLog::~ServeLog() {
   }
 }
 
-// Writes each line with one system call, so that lines of several threads and processes do not mix.
 void ServeLog::write(Severity severity, std::string_view text,
                      std::initializer_list<Field> fields) const {
-  if (severity < least_.load(std::memory_order_relaxed)) {
-    return;
+  if (severity >= least_.load(std::memory_order_relaxed)) {
+    std::string line;
+    format(line, severity, text, fields);
+    write_lines(line);
   }
-  std::string line;
+}
+
+void ServeLog::format(std::string& lines, Severity severity, std::string_view text,
+                      std::initializer_list<Field> fields) const {
   if (as_json_) {
-    line = R"({"level":")" + std::string{name_of(severity)} + R"(","ts":")" + now_as_text() +
-           R"(","msg":)" + json_quoted(text);
+    lines.append(R"({"level":")").append(name_of(severity)).append(R"(","ts":")");
+    append_time(lines);
+    lines.append(R"(","msg":)").append(json_quoted(text));
     for (const auto& [name, value] : fields) {
-      line += "," + json_quoted(name) + ":" + json_quoted(value);
+      lines.append(",\"").append(name).append("\":").append(json_quoted(value));
     }
-    line += "}\n";
+    lines += "}\n";
   } else {
-    line = now_as_text() + " " + name_of(severity) + " " + std::string{text};
+    append_time(lines);
+    lines.append(" ").append(name_of(severity)).append(" ").append(text);
     for (const auto& [name, value] : fields) {
-      line += " " + std::string{name} + "=" + value;
+      lines.append(" ").append(name).append("=").append(value);
     }
-    line += "\n";
+    lines += '\n';
   }
+}
+
+void ServeLog::write_lines(std::string_view lines) const {
   for (const int output : outputs_) {
-    [[maybe_unused]] const ssize_t written = ::write(output, line.data(), line.size());
+    [[maybe_unused]] const ssize_t written = ::write(output, lines.data(), lines.size());
   }
 }
 

@@ -1,6 +1,7 @@
 #include "server/auth/audit_log.h"
 
 #include <google/protobuf/message.h>
+#include <google/protobuf/text_format.h>
 
 #include <algorithm>
 #include <array>
@@ -8,6 +9,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/assert.h"
 #include "server/grpc/status.h"
 
 namespace quorate::server {
@@ -18,6 +20,8 @@ using google::protobuf::DescriptorPool;
 using google::protobuf::FieldDescriptor;
 using google::protobuf::Message;
 using google::protobuf::MessageFactory;
+using google::protobuf::Reflection;
+using google::protobuf::TextFormat;
 
 // Names of fields that can contain secrets or much data.
 constexpr std::array<std::string_view, 5> kHidden{"password", "hashedPassword", "token", "value",
@@ -44,148 +48,176 @@ bool accesses_keys(std::string_view path) {
 // Returns whether the method deletes keys that its request does not name.
 bool revokes_lease(std::string_view path) { return path.ends_with("/LeaseRevoke"); }
 
-// Decodes the request of a method, such as `/etcdserverpb.Auth/UserAdd`. Returns null if the method
-// or the request is invalid.
-std::unique_ptr<Message> decode_request(std::string path, std::string_view bytes) {
+// Returns an empty request of a method, such as `/etcdserverpb.Auth/UserAdd`.
+std::unique_ptr<Message> new_request(std::string path) {
   path.erase(0, 1);
   std::ranges::replace(path, '/', '.');
   const auto* method = DescriptorPool::generated_pool()->FindMethodByName(path);
-  if (method == nullptr) {
-    return nullptr;
-  }
-  const Message* type = MessageFactory::generated_factory()->GetPrototype(method->input_type());
-  std::unique_ptr<Message> request{type->New()};
-  const bool is_valid = request->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
-  return is_valid ? std::move(request) : nullptr;
+  QUORATE_ASSERT(method != nullptr);
+  return std::unique_ptr<Message>{
+      MessageFactory::generated_factory()->GetPrototype(method->input_type())->New()};
 }
 
-// Calls `visit` with this message and all messages in it.
-template <class Visit>
-void for_each_message(Message& message, const Visit& visit) {
-  visit(message);
-  const auto* reflection = message.GetReflection();
+// Returns how many values the field has in this message.
+int count_values(const Message& message, const FieldDescriptor& field) {
+  const Reflection& reflection = *message.GetReflection();
+  return field.is_repeated() ? reflection.FieldSize(message, &field)
+                             : static_cast<int>(reflection.HasField(message, &field));
+}
+
+const Message& inner_message(const Message& message, const FieldDescriptor& field, int index) {
+  const Reflection& reflection = *message.GetReflection();
+  return field.is_repeated() ? reflection.GetRepeatedMessage(message, &field, index)
+                             : reflection.GetMessage(message, &field);
+}
+
+bool is_plain_character(char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; }
+
+// Appends the fields of a message in protobuf's text format, each followed by a space. Omits the
+// fields in kHidden.
+void append_fields(std::string& text, const Message& message) {
   std::vector<const FieldDescriptor*> fields;
-  reflection->ListFields(message, &fields);
-  for (const FieldDescriptor* field : fields) {
-    if (field->cpp_type() != FieldDescriptor::CPPTYPE_MESSAGE) {
+  message.GetReflection()->ListFields(message, &fields);
+  std::string value;
+  for (const FieldDescriptor* const each : fields) {
+    const FieldDescriptor& field = *each;
+    if (std::ranges::find(kHidden, field.name()) != kHidden.end()) {
       continue;
     }
-    if (!field->is_repeated()) {
-      for_each_message(*reflection->MutableMessage(&message, field), visit);
-      continue;
-    }
-    for (int i = 0; i < reflection->FieldSize(message, field); ++i) {
-      for_each_message(*reflection->MutableRepeatedMessage(&message, field, i), visit);
-    }
-  }
-}
-
-void remove_secrets(Message& request) {
-  for_each_message(request, [](Message& message) {
-    for (const std::string_view name : kHidden) {
-      if (const auto* field = message.GetDescriptor()->FindFieldByName(std::string{name})) {
-        message.GetReflection()->ClearField(&message, field);
+    // Most fields are plain keys, for which protobuf's printer would be slow.
+    if (field.cpp_type() == FieldDescriptor::CPPTYPE_STRING && !field.is_repeated()) {
+      const std::string& bytes =
+          message.GetReflection()->GetStringReference(message, &field, &value);
+      if (std::ranges::all_of(bytes, is_plain_character)) {
+        text.append(field.name()).append(": \"").append(bytes).append("\" ");
+        continue;
       }
     }
-  });
+    for (int i = 0; i < count_values(message, field); ++i) {
+      text += field.name();
+      if (field.cpp_type() == FieldDescriptor::CPPTYPE_MESSAGE) {
+        text += " { ";
+        append_fields(text, inner_message(message, field, i));
+        text += "} ";
+      } else {
+        static const TextFormat::Printer kPrinter;
+        kPrinter.PrintFieldValueToString(message, &field, field.is_repeated() ? i : -1, &value);
+        text.append(": ").append(value).append(" ");
+      }
+    }
+  }
 }
 
-std::string text_in(const Message& message, const char* name) {
-  const FieldDescriptor* field = message.GetDescriptor()->FindFieldByName(name);
-  return field != nullptr && field->cpp_type() == FieldDescriptor::CPPTYPE_STRING
-             ? message.GetReflection()->GetString(message, field)
-             : std::string{};
+std::string describe(const Message& request) {
+  std::string text;
+  append_fields(text, request);
+  if (text.empty()) {
+    return "{}";
+  }
+  text.pop_back();
+  return text;
+}
+
+// Returns whether the range from `key` to `end` contains a key with this prefix.
+bool overlaps(std::string_view key, std::string_view end, std::string_view prefix) {
+  // A watch without a key, but with an end, begins at the first key.
+  return (!key.empty() && key.starts_with(prefix)) ||
+         (!end.empty() && key <= prefix && (end > prefix || end == std::string_view{"\0", 1}));
+}
+
+// Returns whether a range in the message, or in a message within it, contains a key with one of the
+// prefixes.
+bool has_audited_key(const Message& message, const std::vector<std::string>& prefixes) {
+  const Descriptor& type = *message.GetDescriptor();
+  std::string name;
+  std::string_view key;
+  std::string_view end;
+  std::string unused;  // protobuf needs this buffer only for strings of type Cord
+  for (int number = 0; number < type.field_count(); ++number) {
+    const FieldDescriptor& field = *type.field(number);
+    const std::string_view field_name = field.name();
+    if (field.cpp_type() == FieldDescriptor::CPPTYPE_MESSAGE) {
+      for (int i = count_values(message, field) - 1; i >= 0; --i) {
+        if (has_audited_key(inner_message(message, field, i), prefixes)) {
+          return true;
+        }
+      }
+    } else if (field_name == "key" || field_name == "range_end") {
+      (field_name == "key" ? key : end) =
+          message.GetReflection()->GetStringReference(message, &field, &unused);
+    } else if (field_name == "name") {
+      name = message.GetReflection()->GetString(message, &field);
+    }
+  }
+  if (!name.empty()) {  // the keys of a lock or an election begin with its name and a slash
+    key = name += '/';
+  }
+  return std::ranges::any_of(prefixes,
+                             [&](const std::string& prefix) { return overlaps(key, end, prefix); });
 }
 
 }  // namespace
+
+struct AuditLog::ObservedMethod {
+  std::shared_ptr<Message> request;  // all calls parse their requests into this message
+  bool records_all = false;          // false: only requests for audited keys are recorded
+};
 
 // Observes one call, and writes a record when the call ends. If the client sends a stream, writes a
 // record for each of its messages instead.
 class AuditLog::RecordedCall final : public rpc::Handler {
  public:
-  RecordedCall(AuditLog& log, const rpc::Method& method, rpc::Call& call)
-      : log_(log), path_(method.path), is_stream_(method.client_streams), call_(call) {
-    const std::size_t service = path_.find('.') + 1;
-    record_->method = path_.substr(service);
-    record_->peer = call.peer();
-    if (!is_stream_) {
-      call.on_end([&log, record = record_](rpc::Code code) {
-        if (!record->request.empty()) {
-          record->result = rpc::name_of(code);
-          log.settings_.write(*record);
-        }
-      });
-    }
-    inner_ = method.begin(call);
-  }
+  RecordedCall(AuditLog& log, const rpc::Method& method, const ObservedMethod& observed,
+               rpc::Call& call)
+      : log_(log), method_(method), observed_(observed), call_(call), inner_(method.begin(call)) {}
 
   void on_message(std::string_view bytes) override {
-    describe(bytes);
-    if (is_stream_ && !record_->request.empty()) {
-      record_->result = rpc::name_of(rpc::Code::kOk);
-      log_.settings_.write(*record_);
+    Message& request = *observed_.request;
+    if (request.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())) &&
+        (observed_.records_all || has_audited_key(request, log_.settings_.key_prefixes))) {
+      record(request);
     }
     inner_->on_message(bytes);
   }
   void on_half_close() override { inner_->on_half_close(); }
 
  private:
-  void describe(std::string_view bytes) {
-    record_->request.clear();
-    const std::unique_ptr<Message> request = decode_request(path_, bytes);
-    const bool is_recorded = request != nullptr && (is_command(path_) || revokes_lease(path_) ||
-                                                    log_.has_audited_key(*request));
-    if (!is_recorded) {
-      return;
-    }
-    record_->user = log_.tokens_.identify(call_.metadata()).user;
-    remove_secrets(*request);
-    record_->request = request->ShortDebugString();
-    if (record_->request.empty()) {
-      record_->request = "{}";
-    }
+  void record(const Message& request) {
+    AuditRecord record{.method = method_.path.substr(method_.path.find('.') + 1),
+                       .user = log_.tokens_.identify(call_.metadata()).user,
+                       .peer = call_.peer(),
+                       .request = describe(request),
+                       .result = {}};
+    auto write = [&log = log_, record = std::move(record)](rpc::Code code) mutable {
+      record.result = rpc::name_of(code);
+      log.settings_.write(record);
+    };
+    method_.client_streams ? write(rpc::Code::kOk) : call_.on_end(std::move(write));
   }
 
   AuditLog& log_;
-  const std::string path_;
-  const bool is_stream_;
+  const rpc::Method& method_;
+  const ObservedMethod& observed_;
   rpc::Call& call_;
-  std::shared_ptr<AuditRecord> record_ = std::make_shared<AuditRecord>();
-  std::unique_ptr<rpc::Handler> inner_;
+  const std::unique_ptr<rpc::Handler> inner_;
 };
 
 void AuditLog::observe(rpc::Router& router) {
   if (!settings_.write) {
     return;
   }
-  router.intercept([this](const rpc::Method& method, rpc::Call& call) {
-    const bool is_recorded =
-        is_command(method.path) || (!settings_.key_prefixes.empty() &&
-                                    (accesses_keys(method.path) || revokes_lease(method.path)));
-    return is_recorded ? std::make_unique<RecordedCall>(*this, method, call) : method.begin(call);
+  const bool has_prefixes = !settings_.key_prefixes.empty();
+  router.intercept([&](rpc::Method method) -> rpc::Method::Begin {
+    const bool records_all =
+        is_command(method.path) || (has_prefixes && revokes_lease(method.path));
+    if (!records_all && !(has_prefixes && accesses_keys(method.path))) {
+      return method.begin;
+    }
+    ObservedMethod observed{new_request(method.path), records_all};
+    return [this, method = std::move(method), observed = std::move(observed)](rpc::Call& call) {
+      return std::make_unique<RecordedCall>(*this, method, observed, call);
+    };
   });
-}
-
-// Returns whether a range in the message contains a key with one of the prefixes.
-bool AuditLog::has_audited_key(const Message& message) const {
-  bool found = false;
-  const std::unique_ptr<Message> copy{message.New()};
-  copy->CopyFrom(message);
-  for_each_message(*copy, [&](const Message& part) {
-    // The keys of a lock or an election begin with its name and a slash.
-    const std::string name = text_in(part, "name");
-    const std::string key = name.empty() ? text_in(part, "key") : name + "/";
-    const std::string end = text_in(part, "range_end");
-    // A watch without a key, but with an end, begins at the first key.
-    found = found || (!(key.empty() && end.empty()) &&
-                      std::ranges::any_of(settings_.key_prefixes, [&](const auto& prefix) {
-                        if (end.empty() || key.starts_with(prefix)) {
-                          return key.starts_with(prefix);
-                        }
-                        return key < prefix && (end > prefix || end == std::string_view{"\0", 1});
-                      }));
-  });
-  return found;
 }
 
 }  // namespace quorate::server

@@ -14,10 +14,6 @@
 #include "server/auth/credentials.h"
 #include "server/grpc/router.h"
 
-namespace google::protobuf {
-class Message;
-}
-
 namespace quorate::server {
 
 struct AuditRecord {
@@ -43,9 +39,8 @@ class AuditLog {
   void observe(rpc::Router& router);
 
  private:
+  struct ObservedMethod;
   class RecordedCall;
-
-  [[nodiscard]] bool has_audited_key(const google::protobuf::Message& message) const;
 
   Tokens& tokens_;
   const AuditSettings settings_;

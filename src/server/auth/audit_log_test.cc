@@ -68,6 +68,22 @@ TEST_F(AuditLogTest, AFailedCallIsRecordedWithItsError) {
   EXPECT_THAT(take_methods(), ElementsAre("Auth/UserDelete FailedPrecondition"));
 }
 
+TEST_F(AuditLogTest, ARecordContainsNestedRequestsWithoutValues) {
+  pb::TxnRequest transaction;
+  pb::Compare& compare = *transaction.add_compare();
+  compare.set_target(pb::Compare::VALUE);
+  compare.set_key("a\"\n");
+  compare.set_value("a secret");
+  pb::PutRequest& put = *transaction.add_failure()->mutable_request_put();
+  put.set_key("/secrets/a");
+  put.set_value("a secret");
+  put.set_prev_kv(true);
+  call<pb::TxnResponse>("/etcdserverpb.KV/Txn", transaction);
+  ASSERT_EQ(records_.size(), 1U);
+  EXPECT_EQ(records_[0].request, R"(compare { target: VALUE key: "a\"\n" } )"
+                                 R"(failure { request_put { key: "/secrets/a" prev_kv: true } })");
+}
+
 TEST_F(AuditLogTest, OnlyKeysWithAPrefixAreRecorded) {
   put("/public/a");
   EXPECT_THAT(take_methods(), IsEmpty());

@@ -127,8 +127,9 @@ CallChecks::CallChecks(env::Executor& loop, ServiceContext& context, Duration le
       leader_timer_([this](Instant now) { check_leader(now); }) {}
 
 void CallChecks::guard(rpc::Router& router) {
-  router.intercept(
-      [this](const rpc::Method& method, rpc::Call& call) { return begin(method, call); });
+  router.intercept([this](rpc::Method method) {
+    return [this, method = std::move(method)](rpc::Call& call) { return begin(method, call); };
+  });
 }
 
 std::unique_ptr<rpc::Handler> CallChecks::begin(const rpc::Method& method, rpc::Call& call) {

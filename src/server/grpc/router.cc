@@ -18,10 +18,9 @@ void Router::add_page(std::string path, PageHandler handler) {
   QUORATE_ASSERT(is_new);
 }
 
-void Router::intercept(const Interceptor& interceptor) {
+void Router::intercept(const std::function<Method::Begin(Method)>& wrap) {
   for (auto& [path, method] : methods_) {
-    const auto inner = std::make_shared<const Method>(method);
-    method.begin = [interceptor, inner](Call& call) { return interceptor(*inner, call); };
+    method.begin = wrap(method);
   }
 }
 

@@ -16,10 +16,8 @@ class Router {
  public:
   // Adds a method. Requires: no method with the same path exists.
   void add(Method method);
-  // Wraps all methods that were added so far. `interceptor` then creates the handler of each call,
-  // usually with the method's own `begin`.
-  using Interceptor = std::function<std::unique_ptr<Handler>(const Method& method, Call& call)>;
-  void intercept(const Interceptor& interceptor);
+  // Replaces `begin` of each method that was added so far with the result of `wrap`.
+  void intercept(const std::function<Method::Begin(Method)>& wrap);
   // Adds a page for GET requests with exactly this path.
   void add_page(std::string path, PageHandler handler);
 
