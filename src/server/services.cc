@@ -58,8 +58,10 @@ void Services::add_to(rpc::Router& router) {
   add_health_service(router, context_);
   add_metrics_page(router, context_, hub_, calls_, call_times_, defragmenter_, worker_);
   add_health_pages(router, context_);
-  calls_.guard(router);
+  // The checks run before the audit log, because they wait until this member knows the caller's
+  // token.
   audit_log_.observe(router);
+  calls_.guard(router);
   if (measures_calls_) {
     call_times_.measure(router);
   }

@@ -98,6 +98,26 @@ def create_certificates(server, folder):
         subprocess.run([server, "cert", "create", *words, "--dir", folder], check=True, capture_output=True)
 
 
+@contextlib.contextmanager
+def writing(trial, when, command):
+    """Writes during a `with` statement, and checks that no write fails. `command` is `quorate ctl` with its flags."""
+    failures, stopped = [], threading.Event()
+
+    def write():
+        while not stopped.is_set():
+            output = run(*command, "put", "count", "1")
+            failures.extend([output] if output != "OK\n" else [])
+
+    writer = threading.Thread(target=write)
+    writer.start()
+    try:
+        yield
+    finally:
+        stopped.set()
+        writer.join()
+    trial.check(f"no write fails while {when}", not failures, str(failures))
+
+
 def check_new_ca(trial, server, members, certificates, folder):
     """The certificates of a running cluster are replaced by those of another CA. Its members are not restarted."""
     create_certificates(server, folder)
@@ -105,58 +125,50 @@ def check_new_ca(trial, server, members, certificates, folder):
     def replace(name, text):
         """Returns when all members use the new file."""
         before = [member.log.read_text().count("reloaded the certificates") for member in members]
-        (certificates / "new").write_text(text)
-        (certificates / "new").chmod(0o600)
-        (certificates / "new").rename(certificates / name)
+        replace_file(certificates / name, text)
         return until(lambda: all(member.log.read_text().count("reloaded the certificates") > count
                                  for member, count in zip(members, before)))
 
-    both = (certificates / "ca.pem").read_text() + (folder / "ca.pem").read_text()
+    old_client, client = Client(server, members[0], certificates), Client(server, members[0], folder)
+    both = (certificates / "ca.pem").read_bytes() + (folder / "ca.pem").read_bytes()
     trial.check("the members reload the CAs", replace("ca.pem", both))
-    client = Client(server, members[0], folder)
-    (certificates / "member.pem").write_text((folder / "member.pem").read_text())  # does not match the key yet
-    trial.check("the members reload their certificate", replace("member.key", (folder / "member.key").read_text()))
-    trial.check("a client of the new CA can write", "OK" in client.etcdctl("put", "new", "1"))
-    trial.check("only the new CA is trusted", replace("ca.pem", (folder / "ca.pem").read_text()))
-    trial.check("writes continue", "OK" in client.etcdctl("put", "new", "2"))
+    with writing(trial, "the certificates change", [server, "ctl", "--endpoints", client.url, *old_client.own]):
+        replace_file(certificates / "member.pem", (folder / "member.pem").read_bytes())  # does not match the key yet
+        trial.check("the members reload their certificate", replace("member.key", (folder / "member.key").read_bytes()))
+    with writing(trial, "the old CA is removed", [server, "ctl", "--endpoints", client.url, *client.own]):
+        trial.check("the members reload the CAs again", replace("ca.pem", (folder / "ca.pem").read_bytes()))
+    trial.check("a client of the old CA is refused", until(lambda: "OK" not in old_client.ctl("put", "new", "1")))
+    members[0].end()
+    trial.check("a restarted member connects with its new certificate",
+                until(members[0].start()) and "OK" in client.etcdctl("put", "new", "2"))
 
 
 def check_migration(trial, server, folder, certificates):
     """A running cluster changes from plain text to TLS. Its members are restarted one after another."""
     members = members_of(server, folder, ["p1", "p2", "p3"])
     plain = [list(member.command) for member in members]
-    endpoints = ",".join(f"127.0.0.1:{member.client}" for member in members)
-    failures, stopped = [], threading.Event()
 
-    def write():
-        number = 0
-        while not stopped.is_set():
-            number += 1
-            done = subprocess.run([server, "ctl", "--endpoints", endpoints, "put", "count", str(number)],
-                                  capture_output=True, text=True, timeout=PATIENCE, check=False)
-            failures.extend([done.stderr] if done.returncode else [])
+    def ctl(scheme, *flags):
+        return [server, "ctl", *flags, "--endpoints", ",".join(f"{scheme}://127.0.0.1:{each.client}" for each in members)]
 
-    def restart_all(scheme):
-        """`scheme` returns the new value of --listen-peer-urls for an old one."""
+    def restart_all(urls):
+        """`urls` returns the new value of --listen-peer-urls and --listen-client-urls for an old one."""
         for member, command in zip(members, plain):
             member.end()
-            member.command = [scheme(word) if before == "--listen-peer-urls" else word
+            member.command = [urls(word) if before.startswith("--listen-") else word
                               for before, word in zip(["", *command], command)]
-            member.command += tls_flags(certificates, "member")[6:]
+            member.command += [f"--cert-file={certificates}/member.pem", f"--key-file={certificates}/member.key",
+                               *tls_flags(certificates, "member")[6:]]
             trial.check(f"{member.name} starts", until(member.start()))
 
     try:
         ready = [member.start() for member in members]
         until(lambda: all(each() for each in ready))
-        writer = threading.Thread(target=write)
-        writer.start()
-        restart_all(lambda url: f"{url},{url.replace('http:', 'https:')}")
-        restart_all(lambda url: url.replace("http:", "https:"))
-        stopped.set()
-        writer.join()
-        trial.check("no write fails while the members change to TLS", not failures, str(failures))
+        with writing(trial, "the members begin to accept TLS", ctl("http")):
+            restart_all(lambda url: f"{url},{url.replace('http:', 'https:')}")
+        with writing(trial, "the members begin to require TLS", ctl("https", f"--cacert={certificates}/ca.pem")):
+            restart_all(lambda url: url.replace("http:", "https:"))
     finally:
-        stopped.set()
         kill(members)
 
 
@@ -254,6 +266,9 @@ def check_intermediate_ca(trial, setup):
         trial.check("a root CA is trusted through an intermediate CA", answers_frame(member.peer, client_context(own, "quorate")))
         trial.check("an intermediate CA is trusted without its root CA", fetch(member.client, client_context(own))[0] == 200)
         trial.check("this does not extend to the root CA", fetch(member.client, client_context(setup.alice))[0] is None)
+    with setup.running(*setup.own.flags(setup.ca), f"--client-crl-file={setup.ca.revoke(intermediate)}") as member:
+        trial.check("the clients of a revoked intermediate CA are refused",
+                    [fetch(member.client, client_context(each))[0] for each in (own, setup.alice)] == [None, 200])
 
 
 @contextlib.contextmanager
@@ -390,6 +405,8 @@ def check_audit_and_secrets(trial, setup):
                 post("kv/range", sent, key=put["key"])
                 post("kv/put", sent, key=encoded("/other/a"), value=encoded(value))
             post("kv/put", token, key=5, value=value)
+            post("election/leader", token, name="")  # reads all keys that begin with a slash
+            post("election/resign", token, leader={"name": encoded("other"), "key": encoded("/audited/b")})
             post("auth/user/changepw", token, name="root", password=password + "-new")
             metrics = run("curl", "-sk", f"https://127.0.0.1:{member.client}/metrics")
             member.end()
@@ -398,6 +415,8 @@ def check_audit_and_secrets(trial, setup):
             (each["method"], each["user"], each["result"]) for each in records if "/audited/a" in each["request"]] == [
             (f"KV/{method}", *who) for who in (("root", "OK"), ("", "Unauthenticated")) for method in ("Put", "Txn", "Range")],
             str(records))
+        trial.check("--audit-keys records elections that can read or delete such a key",
+                    {"Election/Leader", "Election/Resign"} <= {each["method"] for each in records}, str(records))
         trial.check("--audit-keys records no other keys", "/other/" not in audit.read_text())
         trial.check("the log describes requests, and the metrics exist", "took too long" in member.log.read_text() and "etcd_" in metrics)
         keys = [line for each in (setup.own, setup.alice) for line in each.key.read_text().splitlines()[1:-1]]
@@ -451,6 +470,9 @@ def check_refused_flags(trial, setup):
     own = setup.own.flags()
     for tls, flags, error in ((("client",), [], "needs --cert-file"), ((), own, "use https://"),
                               (("client",), [*own, "--client-cert-auth"], "--trusted-ca-file is missing"),
+                              (("peer",), setup.own.flags(prefix="--peer-"), "--peer-trusted-ca-file is missing"),
+                              ((), [*setup.own.flags(setup.ca), "--client-cert-auth",
+                                    "--listen-metrics-urls=https://127.0.0.1:0"], "clients would need no certificate"),
                               (("peer",), ["--peer-auto-tls", "--peer-client-cert-auth"], "no CA signs")):
         trial.check(f"the error for {flags} contains '{error}'", error in error_at_start(*setup.members(*flags, tls=tls)))
 

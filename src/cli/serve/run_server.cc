@@ -157,7 +157,9 @@ Result<std::unique_ptr<ServeLog>> open_audit_log(const ServeOptions& options) {
     return std::unique_ptr<ServeLog>{};
   }
   auto opened = ServeLog::open({.outputs = {options.audit_log}});
-  return opened ? std::move(opened) : invalid("--audit-log: " + opened.error().message);
+  return opened ? std::move(opened)
+                : invalid("--audit-log: cannot write " + options.audit_log +
+                          "; name a file in a directory that exists, and that this user may write");
 }
 
 void warn_of_plain_text(const ServeLog& log, const ServerConfig& config) {
@@ -166,6 +168,11 @@ void warn_of_plain_text(const ServeLog& log, const ServerConfig& config) {
     log.write(Severity::kWarn,
               "connections without TLS are accepted, too; remove the http:// URLs of the flags "
               "--listen-client-urls and --listen-peer-urls when all clients and members use TLS");
+  } else if (config.client_tls &&
+             !std::ranges::all_of(config.listen_clients, &ListenUrl::uses_tls)) {
+    log.write(
+        Severity::kWarn,
+        "some URLs of --listen-client-urls do not use TLS; their clients need no certificate");
   }
 }
 

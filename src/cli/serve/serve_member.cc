@@ -159,10 +159,17 @@ void ServeMember::audit(const server::AuditRecord& record) {
 }
 
 void ServeMember::write_audit_lines() {
-  if (!audit_lines_.empty()) {
-    callbacks_.audit_log->write_lines(audit_lines_);
-    audit_lines_.clear();
+  if (audit_lines_.empty()) {
+    return;
   }
+  const bool had_failed =
+      std::exchange(audit_fails_, !callbacks_.audit_log->write_lines(audit_lines_));
+  if (audit_fails_ && !had_failed) {
+    log_.write(Severity::kError,
+               "cannot write the audit log, so records are lost; make room on its disk",
+               {{"audit-log", options_.audit_log}});
+  }
+  audit_lines_.clear();
 }
 
 void ServeMember::log_slow_request(const server::SlowOperation& slow) {

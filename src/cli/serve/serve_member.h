@@ -136,6 +136,7 @@ class ServeMember {
   LogLimit tls_events_;
   std::string certificate_files_;  // used only by run_periodic_checks()
   std::string audit_lines_;        // not written yet; used only by the event loop
+  bool audit_fails_ = false;       // the latest write of audit_lines_ has failed
   // Each of the following members uses those above it, so they must be destroyed in reverse order.
   env::Executor loop_;  // event loop of the services
   // These execute the handshakes of TLS. There are two, so that clients cannot delay members.

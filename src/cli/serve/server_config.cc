@@ -409,6 +409,10 @@ Result<void> load_certificates(const ServeOptions& options, ServerConfig& config
   if (!loaded) {
     return loaded.error();
   }
+  if (!peer.certificate.empty() && peer.trusted_ca.empty()) {
+    return invalid(
+        "--peer-trusted-ca-file is missing; without it, every program could connect as a member");
+  }
   const bool is_reload = config.peer_tls != nullptr;
   if (auto trusted = is_reload ? Result<void>{} : check_peer_ca(peer); !trusted) {
     return trusted;
@@ -426,6 +430,12 @@ Result<void> load_certificates(const ServeOptions& options, ServerConfig& config
   loaded = load_credentials(client, "", "--listen-client-urls", clients_use_tls);
   if (!loaded) {
     return loaded.error();
+  }
+  if (client.requires_client_certificate &&
+      std::ranges::none_of(config.listen_clients, &ListenUrl::uses_tls)) {
+    return invalid(
+        "--client-cert-auth: no URL of --listen-client-urls uses TLS, so clients would need no "
+        "certificate; use https://");
   }
   config.client_tls = std::move(loaded.value());
   if (options.signed_tokens.method.empty()) {

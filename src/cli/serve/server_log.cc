@@ -108,10 +108,12 @@ void ServeLog::format(std::string& lines, Severity severity, std::string_view te
   }
 }
 
-void ServeLog::write_lines(std::string_view lines) const {
+bool ServeLog::write_lines(std::string_view lines) const {
+  bool is_complete = true;
   for (const int output : outputs_) {
-    [[maybe_unused]] const ssize_t written = ::write(output, lines.data(), lines.size());
+    is_complete &= ::write(output, lines.data(), lines.size()) == std::ssize(lines);
   }
+  return is_complete;
 }
 
 Severity ServeLog::increase_verbosity() {

@@ -41,12 +41,12 @@ class ServeLog {
 
   void write(Severity severity, std::string_view text,
              std::initializer_list<Field> fields = {}) const;
-  // Appends a line to `lines`, whatever the lowest logged severity is.
+  // Appends a line to `lines`. Ignores the log level.
   void format(std::string& lines, Severity severity, std::string_view text,
               std::initializer_list<Field> fields) const;
   // Writes the lines with one system call, so that they do not mix with lines of other threads and
-  // processes.
-  void write_lines(std::string_view lines) const;
+  // processes. Returns false if an output has not taken all of them.
+  bool write_lines(std::string_view lines) const;
   // Changes the lowest logged severity by one level, and returns it. Errors are always logged.
   Severity increase_verbosity();
   Severity reduce_verbosity();

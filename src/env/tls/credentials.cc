@@ -306,9 +306,8 @@ Result<Credentials::Context> Credentials::create_context(const std::string& cert
   SSL_CTX_set_max_proto_version(made, options_.highest_version);
   SSL_CTX_set_options(made, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
   SSL_CTX_set_mode(made, SSL_MODE_RELEASE_BUFFERS);
-  // Like etcd, sends only the certificates in the certificate file. By default, OpenSSL verifies
-  // its own certificate in each handshake to find the CA, and the other side must then parse the
-  // CA.
+  // Like etcd, sends only the certificates in the certificate file. By default, OpenSSL also looks
+  // up and sends the CA in each handshake, which costs both sides time.
   SSL_CTX_set_mode(made, SSL_MODE_NO_AUTO_CHAIN);
   SSL_CTX_set_num_tickets(made, options_.resumes_sessions ? 1 : 0);
   // Without this id, OpenSSL rejects resumed sessions of clients that have a certificate.
@@ -425,15 +424,24 @@ std::string Credentials::user_of(SSL& connection) const {
   return options_.names_users && certificate != nullptr ? common_name(certificate) : std::string{};
 }
 
-Result<void> Credentials::check(X509* certificate) const {
+bool Credentials::is_revoked(const X509* certificate) const {
+  return std::ranges::any_of(revoked_, [&](const auto& list) {
+    X509_REVOKED* entry = nullptr;
+    return X509_NAME_cmp(X509_CRL_get_issuer(list.get()), X509_get_issuer_name(certificate)) == 0 &&
+           X509_CRL_get0_by_serial(list.get(), &entry, X509_get0_serialNumber(certificate)) == 1;
+  });
+}
+
+Result<void> Credentials::check(X509* certificate, const STACK_OF(X509) * chain) const {
   if (certificate == nullptr) {
     return {};
   }
-  for (const auto& list : revoked_) {
-    X509_REVOKED* entry = nullptr;
-    if (X509_NAME_cmp(X509_CRL_get_issuer(list.get()), X509_get_issuer_name(certificate)) == 0 &&
-        X509_CRL_get0_by_serial(list.get(), &entry, X509_get0_serialNumber(certificate)) == 1) {
-      return invalid("its certificate " + describe(certificate) + " is revoked");
+  if (is_revoked(certificate)) {
+    return invalid("its certificate " + describe(certificate) + " is revoked");
+  }
+  for (int i = 1; i < sk_X509_num(chain); ++i) {
+    if (const X509* const ca = sk_X509_value(chain, i); is_revoked(ca)) {
+      return invalid("its CA " + describe(ca) + " is revoked");
     }
   }
   const auto& names = options_.allowed_common_names;

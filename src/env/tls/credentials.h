@@ -58,7 +58,8 @@ class Credentials {
   // Checks the certificate of the other side against the revocation list and the allowed names.
   // OpenSSL has already verified its signature and dates. Accepts null, which means that the other
   // side needs no certificate.
-  [[nodiscard]] Result<void> check(X509* certificate) const;
+  // `chain` contains the certificate and its CAs, or is null.
+  [[nodiscard]] Result<void> check(X509* certificate, const STACK_OF(X509) * chain) const;
   // Checks that the client's address `peer`, such as `10.0.0.1:4242`, matches its certificate
   // (TlsOptions::checks_client_address). A DNS lookup may block for seconds.
   [[nodiscard]] Result<void> check_client_address(SSL& connection, const std::string& peer) const;
@@ -78,6 +79,7 @@ class Credentials {
   Result<void> use_certificate(SSL_CTX* context, const std::string& certificate,
                                const std::string& key) const;
   Result<void> load_revoked();
+  [[nodiscard]] bool is_revoked(const X509* certificate) const;
   static int choose_protocol(SSL* connection, const unsigned char** chosen, unsigned char* size,
                              const unsigned char* offered, unsigned int offered_size, void* self);
 

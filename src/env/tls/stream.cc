@@ -166,8 +166,10 @@ struct TlsStream::Session {
     is_client ? SSL_set_connect_state(ssl.get()) : SSL_set_accept_state(ssl.get());
   }
 
-  // Returns the certificate of the other side, or null.
-  [[nodiscard]] X509* certificate() const { return SSL_get0_peer_certificate(ssl.get()); }
+  // Checks whether these credentials accept the certificate of the other side.
+  [[nodiscard]] Result<void> check(const Credentials& current) const {
+    return current.check(SSL_get0_peer_certificate(ssl.get()), SSL_get0_verified_chain(ssl.get()));
+  }
 
   static int check_certificate(int is_valid, X509_STORE_CTX* chain);
   static const BIO_METHOD* memory_methods();
@@ -190,7 +192,8 @@ int TlsStream::Session::check_certificate(int is_valid, X509_STORE_CTX* chain) {
   const auto* const connection =
       static_cast<SSL*>(X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx()));
   auto& session = *static_cast<Session*>(SSL_get_app_data(connection));
-  const auto allowed = session.credentials->check(X509_STORE_CTX_get0_cert(chain));
+  const auto allowed =
+      session.credentials->check(X509_STORE_CTX_get0_cert(chain), X509_STORE_CTX_get0_chain(chain));
   if (allowed) {
     return 1;
   }
@@ -276,7 +279,7 @@ void TlsStream::check_again() {
   if (state_ != TlsState::kOpen) {
     return;
   }
-  if (const auto allowed = port_->credentials_->check(session_->certificate()); !allowed) {
+  if (const auto allowed = session_->check(*port_->credentials_); !allowed) {
     port_->report_rejection(peer(), allowed.error().message);
     fail("the TLS connection to " + peer() + " was closed: " + allowed.error().message);
   }
@@ -363,7 +366,7 @@ void TlsStream::on_step(const HandshakeStep& step) {
 void TlsStream::on_established() {
   // The credentials may have been replaced since the handshake began, and the handshake of a
   // resumed session checks no certificate.
-  if (const auto allowed = port_->credentials_->check(session_->certificate()); !allowed) {
+  if (const auto allowed = session_->check(*port_->credentials_); !allowed) {
     return reject(allowed.error().message);
   }
   // OpenSSL does not check the dates again if the client has resumed an earlier session.

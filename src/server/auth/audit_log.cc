@@ -48,14 +48,13 @@ bool accesses_keys(std::string_view path) {
 // Returns whether the method deletes keys that its request does not name.
 bool revokes_lease(std::string_view path) { return path.ends_with("/LeaseRevoke"); }
 
-// Returns an empty request of a method, such as `/etcdserverpb.Auth/UserAdd`.
-std::unique_ptr<Message> new_request(std::string path) {
+// Returns the type of a method's requests. An example of a path is `/etcdserverpb.Auth/UserAdd`.
+const Message& request_type(std::string path) {
   path.erase(0, 1);
   std::ranges::replace(path, '/', '.');
   const auto* method = DescriptorPool::generated_pool()->FindMethodByName(path);
   QUORATE_ASSERT(method != nullptr);
-  return std::unique_ptr<Message>{
-      MessageFactory::generated_factory()->GetPrototype(method->input_type())->New()};
+  return *MessageFactory::generated_factory()->GetPrototype(method->input_type());
 }
 
 // Returns how many values the field has in this message.
@@ -118,18 +117,28 @@ std::string describe(const Message& request) {
   return text;
 }
 
-// Returns whether the range from `key` to `end` contains a key with this prefix.
-bool overlaps(std::string_view key, std::string_view end, std::string_view prefix) {
-  // A watch without a key, but with an end, begins at the first key.
-  return (!key.empty() && key.starts_with(prefix)) ||
-         (!end.empty() && key <= prefix && (end > prefix || end == std::string_view{"\0", 1}));
+// Shortens the text of a request, so that a client without permission cannot write much to the log.
+void shorten(std::string& request) {
+  constexpr std::size_t kLongest = 1000;
+  if (request.size() > kLongest) {
+    request.replace(kLongest, request.npos, "...");
+  }
+}
+
+// Returns whether the range from `key` to `end` contains a key with one of the prefixes.
+bool overlaps(std::string_view key, std::string_view end,
+              const std::vector<std::string>& prefixes) {
+  return std::ranges::any_of(prefixes, [&](std::string_view prefix) {
+    // A watch without a key, but with an end, begins at the first key.
+    return (!key.empty() && key.starts_with(prefix)) ||
+           (!end.empty() && key <= prefix && (end > prefix || end == std::string_view{"\0", 1}));
+  });
 }
 
 // Returns whether a range in the message, or in a message within it, contains a key with one of the
 // prefixes.
 bool has_audited_key(const Message& message, const std::vector<std::string>& prefixes) {
   const Descriptor& type = *message.GetDescriptor();
-  std::string name;
   std::string_view key;
   std::string_view end;
   std::string unused;  // protobuf needs this buffer only for strings of type Cord
@@ -146,36 +155,37 @@ bool has_audited_key(const Message& message, const std::vector<std::string>& pre
       (field_name == "key" ? key : end) =
           message.GetReflection()->GetStringReference(message, &field, &unused);
     } else if (field_name == "name") {
-      name = message.GetReflection()->GetString(message, &field);
+      // A lock or an election reads all keys that begin with its name and a slash.
+      const std::string name = message.GetReflection()->GetString(message, &field);
+      if (overlaps(name + '/', name + '0', prefixes)) {
+        return true;
+      }
     }
   }
-  if (!name.empty()) {  // the keys of a lock or an election begin with its name and a slash
-    key = name += '/';
-  }
-  return std::ranges::any_of(prefixes,
-                             [&](const std::string& prefix) { return overlaps(key, end, prefix); });
+  return overlaps(key, end, prefixes);
 }
 
 }  // namespace
-
-struct AuditLog::ObservedMethod {
-  std::shared_ptr<Message> request;  // all calls parse their requests into this message
-  bool records_all = false;          // false: only requests for audited keys are recorded
-};
 
 // Observes one call, and writes a record when the call ends. If the client sends a stream, writes a
 // record for each of its messages instead.
 class AuditLog::RecordedCall final : public rpc::Handler {
  public:
-  RecordedCall(AuditLog& log, const rpc::Method& method, const ObservedMethod& observed,
+  // If `records_all` is false, only requests for audited keys are recorded.
+  RecordedCall(AuditLog& log, const rpc::Method& method, const Message& type, bool records_all,
                rpc::Call& call)
-      : log_(log), method_(method), observed_(observed), call_(call), inner_(method.begin(call)) {}
+      : log_(log),
+        method_(method),
+        type_(type),
+        records_all_(records_all),
+        call_(call),
+        inner_(method.begin(call)) {}
 
   void on_message(std::string_view bytes) override {
-    Message& request = *observed_.request;
-    if (request.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())) &&
-        (observed_.records_all || has_audited_key(request, log_.settings_.key_prefixes))) {
-      record(request);
+    const std::unique_ptr<Message> request{type_.New()};
+    if (request->ParseFromArray(bytes.data(), static_cast<int>(bytes.size())) &&
+        (records_all_ || has_audited_key(*request, log_.settings_.key_prefixes))) {
+      record(*request);
     }
     inner_->on_message(bytes);
   }
@@ -187,17 +197,26 @@ class AuditLog::RecordedCall final : public rpc::Handler {
                        .user = log_.tokens_.identify(call_.metadata()).user,
                        .peer = call_.peer(),
                        .request = describe(request),
-                       .result = {}};
-    auto write = [&log = log_, record = std::move(record)](rpc::Code code) mutable {
+                       .result = "Requested"};
+    if (method_.client_streams) {
+      shorten(record.request);
+      return log_.settings_.write(record);
+    }
+    call_.on_end([&log = log_, record = std::move(record)](rpc::Code code) mutable {
+      // A call that the client has abandoned may still take effect, so its record stays complete.
+      if (code == rpc::Code::kUnauthenticated || code == rpc::Code::kPermissionDenied ||
+          code == rpc::Code::kInvalidArgument) {
+        shorten(record.request);
+      }
       record.result = rpc::name_of(code);
       log.settings_.write(record);
-    };
-    method_.client_streams ? write(rpc::Code::kOk) : call_.on_end(std::move(write));
+    });
   }
 
   AuditLog& log_;
   const rpc::Method& method_;
-  const ObservedMethod& observed_;
+  const Message& type_;
+  const bool records_all_;
   rpc::Call& call_;
   const std::unique_ptr<rpc::Handler> inner_;
 };
@@ -213,9 +232,9 @@ void AuditLog::observe(rpc::Router& router) {
     if (!records_all && !(has_prefixes && accesses_keys(method.path))) {
       return method.begin;
     }
-    ObservedMethod observed{new_request(method.path), records_all};
-    return [this, method = std::move(method), observed = std::move(observed)](rpc::Call& call) {
-      return std::make_unique<RecordedCall>(*this, method, observed, call);
+    const Message& type = request_type(method.path);
+    return [this, method = std::move(method), &type, records_all](rpc::Call& call) {
+      return std::make_unique<RecordedCall>(*this, method, type, records_all, call);
     };
   });
 }

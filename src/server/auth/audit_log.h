@@ -21,7 +21,7 @@ struct AuditRecord {
   std::string user;     // empty if the client has not authenticated
   std::string peer;     // the client's address
   std::string request;  // the fields of the request, such as `name: "ann"`
-  std::string result;   // `OK`, or the code of the error
+  std::string result;   // `OK`, the code of the error, or `Requested` for a watch
 };
 
 class AuditLog {
@@ -39,7 +39,6 @@ class AuditLog {
   void observe(rpc::Router& router);
 
  private:
-  struct ObservedMethod;
   class RecordedCall;
 
   Tokens& tokens_;

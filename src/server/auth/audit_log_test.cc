@@ -84,6 +84,17 @@ TEST_F(AuditLogTest, ARecordContainsNestedRequestsWithoutValues) {
                                  R"(failure { request_put { key: "/secrets/a" prev_kv: true } })");
 }
 
+TEST_F(AuditLogTest, TheRecordOfARefusedRequestIsShort) {
+  pb::PutRequest request;
+  request.set_key("/secrets/" + std::string(5000, 'a'));
+  request.set_ignore_value(true);
+  request.set_value("must be empty");
+  call<pb::PutResponse>("/etcdserverpb.KV/Put", request);
+  ASSERT_EQ(records_.size(), 1U);
+  EXPECT_EQ(records_[0].result, "InvalidArgument");
+  EXPECT_LT(records_[0].request.size(), 1100U);
+}
+
 TEST_F(AuditLogTest, OnlyKeysWithAPrefixAreRecorded) {
   put("/public/a");
   EXPECT_THAT(take_methods(), IsEmpty());
