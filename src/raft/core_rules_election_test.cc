@@ -545,6 +545,14 @@ TEST(ElectionRules, AMemberThatHasJoinedAgainRemembersTheEndOfItsDeletedLog) {
   EXPECT_TRUE(granted(member, 3));
 }
 
+TEST(ElectionRules, AMemberThatHasJoinedAgainDoesNotCampaignBeforeItHasCaughtUp) {
+  Options options = plain();
+  options.deleted_log_end = at(7, 3);
+  Member member{options, fresh()};
+  member.campaign();
+  EXPECT_EQ(member.basic_status().role, Role::kFollower);
+}
+
 // Otherwise, the witness could refuse the only member that can replace the leader.
 TEST(ElectionRules, AWitnessReceivesUncommittedEntriesOnlyIfTheOtherVoterIsSilent) {
   Member leader;
