@@ -431,6 +431,56 @@ Bound quiesce() {
   return bound;
 }
 
+// Node 3 is a witness. Node 1 leads, and can commit an entry with the witness alone if node 2 does
+// not answer.
+Bound witness() {
+  Bound bound;
+  bound.name = "witness";
+  bound.states = 166'969;
+  bound.covers = "a witness completes majorities, times out, and is asked to lead";
+  bound.setup = three_nodes();
+  bound.setup.witness = k3;
+  bound.prelude = {"tick 1", "settle", "propose 1 x id=99"};
+  bound.transfer_targets = {k3};
+  bound.small = {{EventKind::kUnreachable, 1},
+                 {EventKind::kTransfer, 1},
+                 {EventKind::kTimeout, 1},
+                 {EventKind::kLoss, kAny}};
+  bound.large = {{EventKind::kUnreachable, 1},
+                 {EventKind::kTransfer, 1},
+                 {EventKind::kTimeout, 2},
+                 {EventKind::kCrash, 1},
+                 {EventKind::kLoss, kAny}};
+  return bound;
+}
+
+// Node 1 has removed both other nodes. Node 2 does not know this. Node 3 has deleted its log, and
+// is added again. While it catches up, its log ends with the old configuration, in which nodes 2
+// and 3 are a majority.
+Bound rejoin() {
+  Bound bound;
+  bound.name = "rejoin";
+  bound.states = 2'518;
+  bound.covers = "a removed node has deleted its log and joins again, next to an outdated member";
+  bound.setup = three_nodes();
+  bound.setup.deletes_removed_logs = true;
+  bound.setup.options.max_append_bytes = 1;  // one entry in each append
+  bound.prelude = {"tick 1",
+                   "settle",
+                   "change 1 {1,2,3} id=97",
+                   "settle",
+                   "change 1 {1} id=98",
+                   "settle 1 3",
+                   "lose",
+                   "crash 3",
+                   "restart 3",
+                   "change 1 {1,3} id=99"};
+  bound.crashing_nodes = {k3};
+  bound.small = {{EventKind::kTimeout, 1}, {EventKind::kLoss, 1}};
+  bound.large = {{EventKind::kTimeout, 2}, {EventKind::kCrash, 1}, {EventKind::kLoss, 1}};
+  return bound;
+}
+
 }  // namespace
 
 void Budget::fingerprint(Fingerprint& into) const {
@@ -475,10 +525,10 @@ std::string Budget::describe() const {
 }
 
 std::span<const Bound> bounds() {
-  static const std::vector<Bound> kAll = {election(),    candidacy(), prevote(), stickiness(),
-                                          replication(), disorder(),  figure8(), persistence(),
-                                          joint(),       split(),     removal(), snapshot(),
-                                          transfer(),    reads(),     quiesce()};
+  static const std::vector<Bound> kAll = {
+      election(), candidacy(),   prevote(), stickiness(), replication(), disorder(),
+      figure8(),  persistence(), joint(),   split(),      removal(),     snapshot(),
+      transfer(), reads(),       quiesce(), witness(),    rejoin()};
   return kAll;
 }
 

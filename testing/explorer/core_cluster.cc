@@ -32,6 +32,14 @@ std::vector<Entry> entries_on(const Disk& disk, const LoadEntries& read) {
   return entries;
 }
 
+// Deletes the log of a removed node as Node::remove() does. Keeps only what a tombstone contains.
+void delete_log(Disk& disk, const BasicStatus& at) {
+  const LogPosition earlier = disk.deleted_log_end;
+  disk = {};
+  disk.hard_state = {at.term, at.vote};
+  disk.deleted_log_end = at_least_as_up_to_date(at.last, earlier) ? at.last : earlier;
+}
+
 }  // namespace
 
 // ---- Messages in flight
@@ -366,6 +374,9 @@ bool CoreCluster::execute(At /*at*/, const Crash& action) {
   if (setup_->forgets_votes) {
     node->disk.hard_state.vote = kNoNode;
   }
+  if (setup_->deletes_removed_logs && node->raft->basic_status().removed) {
+    delete_log(node->disk, node->raft->basic_status());
+  }
   node->lose_memory();
   checker_.crashed(node->id);
   return true;
@@ -388,6 +399,8 @@ void CoreCluster::start(Node& node) {
   options.id = node.id;
   options.run_id = node.run_id;
   options.seed = setup_->options.seed + node.id.value() + (node.run_id - 1) * 1'000'003;
+  options.may_lead = node.id != setup_->witness;
+  options.deleted_log_end = node.disk.deleted_log_end;
   const Disk& disk = node.disk;
   const bool kept =
       setup_->durable_machine && disk.machine.applied.index > disk.snapshot.last.index;
@@ -404,6 +417,9 @@ void CoreCluster::start(Node& node) {
     return;
   }
   node.raft.emplace(std::move(raft).value());
+  if (setup_->witness != kNoNode) {
+    node.raft->set_witnesses({setup_->witness});
+  }
   const BasicStatus before = node.raft->basic_status();
   scratch_.output.clear();
   node.raft->collect(node.clock, scratch_.output);
@@ -548,6 +564,9 @@ void CoreCluster::handle_output(Node& node, const BasicStatus& before, const Eve
     }
   }
   record_violation(check_invariants(before, after));
+  if (node.id == setup_->witness && after.role == Role::kLeader) {
+    record_violation("Witness: " + text_of(node.id) + " leads, although it has no commands");
+  }
   record_violation(checker_.stepped(nodes_, node, before, output));
   if (const auto* request = event != nullptr ? std::get_if<Propose>(event) : nullptr) {
     record_violation(Checker::proposed(node, before, *request, output));

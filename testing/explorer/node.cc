@@ -181,6 +181,7 @@ std::uint64_t Node::fingerprint() const {
   add(into, disk.base);
   add(into, disk.entries);
   into.add(disk.machine.applied.index);
+  add(into, disk.deleted_log_end);
   into.add(up());
   if (!up()) {
     return into.value();

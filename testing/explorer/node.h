@@ -46,8 +46,9 @@ struct Disk {
   SnapshotMeta snapshot;
   Machine snapshot_machine;  // the content of the snapshot
   LogPosition base;
-  std::vector<Entry> entries;  // the entries after `base`
-  Machine machine;             // the persisted state of a durable state machine
+  std::vector<Entry> entries;   // the entries after `base`
+  Machine machine;              // the persisted state of a durable state machine
+  LogPosition deleted_log_end;  // Options::deleted_log_end
 
   // Executes a write of the core. `staged` must have the content of each snapshot in this write.
   void write(const Persist& persist, const std::vector<Machine>& staged);

@@ -58,6 +58,7 @@ constexpr std::array kSetupFields = {
     SetupField{"apply", &CoreCluster::Setup::instant_apply, "instant", "slow"},
     SetupField{"machine", &CoreCluster::Setup::durable_machine, "durable", "volatile"},
     SetupField{"votes", &CoreCluster::Setup::forgets_votes, "forgotten", "kept"},
+    SetupField{"removed_logs", &CoreCluster::Setup::deletes_removed_logs, "deleted", "kept"},
 };
 
 // Returns the default setup. Timeouts are not random, so that transcripts are predictable.
@@ -109,6 +110,10 @@ bool set(CoreCluster::Setup& setup, std::string_view name, std::string_view valu
     }
     return members.ok();
   }
+  if (name == "witness") {
+    setup.witness = NodeId{parse_number(value).value_or(0)};
+    return std::ranges::count(setup.nodes, setup.witness) > 0;
+  }
   for (const SetupField& field : kSetupFields) {
     if (field.name == name) {
       setup.*field.field = value == field.on;
@@ -156,7 +161,8 @@ Result<CoreCluster::Setup> parse_header(std::string_view line) {
         return invalid(
             "'" + std::string{word} +
             "': expected an option of include/quorate/raft/options.h and its value, members={...}, "
-            "disk=instant|slow, apply=instant|slow or machine=durable|volatile");
+            "witness=N, removed_logs=deleted|kept, disk=instant|slow, apply=instant|slow or "
+            "machine=durable|volatile");
       }
     }
   }
@@ -171,6 +177,9 @@ std::string header_of(const CoreCluster::Setup& setup) {
   std::string line = "nodes " + std::to_string(setup.nodes.size());
   if (setup.bootstrap != usual.bootstrap) {
     line += " members=" + describe(setup.bootstrap);
+  }
+  if (setup.witness != kNoNode) {
+    line += " witness=" + std::to_string(setup.witness.value());
   }
   for (const SetupField& field : kSetupFields) {
     if (setup.*field.field != usual.*field.field) {
