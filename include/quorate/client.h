@@ -10,6 +10,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <utility>
@@ -30,6 +31,9 @@ struct ClientSettings {
 
 namespace detail {
 
+// The kinds of requests that the client port of a node accepts.
+enum class ClientRequestKind : std::uint8_t { kCommand, kQuery, kMembers };
+
 // The part of a Client that does not depend on the program's types.
 class QUORATE_API ClientBase {
  public:
@@ -38,8 +42,8 @@ class QUORATE_API ClientBase {
   ClientBase& operator=(const ClientBase&) = delete;
   ~ClientBase();
 
-  // Sends an encoded command or query. Outcome::result is its encoded result.
-  void send(std::string command, bool is_query, const RequestOptions& options,
+  // Sends an encoded request. Outcome::result is its encoded result.
+  void send(std::string request, ClientRequestKind kind, const RequestOptions& options,
             Callback<Outcome> done);
 
  private:
@@ -74,8 +78,9 @@ class Client {
   void call(const Command& command, const RequestOptions& options, Function done) const {
     std::string bytes;
     detail::put_command<Machine>(bytes, command);
-    base_->send(std::move(bytes), detail::IsQuery<Machine, Command>, options,
-                [done = std::move(done)](Outcome&& outcome) mutable {
+    using Kind = detail::ClientRequestKind;
+    base_->send(std::move(bytes), detail::IsQuery<Machine, Command> ? Kind::kQuery : Kind::kCommand,
+                options, [done = std::move(done)](Outcome&& outcome) mutable {
                   using Value = detail::ResultOf<Machine, Command>;
                   done(detail::decode_response<Value>(std::move(outcome)));
                 });

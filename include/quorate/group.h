@@ -43,6 +43,12 @@ struct MembershipTarget {
   std::vector<Member> learners;
 };
 
+// A command in the log of a group, for Group::read_log().
+struct LoggedCommand {
+  LogPosition position;
+  std::string bytes;
+};
+
 namespace detail {
 
 // Deduces the type of the state machine from the type of a query. For example,
@@ -100,9 +106,9 @@ class QUORATE_API Group {
   using Query = Callback<const Outcome&, const StateMachine*>;
 
   // There is no move constructor, because each Group must always refer to a node.
-  Group(const Group& other) = default;
-  Group& operator=(const Group& other) = default;
-  ~Group() = default;
+  Group(const Group& other);
+  Group& operator=(const Group& other);
+  ~Group();
 
   [[nodiscard]] GroupId id() const { return id_; }
 
@@ -133,37 +139,59 @@ class QUORATE_API Group {
   auto read(Ask query, ReadKind kind = ReadKind::kLinearizable,
             const RequestOptions& options = {}) const;
 
+  // Returns the committed commands from the index `first` on, in their order, as far as this node
+  // has them: about a megabyte at most, and none if there is no such command yet. Index 0 stands
+  // for the oldest entry that the log still contains. Returns ErrorCode::kNotFound if a snapshot
+  // has replaced the entry at `first`. Skipped commands are left out, but rejected ones are not.
+  void read_log(Index first, Callback<Result<std::vector<LoggedCommand>>> done) const;
+  Future<Result<std::vector<LoggedCommand>>> read_log(Index first) const;
+
   // ---- Members. Only the leader accepts changes, one at a time.
 
   // Adds a member: first as a learner, and as a voter as soon as it has caught up.
-  void add(Member member, Callback<Outcome> done) const;
+  void add(Member member, Callback<Outcome> done, const RequestOptions& options = {}) const;
   // Adds a permanent learner, which receives the log, but does not vote.
-  void add_learner(Member member, Callback<Outcome> done) const;
+  void add_learner(Member member, Callback<Outcome> done, const RequestOptions& options = {}) const;
   // Makes a learner a voter. If the learner does not answer, or lacks a large part of the log, the
   // request is refused as Refusal::kNotReady.
-  void promote(NodeId learner, Callback<Outcome> done) const;
+  void promote(NodeId learner, Callback<Outcome> done, const RequestOptions& options = {}) const;
   // Removes a member. If it is the leader, it steps down when the change is committed. Do not stop
   // the member before the outcome is done, because the group may need it for a majority until then.
-  void remove(NodeId member, Callback<Outcome> done) const;
+  void remove(NodeId member, Callback<Outcome> done, const RequestOptions& options = {}) const;
   // Replaces all members in one step, through a joint configuration (Raft dissertation 4.3). The
   // change does not wait until new members have caught up. The group cannot commit anything while a
   // majority of the new voters is not running. GroupStatus::members has the current members with
   // their addresses.
-  void change(MembershipTarget target, Callback<Outcome> done) const;
+  void change(MembershipTarget target, Callback<Outcome> done,
+              const RequestOptions& options = {}) const;
 
-  Future<Outcome> add(Member member) const;
-  Future<Outcome> add_learner(Member member) const;
-  Future<Outcome> promote(NodeId learner) const;
-  Future<Outcome> remove(NodeId member) const;
-  Future<Outcome> change(MembershipTarget target) const;
+  Future<Outcome> add(Member member, const RequestOptions& options = {}) const;
+  Future<Outcome> add_learner(Member member, const RequestOptions& options = {}) const;
+  Future<Outcome> promote(NodeId learner, const RequestOptions& options = {}) const;
+  Future<Outcome> remove(NodeId member, const RequestOptions& options = {}) const;
+  Future<Outcome> change(MembershipTarget target, const RequestOptions& options = {}) const;
 
   // ---- Leadership, snapshots and status
 
   // Transfers leadership to another voter. Only the leader accepts this request. The outcome is
   // done when the target leads. If this takes too long, the fate is Fate::kUnknown, because the
   // target may still win its election.
-  void transfer(NodeId target, Callback<Outcome> done) const;
-  Future<Outcome> transfer(NodeId target) const;
+  void transfer(NodeId target, Callback<Outcome> done, const RequestOptions& options = {}) const;
+  Future<Outcome> transfer(NodeId target, const RequestOptions& options = {}) const;
+  // Makes the whole group refuse commands, as Refusal::kInvalid, or accept them again. Timers do
+  // not fire meanwhile. The mode is part of the configuration, so it survives restarts and changes
+  // of the leader. Only the leader accepts this request. While the group is read-only, no command
+  // follows the entry at Outcome::position.
+  void set_read_only(bool read_only, Callback<Outcome> done,
+                     const RequestOptions& options = {}) const;
+  Future<Outcome> set_read_only(bool read_only, const RequestOptions& options = {}) const;
+  // Stops passing commands and received snapshots to the state machine of this node, until resume()
+  // or a restart. Outcome::position is the last applied entry. The node still votes and replicates
+  // the log. Its commands, and its reads that need newer entries, wait until resume().
+  void pause(Callback<Outcome> done) const;
+  Future<Outcome> pause() const;
+  void resume(Callback<Outcome> done) const;
+  Future<Outcome> resume() const;
   // Takes a snapshot of what this node has applied. Outcome::position is the last entry that the
   // snapshot covers.
   void snapshot(Callback<Outcome> done) const;
@@ -186,10 +214,11 @@ class QUORATE_API Group {
 
  private:
   friend class Node;
+  friend class NodeImplementation;
   template <class Machine>
   friend class Replicated;
 
-  Group(std::shared_ptr<NodeImplementation> node, GroupId id) : node_(std::move(node)), id_(id) {}
+  Group(std::shared_ptr<NodeImplementation> node, GroupId id);
   // If `is_timed` is set, the leader writes its time into the command.
   void submit(std::string_view command, bool is_timed, const RequestOptions& options,
               Callback<Outcome>&& done) const;

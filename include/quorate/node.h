@@ -73,13 +73,11 @@ class QUORATE_API Node {
   //
   // A group may have no leader yet when this function returns. An election takes about a third of a
   // second.
-  static Result<Node> open(const NodeOptions& options, Machines machines) {
-    return open(HeaderLayout{kHeaderVersion, sizeof(NodeOptions)}, options, std::move(machines));
-  }
-  // Opens a node for a program that was compiled with headers of this version and layout. If the
-  // library has another layout, this returns an error before it reads `options`.
-  static Result<Node> open(const HeaderLayout& layout, const NodeOptions& options,
-                           Machines machines);
+  //
+  // Do not pass `layout`. It describes the headers with which the program was compiled. If the
+  // library has another layout, this function returns an error before it reads `options`.
+  static Result<Node> open(const NodeOptions& options, Machines machines,
+                           const HeaderLayout& layout = {kHeaderVersion, sizeof(NodeOptions)});
 
   // UNSAFE. Makes this node the only member of each of its groups. This is for clusters that have
   // lost a majority of their members for good (docs/operate.md). Requires: the node is not running,

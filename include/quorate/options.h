@@ -80,10 +80,10 @@ struct GroupOptions {
   std::optional<std::uint64_t> snapshot_after_bytes = {};
 };
 
-// Conditions for one command or read.
+// Conditions for one request.
 struct RequestOptions {
-  // The request ends after this time at the latest. Then the fate of a command is unknown, and a
-  // read is refused. This option replaces NodeOptions::request_deadline.
+  // The request ends after this time at the latest. Then a read is refused, and the fate of other
+  // requests is unknown. This option replaces NodeOptions::request_deadline.
   std::optional<std::chrono::milliseconds> deadline = {};
   // A stop request on this token ends the request at once, as if its deadline had passed.
   std::stop_token cancel = {};
@@ -129,11 +129,18 @@ struct NodeOptions {
   // Set them on all nodes of a cluster, or on none. Without them, every program that can reach the
   // port of a node can read and change its data.
   TlsFiles tls = {};
-  // The address at which the node listens for clients of typed state machines (client.h), such as
-  // `0.0.0.0:5001`. By default, there is no such port.
+  // The address at which the node listens for clients of typed state machines (client.h) and for
+  // the tool `quorate members`, such as `0.0.0.0:5001`. By default, there is no such port.
   std::string client_address = {};
   // Like `tls`, for the client port. Use another CA, or else each client can act as a node.
   TlsFiles client_tls = {};
+  // If true, each client of the client port may list and change the members of all groups, with the
+  // tool `quorate members`.
+  bool clients_manage_members = false;
+  // The maximum number of connections of the client port, which also uses at most half of the file
+  // descriptors of the process. At this limit, a new connection replaces the one that has been idle
+  // for the longest time.
+  std::size_t max_clients = 10'000;
   // The groups that this node creates at its first start, or joins with Start::kJoin.
   // Node::create() creates more groups.
   std::vector<GroupId> groups = {kFirstGroup};
@@ -184,6 +191,9 @@ struct NodeOptions {
   // The node takes a snapshot after it has applied commands of this total size, or up to a quarter
   // more, so that the members take their snapshots at different times. 0 disables this.
   std::uint64_t snapshot_after_bytes = std::uint64_t{64} << 20U;
+  // The maximum rate at which this node fetches snapshots from other members, for all groups
+  // together. 0 disables the limit.
+  std::uint64_t snapshot_bytes_per_second = 0;
   // The size of the files that contain the log. At most 1 GiB.
   std::uint32_t segment_bytes = std::uint32_t{16} << 20U;
   // The maximum number of pending requests. Further requests are refused as Refusal::kBusy.
@@ -199,11 +209,12 @@ struct NodeOptions {
 // Returns the options for a command line of this form, or an error that explains the form:
 //
 //     PROGRAM DIRECTORY ADDRESS [--new] [--tls FOLDER NAME]
-//             [--clients ADDRESS [--client-tls FOLDER NAME]] MEMBER...
+//             [--clients ADDRESS [--client-tls FOLDER NAME] [--manage]] MEMBER...
 //
 // The members are addresses, and get the ids 1, 2, 3 and so on. `--new` stands for
 // Start::kNewCluster. `--tls` and `--client-tls` use the files that
-// `quorate cert create NAME --dir FOLDER` has created. The node forwards commands to the leader.
+// `quorate cert create NAME --dir FOLDER` has created. `--manage` sets `clients_manage_members`.
+// The node forwards commands to the leader.
 QUORATE_API Result<NodeOptions> options_from_arguments(int count, const char* const* arguments);
 
 }  // namespace quorate

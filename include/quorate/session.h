@@ -65,7 +65,7 @@ class QUORATE_API Sessions {
 
  private:
   struct State;
-  std::unique_ptr<State> state_;
+  std::shared_ptr<State> state_;  // compiles faster than std::unique_ptr
 };
 
 // The client's side of a session. It numbers the commands, so that the group recognizes repeated
@@ -111,7 +111,7 @@ class QUORATE_API Session {
   // Gives up a command: the client does not send it again, and does not need its result. The
   // command may have taken effect. Without this call, the group would keep the results of all later
   // commands, and would refuse new commands after 1,024 results.
-  void give_up(std::uint64_t sequence) { waiting_.erase(sequence); }
+  void give_up(std::uint64_t sequence);
 
   // Returns the session as bytes, for a client that continues after a restart. Before the client
   // sends a command, it must write these bytes and the command to its disk. Otherwise, a command
@@ -126,7 +126,7 @@ class QUORATE_API Session {
   [[nodiscard]] std::string close_command() const;
 
  private:
-  explicit Session(std::uint64_t id) : id_(id) {}
+  explicit Session(std::uint64_t id);
 
   std::uint64_t id_ = 0;             // 0 if there is no session
   std::uint64_t last_ = 0;           // the number of the last command

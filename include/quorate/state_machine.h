@@ -88,8 +88,8 @@ class QUORATE_API StateMachine {
 
   // persisted() returns the position up to which the state would survive a power failure, or an
   // empty string if the state is only in memory. flush() makes the current state durable.
-  virtual Result<std::string> persisted() { return std::string{}; }
-  virtual Result<void> flush() { return {}; }
+  virtual Result<std::string> persisted();
+  virtual Result<void> flush();
 
   // Returns a hash of the state, or 0 if this state machine does not compute one. Members compare
   // their hashes to detect different states. If the function throws, the node reports
@@ -98,11 +98,11 @@ class QUORATE_API StateMachine {
   // Begins to compute the hash, for state machines whose hash() takes long. Like snapshot(), this
   // call does only what must happen before the next command. By default, it returns an empty
   // function, and the node calls hash() instead.
-  virtual FinishHash begin_hash() { return {}; }
+  virtual FinishHash begin_hash();
 
   // Internal, for typed state machines (typed.h): returns the time on the leader's clock at which
   // the next timer expires. The leader then appends a command that contains only this time.
-  [[nodiscard]] virtual std::optional<Timestamp> next_timer() const { return std::nullopt; }
+  [[nodiscard]] virtual std::optional<Timestamp> next_timer() const;
 
   // Returns the state machine that queries receive. A wrapper returns the state machine inside it.
   [[nodiscard]] virtual const StateMachine& query_target() const { return *this; }

@@ -72,9 +72,10 @@ class Timers {
   detail::TypedMachineBase& machine_;
 };
 
-// Creates a StateMachine for Node::open() or for the conformance suite.
-template <class Machine>
-std::unique_ptr<MemoryMachine> typed_machine() {
+// Creates a StateMachine for Node::open() or for the conformance suite. `Base` only delays the
+// instantiation of std::unique_ptr until the function is used.
+template <class Machine, class Base = MemoryMachine>
+std::unique_ptr<Base> typed_machine() {
   if constexpr (detail::is_valid_machine<Machine>()) {
     return std::make_unique<detail::TypedMachine<Machine>>();
   } else {
@@ -154,19 +155,32 @@ class Replicated {
   Group group_;
 };
 
+namespace detail {
+
+// A node that several handles can share, and the first group in its options.
+struct SharedNode {
+  std::shared_ptr<Node> node;
+  GroupId first_group;
+};
+// Does the part of open() that does not depend on the state machine. Node::open() describes
+// `layout`.
+QUORATE_API Result<SharedNode> open_shared(const Result<NodeOptions>& options,
+                                           Node::Machines machines,
+                                           const HeaderLayout& layout = {kHeaderVersion,
+                                                                         sizeof(NodeOptions)});
+
+}  // namespace detail
+
 // Opens a node whose groups all have this state machine, as Node::open() does. Returns a handle for
 // the first group in `options`. The node stops when the last handle is destroyed.
 template <class Machine>
 Result<Replicated<Machine>> open(const Result<NodeOptions>& options) {
-  if (!options) {
-    return options.error();
+  const auto opened =
+      detail::open_shared(options, [](GroupId) { return typed_machine<Machine>(); });
+  if (!opened) {
+    return opened.error();
   }
-  auto node = Node::open(options.value(), [](GroupId) { return typed_machine<Machine>(); });
-  if (!node) {
-    return node.error();
-  }
-  return Replicated<Machine>{std::make_shared<Node>(std::move(node.value())),
-                             options->groups.empty() ? kFirstGroup : options->groups.front()};
+  return Replicated<Machine>{opened->node, opened->first_group};
 }
 
 }  // namespace quorate

@@ -37,10 +37,10 @@ constexpr std::chrono::milliseconds kCloseTimeout{200};
 
 class ClientBase::Connector final : private net::FrameStream::Owner {
  public:
-  enum class CallKind : std::uint8_t { kCommand, kQuery, kCloseSession };
   struct RemoteCall {
-    CallKind kind = CallKind::kCommand;
+    ClientRequestKind kind = ClientRequestKind::kCommand;
     std::string bytes = {};
+    bool closes_session = false;
     Instant deadline = kNever;
     std::function<void(Outcome)> done = {};
     std::shared_ptr<std::stop_callback<std::function<void()>>> on_cancel = {};
@@ -55,7 +55,7 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
   ~Connector() override {
     if (usable_) {
       auto closed = Future<Outcome>::of([this](auto done) {
-        submit({.kind = CallKind::kCloseSession}, {.deadline = kCloseTimeout}, std::move(done));
+        submit({.closes_session = true}, {.deadline = kCloseTimeout}, std::move(done));
       });
       closed.get();
     }
@@ -141,7 +141,7 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
       const auto added = calls_.emplace(++last_number_, std::move(call)).first;
       if (added->second.cancel.stop_requested()) {
         give_up(added, "the request was cancelled");
-      } else if (added->second.kind == CallKind::kCloseSession && !session_) {
+      } else if (added->second.closes_session && !session_) {
         finish(added, done_at({}));
       }
     }
@@ -164,7 +164,7 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
   void give_up(Calls::iterator at, const std::string& why) {
     const RemoteCall& call = at->second;
     const bool is_unknown =
-        call.kind == CallKind::kCommand && (call.is_sent || call.may_have_effect);
+        call.kind != ClientRequestKind::kQuery && (call.is_sent || call.may_have_effect);
     finish(at, is_unknown ? unknown(why) : refused(Refusal::kTimedOut, why));
   }
 
@@ -192,17 +192,17 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
           unanswered_ >= kMaxClientRequests) {
         return;
       }
-      const bool is_query = call.kind == CallKind::kQuery;
-      if (!is_query && !session_) {
+      const bool is_command = call.kind == ClientRequestKind::kCommand;
+      if (is_command && !session_) {
         return open_session(now);
       }
-      if (call.kind == CallKind::kCommand && call.numbered.sequence == 0) {
-        call.numbered = session_->command(call.bytes);
-      } else if (call.kind == CallKind::kCloseSession) {
+      if (call.closes_session) {
         call.numbered.bytes = session_->close_command();
+      } else if (is_command && call.numbered.sequence == 0) {
+        call.numbered = session_->command(call.bytes);
       }
       if (!std::exchange(call.is_sent, true)) {
-        send(at->first, is_query, is_query ? call.bytes : call.numbered.bytes, now);
+        send(at->first, call.kind, is_command ? call.numbered.bytes : call.bytes, now);
       }
       next_to_send_ = at->first + 1;
     }
@@ -210,13 +210,17 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
 
   void open_session(Instant now) {
     if (!std::exchange(is_opening_, true)) {
-      send(kOpening, false, Session::open_command(kSessionLifetime.count()), now);
+      send(kOpening, ClientRequestKind::kCommand, Session::open_command(kSessionLifetime.count()),
+           now);
     }
   }
 
-  void send(std::uint64_t number, bool is_query, std::string_view bytes, Instant now) {
+  void send(std::uint64_t number, ClientRequestKind kind, std::string_view bytes, Instant now) {
     silent_at_ = unanswered_++ == 0 ? now + patience_ : silent_at_;
-    const ClientRequest request{number, settings_.group, is_query, may_forward_, bytes};
+    if (kind == ClientRequestKind::kMembers) {
+      silent_at_ = kNever;  // no session recognizes a repeated change, so the client keeps waiting
+    }
+    const ClientRequest request{number, settings_.group, kind, may_forward_, bytes};
     frames_.send_frame(kClientRequestFrame, false, encode_client_message(request));
   }
 
@@ -253,21 +257,35 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
 
   void on_session_opened(const Outcome& outcome) {
     is_opening_ = false;
+    if (!outcome.done()) {
+      return refuse_commands(outcome);
+    }
     auto opened = Session::from_result(outcome.result);
     if (opened) {
       session_ = std::move(opened.value());
     } else {
-      use_next_node(outcome.done() ? opened.error().message : describe(outcome));
+      use_next_node(opened.error().message);
+    }
+  }
+
+  // Ends the commands that wait for a session, which the group has refused, for example because it
+  // is read-only. None of them was sent.
+  void refuse_commands(const Outcome& refusal) {
+    for (auto each = calls_.begin(); each != calls_.end();) {
+      const auto call = each++;
+      if (call->second.kind == ClientRequestKind::kCommand) {
+        finish(call, refusal);
+      }
     }
   }
 
   void on_result(Calls::iterator at, Outcome outcome) {
     RemoteCall& call = at->second;
-    if (call.kind != CallKind::kCommand) {
-      return finish(at, std::move(outcome));
-    }
     if (!outcome.done()) {  // another node may have accepted an earlier copy
       return finish(at, call.may_have_effect ? unknown(outcome.detail) : std::move(outcome));
+    }
+    if (call.kind != ClientRequestKind::kCommand || call.closes_session) {
+      return finish(at, std::move(outcome));
     }
     auto result = session_->result(call.numbered.sequence, outcome.result);
     if (result) {
@@ -324,7 +342,8 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
     is_connected_ = is_opening_ = false;
     unanswered_ = next_to_send_ = 0;
     for (auto& [number, call] : calls_) {
-      call.may_have_effect |= std::exchange(call.is_sent, false) && call.kind == CallKind::kCommand;
+      call.may_have_effect |=
+          std::exchange(call.is_sent, false) && call.kind != ClientRequestKind::kQuery;
     }
     const Instant now = env_.now();
     last_error_ = why;
@@ -381,11 +400,9 @@ ClientBase::~ClientBase() {
   }
 }
 
-void ClientBase::send(std::string command, bool is_query, const RequestOptions& options,
+void ClientBase::send(std::string request, ClientRequestKind kind, const RequestOptions& options,
                       Callback<Outcome> done) {
-  using Kind = Connector::CallKind;
-  connector_->submit({is_query ? Kind::kQuery : Kind::kCommand, std::move(command)}, options,
-                     std::move(done));
+  connector_->submit({kind, std::move(request)}, options, std::move(done));
 }
 
 }  // namespace quorate::detail

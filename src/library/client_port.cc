@@ -8,6 +8,7 @@
 #include <utility>
 #include <variant>
 
+#include "library/member_requests.h"
 #include "library/node_implementation.h"
 #include "library/runtime_options.h"
 #include "library/session_codec.h"
@@ -21,10 +22,10 @@ constexpr std::size_t kMaxUnread = std::size_t{64} << 20U;
 
 // Returns the maximum number of connections. Half of the file descriptors remain for the log, the
 // snapshots and the peers.
-std::size_t max_callers() {
+std::size_t max_callers(std::size_t max_clients) {
   rlimit files{};
   ::getrlimit(RLIMIT_NOFILE, &files);
-  return std::min<std::size_t>(files.rlim_cur / 2, 10'000);
+  return std::min<std::size_t>(files.rlim_cur / 2, max_clients);
 }
 
 // Returns why this program cannot execute a request, or nullopt. Without this check, a client of
@@ -32,7 +33,7 @@ std::size_t max_callers() {
 std::optional<std::string> find_problem(const ClientRequest& request,
                                         detail::TypedMachineBase::CommandCheck check) {
   std::string_view command = request.bytes;
-  if (!request.is_query) {
+  if (request.kind == ClientRequestKind::kCommand) {
     const auto decoded = session::decode_command(request.bytes);
     const auto* run = decoded ? std::get_if<session::RunInSession>(&decoded.value()) : nullptr;
     if (run == nullptr) {
@@ -61,11 +62,16 @@ class ClientPort::Caller final : private net::FrameStream::Owner {
 
   void respond(const ClientResponse& response) {
     --running_;
+    last_active_ = ++port_.activity_;
     if (frames_.is_open() && frames_.unsent() > kMaxUnread) {
       close();
     } else if (frames_.is_open()) {
       frames_.send_frame(kClientResponseFrame, false, encode_client_message(response));
     }
+  }
+  // Returns ClientPort::activity_ at the last response. Returns UINT64_MAX during a request.
+  [[nodiscard]] std::uint64_t idle_since() const {
+    return running_ == 0 ? last_active_ : UINT64_MAX;
   }
 
  private:
@@ -87,10 +93,14 @@ class ClientPort::Caller final : private net::FrameStream::Owner {
   const std::uint64_t id_;
   net::FrameStream frames_{*this};
   std::uint64_t running_ = 0;
+  std::uint64_t last_active_ = id_;
 };
 
-ClientPort::ClientPort(NodeImplementation& node, env::StreamLayer layer)
-    : node_(node), layer_(std::move(layer)) {}
+ClientPort::ClientPort(NodeImplementation& node, const NodeOptions& options, env::StreamLayer layer)
+    : node_(node),
+      layer_(std::move(layer)),
+      max_clients_(options.max_clients),
+      clients_manage_members_(options.clients_manage_members) {}
 
 ClientPort::~ClientPort() { end(); }
 
@@ -102,12 +112,15 @@ Result<std::unique_ptr<ClientPort>> ClientPort::open(env::Env& env, const NodeOp
   if (!options.tls.certificate.empty() && options.client_tls.certificate.empty()) {
     return invalid("client_tls: empty, although `tls` is set; every program could send commands");
   }
+  if (options.max_clients == 0) {
+    return invalid("max_clients: 0; leave `client_address` empty if the node has no clients");
+  }
   const auto address = env::Address::parse(options.client_address);
   auto layer = tls_layer("client_tls", options.client_tls, kClientProtocol);
   if (!address || !layer) {
     return address ? layer.error() : invalid("client_address: " + address.error().message);
   }
-  std::unique_ptr<ClientPort> port{new ClientPort{node, std::move(layer.value())}};
+  std::unique_ptr<ClientPort> port{new ClientPort{node, options, std::move(layer.value())}};
   const auto listening = std::make_shared<std::promise<Result<void>>>();
   port->start_listening_ = [self = port.get(), listening, at = address.value()] {
     auto opened = self->actor_->listen(
@@ -132,11 +145,22 @@ void ClientPort::end() {
 }
 
 void ClientPort::accept(std::unique_ptr<env::Stream> stream) {
-  if (is_serving_ && callers_.size() < max_callers()) {
-    ++accepted_;
-    callers_[accepted_] =
-        std::make_unique<Caller>(*this, accepted_, layer_.accept(std::move(stream)));
+  if (is_serving_ && (callers_.size() < max_callers(max_clients_) || make_room())) {
+    const std::uint64_t id = ++activity_;
+    callers_[id] = std::make_unique<Caller>(*this, id, layer_.accept(std::move(stream)));
   }
+}
+
+// Closes the connection that has been idle for the longest time. Returns false if none is idle.
+// Without this, connections of vanished or silent clients could occupy the port forever.
+bool ClientPort::make_room() {
+  const auto oldest = std::ranges::min_element(
+      callers_, {}, [](const auto& each) { return each.second->idle_since(); });
+  if (oldest == callers_.end() || oldest->second->idle_since() == UINT64_MAX) {
+    return false;
+  }
+  callers_.erase(oldest);
+  return true;
 }
 
 void ClientPort::work() {
@@ -159,6 +183,13 @@ void ClientPort::serve(std::uint64_t caller, const ClientRequest& request) {
   const auto respond = [this, caller, number = request.number](Outcome outcome) {
     responses_.put({caller, {number, node_.id(), std::move(outcome)}}, *actor_);
   };
+  if (request.kind == ClientRequestKind::kMembers) {
+    return clients_manage_members_
+               ? serve_members_request(node_.group(request.group), request.bytes, respond)
+               : respond(refused(Refusal::kInvalid,
+                                 "this node does not let clients manage its members; set "
+                                 "NodeOptions::clients_manage_members"));
+  }
   const auto check = node_.command_check(request.group);
   if (check == nullptr) {
     return respond(refused(Refusal::kNotReady,
@@ -168,7 +199,7 @@ void ClientPort::serve(std::uint64_t caller, const ClientRequest& request) {
     return respond(refused(Refusal::kInvalid, std::move(*problem)));
   }
   const auto route = request.may_forward ? RequestRoute::kThroughLeader : RequestRoute::kThisMember;
-  if (!request.is_query) {
+  if (request.kind == ClientRequestKind::kCommand) {
     const std::string command = detail::timed_head(detail::TimedKind::kInSession) += request.bytes;
     return node_.propose(request.group, command, route, true, {}, respond);
   }

@@ -40,18 +40,21 @@ class ClientPort {
     ClientResponse response;
   };
 
-  ClientPort(NodeImplementation& node, env::StreamLayer layer);
+  ClientPort(NodeImplementation& node, const NodeOptions& options, env::StreamLayer layer);
   void work();
   void accept(std::unique_ptr<env::Stream> stream);
+  bool make_room();
   void serve(std::uint64_t caller, const ClientRequest& request);
 
   NodeImplementation& node_;
   const env::StreamLayer layer_;
+  const std::size_t max_clients_;
+  const bool clients_manage_members_;
   std::function<void()> start_listening_;  // runs in the first turn
   std::atomic<bool> is_serving_ = false;
   std::unique_ptr<env::Listener> listener_;
   std::map<std::uint64_t, std::unique_ptr<Caller>> callers_;
-  std::uint64_t accepted_ = 0;
+  std::uint64_t activity_ = 0;         // counts the accepted connections and the responses
   std::vector<std::uint64_t> closed_;  // callers that the next turn destroys
   env::Mailbox<AddressedResponse> responses_;
   std::unique_ptr<env::Actor> actor_;

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "base/result.h"
+#include "quorate/client.h"
 #include "quorate/options.h"
 #include "quorate/outcome.h"
 #include "runtime/outcome_layout.h"
@@ -25,16 +26,23 @@ inline constexpr std::size_t kMaxClientRequest = kMaxCommandBytes + 1024;
 // that a session can keep.
 inline constexpr std::uint64_t kMaxClientRequests = 1000;
 
+namespace detail {
+constexpr std::uint8_t last_of(ClientRequestKind) {
+  return static_cast<std::uint8_t>(ClientRequestKind::kMembers);
+}
+}  // namespace detail
+using detail::ClientRequestKind;
+
 struct ClientRequest {
   std::uint64_t number = 0;
   GroupId group;
-  bool is_query = false;
-  bool may_forward =
-      false;               // a node that does not lead forwards the request, and does not refuse it
-  std::string_view bytes;  // a query, or a command of a session (session_codec.h)
+  ClientRequestKind kind = ClientRequestKind::kCommand;
+  bool may_forward = false;  // a node that does not lead forwards a command or a query
+  // A command of a session (session_codec.h), a query, or a MembersRequest (member_requests.h).
+  std::string_view bytes;
 };
 void layout(auto& io, Is<ClientRequest> auto& v) {
-  io("number", v.number), io("group", v.group), io("is_query", v.is_query);
+  io("number", v.number), io("group", v.group), io("kind", v.kind);
   io("may_forward", v.may_forward), io("bytes", v.bytes);
 }
 

@@ -23,6 +23,8 @@ Error unexpected() { return invalid("result: it belongs to another kind of comma
 
 }  // namespace
 
+Session::Session(std::uint64_t id) : id_(id) {}
+
 Session::Session(Session&& other) noexcept { *this = std::move(other); }
 
 Session& Session::operator=(Session&& other) noexcept {
@@ -76,6 +78,8 @@ Result<std::string> Session::result(std::uint64_t sequence, std::string_view res
   }
   return unexpected();
 }
+
+void Session::give_up(std::uint64_t sequence) { waiting_.erase(sequence); }
 
 std::string Session::close_command() const {
   return session::encode(session::SessionCommand{session::CloseSession{session::SessionId{id_}}});

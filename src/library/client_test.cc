@@ -2,11 +2,17 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <netinet/in.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
+#include <array>
 #include <fstream>
 #include <set>
 
+#include "env/address.h"
 #include "env/tls/certificates.h"
+#include "library/member_requests.h"
 #include "library/typed_fixture_test.h"
 
 namespace quorate::testing {
@@ -81,6 +87,33 @@ TEST_F(RemoteClientTest, ACallbackCanDestroyItsClient) {
                 [client, &balance](const auto& response) { balance.set_value(*response); });
   }
   EXPECT_EQ(balance.get_future().get(), 4);
+}
+
+TEST_F(RemoteClientTest, AtTheLimitANewConnectionReplacesTheLongestIdleOne) {
+  begin_accounts([](NodeOptions& options, std::size_t) { options.max_clients = 2; });
+  const sockaddr_in port{
+      AF_INET, htons(env::Address::parse(client_ports_[0])->port), {htonl(INADDR_LOOPBACK)}, {}};
+  std::array<int, 2> silent{};
+  for (int& each : silent) {
+    each = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    ASSERT_EQ(::connect(each, reinterpret_cast<const sockaddr*>(&port), sizeof port), 0);
+  }
+  EXPECT_TRUE(Client<Account>({client_ports_[0]}, kPatient).call(GetBalance{}).get());
+  char byte = 0;
+  EXPECT_LE(::recv(silent[0], &byte, 1, 0), 0) << "the node closes this connection";
+  std::ranges::for_each(silent, ::close);
+}
+
+TEST_F(RemoteClientTest, ClientsManageTheMembersOnlyIfTheNodeAllowsIt) {
+  begin_accounts(
+      [](NodeOptions& options, std::size_t i) { options.clients_manage_members = i != 0; });
+  const auto send_to = [&](std::size_t i, MembersAction action) {
+    return send_members_request({.addresses = {client_ports_[i]}, .deadline = 5min},
+                                {action, members_[2]});
+  };
+  EXPECT_THAT(send_to(0, MembersAction::kRemove).detail, HasSubstr("clients_manage_members"));
+  EXPECT_THAT(send_to(1, MembersAction::kList).result,
+              HasSubstr("n3 " + members_[2].address + " voter"));
 }
 
 TEST_F(RemoteClientTest, APortWithTlsAcceptsOnlyClientsWithACertificate) {

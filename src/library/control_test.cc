@@ -8,6 +8,7 @@
 #include <unordered_set>
 
 #include "library/typed_fixture_test.h"
+#include "quorate/client.h"
 
 namespace quorate::testing {
 namespace {
@@ -87,6 +88,24 @@ TEST_F(ControlTest, ALocalReadNeedsTheLeaderOnlyIfItsStateMayBeTooOld) {
   accounts_.erase(2);
   EXPECT_EQ(*read(1h, 1min), 3);
   EXPECT_FALSE(read(0ms, 50ms));
+}
+
+TEST_F(ControlTest, AChangeOfTheMembersAcceptsConditions) {
+  begin_accounts();
+  const Group group = account(0).group();
+  EXPECT_THAT(group.remove(NodeId{3}, {.term = Term{1000}}).get().detail,
+              HasSubstr("does not lead in term"));
+  EXPECT_THAT(group.transfer(NodeId{3}, {.term = Term{1000}}).get().detail,
+              HasSubstr("does not lead in term"));
+  // With a paused state machine, a change that the leader accepts cannot end by itself.
+  for (std::size_t i = 0; i < 3; ++i) {
+    ASSERT_TRUE(account(i).group().pause().get().done());
+  }
+  wait_until([&] {
+    const Outcome outcome =
+        account(leader()).group().add_learner(new_member(4), {.deadline = 20ms}).get();
+    return outcome.fate == Fate::kUnknown;
+  });
 }
 
 // ---- Completions
@@ -175,6 +194,73 @@ TEST_F(ControlTest, TheOptionsOfAGroupChangeWhileItRuns) {
   wait_until([&] { return status(0).asleep; });
 }
 
+TEST_F(ControlTest, APausedStateMachineKeepsItsStateWhileTheGroupCommits) {
+  begin_accounts();
+  deposit(0, 1);
+  const Index stopped_at = account(0).group().pause().get().position.index;
+  account(1).propose(Deposit{2}, [](const auto&) {});
+  wait_until([&] { return status(0).committed > stopped_at; });
+  const auto old = account(0).read(&Account::balance, ReadKind::kLocal).get();
+  EXPECT_EQ(*old, 1);
+  EXPECT_EQ(old.outcome.position.index, stopped_at);
+  ASSERT_TRUE(account(0).group().resume().get().done());
+  wait_until([&] { return status(0).applied > stopped_at; });
+}
+
+TEST_F(ControlTest, AReadOnlyGroupRefusesCommandsAlsoAfterChangesAndRestarts) {
+  begin_accounts();
+  deposit(0, 1);
+  wait_until([&] { return account(leader()).group().set_read_only(true).get().done(); });
+  wait_until([&] { return account(leader()).group().change({members_, {}}).get().done(); });
+  accounts_.clear();
+  for (std::size_t i = 0; i < 3; ++i) {
+    open_account(i);
+  }
+  const Client<Account> client{client_ports_, {.deadline = 5min}};
+  EXPECT_EQ(client.call(Deposit{1}).get().outcome.detail, "the group is read-only");
+  EXPECT_EQ(*client.call(GetBalance{}).get(), 1);
+  EXPECT_TRUE(status(leader()).read_only);
+  wait_until([&] { return account(leader()).group().set_read_only(false).get().done(); });
+  EXPECT_EQ(*client.call(Deposit{1}).get(), 2);
+}
+
+TEST_F(ControlTest, ACommandThatArrivesTogetherWithTheReadOnlyModeIsRefused) {
+  begin_cluster(1);
+  add(1);
+  const Group group = node(1).group();
+  std::promise<Outcome> late;
+  // This callback runs on the event loop, so the next turn receives both requests.
+  group.status([&](const auto& /*status*/) {
+    group.set_read_only(true, [](const Outcome&) {});
+    group.propose("1", [&](Outcome outcome) { late.set_value(std::move(outcome)); });
+  });
+  EXPECT_EQ(late.get_future().get().detail, "the group is read-only");
+  nodes_.clear();
+}
+
+TEST_F(ControlTest, TheCommittedCommandsCanBeReadUntilASnapshotReplacesThem) {
+  begin_cluster(1);
+  const Group group = node(1).group();
+  const LogPosition first = add(1).position;
+  const LogPosition second = add(2).position;
+  const auto all = group.read_log(Index{}).get().value();
+  ASSERT_EQ(all.size(), 2U);
+  EXPECT_EQ(all[0].position, first);
+  EXPECT_EQ(all[0].bytes, "1");
+  EXPECT_EQ(group.read_log(second.index).get()->front().bytes, "2");
+  EXPECT_TRUE(group.read_log(second.index.next()).get()->empty());
+
+  while (group.read_log(first.index).get()) {
+    for (int i = 0; i < 2000; ++i) {
+      group.propose("0", [](const Outcome&) {});
+    }
+    group.snapshot().wait();
+  }
+  EXPECT_THAT(group.read_log(first.index).get().error().message,
+              HasSubstr("a snapshot has replaced"));
+  EXPECT_GT(group.read_log(Index{}).get()->front().position.index, second.index);
+}
+
 TEST_F(ControlTest, AGroupIsRemovedWithItsData) {
   begin_accounts();
   deposit(0, 1);
@@ -216,6 +302,7 @@ TEST_F(ControlTest, AWitnessCompletesAMajorityButStoresNoCommand) {
   wait_until(
       [&] { return account(first).group().propose(secret).get().position != LogPosition{}; });
   EXPECT_THAT(account(2).read(&Account::balance).get().outcome.detail, HasSubstr("witness"));
+  wait_until([&] { return !account(2).group().read_log(Index{}).get(); });
   accounts_.erase(2);
   const auto has_secret = [&](std::size_t i) {
     std::ostringstream all;

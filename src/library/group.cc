@@ -81,6 +81,17 @@ Result<Configuration> without(const Configuration& now, NodeId member) {
   return target;
 }
 
+Result<Configuration> with_read_only(const Configuration& now, bool read_only) {
+  auto known = Members::decode(now.context);
+  if (!known) {
+    return known.error();
+  }
+  known.value().set_read_only(read_only);
+  Configuration target = now.final_form();
+  target.context = known.value().encode();
+  return target;
+}
+
 Result<Configuration> configuration_of(const MembershipTarget& wanted, const Configuration& now) {
   Configuration target;
   std::vector<Member> all = wanted.voters;
@@ -93,6 +104,7 @@ Result<Configuration> configuration_of(const MembershipTarget& wanted, const Con
   for (const LogPosition& command : known.value().skipped_commands()) {
     located.value().skip_command(command);
   }
+  located.value().set_read_only(known.value().is_read_only());
   for (const Member& member : wanted.voters) {
     target.voters.push_back(member.id);
   }
@@ -106,13 +118,22 @@ Result<Configuration> configuration_of(const MembershipTarget& wanted, const Con
 }
 
 void change_members(NodeImplementation& node, GroupId group, Done&& done,
-                    const ReviseConfiguration& revise) {
-  node.request(RequestKind::kOther, std::move(done), [&](Runtime& runtime, Done answer) {
-    runtime.change(group, revise, std::move(answer));
-  });
+                    const RequestOptions& options, const ReviseConfiguration& revise) {
+  node.request(
+      RequestKind::kOther, std::move(done),
+      [&](Runtime& runtime, Done answer) {
+        runtime.change(group, revise, std::move(answer), conditions_of(options));
+      },
+      options);
 }
 
 }  // namespace
+
+Group::Group(std::shared_ptr<NodeImplementation> node, GroupId id)
+    : node_(std::move(node)), id_(id) {}
+Group::Group(const Group& other) = default;
+Group& Group::operator=(const Group& other) = default;
+Group::~Group() = default;
 
 void Group::submit(std::string_view command, bool is_timed, const RequestOptions& options,
                    Callback<Outcome>&& done) const {
@@ -123,44 +144,54 @@ void Group::read(ReadKind kind, Query query, const RequestOptions& options) cons
   node_->read(id_, kind, node_->route(), options, std::move(query));
 }
 
+void Group::read_log(Index first, Callback<Result<std::vector<LoggedCommand>>> done) const {
+  node_->read_log(id_, first, std::move(done));
+}
+
 // ---- Members
 
-void Group::add(Member member, Callback<Outcome> done) const {
-  change_members(*node_, id_, std::move(done),
+void Group::add(Member member, Callback<Outcome> done, const RequestOptions& options) const {
+  change_members(*node_, id_, std::move(done), options,
                  [member = std::move(member)](const Configuration& now) {
                    return with_learner(now, member, true);
                  });
 }
 
-void Group::add_learner(Member member, Callback<Outcome> done) const {
-  change_members(*node_, id_, std::move(done),
+void Group::add_learner(Member member, Callback<Outcome> done,
+                        const RequestOptions& options) const {
+  change_members(*node_, id_, std::move(done), options,
                  [member = std::move(member)](const Configuration& now) {
                    return with_learner(now, member, false);
                  });
 }
 
-void Group::promote(NodeId learner, Callback<Outcome> done) const {
-  node_->request(RequestKind::kOther, std::move(done), [&](Runtime& runtime, Done answer) {
-    runtime.status(id_, [&runtime, id = id_, learner,
-                         answer = std::move(answer)](const Result<Status>& status) {
-      // Only a leader knows the progress of its peers. On other members, not_caught_up() returns
-      // nullopt, and change() returns the error.
-      if (const auto early = status ? not_caught_up(status.value(), learner) : std::nullopt) {
-        return answer(*early);
-      }
-      runtime.change(
-          id, [learner](const Configuration& now) { return with_voter(now, learner); }, answer);
-    });
-  });
+void Group::promote(NodeId learner, Callback<Outcome> done, const RequestOptions& options) const {
+  node_->request(
+      RequestKind::kOther, std::move(done),
+      [&](Runtime& runtime, Done answer) {
+        runtime.status(id_, [&runtime, id = id_, learner, conditions = conditions_of(options),
+                             answer = std::move(answer)](const Result<Status>& status) {
+          // Only a leader knows the progress of its peers. On other members, not_caught_up()
+          // returns nullopt, and change() returns the error.
+          if (const auto early = status ? not_caught_up(status.value(), learner) : std::nullopt) {
+            return answer(*early);
+          }
+          runtime.change(
+              id, [learner](const Configuration& now) { return with_voter(now, learner); }, answer,
+              conditions);
+        });
+      },
+      options);
 }
 
-void Group::remove(NodeId member, Callback<Outcome> done) const {
-  change_members(*node_, id_, std::move(done),
+void Group::remove(NodeId member, Callback<Outcome> done, const RequestOptions& options) const {
+  change_members(*node_, id_, std::move(done), options,
                  [member](const Configuration& now) { return without(now, member); });
 }
 
-void Group::change(MembershipTarget target, Callback<Outcome> done) const {
-  change_members(*node_, id_, std::move(done),
+void Group::change(MembershipTarget target, Callback<Outcome> done,
+                   const RequestOptions& options) const {
+  change_members(*node_, id_, std::move(done), options,
                  [target = std::move(target)](const Configuration& now) {
                    return configuration_of(target, now);
                  });
@@ -168,9 +199,30 @@ void Group::change(MembershipTarget target, Callback<Outcome> done) const {
 
 // ---- Other requests
 
-void Group::transfer(NodeId target, Callback<Outcome> done) const {
+void Group::transfer(NodeId target, Callback<Outcome> done, const RequestOptions& options) const {
+  node_->request(
+      RequestKind::kOther, std::move(done),
+      [&](Runtime& runtime, Done answer) {
+        runtime.transfer(id_, target, std::move(answer), options.term);
+      },
+      options);
+}
+
+void Group::set_read_only(bool read_only, Callback<Outcome> done,
+                          const RequestOptions& options) const {
+  change_members(*node_, id_, std::move(done), options,
+                 [read_only](const Configuration& now) { return with_read_only(now, read_only); });
+}
+
+void Group::pause(Callback<Outcome> done) const {
   node_->request(RequestKind::kOther, std::move(done), [&](Runtime& runtime, Done answer) {
-    runtime.transfer(id_, target, std::move(answer));
+    runtime.set_paused(id_, true, std::move(answer));
+  });
+}
+
+void Group::resume(Callback<Outcome> done) const {
+  node_->request(RequestKind::kOther, std::move(done), [&](Runtime& runtime, Done answer) {
+    runtime.set_paused(id_, false, std::move(answer));
   });
 }
 
@@ -217,28 +269,48 @@ Future<Outcome> Group::propose(std::string_view command, const RequestOptions& o
   return Future<Outcome>::of([&](auto done) { propose(command, options, std::move(done)); });
 }
 
-Future<Outcome> Group::add(Member member) const {
-  return Future<Outcome>::of([&](auto done) { add(std::move(member), std::move(done)); });
+Future<Outcome> Group::add(Member member, const RequestOptions& options) const {
+  return Future<Outcome>::of([&](auto done) { add(std::move(member), std::move(done), options); });
 }
 
-Future<Outcome> Group::add_learner(Member member) const {
-  return Future<Outcome>::of([&](auto done) { add_learner(std::move(member), std::move(done)); });
+Future<Outcome> Group::add_learner(Member member, const RequestOptions& options) const {
+  return Future<Outcome>::of(
+      [&](auto done) { add_learner(std::move(member), std::move(done), options); });
 }
 
-Future<Outcome> Group::promote(NodeId learner) const {
-  return Future<Outcome>::of([&](auto done) { promote(learner, std::move(done)); });
+Future<Outcome> Group::promote(NodeId learner, const RequestOptions& options) const {
+  return Future<Outcome>::of([&](auto done) { promote(learner, std::move(done), options); });
 }
 
-Future<Outcome> Group::remove(NodeId member) const {
-  return Future<Outcome>::of([&](auto done) { remove(member, std::move(done)); });
+Future<Outcome> Group::remove(NodeId member, const RequestOptions& options) const {
+  return Future<Outcome>::of([&](auto done) { remove(member, std::move(done), options); });
 }
 
-Future<Outcome> Group::change(MembershipTarget target) const {
-  return Future<Outcome>::of([&](auto done) { change(std::move(target), std::move(done)); });
+Future<Outcome> Group::change(MembershipTarget target, const RequestOptions& options) const {
+  return Future<Outcome>::of(
+      [&](auto done) { change(std::move(target), std::move(done), options); });
 }
 
-Future<Outcome> Group::transfer(NodeId target) const {
-  return Future<Outcome>::of([&](auto done) { transfer(target, std::move(done)); });
+Future<Outcome> Group::transfer(NodeId target, const RequestOptions& options) const {
+  return Future<Outcome>::of([&](auto done) { transfer(target, std::move(done), options); });
+}
+
+Future<Result<std::vector<LoggedCommand>>> Group::read_log(Index first) const {
+  return Future<Result<std::vector<LoggedCommand>>>::of(
+      [&](auto done) { read_log(first, std::move(done)); });
+}
+
+Future<Outcome> Group::set_read_only(bool read_only, const RequestOptions& options) const {
+  return Future<Outcome>::of(
+      [&](auto done) { set_read_only(read_only, std::move(done), options); });
+}
+
+Future<Outcome> Group::pause() const {
+  return Future<Outcome>::of([&](auto done) { pause(std::move(done)); });
+}
+
+Future<Outcome> Group::resume() const {
+  return Future<Outcome>::of([&](auto done) { resume(std::move(done)); });
 }
 
 Future<Outcome> Group::snapshot() const {
@@ -280,6 +352,9 @@ std::string describe(const GroupStatus& status) {
                      " last=" + std::to_string(status.last.value());
   if (status.leader != kNoNode) {
     text += ", " + name_of(status.leader) + " leads";
+  }
+  if (status.read_only) {
+    text += ", read-only";
   }
   if (status.health != Health::kHealthy) {
     text += std::string{", "} + describe(status.health) + ": " + status.trouble;

@@ -35,7 +35,7 @@ void close_elsewhere(const std::shared_ptr<NodeImplementation>& node) {
 
 }  // namespace
 
-Result<Node> Node::open(const HeaderLayout& layout, const NodeOptions& options, Machines machines) {
+Result<Node> Node::open(const NodeOptions& options, Machines machines, const HeaderLayout& layout) {
   if (layout.version.major != kHeaderVersion.major ||
       layout.version.minor != kHeaderVersion.minor) {
     return invalid("this program was compiled with the headers of Quorate " +

@@ -20,12 +20,46 @@ Value wait_for(Ask ask) {
   return future.get();
 }
 
-RequestConditions conditions_of(const RequestOptions& options, bool is_timed = false) {
-  return {Interrupter::deadline_of(options), options.cancel, options.term, options.min_index,
-          is_timed};
+// Returns the result of Group::read_log(). Entries that are committed and durable on this node
+// never change, so `status` may be out of date.
+Result<std::vector<LoggedCommand>> committed_commands(Runtime& runtime, GroupId group, Index first,
+                                                      const Status& status) {
+  const BasicStatus& at = status.at;
+  if (first != Index{} && first <= at.base) {
+    return Error{ErrorCode::kNotFound, "a snapshot has replaced the entries up to " +
+                                           std::to_string(at.base.value()) + " of " +
+                                           describe(group)};
+  }
+  const auto members = Members::decode(status.configuration.context);
+  if (!members) {
+    return members.error();
+  }
+  std::vector<LoggedCommand> commands;
+  const Index last = std::min(at.committed, at.stable);
+  for (Index next = std::max(first, at.base.next()); commands.empty() && next <= last;) {
+    const auto read = runtime.read_log(group, next, last);
+    if (!read || read->entries.empty()) {
+      return !read ? read.error()
+                   : corrupt("entry " + std::to_string(next.value()) +
+                             " is corrupt; read it at another member");
+    }
+    for (const Entry& entry : read->entries) {
+      const bool is_skipped = std::ranges::count(members->skipped_commands(), entry.position()) > 0;
+      if (entry.kind == EntryKind::kCommand && !is_skipped) {
+        commands.push_back({entry.position(), std::string{entry.payload.text()}});
+      }
+    }
+    next = read->entries.back().index.next();
+  }
+  return commands;
 }
 
 }  // namespace
+
+RequestConditions conditions_of(const RequestOptions& options, bool is_timed) {
+  return {Interrupter::deadline_of(options), options.cancel, options.term, options.min_index,
+          is_timed};
+}
 
 Result<std::shared_ptr<NodeImplementation>> NodeImplementation::open(const NodeOptions& options,
                                                                      Node::Machines machines) {
@@ -257,6 +291,29 @@ void NodeImplementation::read(GroupId group, ReadKind kind, RequestRoute route,
   }
 }
 
+void NodeImplementation::read_log(GroupId group, Index first,
+                                  std::function<void(Result<std::vector<LoggedCommand>>)> done) {
+  const auto told = std::make_shared<Result<std::vector<LoggedCommand>>>(
+      Error{ErrorCode::kNotFound, "the node was closed"});
+  const auto read = [this, group, first, told](const Result<Status>& status) {
+    with_runtime([&](Runtime& runtime) {
+      *told = status ? committed_commands(runtime, group, first, status.value()) : status.error();
+    });
+  };
+  request(
+      EventPublisher::RequestKind::kOther,
+      [told, done = std::move(done)](const Outcome&) { done(std::move(*told)); },
+      [&](Runtime& runtime, Done answer) {
+        runtime.status(group,
+                       [this, read, answer = std::move(answer)](const Result<Status>& status) {
+                         worker_->run([read, answer, status] {
+                           read(status);
+                           answer(done_at({}));
+                         });
+                       });
+      });
+}
+
 bool NodeImplementation::is_fresh(GroupId group, std::chrono::milliseconds max_staleness) {
   const std::scoped_lock lock{groups_mutex_};
   const auto found = fresh_at_.find(group);
@@ -354,6 +411,7 @@ GroupStatus NodeImplementation::status_of(GroupId group, const Status* status) c
   told.old_voters = status->configuration.old_voters;
   told.learners = status->configuration.learners;
   if (const auto members = Members::decode(status->configuration.context)) {
+    told.read_only = members.value().is_read_only();
     for (const Location& member : members.value().all()) {
       told.members.push_back({member.id, env::describe(member.address), member.data,
                               member.priority, member.is_witness});

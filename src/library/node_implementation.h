@@ -31,7 +31,10 @@
 
 namespace quorate {
 
-class NodeImplementation {
+// Returns the conditions that the runtime checks for a request.
+RequestConditions conditions_of(const RequestOptions& options, bool is_timed = false);
+
+class NodeImplementation : public std::enable_shared_from_this<NodeImplementation> {
  public:
   static Result<std::shared_ptr<NodeImplementation>> open(const NodeOptions& options,
                                                           Node::Machines machines);
@@ -40,6 +43,7 @@ class NodeImplementation {
   static const std::shared_ptr<NodeImplementation>& closed_one();
 
   [[nodiscard]] NodeId id() const { return id_; }
+  [[nodiscard]] Group group(GroupId id) { return Group{shared_from_this(), id}; }
   [[nodiscard]] EventPublisher& publisher() { return *publisher_; }
   // Returns whether this node forwards requests to the leader, or refuses them while another member
   // is the leader (NodeOptions::forward).
@@ -77,6 +81,8 @@ class NodeImplementation {
                const RequestOptions& options, Done&& done);
   void read(GroupId group, ReadKind kind, RequestRoute route, const RequestOptions& options,
             Group::Query query);
+  void read_log(GroupId group, Index first,
+                std::function<void(Result<std::vector<LoggedCommand>>)> done);
   // Deletes the information about a group that was removed.
   void forget(GroupId group);
   // Returns the function that checks the commands of a typed state machine, or null.
@@ -109,7 +115,7 @@ class NodeImplementation {
   ShutdownGate gate_;
   std::mutex closing_;
   std::unique_ptr<ConsistencyChecker> comparison_;
-  std::unique_ptr<env::Worker> worker_;  // prepares the statuses of many groups
+  std::unique_ptr<env::Worker> worker_;  // prepares statuses, and reads the log
   std::unique_ptr<Interrupter> interrupter_;
   std::mutex groups_mutex_;  // guards the next two members
   // For each group, the start time of the last `max_staleness` read that contacted the leader.

@@ -189,7 +189,7 @@ Result<NodeOptions> options_from_arguments(int count, const char* const* argumen
   const Error usage = invalid(
       "usage: " + (words.empty() ? "PROGRAM" : words[0]) +
       " DIRECTORY ADDRESS [--new] [--tls FOLDER NAME]\n"
-      "         [--clients ADDRESS [--client-tls FOLDER NAME]] MEMBER...\n"
+      "         [--clients ADDRESS [--client-tls FOLDER NAME] [--manage]] MEMBER...\n"
       "  ADDRESS and each MEMBER are HOST:PORT. Use --new only at the first start of a cluster.");
   if (words.size() < 4) {
     return usage;
@@ -198,6 +198,8 @@ Result<NodeOptions> options_from_arguments(int count, const char* const* argumen
   for (std::size_t i = 3; i < words.size(); ++i) {
     if (words[i] == "--new") {
       options.start = Start::kNewCluster;
+    } else if (words[i] == "--manage") {
+      options.clients_manage_members = true;
     } else if (words[i] == "--clients" && i + 1 < words.size()) {
       options.client_address = words[++i];
     } else if ((words[i] == "--tls" || words[i] == "--client-tls") && i + 2 < words.size()) {
@@ -298,6 +300,7 @@ Result<RuntimeOptions> runtime_options_of(const NodeOptions& options, env::Env& 
   settings.hashes = options.compare_every ? HashPolicy{*options.compare_every, false}
                                           : HashPolicy{kDefaultHashInterval, true};
   settings.snapshots.after_bytes = options.snapshot_after_bytes;
+  settings.snapshots.bytes_per_second = options.snapshot_bytes_per_second;
   settings.limits.max_requests = options.max_waiting_requests;
   settings.deadline = options.request_deadline;
   settings.core.set_timeouts(options.heartbeat_interval, options.election_timeout);

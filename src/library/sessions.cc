@@ -17,7 +17,7 @@ struct Sessions::State {
   std::uint64_t taken = 0;  // number of commands, used as the index of the latest one
 };
 
-Sessions::Sessions() : state_(std::make_unique<State>()) {}
+Sessions::Sessions() : state_(std::make_shared<State>()) {}
 Sessions::~Sessions() = default;
 
 namespace {

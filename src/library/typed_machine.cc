@@ -20,6 +20,24 @@ static_assert(kTimeOnlyCommand.size() == kTimedHeadBytes &&
 
 }  // namespace
 
+Result<SharedNode> open_shared(const Result<NodeOptions>& options, Node::Machines machines,
+                               const HeaderLayout& layout) {
+  // The layout of `options` is known only if the program has the headers of this library.
+  const bool is_known = layout.options_size == sizeof(NodeOptions);
+  if (is_known && !options) {
+    return options.error();
+  }
+  auto node = Node::open(is_known ? options.value() : NodeOptions{}, std::move(machines), layout);
+  if (!node) {
+    return node.error();
+  }
+  return SharedNode{std::make_shared<Node>(std::move(node.value())),
+                    options->groups.empty() ? kFirstGroup : options->groups.front()};
+}
+
+TypedMachineBase::TypedMachineBase(std::uint64_t version) : version_(version) {}
+TypedMachineBase::~TypedMachineBase() = default;
+
 // ---- Commands
 
 Result<void> TypedMachineBase::apply(std::span<const Command> batch, std::string_view position,

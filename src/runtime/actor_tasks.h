@@ -56,11 +56,13 @@ struct ChangeMembershipTask {
   ReviseConfiguration revise;
   Done done;
   Instant deadline;
+  Term term = {};  // RequestConditions::term
 };
 struct TransferLeadershipTask {
   GroupId group;
   NodeId target;
   Done done;
+  Term term = {};  // RequestConditions::term
 };
 struct SkipCommandTask {
   GroupId group;

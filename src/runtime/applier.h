@@ -31,6 +31,8 @@ struct SnapshotPolicy {
   // The bytes of commands between two flushes of the state machine. Only used if automatic
   // snapshots are disabled. After a flush, the log can delete the entries before it.
   std::uint64_t flush_after_bytes = 64U << 20U;
+  // The maximum rate at which the snapshotter fetches snapshots. 0 disables the limit.
+  std::uint64_t bytes_per_second = 0;
 };
 
 class Applier {

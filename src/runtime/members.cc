@@ -12,6 +12,7 @@ constexpr std::uint8_t kOneAddress = 1;
 constexpr std::uint8_t kSeveralAddresses = 2;
 constexpr std::uint8_t kSkippedCommands = 3;
 constexpr std::uint8_t kMemberData = 4;
+constexpr std::uint8_t kReadOnlyMode = 5;
 constexpr std::uint64_t kPromote = 1;
 constexpr std::uint64_t kWitness = 2;
 
@@ -28,7 +29,7 @@ Result<Members> Members::decode(const Bytes& context) {
   }
   wire::Decoder decoder{context, "members"};
   const std::uint8_t version = decoder.byte();
-  if (version < kOneAddress || version > kMemberData) {
+  if (version < kOneAddress || version > kReadOnlyMode) {
     decoder.fail("an unknown version; a newer Quorate has written them");
   }
   const std::uint64_t count = decoder.number();
@@ -55,6 +56,9 @@ Result<Members> Members::decode(const Bytes& context) {
   if (version >= kSkippedCommands) {
     decoder("skipped", members.skipped_);
   }
+  if (version >= kReadOnlyMode) {
+    decoder("read_only", members.is_read_only_);
+  }
   decoder.expect_end();
   if (decoder.failed()) {
     return decoder.error();
@@ -63,7 +67,8 @@ Result<Members> Members::decode(const Bytes& context) {
 }
 
 Bytes Members::encode() const {
-  std::uint8_t version = skipped_.empty() ? kOneAddress : kSkippedCommands;
+  std::uint8_t version = std::max(skipped_.empty() ? kOneAddress : kSkippedCommands,
+                                  is_read_only_ ? kReadOnlyMode : kOneAddress);
   for (const Location& member : members_) {
     version = std::max({version, member.others.empty() ? kOneAddress : kSeveralAddresses,
                         member.priority == 0 && member.data.empty() ? kOneAddress : kMemberData});
@@ -83,6 +88,9 @@ Bytes Members::encode() const {
   }
   if (version >= kSkippedCommands) {
     wire::append(out, skipped_);
+  }
+  if (version >= kReadOnlyMode) {
+    wire::append(out, is_read_only_);
   }
   return Bytes::copy_of(std::string_view{out});
 }

@@ -1,8 +1,8 @@
 // Members: the addresses of the members of a configuration, which learners become voters
-// automatically, and which commands the group skips. They are stored in Configuration::context, and
-// so replicated with the configuration.
+// automatically, which commands the group skips, and whether it is read-only. They are stored in
+// Configuration::context, and so replicated with the configuration.
 //
-//     members = version count member... [count (index term)...]
+//     members = version count member... [count (index term)...] [read_only]
 //     member  = id flags port host [count (port host)...] [priority data]
 //
 // The version is one byte. Numbers are varints. A host is its size and its bytes. Members are
@@ -10,7 +10,8 @@
 // witness. In version 1, each member has one address. Version 2 adds a list of further addresses,
 // and is written only if a member has several addresses. Version 3 also has the positions of the
 // skipped commands, and is written only if there are any. Version 4 adds the priority and the data
-// of each member, and is written only if a member has a priority or data.
+// of each member, and is written only if a member has a priority or data. Version 5 adds the byte
+// read_only, and is written only if the group is read-only.
 #pragma once
 
 #include <string>
@@ -54,11 +55,16 @@ class Members {
   [[nodiscard]] const std::vector<LogPosition>& skipped_commands() const { return skipped_; }
   void skip_command(LogPosition command) { skipped_.push_back(command); }
 
+  // Whether the leader refuses commands (Group::set_read_only).
+  [[nodiscard]] bool is_read_only() const { return is_read_only_; }
+  void set_read_only(bool read_only) { is_read_only_ = read_only; }
+
   friend bool operator==(const Members&, const Members&) = default;
 
  private:
   std::vector<Location> members_;  // sorted by id
   std::vector<LogPosition> skipped_;
+  bool is_read_only_ = false;
 };
 
 }  // namespace quorate

@@ -339,6 +339,16 @@ Outcome RaftDriver::set_durations(GroupId group, const Options& options) {
   return changed ? done_at({}) : refused(Refusal::kInvalid, changed.error().message);
 }
 
+void RaftDriver::set_paused(GroupId group, bool paused, Done done) {
+  if (const auto rejection = rejection_for(group)) {
+    return done(*rejection);
+  }
+  find(group)->set_paused(paused);
+  schedule(*find(group));
+  log_note(observer_, group, paused ? "the state machine is paused" : "the state machine resumes");
+  turn_.machine.push_back({group, RunQuery{without_machine(std::move(done))}});
+}
+
 void RaftDriver::on_set_command_timer(SetCommandTimer& timer) {
   if (Replica* group = find(timer.group)) {
     group->set_command_timer(timer.due);

@@ -109,6 +109,8 @@ class RaftDriver final : public DriverMailbox, public PeerTransportEvents {
   Instant work();
   // Changes the durations in the options of a core.
   Outcome set_durations(GroupId group, const Options& options);
+  // Pauses or resumes a state machine. Calls `done` when the applier has finished its earlier work.
+  void set_paused(GroupId group, bool paused, Done done);
   void handle_kind(std::uint64_t kind, PeerRequests::RequestHandler handler);
   void received(NodeId from, const Bytes& body) override;
   void connected(NodeId peer) override;

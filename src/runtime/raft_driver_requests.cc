@@ -327,8 +327,9 @@ void RaftDriver::on_change_membership(ChangeMembershipTask& ask) {
   if (!target) {
     return ask.done(refused(Refusal::kInvalid, target.error().message));
   }
-  group.add_event(ChangeMembership{{}, std::move(target.value())},
-                  {without_machine(std::move(ask.done)), ask.deadline});
+  group.add_request({.event = ChangeMembership{{}, std::move(target.value())},
+                     .completion = {without_machine(std::move(ask.done)), ask.deadline},
+                     .term = ask.term});
   schedule(group);
 }
 
@@ -337,8 +338,9 @@ void RaftDriver::on_transfer_leadership(TransferLeadershipTask& ask) {
     return ask.done(*rejection);
   }
   Replica& group = *find(ask.group);
-  group.add_event(TransferLeadership{{}, ask.target},
-                  {without_machine(std::move(ask.done)), kNever});
+  group.add_request({.event = TransferLeadership{{}, ask.target},
+                     .completion = {without_machine(std::move(ask.done)), kNever},
+                     .term = ask.term});
   schedule(group);
 }
 

@@ -148,10 +148,19 @@ void Replica::step(ReplicaEvent& pending, DriverTurn& turn) {
       return handle_answers(pending, id, turn);
     }
   }
+  if (is_read_only_ && std::holds_alternative<Propose>(pending.event) &&
+      raft().basic_status().role == Role::kLeader) {
+    turn.output.answers.push_back({id, Refused{Refusal::kInvalid, {}, "the group is read-only"}});
+    return handle_answers(pending, id, turn);
+  }
   if (pending.is_timed) {
     write_timestamp(std::get<Propose>(pending.event).payload, turn.wall_clock());
   }
+  const bool is_change = std::holds_alternative<ChangeMembership>(pending.event);
   const Result<void> result = step_core(std::move(pending.event), turn);
+  if (is_change) {
+    is_read_only_ = members().is_read_only();  // for the remaining commands of this turn
+  }
   if (!result && request) {
     turn.output.answers.push_back({id, Refused{Refusal::kInvalid, {}, result.error().message}});
   }
@@ -422,8 +431,38 @@ void Replica::send(Message& message, DriverTurn& turn) {
   turn.output.give_back(std::move(message));
 }
 
+void Replica::set_paused(bool paused) {
+  if (paused && pause_ == nullptr) {
+    pause_ = std::make_unique<Pause>();
+  }
+  if (pause_ != nullptr) {
+    pause_->has_ended = !paused;
+  }
+}
+
+// Takes the applier's work out of `output`, and returns true. If the pause has ended, instead puts
+// the work of the whole pause into `output`, and returns false.
+bool Replica::hold_back(Output& output) {
+  if (output.restore_snapshot) {
+    pause_->snapshot = std::exchange(output.restore_snapshot, std::nullopt);
+    pause_->entries.clear();
+  }
+  pause_->entries.insert(pause_->entries.end(), output.committed.begin(), output.committed.end());
+  output.committed.clear();
+  if (!pause_->has_ended) {
+    return true;
+  }
+  output.restore_snapshot = std::move(pause_->snapshot);
+  output.committed = std::move(pause_->entries);
+  pause_.reset();
+  return false;
+}
+
 void Replica::deliver(DriverTurn& turn) {
   Output& output = turn.output;
+  if (pause_ != nullptr && hold_back(output)) {
+    return;
+  }
   if (output.restore_snapshot) {
     delivered_ = output.restore_snapshot->last.index;
     pending_work_->proposals.on_snapshot(delivered_);
@@ -501,6 +540,7 @@ void Replica::update_configuration() {
              "the configuration has no valid addresses: " + members.error().message);
   }
   has_new_skips_ = members && !members.value().skipped_commands().empty();
+  is_read_only_ = members && members.value().is_read_only();
   has_learners_to_promote_ =
       std::ranges::any_of(core_.raft().configuration().learners, [&](NodeId id) {
         const Location* member = members ? members.value().find(id) : nullptr;

@@ -170,6 +170,8 @@ class Replica {
     serve_read(std::move(completion), index, turn);
   }
   Result<void> set_durations(const Options& options) { return core_.set_durations(options); }
+  // Stops or continues passing committed entries and received snapshots to the applier.
+  void set_paused(bool paused);
   // Sets the time at which the next timer of the state machine expires.
   void set_command_timer(std::optional<Timestamp> due);
   // Calls the completion when this member has applied the entry at `position`. The leader has
@@ -240,6 +242,14 @@ class Replica {
     Index committed;  // at the last check; a voter with these entries has caught up
   };
 
+  // The work for the applier that has accumulated during a pause. It is small, because the core
+  // delivers at most two batches before the applier reports progress.
+  struct Pause {
+    bool has_ended = false;
+    std::optional<SnapshotMeta> snapshot;
+    std::vector<Entry> entries;  // they follow the snapshot
+  };
+
   void step(ReplicaEvent& pending, DriverTurn& turn);
   Result<void> step_core(Event&& event, DriverTurn& turn);
   void fence(const std::string& evidence, DriverTurn& turn);
@@ -253,6 +263,7 @@ class Replica {
   void send_durable(DriverTurn& turn);
   void on_write_durable(WriteNumber number, DriverTurn& turn);
   void deliver(DriverTurn& turn);
+  bool hold_back(Output& output);
   void serve_read(Completion completion, Index index, DriverTurn& turn);
   void serve_ready_reads(DriverTurn& turn);
   void expire_reads(DriverTurn& turn);
@@ -286,6 +297,8 @@ class Replica {
   LogPosition failed_command_;
   bool has_new_skips_ = false;            // the applier must be notified of newly skipped commands
   bool has_learners_to_promote_ = false;  // whether learners shall become voters
+  bool is_read_only_ = false;             // Members::is_read_only() of the current configuration
+  std::unique_ptr<Pause> pause_;          // null unless the state machine is paused
   Instant next_promotion_ = Instant::min();
   Instant round_began_ = Instant::min();  // when the promotion round began (see promote_learners)
   std::unique_ptr<CommandTimer> command_timer_;  // null while the state machine has no timer

@@ -27,6 +27,7 @@ constexpr std::size_t kRememberedEvents = 512;
 // How many bytes of the newest entries of each group are loaded at the start. Peers need these
 // entries most often.
 constexpr std::uint64_t kTailBytes = 1U << 20U;
+constexpr std::uint64_t kReadLogBytes = 1U << 20U;
 
 Configuration configuration_of(const Members& members) {
   Configuration configuration;
@@ -90,24 +91,6 @@ Result<void> can_listen(env::Env& env, const RuntimeOptions& options) {
 const Outcome kBusyOutcome = refused(Refusal::kBusy, "too many requests wait for this node");
 
 }  // namespace
-
-Options core_options() {
-  Options core;
-  core.batch_delay = std::chrono::milliseconds{2};
-  core.snapshot_timeout = std::chrono::hours{24};
-  core.log_window_bytes = core.max_inflight_bytes;  // so that lost appends can be sent again
-  return core;
-}
-
-Options with_group_options(Options core, const GroupOptions& group) {
-  if (group.heartbeat_interval || group.election_timeout) {
-    core.set_timeouts(
-        group.heartbeat_interval ? *group.heartbeat_interval : core.heartbeat_interval,
-        group.election_timeout ? *group.election_timeout : core.election_timeout);
-  }
-  core.quiesce_after = group.quiesce_after ? *group.quiesce_after : core.quiesce_after;
-  return core;
-}
 
 struct Runtime::Parts {
   Parts(env::Env& an_env, RuntimeOptions some_options, MachineFactory some_machines,
@@ -243,7 +226,8 @@ void Runtime::Parts::connect() {
   driver = std::make_unique<RaftDriver>(env, options.id, options.limits,
                                         options.core.election_timeout, observer);
   reader = std::make_unique<DiskReader>(env, *wal, *snapshots, *driver, observer);
-  snapshot = std::make_unique<Snapshotter>(env, *snapshots, *driver, observer);
+  snapshot = std::make_unique<Snapshotter>(env, *snapshots, options.snapshots.bytes_per_second,
+                                           *driver, observer);
   machine = std::make_unique<Applier>(env, *snapshots, options.snapshots, options.hashes, *driver,
                                       observer);
   log = std::make_unique<LogWriter>(
@@ -727,6 +711,17 @@ void Runtime::set_options(GroupId group, const GroupOptions& options, Done done)
   }});
 }
 
+void Runtime::set_paused(GroupId group, bool paused, Done done) {
+  parts_->driver->post(CallFunction{[&parts = *parts_, group, paused, done = std::move(done)] {
+    parts.driver->set_paused(group, paused, done);
+  }});
+}
+
+Result<wal::ReadEntries> Runtime::read_log(GroupId group, Index first, Index last) {
+  return parts_->options.is_witness ? invalid("this node is a witness, and stores no commands")
+                                    : parts_->wal->read(group, first, last, kReadLogBytes);
+}
+
 // A request with a term condition is neither forwarded nor retried, because no other leader can
 // have that term.
 void Runtime::propose(GroupId group, Bytes command, RequestRoute route, ResultCallback callback,
@@ -745,9 +740,11 @@ void Runtime::read(GroupId group, ReadKind kind, RequestRoute route, ResultCallb
                           std::move(callback), deadline, std::move(conditions)});
 }
 
-void Runtime::change(GroupId group, ReviseConfiguration revise, Done done) {
-  parts_->driver->post(
-      ChangeMembershipTask{group, std::move(revise), std::move(done), parts_->deadline()});
+void Runtime::change(GroupId group, ReviseConfiguration revise, Done done,
+                     const RequestConditions& conditions) {
+  parts_->driver->post(ChangeMembershipTask{group, std::move(revise), std::move(done),
+                                            parts_->deadline(conditions.deadline),
+                                            conditions.term});
 }
 
 void Runtime::ask_peer(PeerRequestTask request) {
@@ -773,8 +770,8 @@ void Runtime::delete_spare_segments() {
   }
 }
 
-void Runtime::transfer(GroupId group, NodeId target, Done done) {
-  parts_->driver->post(TransferLeadershipTask{group, target, std::move(done)});
+void Runtime::transfer(GroupId group, NodeId target, Done done, Term term) {
+  parts_->driver->post(TransferLeadershipTask{group, target, std::move(done), term});
 }
 
 void Runtime::skip_failed_command(GroupId group, Index index, Done done) {

@@ -106,6 +106,10 @@ class Runtime final : public PeerRequests {
   // the request is refused while this node is a voter.
   void remove(GroupId group, bool ends_everywhere, Done done);
   void set_options(GroupId group, const GroupOptions& options, Done done);
+  // Pauses or resumes the state machine (Group::pause).
+  void set_paused(GroupId group, bool paused, Done done);
+  // Reads about a megabyte of entries, from `first` to at most `last`. Waits for the disk.
+  Result<wal::ReadEntries> read_log(GroupId group, Index first, Index last);
 
   // Appends the command to the log through the leader, and calls `callback` when this member has
   // applied it. A command that may have been appended is never proposed again.
@@ -115,8 +119,9 @@ class Runtime final : public PeerRequests {
   void read(GroupId group, ReadKind kind, RequestRoute route, ResultCallback callback,
             RequestConditions conditions = {});
   // Passes the current configuration to `revise`, and changes the group to the returned one.
-  void change(GroupId group, ReviseConfiguration revise, Done done);
-  void transfer(GroupId group, NodeId target, Done done);
+  void change(GroupId group, ReviseConfiguration revise, Done done,
+              const RequestConditions& conditions = {});
+  void transfer(GroupId group, NodeId target, Done done, Term term = {});
   // Skips the command at which the leader's state machine has failed, on all members.
   void skip_failed_command(GroupId group, Index index, Done done);
   // These functions implement PeerRequests (peer_requests.h).

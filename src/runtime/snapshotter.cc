@@ -14,6 +14,8 @@ namespace {
 
 constexpr std::uint64_t kPieceBytes = 256U << 10U;
 constexpr std::uint64_t kMaxRequestedPieces = 4;
+// With a low bandwidth limit, the pieces are smaller, so that no transfer appears to be silent.
+constexpr std::uint64_t kLeastPiecesPerSecond = 20;
 // If no piece arrives for kPieceTimeout, this node requests the missing pieces again. If none
 // arrives for kTransferTimeout, it ends the transfer, and the sender's core starts another one.
 constexpr Duration kPieceTimeout = std::chrono::seconds{1};
@@ -26,9 +28,14 @@ constexpr Duration kProgressInterval = std::chrono::milliseconds{500};
 
 }  // namespace
 
-Snapshotter::Snapshotter(env::Env& env, wal::SnapshotStore& snapshots, DriverMailbox& driver,
+Snapshotter::Snapshotter(env::Env& env, wal::SnapshotStore& snapshots,
+                         std::uint64_t bytes_per_second, DriverMailbox& driver,
                          RuntimeObserver* observer)
-    : env_(env), snapshots_(snapshots), driver_(driver), observer_(observer) {
+    : env_(env),
+      snapshots_(snapshots),
+      bytes_per_second_(bytes_per_second),
+      driver_(driver),
+      observer_(observer) {
   actor_ = env_.start_long_actor("snapshot", [this] { work(); });
 }
 
@@ -216,6 +223,8 @@ void Snapshotter::request_pieces(GroupId group, IncomingTransfer& transfer) {
   }
   const auto& install = std::get<InstallSnapshot>(transfer.install.body);
   const auto& files = transfer.files.manifest().files;
+  const std::uint64_t limited_piece =
+      bytes_per_second_ == 0 ? kPieceBytes : bytes_per_second_ / kLeastPiecesPerSecond + 1;
   while (transfer.under_way < transfer.window && transfer.file < files.size()) {
     // Skips pieces that have arrived after an earlier request.
     transfer.offset = std::max(transfer.offset, transfer.files.received(transfer.file));
@@ -225,13 +234,35 @@ void Snapshotter::request_pieces(GroupId group, IncomingTransfer& transfer) {
       transfer.offset = 0;
       continue;
     }
-    const std::uint64_t size = std::min(kPieceBytes, left);
+    const std::uint64_t size = std::min({kPieceBytes, limited_piece, left});
+    if (!reserve_bandwidth(transfer, size)) {
+      return;
+    }
     const SnapshotPieceRequest want{
         {group, install.snapshot.last}, transfer.file, transfer.offset, size};
     driver_.post(SendToPeer{transfer.from, Channel::kBulk, encode(want)});
     transfer.offset += size;
     ++transfer.under_way;
   }
+}
+
+// Returns whether the transfer may request this many bytes now. Otherwise, it keeps a reservation
+// for a later time, so that the transfers of several groups take turns.
+bool Snapshotter::reserve_bandwidth(IncomingTransfer& transfer, std::uint64_t bytes) {
+  if (bytes_per_second_ == 0) {
+    return true;
+  }
+  const Instant now = env_.now();
+  if (transfer.reserved == kNever) {
+    transfer.reserved = std::max(now, reserved_until_);
+    reserved_until_ =
+        transfer.reserved + Duration{bytes * Duration::period::den / bytes_per_second_};
+  }
+  if (now < transfer.reserved) {
+    return false;
+  }
+  transfer.reserved = kNever;
+  return true;
 }
 
 // Requests everything again from the first missing piece. Begins with one request at a time, in
@@ -282,12 +313,17 @@ void Snapshotter::repeat_requests() {
       transfers_.erase(here);
       continue;
     }
+    if (transfer.reserved <= now) {
+      transfer.asked = now;
+      request_pieces(group, transfer);
+    }
     const bool late = std::max(transfer.heard, transfer.asked) + kPieceTimeout <= now;
     transfer.asked = late ? now : transfer.asked;
     next = std::min(next, std::max(transfer.heard, transfer.asked) + kPieceTimeout);
     if (late) {
-      request_missing_pieces(group, transfer);
+      request_missing_pieces(group, transfer);  // the transfer is incomplete, so it does not end
     }
+    next = std::min(next, transfer.reserved > now ? transfer.reserved : kNever);
   }
   actor_->alarm(next);
 }

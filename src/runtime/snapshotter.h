@@ -22,8 +22,9 @@ namespace quorate {
 
 class Snapshotter {
  public:
-  Snapshotter(env::Env& env, wal::SnapshotStore& snapshots, DriverMailbox& driver,
-              RuntimeObserver* observer);
+  // `bytes_per_second` limits all transfers together. 0 disables the limit.
+  Snapshotter(env::Env& env, wal::SnapshotStore& snapshots, std::uint64_t bytes_per_second,
+              DriverMailbox& driver, RuntimeObserver* observer);
 
   // Sets the function that notifies the applier of a finished or failed snapshot or hash.
   void set_applier(std::function<void(ApplierTask)> tell) { to_applier_ = std::move(tell); }
@@ -46,6 +47,7 @@ class Snapshotter {
     std::uint64_t under_way = 0;  // the number of outstanding requests
     std::uint64_t file = 0;       // the position of the next request
     std::uint64_t offset = 0;
+    Instant reserved = kNever;  // when the bandwidth limit permits the next request
   };
 
   void work();
@@ -59,6 +61,7 @@ class Snapshotter {
   bool must_continue(IncomingTransfer& transfer, SnapshotOffered& offered);
   Result<wal::IncomingSnapshot> open(GroupId group, const SnapshotMeta& wanted, const Bytes& text);
   void request_pieces(GroupId group, IncomingTransfer& transfer);
+  bool reserve_bandwidth(IncomingTransfer& transfer, std::uint64_t bytes);
   void request_missing_pieces(GroupId group, IncomingTransfer& transfer);
   void report_all_received(NodeId from, const SnapshotName& snapshot);
   void complete_transfer(GroupId group, IncomingTransfer& transfer);
@@ -66,6 +69,8 @@ class Snapshotter {
 
   env::Env& env_;
   wal::SnapshotStore& snapshots_;
+  const std::uint64_t bytes_per_second_;
+  Instant reserved_until_ = Instant::min();  // the bandwidth is used up until this time
   DriverMailbox& driver_;
   RuntimeObserver* observer_;
   bool is_witness_ = false;

@@ -54,6 +54,8 @@ class QUORATE_API TypedMachineBase : public MemoryMachine {
   // Throws DecodingError unless this program can decode the command.
   using CommandCheck = void (*)(std::string_view command);
 
+  ~TypedMachineBase() override;
+
   // Returns the time of the last command.
   [[nodiscard]] Timestamp now() const { return now_; }
   // Starts a timer that executes the command after this delay.
@@ -76,7 +78,7 @@ class QUORATE_API TypedMachineBase : public MemoryMachine {
 
  protected:
   // `version` is the version of the program's state machine, or 0.
-  explicit TypedMachineBase(std::uint64_t version) : version_(version) {}
+  explicit TypedMachineBase(std::uint64_t version);
 
  private:
   virtual std::string run(std::string_view command) = 0;

@@ -114,6 +114,36 @@ class NodeSnapshots : public quorate::testing::SimulatedNodes {
   }
 };
 
+class NodesWithABandwidthLimit : public NodeSnapshots {
+ protected:
+  NodesWithABandwidthLimit() : NodeSnapshots({}, {.bytes_per_second = 10'000}) {}
+};
+
+// The transfer takes longer than all timeouts of the sender and the receiver.
+TEST_F(NodesWithABandwidthLimit, ASnapshotArrivesAtThePermittedRate) {
+  const auto [first, behind] = leave_somebody_behind(1'000'000);
+  start(behind);
+  world.run_for(99s);
+  EXPECT_EQ(get(behind, "k7", ReadKind::kLocal), "");
+  world.run_for(6s);
+  EXPECT_EQ(get(behind, "k7", ReadKind::kLocal), std::string(300, 'b'));
+}
+
+TEST_F(NodeSnapshots, APausedStateMachineReceivesASnapshotAndLaterCommandsWhenItResumes) {
+  const auto [first, behind] = leave_somebody_behind(10);
+  start(behind);
+  node(behind).set_paused(kGroup, true, [](const Outcome&) {});
+  machine(third(first, behind)).crash(Survival::kNone);
+  put_until_done("later", "c");  // the paused node is needed for the majority
+  const Found linearizable = read(behind, "later");
+  world.run_for(1s);
+  EXPECT_EQ(*linearizable, std::nullopt);
+  EXPECT_EQ(get(behind, "k7", ReadKind::kLocal), "");
+  node(behind).set_paused(kGroup, false, [](const Outcome&) {});
+  EXPECT_EQ(get(behind, "k7"), std::string(300, 'b'));
+  EXPECT_EQ(*linearizable, "c");
+}
+
 // After each interruption of an installation, the follower must have the old or the new state, and
 // reach the new one in the end.
 TEST_F(NodeSnapshots, Scenario14AFollowerCanCrashAtAnyOperationOfAnInstallation) {

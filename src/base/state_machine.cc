@@ -1,0 +1,12 @@
+// The default functions of StateMachine. In its header, they would slow down the compilation of
+// every program.
+#include "quorate/state_machine.h"
+
+namespace quorate {
+
+Result<std::string> StateMachine::persisted() { return std::string{}; }
+Result<void> StateMachine::flush() { return {}; }
+StateMachine::FinishHash StateMachine::begin_hash() { return {}; }
+std::optional<Timestamp> StateMachine::next_timer() const { return std::nullopt; }
+
+}  // namespace quorate

@@ -1,0 +1,39 @@
+// The requests of the tool `quorate members`, which lists and changes the members of any program
+// through its client port (NodeOptions::clients_manage_members).
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "quorate/options.h"
+#include "quorate/outcome.h"
+
+namespace quorate {
+
+class Group;
+
+enum class MembersAction : std::uint8_t { kList, kAdd, kAddLearner, kPromote, kRemove, kTransfer };
+
+struct MembersRequest {
+  MembersAction action = MembersAction::kList;
+  Member member = {};  // only kAdd and kAddLearner use more than the id
+};
+
+// The group to which the tool sends its request.
+struct RemoteGroup {
+  std::vector<std::string> addresses;  // of client ports; a change needs the leader's
+  GroupId group = kFirstGroup;
+  TlsFiles tls = {};
+  std::chrono::milliseconds deadline{10'000};
+};
+
+// Sends the request to the group, and waits for the outcome. The result of kList is a text.
+Outcome send_members_request(const RemoteGroup& to, const MembersRequest& request);
+
+// Carries out the encoded request that a client port has received.
+void serve_members_request(const Group& group, std::string_view request, const Done& done);
+
+}  // namespace quorate
