@@ -94,7 +94,7 @@ quorate_module(testing/live/store
   LINK protobuf::libprotobuf Threads::Threads)
 quorate_module(cli/ctl DEPS client server/proto env/tls env/posix env base LINK protobuf::libprotobuf crypto Threads::Threads)
 # `cli` is listed before `cli/serve`, because it takes longer to compile, and Ninja compiles in this order.
-quorate_module(cli DEPS cli/serve cli/ctl server runtime wal env/tls env/posix env raft wire base LINK CLI11::CLI11 Threads::Threads)
+quorate_module(cli DEPS cli/serve cli/ctl server library runtime wal env/tls env/posix env raft wire base LINK CLI11::CLI11 Threads::Threads)
 quorate_module(cli/serve
   DEPS server server/http server/grpc kv/rocks kv runtime wal env/tls env/posix env base
   LINK yaml-cpp crypto Threads::Threads)

@@ -6,7 +6,7 @@
 namespace quorate::cli {
 namespace {
 
-using testing::HasSubstr;
+using ::testing::HasSubstr;
 
 TEST(SnapshotStatus, IsPrintedInTheFormatsOfEtcdutl) {
   const SnapshotStatus status{0xfe01cf57, 10, 7, 2109440};
