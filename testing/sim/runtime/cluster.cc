@@ -13,6 +13,7 @@
 #include "testing/sim/linearizable.h"
 #include "testing/sim/runtime/cluster_observer.h"
 #include "testing/sim/runtime/disk_faults.h"
+#include "testing/sim/runtime/group_faults.h"
 #include "testing/sim/runtime/registers.h"
 #include "testing/sim/runtime/session_client.h"
 #include "wal/segment_files.h"
@@ -153,10 +154,12 @@ class Run {
       return nullptr;
     }
     const std::vector<GroupId>& groups = node.value()->groups();
-    if (std::ranges::any_of(groups, [this](GroupId each) { return removed_.contains(each); })) {
+    if (std::ranges::any_of(groups, [this](GroupId each) { return groups_.has_ended(each); })) {
       report_.note("a removed group exists again after a restart");
     }
-    if (std::ranges::count(groups, kGroup) == 0) {
+    if (std::ranges::count(groups, kGroup) == 0 && node.value()->was_removed(kGroup)) {
+      node.value()->join(kGroup, [](const Outcome&) {});
+    } else if (std::ranges::count(groups, kGroup) == 0) {
       node.value()->create(kGroup, members_, [](const Outcome&) {});
     }
     return std::make_unique<NodeProgram>(std::move(node.value()));
@@ -394,40 +397,9 @@ class Run {
     if (setup_.disk_faults) {
       disks_.add_to(faults_);
     }
-    if (setup_.temporary_groups) {
-      faults_.add("temporary group", 4,
-                  [this](Faults::Fault& fault) { use_temporary_group(fault); });
+    if (setup_.group_faults) {
+      groups_.add_to(faults_, /*with_rejoins=*/!setup_.durable_machine);
     }
-  }
-
-  // Creates a group on one node, and removes it while it writes commands and a snapshot.
-  void use_temporary_group(Faults::Fault& fault) {
-    const std::size_t i = fault.victim->index();
-    fault.happened = node(i) != nullptr;
-    if (!fault.happened) {
-      return;
-    }
-    const GroupId group{++last_group_};
-    Members alone;
-    alone.set(members_.all()[i]);
-    node(i)->create(group, alone, [](const Outcome&) {});
-    const Duration remove_after = fault.random.between(Duration{1}, 2 * fault.length);
-    for (const Duration before : {Duration{5000}, Duration{500}, Duration{0}}) {
-      world_.after(remove_after + (Duration{5000} - before), [this, i, group, before] {
-        if (Runtime* one = node(i)) {
-          one->propose(group, Registers::command(sim::Act::kPut, "k", "v"),
-                       RequestRoute::kThisMember, [](const Outcome&, StateMachine*) {});
-          one->snapshot(group, [](const Outcome&) {});
-          before == Duration{0} ? remove_group(*one, group) : void();
-        }
-      });
-    }
-  }
-
-  void remove_group(Runtime& node, GroupId group) {
-    node.remove(group, true, [this, group](const Outcome& outcome) {
-      count("removed group", outcome.done() && removed_.insert(group).second ? 1 : 0);
-    });
   }
 
   // Corrupts one of the last entries of a node. Before this, the node becomes the leader, and some
@@ -522,6 +494,7 @@ class Run {
     faults_.stop();
     std::ranges::fill(apply_delays_, Duration{0});
     disks_.heal();
+    groups_.stop();
     world_.heal();
   }
 
@@ -772,12 +745,11 @@ class Run {
   std::vector<Duration> apply_delays_;  // by node: how long it takes to apply a batch
   std::vector<sim::Operation> history_;
   std::vector<bool> kept_;  // by operation; false: it had no effect, so it is not checked
-  std::uint64_t last_group_ = kGroup.value();
-  std::set<GroupId> removed_;
   Instant asking_until_;
   std::size_t waiting_ = 0;
   World world_;
   DiskFaults disks_;
+  GroupFaults groups_{world_, members_, report_, [this](std::size_t i) { return node(i); }};
   Faults faults_;
   std::vector<Client> clients_;
   std::vector<SessionClient> persistent_;  // one for each client; empty without sessions

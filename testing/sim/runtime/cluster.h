@@ -36,8 +36,8 @@ struct ClusterSetup {
   bool witness = false;
   // Each member has its id as its priority, so the last voter must become the leader.
   bool priorities = false;
-  // The nodes create further groups, and remove them.
-  bool temporary_groups = false;
+  // The nodes remove groups, join them again, and pause their state machines (group_faults.h).
+  bool group_faults = false;
   // Any node accepts requests, and forwards them to the leader.
   bool through_leader = false;
   // Bits in the log of one node are flipped during the run, except in the last write, because

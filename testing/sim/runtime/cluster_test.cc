@@ -98,7 +98,6 @@ TEST(Cluster, UnderFaultsCommandsInSessionsTakeEffectOnce) {
   EXPECT_GT(counts.at("snapshot installed"), 0U);
 }
 
-// Tests rule 12.
 // Simulates some seeds with one feature of ClusterSetup.
 Counts run_seeds_with(bool ClusterSetup::* feature, std::uint64_t seeds = 12) {
   return run_seeds(seeds, [feature](std::uint64_t seed) {
@@ -121,10 +120,14 @@ TEST(Cluster, AfterFaultsTheVoterWithTheHighestPriorityLeads) {
   run_seeds_with(&ClusterSetup::priorities);
 }
 
-TEST(Cluster, UnderFaultsARemovedGroupStaysRemoved) {
-  EXPECT_GT(run_seeds_with(&ClusterSetup::temporary_groups)["removed group"], 0U);
+TEST(Cluster, UnderFaultsGroupsAreRemovedJoinedAgainAndPaused) {
+  Counts counts = run_seeds_with(&ClusterSetup::group_faults);
+  EXPECT_GT(counts["removed group"], 0U);
+  EXPECT_GT(counts["group joined again"], 0U);
+  EXPECT_GT(counts["paused state machine"], 0U);
 }
 
+// Tests rule 12.
 TEST(Cluster, CorruptEntriesOfOneLogAreFetchedFromTheOthers) {
   const Counts counts = run_seeds(40, [](std::uint64_t seed) {
     ClusterSetup setup = setup_with_old_segments(seed);

@@ -50,7 +50,7 @@ ClusterSetup draw_cluster(std::uint64_t seed) {
   setup.typed = feature == 0 && !setup.sessions;
   setup.witness = feature == 1;
   setup.priorities = feature == 2 && !setup.disk_faults;  // the damaged node may stay down
-  setup.temporary_groups = feature == 3 && trouble > 4;   // no other member can repair such a group
+  setup.group_faults = feature == 3 && trouble > 4;  // no other member can repair a temporary group
   return setup;
 }
 
