@@ -65,9 +65,9 @@ class EventQueues {
     std::uint32_t last = kNone;
   };
 
-  void add(Queue& queue, ReplicaEvent event) {
+  void add(Queue& queue, ReplicaEvent&& event) {
     const auto at = static_cast<std::uint32_t>(links_.size());
-    links_.push_back({std::move(event), kNone});
+    links_.emplace_back(std::move(event));
     (queue.first == kNone ? queue.first : links_[queue.last].next) = at;
     queue.last = at;
   }
@@ -82,8 +82,9 @@ class EventQueues {
 
  private:
   struct QueuedEvent {
+    explicit QueuedEvent(ReplicaEvent&& queued) : event(std::move(queued)) {}
     ReplicaEvent event;
-    std::uint32_t next;
+    std::uint32_t next = kNone;
   };
   std::vector<QueuedEvent> links_;
 };

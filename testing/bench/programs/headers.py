@@ -2,7 +2,7 @@
 """usage: ./dev bench headers [ROUNDS]
 
 Prints how much compile time each public header adds to the standard headers that it includes. The times are the user
-CPU time of `g++ -fsyntax-only`, as the shortest of 9 rounds, because other load on the machine only adds time.
+CPU time of `g++ -fsyntax-only`, as medians of 9 rounds.
 """
 
 import re
@@ -10,6 +10,7 @@ import resource
 import subprocess
 import sys
 from pathlib import Path
+from statistics import median
 
 INCLUDE = Path(__file__).resolve().parents[3] / "include"
 TARGET = 0.2  # seconds
@@ -35,8 +36,8 @@ def main(rounds=9):
         standard = sorted(standard_headers(header))
         # The two measurements alternate, so that other load on the machine affects both.
         pairs = [(compile_time(standard), compile_time([header])) for _ in range(int(rounds))]
-        without, total = map(min, zip(*pairs))
-        added = total - without
+        without, total = map(median, zip(*pairs))
+        added = median(second - first for first, second in pairs)
         print(f"{header:18} {without:7.2f} s {total:7.2f} s {added:7.2f} s" + "   too slow" * (added > TARGET), flush=True)
 
 
