@@ -1,0 +1,358 @@
+// Diagram: draws a run on a canvas. Time runs to the right, each node has a lane, and messages are slanted lines
+// between the lanes. A colour stands for a term, a shape for a role, and red for a fault.
+import {
+  type MarkKind,
+  type Message,
+  type MessageKind,
+  type Replica,
+  type Run,
+  type RunEvent,
+  type Track,
+  firstFrom,
+  isCrash,
+  isFault,
+} from "./run";
+import { TimeScale } from "./scale";
+import { describe } from "./words";
+
+export interface Margins {
+  top: number; // to the first lane
+  bottom: number; // to the last lane
+  left: number;
+  right: number;
+}
+
+export interface View {
+  from: number; // the visible times
+  until: number;
+  cursor?: number; // the present. The diagram draws a line there, and draws later events faintly.
+  chain?: RunEvent[]; // events to number and to connect
+  wrong?: RunEvent[]; // the events of the chain whose numbers are red, in addition to faults
+  nodes?: number[]; // the visible nodes; by default, all
+  group?: number;
+  hidden?: Set<string>; // kinds of messages and marks, and `faults`
+  only?: (event: RunEvent) => boolean; // selects the marks, and the messages by their authors
+  isFinished?: boolean; // messages that have not arrived count as lost
+}
+
+// By kind of message: opacity and width of its line.
+const LINES: Record<MessageKind, [number, number]> = {
+  entries: [0.9, 1.6],
+  elections: [0.7, 1],
+  other: [0.45, 1],
+  heartbeats: [0.25, 1],
+};
+// A track has at most one message or mark in so many pixels.
+const PIXELS_PER_ITEM = 5;
+// Messages that were sent so long before the visible time are not drawn.
+const LONGEST_FLIGHT = 500_000;
+
+export class Diagram {
+  readonly pen: CanvasRenderingContext2D;
+  readonly scale = new TimeScale();
+  width = 0;
+  height = 0;
+  colors: Record<string, string> = {};
+  font = "";
+  private view: View = { from: 0, until: 1 };
+  private nodes: number[] = [];
+  private opacity = 1;
+
+  // A large diagram has thicker lanes, and shows the writes and commits of all nodes.
+  constructor(
+    readonly canvas: HTMLCanvasElement,
+    public margins: Margins = { top: 26, bottom: 12, left: 44, right: 0 },
+    readonly isLarge = false,
+  ) {
+    this.pen = canvas.getContext("2d")!;
+  }
+
+  // Adapts the diagram to the size of its canvas and to the theme. Call it before the first draw(), and after changes.
+  fit() {
+    const { canvas } = this;
+    ({ width: this.width, height: this.height } = canvas.getBoundingClientRect());
+    canvas.width = this.width * devicePixelRatio;
+    canvas.height = this.height * devicePixelRatio;
+    this.pen.setTransform(devicePixelRatio, 0, 0, devicePixelRatio, 0, 0);
+    const style = getComputedStyle(canvas);
+    for (const name of ["ink", "muted", "line", "paper", "fault", "t0", "t1", "t2", "t3", "t4", "t5"]) {
+      this.colors[name] = style.getPropertyValue(`--${name}`).trim();
+    }
+    this.font = style.fontFamily;
+  }
+
+  x = (time: number) => this.scale.x(time);
+  timeAt = (x: number) => this.scale.timeAt(x);
+
+  y(node: number): number {
+    const { top, bottom } = this.margins;
+    const share = this.nodes.length > 1 ? this.nodes.indexOf(node) / (this.nodes.length - 1) : 0.5;
+    return top + share * (this.height - top - bottom);
+  }
+
+  draw(run: Run, view: View) {
+    const { pen, margins } = this;
+    this.view = view;
+    this.nodes = view.nodes ?? run.nodes;
+    this.scale.show(view.from, view.until, margins.left, this.width - margins.right);
+    pen.clearRect(0, 0, this.width, this.height);
+    const present = Math.min(view.cursor ?? run.end, view.until);
+    this.drawPeriod(run, view.from, present, 1);
+    if (view.cursor !== undefined && view.cursor < run.end) {
+      this.drawPeriod(run, view.cursor, Math.min(run.end, view.until), 0.28);
+    }
+    pen.globalAlpha = 1;
+    this.drawChain(view.chain ?? []);
+    this.nodes.forEach((node) => this.text(`n${node}`, 0, this.y(node), "ink", "left", "500 13px"));
+    if (view.cursor !== undefined) {
+      pen.fillStyle = this.colors.ink;
+      pen.fillRect(this.x(view.cursor) - 0.75, 0, 1.5, this.height);
+      this.disc(this.x(view.cursor), 4, 4, "ink");
+    }
+  }
+
+  // Returns the event that a click at this point means. Important events are preferred to routine.
+  eventAt(run: Run, x: number, y: number): RunEvent | undefined {
+    const reach = 22;
+    const badge = this.badges(this.view.chain ?? []).find((each) => Math.hypot(each.x - x, each.y - y) < 11);
+    const first = firstFrom(run.events, this.timeAt(x - reach));
+    const near = run.events
+      .slice(first, firstFrom(run.events, this.timeAt(x + reach), first))
+      .filter((event) => this.shows(event) && Math.abs(this.y(event.node) - y) < reach);
+    const cost = (event: RunEvent) => Math.abs(this.x(event.time) - x) - 5 * describe(event).weight;
+    return (
+      badge?.event ??
+      near.map((event) => ({ event, cost: cost(event) })).sort((a, b) => a.cost - b.cost)[0]?.event
+    );
+  }
+
+  text(
+    text: string,
+    x: number,
+    y: number,
+    color = "muted",
+    align: CanvasTextAlign = "center",
+    size = "12px",
+  ) {
+    const { pen } = this;
+    pen.font = `${size} ${this.font}`;
+    pen.textAlign = align;
+    pen.textBaseline = "middle";
+    pen.fillStyle = this.colors[color];
+    pen.fillText(text, x, y);
+  }
+
+  // Calls `draw` for the first item in every few pixels between two times.
+  forEachVisible<Item extends { time: number }>(
+    items: Item[],
+    from: number,
+    until: number,
+    draw: (item: Item) => void,
+  ) {
+    for (let i = firstFrom(items, from); i < items.length && items[i].time <= until;) {
+      draw(items[i]);
+      const nextPixel = (Math.floor(this.x(items[i].time) / PIXELS_PER_ITEM) + 1) * PIXELS_PER_ITEM;
+      i = firstFrom(items, this.timeAt(nextPixel), i + 1);
+    }
+  }
+
+  private shows(event: RunEvent): boolean {
+    return this.nodes.includes(event.node) && (event.group === 0 || event.group === (this.view.group ?? 1));
+  }
+
+  private colorOfTerm(term: number): string {
+    return this.colors[`t${term === 0 ? 0 : ((term - 1) % 5) + 1}`];
+  }
+
+  private drawPeriod(run: Run, from: number, until: number, opacity: number) {
+    const { pen, view } = this;
+    const left = Math.max(this.margins.left, this.x(from));
+    pen.save();
+    pen.beginPath();
+    pen.rect(left, 0, Math.max(0, this.x(until) - left) + (view.cursor === undefined ? 4 : 0), this.height);
+    pen.clip();
+    this.opacity = opacity;
+    if (!view.hidden?.has("faults")) {
+      run.faults.forEach((fault) => this.drawFault(fault, until));
+    }
+    const replicas = this.nodes.map((node) => run.replica(node, view.group));
+    const isShown = ({ kind, peer }: Track<string, unknown>) =>
+      !view.hidden?.has(kind) && (peer === 0 || this.nodes.includes(peer));
+    this.opacity = opacity * (view.chain?.length ? 0.6 : 1);
+    const links = replicas.flatMap((replica) => [...replica.links.values()]);
+    links
+      .flatMap((link) => [...link.tracks.values()])
+      .filter(isShown)
+      .forEach((track) => this.drawMessages(track, from, until));
+    replicas
+      .flatMap((replica) => [...replica.marks.values()])
+      .filter(isShown)
+      .forEach((track) => this.drawMarks(track, from, until));
+    pen.globalAlpha = opacity;
+    replicas.forEach((replica) => this.drawLane(replica, from, until));
+    pen.restore();
+  }
+
+  // Shades the lanes that a fault affects, for as long as it lasts.
+  private drawFault(fault: RunEvent, until: number) {
+    const { pen } = this;
+    const nodes = (fault.node === 0 ? this.nodes : [fault.node, fault.record.peer]).filter((node) =>
+      this.nodes.includes(node),
+    );
+    if (nodes.length === 0) {
+      return;
+    }
+    const lanes = nodes.map((node) => this.y(node));
+    const extra = fault.record.peer ? 0 : this.isLarge ? 16 : 9;
+    const top = Math.min(...lanes) - extra;
+    const height = Math.max(...lanes) + extra - top;
+    const x = Math.max(-2, this.x(fault.time));
+    pen.fillStyle = this.colors.fault;
+    pen.globalAlpha = this.opacity;
+    pen.fillRect(x - 0.75, top, 1.5, height);
+    if (!isCrash(fault)) {
+      pen.globalAlpha = this.opacity * 0.09;
+      pen.fillRect(x, top, Math.max(0, Math.min(this.width, this.x(fault.until ?? until)) - x), height);
+    }
+  }
+
+  private drawMessages(
+    { kind, items, node, peer }: Track<MessageKind, Message>,
+    from: number,
+    until: number,
+  ) {
+    const { pen, view } = this;
+    const [top, bottom] = [this.y(node), this.y(peer)];
+    const crosses = new Path2D();
+    const earliest = Math.max(from - LONGEST_FLIGHT, this.timeAt(this.x(from) - this.width));
+    pen.globalAlpha = this.opacity * LINES[kind][0];
+    pen.lineWidth = LINES[kind][1];
+    this.forEachVisible(items, earliest, until, (message) => {
+      const isLost = message.lost !== undefined || (view.isFinished && !message.receiver);
+      if ((message.arrives === undefined && !isLost) || view.only?.(message.author) === false) {
+        return;
+      }
+      const start = this.x(message.time);
+      const arrives = message.arrives === undefined ? start + 40 : this.x(message.arrives);
+      const share = isLost ? (message.arrives === undefined ? 24 / Math.abs(bottom - top) : 0.5) : 1;
+      const x = start + (arrives - start) * Math.min(share, 1);
+      const y = top + (bottom - top) * Math.min(share, 1);
+      pen.strokeStyle = this.colorOfTerm(message.term);
+      this.line(start, top, x, y);
+      if (isLost) {
+        crosses.addPath(new Path2D(`M${x - 2.5} ${y - 2.5}l5 5m0 -5l-5 5`));
+      }
+    });
+    pen.globalAlpha = this.opacity;
+    pen.lineWidth = 1.2;
+    pen.strokeStyle = this.colors.fault;
+    pen.stroke(crosses);
+  }
+
+  private drawMarks({ kind, items, node }: Track<MarkKind, RunEvent>, from: number, until: number) {
+    const { pen } = this;
+    const y = this.y(node);
+    const gap = this.isLarge ? 10 : 8;
+    pen.globalAlpha = this.opacity;
+    pen.fillStyle = this.colors[kind === "writes" ? "muted" : "ink"];
+    this.forEachVisible(items, from, until, (event) => {
+      const x = this.x(event.time);
+      if (this.view.only?.(event) === false) {
+        return;
+      }
+      if (kind === "requests") {
+        pen.fillRect(x - 0.5, y - gap - 13, 1, 13);
+      } else if (kind === "writes" && this.isLarge) {
+        const start = Math.min(x - 2, this.x(event.cause?.time ?? event.time));
+        pen.fillRect(start, y + gap, x - start, 3);
+      } else if (kind === "commits" && (this.isLarge || event.record.role === "leader")) {
+        pen.beginPath();
+        pen.moveTo(x, y - gap);
+        pen.lineTo(x - 3.2, y - gap - 5);
+        pen.lineTo(x + 3.2, y - gap - 5);
+        pen.fill();
+      }
+    });
+  }
+
+  private drawLane({ node, periods }: Replica, from: number, until: number) {
+    const { pen } = this;
+    const y = this.y(node);
+    const thick = this.isLarge ? 14 : 10;
+    const shown = periods.length > 0 ? periods : [{ time: 0, role: "follower", term: 0 }];
+    for (let i = Math.max(0, firstFrom(shown, from) - 1); i < shown.length && shown[i].time <= until; i++) {
+      const { time, role, term } = shown[i];
+      const x = this.x(Math.max(time, from));
+      const width = this.x(Math.min(shown[i + 1]?.time ?? until, until)) - x;
+      pen.fillStyle = pen.strokeStyle = role === "down" ? this.colors.fault : this.colorOfTerm(term);
+      pen.lineWidth = 1.5;
+      pen.setLineDash(role === "down" ? [2, 4] : role === "pre-candidate" ? [3, 2] : []);
+      if (role === "down") {
+        this.line(x, y, x + width, y);
+      } else if (role === "leader" || role === "follower") {
+        const height = role === "leader" ? thick : 2.5;
+        pen.fillRect(x, y - height / 2, width, height);
+      } else {
+        pen.fillStyle = this.colors.paper;
+        pen.fillRect(x, y - thick / 2, width, thick);
+        pen.strokeRect(x + 0.75, y - thick / 2 + 0.75, Math.max(0, width - 1.5), thick - 1.5);
+      }
+    }
+    pen.setLineDash([]);
+  }
+
+  // Returns the places of the numbers. A number that would cover an earlier one hangs beside its lane.
+  private badges(chain: RunEvent[]) {
+    const badges: { event: RunEvent; number: number; x: number; y: number; lane: number }[] = [];
+    chain.forEach((event, i) => {
+      const x = this.x(event.time);
+      const lane = event.node === 0 ? this.y(this.nodes[0]) : this.y(event.node);
+      const isFree = (y: number) =>
+        y > 9 && y < this.height - 9 && badges.every((other) => Math.hypot(other.x - x, other.y - y) >= 20);
+      if ((event.node === 0 || this.shows(event)) && x >= this.margins.left - 1) {
+        const y = [0, 22, -22, 44, -44].map((offset) => lane + offset).find(isFree) ?? lane;
+        badges.push({ event, number: i + 1, x, y, lane });
+      }
+    });
+    return badges;
+  }
+
+  private drawChain(chain: RunEvent[]) {
+    const { pen } = this;
+    pen.save();
+    pen.beginPath();
+    pen.rect(this.margins.left - 12, 0, this.width, this.height);
+    pen.clip();
+    pen.strokeStyle = this.colors.ink;
+    pen.lineWidth = 2;
+    for (const event of chain.filter((each) => this.shows(each))) {
+      const { cause, message } = event;
+      if (cause && this.shows(cause) && (message || (chain.includes(cause) && !isFault(cause)))) {
+        this.line(this.x(cause.time), this.y(cause.node), this.x(event.time), this.y(event.node));
+      }
+    }
+    pen.lineWidth = 1.2;
+    const badges = this.badges(chain);
+    badges.forEach(({ x, y, lane }) => this.line(x, lane, x, y));
+    for (const { event, number, x, y } of badges) {
+      this.disc(x, y, 10.5, "paper");
+      this.disc(x, y, 9, isFault(event) || this.view.wrong?.includes(event) ? "fault" : "ink");
+      this.text(String(number), x, y + 0.5, "paper", "center", "600 11px");
+    }
+    pen.restore();
+  }
+
+  private line(x1: number, y1: number, x2: number, y2: number) {
+    this.pen.beginPath();
+    this.pen.moveTo(x1, y1);
+    this.pen.lineTo(x2, y2);
+    this.pen.stroke();
+  }
+
+  private disc(x: number, y: number, radius: number, color: string) {
+    this.pen.fillStyle = this.colors[color];
+    this.pen.beginPath();
+    this.pen.arc(x, y, radius, 0, 2 * Math.PI);
+    this.pen.fill();
+  }
+}

@@ -1,0 +1,663 @@
+// Describes each event in one sentence, in English and in Chinese.
+import { say } from "../common/page";
+import { lastContactBefore } from "./causes";
+import { describeFault, describeFaultEnd } from "./faults";
+import { type RunEvent, type TraceRecord, effectOf, findBack, isCrash } from "./run";
+
+// For each part of the algorithm: its rule in docs/rules.md, and its section of the Raft paper or of the dissertation.
+const TOPICS = {
+  preVote: [7, "D9.6"],
+  campaign: [7, "5.2"],
+  vote: [7, "5.2, 5.4.1"],
+  elected: [7, "5.2"],
+  term: [7, "5.1"],
+  checkQuorum: [7, "D6.2"],
+  heartbeat: [7, "5.2"],
+  propose: [10, "5.3"],
+  append: [1, "5.3"],
+  truncate: [2, "5.3"],
+  acknowledged: [4, "5.3"],
+  rejected: [9, "5.3"],
+  commit: [4, "5.3, 5.4.2"],
+  apply: [2, "5.3"],
+  write: [1, "5.1"],
+  read: [5, "D6.4"],
+  membership: [8, "6"],
+  transfer: [6, "D3.10"],
+  snapshot: [2, "7"],
+  quiesce: [14, ""],
+} as const;
+export type Topic = keyof typeof TOPICS;
+
+export interface Sentence {
+  text: string;
+  weight: 0 | 1 | 2; // 2: the event changes the cluster; 1: it is a step on the way; 0: it is routine
+  topic?: Topic;
+}
+
+// Returns the sentence about an event.
+export function describe(event: RunEvent): Sentence {
+  const told =
+    describeOutside(event) ?? describeChange(event) ?? describeCommit(event) ?? describeStep(event);
+  return { ...told, text: told.text.replace(/\b(term|entry|entries) (?=\d)/gi, "$1\u00a0") };
+}
+
+// Returns a text such as "Rule 4 · Raft paper 5.3", or an empty text.
+export function sourceOf({ topic }: Sentence): string {
+  if (!topic) {
+    return "";
+  }
+  const [rule, section] = TOPICS[topic];
+  const book = section.startsWith("D")
+    ? say("Raft dissertation", "Raft 博士论文")
+    : say("Raft paper", "Raft 论文");
+  return say(`Rule ${rule}`, `规则 ${rule}`) + (section && ` · ${book} ${section.replace("D", "")}`);
+}
+
+export const ruleOf = (topic: Topic): number => TOPICS[topic][0];
+
+export function formatDuration(micros: number): string {
+  if (micros >= 10_000_000) {
+    return `${(micros / 1e6).toFixed(1)}\u00a0s`;
+  }
+  return `${(micros / 1000).toFixed(micros < 10_000 ? 1 : 0)}\u00a0ms`;
+}
+
+export function listOf(names: string[]): string {
+  const others = names.slice(0, -1).join(say(", ", "、"));
+  return others === ""
+    ? names.join("")
+    : say(`${others} and ${names.at(-1)}`, `${others} 和 ${names.at(-1)}`);
+}
+
+// Returns the index and the term of a position such as `7/3`.
+export function parsePosition(position: string): [index: number, term: number] {
+  return position.split("/").map(Number) as [number, number];
+}
+
+// Returns a text such as "entry 7 of term 3", for a position or for a range such as `7/3..9/4`.
+export function nameOfEntries(positions: string): string {
+  const ends = positions.split("..").map(parsePosition);
+  const [[first, firstTerm], [last, term]] = [ends[0], ends.at(-1)!];
+  const terms = firstTerm === term ? say(` of term ${term}`, `任期 ${term} 的`) : "";
+  return say(nameOfRange(first, last) + terms, terms + nameOfRange(first, last));
+}
+
+// Returns a text such as "ends with entry 7 of term 3".
+export function endOfLog(last: string): string {
+  return parsePosition(last)[0] === 0
+    ? say("is empty", "为空")
+    : say(`ends with ${nameOfEntries(last)}`, `止于${nameOfEntries(last)}`);
+}
+
+function nameOfRange(first: number, last: number): string {
+  return first >= last
+    ? say(`entry ${last}`, `条目 ${last}`)
+    : say(`entries ${first} ${last === first + 1 ? "and" : "to"} ${last}`, `条目 ${first} 至 ${last}`);
+}
+
+function sentence(
+  weight: Sentence["weight"],
+  topic: Topic | undefined,
+  english: string,
+  chinese: string,
+): Sentence {
+  return { weight, topic, text: say(english, chinese) };
+}
+
+// Returns the nodes whose votes have made the node the leader in this event, including the node itself.
+export function votersOf(elected: RunEvent): number[] {
+  const voters = new Set([elected.node]);
+  for (
+    let event: RunEvent | undefined = elected;
+    event?.record.role === "candidate";
+    event = event.previous
+  ) {
+    const { name, granted, term, from } = event.record;
+    if (name === "vote-answer" && granted && term === elected.record.in_term) {
+      voters.add(from);
+    }
+  }
+  return [...voters].sort((a, b) => a - b);
+}
+
+// ---- Faults and clients
+
+function describeOutside(event: RunEvent): Sentence | undefined {
+  const { record } = event;
+  const me = `n${event.node}`;
+  switch (record.kind) {
+    case "fault":
+      return { weight: 2, text: describeFault(record) };
+    case "fault-ends":
+      return { weight: 2, text: describeFaultEnd(record) };
+    case "call":
+      return { weight: 1, text: describeCall(record) };
+    case "return":
+      return { weight: 1, text: describeReturn(record, event.cause?.record) };
+    case "note":
+      if (isCrash(event)) {
+        return sentence(
+          2,
+          undefined,
+          `${me} crashes. It keeps only what is on its disk.`,
+          `${me} 崩溃了，只有磁盘上的数据得以保留。`,
+        );
+      }
+      return record.name.startsWith("restarted")
+        ? sentence(
+            2,
+            undefined,
+            `${me} restarts with the data on its disk.`,
+            `${me} 用磁盘上的数据重新启动。`,
+          )
+        : { weight: 1, text: `${me}: ${record.name}` };
+  }
+}
+
+function describeCall({ client, node, name, key, value }: TraceRecord): string {
+  const request = [name, key, value && `“${value}”`].filter(Boolean).join(" ");
+  return say(
+    `Client ${client} sends a request to n${node}: ${request}.`,
+    `客户端 ${client} 向 n${node} 发送请求：${request}。`,
+  );
+}
+
+function describeReturn({ client, name, result }: TraceRecord, call?: TraceRecord): string {
+  const request = [call?.name, call?.key].filter(Boolean).join(" ");
+  if (name === "unknown") {
+    return say(
+      `Client ${client} does not learn whether its request (${request}) has taken effect.`,
+      `客户端 ${client} 无法得知请求（${request}）是否生效。`,
+    );
+  }
+  if (name !== "done") {
+    return say(
+      `Client ${client} is told that its request (${request}) had no effect.`,
+      `客户端 ${client} 得知请求（${request}）没有生效。`,
+    );
+  }
+  return result === undefined
+    ? say(
+        `Client ${client} is told that its request (${request}) has succeeded.`,
+        `客户端 ${client} 得知请求（${request}）已成功。`,
+      )
+    : say(
+        `Client ${client} gets the result “${result}” for its request (${request}).`,
+        `客户端 ${client} 的请求（${request}）返回“${result}”。`,
+      );
+}
+
+// ---- Changes of a role or a log
+
+function describeChange(event: RunEvent): Sentence | undefined {
+  const change = event.effects.findLast((effect) => effect.kind === "happened");
+  const { record } = event;
+  const me = `n${event.node}`;
+  const from = `n${record.from}`;
+  const term = change?.in_term;
+  switch (change?.name) {
+    case "became pre-candidate":
+      return sentence(
+        2,
+        "preVote",
+        `${reasonToCampaign(event)} It asks the others whether they would vote for it.`,
+        `${reasonToCampaign(event)}它询问其他节点是否愿意投票给它。`,
+      );
+    case "became candidate":
+      return sentence(
+        2,
+        "campaign",
+        `${reasonToCampaign(event)} It begins term ${term} and asks for votes.`,
+        `${reasonToCampaign(event)}它开始任期 ${term} 并请求投票。`,
+      );
+    case "became leader": {
+      const voters = listOf(votersOf(event).map((node) => `n${node}`));
+      return sentence(
+        2,
+        "elected",
+        `${me} becomes the leader of term ${term}, elected by ${voters}.`,
+        `${me} 获得 ${voters} 的选票，成为任期 ${term} 的领导者。`,
+      );
+    }
+    case "truncated":
+      return sentence(
+        2,
+        "truncate",
+        `${me} deletes entries that conflict with the log of ${from}, and takes those of ${from}.`,
+        `${me} 删除与 ${from} 的日志冲突的条目，换成 ${from} 的条目。`,
+      );
+    case "snapshot installed":
+      return sentence(
+        2,
+        "snapshot",
+        `${me} replaces its log by a snapshot from ${from}.`,
+        `${me} 用 ${from} 发来的快照替换自己的日志。`,
+      );
+    case "stepped down: heard no majority":
+      return sentence(
+        2,
+        "checkQuorum",
+        `${me} gets no answers from a majority, and stops leading.`,
+        `${me} 收不到多数节点的应答，不再担任领导者。`,
+      );
+    case "stepped down: its disk hangs":
+      return sentence(
+        2,
+        "checkQuorum",
+        `${me} stops leading, because its disk hangs.`,
+        `${me} 的磁盘卡住了，因此它不再担任领导者。`,
+      );
+    case "stepped down: no voter any more":
+      return sentence(
+        2,
+        "membership",
+        `${me} is no longer a voter, and stops leading.`,
+        `${me} 已不是投票成员，不再担任领导者。`,
+      );
+    case "removed":
+      return sentence(
+        2,
+        "membership",
+        `${me} learns that it was removed from the group.`,
+        `${me} 得知自己已被移出该组。`,
+      );
+    case "fell asleep":
+      return sentence(
+        1,
+        "quiesce",
+        `${me} becomes quiescent, because the group is idle.`,
+        `组内没有请求，${me} 进入静默状态。`,
+      );
+    case "became follower":
+      if (record.role === "leader" && term > record.in_term && record.from) {
+        return sentence(
+          2,
+          "term",
+          `${me} learns of the newer term ${term} from ${from}, and stops leading.`,
+          `${me} 从 ${from} 得知更新的任期 ${term}，不再担任领导者。`,
+        );
+      }
+  }
+}
+
+function reasonToCampaign(event: RunEvent): string {
+  const me = `n${event.node}`;
+  switch (event.record.name) {
+    case "pre-vote-answer":
+      return say(`A majority would vote for ${me}.`, `多数节点愿意投票给 ${me}。`);
+    case "timeout-now":
+      return say(`The leader hands over to ${me}.`, `领导者把领导权交给 ${me}。`);
+    case "tick": {
+      const leader = lastContactBefore(event)?.record.from;
+      return leader
+        ? say(
+            `${me} has not heard from its leader n${leader} for too long.`,
+            `${me} 太久没有收到领导者 n${leader} 的消息。`,
+          )
+        : say(
+            `${me} knows no leader, and its election timer runs out.`,
+            `${me} 不知道谁是领导者，它的选举计时器到期了。`,
+          );
+    }
+    default:
+      return say(`${me} starts an election.`, `${me} 发起选举。`);
+  }
+}
+
+function describeCommit(event: RunEvent): Sentence | undefined {
+  const commit = effectOf(event, "commit");
+  if (!commit || event.record.role !== "leader" || event.record.name === "propose") {
+    return undefined;
+  }
+  const earlier = () => findBack(event, (other) => effectOf(other, "commit") !== undefined);
+  const before = event.record.log_commit ?? effectOf(earlier() ?? event, "commit")!.index;
+  const entries = nameOfRange(before + 1, commit.index);
+  const me = `n${event.node}`;
+  return sentence(
+    2,
+    "commit",
+    `${me} counts enough copies of ${entries}, and commits ${commit.index > before + 1 ? "them" : "it"}.`,
+    `${me} 确认${entries} 已有足够的副本，于是提交。`,
+  );
+}
+
+// ---- Other steps of a core
+
+function describeStep(event: RunEvent): Sentence {
+  const { kind, name, from } = event.record;
+  const me = `n${event.node}`;
+  if (kind !== "received") {
+    return describeRequest(event) ?? describeLocalStep(event) ?? { weight: 0, text: `${me}: ${name}` };
+  }
+  return (
+    describeRefusal(event) ??
+    describeElectionMessage(event) ??
+    describeLeaderMessage(event) ??
+    describeAnswer(event) ??
+    sentence(
+      0,
+      undefined,
+      `${me} receives the message “${name}” from n${from}.`,
+      `${me} 收到 n${from} 的“${name}”消息。`,
+    )
+  );
+}
+
+function describeRequest(event: RunEvent): Sentence | undefined {
+  const { name, target, role } = event.record;
+  const me = `n${event.node}`;
+  const answer = effectOf(event, "answers");
+  if (answer?.name === "refused" && ["propose", "change", "transfer", "read"].includes(name)) {
+    return answer.why === "not leader"
+      ? sentence(
+          2,
+          "propose",
+          `${me} refuses a request, because it is not the leader.`,
+          `${me} 不是领导者，因此拒绝了请求。`,
+        )
+      : sentence(
+          2,
+          "propose",
+          `${me} refuses a request (${answer.why}).`,
+          `${me} 拒绝了请求（${answer.why}）。`,
+        );
+  }
+  switch (name) {
+    case "propose": {
+      const position = answer?.position ?? effectOf(event, "writes")?.entries;
+      const entry = position ? nameOfEntries(position) : say("a new entry", "新条目");
+      return sentence(
+        2,
+        "propose",
+        `${me} appends a client's command to its log, as ${entry}.`,
+        `${me} 把客户端的命令追加到日志中，成为${entry}。`,
+      );
+    }
+    case "change":
+      return sentence(
+        2,
+        "membership",
+        `${me} begins to change the members to ${target}.`,
+        `${me} 开始把成员变更为 ${target}。`,
+      );
+    case "transfer":
+      return sentence(
+        2,
+        "transfer",
+        `${me} begins to transfer its leadership to n${target}.`,
+        `${me} 开始把领导权转交给 n${target}。`,
+      );
+    case "read":
+      if (answer) {
+        return sentence(
+          1,
+          "read",
+          `${me} serves a read at once, with the state after entry ${answer.index}.`,
+          `${me} 立即用条目 ${answer.index} 之后的状态响应读请求。`,
+        );
+      }
+      return role === "leader"
+        ? sentence(
+            1,
+            "read",
+            `${me} gets a read. It must first confirm that it still leads.`,
+            `${me} 收到读请求，它必须先确认自己仍是领导者。`,
+          )
+        : sentence(
+            1,
+            "read",
+            `${me} gets a read. It must first ask the leader what is committed.`,
+            `${me} 收到读请求，它必须先向领导者询问提交位置。`,
+          );
+  }
+}
+
+function describeLocalStep(event: RunEvent): Sentence | undefined {
+  const { name, index, peer } = event.record;
+  const me = `n${event.node}`;
+  switch (name) {
+    case "persisted":
+      return describeWrite(event);
+    case "applied":
+      return sentence(
+        0,
+        "apply",
+        `${me} has executed the commands up to entry ${index}.`,
+        `${me} 已执行到条目 ${index} 为止的命令。`,
+      );
+    case "snapshot-taken":
+      return sentence(
+        2,
+        "snapshot",
+        `${me} saves a snapshot of its state after entry ${index}.`,
+        `${me} 把条目 ${index} 之后的状态保存为快照。`,
+      );
+    case "entries-loaded":
+      return sentence(
+        0,
+        "append",
+        `${me} has read old entries from its disk.`,
+        `${me} 从磁盘读出了较早的条目。`,
+      );
+    case "unreachable":
+      return sentence(
+        0,
+        "rejected",
+        `${me} notices that it cannot reach n${peer}.`,
+        `${me} 发现无法连接 n${peer}。`,
+      );
+    case "stop":
+      return sentence(2, undefined, `${me} shuts down.`, `${me} 停止运行。`);
+    case "tick":
+      return effectOf(event, "sends", "heartbeat")
+        ? sentence(
+            0,
+            "heartbeat",
+            `${me} sends heartbeats, to show that it still leads.`,
+            `${me} 发送心跳，表明自己仍是领导者。`,
+          )
+        : sentence(0, undefined, `A timer of ${me} fires.`, `${me} 的一个计时器到期。`);
+  }
+}
+
+function describeWrite(event: RunEvent): Sentence {
+  const me = `n${event.node}`;
+  const write = event.cause && effectOf(event.cause, "writes");
+  const what = write?.entries
+    ? nameOfEntries(write.entries)
+    : write?.vote
+      ? say(`its vote for n${write.vote}`, `投给 n${write.vote} 的票`)
+      : write?.term
+        ? say(`the new term ${write.term}`, `新任期 ${write.term}`)
+        : say("its data", "数据");
+  const released = event.released?.at(-1);
+  const next = {
+    "vote-answer": say(` It now answers n${released?.to}.`, `现在它答复 n${released?.to}。`),
+    "request-vote": say(" It now sends its requests for votes.", "现在它发出投票请求。"),
+    "append-accepted": say(` It now confirms this to n${released?.to}.`, `现在它向 n${released?.to} 确认。`),
+  }[released?.record.name ?? ""];
+  return sentence(
+    1,
+    "write",
+    `${me} has saved ${what} on its disk.${next ?? ""}`,
+    `${me} 已把${what} 写入磁盘。${next ?? ""}`,
+  );
+}
+
+function describeRefusal(event: RunEvent): Sentence | undefined {
+  const { name, from, term, in_term } = event.record;
+  const me = `n${event.node}`;
+  if (effectOf(event, "sends", "stale-term")) {
+    return sentence(
+      1,
+      "term",
+      `${me} refuses a message of n${from} from the old term ${term}, because it is in term ${in_term}.`,
+      `${me} 已在任期 ${in_term}，因此拒绝 n${from} 来自旧任期 ${term} 的消息。`,
+    );
+  }
+  if (term < in_term && !name.startsWith("pre-vote") && event.effects.length === 0) {
+    return sentence(
+      0,
+      "term",
+      `${me} ignores a message of n${from} from the old term ${term}.`,
+      `${me} 忽略 n${from} 来自旧任期 ${term} 的消息。`,
+    );
+  }
+}
+
+function describeElectionMessage(event: RunEvent): Sentence | undefined {
+  const { name, term, granted } = event.record;
+  const me = `n${event.node}`;
+  const from = `n${event.record.from}`;
+  switch (name) {
+    case "pre-vote":
+      return effectOf(event, "sends", "pre-vote-answer")?.granted
+        ? sentence(
+            1,
+            "preVote",
+            `${me} tells ${from} that it would vote for it.`,
+            `${me} 告诉 ${from}，愿意投票给它。`,
+          )
+        : sentence(
+            1,
+            "preVote",
+            `${me} tells ${from} that it would not vote for it.`,
+            `${me} 告诉 ${from}，不会投票给它。`,
+          );
+    case "pre-vote-answer":
+      return sentence(
+        1,
+        "preVote",
+        `${me} learns that ${from} would ${granted ? "" : "not "}vote for it.`,
+        `${me} 得知 ${from} ${granted ? "愿意" : "不会"}投票给它。`,
+      );
+    case "request-vote":
+      return effectOf(event, "sends", "vote-answer")?.granted
+        ? sentence(
+            1,
+            "vote",
+            `${me} votes for ${from} in term ${term}.`,
+            `${me} 在任期 ${term} 投票给 ${from}。`,
+          )
+        : sentence(
+            1,
+            "vote",
+            `${me} refuses to vote for ${from} in term ${term}.`,
+            `${me} 在任期 ${term} 拒绝投票给 ${from}。`,
+          );
+    case "vote-answer":
+      return granted
+        ? sentence(1, "elected", `${me} receives the vote of ${from}.`, `${me} 收到 ${from} 的选票。`)
+        : sentence(
+            1,
+            "elected",
+            `${me} learns that ${from} does not vote for it.`,
+            `${me} 得知 ${from} 没有投票给它。`,
+          );
+  }
+}
+
+function describeLeaderMessage(event: RunEvent): Sentence | undefined {
+  const { name, term, entries, prev } = event.record;
+  const me = `n${event.node}`;
+  const from = `n${event.record.from}`;
+  if (name !== "append" && name !== "heartbeat") {
+    return undefined;
+  }
+  if (effectOf(event, "sends", "append-rejected")) {
+    return sentence(
+      1,
+      "rejected",
+      `${me} rejects an append of ${from}, because it lacks the preceding ${nameOfEntries(prev)}.`,
+      `${me} 缺少前一个条目（${nameOfEntries(prev)}），因此拒绝 ${from} 的追加请求。`,
+    );
+  }
+  if (entries > 0) {
+    const [before] = parsePosition(prev);
+    const range = nameOfRange(before + 1, before + entries);
+    return sentence(
+      1,
+      "append",
+      `${me} receives ${range} from the leader ${from}.`,
+      `${me} 从领导者 ${from} 收到${range}。`,
+    );
+  }
+  const commit = effectOf(event, "commit");
+  if (commit) {
+    return sentence(
+      1,
+      "commit",
+      `${me} learns from ${from} that the log is committed up to entry ${commit.index}.`,
+      `${me} 从 ${from} 得知日志已提交到条目 ${commit.index}。`,
+    );
+  }
+  return effectOf(event, "happened", "became follower")
+    ? sentence(
+        1,
+        "term",
+        `${me} learns that ${from} leads term ${term}, and follows it.`,
+        `${me} 得知 ${from} 是任期 ${term} 的领导者，开始跟随它。`,
+      )
+    : sentence(0, "heartbeat", `${me} hears from its leader ${from}.`, `${me} 收到领导者 ${from} 的消息。`);
+}
+
+function describeAnswer(event: RunEvent): Sentence | undefined {
+  const { name, term, match, index } = event.record;
+  const me = `n${event.node}`;
+  const from = `n${event.record.from}`;
+  const read = effectOf(event, "answers", "read-ready");
+  if (read && name !== "read-index-answer") {
+    return sentence(
+      1,
+      "read",
+      `${me} gets an answer from ${from}, and serves a read with the state after entry ${read.index}.`,
+      `${me} 收到 ${from} 的应答，用条目 ${read.index} 之后的状态响应读请求。`,
+    );
+  }
+  switch (name) {
+    case "append-accepted":
+    case "snapshot-accepted":
+      return sentence(
+        1,
+        "acknowledged",
+        `${me} learns that ${from} has its log up to entry ${match}.`,
+        `${me} 得知 ${from} 已有到条目 ${match} 为止的日志。`,
+      );
+    case "append-rejected":
+      return sentence(
+        1,
+        "rejected",
+        `${me} learns that the log of ${from} differs from its own.`,
+        `${me} 得知 ${from} 的日志与自己的不一致。`,
+      );
+    case "heartbeat-answer":
+      return sentence(
+        0,
+        "heartbeat",
+        `${me} learns that ${from} still follows it.`,
+        `${me} 得知 ${from} 仍在跟随自己。`,
+      );
+    case "stale-term":
+      return sentence(
+        1,
+        "term",
+        `${me} learns of term ${term} from ${from}.`,
+        `${me} 从 ${from} 得知任期 ${term}。`,
+      );
+    case "read-index":
+      return sentence(
+        1,
+        "read",
+        `${from} asks ${me} what is committed, for a read.`,
+        `${from} 为了读请求向 ${me} 询问提交位置。`,
+      );
+    case "read-index-answer":
+      return sentence(
+        1,
+        "read",
+        `${me} learns from ${from} that a read must include entry ${index}.`,
+        `${me} 从 ${from} 得知读请求必须包含条目 ${index}。`,
+      );
+  }
+}
