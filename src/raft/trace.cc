@@ -37,11 +37,13 @@ std::string aligned_role(Role role) {
 
 class TraceLine {
  public:
-  TraceLine(TraceFormat format, Instant now, const BasicStatus& at)
+  TraceLine(TraceFormat format, Instant now, const BasicStatus& at,
+            std::optional<GroupId> group = {})
       : json_(format == TraceFormat::kJson) {
     if (json_) {
       head_ = "{\"at\":" + std::to_string(micros(now)) + ",\"node\":" + json_of(at.id) +
               ",\"role\":" + json_quoted(describe(at.role)) + ",\"in_term\":" + json_of(at.term);
+      head_ += group ? ",\"group\":" + json_of(*group) : "";
     } else {
       head_ = "[" + text_of(at.id) + " " + aligned_role(at.role) + " t" + text_of(at.term) + "] ";
     }
@@ -49,12 +51,24 @@ class TraceLine {
 
   void operator()(std::string_view field, const auto& value) {
     if (json_) {
+      // Every line already has the fields `at` and `kind`.
+      field = field == "at" ? "position" : field == "kind" ? "read_kind" : field;
       fields_ += "," + json_quoted(field) + ":" + json_of(value);
     } else {
       fields_ += " ";
       fields_ += field;
       fields_ += "=" + text_of(value);
     }
+  }
+  // Adds a field that the text does not show.
+  void add_to_json(std::string_view field, const auto& value) {
+    if (json_) {
+      (*this)(field, value);
+    }
+  }
+  void add_log_to_json(const BasicStatus& at) {
+    add_to_json("log_end", at.last);
+    add_to_json("log_stable", at.stable);
   }
   // Returns the line. In JSON it contains `kind`, and in text `arrow`.
   [[nodiscard]] std::string finish(std::string_view kind, std::string_view arrow,
@@ -76,28 +90,33 @@ class TraceLine {
 
 class TraceBuilder {
  public:
-  TraceBuilder(TraceFormat format, Instant now) : format_(format), now_(now) {}
+  TraceBuilder(TraceFormat format, Instant now, std::optional<GroupId> group)
+      : format_(format), now_(now), group_(group) {}
 
-  void add_event(const BasicStatus& at, const Event& event) {
-    TraceLine line{format_, now_, at};
+  void add_event(const BasicStatus& at, const BasicStatus& after, const Event& event) {
+    TraceLine line{format_, now_, at, group_};
     const bool received = std::holds_alternative<Received>(event);
     const std::string_view name = received
                                       ? add_received(line, at, std::get<Received>(event).message)
                                       : visit_fields(event, line);
+    line.add_to_json("vote_before", at.vote);
+    line.add_to_json("commit_before", at.committed);
+    line.add_log_to_json(after);
     lines_.push_back(line.finish(received ? "received" : "event", received ? "<- " : "", name));
   }
   template <class T>
   void add_effect(const BasicStatus& at, std::string_view kind, const T& value) {
-    TraceLine line{format_, now_, at};
+    TraceLine line{format_, now_, at, group_};
     const std::string_view name = visit_fields(value, line);
     lines_.push_back(line.finish(kind, "  ", name));
   }
   void add_message(const BasicStatus& at, const Message& message, const WriteNumber* after) {
-    TraceLine line{format_, now_, at};
+    TraceLine line{format_, now_, at, group_};
     const bool json = format_ == TraceFormat::kJson;
     std::string name{message_name(message.body)};
     if (json) {
       line("to", message.to);
+      line("term", message.term);
     } else {
       name += " -> " + text_of(message.to);
     }
@@ -110,12 +129,12 @@ class TraceBuilder {
   template <class T>
   void add_fact(const BasicStatus& at, std::string_view kind, std::string_view name,
                 std::string_view field, const T& value) {
-    TraceLine line{format_, now_, at};
+    TraceLine line{format_, now_, at, group_};
     line(field, value);
     lines_.push_back(line.finish(kind, "  ", name));
   }
   void add_state_change(const BasicStatus& at, StateChange what) {
-    lines_.push_back(TraceLine{format_, now_, at}.finish("happened", "  ", describe(what)));
+    lines_.push_back(TraceLine{format_, now_, at, group_}.finish("happened", "  ", describe(what)));
   }
   std::vector<std::string> take() { return std::move(lines_); }
 
@@ -133,16 +152,18 @@ class TraceBuilder {
 
   TraceFormat format_;
   Instant now_;
+  std::optional<GroupId> group_;
   std::vector<std::string> lines_;
 };
 
 }  // namespace
 
 std::vector<std::string> trace(TraceFormat format, Instant now, const BasicStatus& before,
-                               const BasicStatus& after, const Event* event, const Output& output) {
-  TraceBuilder builder{format, now};
+                               const BasicStatus& after, const Event* event, const Output& output,
+                               std::optional<GroupId> group) {
+  TraceBuilder builder{format, now, group};
   if (event != nullptr) {
-    builder.add_event(before, *event);
+    builder.add_event(before, after, *event);
   }
   for (const StateChange what : output.state_changes) {
     builder.add_state_change(after, what);
@@ -177,7 +198,9 @@ std::vector<std::string> trace(TraceFormat format, Instant now, const BasicStatu
 std::string trace_note(TraceFormat format, Instant now, NodeId node,
                        const std::optional<BasicStatus>& at, const std::string& what) {
   if (at) {
-    return TraceLine{format, now, *at}.finish("note", "* ", what);
+    TraceLine line{format, now, *at};
+    line.add_log_to_json(*at);
+    return line.finish("note", "* ", what);
   }
   if (format == TraceFormat::kJson) {
     return "{\"at\":" + std::to_string(micros(now)) + ",\"node\":" + json_of(node) +

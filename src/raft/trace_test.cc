@@ -62,9 +62,20 @@ TEST(Trace, PrintsJson) {
   EXPECT_THAT(
       trace(TraceFormat::kJson, instant(1500), leading(), leading(), &kAccepted, output),
       ElementsAre(
-          R"({"at":1500,"node":1,"role":"leader","in_term":4,"kind":"received","name":"append-accepted","from":2,"term":4,"match":9,"round":3})",
-          R"({"at":1500,"node":1,"role":"leader","in_term":4,"kind":"sends","name":"vote-answer","to":3,"granted":true,"after_write":3})",
+          R"({"at":1500,"node":1,"role":"leader","in_term":4,"kind":"received","name":"append-accepted","from":2,"term":4,"match":9,"round":3,"vote_before":1,"commit_before":6,"log_end":"9/4","log_stable":0})",
+          R"({"at":1500,"node":1,"role":"leader","in_term":4,"kind":"sends","name":"vote-answer","to":3,"term":4,"granted":true,"after_write":3})",
           R"({"at":1500,"node":1,"role":"leader","in_term":4,"kind":"answers","name":"refused","id":5,"why":"not leader","leader":2,"detail":"say \"why\""})"));
+}
+
+TEST(Trace, JsonHasTheGroupAndNoFieldTwice) {
+  const Event read = Read{RequestId{8}, ReadKind::kLease};
+  Output output;
+  output.answers.push_back({RequestId{5}, Appended{{Index{9}, Term{4}}}});
+  EXPECT_THAT(
+      trace(TraceFormat::kJson, instant(7), leading(), leading(), &read, output, GroupId{2}),
+      ElementsAre(testing::HasSubstr(
+                      R"("group":2,"kind":"event","name":"read","id":8,"read_kind":"lease")"),
+                  testing::HasSubstr(R"("name":"appended","id":5,"position":"9/4")")));
 }
 
 TEST(Trace, ShowsTheTermOfAMessageOnlyIfItDiffers) {
