@@ -59,6 +59,7 @@ std::string json_quoted(std::string_view text) {
   return out + "\"";
 }
 
+#ifndef __wasm__  // libc++ 19 cannot parse a double, and the playground does not need this function
 namespace {
 
 // A hundred years in microseconds. A longer duration would overflow an Instant.
@@ -90,6 +91,7 @@ std::optional<Duration> parse_duration(std::string_view text) {
   }
   return said && all <= kLongest ? std::optional{Duration{std::llround(all)}} : std::nullopt;
 }
+#endif
 
 std::size_t edit_distance(std::string_view a, std::string_view b) {
   std::vector<std::size_t> row(b.size() + 1);

@@ -61,7 +61,7 @@ EntryCheck check_entries(const Append& append, Term sender) {
     before = entry.position();
     has_configuration |= entry.kind == EntryKind::kConfiguration;
   }
-  return {before.index - append.prev.index, has_configuration};
+  return {static_cast<std::size_t>(before.index - append.prev.index), has_configuration};
 }
 
 [[gnu::cold]] Result<void> wrong_head(const Message& message, const Append& append) {

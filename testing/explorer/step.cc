@@ -376,7 +376,7 @@ Result<Step> parse_step(std::string_view line) {
         static_cast<std::int64_t>(words.take_number(verb.substr(1), "microseconds after @")));
     verb = words.next();
   }
-  const auto* const known = std::ranges::find(kVerbs, verb, &Verb::name);
+  const auto known = std::ranges::find(kVerbs, verb, &Verb::name);
   if (known == kVerbs.end()) {
     return invalid("'" + std::string{verb} + "' is not a step; testing/explorer/step.h lists them");
   }
@@ -403,8 +403,8 @@ Result<Duration> parse_duration(std::string_view text) {
       {{"us", 1}, {"ms", 1000}, {"s", 1'000'000}, {"m", 60'000'000}, {"h", 3'600'000'000}}};
   const std::size_t digits = std::min(text.find_first_not_of("0123456789"), text.size());
   const auto count = parse_number(text.substr(0, digits));
-  const auto* const unit = std::ranges::find(kUnits, text.substr(digits),
-                                             &std::pair<std::string_view, std::int64_t>::first);
+  const auto unit = std::ranges::find(kUnits, text.substr(digits),
+                                      &std::pair<std::string_view, std::int64_t>::first);
   const bool known = count && unit != kUnits.end();
   if (!known || *count > static_cast<std::uint64_t>(Duration::max().count() / unit->second)) {
     return invalid("'" + std::string{text} + "': expected a duration such as 300ms, 2s or 1500us");
