@@ -46,6 +46,9 @@ const LINES: Record<MessageKind, [number, number]> = {
 const PIXELS_PER_ITEM = 5;
 // Messages that were sent so long before the visible time are not drawn.
 const LONGEST_FLIGHT = 500_000;
+// The line of a message changes if the message gets lost. Most messages have arrived after this time.
+const USUAL_FLIGHT = 30_000;
+const WHOLE_TIME = { from: -Infinity, until: Infinity };
 
 export class Diagram {
   readonly pen: CanvasRenderingContext2D;
@@ -57,6 +60,7 @@ export class Diagram {
   private view: View = { from: 0, until: 1 };
   private nodes: number[] = [];
   private opacity = 1;
+  private strip = WHOLE_TIME; // the times that are being drawn again
 
   // A large diagram has thicker lanes, and shows the writes and commits of all nodes.
   constructor(
@@ -109,6 +113,22 @@ export class Diagram {
       pen.fillRect(this.x(view.cursor) - 0.75, 0, 1.5, this.height);
       this.disc(this.x(view.cursor), 4, 4, "ink");
     }
+  }
+
+  // Moves the cursor of the last draw() a little forward, and draws only the strip before it again. This is much faster.
+  // Requires: the view has no chain, and the run has only grown.
+  moveCursor(run: Run, cursor: number) {
+    const { pen } = this;
+    const left = Math.max(this.margins.left - 6, Math.floor(this.x(this.view.cursor! - USUAL_FLIGHT)) - 6);
+    const right = Math.ceil(this.x(cursor)) + 6;
+    pen.save();
+    pen.beginPath();
+    pen.rect(left, 0, right - left, this.height);
+    pen.clip();
+    this.strip = { from: this.timeAt(left - 6), until: this.timeAt(right + 6) };
+    this.draw(run, { ...this.view, cursor });
+    this.strip = WHOLE_TIME;
+    pen.restore();
   }
 
   // Returns the event that a click at this point means. Important events are preferred to routine.
@@ -227,7 +247,10 @@ export class Diagram {
     const earliest = Math.max(from - LONGEST_FLIGHT, this.timeAt(this.x(from) - this.width));
     pen.globalAlpha = this.opacity * LINES[kind][0];
     pen.lineWidth = LINES[kind][1];
-    this.forEachVisible(items, earliest, until, (message) => {
+    this.forEachVisible(items, earliest, Math.min(until, this.strip.until), (message) => {
+      if ((message.arrives ?? Infinity) < this.strip.from) {
+        return;
+      }
       const isLost = message.lost !== undefined || (view.isFinished && !message.receiver);
       if ((message.arrives === undefined && !isLost) || view.only?.(message.author) === false) {
         return;
@@ -255,24 +278,29 @@ export class Diagram {
     const gap = this.isLarge ? 10 : 8;
     pen.globalAlpha = this.opacity;
     pen.fillStyle = this.colors[kind === "writes" ? "muted" : "ink"];
-    this.forEachVisible(items, from, until, (event) => {
-      const x = this.x(event.time);
-      if (this.view.only?.(event) === false) {
-        return;
-      }
-      if (kind === "requests") {
-        pen.fillRect(x - 0.5, y - gap - 13, 1, 13);
-      } else if (kind === "writes" && this.isLarge) {
-        const start = Math.min(x - 2, this.x(event.cause?.time ?? event.time));
-        pen.fillRect(start, y + gap, x - start, 3);
-      } else if (kind === "commits" && (this.isLarge || event.record.role === "leader")) {
-        pen.beginPath();
-        pen.moveTo(x, y - gap);
-        pen.lineTo(x - 3.2, y - gap - 5);
-        pen.lineTo(x + 3.2, y - gap - 5);
-        pen.fill();
-      }
-    });
+    this.forEachVisible(
+      items,
+      Math.max(from, this.strip.from),
+      Math.min(until, this.strip.until),
+      (event) => {
+        const x = this.x(event.time);
+        if (this.view.only?.(event) === false) {
+          return;
+        }
+        if (kind === "requests") {
+          pen.fillRect(x - 0.5, y - gap - 13, 1, 13);
+        } else if (kind === "writes" && this.isLarge) {
+          const start = Math.min(x - 2, this.x(event.cause?.time ?? event.time));
+          pen.fillRect(start, y + gap, x - start, 3);
+        } else if (kind === "commits" && (this.isLarge || event.record.role === "leader")) {
+          pen.beginPath();
+          pen.moveTo(x, y - gap);
+          pen.lineTo(x - 3.2, y - gap - 5);
+          pen.lineTo(x + 3.2, y - gap - 5);
+          pen.fill();
+        }
+      },
+    );
   }
 
   private drawLane({ node, periods }: Replica, from: number, until: number) {

@@ -191,7 +191,9 @@ function describeReturn({ client, name, result }: TraceRecord, call?: TraceRecor
 // ---- Changes of a role or a log
 
 function describeChange(event: RunEvent): Sentence | undefined {
-  const change = event.effects.findLast((effect) => effect.kind === "happened");
+  // A node that steps down or is removed also becomes a follower, which is less important.
+  const changes = event.effects.filter((effect) => effect.kind === "happened");
+  const change = changes.findLast(({ name }) => name !== "became follower") ?? changes[0];
   const { record } = event;
   const me = `n${event.node}`;
   const from = `n${record.from}`;
@@ -231,8 +233,8 @@ function describeChange(event: RunEvent): Sentence | undefined {
       return sentence(
         2,
         "snapshot",
-        `${me} replaces its log by a snapshot from ${from}.`,
-        `${me} 用 ${from} 发来的快照替换自己的日志。`,
+        `${me} has saved the leader's snapshot, and replaces its log by it.`,
+        `${me} 已保存领导者的快照，并用它替换自己的日志。`,
       );
     case "stepped down: heard no majority":
       return sentence(
@@ -335,6 +337,7 @@ function describeStep(event: RunEvent): Sentence {
     describeElectionMessage(event) ??
     describeLeaderMessage(event) ??
     describeAnswer(event) ??
+    describeRareMessage(event) ??
     sentence(
       0,
       undefined,
@@ -600,6 +603,41 @@ function describeLeaderMessage(event: RunEvent): Sentence | undefined {
         `${me} 得知 ${from} 是任期 ${term} 的领导者，开始跟随它。`,
       )
     : sentence(0, "heartbeat", `${me} hears from its leader ${from}.`, `${me} 收到领导者 ${from} 的消息。`);
+}
+
+function describeRareMessage(event: RunEvent): Sentence | undefined {
+  const me = `n${event.node}`;
+  const from = `n${event.record.from}`;
+  switch (event.record.name) {
+    case "install-snapshot":
+      return sentence(
+        1,
+        "snapshot",
+        `${me} receives a snapshot from the leader ${from}.`,
+        `${me} 从领导者 ${from} 收到快照。`,
+      );
+    case "try-later":
+      return sentence(
+        0,
+        "snapshot",
+        `${me} learns that ${from} is still saving a snapshot.`,
+        `${me} 得知 ${from} 还在保存快照。`,
+      );
+    case "timeout-now":
+      return sentence(
+        1,
+        "transfer",
+        `${from} asks ${me} to take over, but ${me} cannot start an election now.`,
+        `${from} 请 ${me} 接任，但 ${me} 现在无法发起选举。`,
+      );
+    case "removed":
+      return sentence(
+        0,
+        "membership",
+        `${me} ignores a notice of its removal from ${from}, which is outdated or repeated.`,
+        `${me} 忽略 ${from} 发来的移除通知，因为它已过时或重复。`,
+      );
+  }
 }
 
 function describeAnswer(event: RunEvent): Sentence | undefined {
