@@ -70,6 +70,7 @@ quorate_module(server
   LINK protobuf::libprotobuf crypto crypt Threads::Threads)
 quorate_module(testing/sim DEPS base)
 quorate_module(testing/explorer LONG Shrink.*:RandomWalk.No*:BoundsTest.InTheFirst* DEPS raft wire base testing/sim LINK Threads::Threads)
+quorate_module(testing/playground DEPS testing/explorer raft base)
 quorate_module(testing/sim/env DEPS env/tls env base)
 quorate_module(testing/sim/runtime
   LONG Cluster.Under*:Cluster.Corrupt*:Cluster.After*:Cluster.Nodes*:Cluster.Failing*:Cluster.ADisk*
@@ -107,11 +108,15 @@ quorate_module(testing/sim/wal DEPS wal testing/sim/env env/posix)
 quorate_module(testing/sim/nodes THREADS DEPS testing/sim/runtime env/posix)
 quorate_module(testing/cli
   DEPS cli testing/live/store testing/live testing/bench/etcd testing/bench testing/sim/store testing/sim/runtime
-       testing/course testing/explorer server runtime wal env/posix env raft wire base
+       testing/course testing/explorer server server/http runtime wal env/posix env raft wire base
   LINK CLI11::CLI11 Threads::Threads)
+
+quorate_embed(testing/cli playground_page playground.html)
+quorate_embed(testing/cli playground_wasm playground.wasm)
 
 quorate_binary(quorate cli)
 quorate_binary(quorate-lab testing/cli)
+quorate_binary(playground_native testing/playground)
 quorate_lab_alone()
 if(QUORATE_HAVE_TESTS)
   enable_language(C)

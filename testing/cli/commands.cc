@@ -8,6 +8,7 @@ const Program& lab_program() {
       .about = "Simulates, tests and measures Quorate.",
       .examples =
           R"(  quorate-lab demo                            show how a cluster survives the crash of its leader
+  quorate-lab play                            crash nodes and cut links yourself, in a browser
   quorate-lab sim --seed 7                    simulate a cluster with failures
   quorate-lab sim --seeds 1..500 --jobs 2     simulate 500 of them; print how to repeat one that fails
   quorate-lab bench node                      measure the runtime on this machine
@@ -15,6 +16,7 @@ const Program& lab_program() {
       .commands =
           {
               add_demo_command,
+              add_play_command,
               add_sim_command,
               add_lab_command,
               add_lab_member_command,

@@ -7,6 +7,7 @@
 namespace quorate::cli {
 
 void add_demo_command(CLI::App& app, int& exit_code);
+void add_play_command(CLI::App& app, int& exit_code);
 void add_sim_command(CLI::App& app, int& exit_code);
 void add_lab_command(CLI::App& app, int& exit_code);
 void add_lab_member_command(CLI::App& app, int& exit_code);

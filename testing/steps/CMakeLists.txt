@@ -78,6 +78,10 @@ step(ci waits operate ${python} testing/server/operate.py ${quorate})
 step(ci waits make_run ${python} testing/server/run.py ${quorate})
 step(ci alone stalled ${python} testing/server/stalled.py ${quorate} 64 20)
 
+# The playground: its stories and actions in a browser, and the core in WebAssembly against the native core.
+step(ci waits web_playground scripts/dev/web test playground)
+step(ci waits web_wasm scripts/dev/web test wasm)
+
 # Benchmarks. bench_core fails if the core needs too many instructions or allocations. bench_etcd only has to work.
 step(ci busy bench_core scripts/dev/bench instructions)
 step(ci alone bench_etcd ${python} testing/server/bench_etcd.py ${quorate_lab})
@@ -105,6 +109,9 @@ step(night busy sim_many ${quorate_lab} sim --seeds ${SEED}..${LAST_SIM} --for 1
 step(night busy sim_server_many ${quorate_lab} sim --server --seeds ${SEED}..${LAST_SERVER} --for 1m --jobs ${JOBS})
 step(night busy sim_tls_many ${quorate_lab} sim --tls --seeds ${SEED}..${LAST_TLS} --jobs ${JOBS})
 step(night busy mutants_all scripts/dev/mutants)
+step(night busy web_stories_many env QUORATE_SEEDS=100 ONLY=seeds scripts/dev/web test playground)
+step(night busy web_wasm_rebuilt sh -c
+  "scripts/setup wasm && testing/playground/wasm/build.py build && QUORATE_WASM=${ROOT}/build/playground.wasm scripts/dev/web test wasm")
 step(night busy fuzz_long scripts/dev/fuzz 240)
 step(night busy rocks_killed env QUORATE_CRASH_ROUNDS=1000 QUORATE_CRASH_FIRST=${SEED}
   build/bin/kv_rocks_test --gtest_filter=RocksCrash.*)

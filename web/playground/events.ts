@@ -1,0 +1,97 @@
+// EventsView: the sentence about the newest event, the earlier events, and the causes of an event.
+import { html, say } from "../common/page";
+import { causesOf } from "../run/causes";
+import { type RunEvent, firstFrom } from "../run/run";
+import { listOfSteps, stepsOf } from "../run/steps";
+import { describe } from "../run/words";
+import { sourcesOfEvent } from "./code";
+import type { Player } from "./player";
+import { setAttribute, setChildren } from "./update";
+
+const EARLIER_EVENTS = 8;
+const INTRODUCTION = say(
+  "There is no leader yet. The arc around a node is its timer. When it runs out, the node asks for votes.",
+  "现在还没有领导者。节点外圈的弧线是它的计时器，计时器到期时节点会请求投票。",
+);
+// The checker's reports, and their meaning in plain words.
+const VIOLATIONS: [RegExp, string][] = [
+  [/^Leader Completeness/, say("A leader lacks a committed entry.", "领导者缺少一个已提交的条目。")],
+  [
+    /^Election Safety/,
+    say("A term has two leaders, or a node has voted twice.", "一个任期有两个领导者，或者有节点投了两次票。"),
+  ],
+  [/^Commit/, say("An entry was committed although it can still be lost.", "一个仍可能丢失的条目被提交了。")],
+  [
+    /^Durability|is durable/,
+    say("A node has confirmed data that is not on its disk.", "节点确认了尚未写入磁盘的数据。"),
+  ],
+  [/assertion/, say("An assertion of the core has failed.", "核心的一个断言失败了。")],
+  [/./, say("An invariant of Raft is violated.", "Raft 的一个不变量被破坏了。")],
+];
+
+export class EventsView {
+  private readonly sentence = html("h1");
+  private readonly sources = html("p", { class: "small sources" });
+  readonly headline = html("div", { class: "headline" }, this.sentence, this.sources);
+  readonly list = html("div", { class: "events" });
+  chain: RunEvent[] = []; // the causes that are shown, which the diagram numbers too
+
+  constructor(private readonly player: Player) {}
+
+  render() {
+    const { session, asked, error, isPlaying, showsEveryEvent } = this.player;
+    const { violation } = session.state;
+    const count = firstFrom(session.notable, session.now + 1);
+    const newest = violation || showsEveryEvent ? session.currentEvent() : session.notable[count - 1];
+    const event = asked ?? newest;
+    const explained = asked ?? (violation ? newest : undefined);
+    const problem = error ?? (asked ? undefined : violation);
+    // A screen reader could not keep up with a run that is playing.
+    setAttribute(this.sentence, "aria-live", isPlaying ? "off" : "polite");
+    setAttribute(this.sentence, "class", problem ? "violation" : "");
+    setChildren(this.sentence, [event, problem], () => [
+      error ??
+        (problem && VIOLATIONS.find(([pattern]) => pattern.test(problem))![1]) ??
+        (event ? describe(event).text : INTRODUCTION),
+    ]);
+    setChildren(this.sources, [event, problem, explained], () => {
+      if (problem || !event) {
+        return [!error && problem];
+      }
+      const why = html(
+        "button",
+        { class: "inline", onclick: () => this.player.ask(event) },
+        say("Why?", "为什么？"),
+      );
+      const sources = sourcesOfEvent(event).filter(Boolean);
+      return explained ? sources : [...sources, sources.length > 0 && " · ", why];
+    });
+    setChildren(this.list, [newest, explained, asked, session.notable[count - 1]], () => {
+      this.chain = explained ? causesOf(explained, session.run) : [];
+      const earlier = session.notable.slice(Math.max(0, count - EARLIER_EVENTS), count);
+      return explained ? this.createCauses() : [this.createList(earlier.filter((each) => each !== newest))];
+    });
+  }
+
+  private createCauses() {
+    const { player } = this;
+    const close = html(
+      "button",
+      { class: "bare", onclick: () => player.ask(undefined) },
+      say("Close", "关闭"),
+    );
+    return [
+      html("h2", { class: "small" }, say("How it came to this", "事情的经过"), player.asked && close),
+      listOfSteps(stepsOf(this.chain), (event) => player.ask(event)),
+    ];
+  }
+
+  private createList(events: RunEvent[]) {
+    const items = events.reverse().map((event) => {
+      const time = html("time", {}, String(Math.round(event.time / 1000)));
+      const onclick = () => this.player.ask(event);
+      return html("li", {}, html("button", { onclick }, time, html("span", {}, describe(event).text)));
+    });
+    return html("ol", { class: "earlier" }, ...items);
+  }
+}
