@@ -106,13 +106,13 @@ export class Diagram {
       this.drawPeriod(run, view.cursor, Math.min(run.end, view.until), 0.28);
     }
     pen.globalAlpha = 1;
-    this.drawChain(view.chain ?? []);
     this.nodes.forEach((node) => this.text(`n${node}`, 0, this.y(node), "ink", "left", "500 13px"));
     if (view.cursor !== undefined) {
       pen.fillStyle = this.colors.ink;
       pen.fillRect(this.x(view.cursor) - 0.75, 0, 1.5, this.height);
       this.disc(this.x(view.cursor), 4, 4, "ink");
     }
+    this.drawChain(view.chain ?? []);
   }
 
   // Moves the cursor of the last draw() a little forward, and draws only the strip before it again. This is much faster.

@@ -220,11 +220,12 @@ await test("an event names its rule, its section of the paper, its line of code 
 await test("the keyboard plays, pauses and steps, and the speed can be changed", async () => {
   const page = await openRun(`nodes=3&${LED}`);
   await page.keyboard.press("ArrowRight");
-  const stepped = await picture(page);
+  const view = async () => [await headline(page), await picture(page)];
+  const stepped = await view();
   await page.keyboard.press("ArrowRight");
-  assert.notDeepEqual(await picture(page), stepped);
+  assert.notDeepEqual(await view(), stepped);
   await page.keyboard.press("ArrowLeft");
-  assert.deepEqual(await picture(page), stepped);
+  assert.deepEqual(await view(), stepped);
   await page.keyboard.press("Space");
   await page.getByRole("slider", { name: "Speed" }).fill("3");
   assert.equal(await page.textContent(".speed"), "1000 ms per second");
