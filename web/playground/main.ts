@@ -139,10 +139,10 @@ function start(core: Core) {
     previous = now;
     requestAnimationFrame(frame);
   }
-  const openAddress = () => player.open(new URLSearchParams(location.hash.slice(1)));
-  openAddress();
+  const openAddress = (url: string) => player.open(new URLSearchParams(new URL(url).hash.slice(1)));
+  openAddress(location.href);
   fit();
-  addEventListener("hashchange", openAddress);
+  addEventListener("hashchange", (event) => openAddress(event.newURL));
   addEventListener("resize", fit);
   addEventListener("themechange", fit);
   handleKeys(player, time);

@@ -38,7 +38,11 @@ export interface Sentence {
 // Returns the sentence about an event.
 export function describe(event: RunEvent): Sentence {
   const told =
-    describeOutside(event) ?? describeChange(event) ?? describeCommit(event) ?? describeStep(event);
+    describeFirstStart(event) ??
+    describeOutside(event) ??
+    describeChange(event) ??
+    describeCommit(event) ??
+    describeStep(event);
   return { ...told, text: told.text.replace(/\b(term|entry|entries) (?=\d)/gi, "$1\u00a0") };
 }
 
@@ -189,6 +193,12 @@ function describeReturn({ client, name, result }: TraceRecord, call?: TraceRecor
 }
 
 // ---- Changes of a role or a log
+
+function describeFirstStart({ record, node, previous }: RunEvent): Sentence | undefined {
+  if (!previous && record.in_term === 0 && record.name.startsWith("restarted")) {
+    return sentence(2, undefined, `n${node} starts with an empty disk.`, `n${node} 带着空磁盘启动。`);
+  }
+}
 
 function describeChange(event: RunEvent): Sentence | undefined {
   // A node that steps down or is removed also becomes a follower, which is less important.

@@ -83,7 +83,7 @@ await test("every story reaches its outcome with several seeds, with and without
   let violations = 0;
   for (const [list, value] of [...stories.map((id) => ["Story", id]), ...bugs.map((id) => ["What if", id])]) {
     await page.getByRole("combobox", { name: list }).selectOption(value);
-    const address = new URL(page.url()).hash.slice(1);
+    const address = await page.evaluate(() => location.hash.slice(1));
     assert.ok(await page.isVisible(".caption"), `${address}: ${await headline(page)}`);
     assert.ok((await readStory(page)).length >= 2, `${address}: ${await headline(page)}`);
     assert.doesNotMatch(await page.innerText(".side"), /undefined|NaN/, address);
@@ -167,6 +167,7 @@ await test("the user can cut a link in one or both directions, and slow it down"
 await test("the user can add and remove members, and transfer the leadership", async () => {
   const page = await openRun(`nodes=3&${LED}`);
   await press(page, "Add a node");
+  assert.match(await page.textContent(".earlier"), /n4 starts with an empty disk/);
   await stepUntil(page, /n4 learns from n1 that the log is committed up to entry 4/);
   await choose(page, "n4", "Transfer the leadership here");
   await stepUntil(page, /n4 counts enough copies/);
@@ -222,9 +223,13 @@ await test("the keyboard plays, pauses and steps, and the speed can be changed",
   await page.keyboard.press("ArrowRight");
   const view = async () => [await headline(page), await picture(page)];
   const stepped = await view();
-  await page.keyboard.press("ArrowRight");
+  for (const key of Array(5).fill("ArrowRight")) {
+    await page.keyboard.press(key);
+  }
   assert.notDeepEqual(await view(), stepped);
-  await page.keyboard.press("ArrowLeft");
+  for (const key of Array(5).fill("ArrowLeft")) {
+    await page.keyboard.press(key);
+  }
   assert.deepEqual(await view(), stepped);
   await page.keyboard.press("Space");
   await page.getByRole("slider", { name: "Speed" }).fill("3");
