@@ -15,8 +15,13 @@ IndexedKey::IndexedKey(std::string_view key, const ChangeInfo& first)
 }
 
 const ChangeInfo* IndexedKey::at(std::int64_t main) const {
+  const ChangeInfo* info = newest_until(main);
+  return info == nullptr || info->is_tombstone() ? nullptr : info;
+}
+
+const ChangeInfo* IndexedKey::newest_until(std::int64_t main) const {
   if (newest_.main <= main) {
-    return newest_.is_tombstone() ? nullptr : &newest_;
+    return &newest_;
   }
   if (older_ == nullptr) {
     return nullptr;
@@ -25,11 +30,7 @@ const ChangeInfo* IndexedKey::at(std::int64_t main) const {
   const auto after = std::upper_bound(
       first, older_->end(), main,
       [](std::int64_t revision, const ChangeInfo& info) { return revision < info.main; });
-  if (after == first) {
-    return nullptr;
-  }
-  const ChangeInfo& info = *std::prev(after);
-  return info.is_tombstone() ? nullptr : &info;
+  return after == first ? nullptr : &*std::prev(after);
 }
 
 void IndexedKey::add(const ChangeInfo& info) {

@@ -56,6 +56,9 @@ class IndexedKey {
   // Returns the change that was valid at revision `main`, or null if the key did not exist or the
   // change was removed.
   [[nodiscard]] const ChangeInfo* at(std::int64_t main) const;
+  // Returns the newest change up to revision `main`, which may be a deletion. Returns null if there
+  // is none.
+  [[nodiscard]] const ChangeInfo* newest_until(std::int64_t main) const;
   // Returns the lease to which the key is attached, or 0.
   [[nodiscard]] std::int64_t lease() const { return lease_; }
   void attach(std::int64_t lease) { lease_ = lease; }
