@@ -46,6 +46,8 @@ enum PeerRequestKind : std::uint64_t {
   kMemberChange = 3,
   kKeyHashRequest = 4,
   kAppendTimedCommand = 5,  // like kAppendCommand, but the leader writes its time into the command
+  kMemberReportRequest = 6,
+  kMoveLeaderRequest = 7,
 };
 
 struct PeerRequestTask {

@@ -34,6 +34,7 @@ Services::Services(env::Env& env, env::Executor& loop, Backend& backend,
       compaction_cleaner_(loop, backend),
       snapshots_(env, context_),
       calls_(loop, context_, settings.leader_timeout),
+      console_(loop, context_, worker_, settings.console),
       apply_times_(env, backend.stats()),
       measures_calls_(settings.measures_calls) {
   if (settings.retention != Retention{}) {
@@ -58,11 +59,13 @@ void Services::add_to(rpc::Router& router) {
   add_health_service(router, context_);
   add_metrics_page(router, context_, hub_, calls_, call_times_, defragmenter_, worker_);
   add_health_pages(router, context_);
+  console_.add_to(router);
   calls_.guard(router);
   audit_log_.observe(router);
   if (measures_calls_) {
     call_times_.measure(router);
   }
+  console_.measure(router);
 }
 
 // Starts the services with the auth rules and the leases in the store. If the log has to be
@@ -82,6 +85,7 @@ void Services::resume() {
   handle_hash_requests(peers, context_.backend, hashes_);
   handle_member_changes(peers, context_);
   handle_lease_requests(peers, lessor_);
+  console_.start();
   loop_.post([this] { lessor_.resume(); });
 }
 

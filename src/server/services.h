@@ -18,6 +18,7 @@
 #include "server/cluster/corruption_checker.h"
 #include "server/cluster/service_context.h"
 #include "server/cluster/snapshot_service.h"
+#include "server/console/console.h"
 #include "server/grpc/router.h"
 #include "server/kv/compaction.h"
 #include "server/lease/lessor.h"
@@ -56,6 +57,10 @@ void add_auth_service(rpc::Router& router, ServiceContext& context, env::Worker&
 // grpc.health.v1: the standard health check of gRPC.
 void add_health_service(rpc::Router& router, ServiceContext& context);
 
+// Transfers the leadership to `target` for a client, if this member is the leader.
+void move_leadership(ServiceContext& context, NodeId target,
+                     std::function<void(const rpc::Status&)> done);
+
 // ---- Requests between members
 
 // Carries out membership changes that other members have forwarded, if this member is the leader.
@@ -89,6 +94,7 @@ class Services final : public kv::ApplyListener {
     // Whether /metrics contains the durations of calls, too.
     bool measures_calls = false;
     AuditLog::AuditSettings audit;
+    Console::ConsoleSettings console;
     std::shared_ptr<const JsonWebTokens> signed_tokens;  // null: tokens are random texts
   };
 
@@ -106,7 +112,10 @@ class Services final : public kv::ApplyListener {
   }
   // Notifies the services that this member has become the leader of `term`, or is no longer the
   // leader. Called on the event loop.
-  void leads(bool leads, Term term) { lessor_.leads(leads, term); }
+  void leads(bool leads, Term term) {
+    lessor_.leads(leads, term);
+    console_.on_leader_change();
+  }
   // Ends all long-running calls. Requires: called on the event loop.
   void stop();
   // Ends the workers. Called before the runtime ends, because the workers use the backend.
@@ -132,6 +141,7 @@ class Services final : public kv::ApplyListener {
   CompactionCleaner compaction_cleaner_;
   SnapshotStreams snapshots_;
   CallChecks calls_;
+  Console console_;
   ApplyTimes apply_times_;
   // ---- Only used by the applier
   kv::Store* store_ = nullptr;

@@ -82,11 +82,15 @@ METHODS = {
     "Auth.RoleDelete": (ROOT, 'role: "none"', "role name not found"),
     "Auth.RoleGrantPermission": (ROOT, 'name: "none" perm { key: "a" }', "role name not found"),
     "Auth.RoleRevokePermission": (ROOT, 'role: "none" key: "a"', "role name not found"),
+    "Console.Overview": (SIGNED_IN, ""),
+    "Console.ListKeys": (PERMITTED, 'key: "k/" range_end: "k0"'),
+    "Console.KeyHistory": (PERMITTED, 'key: "k/a"'),
+    "Console.MoveLeader": (ROOT, "targetID: 404", "bad leader transferee"),
     "Health.Check": (ANYONE, ""),
     "Health.Watch": (ANYONE, ""),
 }
 WITHOUT_JSON = {"Maintenance.Hash", "Health.Check", "Health.Watch"}  # as in etcd
-PAGES = {"/health", "/livez", "/readyz", "/version", "/metrics"}  # they need no user
+PAGES = {"/health", "/livez", "/readyz", "/version", "/metrics", "/console"}  # they need no user
 
 SETUP = (*(("Auth.UserAdd", f'name: "{name}" password: "p"') for name in ("root", "user", "guest", "other")),
          ("Auth.RoleAdd", 'name: "writer"'),
@@ -135,7 +139,7 @@ def expected_answer(protocol, name, identity, port):
     if port not in identity.ports or (port == "peer") != (protocol == "frame"):
         return REJECTED
     if protocol in ("frame", "page"):
-        return OK
+        return NOT_FOUND if (name, port) == ("/console", "metrics") else OK
     if port == "metrics":
         return NOT_FOUND
     required, _, answer = (*METHODS[name], OK)[:3]
@@ -186,6 +190,8 @@ class Caller:
         self.is_handshake_refused = status is None and "ALERT" in text.upper()
         if status is None or "requires TLS" in text:
             return REJECTED
+        if text.startswith("<!doctype html>"):
+            return OK  # the script of the console contains the texts of errors
         error = re.search(r'"message":"(?:etcdserver: )?(.*?)"', text)
         return error[1] if error else {200: refusal_in(text), 404: NOT_FOUND}.get(status, f"{status} {text}")
 

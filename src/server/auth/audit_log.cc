@@ -30,15 +30,16 @@ bool is_command(std::string_view path) {
                                                      "/RoleGet",    "/RoleList", "/MemberList",
                                                      "/Status",     "/Hash",     "/HashKV"};
   const std::string_view method = path.substr(path.rfind('/'));
-  const bool is_for_operators = path.find(".Auth/") != path.npos ||
-                                path.find(".Cluster/") != path.npos ||
-                                path.find(".Maintenance/") != path.npos || method == "/Compact";
+  const bool is_for_operators =
+      path.find(".Auth/") != path.npos || path.find(".Cluster/") != path.npos ||
+      path.find(".Maintenance/") != path.npos || method == "/Compact" || method == "/MoveLeader";
   return is_for_operators && std::ranges::find(kQueries, method) == kQueries.end();
 }
 
 bool accesses_keys(std::string_view path) {
   return path.find(".KV/") != path.npos || path.find(".Watch/") != path.npos ||
-         path.find(".Election/") != path.npos || path.find(".Lock/") != path.npos;
+         path.find(".Election/") != path.npos || path.find(".Lock/") != path.npos ||
+         path.ends_with("/ListKeys") || path.ends_with("/KeyHistory");
 }
 
 // Returns whether the method deletes keys that its request does not name.

@@ -116,21 +116,8 @@ void move_leader(ServiceContext& context, rpc::Call& call, const pb::MoveLeaderR
                  const rpc::TypedReply<pb::MoveLeaderResponse>& answer) {
   const NodeId target{message.targetid()};
   run_as_administrator(context, call, answer, [&context, answer, target](kv::Store& /*store*/) {
-    context.backend.raft_status([&context, answer, target](const Result<Status>& standing) {
-      if (!standing || standing.value().at.role != Role::kLeader) {
-        return answer(status_of(fault::kNotLeader));
-      }
-      const auto& voters = standing.value().configuration.voters;
-      if (std::ranges::find(voters, target) == voters.end()) {
-        return answer(status_of(fault::kBadTransferee));
-      }
-      if (target == context.backend.self()) {
-        return answer(pb::MoveLeaderResponse{});
-      }
-      context.backend.transfer(target, [answer](const Outcome& outcome) {
-        outcome.done() ? answer(pb::MoveLeaderResponse{})
-                       : answer(status_of(fault::kTransferTimedOut));
-      });
+    move_leadership(context, target, [answer](const rpc::Status& moved) {
+      moved.ok() ? answer(pb::MoveLeaderResponse{}) : answer(moved);
     });
   });
 }
@@ -200,6 +187,32 @@ void hash_all(ServiceContext& context, env::Worker& worker, rpc::Call& call,
 }
 
 }  // namespace
+
+void move_leadership(ServiceContext& context, NodeId target,
+                     std::function<void(const rpc::Status&)> done) {
+  Backend& backend = context.backend;
+  backend.raft_status([&backend, target, done = std::move(done)](const Result<Status>& standing) {
+    if (!standing || standing.value().at.role != Role::kLeader) {
+      return done(status_of(fault::kNotLeader));
+    }
+    const auto& voters = standing.value().configuration.voters;
+    if (std::ranges::find(voters, target) == voters.end()) {
+      return done(status_of(fault::kBadTransferee));
+    }
+    if (target == backend.self()) {
+      return done({});
+    }
+    backend.transfer(target,
+                     [&backend, done, term = standing.value().at.term](const Outcome& outcome) {
+                       if (!outcome.done()) {
+                         return done(status_of(fault::kTransferTimedOut));
+                       }
+                       // The Raft driver reports this outcome, so this runs on the event loop.
+                       backend.stats().leaders().set_end(term, quoratepb::LeaderChange::MOVED);
+                       done({});
+                     });
+  });
+}
 
 void raise_no_space_alarm(ServiceContext& context) {
   context.backend.read_store(

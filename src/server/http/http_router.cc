@@ -15,11 +15,31 @@ namespace {
 
 // The only page that supports HEAD requests, as in etcd.
 constexpr std::string_view kMetrics = "/metrics";
+// The only page that needs the JSON gateway.
+constexpr std::string_view kConsole = "/console";
+
+std::string_view host_of(const Headers& request) {
+  return request.find("host") ? request.get("host") : request.get(":authority");
+}
+
+// Returns whether the request comes from a web page that may not call this server. A browser would
+// hide the response from such a page, but the call would still take effect (cross-site request
+// forgery).
+bool has_forbidden_origin(const Headers& request, const HttpOptions& options) {
+  const std::string_view origin = request.get("origin");
+  const auto allows = [origin](const std::string& each) { return each == "*" || each == origin; };
+  return !origin.empty() && std::ranges::none_of(options.allow_origins, allows) &&
+         !origin.ends_with("://" + std::string{host_of(request)});
+}
 
 void show_page(Exchange& exchange, const HttpOptions& options, const rpc::Page& page,
                const Headers& more) {
   Headers fields = more;
   fields.add("content-type", page.content_type);
+  if (page.content_type.starts_with("text/html")) {
+    // Prevents clickjacking. Browsers ignore this rule in the policy of the page itself.
+    fields.add("content-security-policy", "frame-ancestors 'none'");
+  }
   add_cors(fields, options, exchange.request());
   fields.add("content-length", std::to_string(page.body.size()));
   constexpr std::size_t kTextFactor = 10;  // formatting a page takes much longer than copying it
@@ -101,8 +121,7 @@ bool HttpRouter::permits_host(const Headers& request) const {
   if (uses_tls_ || allowed.empty() || permits("*")) {
     return true;
   }
-  const std::string_view name =
-      request.find("host") ? request.get("host") : request.get(":authority");
+  const std::string_view name = host_of(request);
   const auto with_port = env::Address::parse(name);
   return permits(with_port ? std::string_view{with_port.value().host} : name);
 }
@@ -117,6 +136,9 @@ std::unique_ptr<Receiver> HttpRouter::begin_json(Exchange& exchange, std::string
     answer(exchange, short_page(404, "Not Found\n"));
   } else if (exchange.request().get(":method") != "POST") {
     answer(exchange, short_page(405, "Method Not Allowed\n"), {{"allow", "POST"}});
+  } else if (has_forbidden_origin(exchange.request(), call_context_.options)) {
+    refuse({rpc::Code::kPermissionDenied,
+            "this server accepts no calls from the origin of this web page; add it to --cors"});
   } else if (route->method == nullptr) {
     refuse({rpc::Code::kUnimplemented, "this server does not implement " + route->path});
   } else if (!timeout.empty() && !parse_gateway_timeout(timeout)) {
@@ -130,7 +152,7 @@ std::unique_ptr<Receiver> HttpRouter::begin_json(Exchange& exchange, std::string
 std::unique_ptr<Receiver> HttpRouter::begin_page(Exchange& exchange, std::string_view path) {
   const Headers& request = exchange.request();
   const rpc::PageHandler* handler = router_.find_page(path);
-  if (handler == nullptr) {
+  if (handler == nullptr || (path == kConsole && serves_ == Serves::kPages)) {
     answer(exchange, short_page(404, "404 page not found\n"));
     return nullptr;
   }

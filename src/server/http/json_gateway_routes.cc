@@ -67,6 +67,10 @@ constexpr std::array kRoutes = std::to_array<RouteName>({
     {"election/leader", "v3electionpb.Election.Leader"},
     {"election/observe", "v3electionpb.Election.Observe"},
     {"election/resign", "v3electionpb.Election.Resign"},
+    {"console/overview", "quoratepb.Console.Overview"},
+    {"console/keys", "quoratepb.Console.ListKeys"},
+    {"console/history", "quoratepb.Console.KeyHistory"},
+    {"console/move-leader", "quoratepb.Console.MoveLeader"},
 });
 
 constexpr std::array<std::string_view, 2> kPrefixes{"/v3/", "/v3beta/"};

@@ -239,6 +239,7 @@ std::map<NodeId, Duration> ClusterBackend::reached_for() const {
 
 void ClusterBackend::on_state_change(GroupId /*group*/, const BasicStatus& at, StateChange what) {
   term_.store(at.term.value());
+  stats_.leaders().on_state_change(at.term, what);
   if (what == StateChange::kRemoved && settings_.on_removed) {
     settings_.on_removed();
   }
@@ -269,6 +270,13 @@ void ClusterBackend::on_leader_change(GroupId /*group*/, NodeId leader, Term ter
   leader_.store(leader.value());
   leader_changes_.fetch_add(leader != kNoNode ? 1 : 0);
   term_.store(term.value());
+  if (leader != kNoNode) {
+    LeaderHistory& history = stats_.leaders();
+    const NodeId last = history.last_leader();
+    const auto reason = history.reason_of_campaign(last == self() || reached_since_.contains(last));
+    history.add(term, leader, leader == self() ? reason : quoratepb::LeaderChange::UNKNOWN,
+                env_.now());
+  }
   if (settings_.on_leader_change) {
     settings_.on_leader_change(leader, term);
   }

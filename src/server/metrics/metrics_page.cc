@@ -416,6 +416,8 @@ void show(const Sources& from, const rpc::Reply& reply) {
 
 }  // namespace
 
+double resident_bytes() { return read_process_values().resident_bytes; }
+
 void add_metrics_page(rpc::Router& router, ServiceContext& context, const WatchHub& watches,
                       const CallChecks& calls, const CallTimes& times,
                       const Defragmenter& defragmenter, env::Worker& worker) {

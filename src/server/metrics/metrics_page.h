@@ -17,4 +17,7 @@ void add_metrics_page(rpc::Router& router, ServiceContext& context, const WatchH
                       const CallChecks& calls, const CallTimes& times,
                       const Defragmenter& defragmenter, env::Worker& worker);
 
+// Returns the resident memory of this process in bytes. May block, because it reads files in /proc.
+double resident_bytes();
+
 }  // namespace quorate::server

@@ -15,6 +15,7 @@ void ServerStats::synced(Duration took, std::uint64_t written,
   {
     const std::lock_guard hold{mutex_};
     values_.syncs.add(took);
+    recent_syncs_.add(took);
     bytes = written - std::exchange(values_.logged_bytes, written);
   }
   if (took > patience_.sync && patience_.tell) {
@@ -104,6 +105,11 @@ ServerStats::Values ServerStats::values() const {
   Values shown = values_;
   std::erase_if(shown.peers, [this](const auto& peer) { return !knows(peer.first); });
   return shown;
+}
+
+Histogram ServerStats::take_recent_syncs() {
+  const std::lock_guard hold{mutex_};
+  return std::exchange(recent_syncs_, sample_histogram());
 }
 
 // ---- ApplyTimes

@@ -18,6 +18,7 @@
 #include "quorate/types.h"
 #include "runtime/runtime_observer.h"
 #include "server/grpc/router.h"
+#include "server/metrics/leader_history.h"
 
 namespace quorate::server {
 
@@ -40,6 +41,9 @@ struct SlowLimits {
   // Called for each slow operation, from any thread.
   std::function<void(const SlowOperation&)> tell;
 };
+
+// Returns an empty histogram for one sample of the console. Its buckets range from 16 µs to 8 s.
+inline Histogram sample_histogram() { return {std::chrono::microseconds{16}, 20}; }
 
 class ServerStats {
  public:
@@ -109,6 +113,10 @@ class ServerStats {
   }
 
   [[nodiscard]] Values values() const;
+  // Returns the durations of the log's fdatasync calls since the last call of this function.
+  Histogram take_recent_syncs();
+  // Requires: only the event loop uses the result.
+  [[nodiscard]] LeaderHistory& leaders() { return leaders_; }
 
  private:
   void was_slow(Duration took, const char* prefix, std::string request);
@@ -117,6 +125,8 @@ class ServerStats {
   const SlowLimits patience_;
   mutable std::mutex mutex_;
   Values values_;
+  Histogram recent_syncs_ = sample_histogram();
+  LeaderHistory leaders_;
   std::vector<NodeId> members_;  // empty if they are unknown
 };
 

@@ -90,7 +90,9 @@ def main():
     arguments = parser.parse_args()
     parts_by_file = {file: table.read(file) for file in table.files()}
     rows = [part for parts in parts_by_file.values() for part in parts if isinstance(part, table.Row)]
-    called, differences = methods(), table.Differences()
+    # etcd has no service Console. web/tests/console.js and access.py test it.
+    called = {name: method for name, method in methods().items() if not name.startswith("Console.")}
+    differences = table.Differences()
     for row in rows:
         row.lasting = {situation for situation, answer in row.expected.items() if
                        (answer == table.WAITS if arguments.rewrite else differences.lasts(row, situation))}
