@@ -65,7 +65,7 @@ quorate_module(server/grpc DEPS base LINK protobuf::libprotobuf)
 quorate_module(server/http DEPS server/grpc server/proto env base LINK quorate_nghttp2 protobuf::libprotobuf Threads::Threads)
 quorate_module(client DEPS server/http server/grpc server/proto env base LINK quorate_nghttp2 Threads::Threads)
 quorate_module(server
-  PARTS cluster kv watch lease lock auth metrics
+  PARTS cluster kv watch lease lock auth metrics console
   DEPS server/grpc server/proto runtime kv wire raft env base
   LINK protobuf::libprotobuf crypto crypt Threads::Threads)
 quorate_module(testing/sim DEPS base)
@@ -99,6 +99,7 @@ quorate_module(cli DEPS cli/serve cli/ctl server runtime wal env/tls env/posix e
 quorate_module(cli/serve
   DEPS server server/http server/grpc kv/rocks kv runtime wal env/tls env/posix env base
   LINK yaml-cpp crypto Threads::Threads)
+quorate_embed(cli/serve console_page console.html)
 quorate_module(testing/server/connections
   THREADS
   DEPS cli/ctl client server/http server/proto env/posix)

@@ -75,6 +75,7 @@ step(ci waits tls ${python} testing/server/tls.py ${quorate})
 step(ci waits access ${python} testing/server/access.py ${quorate})
 step(ci busy abuse ${python} testing/server/abuse.py ${quorate})
 step(ci waits operate ${python} testing/server/operate.py ${quorate})
+step(ci waits web_console scripts/dev/web test console)
 step(ci waits make_run ${python} testing/server/run.py ${quorate})
 step(ci alone stalled ${python} testing/server/stalled.py ${quorate} 64 20)
 

@@ -235,6 +235,8 @@ const ServeFlag kFlags[] = {
      reader::duration<&O::corrupt_check_time, reader::Zero::kAccepted>},
     {"enable-grpc-gateway", kSupported, kSwitch, "serve JSON under /v3/; default: true",
      reader::truth<&O::json>},
+    {"console", kSupported, kSwitch, "serve /console and `quorate top`; default: true",
+     reader::truth<&O::console>},
     {"cors", kSupported, kValue, "origins from which browsers may send requests, with commas",
      reader::list<&O::allow_origins>},
     {"host-whitelist", kSupported, kValue,

@@ -14,6 +14,10 @@
 #include "server/cluster/member_attributes.h"
 #include "server/cluster/member_id.h"
 
+namespace quorate::web {
+std::string_view console_page();  // quorate_embed() in CMakeLists.txt defines it
+}  // namespace quorate::web
+
 namespace quorate::cli {
 namespace {
 
@@ -122,6 +126,7 @@ void ServeMember::make_services() {
   served.strict_reconfig_check = options_.strict_reconfig_check;
   served.audit = {options_.audit_keys, callbacks_.audit};
   served.signed_tokens = config_.signed_tokens;
+  served.console = {options_.console ? web::console_page() : "", QUORATE_VERSION};
   served.inspection.differs = [this](NodeId other) {
     log_.write(Severity::kError,
                "a member's keys differ from this leader's; the CORRUPT alarm is raised",

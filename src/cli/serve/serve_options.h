@@ -83,6 +83,7 @@ struct ServeOptions : http::HttpOptions {
   std::vector<std::string> audit_keys;  // prefixes of keys whose reads and writes are recorded
   bool core_dumps = false;
   bool extensive_metrics = false;
+  bool console = true;
   Duration slow_request = std::chrono::milliseconds{100};
   Duration watch_notices = std::chrono::minutes{10};  // interval of progress notifications
   std::string emulated_etcd_version = "3.5.21";

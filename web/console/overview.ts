@@ -1,0 +1,234 @@
+// The tab "Overview": the health, the members, the leader changes and the charts.
+import { classOfTerm, html, say } from "../common/page";
+import * as actions from "./actions";
+import { charts, lanes } from "./charts";
+import { type Member, members, nameOf, overview, overviewTime, type Problem, type Report } from "./cluster";
+import { formatBytes, formatDuration, formatKeyCount, formatNumber, formatTime, hexOf } from "./format";
+import { button, note, table, type View } from "./view";
+
+// Returns a problem and its remedy.
+function describeProblem({ kind, member }: Problem): [string, string] {
+  const name = nameOf(member ?? "0");
+  const texts: Record<string, [string, string]> = {
+    NO_LEADER: [
+      say("There is no leader, so writes fail.", "没有领导者，写入会失败。"),
+      say("Start or reconnect a majority of the voters.", "请启动多数投票成员，或恢复它们之间的连接。"),
+    ],
+    CORRUPT: [
+      say(
+        `The alarm CORRUPT blocks all keys: the keys of ${name} differ from the leader's.`,
+        `CORRUPT 告警阻止了所有键的读写：${name} 的键与领导者的不一致。`,
+      ),
+      say(
+        "Compare the members with “quorate ctl endpoint hashkv --cluster”, replace the wrong one, and then disarm the alarm.",
+        "请用“quorate ctl endpoint hashkv --cluster”比较各成员，替换出错的成员，然后解除告警。",
+      ),
+    ],
+    NOSPACE: [
+      say(
+        "The alarm NOSPACE blocks all puts: the store has reached its quota.",
+        "NOSPACE 告警阻止了写入：存储已达到配额。",
+      ),
+      say(
+        "Delete keys, compact the history, and then disarm the alarm.",
+        "请删除一些键，压缩历史，然后解除告警。",
+      ),
+    ],
+    QUOTA_NEARLY_USED: [
+      say("The store uses more than 80\u00a0% of its quota.", "存储已用掉配额的 80% 以上。"),
+      say(
+        "Compact the history, or raise --quota-backend-bytes.",
+        "请压缩历史，或调高 --quota-backend-bytes。",
+      ),
+    ],
+    NOT_STARTED: [
+      say(`${name} was added, but has not started.`, `${name} 已添加，但还没有启动。`),
+      say("Start it, or remove it.", "请启动它，或把它移除。"),
+    ],
+    UNREACHABLE: [
+      say(`${name} does not answer.`, `${name} 没有响应。`),
+      say(
+        "Check its process and its network. If it has lost its data, remove it and add a new member.",
+        "请检查它的进程和网络。如果它的数据已丢失，请移除它并添加新成员。",
+      ),
+    ],
+    DISK_FULL: [
+      say(`The disk of ${name} is full.`, `${name} 的磁盘已满。`),
+      say("Free some space, and the member continues.", "释放一些空间后，它会自动恢复。"),
+    ],
+    STOPPED: [
+      say(`${name} has stopped its replica.`, `${name} 的副本已停止。`),
+      say("Its log contains the reason and the remedy.", "它的日志中写明了原因和解决办法。"),
+    ],
+  };
+  return texts[kind];
+}
+
+function health() {
+  const problems = overview.problems ?? [];
+  const leader = overview.leader && nameOf(overview.leader);
+  const quota = overview.quota ? say(" of ", "，配额 ") + formatBytes(overview.quota) : "";
+  const facts = [
+    formatKeyCount(Number(overview.keys ?? 0)),
+    formatBytes(overview.store_bytes) + quota,
+    say("revision ", "修订号 ") + formatNumber(overview.revision),
+    overview.compacted && say("history since ", "历史起点 ") + formatNumber(overview.compacted),
+    say("cluster version ", "集群版本 ") + overview.cluster_version,
+  ];
+  const items = problems.map((problem) => {
+    const [text, remedy] = describeProblem(problem);
+    const mayDisarm = actions.isAlarm(problem) && overview.is_administrator;
+    const disarm = mayDisarm && button(say("Disarm", "解除告警"), actions.disarm, "", "");
+    return html("li", {}, html("b", { class: "violation" }, text), " ", remedy, " ", disarm);
+  });
+  return html(
+    "section",
+    { class: "health" },
+    html(
+      "h1",
+      {},
+      problems.length > 0
+        ? say("The cluster needs attention. ", "集群有问题需要处理。")
+        : say("The cluster is healthy. ", "集群运行正常。"),
+      leader &&
+        say(
+          `${leader} leads term\u00a0${overview.term}.`,
+          `${leader} 是任期\u00a0${overview.term} 的领导者。`,
+        ),
+    ),
+    note(facts.filter(Boolean).join(" · ")),
+    html("ul", { class: "problems", "aria-live": "polite" }, ...items),
+  );
+}
+
+// Returns the name of the member, as a link to its own console if it has an address for browsers.
+function memberName({ ID, clientURLs }: Member) {
+  const url = ID !== overview.self && clientURLs?.find((each) => /^https?:\/\//.test(each));
+  return url ? html("a", { href: `${url.replace(/\/$/, "")}/console` }, nameOf(ID)) : nameOf(ID);
+}
+
+function memberActions({ ID, isLearner }: Member, report?: Report) {
+  const mayLead = report && !isLearner && overview.leader && ID !== overview.leader;
+  // The id is part of the cell, because two members may have the same name.
+  return html(
+    "td",
+    { class: "actions", "data-id": ID },
+    mayLead && button(say("Make leader", "设为领导者"), () => actions.moveLeader(ID), nameOf(ID)),
+    isLearner && button(say("Promote", "提升"), () => actions.promoteMember(ID), nameOf(ID)),
+    members().length > 1 && button(say("Remove", "移除"), () => actions.removeMember(ID), nameOf(ID)),
+  );
+}
+
+function memberRow({ member, report }: { member: Member; report?: Report }) {
+  const roles = {
+    silent: say("no answer", "无响应"),
+    leader: say("leader", "领导者"),
+    learner: say("learner", "学习者"),
+    follower: say("follower", "跟随者"),
+  };
+  const otherRole = member.isLearner ? "learner" : "follower";
+  const role = !report ? "silent" : member.ID === overview.leader ? "leader" : otherRole;
+  const lag = members().find((each) => each.member.ID === overview.leader)?.report?.lags?.[member.ID];
+  const cell = (text: string | undefined, look = "") => html("td", { class: look }, text ?? "–");
+  return html(
+    "tr",
+    {},
+    html(
+      "th",
+      { scope: "row", title: `${hexOf(member.ID)}\n${member.peerURLs}` },
+      html("i", { class: `role ${role} ${classOfTerm(Number(report?.term ?? 0))}` }),
+      memberName(member),
+      member.ID === overview.self && html("span", { class: "small" }, say(" (this one)", "（当前）")),
+    ),
+    cell(roles[role], report ? "" : "violation"),
+    cell(report?.term),
+    cell(report && formatNumber(report.applied)),
+    cell(lag && formatNumber(lag)),
+    cell(report && `${report.version} (etcd ${report.etcd_version})`),
+    cell(report && formatDuration(report.uptime ?? 0)),
+    overview.is_administrator && memberActions(member, report),
+  );
+}
+
+function memberSection() {
+  const headings = say(
+    "Member,Role,Term,Applied,Lag,Version,Uptime",
+    "成员,角色,任期,已应用,落后,版本,运行时间",
+  );
+  const mayAdminister = overview.is_administrator;
+  return html(
+    "section",
+    {},
+    html(
+      "div",
+      { class: "heading" },
+      html("h2", {}, say("Members", "成员")),
+      mayAdminister && button(say("Add a member", "添加成员"), actions.addMember, "", ""),
+      button(say("Compact", "压缩历史"), actions.compact, "", ""), // as in etcd, every user may compact
+      mayAdminister && button(say("Defragment", "整理碎片"), actions.defragment, "", ""),
+    ),
+    table(
+      "members",
+      [...headings.split(","), ...(mayAdminister ? [say("Actions", "操作")] : [])],
+      members().map(memberRow),
+    ),
+  );
+}
+
+function describeReason(reason: string | undefined, previous: string): string {
+  const texts: Record<string, string> = {
+    STARTED: say("It found no leader after its start.", "它启动后没有发现领导者。"),
+    DISCONNECTED: say(`The connection to ${previous} was lost.`, `与 ${previous} 的连接中断了。`),
+    SILENT: say(`No heartbeats arrived from ${previous}.`, `没有收到 ${previous} 的心跳。`),
+    HANDED_OVER: say(
+      `It took over from ${previous}, which gave up the leadership.`,
+      `${previous} 主动交出了领导权。`,
+    ),
+    MOVED: say(`An operator moved the leadership from ${previous}.`, `运维人员从 ${previous} 转移了领导权。`),
+    NO_QUORUM: say(`No majority answered ${previous}.`, `${previous} 没有得到多数成员的响应。`),
+    SLOW_DISK: say(`The disk of ${previous} was too slow.`, `${previous} 的磁盘太慢。`),
+    REMOVED: say(`An operator removed ${previous}.`, `运维人员移除了 ${previous}。`),
+  };
+  return texts[reason ?? ""] ?? say("No running member knows the reason.", "正在运行的成员都不知道原因。");
+}
+
+function leaderSection() {
+  const changes = overview.leader_changes ?? [];
+  const items = changes.map(({ term, leader, age = 0, reason }, index) => {
+    const previous =
+      index > 0 ? nameOf(changes[index - 1].leader) : say("the previous leader", "上一任领导者");
+    return html(
+      "li",
+      {},
+      html(
+        "span",
+        { class: "small", title: formatTime(overviewTime - age) },
+        say(`${formatDuration(age)} ago`, `${formatDuration(age)}前`),
+      ),
+      html(
+        "p",
+        {},
+        html(
+          "b",
+          {},
+          say(`${nameOf(leader)} won term\u00a0${term}. `, `${nameOf(leader)} 赢得任期\u00a0${term}。`),
+        ),
+        describeReason(reason, previous),
+      ),
+    );
+  });
+  const title = say("Leader changes", "领导者变更");
+  return html(
+    "section",
+    {},
+    html("div", { class: "heading" }, html("h2", {}, title)),
+    lanes(),
+    html("ol", { class: "leaders", tabindex: 0, "aria-label": title }, ...items.reverse()),
+  );
+}
+
+export const overviewView: View = () => () => [
+  health(),
+  html("div", { class: "columns" }, memberSection(), leaderSection()),
+  charts(),
+];
