@@ -30,6 +30,7 @@ std::vector<CtlCommand> endpoint_commands();     // endpoint ...
 std::vector<CtlCommand> maintenance_commands();  // alarm, defrag, snapshot
 std::vector<CtlCommand> user_commands();         // user ...
 std::vector<CtlCommand> role_commands();         // role ..., auth
+std::vector<CtlCommand> top_commands();          // top
 
 // Throws CommandError with the text `usage_error` if the command has too few or too many arguments.
 void check_argument_count(const Context& context, std::size_t least, std::size_t most,

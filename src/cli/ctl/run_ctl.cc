@@ -49,7 +49,7 @@ std::vector<CtlCommand> all_commands() {
   std::vector<CtlCommand> all;
   for (const auto make :
        {key_commands, txn_commands, watch_commands, lease_commands, lock_commands, member_commands,
-        endpoint_commands, maintenance_commands, user_commands, role_commands}) {
+        endpoint_commands, maintenance_commands, user_commands, role_commands, top_commands}) {
     for (CtlCommand& command : make()) {
       all.push_back(std::move(command));
     }
