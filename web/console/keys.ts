@@ -31,19 +31,19 @@ class KeyTree {
     }
   }
 
-  // Updates the visible listings. Returns the number of requests.
+  // Updates the visible listings. Returns the cost (view.ts).
   async update(signal: AbortSignal): Promise<number> {
-    let requests = 0;
+    let cost = 0;
     // This loop also visits the listings that it opens.
     for (const listing of this.search ? [this.search] : this.listings.values()) {
       const isNew = listing.state === "loading";
-      requests += await listing.update(signal);
+      cost += await listing.update(signal);
       const [only, second] = listing.entries;
       if (isNew && only?.isPrefix && !second && !this.listings.has(only.key) && this.listings.size < 10) {
         this.toggle(only.key);
       }
     }
-    return requests;
+    return cost;
   }
 
   setSearch(text: string) {

@@ -9,7 +9,7 @@ import { button, BYTES_PER_REQUEST, keyLink, meter, note, refresh, repeat, table
 class Countdowns {
   private leases = new Map<string, { expires: number; granted: number }>();
 
-  // Requests the remaining TTL of these leases, and forgets all others. Returns the number of requests.
+  // Requests the remaining TTL of these leases, and forgets all others. Returns the cost (view.ts).
   async update(ids: string[]): Promise<number> {
     const entries = ids.map(async (ID) => {
       const { TTL, grantedTTL } = await query<{ TTL?: string; grantedTTL?: string }>("lease/timetolive", {
@@ -19,7 +19,7 @@ class Countdowns {
       return [ID, { expires: now() + Number(TTL ?? 0) + 0.99, granted: Number(grantedTTL ?? 0) }] as const;
     });
     this.leases = new Map(await Promise.all(entries));
-    return ids.length;
+    return 2 * ids.length; // the member forwards each request to the leader
   }
 
   render(id: string) {
@@ -90,11 +90,11 @@ export const leasesView: View = (signal) => {
   repeat(signal, async () => {
     const isFirst = !ids;
     ids = ((await query<{ leases?: { ID: string }[] }>("lease/leases", {})).leases ?? []).map(({ ID }) => ID);
-    const requests = await countdowns.update(pager.pageOf(ids));
+    const cost = await countdowns.update(pager.pageOf(ids));
     if (isFirst) {
       refresh(); // starts to list the keys
     }
-    return 1 + requests + (100 * ids.length) / BYTES_PER_REQUEST;
+    return 1 + cost + (100 * ids.length) / BYTES_PER_REQUEST;
   });
   repeat(signal, async () => {
     const leases = pager.pageOf(ids ?? []);
@@ -189,7 +189,7 @@ export const locksView: View = (signal) => {
   const values = new Map<string, string>();
   const idOf = ({ key, modRevision }: Entry) => `${modRevision} ${key}`;
   repeat(signal, async () => {
-    let requests = await listing.update(signal);
+    let cost = await listing.update(signal);
     const queues = pager.pageOf(queuesOf(listing.entries)).map(([, queue]) => queue);
     const shown = new Map(
       queues.flatMap((queue) => queue.slice(0, MOST_SHOWN_CLIENTS)).map((e) => [idOf(e), e]),
@@ -198,10 +198,10 @@ export const locksView: View = (signal) => {
     for (const [id, { key, size }] of shown) {
       if (!values.has(id)) {
         values.set(id, lineOf((await readKey(key))?.value ?? "", 60));
-        requests += 1 + size / BYTES_PER_REQUEST;
+        cost += 1 + size / BYTES_PER_REQUEST;
       }
     }
-    return requests + (await countdowns.update(queues.map(([first]) => first.lease!)));
+    return cost + (await countdowns.update(queues.map(([first]) => first.lease!)));
   });
   const valueOf = (entry: Entry) => values.get(idOf(entry)) ?? "";
   return () => {

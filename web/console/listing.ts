@@ -19,6 +19,9 @@ interface ListKeysResponse {
   next?: string;
 }
 
+// A step that examines 10,000 keys takes the member as long as this many small requests.
+const COST_OF_FULL_STEP = 6;
+
 // Appends an entry of a response. If it continues the last prefix, adds its numbers instead.
 function append(entries: Entry[], listed: Record<string, string>) {
   const key = atob(listed.key);
@@ -50,7 +53,7 @@ export class Listing {
     private limit = 100,
   ) {}
 
-  // Loads the entries again, unless they cannot have changed. Returns the number of requests.
+  // Loads the entries again, unless they cannot have changed. Returns the cost (view.ts).
   async update(signal: AbortSignal): Promise<number> {
     const wanted = JSON.stringify([overview.revision, this.limit, this.options]);
     if (wanted === this.loadedFor) {
@@ -58,14 +61,14 @@ export class Listing {
     }
     const load = ++this.loads;
     const entries: Entry[] = [];
-    let requests = 0;
+    let cost = 0;
     for (const part of permittedParts(rangeOfPrefix(this.prefix), "READ")) {
       const request = { ...requestFor(part), ...this.options };
       while (request.key && entries.length <= this.limit) {
         const response = await query<ListKeysResponse>("console/keys", request);
-        requests++;
+        cost += response.next ? COST_OF_FULL_STEP : 1;
         if (signal.aborted || load !== this.loads) {
-          return requests;
+          return cost;
         }
         response.entries?.forEach((listed) => append(entries, listed));
         request.key = response.next ?? "";
@@ -78,7 +81,7 @@ export class Listing {
     this.entries = entries.slice(0, this.limit);
     this.state = entries.length > this.limit ? "cut" : "complete";
     this.loadedFor = wanted;
-    return requests;
+    return cost;
   }
 
   // Ends a running update().

@@ -1,12 +1,12 @@
 // usage: ./dev bench console [KEYS [SECONDS]]
-// Measures how much CPU time an open console costs a cluster of three members. The cluster has a million keys, 100
+// Measures how much CPU time an open console costs a cluster of three members. The cluster has 100,000 keys, 100
 // leases and 20 locks, and a client writes five times a second, so the page always has something new to show.
 import { readFileSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
 import { open } from "./browser.js";
 import { base64, Cluster } from "./cluster.js";
 
-const [keys = 1_000_000, seconds = 60] = process.argv.slice(2).map(Number);
+const [keys = 100_000, seconds = 60] = process.argv.slice(2).map(Number);
 if (!(keys > 0 && seconds > 0)) {
   console.error("dev bench console: KEYS and SECONDS must be positive numbers, such as 100000 60");
   process.exit(2);

@@ -18,8 +18,8 @@ using quoratepb::KeyHistoryResponse;
 using quoratepb::ListKeysRequest;
 using quoratepb::ListKeysResponse;
 
-// A call ends when it has reached one of these limits. So it occupies the applier for about a
-// millisecond at most.
+// A call ends when it has reached one of these limits. So it occupies the applier for a few
+// milliseconds at most.
 constexpr std::size_t kMostExaminedKeys = 10'000;
 constexpr std::size_t kMostExaminedBytes = std::size_t{1} << 20U;
 constexpr int kMostListedEntries = 200;
