@@ -25,7 +25,7 @@ SECONDS = 900 if WHOLE else 1
 ELSEWHERE = ("docs/tutorial.md", "docs/c-abi.md")
 LISTED = re.compile(r"\./dev (battery|mutants)\b")
 LONG = re.compile(r"\./dev (fuzz|night|test|transcripts)\b")
-CLIENT = re.compile(r"^(etcdctl|quorate ctl) ", re.M)
+CLIENT = re.compile(r"^(etcdctl|quorate ctl|quorate top) ", re.M)
 # When a server has printed one of these lines, it has created its directory and can be restarted.
 BEGUN = re.compile(b"ready to serve client requests|cannot connect to")
 # Files that the commands use, and that a reader would have.
