@@ -32,6 +32,33 @@ bool needs_machine(const Event& event) {
          (received != nullptr && std::holds_alternative<TimeoutNow>(received->message.body));
 }
 
+// Remembers how much an output contains, so that a trace can show what one call of the core adds.
+class OutputMark {
+ public:
+  explicit OutputMark(const Output& output)
+      : state_changes_(output.state_changes.size()),
+        send_now_(output.send_now.size()),
+        send_after_persist_(output.send_after_persist.size()) {}
+
+  // Returns `result` with the state changes and the messages that `output` has got since the mark.
+  [[nodiscard]] Output additions(const Output& output, Output result) const {
+    result.state_changes = after(state_changes_, output.state_changes);
+    result.send_now = after(send_now_, output.send_now);
+    result.send_after_persist = after(send_after_persist_, output.send_after_persist);
+    return result;
+  }
+
+ private:
+  template <class T>
+  static std::vector<T> after(std::size_t count, const std::vector<T>& all) {
+    return {all.begin() + static_cast<std::ptrdiff_t>(std::min(count, all.size())), all.end()};
+  }
+
+  std::size_t state_changes_;
+  std::size_t send_now_;
+  std::size_t send_after_persist_;
+};
+
 }  // namespace
 
 Replica::Replica(GroupId id, Raft raft, std::shared_ptr<FlightRecorder> history,
@@ -92,9 +119,11 @@ void Replica::turn(DriverTurn& turn) {
   if (command_timer_ != nullptr) {
     expire_command_timer(turn);
   }
+  const OutputMark mark{turn.output};
   core_.collect(turn.now, turn.output);
   if (traced_) {
-    observer_->on_step(turn.now, at, core_.raft().basic_status(), nullptr, turn.output);
+    observer_->on_step(id_, turn.now, at, core_.raft().basic_status(), nullptr,
+                       mark.additions(turn.output, turn.output));
   }
   carry_out(turn);
   if (core_.poisoned() &&
@@ -173,8 +202,11 @@ Result<void> Replica::step_core(Event&& event, DriverTurn& turn) {
   }
   const BasicStatus before = core_.raft().basic_status();
   const Event copy = event;
+  const OutputMark mark{turn.output};
   auto result = core_.step(turn.now, std::move(event), turn.output);
-  observer_->on_step(turn.now, before, core_.raft().basic_status(), &copy, {});
+  Output added = mark.additions(turn.output, {});
+  added.answers = turn.output.answers;  // handle_answers() has removed all earlier ones
+  observer_->on_step(id_, turn.now, before, core_.raft().basic_status(), &copy, added);
   return result;
 }
 

@@ -69,9 +69,10 @@ class RuntimeObserver {
   // Returns whether on_step() must be called.
   [[nodiscard]] virtual bool traces() const { return false; }
   // Called by the Raft driver after each step() of a core and after each collect(). `event` is null
-  // after collect().
-  virtual void on_step(Instant /*now*/, const BasicStatus& /*before*/, const BasicStatus& /*after*/,
-                       const Event* /*event*/, const Output& /*output*/) {}
+  // after collect(). `output` contains only what this call has added.
+  virtual void on_step(GroupId /*group*/, Instant /*now*/, const BasicStatus& /*before*/,
+                       const BasicStatus& /*after*/, const Event* /*event*/,
+                       const Output& /*output*/) {}
 
   // ---- For measurements
 

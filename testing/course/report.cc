@@ -42,6 +42,8 @@ Value median(const std::vector<Outcome>& outcomes, Value (*of)(const Outcome&)) 
   return *middle;
 }
 
+}  // namespace
+
 std::string replay_command(const Runs& runs, std::size_t run, const Settings& settings) {
   std::string command = "build/quorate-lab lab " + std::string{runs.scenario.name} + " --seed " +
                         std::to_string(runs.seed_of(run));
@@ -49,8 +51,6 @@ std::string replay_command(const Runs& runs, std::size_t run, const Settings& se
   command += settings.empty_entry ? " --empty-entry" : "";
   return command;
 }
-
-}  // namespace
 
 Medians medians(const std::vector<Outcome>& outcomes) {
   if (outcomes.empty()) {

@@ -21,6 +21,8 @@ Medians medians(const std::vector<Outcome>& outcomes);
 // Returns a line such as `ReElection2A ... passed  4.6s 3 peers 68 messages 13176 bytes 0
 // commands`. After several runs, the line has the number of passed runs, and medians.
 std::string summary(const Runs& runs);
+// Returns the command that repeats one of the runs.
+std::string replay_command(const Runs& runs, std::size_t run, const Settings& settings);
 // For each of the first failed runs, returns the seed, the reason, and the command that repeats the
 // run. `more` contains the options of this command that select a cluster in real time.
 std::vector<std::string> failures(const Runs& runs, const Settings& settings,

@@ -5,7 +5,6 @@
 #include "base/assert.h"
 #include "raft/invariants.h"
 #include "raft/persist_in_memory.h"
-#include "raft/trace.h"
 #include "testing/course/virtual_time.h"
 
 namespace quorate::lab {
@@ -232,8 +231,8 @@ void Server::trace_settled(Instant now, const BasicStatus& before) {
     const BasicStatus after = last ? raft_.basic_status() : traced_[i + 1].first;
     const Output& output = last ? output_ : kNothing;
     for (const std::string& line :
-         trace(TraceFormat::kText, now, traced_[i].first, after, &traced_[i].second, output)) {
-      own_.trace(stamp(now) + " " + line);
+         trace(own_.trace_format, now, traced_[i].first, after, &traced_[i].second, output)) {
+      own_.trace(own_.trace_format == TraceFormat::kText ? stamp(now) + " " + line : line);
     }
   }
   either_is_legal(traced_.empty() && before != raft_.basic_status());

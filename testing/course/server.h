@@ -21,6 +21,7 @@
 #include "quorate/raft/options.h"
 #include "quorate/raft/output.h"
 #include "quorate/raft/raft.h"
+#include "raft/trace.h"
 #include "testing/course/applied.h"
 #include "testing/course/cluster.h"
 #include "wire/whole_state.h"
@@ -67,6 +68,7 @@ struct PersistentParts {
   AppliedLogs* logs = nullptr;
   bool snapshots = false;                         // whether it takes snapshots
   std::function<void(const std::string&)> trace;  // can be empty
+  raft::TraceFormat trace_format = raft::TraceFormat::kText;
 };
 
 class Server {

@@ -41,8 +41,8 @@ VirtualCluster::VirtualCluster(const Shape& shape, const Settings& settings, std
       reliable_(shape.reliable),
       trace_(std::move(trace)) {
   for (Peer peer = 0; peer < shape.peers; ++peer) {
-    peers_.emplace_back(
-        PersistentParts{Disk{everyone(shape.peers)}, &logs_, shape.snapshots, trace_});
+    peers_.emplace_back(PersistentParts{Disk{everyone(shape.peers)}, &logs_, shape.snapshots,
+                                        trace_, settings.trace_format});
     peers_.back().reaches.resize(shape.peers);
   }
   for (Peer peer = 0; peer < shape.peers; ++peer) {
@@ -50,6 +50,9 @@ VirtualCluster::VirtualCluster(const Shape& shape, const Settings& settings, std
   }
   for (Peer peer = 0; peer < shape.peers; ++peer) {
     connect(peer);
+  }
+  if (!shape.reliable) {
+    record({now(), "fault", "unreliable network"});
   }
 }
 
@@ -115,6 +118,11 @@ std::optional<Placed> VirtualCluster::start(Peer peer, Command command) {
   if (!alive(peer)) {
     return std::nullopt;
   }
+  if (trace_) {
+    record(TraceRecord{now(), "call", "command"}
+               .with("node", peer + 1)
+               .with("value", describe(command)));
+  }
   const auto placed = peers_[peer].server->propose(now(), command);
   settle_soon(peer);
   return placed;
@@ -123,6 +131,9 @@ std::optional<Placed> VirtualCluster::start(Peer peer, Command command) {
 void VirtualCluster::crash(Peer peer) {
   disconnect(peer);
   note("crash n" + std::to_string(peer + 1));
+  if (alive(peer)) {
+    record("note", "crashed", peer);
+  }
   peers_[peer].server.reset();
 }
 
@@ -133,6 +144,9 @@ void VirtualCluster::restart(Peer peer) {
   PeerSlot& slot = peers_[peer];
   ++slot.life;
   note("start n" + std::to_string(peer + 1) + " life " + std::to_string(slot.life));
+  if (slot.life > 1) {
+    record("note", "restarted", peer);
+  }
   Options options = settings_.options();
   options.id = node_of(peer);
   options.run_id = slot.life;
@@ -157,6 +171,7 @@ std::uint64_t VirtualCluster::empty_entries(Index upto) const {
 
 void VirtualCluster::connect(Peer peer) {
   note("connect n" + std::to_string(peer + 1));
+  record("fault-ends", "isolated machine", peer);
   peers_[peer].connected = true;
   for (Peer other = 0; other < size(); ++other) {
     if (connected(other)) {
@@ -168,6 +183,9 @@ void VirtualCluster::connect(Peer peer) {
 
 void VirtualCluster::disconnect(Peer peer) {
   note("disconnect n" + std::to_string(peer + 1));
+  if (connected(peer)) {
+    record("fault", "isolated machine", peer);
+  }
   peers_[peer].connected = false;
   for (Peer other = 0; other < size(); ++other) {
     peers_[peer].reaches[other] = false;
@@ -177,11 +195,13 @@ void VirtualCluster::disconnect(Peer peer) {
 
 void VirtualCluster::set_reliable(bool reliable) {
   note(reliable ? "the network is good" : "the network is bad");
+  record({now(), reliable ? "fault-ends" : "fault", "unreliable network"});
   reliable_ = reliable;
 }
 
 void VirtualCluster::set_long_reordering(bool on) {
   note(on ? "answers are reordered" : "answers are not reordered any more");
+  record({now(), on ? "fault" : "fault-ends", "late answers"});
   long_reordering_ = on;
 }
 
@@ -289,9 +309,19 @@ void VirtualCluster::call_failed(const Call& call) {
 // ---- Traces
 
 void VirtualCluster::note(const std::string& what) const {
-  if (trace_) {
+  if (trace_ && settings_.trace_format == raft::TraceFormat::kText) {
     trace_(stamp(now()) + " ---- " + what);
   }
+}
+
+void VirtualCluster::record(const TraceRecord& what) const {
+  if (trace_ && settings_.trace_format == raft::TraceFormat::kJson) {
+    trace_(what.text());
+  }
+}
+
+void VirtualCluster::record(const char* kind, const char* name, Peer peer) const {
+  record(TraceRecord{now(), kind, name}.with("node", peer + 1));
 }
 
 void VirtualCluster::note_message(const char* what, const Message& message) const {

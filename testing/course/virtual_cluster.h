@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "base/random.h"
+#include "base/trace_record.h"
 #include "quorate/raft/options.h"
 #include "testing/course/applied.h"
 #include "testing/course/server.h"
@@ -33,6 +34,7 @@ struct Settings {
   Duration resend_timeout = std::chrono::milliseconds{150};
   // Whether the core is notified when a call fails.
   bool report_failed_calls = true;
+  raft::TraceFormat trace_format = raft::TraceFormat::kText;
 
   [[nodiscard]] Options options() const;
 };
@@ -109,7 +111,11 @@ class VirtualCluster final : public VirtualTimeCluster {
 
   Duration hop() { return random_.between(kHopMin, kHopMax); }
   Duration up_to(std::uint64_t ms) { return std::chrono::milliseconds{random_.below(ms + 1)}; }
+  // Adds a line to a trace in text format.
   void note(const std::string& what) const;
+  // Adds a record to a trace in JSON format.
+  void record(const TraceRecord& what) const;
+  void record(const char* kind, const char* name, Peer peer) const;
   void note_message(const char* what, const Message& message) const;
 
   // The limits of the random delay of a message. Messages can overtake each other.

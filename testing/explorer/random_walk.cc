@@ -246,7 +246,7 @@ Walk walk_randomly(const WalkOptions& options) {
   const Weights weights = draw_weights(bound.setup.options, random);
   CoreCluster cluster{bound.setup};
   const BoundedCluster first{bound, cluster, without_limits()};
-  cluster.trace_to(options.trace);
+  cluster.trace_to(options.trace, options.trace_format);
   BoundedCluster world{bound, std::move(cluster), without_limits()};
   std::array<std::uint64_t, kEventKinds> steps{};
   std::vector<Move> moves;

@@ -34,6 +34,7 @@ struct WalkOptions {
   // Changes the cluster before the walk. Tests use it to prove that a violation is found.
   std::function<void(CoreCluster::Setup&)> plant = {};
   CoreCluster::Sink trace = {};  // receives a line for each event
+  TraceFormat trace_format = TraceFormat::kText;
 };
 
 struct Walk {

@@ -175,10 +175,10 @@ class Shrinker {
 
 }  // namespace
 
-Replayed replay(const Script& script, const CoreCluster::Sink& trace) {
+Replayed replay(const Script& script, const CoreCluster::Sink& trace, TraceFormat format) {
   CoreCluster cluster{script.setup};
   if (trace) {
-    cluster.trace_to(trace);
+    cluster.trace_to(trace, format);
   }
   Replayed result;
   result.violation = violation_of(cluster);

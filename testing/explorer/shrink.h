@@ -32,7 +32,8 @@ struct Replayed {
   std::string standing;            // a line for each node, which describes its last state
 };
 
-Replayed replay(const Script& script, const CoreCluster::Sink& trace = {});
+Replayed replay(const Script& script, const CoreCluster::Sink& trace = {},
+                TraceFormat format = TraceFormat::kText);
 
 // Returns the text without its numbers. For example, "n1 and n2 lead term 7" and "n3 and n1 lead
 // term 5" are the same kind of violation.

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "base/trace_record.h"
+
 namespace quorate::simenv {
 namespace {
 
@@ -130,6 +132,7 @@ void Faults::strike(Fault fault) {
   fault.length = fault.random.between(kShortest, kShortest + setup_.longest);
   const Kind& kind = draw_kind(fault.random);
   const auto now = static_cast<double>(micros(world_.now())) / 1'000'000;
+  const std::uint64_t earlier_link_faults = link_faults_;
   kind.strike(fault);
   if (!fault.happened) {
     return;
@@ -138,12 +141,34 @@ void Faults::strike(Fault fault) {
   char when[32];
   std::snprintf(when, sizeof when, "at %.3f s: ", now);
   events_.push_back({fault.number, when + kind.name + " (" + fault.victim->name() + ")"});
-  if (setup_.trace) {
+  if (setup_.trace && !setup_.traces_json) {
     setup_.trace("fault " + std::to_string(fault.number) + " " + events_.back().text);
+  } else if (setup_.trace && link_faults_ == earlier_link_faults) {
+    TraceRecord record{world_.now(), "fault", kind.name};
+    record.with("node", fault.victim->index() + 1).with("until", world_.now() + fault.length);
+    setup_.trace(record.with("number", fault.number).text());
   }
 }
 
+// Adds a fault of links to a JSON trace. The links are a text such as `1>2 2>1`.
+void Faults::trace_links(const char* name, const std::vector<Link>& links, Duration length) {
+  ++link_faults_;
+  if (!setup_.trace || !setup_.traces_json || links.empty()) {
+    return;
+  }
+  std::string text;
+  for (const auto& [from, to] : links) {
+    text += (text.empty() ? "" : " ") + std::to_string(from->index() + 1) + ">" +
+            std::to_string(to->index() + 1);
+  }
+  TraceRecord record{world_.now(), "fault", name};
+  setup_.trace(record.with("links", text).with("until", world_.now() + length).text());
+}
+
 void Faults::stop() {
+  if (setup_.trace && setup_.traces_json && !stopped_) {
+    setup_.trace(TraceRecord{world_.now(), "fault-ends", "all"}.text());
+  }
   stopped_ = true;
   for (const auto& [number, end] : std::exchange(ends_, {})) {
     end();
@@ -198,6 +223,7 @@ std::vector<Faults::Link> Faults::links(const std::function<bool(const Link&)>& 
 }
 
 void Faults::cut(const std::vector<Link>& links, Duration length) {
+  trace_links("cut links", links, length);
   for (const auto& [from, to] : links) {
     world_.network().cut(*from, *to);
   }
@@ -230,6 +256,7 @@ void Faults::open_and_close(const std::vector<Link>& links, Instant end, Random 
 }
 
 void Faults::slow_down(const std::vector<Link>& links, Duration delay, Duration length) {
+  trace_links("slow links", links, length);
   for (const auto& [from, to] : links) {
     world_.network().link(*from, *to).delay = delay;
   }

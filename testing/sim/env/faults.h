@@ -30,6 +30,7 @@ class Faults {
     bool clock_jumps = true;
     std::optional<std::vector<std::uint64_t>> only = {};  // if set, only these faults happen
     std::function<void(const std::string&)> trace = {};   // receives a line for each fault
+    bool traces_json = false;                             // the lines are TraceRecords
   };
   // Functions that return the machines of the cluster, and its present leader.
   struct Cluster {
@@ -84,6 +85,7 @@ class Faults {
   void cut(const std::vector<Link>& links, Duration length);
   void open_and_close(const std::vector<Link>& links, Instant end, Random random);
   void slow_down(const std::vector<Link>& links, Duration delay, Duration length);
+  void trace_links(const char* name, const std::vector<Link>& links, Duration length);
   // Calls `end` after `length`, or earlier if stop() is called.
   void end_after(Duration length, std::function<void()> end);
 
@@ -93,6 +95,7 @@ class Faults {
   std::vector<Kind> kinds_;
   bool stopped_ = false;
   std::uint64_t next_end_ = 0;
+  std::uint64_t link_faults_ = 0;                        // how often links were cut or slowed down
   std::map<std::uint64_t, std::function<void()>> ends_;  // functions that end the active faults
   std::vector<Event> events_;
   std::map<std::string, std::size_t> counts_;

@@ -24,21 +24,12 @@ constexpr GroupId kGroup = kSimulatedGroup;
 constexpr std::uint16_t kPort = 7000;
 constexpr Duration kConvergence = std::chrono::seconds{20};
 
-class NodeProgram final : public Program {
- public:
-  explicit NodeProgram(std::unique_ptr<Runtime> node) : node_(std::move(node)) {}
-  Runtime& node() { return *node_; }
-
- private:
-  std::unique_ptr<Runtime> node_;
-};
-
 class Run {
  public:
   explicit Run(const ClusterSetup& setup)
       : setup_(setup),
         random_(setup.seed * 2 + 1),
-        observer_(setup_, report_.counts),
+        observer_(setup_, &world_, report_.counts),
         world_(setup.seed),
         disks_(world_, damaged()),
         faults_(
@@ -106,6 +97,7 @@ class Run {
     }
     check_history();
     fill_report();
+    setup_.trace = {};  // the end of the machines is not part of the run
     return report_;
   }
 
@@ -145,6 +137,9 @@ class Run {
 
   std::unique_ptr<Program> start_node(env::Env& env, const RuntimeOptions& options) {
     const std::size_t i = options.id.value() - 1;
+    if (machine(i).life() > 1) {
+      observer_.trace_note(options.id, "restarted");
+    }
     auto node = Runtime::open(
         env, options, [this, &env, i](GroupId group) { return make_machine(env, i, group); },
         &observer_);
@@ -159,7 +154,7 @@ class Run {
     if (std::ranges::count(groups, kGroup) == 0) {
       node.value()->create(kGroup, members_, [](const Outcome&) {});
     }
-    return std::make_unique<NodeProgram>(std::move(node.value()));
+    return std::make_unique<NodeProgram>(options.id, std::move(node.value()), observer_);
   }
 
   std::unique_ptr<StateMachine> make_machine(env::Env& env, std::size_t i, GroupId group) {
@@ -249,7 +244,8 @@ class Run {
   }
 
   void ask(std::size_t client, std::uint64_t number, Random random) {
-    Runtime* node = this->node(random.below(setup_.nodes));
+    const NodeId asked{random.below(setup_.nodes) + 1};
+    Runtime* node = this->node(asked.value() - 1);
     if (node == nullptr) {
       return;
     }
@@ -272,6 +268,7 @@ class Run {
     operation.call = world_.now();
     history_.push_back(operation);
     kept_.push_back(true);
+    observer_.trace_call(asked, operation);
     if (setup_.sessions && operation.act != sim::Act::kGet) {
       return send_in_session(client, place, operation);
     }
@@ -353,6 +350,7 @@ class Run {
         kept_[place] = operation.act != sim::Act::kGet;
         break;
     }
+    observer_.trace_return(operation, fate);
   }
 
   // ---- Faults
@@ -362,7 +360,8 @@ class Run {
             .longest_gap = Faults::Setup{}.longest_gap + 3 * setup_.delays.round_trip(),
             .clock_jumps = !setup_.core.lease_reads,  // lease reads are not safe if clocks jump
             .only = setup_.only_faults,
-            .trace = setup_.trace};
+            .trace = setup_.trace,
+            .traces_json = setup_.trace_format == TraceFormat::kJson};
   }
 
   void add_faults() {

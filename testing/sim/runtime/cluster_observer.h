@@ -2,9 +2,15 @@
 // term has one leader, and writes the trace.
 #pragma once
 
+#include <array>
 #include <map>
+#include <memory>
+#include <optional>
 #include <string>
+#include <utility>
 
+#include "base/trace_record.h"
+#include "testing/sim/linearizable.h"
 #include "testing/sim/runtime/cluster.h"
 
 namespace quorate::simenv {
@@ -15,8 +21,10 @@ inline std::string name_of_node(NodeId id) { return "n" + std::to_string(id.valu
 
 class ClusterObserver final : public RuntimeObserver {
  public:
-  ClusterObserver(const ClusterSetup& setup, std::map<std::string, std::size_t>& counts)
-      : setup_(setup), counts_(counts) {
+  // The constructor does not use `world`, which may be constructed later.
+  ClusterObserver(const ClusterSetup& setup, const World* world,
+                  std::map<std::string, std::size_t>& counts)
+      : setup_(setup), world_(world), counts_(counts) {
     for (const char* name : {"election", "snapshot installed", "quiescent group", "repaired log",
                              "refused request", "rejected command", "unknown outcome"}) {
       counts_[name] = 0;
@@ -45,11 +53,46 @@ class ClusterObserver final : public RuntimeObserver {
     counts_["repaired log"] += text.find("the log is repaired") != std::string::npos ? 1 : 0;
   }
   [[nodiscard]] bool traces() const override { return setup_.trace != nullptr; }
-  void on_step(Instant now, const BasicStatus& before, const BasicStatus& after, const Event* event,
-               const Output& output) override {
-    for (const std::string& line : trace(setup_.trace_format, now, before, after, event, output)) {
+  // The trace has the simulated time, because the clocks of the nodes differ and jump.
+  void on_step(GroupId group, Instant /*now*/, const BasicStatus& before, const BasicStatus& after,
+               const Event* event, const Output& output) override {
+    const auto other = group == kSimulatedGroup ? std::nullopt : std::optional{group};
+    for (const std::string& line :
+         trace(setup_.trace_format, world_->now(), before, after, event, output, other)) {
       setup_.trace(line);
     }
+  }
+  void trace_note(NodeId node, const char* what) const {
+    if (setup_.trace) {
+      setup_.trace(raft::trace_note(setup_.trace_format, world_->now(), node, {}, what));
+    }
+  }
+  void trace_call(NodeId node, const sim::Operation& operation) const {
+    static constexpr std::array kNames{"get", "put", "append", "swap"};
+    if (traces_json()) {
+      TraceRecord call{operation.call, "call", kNames.at(static_cast<std::size_t>(operation.act))};
+      call.with("node", node.value()).with("client", operation.client).with("key", operation.key);
+      if (operation.act != sim::Act::kGet) {
+        call.with("value", operation.argument);
+      }
+      setup_.trace(call.text());
+    }
+  }
+  void trace_return(const sim::Operation& operation, quorate::Fate fate) const {
+    if (traces_json()) {
+      const bool done = fate == quorate::Fate::kDone;
+      TraceRecord answer{world_->now(), "return",
+                         done                              ? "done"
+                         : fate == quorate::Fate::kUnknown ? "unknown"
+                                                           : "refused"};
+      if (done && (operation.act == sim::Act::kGet || operation.act == sim::Act::kSwap)) {
+        answer.with("result", operation.result);
+      }
+      setup_.trace(answer.with("client", operation.client).text());
+    }
+  }
+  [[nodiscard]] bool traces_json() const {
+    return setup_.trace && setup_.trace_format == TraceFormat::kJson;
   }
 
   // Returns the leader of the newest term, or kNoNode.
@@ -57,13 +100,36 @@ class ClusterObserver final : public RuntimeObserver {
     return leaders_.empty() ? kNoNode : leaders_.rbegin()->second;
   }
   [[nodiscard]] const std::string& first_bug() const { return bug_; }
-  void bug(const std::string& text) { bug_ = bug_.empty() ? text : bug_; }
+  void bug(const std::string& text) {
+    if (bug_.empty() && traces_json()) {
+      setup_.trace(violation_record(text));
+    }
+    bug_ = bug_.empty() ? text : bug_;
+  }
 
  private:
   const ClusterSetup& setup_;
+  const World* world_;
   std::map<std::string, std::size_t>& counts_;
   std::map<Term, NodeId> leaders_;
   std::string bug_;
+};
+
+// NodeProgram: the process of a simulated node. It reports its end to the observer.
+class NodeProgram final : public Program {
+ public:
+  NodeProgram(NodeId id, std::unique_ptr<Runtime> node, const ClusterObserver& observer)
+      : id_(id), node_(std::move(node)), observer_(observer) {}
+  ~NodeProgram() override {
+    node_.reset();
+    observer_.trace_note(id_, "crashed");
+  }
+  Runtime& node() { return *node_; }
+
+ private:
+  NodeId id_;
+  std::unique_ptr<Runtime> node_;
+  const ClusterObserver& observer_;
 };
 
 }  // namespace quorate::simenv

@@ -82,20 +82,41 @@ class StoreRun {
     world_.run_for(std::chrono::seconds{4} + 5 * setup_.delays.round_trip());
     check();
     fill_report();
+    shared_.trace = {};  // the end of the machines is not part of the run
     return report_;
   }
 
  private:
-  static KeyClients::Setup key_setup(const StoreSetup& setup) {
+  KeyClients::Setup key_setup(const StoreSetup& setup) {
     KeyClients::Setup keys;
     keys.pause = setup.pause;
     keys.padding = setup.seed % 5 == 0 ? 300 : 0;
+    if (setup.trace && setup.trace_format == TraceFormat::kJson) {
+      keys.trace = std::bind_front(&StoreRun::trace_client, this);
+    }
     return keys;
+  }
+
+  // Adds the member at the other end of the connection to the record, and traces the record.
+  void trace_client(TraceRecord record, const MemberConnection* connection) const {
+    for (const MemberMachine& place : places_) {
+      Member* member = SimulatedEnvironment::member(machine_of(place));
+      if (member != nullptr && &member->connection() == connection) {
+        record.with("node", place.member.value());
+      }
+    }
+    if (shared_.trace) {
+      shared_.trace(record.text());
+    }
   }
 
   // Starts a member. It joins the existing cluster if `members` is empty.
   void add_machine(const MemberMachine& place, const Members& members) {
     Machine& machine = world_.add(place.machine);
+    if (shared_.traces_json()) {
+      TraceRecord record{world_.now(), "member", place.machine};
+      shared_.trace(record.with("node", place.member.value()).text());
+    }
     setup_.delays.apply_to(world_, machine);
     MemberSetup member{place.member, place.machine, members.all().empty(), members,
                        setup_.snapshot_after_bytes};
@@ -143,6 +164,7 @@ class StoreRun {
     setup.clock_jumps = false;  // a lease can tolerate clocks that drift, but not clocks that jump
     setup.only = setup_.only_faults;
     setup.trace = setup_.trace;
+    setup.traces_json = setup_.trace_format == TraceFormat::kJson;
     return setup;
   }
 

@@ -56,24 +56,19 @@ bool is_within(const std::string& name, const std::string& key, const std::strin
   return name >= key && (end == std::string(1, '\0') || name < end);
 }
 
-std::string describe(const Operation& operation) {
-  const bool known = operation.back != kNever;
-  std::string text = "@" + std::to_string(micros(operation.call)) + ".." +
-                     (known ? std::to_string(micros(operation.back)) : "?") + " client " +
-                     std::to_string(operation.client) + " ";
-  for (const Condition& condition : operation.request.conditions) {
+std::string describe(const OperationRequest& request) {
+  std::string text;
+  for (const Condition& condition : request.conditions) {
     text += "if " + describe_condition(condition) + " ";
   }
-  text += describe_steps(operation.request.then);
-  if (!operation.request.otherwise.empty()) {
-    text += " else " + describe_steps(operation.request.otherwise);
-  }
-  if (!known) {
-    return text + " -> no answer";
-  }
-  text += " -> revision " + std::to_string(operation.result.revision);
-  text += operation.result.succeeded ? "" : " else";
-  for (const StepResult& found : operation.result.found) {
+  text += describe_steps(request.then);
+  return request.otherwise.empty() ? text : text + " else " + describe_steps(request.otherwise);
+}
+
+std::string describe(const OperationResult& result) {
+  std::string text = "revision " + std::to_string(result.revision);
+  text += result.succeeded ? "" : " else";
+  for (const StepResult& found : result.found) {
     text += " [" + std::to_string(found.count);
     for (const Pair& pair : found.pairs) {
       text += " " + describe(pair);
@@ -81,6 +76,14 @@ std::string describe(const Operation& operation) {
     text += "]";
   }
   return text;
+}
+
+std::string describe(const Operation& operation) {
+  const bool known = operation.back != kNever;
+  return "@" + std::to_string(micros(operation.call)) + ".." +
+         (known ? std::to_string(micros(operation.back)) : "?") + " client " +
+         std::to_string(operation.client) + " " + describe(operation.request) + " -> " +
+         (known ? describe(operation.result) : "no answer");
 }
 
 std::string Ledger::note(std::int64_t revision, const Changes& changes, Instant now,

@@ -94,6 +94,8 @@ struct Operation {
   // or an earlier one.
   bool terse = false;
 };
+std::string describe(const OperationRequest& request);
+std::string describe(const OperationResult& result);
 std::string describe(const Operation& operation);
 
 // ---- Leases

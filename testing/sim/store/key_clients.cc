@@ -52,6 +52,9 @@ void KeyClients::ask_as(const std::string& token, std::size_t client, MemberConn
   ++waiting_;
   const EtcdRequest translated = etcd_request_of(asked);
   const Instant call = environment_.now();
+  if (setup_.trace) {
+    trace_call({client, asked, {}, call, kNever}, connection);
+  }
   environment_.ask_as(token, connection, translated.path, *translated.request,
                       [this, client, asked, call, then = std::move(then)](
                           Fate fate, const rpc::Status& status, const std::string& answer) {
@@ -61,6 +64,9 @@ void KeyClients::ask_as(const std::string& token, std::size_t client, MemberConn
                           ++counts_.done;
                           operation.result = result_of(asked, answer);
                           operation.back = environment_.now();
+                        }
+                        if (setup_.trace) {
+                          trace_return(operation, fate);
                         }
                         counts_.unknown += fate == Fate::kUnknown ? 1 : 0;
                         counts_.refused += fate == Fate::kRefused ? 1 : 0;
@@ -73,6 +79,24 @@ void KeyClients::ask_as(const std::string& token, std::size_t client, MemberConn
                           then(fate, status, answer);
                         }
                       });
+}
+
+void KeyClients::trace_call(const Operation& operation, const MemberConnection& connection) const {
+  const std::vector<Step>& steps = operation.request.then;
+  TraceRecord record{operation.call, "call", "request"};
+  record.with("client", operation.client).with("request", describe(operation.request));
+  setup_.trace(record.with("key", steps.empty() ? "" : steps.front().key), &connection);
+}
+
+void KeyClients::trace_return(const Operation& operation, Fate fate) const {
+  const char* outcome = fate == Fate::kDone      ? "done"
+                        : fate == Fate::kUnknown ? "unknown"
+                                                 : "refused";
+  TraceRecord record{environment_.now(), "return", outcome};
+  if (fate == Fate::kDone) {
+    record.with("result", describe(operation.result));
+  }
+  setup_.trace(record.with("client", operation.client).with("called", operation.call), nullptr);
 }
 
 void KeyClients::note(Operation operation) {

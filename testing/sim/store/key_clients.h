@@ -2,10 +2,12 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "base/trace_record.h"
 #include "testing/sim/store/client_environment.h"
 #include "testing/sim/store/history.h"
 
@@ -22,6 +24,8 @@ class KeyClients {
     // Set for real clusters, whose members report their changes late. Then, the clients compact
     // only revisions that were already reported.
     const Ledger* ledger = nullptr;
+    // Receives the record of each call with its connection, and that of each return. May be empty.
+    std::function<void(TraceRecord, const MemberConnection*)> trace = {};
   };
   struct Counts {
     std::size_t done = 0;
@@ -64,6 +68,8 @@ class KeyClients {
  private:
   void schedule_next(std::size_t client);
   void act(std::size_t client);
+  void trace_call(const Operation& operation, const MemberConnection& connection) const;
+  void trace_return(const Operation& operation, Fate fate) const;
   void compact(std::size_t client, MemberConnection& connection);
   OperationRequest draw_alone(std::uint64_t chance);
   OperationRequest draw_transaction(std::uint64_t chance);

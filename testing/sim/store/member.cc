@@ -104,6 +104,9 @@ Member::Member(env::Env& env, simenv::World& world, const MemberSetup& setup, Sh
   services_->add_to(router_);
   recorder_ = std::make_unique<Recorder>(world, setup.machine, shared, *services_);
   connection_ = std::make_unique<SimulatedConnection>(world, router_);
+  if (world.machine(setup.machine).life() > 1) {
+    trace_note("restarted");
+  }
 }
 
 Member::~Member() {
@@ -112,6 +115,7 @@ Member::~Member() {
   services_->end();
   loop_.end([this] { backend_->answer_all(); });
   runtime_.reset();
+  trace_note("crashed");
 }
 
 std::unique_ptr<simenv::Program> Member::start(env::Env& env, simenv::World& world,
@@ -214,9 +218,17 @@ void Member::note(const std::string& text) {
   }
 }
 
-void Member::on_step(Instant now, const BasicStatus& before, const BasicStatus& after,
-                     const Event* event, const Output& output) {
-  for (const std::string& line : trace(shared_.trace_format, now, before, after, event, output)) {
+void Member::trace_note(const char* what) const {
+  if (shared_.trace) {
+    shared_.trace(raft::trace_note(shared_.trace_format, world_.now(), setup_.id, {}, what));
+  }
+}
+
+// The trace has the simulated time, because the clocks of the members differ.
+void Member::on_step(GroupId /*group*/, Instant /*now*/, const BasicStatus& before,
+                     const BasicStatus& after, const Event* event, const Output& output) {
+  for (const std::string& line :
+       trace(shared_.trace_format, world_.now(), before, after, event, output)) {
     shared_.trace(line);
   }
 }

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/trace_record.h"
 #include "kv/apply_listener.h"
 #include "kv/store.h"
 #include "raft/trace.h"
@@ -35,8 +36,12 @@ struct Shared {
   std::function<void(const std::string&)> trace;  // receives each step of each core; may be empty
   TraceFormat trace_format = TraceFormat::kText;
 
+  [[nodiscard]] bool traces_json() const { return trace && trace_format == TraceFormat::kJson; }
   void note(const std::string& what) {
     if (wrong.empty()) {
+      if (traces_json()) {
+        trace(violation_record(what));
+      }
       wrong = what;
     }
   }
@@ -101,8 +106,9 @@ class Member final : public simenv::Program, private RuntimeObserver {
   void on_state_change(GroupId group, const BasicStatus& at, StateChange what) override;
   void note(const std::string& text) override;
   [[nodiscard]] bool traces() const override { return shared_.trace != nullptr; }
-  void on_step(Instant now, const BasicStatus& before, const BasicStatus& after, const Event* event,
-               const Output& output) override;
+  void trace_note(const char* what) const;
+  void on_step(GroupId group, Instant now, const BasicStatus& before, const BasicStatus& after,
+               const Event* event, const Output& output) override;
   void on_event(const NodeEvent& event) override;  // calls note() through the backend
   void on_configuration(GroupId group, const Configuration& configuration) override;
   void on_leader_change(GroupId group, NodeId leader, Term term) override;
