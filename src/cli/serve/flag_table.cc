@@ -348,6 +348,10 @@ const ServeFlag kFlags[] = {
     {"audit-keys", kSupported, kValue,
      "prefixes of keys whose reads and writes are recorded, with commas",
      reader::list<&O::audit_keys>},
+    {"trace-file", kSupported, kValue,
+     "file for a record of every step of Raft, which `quorate-lab timeline` shows; no keys or "
+     "values",
+     reader::text<&O::trace_file>},
     {"core-dumps", kSupported, kSwitch,
      "let the system write the memory, which contains secrets, to a file after a crash",
      reader::truth<&O::core_dumps>},

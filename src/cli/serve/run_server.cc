@@ -26,6 +26,7 @@
 #include "cli/serve/serve_options.h"
 #include "cli/serve/server_config.h"
 #include "cli/serve/server_log.h"
+#include "cli/serve/trace_file.h"
 #include "env/posix/env.h"
 #include "runtime/force_new_cluster.h"
 #include "server/cluster/member_id.h"
@@ -171,6 +172,29 @@ std::function<void(const server::AuditRecord&)> audit_writer(const ServeLog& to)
   };
 }
 
+// Opens the file of --trace-file, and returns a function that writes to it. Without this flag, the
+// function is empty.
+Result<decltype(ServeMember::Callbacks::trace)> trace_writer(env::Env& env, const ServeLog& log,
+                                                             const ServeOptions& options,
+                                                             NodeId self) {
+  using Writer = decltype(ServeMember::Callbacks::trace);
+  if (options.trace_file.empty()) {
+    return Writer{};
+  }
+  auto opened = TraceFile::open(env, log, options.trace_file, self, options.name);
+  if (!opened) {
+    return opened.error();
+  }
+  const std::shared_ptr<TraceFile> file = std::move(opened.value());
+  return Writer{[file](const std::vector<std::string>& lines) { file->add(lines); }};
+}
+
+bool has_pending_stop_signal() {
+  sigset_t waiting;
+  ::sigpending(&waiting);
+  return ::sigismember(&waiting, SIGTERM) == 1 || ::sigismember(&waiting, SIGINT) == 1;
+}
+
 void warn_of_plain_text(const ServeLog& log, const ServerConfig& config) {
   if (config.peers_permit_plain_text ||
       std::ranges::any_of(config.listen_clients, &ListenUrl::permits_plain_text)) {
@@ -178,6 +202,12 @@ void warn_of_plain_text(const ServeLog& log, const ServerConfig& config) {
               "connections without TLS are accepted, too; remove the http:// URLs of the flags "
               "--listen-client-urls and --listen-peer-urls when all clients and members use TLS");
   }
+}
+
+// Logs an error that prevents the start, and returns the exit code.
+int fail(const ServeLog& log, const Error& error) {
+  log.write(Severity::kError, error.message);
+  return 1;
 }
 
 int serve(ServeOptions options, ServeLog& log) {
@@ -193,22 +223,22 @@ int serve(ServeOptions options, ServeLog& log) {
   }
   const auto audit_log = open_audit_log(options);
   if (!audit_log) {
-    log.write(Severity::kError, audit_log.error().message);
-    return 1;
+    return fail(log, audit_log.error());
   }
   auto config = make_server_config(options, env);
   if (!config) {
-    log.write(Severity::kError, config.error().message);
-    return 1;
+    return fail(log, config.error());
   }
   if (auto loaded = load_certificates(options, config.value()); !loaded) {
-    log.write(Severity::kError, loaded.error().message);
-    return 1;
+    return fail(log, loaded.error());
   }
   warn_of_plain_text(log, config.value());
   if (auto prepared = prepare(log, options, config.value(), env); !prepared) {
-    log.write(Severity::kError, prepared.error().message);
-    return 1;
+    return fail(log, prepared.error());
+  }
+  const auto trace = trace_writer(env, log, options, config.value().self);
+  if (!trace) {
+    return fail(log, trace.error());
   }
   log.write(Severity::kInfo, "starting",
             {{"name", options.name},
@@ -224,11 +254,8 @@ int serve(ServeOptions options, ServeLog& log) {
     ::kill(::getpid(), SIGTERM);
   };
   callbacks.audit = audit_writer(audit_log.value() ? *audit_log.value() : log);
-  callbacks.should_stop = [] {
-    sigset_t waiting;
-    ::sigpending(&waiting);
-    return ::sigismember(&waiting, SIGTERM) == 1 || ::sigismember(&waiting, SIGINT) == 1;
-  };
+  callbacks.trace = trace.value();
+  callbacks.should_stop = has_pending_stop_signal;
   auto member = ServeMember::start(env, log, options, config.value(), callbacks);
   if (!member) {
     log.write(Severity::kError, server::with_hexadecimal_ids(member.error().message));

@@ -113,6 +113,7 @@ void ServeMember::make_backend() {
                {{"leader", hex_of_number(leader.value())}, {"term", std::to_string(term.value())}});
   };
   settings.on_removed = callbacks_.removed;
+  settings.trace = callbacks_.trace;
   settings.keeps_snapshots = keeps_snapshots(options_);
   settings.patience.request = options_.slow_request;
   settings.patience.heartbeat = options_.heartbeat_interval;

@@ -11,6 +11,7 @@
 #include <memory>
 #include <stop_token>
 #include <string>
+#include <vector>
 
 #include "base/result.h"
 #include "cli/serve/apply_stall_detector.h"
@@ -53,6 +54,8 @@ class ServeMember {
     std::function<void()> serving;  // this member serves clients, and has published its name
     std::function<void()> removed;  // this member was removed from its cluster
     std::function<void(const server::AuditRecord&)> audit;  // writes to the audit log
+    std::function<void(const std::vector<std::string>&)>
+        trace;  // writes to --trace-file; may be empty
     // Returns whether the process should end. Called repeatedly during a long start.
     std::function<bool()> should_stop = [] { return false; };
   };

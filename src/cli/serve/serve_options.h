@@ -81,6 +81,7 @@ struct ServeOptions : http::HttpOptions {
   LogSettings log;
   std::string audit_log;                // a file for the records of the audit log; default: the log
   std::vector<std::string> audit_keys;  // prefixes of keys whose reads and writes are recorded
+  std::string trace_file;               // a file for the trace of the core; empty: none
   bool core_dumps = false;
   bool extensive_metrics = false;
   bool console = true;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kv/command_codec.h"
+#include "raft/trace.h"
 #include "server/cluster/membership_rules.h"
 #include "server/cluster/request_description.h"
 
@@ -285,6 +286,11 @@ void ClusterBackend::on_leader_change(GroupId /*group*/, NodeId leader, Term ter
 void ClusterBackend::on_progress(GroupId /*group*/, Index committed, Index applied) {
   committed_.store(committed.value());
   applied_.store(applied.value());
+}
+
+void ClusterBackend::on_step(GroupId /*group*/, Instant now, const BasicStatus& before,
+                             const BasicStatus& after, const Event* event, const Output& output) {
+  settings_.trace(raft::trace(raft::TraceFormat::kJson, now, before, after, event, output));
 }
 
 void ClusterBackend::on_configuration(GroupId /*group*/, const Configuration& configuration) {

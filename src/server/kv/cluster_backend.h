@@ -14,7 +14,9 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "env/executor.h"
 #include "runtime/runtime.h"
@@ -45,6 +47,8 @@ class ClusterBackend final : public Backend, public RuntimeObserver {
     // need them.
     bool keeps_snapshots = true;
     SlowLimits patience;
+    // Receives the JSON lines about each step of the core (raft/trace.h). May be empty.
+    std::function<void(const std::vector<std::string>&)> trace;
   };
 
   // `env` and `loop` must outlive this object.
@@ -97,6 +101,9 @@ class ClusterBackend final : public Backend, public RuntimeObserver {
   void on_leader_change(GroupId group, NodeId leader, Term term) override;
   void on_progress(GroupId group, Index committed, Index applied) override;
   void on_configuration(GroupId group, const Configuration& configuration) override;
+  [[nodiscard]] bool traces() const override { return settings_.trace != nullptr; }
+  void on_step(GroupId group, Instant now, const BasicStatus& before, const BasicStatus& after,
+               const Event* event, const Output& output) override;
   void on_sync(Duration took, std::uint64_t written, const Bytes* first) override;
   void on_timer_delay(Duration late) override { stats_.heartbeat_delayed(late); }
   void on_traffic(NodeId node, const Traffic& traffic) override { stats_.measured(node, traffic); }
