@@ -20,10 +20,12 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "base/trace_record.h"
 #include "cli/command_helpers.h"
 #include "testing/cli/commands.h"
 #include "testing/cli/progress.h"
 #include "testing/cli/sweep.h"
+#include "testing/cli/timeline_page.h"
 #include "testing/explorer/bounded_cluster.h"
 #include "testing/explorer/bounds.h"
 #include "testing/explorer/random_walk.h"
@@ -38,6 +40,7 @@ struct RandomCheck {
   unsigned jobs = 1;
   bool trace = false;
   std::string output;  // where the transcript of a violation is written
+  std::string html;    // where the page of the run is written
 };
 
 constexpr std::chrono::seconds kTimeToShrink{60};
@@ -59,6 +62,20 @@ std::string command_for(const RandomCheck& check, std::uint64_t seed) {
 SeedResult run_seed(const RandomCheck& check, std::uint64_t seed) {
   const sim::Walk walk = sim::walk_randomly(options_for(check, seed));
   return {walk.violation.value_or(""), walk.fingerprint, {walk.counts.begin(), walk.counts.end()}};
+}
+
+// Saves the run of a script as a page, unless `path` is empty. `violation` is shown if the script
+// does not break an invariant by itself. Returns false if the page cannot be written.
+bool save_script(const sim::Script& script, const std::string& command, const std::string& path,
+                 const std::string& violation = {}) {
+  if (path.empty()) {
+    return true;
+  }
+  TimelinePage page{command, TimelinePage::Clock::kSteps};
+  page.add(TraceRecord{{}, "members", describe(script.setup.bootstrap)}.text());
+  page.set_failure(
+      sim::replay(script, page.sink(), TraceFormat::kJson).violation.value_or(violation));
+  return page.save(path);
 }
 
 // Removes steps that the violation does not need, for at most a minute. Then prints the remaining
@@ -86,6 +103,17 @@ void print_transcript(const RandomCheck& check, std::uint64_t seed) {
   std::printf(written ? "repeat the run with: quorate-lab check --replay %s\n"
                       : "%s cannot be written; save the text above, and pass it to --replay\n",
               path.c_str());
+  save_script(shrunk.script, command_for(check, seed), check.html);
+}
+
+// Repeats a random run that has passed, and saves it as a page. Returns false if this fails.
+bool save_walk(const RandomCheck& check, std::uint64_t seed) {
+  TimelinePage page{command_for(check, seed), TimelinePage::Clock::kSteps};
+  sim::WalkOptions options = options_for(check, seed);
+  options.trace = page.sink();
+  options.trace_format = TraceFormat::kJson;
+  sim::walk_randomly(options);
+  return page.save(check.html);
 }
 
 int check_one(const RandomCheck& check, std::uint64_t seed) {
@@ -99,8 +127,9 @@ int check_one(const RandomCheck& check, std::uint64_t seed) {
               walk.violation.value_or("no rule was broken, and the nodes agree").c_str());
   if (walk.violation) {
     print_transcript(check, seed);
+    return 1;
   }
-  return walk.violation ? 1 : 0;
+  return check.html.empty() || save_walk(check, seed) ? 0 : 1;
 }
 
 // Walks randomly from each seed (testing/explorer/random_walk.h). Returns the exit code of the
@@ -128,7 +157,7 @@ int check_randomly(const RandomCheck& check) {
 }
 
 // Repeats the steps in the transcript of a violation. Returns the exit code of the process.
-int replay_transcript(const std::string& path, bool trace) {
+int replay_transcript(const std::string& path, bool trace, const std::string& html) {
   std::ifstream file = open_text(path);
   if (!file) {
     std::fprintf(
@@ -149,6 +178,7 @@ int replay_transcript(const std::string& path, bool trace) {
     sink = [](const std::string& line) { std::puts(line.c_str()); };
   }
   const sim::Replayed replayed = sim::replay(script.value(), sink);
+  const bool saved = save_script(script.value(), "quorate-lab check --replay " + path, html);
   if (replayed.violation) {
     std::printf("violation after %zu steps: %s\n%s", replayed.taken, replayed.violation->c_str(),
                 replayed.standing.c_str());
@@ -156,7 +186,7 @@ int replay_transcript(const std::string& path, bool trace) {
   }
   std::printf("%zu steps without a violation (%zu of them had no effect)\n", replayed.taken,
               replayed.without_effect);
-  return 0;
+  return saved ? 0 : 1;
 }
 
 using Clock = std::chrono::steady_clock;
@@ -300,7 +330,27 @@ class Checks {
     }
   }
 
+  // Saves the first violation as the page of --html, without the steps that it does not need.
+  void save_violation() const {
+    for (const auto& job : jobs_) {
+      if (job->verdict->ok() && job->verdict->value().violation) {
+        const sim::Verdict& verdict = job->verdict->value();
+        sim::Script script{job->bound->setup, verdict.steps};
+        script = sim::replay(script).violation ? sim::shrink(script).script : script;
+        save_script(script, "quorate-lab check " + std::string{job->bound->name},
+                    options_.random.html, *verdict.violation);
+        return;
+      }
+    }
+    std::puts(
+        "no page was written, because the search has found no violation; --random SEED --html "
+        "saves a run that passes");
+  }
+
   [[nodiscard]] int close() const {
+    if (!options_.random.html.empty()) {
+      save_violation();
+    }
     const double seconds = progress_.seconds();
     std::printf("%-*s %11" PRIu64 " %12" PRIu64 " %6s %8.1f\n", width_, "total", states_,
                 transitions_, "", seconds);
@@ -338,7 +388,7 @@ void print_bounds(std::FILE* out, sim::Size size) {
 
 int run_check(const CheckOptions& options) {
   if (!options.replay.empty()) {
-    return replay_transcript(options.replay, options.random.trace);
+    return replay_transcript(options.replay, options.random.trace, options.random.html);
   }
   if (!options.random.seeds.empty()) {
     return check_randomly(options.random);
@@ -411,6 +461,8 @@ void add_check_command(CLI::App& app, int& exit_code) {
       ->needs(seeds);
   command->add_option("--replay", options->replay, "Repeat the steps of a transcript");
   command->add_flag("--trace", random.trace, "Print every event of a random run or a transcript");
+  command->add_option("--html", random.html,
+                      "Save a violation, one random run or a transcript as a page");
   command->callback([options, &exit_code] {
     options->size = options->night ? "large" : options->size;
     options->random.jobs = options->jobs;

@@ -22,6 +22,7 @@ const Program& lab_program() {
               add_lab_member_command,
               add_store_trial_command,
               add_check_command,
+              add_timeline_command,
               add_bench_command,
               add_bench_member_command,
           },

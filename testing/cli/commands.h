@@ -13,6 +13,7 @@ void add_lab_command(CLI::App& app, int& exit_code);
 void add_lab_member_command(CLI::App& app, int& exit_code);
 void add_store_trial_command(CLI::App& app, int& exit_code);
 void add_check_command(CLI::App& app, int& exit_code);
+void add_timeline_command(CLI::App& app, int& exit_code);
 void add_bench_command(CLI::App& app, int& exit_code);
 void add_bench_member_command(CLI::App& app, int& exit_code);
 

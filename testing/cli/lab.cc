@@ -18,6 +18,7 @@
 #include "cli/command_helpers.h"
 #include "testing/cli/commands.h"
 #include "testing/cli/progress.h"
+#include "testing/cli/timeline_page.h"
 #include "testing/course/report.h"
 #include "testing/course/runner.h"
 #include "testing/live/lab_member.h"
@@ -34,6 +35,7 @@ struct LabArguments {
   lab::Settings settings;
   bool trace = false;
   bool table = false;
+  std::string html;
   std::string on = "virtual-time";
   std::string directory = "/var/tmp";
 };
@@ -83,6 +85,21 @@ int nothing_matches(const std::vector<std::string>& filters) {
   return 2;
 }
 
+// Repeats the first run that has failed, or else the first run, and saves it as the page of --html.
+// Returns false if the page cannot be written.
+bool save_lab_page(const LabArguments& arguments, const std::vector<lab::Runs>& all) {
+  const auto failed = std::ranges::find_if(all, &lab::Runs::failed);
+  const lab::Runs& runs = failed != all.end() ? *failed : all.front();
+  const auto outcome = std::ranges::find(runs.outcomes, false, &lab::Outcome::passed);
+  const auto run =
+      failed != all.end() ? static_cast<std::size_t>(outcome - runs.outcomes.begin()) : 0;
+  lab::Settings settings = arguments.settings;
+  settings.trace_format = raft::TraceFormat::kJson;
+  TimelinePage page{lab::replay_command(runs, run, settings), TimelinePage::Clock::kShared};
+  page.set_failure(lab::run_once(runs.scenario, settings, runs.seed_of(run), page.sink()).reason);
+  return page.save(arguments.html);
+}
+
 int run_lab(const LabArguments& arguments) {
   lab::Plan plan{.scenarios = select(arguments.filters),
                  .runs = arguments.runs,
@@ -95,8 +112,9 @@ int run_lab(const LabArguments& arguments) {
     return nothing_matches(arguments.filters);
   }
   const std::string more = plan.make ? " --on " + arguments.on : "";
-  if (arguments.trace && plan.make) {
-    std::fputs("quorate-lab lab: --trace works only in virtual time; omit --on\n", stderr);
+  if ((arguments.trace || !arguments.html.empty()) && plan.make) {
+    std::fprintf(stderr, "quorate-lab lab: %s works only in virtual time; omit --on\n",
+                 arguments.trace ? "--trace" : "--html");
     return 2;
   }
   if (arguments.trace) {
@@ -124,9 +142,10 @@ int run_lab(const LabArguments& arguments) {
   if (arguments.table) {
     print_out(lab::table(all));
   }
+  const bool saved = arguments.html.empty() || save_lab_page(arguments, all);
   print_out(std::to_string(passed) + " passed, " + std::to_string(plan.total() - passed) +
             " failed");
-  return passed == plan.total() ? 0 : 1;
+  return passed == plan.total() && saved ? 0 : 1;
 }
 
 constexpr const char* kLabExamples = R"(
@@ -186,6 +205,8 @@ void add_lab_command(CLI::App& app, int& exit_code) {
                     "New leaders append an empty entry, which the course does not allow");
   command->add_flag("--trace", arguments->trace,
                     "Print every step of every core, and all lost messages");
+  command->add_option("--html", arguments->html,
+                      "Save the first run that fails as a page, or else the first run");
   command->add_flag("--table", arguments->table,
                     "Print a Markdown table that compares the medians with the course's figures");
   command->callback([arguments, &exit_code] { exit_code = run_lab(*arguments); });

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <cinttypes>
 #include <cstdio>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -16,6 +17,7 @@
 #include "testing/cli/commands.h"
 #include "testing/cli/progress.h"
 #include "testing/cli/sweep.h"
+#include "testing/cli/timeline_page.h"
 #include "testing/explorer/shrink.h"
 #include "testing/explorer/step.h"
 #include "testing/sim/runtime/cluster.h"
@@ -44,16 +46,16 @@ struct Arguments {
   bool tls = false;
   bool trace = false;
   bool json = false;
-  std::vector<std::uint64_t> faults;    // empty: all
-  std::vector<std::uint64_t> requests;  // empty: all
-  Duration time{0};                     // the parsed value of `length`
+  std::string html;
+  std::function<void(const std::string&)> sink;  // receives the trace; may be empty
+  std::vector<std::uint64_t> faults;             // empty: all
+  std::vector<std::uint64_t> requests;           // empty: all
+  Duration time{0};                              // the parsed value of `length`
 };
 
 std::optional<std::vector<std::uint64_t>> all_or(const std::vector<std::uint64_t>& numbers) {
   return numbers.empty() ? std::nullopt : std::optional{numbers};
 }
-
-void print_trace(const std::string& line) { std::puts(line.c_str()); }
 
 simenv::RunReport run_nodes(const Arguments& arguments, std::uint64_t seed) {
   simenv::ClusterSetup setup = simenv::draw_cluster(seed);
@@ -64,10 +66,8 @@ simenv::RunReport run_nodes(const Arguments& arguments, std::uint64_t seed) {
   setup.pause *= arguments.quiet ? kQuietPauses : 1;
   setup.uses_tls = arguments.tls;
   setup.only_requests = all_or(arguments.requests);
-  if (arguments.trace) {
-    setup.trace = print_trace;
-    setup.trace_format = arguments.json ? TraceFormat::kJson : TraceFormat::kText;
-  }
+  setup.trace = arguments.sink;
+  setup.trace_format = arguments.json ? TraceFormat::kJson : TraceFormat::kText;
   return run_cluster(setup);
 }
 
@@ -86,10 +86,8 @@ simenv::RunReport run_server(const Arguments& arguments, std::uint64_t seed) {
   Random random{seed};
   setup.delays = simenv::Delays::draw(random, std::chrono::seconds{1}, std::chrono::seconds{1});
   setup.only_faults = all_or(arguments.faults);
-  if (arguments.trace) {
-    setup.trace = print_trace;
-    setup.trace_format = arguments.json ? TraceFormat::kJson : TraceFormat::kText;
-  }
+  setup.trace = arguments.sink;
+  setup.trace_format = arguments.json ? TraceFormat::kJson : TraceFormat::kText;
   return run_store(setup);
 }
 
@@ -121,12 +119,25 @@ std::string command_for(const Arguments& arguments, std::uint64_t seed) {
          list_of(" --requests ", arguments.requests);
 }
 
-// Searches for a few faults and requests with which the run still fails, and prints them.
-void print_shrunk(Arguments arguments, std::uint64_t seed) {
-  arguments.trace = false;
+// Repeats the run, and saves it as the page of --html. Returns false if this fails.
+bool save_page(Arguments arguments, std::uint64_t seed) {
+  if (arguments.html.empty()) {
+    return true;
+  }
+  TimelinePage page{command_for(arguments, seed), TimelinePage::Clock::kShared};
+  arguments.sink = page.sink();
+  arguments.json = true;
+  page.set_failure(run_seed(arguments, seed).wrong);
+  return page.save(arguments.html);
+}
+
+// Searches for a few faults and requests with which the run still fails, and prints them. Returns
+// the arguments that select them.
+Arguments print_shrunk(Arguments arguments, std::uint64_t seed) {
+  arguments.sink = {};
   const simenv::RunReport failed = run_seed(arguments, seed);
   if (failed.wrong.empty()) {
-    return;  // the two runs of this seed were different
+    return arguments;  // the two runs of this seed were different
   }
   sim::Selection all{.faults = {}, .requests = failed.requests};
   for (const simenv::Faults::Event& fault : failed.faults) {
@@ -165,6 +176,7 @@ void print_shrunk(Arguments arguments, std::uint64_t seed) {
   }
   std::printf("%s\nsee each event with: %s --trace\n", shrunk.wrong.c_str(),
               command_for(arguments, seed).c_str());
+  return arguments;
 }
 
 int run_one(const Arguments& arguments) {
@@ -176,10 +188,10 @@ int run_one(const Arguments& arguments) {
               arguments.seed, report.done, report.begun,
               std::chrono::duration<double>{report.simulated}.count(), report.hash,
               report.wrong.empty() ? "passed" : ("failed: " + report.wrong).c_str());
-  if (!report.wrong.empty() && arguments.faults.empty()) {
-    print_shrunk(arguments, arguments.seed);
-  }
-  return report.wrong.empty() ? 0 : 1;
+  const bool shrinks = !report.wrong.empty() && arguments.faults.empty();
+  const bool saved =
+      save_page(shrinks ? print_shrunk(arguments, arguments.seed) : arguments, arguments.seed);
+  return report.wrong.empty() && saved ? 0 : 1;
 }
 
 int refuse(const std::string& what) {
@@ -198,6 +210,9 @@ int run(Arguments& arguments) {
                   "' is invalid; write a time from 1s to 24h, such as 30s or 10m");
   }
   arguments.time = length.value();
+  if (arguments.trace) {
+    arguments.sink = [](const std::string& line) { std::puts(line.c_str()); };
+  }
   if (arguments.seeds.empty()) {
     return run_one(arguments);
   }
@@ -218,13 +233,15 @@ int run(Arguments& arguments) {
              return SeedResult{std::move(report.wrong), report.hash, std::move(report.counts)};
            },
        .command = [&arguments](std::uint64_t seed) { return command_for(arguments, seed); },
-       .explain = [&arguments](std::uint64_t seed) { print_shrunk(arguments, seed); }});
+       .explain =
+           [&arguments](std::uint64_t seed) { save_page(print_shrunk(arguments, seed), seed); }});
 }
 
 constexpr const char* kSimFooter = R"(
 Examples:
   quorate-lab sim --seed 7                     simulate one cluster
   quorate-lab sim --seed 7 --trace | less      print every fault, and every step of every node
+  quorate-lab sim --seed 7 --html run.html     save the run as a page with a timeline
   quorate-lab sim --seeds 1..500 --jobs 2      simulate 500 clusters
   quorate-lab sim --server --seeds 1..100      simulate clusters of whole servers
 
@@ -263,8 +280,9 @@ void add_sim_command(CLI::App& app, int& exit_code) {
                     "Send fewer requests, so that more faults fit into the same CPU time");
   CLI::Option* trace =
       command->add_flag("--trace", arguments->trace, "Print every event")->excludes(seeds);
-  command->add_flag("--json", arguments->json, "Print the steps of the trace as JSON lines")
-      ->needs(trace);
+  command->add_flag("--json", arguments->json, "Print the trace as JSON lines")->needs(trace);
+  command->add_option("--html", arguments->html,
+                      "Save the run as a page; with --seeds, the first run that fails");
   command->add_option("--faults", arguments->faults, "Inject only the faults with these numbers")
       ->delimiter(',')
       ->excludes(seeds);

@@ -58,6 +58,7 @@ step(ci busy lab_table bash -o pipefail -c
   "${quorate_lab} lab --runs 20 --jobs ${JOBS} --table | (! grep -vxFf docs/lab-suite.md)")
 step(ci waits lab_processes sh -c  # with ThreadSanitizer
   "nice scripts/dev/build tsan quorate_lab && build/tsan/bin/quorate_lab lab 2A 2B Persist --on processes --jobs 8")
+step(ci waits web_timeline scripts/dev/web test timeline)
 step(ci busy mutants scripts/dev/mutants --quick --sample 6 core)
 step(ci busy fuzz scripts/dev/fuzz 5)
 

@@ -1,5 +1,5 @@
 // Finds the events that have led to an event.
-import { type Run, type RunEvent, effectOf, findBack, isCrash } from "./run";
+import { type Run, type RunEvent, effectOf, findBack, isCrash, nodesOfFault } from "./run";
 
 const LONGEST_CHAIN = 14;
 
@@ -40,14 +40,14 @@ function isFromLeader({ record }: RunEvent): boolean {
 // Returns the last message of the leader, and the fault that has silenced the leader.
 function causesOfTimeout(timeout: RunEvent, run: Run): RunEvent[] {
   const contact = lastContactBefore(timeout);
-  const involved = [0, timeout.node, contact?.record.from];
+  const involved = [timeout.node, contact?.record.from ?? timeout.node];
   const since = contact?.message?.time ?? timeout.time;
-  const fault = run.faults.findLast(
-    (fault) =>
-      fault.id < timeout.id &&
-      (isCrash(fault) ? fault.time : (fault.until ?? Infinity)) >= since &&
-      involved.includes(fault.node) &&
-      (!contact || involved.includes(fault.record.peer ?? 0)),
-  );
+  const fault = run.faults.findLast((fault) => {
+    const nodes = nodesOfFault(fault.record);
+    const isActive =
+      fault.id < timeout.id && (isCrash(fault) ? fault.time : (fault.until ?? Infinity)) >= since;
+    const isOnLink = involved.every((node) => nodes.includes(node));
+    return isActive && (nodes.length > 1 ? isOnLink : nodes.every((node) => involved.includes(node)));
+  });
   return [contact, fault].filter((cause) => cause !== undefined);
 }

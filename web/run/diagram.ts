@@ -8,10 +8,12 @@ import {
   type Run,
   type RunEvent,
   type Track,
+  effectOf,
   firstFrom,
-  isCrash,
   isFault,
+  nodesOfFault,
 } from "./run";
+import { hasDuration } from "./faults";
 import { TimeScale } from "./scale";
 import { describe } from "./words";
 
@@ -31,6 +33,7 @@ export interface View {
   nodes?: number[]; // the visible nodes; by default, all
   group?: number;
   hidden?: Set<string>; // kinds of messages and marks, and `faults`
+  focus?: RunEvent; // the event of the chain that gets a ring
   only?: (event: RunEvent) => boolean; // selects the marks, and the messages by their authors
   isFinished?: boolean; // messages that have not arrived count as lost
 }
@@ -94,7 +97,8 @@ export class Diagram {
     return top + share * (this.height - top - bottom);
   }
 
-  draw(run: Run, view: View) {
+  // `drawLabels` may add texts above the run and below the chain.
+  draw(run: Run, view: View, drawLabels = () => {}) {
     const { pen, margins } = this;
     this.view = view;
     this.nodes = view.nodes ?? run.nodes;
@@ -106,6 +110,7 @@ export class Diagram {
       this.drawPeriod(run, view.cursor, Math.min(run.end, view.until), 0.28);
     }
     pen.globalAlpha = 1;
+    drawLabels();
     this.nodes.forEach((node) => this.text(`n${node}`, 0, this.y(node), "ink", "left", "500 13px"));
     if (view.cursor !== undefined) {
       pen.fillStyle = this.colors.ink;
@@ -168,10 +173,11 @@ export class Diagram {
     from: number,
     until: number,
     draw: (item: Item) => void,
+    pixels = PIXELS_PER_ITEM,
   ) {
     for (let i = firstFrom(items, from); i < items.length && items[i].time <= until;) {
       draw(items[i]);
-      const nextPixel = (Math.floor(this.x(items[i].time) / PIXELS_PER_ITEM) + 1) * PIXELS_PER_ITEM;
+      const nextPixel = (Math.floor(this.x(items[i].time) / pixels) + 1) * pixels;
       i = firstFrom(items, this.timeAt(nextPixel), i + 1);
     }
   }
@@ -216,21 +222,20 @@ export class Diagram {
   // Shades the lanes that a fault affects, for as long as it lasts.
   private drawFault(fault: RunEvent, until: number) {
     const { pen } = this;
-    const nodes = (fault.node === 0 ? this.nodes : [fault.node, fault.record.peer]).filter((node) =>
-      this.nodes.includes(node),
-    );
+    const affected = nodesOfFault(fault.record);
+    const nodes = this.nodes.filter((node) => affected.length === 0 || affected.includes(node));
     if (nodes.length === 0) {
       return;
     }
     const lanes = nodes.map((node) => this.y(node));
-    const extra = fault.record.peer ? 0 : this.isLarge ? 16 : 9;
+    const extra = affected.length > 1 ? 0 : this.isLarge ? 16 : 9;
     const top = Math.min(...lanes) - extra;
     const height = Math.max(...lanes) + extra - top;
     const x = Math.max(-2, this.x(fault.time));
     pen.fillStyle = this.colors.fault;
     pen.globalAlpha = this.opacity;
     pen.fillRect(x - 0.75, top, 1.5, height);
-    if (!isCrash(fault)) {
+    if (hasDuration(fault.record)) {
       pen.globalAlpha = this.opacity * 0.09;
       pen.fillRect(x, top, Math.max(0, Math.min(this.width, this.x(fault.until ?? until)) - x), height);
     }
@@ -245,9 +250,11 @@ export class Diagram {
     const [top, bottom] = [this.y(node), this.y(peer)];
     const crosses = new Path2D();
     const earliest = Math.max(from - LONGEST_FLIGHT, this.timeAt(this.x(from) - this.width));
-    pen.globalAlpha = this.opacity * LINES[kind][0];
-    pen.lineWidth = LINES[kind][1];
-    this.forEachVisible(items, earliest, Math.min(until, this.strip.until), (message) => {
+    const isDense = this.isLarge && firstFrom(items, until) - firstFrom(items, from) > this.width / 30;
+    pen.globalAlpha = this.opacity * LINES[kind][0] * (isDense ? 0.45 : 1);
+    pen.lineWidth = isDense ? 1 : LINES[kind][1];
+    let term = -1;
+    const draw = (message: Message) => {
       if ((message.arrives ?? Infinity) < this.strip.from) {
         return;
       }
@@ -260,12 +267,20 @@ export class Diagram {
       const share = isLost ? (message.arrives === undefined ? 24 / Math.abs(bottom - top) : 0.5) : 1;
       const x = start + (arrives - start) * Math.min(share, 1);
       const y = top + (bottom - top) * Math.min(share, 1);
-      pen.strokeStyle = this.colorOfTerm(message.term);
-      this.line(start, top, x, y);
-      if (isLost) {
-        crosses.addPath(new Path2D(`M${x - 2.5} ${y - 2.5}l5 5m0 -5l-5 5`));
+      if (message.term !== term) {
+        pen.fillStyle = pen.strokeStyle = this.colorOfTerm((term = message.term));
       }
-    });
+      if (x - start < 1) {
+        pen.fillRect(Math.round(start), top, 1, y - top); // much faster than a line
+      } else {
+        this.line(start, top, x, y);
+      }
+      for (const slope of isLost ? [2.5, -2.5] : []) {
+        crosses.moveTo(x - 2.5, y - slope);
+        crosses.lineTo(x + 2.5, y + slope);
+      }
+    };
+    this.forEachVisible(items, earliest, Math.min(until, this.strip.until), draw, isDense ? 3 * PIXELS_PER_ITEM : PIXELS_PER_ITEM);
     pen.globalAlpha = this.opacity;
     pen.lineWidth = 1.2;
     pen.strokeStyle = this.colors.fault;
@@ -287,7 +302,7 @@ export class Diagram {
         if (this.view.only?.(event) === false) {
           return;
         }
-        if (kind === "requests") {
+        if (kind === "requests" && !effectOf(event, "answers", "refused")) {
           pen.fillRect(x - 0.5, y - gap - 13, 1, 13);
         } else if (kind === "writes" && this.isLarge) {
           const start = Math.min(x - 2, this.x(event.cause?.time ?? event.time));
@@ -334,7 +349,10 @@ export class Diagram {
     const badges: { event: RunEvent; number: number; x: number; y: number; lane: number }[] = [];
     chain.forEach((event, i) => {
       const x = this.x(event.time);
-      const lane = event.node === 0 ? this.y(this.nodes[0]) : this.y(event.node);
+      const lane =
+        event.node === 0
+          ? (this.y(this.nodes[0]) + this.y(this.nodes[1] ?? this.nodes[0])) / 2
+          : this.y(event.node);
       const isFree = (y: number) =>
         y > 9 && y < this.height - 9 && badges.every((other) => Math.hypot(other.x - x, other.y - y) >= 20);
       if ((event.node === 0 || this.shows(event)) && x >= this.margins.left - 1) {
@@ -363,7 +381,10 @@ export class Diagram {
     const badges = this.badges(chain);
     badges.forEach(({ x, y, lane }) => this.line(x, lane, x, y));
     for (const { event, number, x, y } of badges) {
-      this.disc(x, y, 10.5, "paper");
+      if (event === this.view.focus) {
+        this.disc(x, y, 14, "t1");
+      }
+      this.disc(x, y, event === this.view.focus ? 12 : 10.5, "paper");
       this.disc(x, y, 9, isFault(event) || this.view.wrong?.includes(event) ? "fault" : "ink");
       this.text(String(number), x, y + 0.5, "paper", "center", "600 11px");
     }

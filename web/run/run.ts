@@ -10,12 +10,13 @@
 // | writes, sends, … |                              |                                                            |
 // | note             | node, name                   | The name begins with `crashed`, `restarted` or `lost: `    |
 // |                  |                              | (see CoreCluster), or is a remark.                         |
-// | fault            | node, name, peer?, until?    | A fault begins. words.ts lists the names. Without a node,  |
-// |                  |                              | it affects all nodes.                                      |
-// | fault-ends       | node, name, peer?            | The fault with these fields ends.                          |
+// | fault            | node, name, peer?, until?    | A fault begins. faults.ts lists the names. Without a node, |
+// |                  | or: name, links, until       | it affects all nodes. `links` is a text such as `1>2 2>1`. |
+// | fault-ends       | node, name, peer?            | The fault with these fields ends, or `all` faults end.     |
 // | call             | node, client, name, key?,    | A client sends a request. `name` is `get`, `put` etc.      |
-// |                  | value?                       |                                                            |
-// | return           | client, name, result?        | The client gets its answer. `name` is the outcome.         |
+// |                  | value?, request?             | `request` describes the whole request.                     |
+// | return           | client, name, result?,       | The client gets its answer: `done`, `refused` or `unknown`.|
+// |                  | called?                      | `called` is the time of the call.                          |
 // | travels          | node, to, name, arrives      | Optional: when the node's oldest message of this name      |
 // |                  |                              | without such a record will arrive.                         |
 // | time             |                              | Only advances the time.                                    |
@@ -100,8 +101,6 @@ interface Link {
 
 // A message is not found if the sender has sent so many newer ones to the same receiver.
 const LONGEST_SEARCH = 2000;
-// The fields that distinguish two messages with the same name.
-const MESSAGE_FIELDS = ["round", "prev", "entries", "match", "commit", "last", "granted", "attempt", "batch"];
 
 export class Run {
   records: TraceRecord[] = [];
@@ -110,8 +109,8 @@ export class Run {
   faults: RunEvent[] = []; // including crashes
   calls: RunEvent[] = [];
   violation?: string;
+  eventsBeforeViolation = 0;
   end = 0; // the time of the last record
-  private openCalls = new Map<number, RunEvent>();
 
   // `nodes` are the ids in the order of their lanes. Nodes that appear only in the records are added.
   constructor(public nodes: number[] = []) {}
@@ -145,8 +144,7 @@ export class Run {
       case "time":
         return;
       case undefined:
-        this.violation ??= record.violation;
-        return;
+        return this.addViolation(record);
       default:
         return this.addEffect(record);
     }
@@ -171,6 +169,13 @@ export class Run {
     return replica;
   }
 
+  private addViolation(record: TraceRecord) {
+    if (this.violation === undefined) {
+      this.violation = record.violation;
+      this.eventsBeforeViolation = this.events.length;
+    }
+  }
+
   private addEvent(record: TraceRecord, replica?: Replica): RunEvent {
     const event: RunEvent = {
       id: this.events.length,
@@ -182,6 +187,7 @@ export class Run {
       previous: replica?.events.at(-1),
       cause: undefined,
       message: undefined,
+      released: undefined,
     };
     this.events.push(event);
     replica?.events.push(event);
@@ -207,7 +213,11 @@ export class Run {
     const replica = this.replica(record.node, record.group);
     const last = replica.events.at(-1);
     const event = last?.time === this.end ? authorOf(record, last) : this.addWakeUp(record, replica);
-    event.effects.push(record);
+    if (event.effects.length === 0) {
+      event.effects = [record]; // push() would reserve room for many more
+    } else {
+      event.effects.push(record);
+    }
     this.setRole(replica, record.role, record.in_term);
     if (record.kind === "commit") {
       addMark(replica, "commits", event);
@@ -215,7 +225,17 @@ export class Run {
       replica.writes.push(event);
     } else if (record.kind === "sends") {
       const { node: from, to, term = record.in_term } = record;
-      const message: Message = { from, to, term, record, author: event, sender: event, time: this.end };
+      const message: Message = {
+        from,
+        to,
+        term,
+        record,
+        author: event,
+        sender: event,
+        time: this.end,
+        arrives: undefined,
+        receiver: undefined,
+      };
       if (record.after_write > replica.durableWrite) {
         replica.deferred.push(message);
       } else {
@@ -332,30 +352,35 @@ export class Run {
   }
 
   private addFault(record: TraceRecord) {
-    const event = this.addEvent(record);
     if (record.kind === "fault") {
+      const event = this.addEvent(record);
       event.until = record.until;
       this.faults.push(event);
       return;
     }
-    event.cause = this.faults.findLast(
+    const ended = this.faults.filter(
       (fault) =>
-        fault.until === undefined &&
-        ["name", "node", "peer"].every((key) => fault.record[key] === record[key]),
+        !isCrash(fault) &&
+        (fault.until ?? Infinity) > this.end &&
+        (record.name === "all" || ["name", "node", "peer"].every((key) => fault.record[key] === record[key])),
     );
-    if (event.cause) {
-      event.cause.until = event.time;
+    ended.forEach((fault) => (fault.until = this.end));
+    if (ended.length > 0) {
+      this.addEvent(record).cause = ended[0];
     }
   }
 
   private addClientEvent(record: TraceRecord) {
     const event = this.addEvent(record);
     if (record.kind === "call") {
-      this.openCalls.set(record.client, event);
       this.calls.push(event);
       return;
     }
-    event.cause = this.openCalls.get(record.client);
+    const { client, called } = record;
+    event.cause = this.calls.findLast(
+      (call) =>
+        !call.answer && call.record.client === client && call.record.at === (called ?? call.record.at),
+    );
     if (event.cause) {
       event.node = event.cause.node;
       event.cause.until = event.time;
@@ -386,6 +411,11 @@ export function isFault(event: RunEvent): boolean {
   return event.record.kind === "fault" || isCrash(event);
 }
 
+// Returns the nodes that a fault affects, or no nodes if it affects all.
+export function nodesOfFault({ node, peer, links }: TraceRecord): number[] {
+  return links ? [...new Set<number>(links.split(/[ >]/).map(Number))] : [node, peer].filter(Boolean);
+}
+
 export function kindOfMessage({ name, entries }: TraceRecord): MessageKind {
   if (name.includes("vote") || name === "timeout-now") {
     return "elections";
@@ -397,12 +427,29 @@ export function kindOfMessage({ name, entries }: TraceRecord): MessageKind {
 }
 
 // Returns whether a record of the kind `sends` and one of the kind `received` can describe the same message.
-export function isSameMessage(sent: TraceRecord, received: TraceRecord): boolean {
+function isSameMessage(sent: TraceRecord, received: TraceRecord): boolean {
   return (
     sent.name === received.name &&
-    (sent.term ?? received.term) === received.term &&
-    MESSAGE_FIELDS.every((field) => sent[field] === received[field])
+    sent.term === received.term &&
+    sent.round === received.round &&
+    signatureOf(sent) === signatureOf(received)
   );
+}
+
+// Returns the fields that distinguish two messages with the same name, term and round.
+export function signatureOf({
+  prev,
+  entries,
+  match,
+  commit,
+  last,
+  granted,
+  attempt,
+  batch,
+}: TraceRecord): string {
+  return prev === undefined
+    ? `${match ?? commit ?? batch ?? ""}${last ?? granted ?? ""}${attempt ?? ""}`
+    : `${prev} ${entries} ${commit}`;
 }
 
 // Returns the index of the first item whose time is at least `time`.
@@ -421,17 +468,30 @@ export function firstFrom(items: { time: number }[], time: number, low = 0): num
 // Returns the event that has produced an effect. The Raft driver passes several events to a core, and then collects
 // the messages and the write of all of them. `last` is the last of these events.
 function authorOf(effect: TraceRecord, last: RunEvent): RunEvent {
-  if ((effect.kind !== "sends" && effect.kind !== "writes") || effect.name === "heartbeat") {
+  if (last.previous?.time !== last.time) {
     return last;
   }
   for (let event: RunEvent | undefined = last; event?.time === last.time; event = event.previous) {
-    const { kind, from } = event.record;
-    const isSender = kind === "received" && (effect.to ?? from) === from;
-    if (isSender || event.effects.some((other) => other.kind !== "sends" && other.kind !== "writes")) {
+    if (canProduce(event, effect)) {
       return event;
     }
   }
   return last;
+}
+
+function canProduce({ record, effects, previous }: RunEvent, effect: TraceRecord): boolean {
+  const hasChangedState =
+    record.log_end !== previous?.record.log_end || effects.some(({ kind }) => kind === "happened");
+  switch (effect.kind) {
+    case "writes":
+      return hasChangedState || record.name === "request-vote" || record.name === "snapshot-taken";
+    case "sends":
+      return hasChangedState || record.from === effect.to || effect.name !== "append";
+    case "answers":
+      return effect.name !== "appended" || record.id === effect.id;
+    default:
+      return true;
+  }
 }
 
 function addMark(replica: Replica, kind: MarkKind, event: RunEvent) {

@@ -42,6 +42,7 @@ export function listOfSteps(steps: Step[], select: (event: RunEvent) => void, fo
           "span",
           {},
           text,
+          " ",
           warning && html("strong", {}, warning),
           html("small", {}, [formatTime(event.time), source].filter(Boolean).join(" · ")),
         ),

@@ -1,8 +1,8 @@
 // Describes each event in one sentence, in English and in Chinese.
 import { say } from "../common/page";
 import { lastContactBefore } from "./causes";
-import { describeFault, describeFaultEnd } from "./faults";
-import { type RunEvent, type TraceRecord, effectOf, findBack, isCrash } from "./run";
+import { describeFault, describeFaultEnd, isCauseOfCrash } from "./faults";
+import { type RunEvent, type TraceRecord, effectOf, isCrash } from "./run";
 
 // For each part of the algorithm: its rule in docs/rules.md, and its section of the Raft paper or of the dissertation.
 const TOPICS = {
@@ -43,7 +43,12 @@ export function describe(event: RunEvent): Sentence {
     describeChange(event) ??
     describeCommit(event) ??
     describeStep(event);
-  return { ...told, text: told.text.replace(/\b(term|entry|entries) (?=\d)/gi, "$1\u00a0") };
+  return { ...told, text: withUnbrokenNumbers(told.text) };
+}
+
+// Prevents line breaks in "term 2" and "entry 7".
+export function withUnbrokenNumbers(text: string): string {
+  return text.replace(/\b(term|entry|entries|step) (?=\d)/gi, "$1\u00a0");
 }
 
 // Returns a text such as "Rule 4 · Raft paper 5.3", or an empty text.
@@ -129,10 +134,9 @@ export function votersOf(elected: RunEvent): number[] {
 
 function describeOutside(event: RunEvent): Sentence | undefined {
   const { record } = event;
-  const me = `n${event.node}`;
   switch (record.kind) {
     case "fault":
-      return { weight: 2, text: describeFault(record) };
+      return { weight: isCauseOfCrash(record) ? 0 : 2, text: describeFault(record) };
     case "fault-ends":
       return { weight: 2, text: describeFaultEnd(record) };
     case "call":
@@ -140,35 +144,62 @@ function describeOutside(event: RunEvent): Sentence | undefined {
     case "return":
       return { weight: 1, text: describeReturn(record, event.cause?.record) };
     case "note":
-      if (isCrash(event)) {
-        return sentence(
-          2,
-          undefined,
-          `${me} crashes. It keeps only what is on its disk.`,
-          `${me} 崩溃了，只有磁盘上的数据得以保留。`,
-        );
-      }
-      return record.name.startsWith("restarted")
-        ? sentence(
-            2,
-            undefined,
-            `${me} restarts with the data on its disk.`,
-            `${me} 用磁盘上的数据重新启动。`,
-          )
-        : { weight: 1, text: `${me}: ${record.name}` };
+      return describeNote(event);
   }
 }
 
-function describeCall({ client, node, name, key, value }: TraceRecord): string {
-  const request = [name, key, value && `“${value}”`].filter(Boolean).join(" ");
+function describeNote(event: RunEvent): Sentence {
+  const { record } = event;
+  const me = `n${event.node}`;
+  if (record.name === "crashed: end of trace") {
+    return sentence(
+      2,
+      undefined,
+      `The trace of ${me} ends here: it has stopped or crashed.`,
+      `${me} 的记录到此结束：它已停止或崩溃。`,
+    );
+  }
+  if (record.name === "dropped") {
+    return sentence(
+      2,
+      undefined,
+      `The trace of ${me} lacks ${record.lines} lines here, because its disk was too slow.`,
+      `由于磁盘太慢，${me} 的记录在这里缺少 ${record.lines} 行。`,
+    );
+  }
+  if (isCrash(event)) {
+    return sentence(
+      2,
+      undefined,
+      `${me} crashes. It keeps only what is on its disk.`,
+      `${me} 崩溃了，只有磁盘上的数据得以保留。`,
+    );
+  }
+  return record.name.startsWith("restarted")
+    ? sentence(2, undefined, `${me} restarts with the data on its disk.`, `${me} 用磁盘上的数据重新启动。`)
+    : { weight: 1, text: `${me}: ${record.name}` };
+}
+
+// Returns a text such as `put k1 “7”`.
+export function nameOfRequest({ name, key, value, request }: TraceRecord): string {
+  return request ?? [name, key, value && `“${withoutPadding(value)}”`].filter(Boolean).join(" ");
+}
+
+// The simulator pads values with dots.
+const withoutPadding = (value: string) => value.replace(/\.{4,}/g, "");
+
+function describeCall(call: TraceRecord): string {
+  const { client, node } = call;
+  const request = nameOfRequest(call);
   return say(
-    `Client ${client} sends a request to n${node}: ${request}.`,
-    `客户端 ${client} 向 n${node} 发送请求：${request}。`,
+    `${client === undefined ? "A client" : `Client ${client}`} sends a request to n${node}: ${request}.`,
+    `客户端 ${client ?? ""} 向 n${node} 发送请求：${request}。`,
   );
 }
 
 function describeReturn({ client, name, result }: TraceRecord, call?: TraceRecord): string {
-  const request = [call?.name, call?.key].filter(Boolean).join(" ");
+  const request = call ? nameOfRequest(call) : "?";
+  result &&= withoutPadding(result);
   if (name === "unknown") {
     return say(
       `Client ${client} does not learn whether its request (${request}) has taken effect.`,
@@ -179,6 +210,12 @@ function describeReturn({ client, name, result }: TraceRecord, call?: TraceRecor
     return say(
       `Client ${client} is told that its request (${request}) had no effect.`,
       `客户端 ${client} 得知请求（${request}）没有生效。`,
+    );
+  }
+  if (result === "") {
+    return say(
+      `Client ${client} gets an empty result for its request (${request}).`,
+      `客户端 ${client} 的请求（${request}）返回空结果。`,
     );
   }
   return result === undefined
@@ -236,8 +273,8 @@ function describeChange(event: RunEvent): Sentence | undefined {
       return sentence(
         2,
         "truncate",
-        `${me} deletes entries that conflict with the log of ${from}, and takes those of ${from}.`,
-        `${me} 删除与 ${from} 的日志冲突的条目，换成 ${from} 的条目。`,
+        `${me} replaces the end of its log by entries from ${from}.`,
+        `${me} 用 ${from} 发来的条目替换自己日志的末尾。`,
       );
     case "snapshot installed":
       return sentence(
@@ -282,7 +319,12 @@ function describeChange(event: RunEvent): Sentence | undefined {
         `组内没有请求，${me} 进入静默状态。`,
       );
     case "became follower":
-      if (record.role === "leader" && term > record.in_term && record.from) {
+      if (
+        record.role === "leader" &&
+        term > record.in_term &&
+        record.from &&
+        record.name !== "request-vote"
+      ) {
         return sentence(
           2,
           "term",
@@ -322,8 +364,7 @@ function describeCommit(event: RunEvent): Sentence | undefined {
   if (!commit || event.record.role !== "leader" || event.record.name === "propose") {
     return undefined;
   }
-  const earlier = () => findBack(event, (other) => effectOf(other, "commit") !== undefined);
-  const before = event.record.log_commit ?? effectOf(earlier() ?? event, "commit")!.index;
+  const before = event.record.commit_before;
   const entries = nameOfRange(before + 1, commit.index);
   const me = `n${event.node}`;
   return sentence(
@@ -588,7 +629,10 @@ function describeLeaderMessage(event: RunEvent): Sentence | undefined {
   }
   if (entries > 0) {
     const [before] = parsePosition(prev);
-    const range = nameOfRange(before + 1, before + entries);
+    const isLastEntry = entries === 1 && parsePosition(event.record.log_end)[0] === before + 1;
+    const range = isLastEntry
+      ? nameOfEntries(event.record.log_end)
+      : nameOfRange(before + 1, before + entries);
     return sentence(
       1,
       "append",
@@ -655,6 +699,15 @@ function describeAnswer(event: RunEvent): Sentence | undefined {
   const me = `n${event.node}`;
   const from = `n${event.record.from}`;
   const read = effectOf(event, "answers", "read-ready");
+  const granted = effectOf(event, "sends", "read-index-answer");
+  if (granted) {
+    return sentence(
+      1,
+      "read",
+      `${me} tells n${granted.to} that its read may use the state after entry ${granted.index}.`,
+      `${me} 告诉 n${granted.to}，它的读请求可以使用条目 ${granted.index} 之后的状态。`,
+    );
+  }
   if (read && name !== "read-index-answer") {
     return sentence(
       1,
@@ -704,8 +757,8 @@ function describeAnswer(event: RunEvent): Sentence | undefined {
       return sentence(
         1,
         "read",
-        `${me} learns from ${from} that a read must include entry ${index}.`,
-        `${me} 从 ${from} 得知读请求必须包含条目 ${index}。`,
+        `${me} gets the answer of ${from}, and serves a read with the state after entry ${index}.`,
+        `${me} 收到 ${from} 的答复，用条目 ${index} 之后的状态响应读请求。`,
       );
   }
 }

@@ -29,7 +29,8 @@ CLIENT = re.compile(r"^(etcdctl|quorate ctl|quorate top) ", re.M)
 # When a server has printed one of these lines, it has created its directory and can be restarted.
 BEGUN = re.compile(b"ready to serve client requests|cannot connect to")
 # Files that the commands use, and that a reader would have.
-FILES = {"random-7.transcript": "nodes 3\ncampaign 1\n", "Makefile": "deploy:\n\ttrue\n"}
+FILES = {"random-7.transcript": "nodes 3\ncampaign 1\n", "Makefile": "deploy:\n\ttrue\n",
+         **{f"{name}.trace": f'{{"at":0,"kind":"member","name":"{name}","node":{ord(name)}}}\n' for name in "abc"}}
 
 
 class CommandsTest(unittest.TestCase):

@@ -1,0 +1,68 @@
+// TimelinePage: collects the lines of JSON traces, and writes them into a copy of the page
+// web/timeline.
+//
+// The page must open quickly, so it contains numbers instead of JSON objects. A line becomes a
+// sequence of varints: the index of its shape, and one number for each field. A shape lists the
+// names and types of the fields. A text becomes its index in a table. web/timeline/unpack.ts reads
+// this format.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+#include "base/result.h"
+
+namespace quorate::cli {
+
+class TimelinePage {
+ public:
+  // What the times in the lines mean.
+  enum class Clock : std::uint8_t {
+    kShared,   // all nodes have the same clock
+    kSteps,    // only the order of the lines counts
+    kMembers,  // each trace has its own clock, and the page merges the traces by causality
+  };
+  // A page with more lines would need too much memory in a browser. It keeps the last ones.
+  static constexpr std::size_t kMaxLines = 1'500'000;
+
+  // `command` repeats the run. The page will get the lines of this number of traces.
+  TimelinePage(std::string command, Clock clock, std::size_t traces = 1);
+
+  // Adds a line to a trace. Returns false if the line is not a JSON object whose values are texts,
+  // whole numbers or booleans.
+  bool add(std::string_view line, std::size_t trace = 0);
+  // Returns a function that adds lines to the first trace.
+  std::function<void(const std::string&)> sink();
+  // Marks the run as failed, unless `why` is empty.
+  void set_failure(const std::string& why);
+
+  // Writes the page, and prints its path or the error. Returns whether it was written.
+  [[nodiscard]] bool save(const std::string& path) const;
+
+ private:
+  // Numbers distinct texts in the order of their first use.
+  struct Table {
+    std::unordered_map<std::string, std::size_t> indexes;
+    std::string json;  // the texts, with commas between them
+    std::size_t index_of(const std::string& quoted);
+  };
+
+  [[nodiscard]] std::string data() const;
+
+  std::string command_;
+  Clock clock_;
+  Table shapes_;
+  Table texts_;
+  std::vector<std::deque<std::string>> traces_;
+  std::set<std::string> member_lines_;  // the records that name members, which are never omitted
+  std::size_t omitted_ = 0;
+};
+
+}  // namespace quorate::cli

@@ -1,0 +1,171 @@
+// Reads the run that quorate-lab has written into this page. testing/cli/timeline_page.h describes the format.
+import { Run, type TraceRecord } from "../run/run";
+import { mergeByCausality } from "./merge";
+
+interface PackedRun {
+  command: string;
+  clock: Clock;
+  omitted: number;
+  members: string[]; // the records that name members, as JSON
+  shapes: Record<string, "number" | "text" | "boolean">[];
+  texts: string[];
+  traces: string[];
+}
+
+// All nodes have the same clock, or only the order of the events is known, or each member has its own clock.
+export type Clock = "shared" | "steps" | "members";
+
+export interface Recording {
+  run: Run;
+  command: string; // repeats the run
+  clock: Clock;
+  omitted: number; // the number of old records that the page does not contain
+  names: Map<number, string>; // by node: the name and the id of a real member
+  configuration?: string; // the first members, such as `{1,2,3}+{4}`
+}
+
+// In a run without a clock, the events are this far apart.
+export const STEP_MICROS = 1000;
+// Matches the id of a server, which is a hash.
+const LONG_ID = /\d{16,}/g;
+
+export function unpack(json: string): Recording {
+  const packed: PackedRun = JSON.parse(json);
+  const { texts, names } = renameMembers(packed);
+  const traces = packed.traces.map((trace) => decode(trace, packed.shapes, texts));
+  const records = packed.clock === "members" ? mergeByCausality(traces) : traces[0];
+  if (packed.clock === "steps") {
+    numberSteps(records);
+  }
+  const configuration = records[0]?.kind === "members" ? records[0].name : undefined;
+  const run = new Run(
+    configuration
+      ?.match(/\d+/g)
+      ?.map(Number)
+      .sort((a, b) => a - b),
+  );
+  for (const record of records) {
+    if (record.kind !== "member" && record.kind !== "members") {
+      run.add(record);
+    }
+  }
+  return { ...packed, run, names, configuration };
+}
+
+// Replaces the long ids of servers by small numbers: by 4 for a member with the name `n4`, and otherwise by the next
+// unused number, in the order of the names.
+function renameMembers({ members, texts }: PackedRun) {
+  const numbers = new Map<string, number>();
+  const names = new Map<number, string>();
+  const named = members.map((line) => ({
+    id: /"node":(\d+)/.exec(line)?.[1] ?? "0",
+    name: JSON.parse(line).name as string,
+  }));
+  const assign = (id: string, wanted = 0) => {
+    const used = [0, ...numbers.values()];
+    if (!numbers.has(id)) {
+      numbers.set(id, used.includes(wanted) ? Math.max(...used) + 1 : wanted);
+    }
+    return numbers.get(id)!;
+  };
+  for (const { id, name } of named.sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }))) {
+    const node = assign(id, Number(/^n(\d{1,3})$/.exec(name)?.[1] ?? 0));
+    if (name !== `n${node}`) {
+      names.set(node, `${name} (${BigInt(id).toString(16)})`);
+    }
+  }
+  const rename = (text: string) => {
+    if (numbers.has(text)) {
+      return numbers.get(text)!;
+    }
+    return text.length < 16 ? text : text.replace(LONG_ID, (id) => String(numbers.get(id) ?? id));
+  };
+  // Members without a trace file are known only from the messages of the others.
+  return { names, texts: { all: texts.map(rename), numberOf: assign } };
+}
+
+// The fields that contain the id of a node.
+const NODE_FIELDS = ["node", "from", "to", "peer", "vote", "vote_before", "leader", "reader"];
+
+type Texts = ReturnType<typeof renameMembers>["texts"];
+
+function readVarints(base64: string): Float64Array {
+  const bytes = atob(base64);
+  const numbers = new Float64Array(bytes.length);
+  let count = 0;
+  for (let i = 0, value = 0, factor = 1; i < bytes.length; i++) {
+    const byte = bytes.charCodeAt(i);
+    value += (byte & 127) * factor;
+    factor *= 128;
+    if (byte < 128) {
+      numbers[count++] = value;
+      value = 0;
+      factor = 1;
+    }
+  }
+  return numbers.subarray(0, count);
+}
+
+// Returns the records of a trace. Their values stay in one array of numbers, and are read when they are used, because
+// an object with all fields for each record would make the page open more slowly.
+function decode(base64: string, shapes: PackedRun["shapes"], texts: Texts): TraceRecord[] {
+  const numbers = readVarints(base64);
+  // Returns a function that reads a field of the record with this shape, whose numbers begin at `start`.
+  function readerOf(field: string) {
+    const offsets = Int32Array.from(shapes, (shape) => Object.keys(shape).indexOf(field) + 1);
+    const types = shapes.map((shape) => ["number", "text", "boolean"].indexOf(shape[field]));
+    const isNode = NODE_FIELDS.includes(field);
+    return (shape: number, start: number): any => {
+      if (offsets[shape] === 0) {
+        return undefined;
+      }
+      const number = numbers[start + offsets[shape]];
+      if (types[shape] !== 1) {
+        return types[shape] === 0 ? number : number === 1;
+      }
+      const text = texts.all[number];
+      return isNode && typeof text === "string" ? texts.numberOf(text) : text;
+    };
+  }
+  const [time, kind, name, node] = ["at", "kind", "name", "node"].map(readerOf);
+  class PackedRecord {
+    [field: string]: any;
+    constructor(shape: number, start: number) {
+      this.shape = shape;
+      this.start = start;
+      this.at = time(shape, start);
+      this.kind = kind(shape, start);
+      this.name = name(shape, start);
+      this.node = node(shape, start);
+    }
+    toJSON() {
+      return Object.fromEntries(Object.keys(shapes[this.shape]).map((field) => [field, this[field]]));
+    }
+  }
+  for (const field of new Set(shapes.flatMap(Object.keys))) {
+    const read = readerOf(field);
+    if (!["at", "kind", "name", "node", "start", "shape", "toJSON"].includes(field)) {
+      Object.defineProperty(PackedRecord.prototype, field, {
+        get() {
+          return read(this.shape, this.start);
+        },
+      });
+    }
+  }
+  const lengths = shapes.map((shape) => Object.keys(shape).length + 1);
+  const records: unknown[] = [];
+  for (let start = 0; start < numbers.length; start += lengths[numbers[start]]) {
+    records.push(new PackedRecord(numbers[start] | 0, start));
+  }
+  return records as TraceRecord[];
+}
+
+// Replaces the times of the records by the numbers of their events.
+function numberSteps(records: TraceRecord[]) {
+  let step = 0;
+  for (const record of records) {
+    const beginsEvent =
+      ["event", "received", "note"].includes(record.kind) && !record.name.startsWith("lost: ");
+    record.at = (beginsEvent ? ++step : step) * STEP_MICROS;
+  }
+}
