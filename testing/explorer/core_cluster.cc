@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/trace_record.h"
+#include "base/text.h"
 #include "raft/invariants.h"
 #include "raft/text_of.h"
 #include "testing/explorer/node.h"
@@ -647,8 +647,9 @@ void CoreCluster::record_violation(const std::optional<std::string>& what) {
   if (what && !violation_) {
     violation_ = what;
     if (tracer_) {
-      tracer_->sink(tracer_->format == TraceFormat::kText ? "VIOLATION " + *what
-                                                          : violation_record(*what));
+      tracer_->sink(tracer_->format == TraceFormat::kText
+                        ? "VIOLATION " + *what
+                        : "{\"violation\":" + json_quoted(*what) + "}");
     }
   }
 }

@@ -280,7 +280,13 @@ export class Diagram {
         crosses.lineTo(x + 2.5, y + slope);
       }
     };
-    this.forEachVisible(items, earliest, Math.min(until, this.strip.until), draw, isDense ? 3 * PIXELS_PER_ITEM : PIXELS_PER_ITEM);
+    this.forEachVisible(
+      items,
+      earliest,
+      Math.min(until, this.strip.until),
+      draw,
+      isDense ? 3 * PIXELS_PER_ITEM : PIXELS_PER_ITEM,
+    );
     pen.globalAlpha = this.opacity;
     pen.lineWidth = 1.2;
     pen.strokeStyle = this.colors.fault;

@@ -99,6 +99,12 @@ export function endOfLog(last: string): string {
     : say(`ends with ${nameOfEntries(last)}`, `止于${nameOfEntries(last)}`);
 }
 
+function nameOfState(index: number): string {
+  return index === 0
+    ? say("the initial, empty state", "最初的空状态")
+    : say(`the state after entry ${index}`, `条目 ${index} 之后的状态`);
+}
+
 function nameOfRange(first: number, last: number): string {
   return first >= last
     ? say(`entry ${last}`, `条目 ${last}`)
@@ -447,8 +453,8 @@ function describeRequest(event: RunEvent): Sentence | undefined {
         return sentence(
           1,
           "read",
-          `${me} serves a read at once, with the state after entry ${answer.index}.`,
-          `${me} 立即用条目 ${answer.index} 之后的状态响应读请求。`,
+          `${me} serves a read at once, with ${nameOfState(answer.index)}.`,
+          `${me} 立即用${nameOfState(answer.index)}响应读请求。`,
         );
       }
       return role === "leader"
@@ -700,20 +706,20 @@ function describeAnswer(event: RunEvent): Sentence | undefined {
   const from = `n${event.record.from}`;
   const read = effectOf(event, "answers", "read-ready");
   const granted = effectOf(event, "sends", "read-index-answer");
-  if (granted) {
+  if (granted && !read) {
     return sentence(
       1,
       "read",
-      `${me} tells n${granted.to} that its read may use the state after entry ${granted.index}.`,
-      `${me} 告诉 n${granted.to}，它的读请求可以使用条目 ${granted.index} 之后的状态。`,
+      `${me} tells n${granted.to} that its read may use ${nameOfState(granted.index)}.`,
+      `${me} 告诉 n${granted.to}，它的读请求可以使用${nameOfState(granted.index)}。`,
     );
   }
   if (read && name !== "read-index-answer") {
     return sentence(
       1,
       "read",
-      `${me} gets an answer from ${from}, and serves a read with the state after entry ${read.index}.`,
-      `${me} 收到 ${from} 的应答，用条目 ${read.index} 之后的状态响应读请求。`,
+      `${me} gets an answer from ${from}, and serves a read with ${nameOfState(read.index)}.`,
+      `${me} 收到 ${from} 的应答，用${nameOfState(read.index)}响应读请求。`,
     );
   }
   switch (name) {
@@ -757,8 +763,8 @@ function describeAnswer(event: RunEvent): Sentence | undefined {
       return sentence(
         1,
         "read",
-        `${me} gets the answer of ${from}, and serves a read with the state after entry ${index}.`,
-        `${me} 收到 ${from} 的答复，用条目 ${index} 之后的状态响应读请求。`,
+        `${me} gets the answer of ${from}, and serves a read with ${nameOfState(index)}.`,
+        `${me} 收到 ${from} 的答复，用${nameOfState(index)}响应读请求。`,
       );
   }
 }

@@ -23,6 +23,7 @@ class History {
   leaders = new Map<number, RunEvent>(); // by term: the election
   votes = new Map<string, { event: RunEvent; candidate: number }>(); // by voter and term: the first vote that was sent
   writtenVotes = new Set<string>(); // the voter, the term and the candidate of each vote that a node has begun to write
+  commands = new Set<number>(); // the indexes at which leaders have appended commands of clients
   confirmations = new Map<number, { event: RunEvent; index: number }>(); // by node: the last confirmation of entries
 
   constructor(
@@ -41,6 +42,9 @@ class History {
     }
     for (const { term, vote } of event.effects.filter((effect) => effect.kind === "writes" && effect.vote)) {
       this.writtenVotes.add(`${node} ${term} ${vote}`);
+    }
+    if (record.name === "propose" && effectOf(event, "answers", "appended")) {
+      this.commands.add(parsePosition(record.log_end)[0]);
     }
     if (record.name === "change") {
       this.voters = undefined;
@@ -319,7 +323,7 @@ function deletionWithoutConflict(event: RunEvent, { logs, confirmations }: Histo
 // ---- Reads
 
 // Checks the event at which a leader decides which entries a read must see, for itself or for a follower.
-function staleRead(event: RunEvent, { commits, leaders }: History): Finding {
+function staleRead(event: RunEvent, { commits, leaders, commands }: History): Finding {
   const answer = effectOf(event, "answers", "read-ready") ?? effectOf(event, "sends", "read-index-answer");
   if (!answer || event.record.role !== "leader") {
     return;
@@ -330,10 +334,14 @@ function staleRead(event: RunEvent, { commits, leaders }: History): Finding {
       : record.name === "read-index" && record.from === answer.to && record.batch === answer.batch;
   const arrival = isRequest(event) ? event : findBack(event, isRequest);
   const request = arrival?.message?.author ?? arrival;
-  const missed = request && commits.findLast((commit) => commit.event.id < request.id);
-  if (!missed || missed.index <= answer.index) {
+  const newest = request && commits.findLast((commit) => commit.event.id < request.id);
+  if (!newest || newest.index <= answer.index) {
     return;
   }
+  // A missed command of a client tells the reader more than a missed empty entry.
+  const missed =
+    commits.find(({ index }) => index > answer.index && index <= newest.index && commands.has(index)) ??
+    newest;
   const successor = [...leaders.values()].find(
     ({ id, record }) => id < request.id && record.in_term > event.record.in_term,
   );

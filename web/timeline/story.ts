@@ -14,11 +14,11 @@ const LONGEST_FULL_STORY = 200;
 
 export interface Story extends Meaning {
   violation: string; // the message of the checker
-  steps: Step[]; // the events that matter; the last one is the violation
+  steps: Step[]; // the events that matter
   allSteps?: Step[];
 }
 
-export function storyOf({ run, configuration }: Recording, logs: Logs): Story {
+export function storyOf({ run, clock, configuration }: Recording, logs: Logs): Story {
   // The lab suite numbers its peers from 0.
   const violation = run.violation!.replace(/\bpeer (\d+)/g, (_, peer) => `n${Number(peer) + 1}`);
   const call = rejectedCall(violation, run);
@@ -26,7 +26,9 @@ export function storyOf({ run, configuration }: Recording, logs: Logs): Story {
   const voters = configuration?.split("+")[0].match(/\d+/g)?.map(Number);
   const mistakes = [...findMistakes(events, logs, voters), ...(call ? [mistakeOfResult(call, run)] : [])];
   const stepsOf = (selected: RunEvent[]) => describeEvents(selected, mistakes, logs);
-  const steps = stepsOf(selectEvents(events, selectMistakes(mistakes), call?.record.key));
+  const selected = selectEvents(events, selectMistakes(mistakes), call?.record.key);
+  // The explorer checks after each event, so the last event of its runs is the violation.
+  const steps = stepsOf([...new Set([...selected, ...(clock === "steps" ? events.slice(-1) : [])])]);
   const hasMore = events.length <= LONGEST_FULL_STORY && events.length > steps.length;
   return { ...meaningOf(violation), violation, steps, allSteps: hasMore ? stepsOf(events) : undefined };
 }
@@ -51,9 +53,10 @@ function selectMistakes(mistakes: Mistake[]): Mistake[] {
   return selected;
 }
 
-// Returns the mistakes with their related events, the last event, and as much of their context as fits.
+// Returns the mistakes with their related events, or else the last event, and as much of their context as fits.
 function selectEvents(events: RunEvent[], mistakes: Mistake[], key?: string): RunEvent[] {
-  const needed = [...mistakes.flatMap(({ event, related }) => [event, ...related]), ...events.slice(-1)];
+  const needed =
+    mistakes.length > 0 ? mistakes.flatMap(({ event, related }) => [event, ...related]) : events.slice(-1);
   const indexes = mistakes.map(({ index }) => index).filter((index) => index !== undefined);
   const distance = ({ id }: RunEvent) => Math.min(...needed.map((event) => Math.abs(event.id - id)));
   const selected = new Set(needed);
@@ -72,7 +75,7 @@ function selectEvents(events: RunEvent[], mistakes: Mistake[], key?: string): Ru
   const writes = needed.filter(({ record }) => record.kind === "call" && record.value);
   const isDuringWrite = ({ record, time }: RunEvent) =>
     record.role === "leader" && writes.some((call) => call.time <= time && time <= call.until!);
-  add(aboutEntries.filter(isDuringWrite).slice(0, 4));
+  add(aboutEntries.filter(isDuringWrite).slice(0, 2));
   add(nearestFirst(events.filter(isMilestone)));
   for (const details of [aboutKey, aboutEntries, events.filter(isReadOrCampaign)]) {
     if (new Set([...selected, ...details]).size <= LONGEST_STORY) {
