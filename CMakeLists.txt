@@ -65,11 +65,12 @@ quorate_module(server/grpc DEPS base LINK protobuf::libprotobuf)
 quorate_module(server/http DEPS server/grpc server/proto env base LINK quorate_nghttp2 protobuf::libprotobuf Threads::Threads)
 quorate_module(client DEPS server/http server/grpc server/proto env base LINK quorate_nghttp2 Threads::Threads)
 quorate_module(server
-  PARTS cluster kv watch lease lock auth metrics
+  PARTS cluster kv watch lease lock auth metrics console
   DEPS server/grpc server/proto runtime kv wire raft env base
   LINK protobuf::libprotobuf crypto crypt Threads::Threads)
 quorate_module(testing/sim DEPS base)
 quorate_module(testing/explorer LONG Shrink.*:RandomWalk.No*:BoundsTest.InTheFirst* DEPS raft wire base testing/sim LINK Threads::Threads)
+quorate_module(testing/playground DEPS testing/explorer raft base)
 quorate_module(testing/sim/env DEPS env/tls env base)
 quorate_module(testing/sim/runtime
   LONG Cluster.Under*:Cluster.Corrupt*:Cluster.After*:Cluster.Nodes*:Cluster.Failing*:Cluster.ADisk*
@@ -98,6 +99,7 @@ quorate_module(cli DEPS cli/serve cli/ctl server library runtime wal env/tls env
 quorate_module(cli/serve
   DEPS server server/http server/grpc kv/rocks kv runtime wal env/tls env/posix env base
   LINK yaml-cpp crypto Threads::Threads)
+quorate_embed(cli/serve console_page console.html)
 quorate_module(testing/server/connections
   THREADS
   DEPS cli/ctl client server/http server/proto env/posix)
@@ -107,11 +109,16 @@ quorate_module(testing/sim/wal DEPS wal testing/sim/env env/posix)
 quorate_module(testing/sim/nodes THREADS DEPS testing/sim/runtime env/posix)
 quorate_module(testing/cli
   DEPS cli testing/live/store testing/live testing/bench/etcd testing/bench testing/sim/store testing/sim/runtime
-       testing/course testing/explorer server runtime wal env/posix env raft wire base
+       testing/course testing/explorer server server/http runtime wal env/posix env raft wire base
   LINK CLI11::CLI11 Threads::Threads)
+quorate_embed(testing/cli timeline_page timeline.html)
+
+quorate_embed(testing/cli playground_page playground.html)
+quorate_embed(testing/cli playground_wasm playground.wasm)
 
 quorate_binary(quorate cli)
 quorate_binary(quorate-lab testing/cli)
+quorate_binary(playground_native testing/playground)
 quorate_lab_alone()
 if(QUORATE_HAVE_TESTS)
   enable_language(C)

@@ -14,6 +14,10 @@
 #include "server/cluster/member_attributes.h"
 #include "server/cluster/member_id.h"
 
+namespace quorate::web {
+std::string_view console_page();  // quorate_embed() in CMakeLists.txt defines it
+}  // namespace quorate::web
+
 namespace quorate::cli {
 namespace {
 
@@ -110,6 +114,7 @@ void ServeMember::make_backend() {
                {{"leader", hex_of_number(leader.value())}, {"term", std::to_string(term.value())}});
   };
   settings.on_removed = callbacks_.removed;
+  settings.trace = callbacks_.trace;
   settings.keeps_snapshots = keeps_snapshots(options_);
   settings.patience.request = options_.slow_request;
   settings.patience.heartbeat = options_.heartbeat_interval;
@@ -125,6 +130,7 @@ void ServeMember::make_services() {
     served.audit = {options_.audit_keys, [this](const auto& record) { audit(record); }};
   }
   served.signed_tokens = config_.signed_tokens;
+  served.console = {options_.console ? web::console_page() : "", QUORATE_VERSION};
   served.inspection.differs = [this](NodeId other) {
     log_.write(Severity::kError,
                "a member's keys differ from this leader's; the CORRUPT alarm is raised",

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kv/command_codec.h"
+#include "raft/trace.h"
 #include "server/cluster/membership_rules.h"
 #include "server/cluster/request_description.h"
 
@@ -239,6 +240,7 @@ std::map<NodeId, Duration> ClusterBackend::reached_for() const {
 
 void ClusterBackend::on_state_change(GroupId /*group*/, const BasicStatus& at, StateChange what) {
   term_.store(at.term.value());
+  stats_.leaders().on_state_change(at.term, what);
   if (what == StateChange::kRemoved && settings_.on_removed) {
     settings_.on_removed();
   }
@@ -269,6 +271,13 @@ void ClusterBackend::on_leader_change(GroupId /*group*/, NodeId leader, Term ter
   leader_.store(leader.value());
   leader_changes_.fetch_add(leader != kNoNode ? 1 : 0);
   term_.store(term.value());
+  if (leader != kNoNode) {
+    LeaderHistory& history = stats_.leaders();
+    const NodeId last = history.last_leader();
+    const auto reason = history.reason_of_campaign(last == self() || reached_since_.contains(last));
+    history.add(term, leader, leader == self() ? reason : quoratepb::LeaderChange::UNKNOWN,
+                env_.now());
+  }
   if (settings_.on_leader_change) {
     settings_.on_leader_change(leader, term);
   }
@@ -277,6 +286,11 @@ void ClusterBackend::on_leader_change(GroupId /*group*/, NodeId leader, Term ter
 void ClusterBackend::on_progress(GroupId /*group*/, Index committed, Index applied) {
   committed_.store(committed.value());
   applied_.store(applied.value());
+}
+
+void ClusterBackend::on_step(GroupId /*group*/, Instant now, const BasicStatus& before,
+                             const BasicStatus& after, const Event* event, const Output& output) {
+  settings_.trace(raft::trace(raft::TraceFormat::kJson, now, before, after, event, output));
 }
 
 void ClusterBackend::on_configuration(GroupId /*group*/, const Configuration& configuration) {
