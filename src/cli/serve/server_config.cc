@@ -370,13 +370,10 @@ Result<void> check_peer_ca(const tls::TlsOptions& peer) {
   return {};
 }
 
-}  // namespace
-
 // A member uses TLS for all connections to other members or for none, because the configuration of
 // the group does not contain the schemes of URLs. While a cluster changes to TLS, its members
 // accept connections with and without TLS.
-Result<void> load_certificates(const ServeOptions& options, ServerConfig& config) {
-  config.certificate_files = describe_certificate_files(options);
+Result<void> load_peer_certificates(const ServeOptions& options, ServerConfig& config) {
   const auto is_tls = [](const std::string& url) { return url.starts_with(kTls); };
   const Urls& listens = options.listen_peer_urls;
   const bool peers_use_tls = std::ranges::any_of(listens, is_tls);
@@ -418,6 +415,10 @@ Result<void> load_certificates(const ServeOptions& options, ServerConfig& config
     return trusted;
   }
   config.peer_tls = std::move(loaded.value());
+  return {};
+}
+
+Result<void> load_client_certificates(const ServeOptions& options, ServerConfig& config) {
   tls::TlsOptions client = options.client_tls;
   client.protocols = {"h2", "http/1.1"};
   client.names_users = options.client_tls.requires_client_certificate;
@@ -427,7 +428,7 @@ Result<void> load_certificates(const ServeOptions& options, ServerConfig& config
   }
   const bool clients_use_tls = std::ranges::any_of(config.listen_clients, &ListenUrl::uses_tls) ||
                                std::ranges::any_of(config.listen_metrics, &ListenUrl::uses_tls);
-  loaded = load_credentials(client, "", "--listen-client-urls", clients_use_tls);
+  auto loaded = load_credentials(client, "", "--listen-client-urls", clients_use_tls);
   if (!loaded) {
     return loaded.error();
   }
@@ -438,6 +439,10 @@ Result<void> load_certificates(const ServeOptions& options, ServerConfig& config
         "certificate; use https://");
   }
   config.client_tls = std::move(loaded.value());
+  return {};
+}
+
+Result<void> load_token_keys(const ServeOptions& options, ServerConfig& config) {
   if (options.signed_tokens.method.empty()) {
     return {};
   }
@@ -451,6 +456,18 @@ Result<void> load_certificates(const ServeOptions& options, ServerConfig& config
     return invalid("--auth-token: " + is_private.error().message);
   }
   config.signed_tokens = std::move(keys.value());
+  return {};
+}
+
+}  // namespace
+
+Result<void> load_certificates(const ServeOptions& options, ServerConfig& config) {
+  config.certificate_files = describe_certificate_files(options);
+  for (const auto load : {load_peer_certificates, load_client_certificates, load_token_keys}) {
+    if (auto loaded = load(options, config); !loaded) {
+      return loaded;
+    }
+  }
   return {};
 }
 
