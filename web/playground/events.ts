@@ -4,6 +4,7 @@ import { causesOf } from "../run/causes";
 import { type RunEvent, firstFrom } from "../run/run";
 import { listOfSteps, stepsOf } from "../run/steps";
 import { describe } from "../run/words";
+import { meaningOf } from "../timeline/violations";
 import { sourcesOfEvent } from "./code";
 import type { Player } from "./player";
 import { setAttribute, setChildren } from "./update";
@@ -13,21 +14,6 @@ const INTRODUCTION = say(
   "There is no leader yet. The arc around a node is its timer. When it runs out, the node asks for votes.",
   "现在还没有领导者。节点外圈的弧线是它的计时器，计时器到期时节点会请求投票。",
 );
-// The checker's reports, and their meaning in plain words.
-const VIOLATIONS: [RegExp, string][] = [
-  [/^Leader Completeness/, say("A leader lacks a committed entry.", "领导者缺少一个已提交的条目。")],
-  [
-    /^Election Safety/,
-    say("A term has two leaders, or a node has voted twice.", "一个任期有两个领导者，或者有节点投了两次票。"),
-  ],
-  [/^Commit/, say("An entry was committed although it can still be lost.", "一个仍可能丢失的条目被提交了。")],
-  [
-    /^Durability|is durable/,
-    say("A node has confirmed data that is not on its disk.", "节点确认了尚未写入磁盘的数据。"),
-  ],
-  [/assertion/, say("An assertion of the core has failed.", "核心的一个断言失败了。")],
-  [/./, say("An invariant of Raft is violated.", "Raft 的一个不变量被破坏了。")],
-];
 
 export class EventsView {
   private readonly sentence = html("h1");
@@ -50,9 +36,7 @@ export class EventsView {
     setAttribute(this.sentence, "aria-live", isPlaying ? "off" : "polite");
     setAttribute(this.sentence, "class", problem ? "violation" : "");
     setChildren(this.sentence, [event, problem], () => [
-      error ??
-        (problem && VIOLATIONS.find(([pattern]) => pattern.test(problem))![1]) ??
-        (event ? describe(event).text : INTRODUCTION),
+      error ?? (problem && meaningOf(problem).headline) ?? (event ? describe(event).text : INTRODUCTION),
     ]);
     setChildren(this.sources, [event, problem, explained], () => {
       if (problem || !event) {

@@ -113,7 +113,7 @@ await test("without a rule, the checker stops the run and shows its causes", asy
   const page = await openRun("story=log-check");
   await press(page, "What if this rule were missing?");
   await readStory(page);
-  assert.equal(await headline(page), "A leader lacks a committed entry.");
+  assert.match(await headline(page), /^n3 became the leader without an entry/);
   assert.match(await page.textContent(".steps"), /n2 votes for n3.*n3 becomes the leader/);
   await checkAccessibility(page);
   await screenshot(page, "playground-violation");
