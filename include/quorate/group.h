@@ -139,10 +139,11 @@ class QUORATE_API Group {
   auto read(Ask query, ReadKind kind = ReadKind::kLinearizable,
             const RequestOptions& options = {}) const;
 
-  // Returns the committed commands from the index `first` on, in their order, as far as this node
-  // has them: about a megabyte at most, and none if there is no such command yet. Index 0 stands
-  // for the oldest entry that the log still contains. Returns ErrorCode::kNotFound if a snapshot
-  // has replaced the entry at `first`. Skipped commands are left out, but rejected ones are not.
+  // Returns the committed commands in this node's log, in order, starting at the index `first`. One
+  // call returns at most about a megabyte, and an empty list if there is no such command yet. If
+  // `first` is 0, starts at the oldest entry in the log. Returns ErrorCode::kNotFound if a snapshot
+  // has replaced the entry at `first`. The result includes commands that the state machine has
+  // rejected, but not those that skip_failed_command() has skipped.
   void read_log(Index first, Callback<Result<std::vector<LoggedCommand>>> done) const;
   Future<Result<std::vector<LoggedCommand>>> read_log(Index first) const;
 

@@ -1,5 +1,5 @@
-// The default functions of StateMachine. In its header, they would slow down the compilation of
-// every program.
+// The default implementations of StateMachine's functions. They are not in the header, where they
+// would slow down the compilation of every program.
 #include "quorate/state_machine.h"
 
 namespace quorate {

@@ -218,7 +218,9 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
   void send(std::uint64_t number, ClientRequestKind kind, std::string_view bytes, Instant now) {
     silent_at_ = unanswered_++ == 0 ? now + patience_ : silent_at_;
     if (kind == ClientRequestKind::kMembers) {
-      silent_at_ = kNever;  // no session recognizes a repeated change, so the client keeps waiting
+      // Disables the timeout for a silent node. Sessions do not deduplicate membership changes, so
+      // the client must not send the request again.
+      silent_at_ = kNever;
     }
     const ClientRequest request{number, settings_.group, kind, may_forward_, bytes};
     frames_.send_frame(kClientRequestFrame, false, encode_client_message(request));
@@ -268,8 +270,8 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
     }
   }
 
-  // Ends the commands that wait for a session, which the group has refused, for example because it
-  // is read-only. None of them was sent.
+  // Fails all waiting commands after the group has refused to open a session, for example because
+  // the group is read-only. None of these commands has been sent.
   void refuse_commands(const Outcome& refusal) {
     for (auto each = calls_.begin(); each != calls_.end();) {
       const auto call = each++;

@@ -69,7 +69,8 @@ class ClientPort::Caller final : private net::FrameStream::Owner {
       frames_.send_frame(kClientResponseFrame, false, encode_client_message(response));
     }
   }
-  // Returns ClientPort::activity_ at the last response. Returns UINT64_MAX during a request.
+  // Returns the value that ClientPort::activity_ had when this connection was last active, or
+  // UINT64_MAX while a request is running. The lower the value, the longer the idle time.
   [[nodiscard]] std::uint64_t idle_since() const {
     return running_ == 0 ? last_active_ : UINT64_MAX;
   }

@@ -97,7 +97,7 @@ TEST_F(ControlTest, AChangeOfTheMembersAcceptsConditions) {
               HasSubstr("does not lead in term"));
   EXPECT_THAT(group.transfer(NodeId{3}, {.term = Term{1000}}).get().detail,
               HasSubstr("does not lead in term"));
-  // With a paused state machine, a change that the leader accepts cannot end by itself.
+  // While the state machines are paused, an accepted change gets no outcome until its deadline.
   for (std::size_t i = 0; i < 3; ++i) {
     ASSERT_TRUE(account(i).group().pause().get().done());
   }

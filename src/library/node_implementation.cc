@@ -20,8 +20,8 @@ Value wait_for(Ask ask) {
   return future.get();
 }
 
-// Returns the result of Group::read_log(). Entries that are committed and durable on this node
-// never change, so `status` may be out of date.
+// Returns the result of Group::read_log(). An outdated `status` is harmless, because entries that
+// are committed and durable on this node never change.
 Result<std::vector<LoggedCommand>> committed_commands(Runtime& runtime, GroupId group, Index first,
                                                       const Status& status) {
   const BasicStatus& at = status.at;

@@ -22,7 +22,8 @@ static_assert(kTimeOnlyCommand.size() == kTimedHeadBytes &&
 
 Result<SharedNode> open_shared(const Result<NodeOptions>& options, Node::Machines machines,
                                const HeaderLayout& layout) {
-  // The layout of `options` is known only if the program has the headers of this library.
+  // Reads `options` only if the program was compiled with matching headers. Otherwise, Node::open()
+  // reports the mismatch.
   const bool is_known = layout.options_size == sizeof(NodeOptions);
   if (is_known && !options) {
     return options.error();

@@ -472,8 +472,9 @@ void Replica::set_paused(bool paused) {
   }
 }
 
-// Takes the applier's work out of `output`, and returns true. If the pause has ended, instead puts
-// the work of the whole pause into `output`, and returns false.
+// During a pause, moves the committed entries and any received snapshot from `output` to `pause_`,
+// and returns true. Once the pause has ended, moves all held-back work to `output`, and returns
+// false.
 bool Replica::hold_back(Output& output) {
   if (output.restore_snapshot) {
     pause_->snapshot = std::exchange(output.restore_snapshot, std::nullopt);

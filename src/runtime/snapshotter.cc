@@ -246,8 +246,8 @@ void Snapshotter::request_pieces(GroupId group, IncomingTransfer& transfer) {
   }
 }
 
-// Returns whether the transfer may request this many bytes now. Otherwise, it keeps a reservation
-// for a later time, so that the transfers of several groups take turns.
+// Returns whether the bandwidth limit lets the transfer request `bytes` now. If not, reserves a
+// later time for the transfer, so that the transfers of several groups take turns.
 bool Snapshotter::reserve_bandwidth(IncomingTransfer& transfer, std::uint64_t bytes) {
   if (bytes_per_second_ == 0) {
     return true;

@@ -60,8 +60,8 @@ void Services::add_to(rpc::Router& router) {
   add_metrics_page(router, context_, hub_, calls_, call_times_, defragmenter_, worker_);
   add_health_pages(router, context_);
   console_.add_to(router);
-  // The checks run before the audit log, because they wait until this member knows the caller's
-  // token.
+  // The wrapper that is added last runs first, so the call checks precede the audit log. They wait
+  // until this member knows the caller's token, which the audit log needs to name the user.
   audit_log_.observe(router);
   calls_.guard(router);
   if (measures_calls_) {

@@ -64,8 +64,9 @@ SeedResult run_seed(const RandomCheck& check, std::uint64_t seed) {
   return {walk.violation.value_or(""), walk.fingerprint, {walk.counts.begin(), walk.counts.end()}};
 }
 
-// Saves the run of a script as a page, unless `path` is empty. `violation` is shown if the script
-// does not break an invariant by itself. Returns false if the page cannot be written.
+// Replays the script, and saves the run as a page, unless `path` is empty. If the replay breaks no
+// invariant, the page shows `violation` as the failure. Returns false if the page cannot be
+// written.
 bool save_script(const sim::Script& script, const std::string& command, const std::string& path,
                  const std::string& violation = {}) {
   if (path.empty()) {

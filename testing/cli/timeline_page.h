@@ -32,7 +32,8 @@ class TimelinePage {
   // A page with more lines would need too much memory in a browser. It keeps the last ones.
   static constexpr std::size_t kMaxLines = 1'500'000;
 
-  // `command` repeats the run. The page will get the lines of this number of traces.
+  // `command` is the command line that repeats the run. `traces` is the number of separate traces
+  // that the caller will pass to add().
   TimelinePage(std::string command, Clock clock, std::size_t traces = 1);
 
   // Adds a line to a trace. Returns false if the line is not a JSON object whose values are texts,

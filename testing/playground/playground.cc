@@ -125,8 +125,8 @@ bool Playground::execute_next() {
   return true;
 }
 
-// Keeps a copy of the cluster, and deletes some older copies. The older the copies are, the longer
-// are the times between them. So going back repeats at most about an eighth of the way.
+// Saves a copy of the cluster, and thins out the older copies: the gap between two copies may grow
+// to an eighth of their age. So going back by a time T replays at most about T/8 of the run.
 void Playground::keep_copy() {
   copies_.push_back(cluster_);
   for (std::size_t i = 1; i + 1 < copies_.size(); ++i) {

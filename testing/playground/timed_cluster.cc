@@ -171,7 +171,8 @@ void TimedCluster::execute_step(NodeId node, const sim::Action& action, JsonArra
   if (!violation_) {
     violation_ = cluster_.violation();
   }
-  // A crash or a lost message does not advance the clock of the node, which its trace line shows.
+  // Records the current time first. The trace line of a crash or a lost message has an older time,
+  // because these steps do not advance the node's clock.
   records.add(new_record("time").text());
   for (const std::string& line : std::exchange(*trace_, {})) {
     records.add(line);

@@ -191,7 +191,7 @@ class Caller:
         if status is None or "requires TLS" in text:
             return REJECTED
         if text.startswith("<!doctype html>"):
-            return OK  # the script of the console contains the texts of errors
+            return OK  # the console's script contains error messages, which the search below would match
         error = re.search(r'"message":"(?:etcdserver: )?(.*?)"', text)
         return error[1] if error else {200: refusal_in(text), 404: NOT_FOUND}.get(status, f"{status} {text}")
 

@@ -152,7 +152,7 @@ def check_migration(trial, server, folder, certificates):
         return [server, "ctl", *flags, "--endpoints", ",".join(f"{scheme}://127.0.0.1:{each.client}" for each in members)]
 
     def restart_all(urls):
-        """`urls` returns the new value of --listen-peer-urls and --listen-client-urls for an old one."""
+        """Restarts each member with certificates. `urls` maps the old value of each --listen-* flag to its new one."""
         for member, command in zip(members, plain):
             member.end()
             member.command = [urls(word) if before.startswith("--listen-") else word

@@ -117,7 +117,7 @@ export const field = (label: string, control: HTMLElement) =>
 const textInput = (attributes: object) =>
   html("input", { required: true, spellcheck: "false", autocapitalize: "off", ...attributes });
 
-// Returns the arguments of a command. `--` prevents that they are taken for flags.
+// Returns the operands of a command, preceded by `--` if one of them looks like a flag.
 const operands = (...words: Bytes[]) =>
   words.some((word) => word.startsWith("-")) ? ["--", ...words] : words;
 

@@ -23,7 +23,7 @@ const CHARTS: Chart[] = [
 ];
 
 let shownMember = ""; // empty: all members
-let cursor = 0; // the number of intervals before now whose values the captions show
+let cursor = 0; // the interval whose values the captions show; 0 is the newest
 
 // Returns the seconds that the charts and the lanes cover: an hour, or less if the cluster is younger.
 function span(): number {

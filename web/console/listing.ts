@@ -22,7 +22,7 @@ interface ListKeysResponse {
 // A step that examines 10,000 keys takes the member as long as this many small requests.
 const COST_OF_FULL_STEP = 6;
 
-// Appends an entry of a response. If it continues the last prefix, adds its numbers instead.
+// Appends an entry of a response. If it has the same prefix as the last entry, adds its counts to that entry instead.
 function append(entries: Entry[], listed: Record<string, string>) {
   const key = atob(listed.key);
   if (entries.at(-1)?.key !== key) {

@@ -57,7 +57,7 @@ export class ClusterView {
 
   private createNode(id: number) {
     const { x, y } = this.places.get(id)!;
-    // The role stands on the outer side, where no link passes.
+    // Places the label with the role outside the circle of nodes, where it covers no link.
     const isBeside = Math.abs(x - 380) > 215 && !isNarrow.matches;
     const label = isBeside
       ? { x: Math.sign(x - 380) * (RADIUS + 20), y: 5, "text-anchor": x > 380 ? "start" : "end" }

@@ -76,7 +76,8 @@ export class Core {
         // An assertion has failed. The C++ caller notices this, and reports a violation.
       }
     };
-    const NOT_SUPPORTED = () => 52; // Only the C++ library's error messages use files.
+    // A stub for WASI's file functions (52 is ENOSYS). The C++ library calls them only to print error messages.
+    const NOT_SUPPORTED = () => 52;
     const { instance } = await WebAssembly.instantiate(module, {
       page: { call_and_catch: callAndCatch },
       wasi_snapshot_preview1: { fd_close: NOT_SUPPORTED, fd_seek: NOT_SUPPORTED, fd_write: NOT_SUPPORTED },

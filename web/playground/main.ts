@@ -13,7 +13,8 @@ import { BASICS } from "./stories";
 import "./style.css";
 import { TimeView } from "./time";
 
-const LONGEST_FRAME = 50; // After a longer frame, the run falls behind instead of jumping.
+// A frame counts as at most this many milliseconds, so a slow frame delays the run instead of making it jump.
+const LONGEST_FRAME = 50;
 
 function select(label: string, choose: (value: string) => void, ...options: HTMLElement[]) {
   const field: HTMLSelectElement = html("select", { onchange: () => choose(field.value) }, ...options);
@@ -58,7 +59,7 @@ function createHeader(player: Player) {
   );
   let shown: unknown[] = [];
   function render() {
-    // An open list would lose the user's choice if its value were set in each frame.
+    // Sets the drop-down lists only after a change. Setting them in each frame would undo a choice in an open list.
     if (shown[0] !== player.session || shown[1] !== player.story) {
       shown = [player.session, player.story];
       story.field.value = player.story?.id ?? "";

@@ -17,7 +17,7 @@ export class Player {
   story?: Story;
   chapters: Chapter[] = [];
   isPlaying = false;
-  speed = 0; // milliseconds of the cluster in one second
+  speed = 0; // simulated milliseconds per real second
   showsEveryEvent = false; // true after a single step; otherwise, routine events are not described
   asked?: RunEvent; // the event whose causes are shown
   error?: string;

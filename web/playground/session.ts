@@ -23,7 +23,7 @@ export class Session {
   end = 0; // the latest time that the run has reached
   state!: State;
 
-  // A core can serve only its newest session.
+  // Starts a new run in `core`. Earlier sessions of this core must not be used afterwards.
   constructor(
     private readonly core: Core,
     readonly setup: Setup,

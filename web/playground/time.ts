@@ -6,7 +6,8 @@ import { additionOfNode, nextCommand, proposal } from "./menus";
 import type { Player } from "./player";
 import { setAttribute, setText } from "./update";
 
-const VISIBLE_TIME = 1_500_000; // A story is visible as a whole.
+// The microseconds that the diagram shows, except in a story, where it shows the whole story.
+const VISIBLE_TIME = 1_500_000;
 const MARGIN = 60_000; // between the present and the edges of the diagram
 
 export class TimeView {

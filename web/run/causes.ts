@@ -14,7 +14,8 @@ export function causesOf(event: RunEvent, run: Run): RunEvent[] {
   return [...causes, ...chain].sort((a, b) => a.id - b.id);
 }
 
-// A completed write can release a message of an earlier event than the one that began the write.
+// Returns the direct cause of an event. If the event completes a write and so releases messages, the cause is the event
+// that created the last of them, which may be older than the event that began the write.
 function causeOf(event: RunEvent): RunEvent | undefined {
   return event.released?.at(-1)?.author ?? event.cause;
 }

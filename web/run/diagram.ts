@@ -34,7 +34,7 @@ export interface View {
   group?: number;
   hidden?: Set<string>; // kinds of messages and marks, and `faults`
   focus?: RunEvent; // the event of the chain that gets a ring
-  only?: (event: RunEvent) => boolean; // selects the marks, and the messages by their authors
+  only?: (event: RunEvent) => boolean; // filters the marks by their events, and the messages by their authors
   isFinished?: boolean; // messages that have not arrived count as lost
 }
 
@@ -45,11 +45,12 @@ const LINES: Record<MessageKind, [number, number]> = {
   other: [0.45, 1],
   heartbeats: [0.25, 1],
 };
-// A track has at most one message or mark in so many pixels.
+// The diagram draws at most one message or mark of a track within this many pixels.
 const PIXELS_PER_ITEM = 5;
-// Messages that were sent so long before the visible time are not drawn.
+// A message is not drawn if it was sent more than this many microseconds before the visible range.
 const LONGEST_FLIGHT = 500_000;
-// The line of a message changes if the message gets lost. Most messages have arrived after this time.
+// Most messages arrive within this many microseconds. moveCursor() redraws this much time before the cursor, because
+// the line of a message in flight changes if the message gets lost.
 const USUAL_FLIGHT = 30_000;
 const WHOLE_TIME = { from: -Infinity, until: Infinity };
 
@@ -120,8 +121,8 @@ export class Diagram {
     this.drawChain(view.chain ?? []);
   }
 
-  // Moves the cursor of the last draw() a little forward, and draws only the strip before it again. This is much faster.
-  // Requires: the view has no chain, and the run has only grown.
+  // Advances the cursor, and redraws only the strip around its old and new positions, which is much faster than draw().
+  // Requires: the view has no chain, and the run has not been truncated since the last draw().
   moveCursor(run: Run, cursor: number) {
     const { pen } = this;
     const left = Math.max(this.margins.left - 6, Math.floor(this.x(this.view.cursor! - USUAL_FLIGHT)) - 6);
@@ -350,7 +351,7 @@ export class Diagram {
     pen.setLineDash([]);
   }
 
-  // Returns the places of the numbers. A number that would cover an earlier one hangs beside its lane.
+  // Returns the positions of the chain's numbers. A number that would cover an earlier one is moved up or down.
   private badges(chain: RunEvent[]) {
     const badges: { event: RunEvent; number: number; x: number; y: number; lane: number }[] = [];
     chain.forEach((event, i) => {

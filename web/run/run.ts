@@ -99,7 +99,7 @@ interface Link {
   messages: Message[];
 }
 
-// A message is not found if the sender has sent so many newer ones to the same receiver.
+// findMessage() searches only this many of the newest messages on a link.
 const LONGEST_SEARCH = 2000;
 
 export class Run {

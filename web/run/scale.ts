@@ -1,6 +1,6 @@
 // TimeScale: converts between times and the x coordinates of a diagram.
 
-// A long period between two events of interest, which takes only as much room as `length` microseconds.
+// A long gap between two events that the diagram compresses to the width of `length` microseconds.
 export interface Fold {
   from: number;
   until: number;

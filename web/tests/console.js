@@ -79,7 +79,7 @@ async function putAndDeleteKeys(cluster, page, confirm) {
 }
 
 async function moveLeader(cluster, page, confirm) {
-  // The second move begins at a follower, because the page is that of a.
+  // Member a serves the page. It is a follower after the first move, so it must forward the second request.
   for (const name of (await cluster.leader()).name === "b" ? ["c", "b"] : ["b", "c"]) {
     await click(page, `Make leader: ${name}`);
     await confirm(page, cluster);
@@ -279,7 +279,7 @@ await test("a lease counts down, and disappears when it expires", async () => {
 });
 
 await test("locks and elections show their queues in the order of arrival", async () => {
-  // The lease ids are in the opposite order.
+  // The first client has the higher lease id, so a page that sorted the queue by key would fail this test.
   for (const [ID, value] of [
     [0x22, "first"],
     [0x11, "second"],

@@ -9,7 +9,7 @@ const SHORTEST_VIEW = 20; // microseconds
 const AXIS_HEIGHT = 26;
 const CLIENT_ROWS = 4;
 const CLIENT_ROW_HEIGHT = 17;
-// A pointer that moves less than so many pixels has clicked.
+// A pointer movement of fewer than this many pixels counts as a click, not as a drag.
 const CLICK_DISTANCE = 5;
 
 export interface Highlight {
@@ -48,7 +48,7 @@ export class Chart {
     this.listen();
   }
 
-  // Returns whether the steps of a chain are evenly spaced, instead of the time.
+  // Returns whether the time axis is distorted to show events at equal distances (showEvents).
   get isStretched(): boolean {
     return this.diagram.scale.folds.length > 0;
   }

@@ -13,7 +13,7 @@ import "./style.css";
 import { type Recording, STEP_MICROS, unpack } from "./unpack";
 
 const LISTED_EVENTS = 40;
-// The list of events is updated when the view has not moved for so many milliseconds.
+// The list of events is updated after the view has stood still for this many milliseconds.
 const LIST_DELAY = 150;
 
 class Timeline {
@@ -53,7 +53,7 @@ class Timeline {
     addEventListener("themechange", () => this.chart.fit());
   }
 
-  // Returns a time with so many digits that times `precision` apart are different.
+  // Formats a time with enough decimals to distinguish two times that are `precision` microseconds apart.
   private formatTime = (time: number, precision = 1000): string => {
     if (this.recording.clock === "steps") {
       return `#${time / STEP_MICROS}`;
@@ -267,7 +267,7 @@ class Timeline {
     }
   }
 
-  // Returns a text that changes whenever other events are visible.
+  // Returns a text that changes whenever the set of visible events changes.
   private describeView(): string {
     const { nodes, hidden, group, key } = this.filters;
     return [this.chart.from, this.chart.until, nodes, [...hidden], group, key].join(" ");
@@ -323,7 +323,7 @@ class Timeline {
   }
 }
 
-// Returns whether the event is a fault, or whether a node begins or ends to lead.
+// Returns whether the event is a fault, or whether a node gains or loses the leadership in it.
 function isMilestone(event: RunEvent): boolean {
   const { record, effects } = event;
   if (record.kind === "fault" || record.kind === "note") {

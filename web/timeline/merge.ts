@@ -11,7 +11,8 @@ interface Process {
   next: number; // the first record that is not merged yet
   offset?: number; // what must be added to its clock
   senders: Map<TraceRecord, Origin>; // by received message
-  shortestDelays: Map<Process, number>; // by sender: the least difference of the clocks at the ends of a message
+  // For each sender: the minimum of arrival time (this clock) minus send time (the sender's clock).
+  shortestDelays: Map<Process, number>;
 }
 
 // The record at which a message has left its sender.
@@ -21,9 +22,9 @@ interface Origin {
   at: number;
 }
 
-// A message is drawn at least so long, in microseconds.
+// The minimum time between the sending and the arrival of a message in the diagram, in microseconds.
 const SHORTEST_DELAY = 10;
-// A process that has written nothing for so long before the end of the run is shown as stopped.
+// A process is shown as stopped if its last record is more than this many microseconds before the end of the run.
 const LONGEST_SILENCE = 3_000_000;
 
 export function mergeByCausality(traces: TraceRecord[][]): TraceRecord[] {
@@ -37,7 +38,8 @@ export function mergeByCausality(traces: TraceRecord[][]): TraceRecord[] {
   for (let open = processes; open.length > 0; open = open.filter((each) => each.next < each.records.length)) {
     const started = open.filter(({ previous }) => !previous || previous.next === previous.records.length);
     const ready = started.filter((process) => !waitsForSender(process));
-    // If records are missing, a message may be matched with a later one, and all processes may wait.
+    // If records are missing, a receipt may be matched with too late a send, so that every process waits for another.
+    // The earliest process then continues anyway.
     const first = (ready.length > 0 ? ready : started).reduce((a, b) => (timeOf(b) < timeOf(a) ? b : a));
     mergeTurn(first, merged, start);
   }
@@ -63,8 +65,8 @@ function keyOf(from: number, to: number, message: TraceRecord): string {
   return [from, to, message.name, message.term, message.round, signatureOf(message)].join();
 }
 
-// Matches the nth received message of each signature with the nth sent one. If equal messages were lost, the real
-// sender is a later one, so the result never contradicts causality.
+// Matches the nth received message of each signature with the nth sent one. If some of these messages were lost, the
+// match is an earlier send than the real one, which still precedes the receipt.
 function matchMessages(processes: Process[]) {
   const origins = new Map<string, Origin[]>();
   for (const process of processes) {
@@ -126,7 +128,7 @@ function estimateOffsets(processes: Process[]) {
   }
 }
 
-// Adds a note to each process that has ended before the run.
+// Adds a note to each process that has stopped before the end of the run.
 function markStops(processes: Process[]) {
   const endOf = ({ records, offset }: Process) => records.at(-1)!.at + offset!;
   const end = Math.max(...processes.map(endOf));

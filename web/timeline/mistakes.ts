@@ -87,7 +87,7 @@ function messagesLeaving(event: RunEvent) {
   ];
 }
 
-// Returns the node for which the sender of a message votes with it.
+// Returns the candidate that a message votes for: the sender of a vote request, or the receiver of a granted vote.
 function candidateOf({ name, granted, node, to }: TraceRecord): number | undefined {
   return name === "request-vote" ? node : name === "vote-answer" && granted ? to : undefined;
 }

@@ -9,7 +9,7 @@ import type { Recording } from "./unpack";
 import { type Meaning, meaningOf, mistakeOfResult, rejectedCall } from "./violations";
 
 const LONGEST_STORY = 22;
-// A story may also be told with all its events if there are at most so many.
+// If a run has at most this many events, the page also offers a story with all of them.
 const LONGEST_FULL_STORY = 200;
 
 export interface Story extends Meaning {

@@ -52,8 +52,8 @@ export function unpack(json: string): Recording {
   return { ...packed, run, names, configuration };
 }
 
-// Replaces the long ids of servers by small numbers: by 4 for a member with the name `n4`, and otherwise by the next
-// unused number, in the order of the names.
+// Replaces the long ids of servers with small numbers. A member with a name such as `n4` gets that number. The other
+// members get the next unused numbers, in the order of their names.
 function renameMembers({ members, texts }: PackedRun) {
   const numbers = new Map<string, number>();
   const names = new Map<number, string>();

@@ -21,7 +21,7 @@ Result<std::unique_ptr<TraceFile>> TraceFile::open(env::Env& env, const ServeLog
                    "; give a file that may be written");
   }
   std::unique_ptr<TraceFile> trace{new TraceFile{env, log, file, member}};
-  // The empty line ends a line that a crash has left incomplete.
+  // Writes a newline first, in case a crash has left the last line of the file incomplete.
   trace->add({"", TraceRecord{env.now(), "member", name}.with("node", member.value()).text()});
   return trace;
 }

@@ -204,7 +204,8 @@ class AuditLog::RecordedCall final : public rpc::Handler {
       return log_.settings_.write(record);
     }
     call_.on_end([&log = log_, record = std::move(record)](rpc::Code code) mutable {
-      // A call that the client has abandoned may still take effect, so its record stays complete.
+      // Shortens the request only if the server has rejected it. Other failed calls, such as one
+      // that the client has abandoned, may still take effect, so they are logged in full.
       if (code == rpc::Code::kUnauthenticated || code == rpc::Code::kPermissionDenied ||
           code == rpc::Code::kInvalidArgument) {
         shorten(record.request);

@@ -386,7 +386,8 @@ void Console::collect_reports(const std::shared_ptr<PendingOverview>& pending) {
     add_member_problems(response);
     pending->answer(response);
   };
-  // The additional count is removed below. A member that has just joined may know no members.
+  // Counts one extra report, which the count_report() after the loop subtracts. So the client gets
+  // an answer even if the list of members is empty, as it can be just after a join.
   pending->missing_reports = pending->response.members_size() + 1;
   for (quoratepb::MemberOverview& each : *pending->response.mutable_members()) {
     request_report(NodeId{each.member().id()}, pending->max_age,

@@ -16,7 +16,7 @@ class Router {
  public:
   // Adds a method. Requires: no method with the same path exists.
   void add(Method method);
-  // Replaces `begin` of each method that was added so far with the result of `wrap`.
+  // Wraps each method that was added so far: sets its `begin` to `wrap(method)`.
   void intercept(const std::function<Method::Begin(Method)>& wrap);
   // Adds a page for GET requests with exactly this path.
   void add_page(std::string path, PageHandler handler);

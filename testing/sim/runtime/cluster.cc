@@ -98,7 +98,7 @@ class Run {
     }
     check_history();
     fill_report();
-    setup_.trace = {};  // the end of the machines is not part of the run
+    setup_.trace = {};  // keeps the shutdown of the machines out of the trace
     return report_;
   }
 

@@ -50,7 +50,9 @@ ClusterSetup draw_cluster(std::uint64_t seed) {
   setup.typed = feature == 0 && !setup.sessions;
   setup.witness = feature == 1;
   setup.priorities = feature == 2 && !setup.disk_faults;  // the damaged node may stay down
-  setup.group_faults = feature == 3 && trouble > 4;  // no other member can repair a temporary group
+  // Group faults are not combined with disk faults, because a temporary group has no second member
+  // from which to repair its log.
+  setup.group_faults = feature == 3 && trouble > 4;
   return setup;
 }
 

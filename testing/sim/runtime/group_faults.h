@@ -22,7 +22,8 @@ class GroupFaults {
   GroupFaults(World& world, const Members& members, RunReport& report, NodeOf node)
       : world_(world), members_(members), report_(report), node_(std::move(node)) {}
 
-  // Requires for rejoins: the state machines have no files, which a program would have to delete.
+  // Adds these operations to `faults`. Requires: if `with_rejoins` is true, the state machines have
+  // no files of their own, because nothing deletes such files before a node joins again.
   void add_to(Faults& faults, bool with_rejoins);
   // Begins no further changes of the main group.
   void stop() { is_stopped_ = true; }

@@ -82,7 +82,7 @@ class StoreRun {
     world_.run_for(std::chrono::seconds{4} + 5 * setup_.delays.round_trip());
     check();
     fill_report();
-    shared_.trace = {};  // the end of the machines is not part of the run
+    shared_.trace = {};  // keeps the shutdown of the machines out of the trace
     return report_;
   }
 

@@ -24,7 +24,8 @@ class KeyClients {
     // Set for real clusters, whose members report their changes late. Then, the clients compact
     // only revisions that were already reported.
     const Ledger* ledger = nullptr;
-    // Receives the record of each call with its connection, and that of each return. May be empty.
+    // Receives a record when a request is sent, with its connection, and another record when the
+    // request returns. May be empty.
     std::function<void(TraceRecord, const MemberConnection*)> trace = {};
   };
   struct Counts {
