@@ -181,8 +181,8 @@ class Timeline {
       .querySelectorAll(".steps button")
       .forEach((step, i) => step.setAttribute("aria-current", String(i + 1 === number)));
     const key = say(
-      "t2: of term 2. Filled: committed. Dashed: not on disk yet.",
-      "t2：属于任期 2。实心：已提交。虚线：尚未写入磁盘。",
+      "t1, t2: the term of the entry. Filled: committed. Dashed: not on disk yet.",
+      "t1、t2：条目的任期。实心：已提交。虚线：尚未写入磁盘。",
     );
     const logs = [
       html("h2", { class: "small" }, say(`The logs after step ${number}`, `第 ${number} 步之后的日志`)),

@@ -313,8 +313,8 @@ function deletionWithoutConflict(event: RunEvent, { logs, confirmations }: Histo
   const [index, term] = parsePosition(log_end);
   if (index < parsePosition(before)[0] && (index === 0 || logs.termAt(before, index) === term)) {
     const text = say(
-      `n${node} deletes the end of its log, up to ${nameOfEntries(before)}, although nothing in this message of n${from} conflicts with it. The message is only older and shorter than one that n${node} has already handled.`,
-      `n${from} 的这条消息与 n${node} 的日志并不冲突，只是比已处理过的消息更旧、更短，n${node} 却删除了日志的末尾（直到${nameOfEntries(before)}）。`,
+      `n${node} deletes all entries after index ${index}, including ${nameOfEntries(before)}, although nothing in this message of n${from} conflicts with them. The message is late or a duplicate: n${node} has already handled a newer one, and may have acknowledged these entries.`,
+      `n${from} 的这条消息与 n${node} 的日志并不冲突，只是一条迟到或重复的消息，n${node} 却删除了索引 ${index} 之后的全部条目（包括${nameOfEntries(before)}），而它可能已经确认过这些条目。`,
     );
     return { text, related: [confirmations.get(node)?.event ?? event], index: parsePosition(before)[0] };
   }
@@ -367,8 +367,8 @@ function reasonForStaleRead(arrival: RunEvent, successor?: RunEvent): string {
     return "";
   }
   return say(
-    ` When the read arrived, the new leader n${node} had not yet committed an entry of its own term, so it could not know what is committed. It should have decided only after this commit.`,
-    `读请求到达时，新领导者 n${node} 还没有提交过本任期的条目，因此不可能知道哪些条目已提交。它本应等这次提交之后再做决定。`,
+    ` When the read arrived, the new leader n${node} had not yet committed an entry of its own term, so it could not know what is committed. It kept the commit index of that moment for the read. It should have waited for its first commit, and used the commit index after it.`,
+    `读请求到达时，新领导者 n${node} 还没有提交过本任期的条目，因此不可能知道哪些条目已提交。它却把那一刻的提交索引用于这次读取。它本应等到本任期的第一次提交，再使用那之后的提交索引。`,
   );
 }
 
