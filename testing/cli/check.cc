@@ -344,7 +344,7 @@ class Checks {
       }
     }
     std::puts(
-        "no page was written, because the search has found no violation; --random SEED --html "
+        "no page was written, because no step of the search violates a rule; --random SEED --html "
         "saves a run that passes");
   }
 
