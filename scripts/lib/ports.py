@@ -1,24 +1,34 @@
 """Finds free ports for tests. They are below the range that the system uses for outgoing connections. Otherwise,
 such a connection could occupy the port of a server that restarts."""
 
-import itertools
+import fcntl
 import os
 import socket
+import tempfile
 
-_next = itertools.count(os.getpid() * 64)
+
+def _is_free(port):
+    with socket.socket() as probe:
+        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        try:
+            probe.bind(("127.0.0.1", port))
+        except OSError:
+            return False
+    return True
 
 
 def free_ports(count):
-    ports = []
-    while len(ports) < count:
-        port = 10000 + next(_next) % 20000
-        with socket.socket() as probe:
-            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            try:
-                probe.bind(("127.0.0.1", port))
-            except OSError:
-                continue
-        ports.append(port)
+    """All processes of this user share one counter, so that a test never takes a port that another test is about to open."""
+    path = f"{tempfile.gettempdir()}/quorate-ports-{os.getuid()}"
+    with open(os.open(path, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600), "r+b") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        number, ports = int.from_bytes(file.read(2), "big"), []
+        while len(ports) < count:
+            number = (number + 1) % 10000
+            if _is_free(10000 + number):
+                ports.append(10000 + number)
+        file.seek(0)
+        file.write(number.to_bytes(2, "big"))
     return ports
 
 

@@ -26,11 +26,11 @@ def is_free(port):
 
 
 def free_base():
-    """Returns a free port N. The other five ports that the script uses with N are free, too."""
+    """Returns a port N such that N to N + 21 are free. The script uses six of them."""
     while True:
-        base = free_ports(1)[0]
-        if base < 65500 and all(is_free(base + more) for more in (0, 1, 10, 11, 20, 21)):
-            return base
+        ports = free_ports(22)
+        if ports[-1] == ports[0] + 21:
+            return ports[0]
 
 
 class Run:

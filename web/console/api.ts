@@ -11,7 +11,7 @@ export const bytesOf = (text: string): Bytes =>
 // The token is not a cookie, so the browser never adds it to the requests of other pages. It survives a reload,
 // but not the closing of the tab.
 const TOKEN = "quorate-token";
-let token = "";
+export let token = "";
 try {
   token = sessionStorage.getItem(TOKEN) ?? "";
 } catch {

@@ -1,5 +1,5 @@
 // The state of the cluster, as Console.Overview returns it (src/server/proto/console.proto).
-import { type Bytes, needsLogin, query, setToken } from "./api";
+import { type Bytes, needsLogin, query, setToken, token } from "./api";
 import { hexOf, now } from "./format";
 
 export type Measure =
@@ -66,10 +66,12 @@ export const nameOf = (id: string) => names.get(id) ?? hexOf(id);
 // Requests the overview, with the samples that the page does not have yet.
 export async function updateOverview() {
   const maxAge = needsAllSamples ? HOUR : Math.min(HOUR, Math.ceil(now() - overviewTime) + 5);
+  const sentToken = token;
   try {
     overview = await query<Overview>("console/overview", { max_age: Math.max(0, maxAge) });
   } catch (error) {
-    if (needsLogin(error)) {
+    // If the user has logged in meanwhile, the error concerns the previous token.
+    if (needsLogin(error) && token === sentToken) {
       logOut();
     }
     throw error;

@@ -20,6 +20,7 @@ async function openRun(address, options, query = "") {
 // Opens another address in the same page, and waits until the page shows it.
 function goTo(page, address) {
   return page.evaluate((hash) => {
+    history.replaceState(null, "", "#"); // An unchanged address would cause no event.
     location.hash = hash;
     return new Promise((resolve) => addEventListener("hashchange", () => resolve(), { once: true }));
   }, address);
