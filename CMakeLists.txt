@@ -112,7 +112,6 @@ quorate_module(testing/cli
        testing/course testing/explorer server server/http runtime wal env/posix env raft wire base
   LINK CLI11::CLI11 Threads::Threads)
 quorate_embed(testing/cli timeline_page timeline.html)
-
 quorate_embed(testing/cli playground_page playground.html)
 quorate_embed(testing/cli playground_wasm playground.wasm)
 

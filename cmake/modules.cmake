@@ -225,7 +225,8 @@ endfunction()
 # Adds a program with only the command `quorate-lab lab`, because all commands take minutes to compile with
 # ThreadSanitizer.
 function(quorate_lab_alone)
-  add_executable(quorate_lab EXCLUDE_FROM_ALL testing/course/alone/main.cc testing/cli/lab.cc testing/cli/progress.cc)
+  add_executable(quorate_lab EXCLUDE_FROM_ALL testing/course/alone/main.cc testing/cli/lab.cc testing/cli/progress.cc
+    testing/cli/timeline_page.cc "${PROJECT_BINARY_DIR}/embedded/timeline_page.cc")
   target_link_libraries(quorate_lab PRIVATE quorate_live CLI11::CLI11)
   set_target_properties(quorate_lab PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/bin")
 endfunction()
