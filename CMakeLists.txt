@@ -78,7 +78,7 @@ quorate_module(testing/sim/runtime
   LINK Threads::Threads)
 quorate_module(testing/sim/store
   LONG StoreCluster.Under*
-  DEPS testing/sim/env testing/explorer server server/grpc server/proto runtime raft kv base
+  DEPS testing/sim/env testing/sim/runtime testing/explorer server server/grpc server/proto runtime raft kv base
   LINK protobuf::libprotobuf Threads::Threads)
 quorate_module(testing/course THREADS DEPS raft wire base LINK Threads::Threads)
 quorate_module(testing/bench DEPS library runtime env/posix raft wal transport wire env base LINK Threads::Threads)

@@ -25,15 +25,15 @@ void each_page(std::uint64_t offset, std::uint64_t count, Visit visit) {
 
 }  // namespace
 
-SparseBytes& SparseBytes::operator=(const SparseBytes& other) {
-  if (this != &other) {
-    pages_.clear();
-    pages_.reserve(other.pages_.size());
-    for (const auto& page : other.pages_) {
-      pages_.push_back(page ? std::make_unique<Page>(*page) : nullptr);
-    }
+SparseBytes::Page& SparseBytes::own_page(std::uint64_t number) {
+  if (number >= pages_.size()) {
+    pages_.resize(number + 1);
   }
-  return *this;
+  std::shared_ptr<Page>& page = pages_[number];
+  if (page.use_count() != 1) {
+    page = page ? std::make_shared<Page>(*page) : std::make_shared<Page>();
+  }
+  return *page;
 }
 
 void SparseBytes::read(std::uint64_t offset, char* into, std::uint64_t count) const {
@@ -50,15 +50,8 @@ void SparseBytes::read(std::uint64_t offset, char* into, std::uint64_t count) co
 void SparseBytes::write(std::uint64_t offset, std::string_view bytes) {
   const char* from = bytes.data();
   each_page(offset, bytes.size(), [&](std::uint64_t number, std::uint64_t at, std::uint64_t n) {
-    const bool there = page(number) != nullptr;
-    if (there || !all_zero(from, n)) {
-      if (number >= pages_.size()) {
-        pages_.resize(number + 1);
-      }
-      if (!there) {
-        pages_[number] = std::make_unique<Page>();
-      }
-      std::memcpy(pages_[number]->data() + at, from, n);
+    if (page(number) != nullptr || !all_zero(from, n)) {
+      std::memcpy(own_page(number).data() + at, from, n);
     }
     from += n;
   });
@@ -74,7 +67,7 @@ void SparseBytes::zero(std::uint64_t offset, std::uint64_t count) {
               if (n == kPage) {
                 pages_[number].reset();
               } else if (pages_[number]) {
-                std::memset(pages_[number]->data() + at, 0, n);
+                std::memset(own_page(number).data() + at, 0, n);
               }
             });
 }
@@ -342,6 +335,9 @@ bool FileContent::writable(std::uint64_t offset, std::uint64_t length) const {
 }
 
 void FileContent::damage(std::uint64_t offset, std::string_view bytes) {
+  if (changes_.empty() && forgotten_.empty()) {
+    return pages_.write(offset, bytes);
+  }
   for (std::size_t i = 0; i < bytes.size(); ++i) {
     if (char* place = durable_place(offset + i); place != nullptr) {
       *place = bytes[i];

@@ -26,13 +26,6 @@ class SparseBytes {
  public:
   static constexpr std::uint64_t kPage = 4096;
 
-  SparseBytes() = default;
-  SparseBytes(const SparseBytes& other) { *this = other; }
-  SparseBytes& operator=(const SparseBytes& other);
-  SparseBytes(SparseBytes&&) = default;
-  SparseBytes& operator=(SparseBytes&&) = default;
-  ~SparseBytes() = default;
-
   void read(std::uint64_t offset, char* into, std::uint64_t count) const;
   void write(std::uint64_t offset, std::string_view bytes);
   void zero(std::uint64_t offset, std::uint64_t count);
@@ -47,7 +40,10 @@ class SparseBytes {
   [[nodiscard]] const Page* page(std::uint64_t number) const {
     return number < pages_.size() ? pages_[number].get() : nullptr;
   }
-  std::vector<std::unique_ptr<Page>> pages_;
+  // Returns a page for writing. Creates it if it is missing, and copies it if it is shared.
+  Page& own_page(std::uint64_t number);
+
+  std::vector<std::shared_ptr<Page>> pages_;  // copies of this object share unchanged pages
 };
 
 class FileContent {

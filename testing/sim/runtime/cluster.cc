@@ -16,7 +16,6 @@
 #include "testing/sim/runtime/group_faults.h"
 #include "testing/sim/runtime/registers.h"
 #include "testing/sim/runtime/session_client.h"
-#include "wal/segment_files.h"
 
 namespace quorate::simenv {
 namespace {
@@ -88,7 +87,7 @@ class Run {
       world_.run_for(std::chrono::seconds{1});  // until all data is on the disks
       for (Machine* machine : machines()) {
         machine->crash(Survival::kAny);
-        flip_bits(machine->disk(), random_, true);
+        DiskFaults::flip_bits(machine->disk(), random_, setup_.segment_bytes, true);
       }
       heal();
       converge();
@@ -380,21 +379,13 @@ class Run {
       world_.after(fault.length, [&delay] { delay = Duration{0}; });
     });
     if (setup_.corrupt_one_log) {
-      faults_.add("corrupt log entry", 4, [this](Faults::Fault& fault) {
-        Machine& victim = machine(damaged());
-        // Restarts the node in half of the cases, so that it finds the damage at its start.
-        // Otherwise, it finds the damage when it reads the entries.
-        if (fault.random.one_in(2)) {
-          victim.crash(Survival::kAny);
-          world_.start_after(fault.length, victim);
-        }
-        fault.happened = flip_bits(victim.disk(), fault.random, false) > 0;
-      });
+      disks_.add_log_corruption_to(faults_, setup_.segment_bytes);
       faults_.add("corrupt recent log entry", 4,
                   [this](Faults::Fault& fault) { corrupt_recent_entry(fault); });
     }
     if (setup_.disk_faults) {
-      disks_.add_to(faults_);
+      disks_.add_failures_to(faults_);
+      disks_.add_lost_data_to(faults_);
     }
     if (setup_.group_faults) {
       groups_.add_to(faults_, /*with_rejoins=*/!setup_.durable_machine);
@@ -469,24 +460,6 @@ class Run {
         ask(*one);
       }
     }
-  }
-
-  // Flips a bit in each segment. Spares the newest one, unless `newest` is set. Returns the number
-  // of flipped bits.
-  std::size_t flip_bits(SimulatedDisk& disk, Random& random, bool newest) {
-    std::vector<std::string> segments;
-    for (const std::string& path : disk.paths()) {
-      if (path.find("/log/") != std::string::npos &&
-          path.find(wal::kSparePrefix) == std::string::npos) {
-        segments.push_back(path);
-      }
-    }
-    std::size_t flipped = 0;
-    for (std::size_t i = 0; i + (newest ? 0 : 1) < segments.size(); ++i) {
-      flipped +=
-          disk.damage(segments[i], random.below(setup_.segment_bytes), DamageKind::kBit) ? 1 : 0;
-    }
-    return flipped;
   }
 
   void heal() {

@@ -30,7 +30,7 @@ std::vector<std::string> paths_with(const SimulatedDisk& disk, const std::string
 
 }  // namespace
 
-void DiskFaults::add_to(Faults& faults) {
+void DiskFaults::add_failures_to(Faults& faults) {
   faults.add("failed read", 2, [this](Faults::Fault& fault) {
     fault.victim->disk().inject({.call = Call::kRead,
                                  .path = kLogFiles,
@@ -40,8 +40,33 @@ void DiskFaults::add_to(Faults& faults) {
   faults.add("failed write", 2, [this](Faults::Fault& fault) { fail_a_write(fault); });
   faults.add("full disk", 2, [this](Faults::Fault& fault) { fill_up(fault); });
   faults.add("slow disk", 2, [this](Faults::Fault& fault) { slow_down(fault); });
+}
+
+void DiskFaults::add_log_corruption_to(Faults& faults, std::uint32_t segment_bytes) {
+  faults.add("corrupt log entry", 4, [this, segment_bytes](Faults::Fault& fault) {
+    // Restarts the node in half of the cases, so that it finds the damage at its start. Otherwise,
+    // it finds the damage when it reads the entries.
+    if (fault.random.one_in(2)) {
+      damaged().crash(Survival::kAny);
+      world_.start_after(fault.length, damaged());
+    }
+    fault.happened = flip_bits(damaged().disk(), fault.random, segment_bytes, false) > 0;
+  });
+}
+
+void DiskFaults::add_lost_data_to(Faults& faults) {
   faults.add("misdirected write", 3, [this](Faults::Fault& fault) { misdirect(fault); });
   faults.add("corrupt snapshot", 3, [this](Faults::Fault& fault) { corrupt_a_snapshot(fault); });
+}
+
+std::size_t DiskFaults::flip_bits(SimulatedDisk& disk, Random& random, std::uint32_t segment_bytes,
+                                  bool newest) {
+  const std::vector<std::string> segments = paths_with(disk, kLogFiles);
+  std::size_t flipped = 0;
+  for (std::size_t i = 0; i + (newest ? 0 : 1) < segments.size(); ++i) {
+    flipped += disk.damage(segments[i], random.below(segment_bytes), DamageKind::kBit) ? 1 : 0;
+  }
+  return flipped;
 }
 
 bool DiskFaults::may_crash(const Machine& machine) const {

@@ -18,8 +18,18 @@ class DiskFaults {
   // `damaged` is the index of the only machine whose data is damaged.
   DiskFaults(World& world, std::size_t damaged) : world_(world), damaged_(damaged) {}
 
-  // Adds the disk faults to `faults`, which lets them happen at random times.
-  void add_to(Faults& faults);
+  // These functions add kinds of faults to `faults`, which lets them happen at random times.
+  // Adds failed reads and writes, full disks and slow disks.
+  void add_failures_to(Faults& faults);
+  // Adds flipped bits in the log, which the node must always repair.
+  void add_log_corruption_to(Faults& faults, std::uint32_t segment_bytes);
+  // Adds misdirected writes and corrupt snapshots, after which the node may refuse to start.
+  void add_lost_data_to(Faults& faults);
+
+  // Flips a bit in each segment. Spares the newest segment, unless `newest` is set. Returns the
+  // number of flipped bits.
+  static std::size_t flip_bits(SimulatedDisk& disk, Random& random, std::uint32_t segment_bytes,
+                               bool newest);
   // Returns false while the last write on the machine's disk is a misdirected one. After a crash,
   // this write would look like a torn one (docs/guarantees.md).
   [[nodiscard]] bool may_crash(const Machine& machine) const;

@@ -7,6 +7,7 @@
 #include "base/fingerprint.h"
 #include "kv/store_hash.h"
 #include "testing/explorer/step.h"
+#include "testing/sim/runtime/disk_faults.h"
 #include "testing/sim/store/clients.h"
 #include "testing/sim/store/member.h"
 #include "testing/sim/store/member_replacements.h"
@@ -23,6 +24,8 @@ constexpr Duration kConvergence = std::chrono::seconds{20};
 constexpr Duration kLeasesEnd = std::chrono::seconds{12};
 // The maximum error of the members' clocks.
 constexpr std::int64_t kDriftPpm = 200;
+// With disk faults, segments are small, so that there are old ones to damage.
+constexpr std::uint32_t kSmallSegment = 16U << 10U;
 
 class StoreRun {
  public:
@@ -36,6 +39,7 @@ class StoreRun {
         replacements_(environment_, places_,
                       {[this](const MemberMachine& place) { add_machine(place, {}); },
                        [this](const MemberMachine& place) { end(machine_of(place)); }}),
+        disks_(world_, setup.seed % setup.members),
         faults_(
             world_, fault_setup(),
             {.machines = [this] { return machines(); }, .leader = [this] { return leader(); }}) {
@@ -43,6 +47,11 @@ class StoreRun {
     shared_.trace_format = setup.trace_format;
     faults_.add("leadership transfer", 2,
                 [this](simenv::Faults::Fault& fault) { transfer_leadership(fault); });
+    if (setup.disk_faults) {
+      disks_.add_failures_to(faults_);
+      disks_.add_log_corruption_to(faults_, segment_bytes());
+      shared_.disks_can_fail = true;
+    }
     Members members;
     for (std::uint64_t id = 1; id <= setup.members; ++id) {
       places_.push_back({NodeId{id}, "n" + std::to_string(id)});
@@ -110,6 +119,12 @@ class StoreRun {
     }
   }
 
+  [[nodiscard]] std::uint32_t segment_bytes() const {
+    // A slow disk needs seconds to begin a new segment.
+    const bool is_small = setup_.disk_faults && setup_.delays.sync == Duration{0};
+    return is_small ? kSmallSegment : MemberSetup{}.segment_bytes;
+  }
+
   // Starts a member. It joins the existing cluster if `members` is empty.
   void add_machine(const MemberMachine& place, const Members& members) {
     Machine& machine = world_.add(place.machine);
@@ -121,6 +136,7 @@ class StoreRun {
     MemberSetup member{place.member, place.machine, members.all().empty(), members,
                        setup_.snapshot_after_bytes};
     member.uses_tls = setup_.uses_tls;
+    member.segment_bytes = segment_bytes();
     member.request_deadline += 4 * setup_.delays.round_trip();
     machine.run(
         [this, member](env::Env& env) { return Member::start(env, world_, member, shared_); });
@@ -197,6 +213,8 @@ class StoreRun {
 
   void heal() {
     faults_.stop();
+    disks_.heal();
+    shared_.disks_can_fail = false;
     world_.heal();
   }
 
@@ -333,6 +351,7 @@ class StoreRun {
   Clients clients_;
   std::vector<MemberMachine> places_;  // the present members and their machines
   MemberReplacements replacements_;
+  simenv::DiskFaults disks_;
   simenv::Faults faults_;
 };
 

@@ -28,6 +28,8 @@ struct StoreSetup {
   std::size_t users = 0;
   bool replaces_members = false;
   bool faults = true;
+  // Disks fail, fill up and are slow, and bits in the log of one member are flipped.
+  bool disk_faults = false;
   bool uses_tls = false;  // between the members
   simenv::Delays delays = {};
   std::uint64_t snapshot_after_bytes = 20'000;

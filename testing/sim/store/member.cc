@@ -123,7 +123,7 @@ std::unique_ptr<simenv::Program> Member::start(env::Env& env, simenv::World& wor
   auto member = std::make_unique<Member>(env, world, setup, shared);
   if (auto opened = member->open(); !opened) {
     // The calls of a killed process fail, but this does not mean that the member refuses to start.
-    if (!world.machine(setup.machine).down()) {
+    if (!world.machine(setup.machine).down() && !shared.disks_can_fail) {
       shared.note(setup.machine + " does not start: " + opened.error().message);
     }
     return nullptr;

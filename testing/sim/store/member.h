@@ -28,7 +28,8 @@ namespace quorate::storesim {
 // The information that all members of a run share.
 struct Shared {
   Ledger ledger;
-  std::string wrong;  // the first problem that a member noticed
+  std::string wrong;            // the first problem that a member noticed
+  bool disks_can_fail = false;  // while it is true, a member may fail to start
   std::size_t elections = 0;
   std::size_t snapshots_installed = 0;
   std::size_t compactions = 0;
