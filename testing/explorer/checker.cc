@@ -152,7 +152,7 @@ Checker::Verdict Checker::new_commits(const Nodes& nodes, const Node& node,
 
 // A leader commits by counting only entries of its own term (5.4.2). A quorum must have them on
 // disk (5.3), which means both majorities of a joint configuration. If the step has appended the
-// final configuration after a joint one, either of the two configurations is sufficient.
+// final configuration, only the joint entry needs both majorities, and later entries need one.
 Checker::Verdict Checker::commits_by_leader(const Nodes& nodes, const Node& node,
                                             const BasicStatus& before, Index index) const {
   const auto term = node.raft->term_at(index);
@@ -161,11 +161,21 @@ Checker::Verdict Checker::commits_by_leader(const Nodes& nodes, const Node& node
            ", committed up to " + describe(LogPosition{index, *term}) +
            ", which is of another term";
   }
+  const auto without_quorum = [&node](LogPosition position, const Configuration& configuration) {
+    return "Commit: " + name(node.id) + " committed " + describe(position) +
+           ", which no quorum of " + describe(configuration) + " has on disk";
+  };
   const LogPosition position{index, term.value_or(before.term)};
   if (!quorum_holds(nodes, node.configuration, position) &&
       !quorum_holds(nodes, node.raft->configuration(), position)) {
-    return "Commit: " + name(node.id) + " committed " + describe(position) +
-           ", which no quorum of " + describe(node.raft->configuration()) + " has on disk";
+    return without_quorum(position, node.raft->configuration());
+  }
+  const Index joint = node.configuration_index;
+  if (node.configuration.joint() && before.committed < joint && joint <= index) {
+    const LogPosition entry{joint, node.raft->term_at(joint).value_or(before.term)};
+    if (!quorum_holds(nodes, node.configuration, entry)) {
+      return without_quorum(entry, node.configuration);
+    }
   }
   return std::nullopt;
 }

@@ -231,7 +231,7 @@ function membershipChange(d: Director) {
     "所以 n1 先追加一个联合配置，标记为 J。从现在起，每个决定都需要旧成员的多数和新成员的多数同时同意。",
   );
   if (d.hasBug) {
-    return splitMembers(d);
+    return commitWithNewMembers(d);
   }
   d.untilEvent({ kind: "received", name: "append-accepted", match: 3 });
   d.expect(d.node(1).committed === 2);
@@ -259,26 +259,11 @@ function membershipChange(d: Director) {
   );
 }
 
-function splitMembers(d: Director) {
-  d.until(() => d.node(1).committed === 3);
+function commitWithNewMembers(d: Director) {
+  d.untilViolation(/^Commit: .*no quorum/);
   d.say(
-    "n1 has committed the joint configuration with the new majority alone. n2 and n3 are still writing it. Now they crash, and restart without a link to n1.",
-    "n1 只凭新成员的多数就提交了联合配置，而 n2 和 n3 还在写盘。现在它们崩溃，重启后与 n1 失去了联系。",
-  );
-  d.act(
-    "crash 2",
-    "crash 3",
-    "cut 1 2",
-    "cut 1 3",
-    "repair-disk 2",
-    "repair-disk 3",
-    "restart 2",
-    "restart 3",
-  );
-  d.untilViolation(/^Leader Completeness/);
-  d.say(
-    "n2 and n3 know only the old members, of which they are a majority. They have elected their own leader. The cluster has split in two, and both parts could commit different commands.",
-    "n2 和 n3 只知道旧成员，而它们正是旧成员的多数，于是选出了自己的领导者。集群一分为二，两边可能提交不同的命令。",
+    "n1 has committed the joint configuration with the new majority alone, while n2 and n3 are still writing it. If these two crashed now, they would know only the old members, of which they are a majority. They could elect a second leader, and split the cluster in two.",
+    "n1 只凭新成员的多数就提交了联合配置，而 n2 和 n3 还在写盘。如果它们此刻崩溃，重启后就只知道旧成员，而它们正是旧成员的多数，可以选出第二个领导者，使集群一分为二。",
   );
 }
 
