@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
+#include <limits>
 #include <memory>
 #include <set>
 #include <string>
@@ -85,14 +86,16 @@ int nothing_matches(const std::vector<std::string>& filters) {
   return 2;
 }
 
-// Repeats the first run that has failed, or else the first run, and saves it as the page of --html.
-// Returns false if the page cannot be written.
+// Saves a run as the page of --html. Of the first test that has failed, it repeats the failed run
+// with the fewest messages. If no test has failed, it repeats the first run. Returns false if the
+// page cannot be written.
 bool save_lab_page(const LabArguments& arguments, const std::vector<lab::Runs>& all) {
   const auto failed = std::ranges::find_if(all, &lab::Runs::failed);
   const lab::Runs& runs = failed != all.end() ? *failed : all.front();
-  const auto outcome = std::ranges::find(runs.outcomes, false, &lab::Outcome::passed);
-  const auto run =
-      failed != all.end() ? static_cast<std::size_t>(outcome - runs.outcomes.begin()) : 0;
+  const auto shortest = std::ranges::min_element(runs.outcomes, {}, [](const lab::Outcome& each) {
+    return each.passed ? std::numeric_limits<std::uint64_t>::max() : each.messages;
+  });
+  const auto run = static_cast<std::size_t>(shortest - runs.outcomes.begin());
   lab::Settings settings = arguments.settings;
   settings.trace_format = raft::TraceFormat::kJson;
   TimelinePage page{lab::replay_command(runs, run, settings), TimelinePage::Clock::kShared};
@@ -206,7 +209,7 @@ void add_lab_command(CLI::App& app, int& exit_code) {
   command->add_flag("--trace", arguments->trace,
                     "Print every step of every core, and all lost messages");
   command->add_option("--html", arguments->html,
-                      "Save the first run that fails as a page, or else the first run");
+                      "Save the shortest run that fails as a page, or else the first run");
   command->add_flag("--table", arguments->table,
                     "Print a Markdown table that compares the medians with the course's figures");
   command->callback([arguments, &exit_code] { exit_code = run_lab(*arguments); });
