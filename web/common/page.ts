@@ -67,9 +67,24 @@ export function svg<Tag extends keyof SVGElementTagNameMap>(
   return fill(document.createElementNS("http://www.w3.org/2000/svg", tag), attributes, children);
 }
 
+// Returns which of the colours --t0 to --t5 a term has.
+export function numberOfColor(term: number): number {
+  return term === 0 ? 0 : ((term - 1) % 5) + 1;
+}
+
+export type Colors = Record<string, string>;
+
+// Returns the colours of style.css by their names, for drawing on this canvas.
+export function colorsOf(canvas: HTMLCanvasElement): Colors {
+  const style = getComputedStyle(canvas);
+  const ofTerms = [0, 1, 2, 3, 4, 5].flatMap((number) => [`t${number}`, `on${number}`]);
+  const names = ["ink", "muted", "line", "paper", "fault", "error", ...ofTerms];
+  return Object.fromEntries(names.map((name) => [name, style.getPropertyValue(`--${name}`).trim()]));
+}
+
 // Returns the CSS class that sets the variables --c and --on to the colours of a term.
 export function classOfTerm(term: number): string {
-  return term === 0 ? "c0" : `c${((term - 1) % 5) + 1}`;
+  return `c${numberOfColor(term)}`;
 }
 
 // Returns the header of a page. When the user changes the theme, the window receives a `themechange` event. When the

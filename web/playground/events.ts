@@ -7,7 +7,7 @@ import { describe } from "../run/words";
 import { meaningOf } from "../timeline/violations";
 import { sourcesOfEvent } from "./code";
 import type { Player } from "./player";
-import { setAttribute, setChildren } from "./update";
+import { setAttribute, setChildren, setKeyedChildren } from "./update";
 
 const EARLIER_EVENTS = 8;
 const INTRODUCTION = say(
@@ -19,6 +19,7 @@ export class EventsView {
   private readonly sentence = html("h1");
   private readonly sources = html("p", { class: "small sources" });
   readonly headline = html("div", { class: "headline" }, this.sentence, this.sources);
+  private readonly earlier = html("ol", { class: "earlier" });
   readonly list = html("div", { class: "events" });
   chain: RunEvent[] = []; // the causes that are shown, which the diagram numbers too
 
@@ -50,11 +51,14 @@ export class EventsView {
       const sources = sourcesOfEvent(event).filter(Boolean);
       return explained ? sources : [...sources, sources.length > 0 && " · ", why];
     });
-    setChildren(this.list, [newest, explained, asked, session.notable[count - 1]], () => {
+    setChildren(this.list, [explained, asked], () => {
       this.chain = explained ? causesOf(explained, session.run) : [];
-      const earlier = session.notable.slice(Math.max(0, count - EARLIER_EVENTS), count);
-      return explained ? this.createCauses() : [this.createList(earlier.filter((each) => each !== newest))];
+      return explained ? this.createCauses() : [this.earlier];
     });
+    const earlier = session.notable
+      .slice(Math.max(0, count - EARLIER_EVENTS), count)
+      .filter((each) => each !== newest);
+    setKeyedChildren(this.earlier, earlier.reverse(), (each) => this.createItem(each));
   }
 
   private createCauses() {
@@ -70,12 +74,9 @@ export class EventsView {
     ];
   }
 
-  private createList(events: RunEvent[]) {
-    const items = events.reverse().map((event) => {
-      const time = html("time", {}, String(Math.round(event.time / 1000)));
-      const onclick = () => this.player.ask(event);
-      return html("li", {}, html("button", { onclick }, time, html("span", {}, describe(event).text)));
-    });
-    return html("ol", { class: "earlier" }, ...items);
+  private createItem(event: RunEvent) {
+    const time = html("time", {}, String(Math.round(event.time / 1000)));
+    const onclick = () => this.player.ask(event);
+    return html("li", {}, html("button", { onclick }, time, html("span", {}, describe(event).text)));
   }
 }

@@ -1,12 +1,12 @@
 // Shows the log and the disk of each node.
 import { classOfTerm, html, say } from "../common/page";
 import { type NodeState, type State, hasFault, lastIndexOf } from "./core";
-import { setAttribute, setChildren, setText } from "./update";
+import { setAttribute, setChildren, setKeyedChildren, setText } from "./update";
 
 const COLUMNS = 10;
 
 export class LogsView {
-  private readonly indexes = createCells("cells indexes");
+  private readonly indexes = html("span", { class: "cells indexes" });
   private readonly rows = html("div");
   readonly element = html(
     "div",
@@ -33,11 +33,11 @@ export class LogsView {
     const last = Math.max(...state.nodes.map(lastIndexOf));
     const first = Math.max(1, last - COLUMNS + 1);
     setChildren(this.rows, [state.nodes.map((node) => node.id).join()], () => state.nodes.map(createRow));
-    [...this.indexes.children].forEach((cell, i) =>
-      setText(cell, first + i <= last ? String(first + i) : ""),
-    );
+    const indexes = Array.from({ length: Math.min(last, COLUMNS) }, (_, i) => first + i);
+    setKeyedChildren(this.indexes, indexes, (index) => html("i", {}, String(index)));
     state.nodes.forEach((node, row) => {
       const [, cells, disk] = this.rows.children[row].children;
+      setKeyedChildren(cells, indexes, () => html("i"));
       [...cells.children].forEach((cell, i) => {
         const [style, text, title = ""] = lookOfEntry(node, first + i);
         setAttribute(cell, "class", style);
@@ -49,12 +49,14 @@ export class LogsView {
   }
 }
 
-function createCells(style: string) {
-  return html("span", { class: style }, ...Array.from({ length: COLUMNS }, () => html("i")));
-}
-
 function createRow({ id }: NodeState) {
-  return html("div", { class: "row" }, html("b", {}, `n${id}`), createCells("cells"), html("span"));
+  return html(
+    "div",
+    { class: "row" },
+    html("b", {}, `n${id}`),
+    html("span", { class: "cells" }),
+    html("span"),
+  );
 }
 
 function lookOfEntry(node: NodeState, index: number): [style: string, text: string, title?: string] {
@@ -64,7 +66,7 @@ function lookOfEntry(node: NodeState, index: number): [style: string, text: stri
   }
   const { term, command, configuration } = entry;
   const safety = index > node.stable ? "volatile" : index <= node.committed ? "committed" : "";
-  const text = configuration ? (configuration.includes("->") ? "J" : "C") : (command ?? "·");
+  const text = configuration ? (configuration.includes("->") ? "J" : "C") : (command?.slice(0, 3) ?? "·");
   const content = configuration ?? command ?? say("empty entry", "空条目");
   return [
     `entry ${classOfTerm(term)} ${safety}`,

@@ -122,20 +122,33 @@ function start(core: Core) {
   );
   document.body.append(top.element, html("main", {}, cluster.element, side, time.element), dialog);
 
+  const renderDiagram = () => time.renderDiagram(events.chain);
+  const renderLogs = () => logs.render(player.session.state, player.session.now);
+  const renderSentences = () => [caption, events].forEach((view) => view.render());
+  // While the run plays, each frame renders the cluster and only one of these parts, so that no frame is slow.
+  const turns = [renderLogs, renderSentences, () => time.renderControls()].flatMap((part) => [
+    part,
+    renderDiagram,
+  ]);
   function render() {
     side.classList.toggle("with-story", player.story !== undefined);
-    [top, cluster, caption, events].forEach((view) => view.render());
-    logs.render(player.session.state, player.session.now);
-    time.render(events.chain);
+    [top, cluster].forEach((view) => view.render());
+    renderSentences();
+    renderLogs();
+    time.renderControls();
+    renderDiagram();
   }
   function fit() {
+    cluster.fit();
     time.fit();
     render();
   }
-  let previous = performance.now();
+  let [previous, turn] = [performance.now(), 0];
   function frame(now: number) {
     if (player.isPlaying && !dialog.open) {
       player.advance(Math.max(0, Math.min(now - previous, LONGEST_FRAME)));
+      cluster.render();
+      turns[turn++ % turns.length]();
     }
     previous = now;
     requestAnimationFrame(frame);

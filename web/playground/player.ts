@@ -51,7 +51,7 @@ export class Player {
     this.open(next);
   }
 
-  // Lets the time of one frame pass. A story pauses at its next caption.
+  // Lets the time of one frame pass. A story pauses at its next caption. The caller renders the frame.
   advance(milliseconds: number) {
     const { session } = this;
     const pause = this.nextChapter()?.time ?? Infinity;
@@ -60,7 +60,6 @@ export class Player {
     if (session.now === pause || session.now < target) {
       this.setPlaying(false);
     }
-    this.render();
   }
 
   setPlaying(isPlaying: boolean) {

@@ -77,9 +77,8 @@ export class TimeView {
     this.picture = [];
   }
 
-  render(chain: RunEvent[]) {
+  renderDiagram(chain: RunEvent[]) {
     const { run, state, now } = this.player.session;
-    this.renderControls();
     const { story, chapters, isPlaying } = this.player;
     const length = (chapters.at(-1)?.time ?? VISIBLE_TIME) + MARGIN;
     // The diagram stands still until the present reaches one of its edges. So most frames draw only a thin strip.
@@ -103,7 +102,7 @@ export class TimeView {
     });
   }
 
-  private renderControls() {
+  renderControls() {
     const { session, isPlaying, speed } = this.player;
     const milliseconds = Math.round(session.now / 1000);
     setText(this.play, isPlaying ? say("Pause", "暂停") : say("Play", "播放"));

@@ -24,3 +24,19 @@ export function setChildren(element: Element, inputs: unknown[], create: () => C
     element.replaceChildren(...create().filter((child): child is Node | string => Boolean(child)));
   }
 }
+
+const keysOfElements = new WeakMap<Element, unknown>();
+
+// Gives an element one child for each key. Keeps the children whose keys remain, so that the browser does not lay them
+// out again. Requires: the remaining keys have the same order as before.
+export function setKeyedChildren<Key>(element: Element, keys: Key[], create: (key: Key) => Element) {
+  [...element.children].forEach((child) => keys.includes(keysOfElements.get(child) as Key) || child.remove());
+  let next = element.firstElementChild;
+  for (const key of keys) {
+    if (next && keysOfElements.get(next) === key) {
+      next = next.nextElementSibling;
+    } else {
+      keysOfElements.set(element.insertBefore(create(key), next), key);
+    }
+  }
+}

@@ -11,6 +11,7 @@ async function playFrames(count) {
   const now = () => document.querySelector(".position").valueAsNumber;
   for (let frame = 0, proposed = now(); frame < count; frame++) {
     await new Promise(requestAnimationFrame);
+    performance.mark("frame");
     if (now() >= proposed + 25) {
       proposed = now();
       propose.click();
@@ -30,6 +31,15 @@ function fixFrameRate() {
     });
 }
 
+// Returns the milliseconds of CPU time that the page's main thread has used between the marks of playFrames().
+async function costsOfFrames(page) {
+  const browser = page.context().browser();
+  await browser.startTracing(page, { categories: ["blink.user_timing"] });
+  await page.evaluate(playFrames, FRAMES);
+  const marks = JSON.parse(await browser.stopTracing()).traceEvents.filter(({ name }) => name === "frame");
+  return marks.slice(1).map(({ tts }, i) => (tts - marks[i].tts) / 1000);
+}
+
 await test("seven nodes under load", async () => {
   // These commands fill the diagram before the measurement begins.
   const actions = Array.from({ length: 60 }, (_, i) => `${200_000 + 25_000 * i}:propose+1+x`);
@@ -44,7 +54,7 @@ await test("seven nodes under load", async () => {
   await page.evaluate(fixFrameRate);
   await page.evaluate(playFrames, 60);
   const before = await measure();
-  await page.evaluate(playFrames, FRAMES);
+  const costs = (await costsOfFrames(page)).sort((a, b) => a - b);
   const after = await measure();
   const print = (label, ...names) => {
     const seconds = names.reduce((sum, name) => sum + after[name] - before[name], 0);
@@ -54,5 +64,7 @@ await test("seven nodes under load", async () => {
   print("style and layout", "RecalcStyleDuration", "LayoutDuration");
   print("the page's main thread: script, style, layout and drawing", "TaskDuration");
   print("all threads of the page, which also compute the pixels without a GPU", "ProcessTime");
+  const [median, p95] = [0.5, 0.95].map((share) => costs[Math.floor(share * costs.length)].toFixed(2));
+  console.log(`single frames on the main thread: median ${median} ms, 95th percentile ${p95} ms`);
 });
 await finish();

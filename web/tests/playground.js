@@ -184,7 +184,7 @@ await test("going back is exact, and a link opens the same state", async () => {
   const before = await picture(page);
   await choose(page, "n1", "Crash");
   await stepUntil(page, /becomes the leader/);
-  const box = await page.locator("canvas").boundingBox();
+  const box = await page.locator(".time canvas").boundingBox();
   await page.mouse.click(box.x + 50, box.y + 50);
   assert.equal((await logs(page)).join(""), "");
   await page.locator(".position").fill("320");
@@ -223,11 +223,13 @@ await test("the keyboard plays, pauses and steps, and the speed can be changed",
   const page = await openRun(`nodes=3&${LED}`);
   await page.keyboard.press("ArrowRight");
   const view = async () => [await headline(page), await picture(page)];
-  const stepped = await view();
+  const messages = () => page.$eval(".cluster > canvas", (canvas) => canvas.toDataURL());
+  const [stepped, messagesBefore] = [await view(), await messages()];
   for (const key of Array(5).fill("ArrowRight")) {
     await page.keyboard.press(key);
   }
   assert.notDeepEqual(await view(), stepped);
+  assert.notEqual(await messages(), messagesBefore);
   for (const key of Array(5).fill("ArrowLeft")) {
     await page.keyboard.press(key);
   }

@@ -36,7 +36,8 @@ extern "C" {
 // ---- Exceptions
 //
 // A `throw` in C++ becomes a trap of WebAssembly, which JavaScript can catch. No destructors run,
-// so some memory leaks. The cluster executes no further step after a failed assertion.
+// so the objects on the stack never free their memory. This happens at most once in a run, because
+// the cluster executes no further step after a failed assertion.
 
 // The page calls call(work), and catches a trap.
 [[clang::import_module("page"), clang::import_name("call_and_catch")]] void call_and_catch(
