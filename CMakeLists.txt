@@ -110,7 +110,7 @@ quorate_module(testing/sim/nodes THREADS DEPS testing/sim/runtime env/posix)
 quorate_module(testing/cli
   DEPS cli testing/live/store testing/live testing/bench/etcd testing/bench testing/sim/store testing/sim/runtime
        testing/course testing/explorer server server/http runtime wal env/posix env raft wire base
-  LINK CLI11::CLI11 Threads::Threads)
+  LINK CLI11::CLI11 protobuf::libprotobuf Threads::Threads)
 quorate_embed(testing/cli timeline_page timeline.html)
 quorate_embed(testing/cli playground_page playground.html)
 quorate_embed(testing/cli playground_wasm playground.wasm)

@@ -227,7 +227,7 @@ endfunction()
 function(quorate_lab_alone)
   add_executable(quorate_lab EXCLUDE_FROM_ALL testing/course/alone/main.cc testing/cli/lab.cc testing/cli/progress.cc
     testing/cli/timeline_page.cc "${PROJECT_BINARY_DIR}/embedded/timeline_page.cc")
-  target_link_libraries(quorate_lab PRIVATE quorate_live CLI11::CLI11)
+  target_link_libraries(quorate_lab PRIVATE quorate_live CLI11::CLI11 protobuf::libprotobuf)
   set_target_properties(quorate_lab PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/bin")
 endfunction()
 

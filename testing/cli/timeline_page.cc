@@ -1,5 +1,8 @@
 #include "testing/cli/timeline_page.h"
 
+#include <google/protobuf/io/coded_stream.h>
+#include <google/protobuf/io/gzip_stream.h>
+#include <google/protobuf/io/zero_copy_stream_impl_lite.h>
 #include <algorithm>
 #include <array>
 #include <cctype>
@@ -68,6 +71,20 @@ std::string base64_of(std::string_view bytes) {
     }
   }
   return count > 0 ? text + kDigits[bits << (6 - count) & 63U] : text;
+}
+
+std::string gzip_of(const std::deque<std::string>& lines) {
+  namespace io = google::protobuf::io;
+  std::string compressed;
+  {
+    io::StringOutputStream output{&compressed};
+    io::GzipOutputStream gzip{&output};
+    io::CodedOutputStream writer{&gzip};
+    for (const std::string& line : lines) {
+      writer.WriteString(line);
+    }
+  }  // The destructors write the end of the data.
+  return compressed;
 }
 
 // Escapes each `<` in JSON, so that no text can end the script element that contains the JSON.
@@ -157,11 +174,7 @@ std::string TimelinePage::data() const {
   }
   std::string traces;
   for (const std::deque<std::string>& lines : traces_) {
-    std::string bytes;
-    for (const std::string& line : lines) {
-      bytes += line;
-    }
-    traces += (traces.empty() ? "\"" : ",\"") + base64_of(bytes) + "\"";
+    traces += (traces.empty() ? "\"" : ",\"") + base64_of(gzip_of(lines)) + "\"";
   }
   return R"({"command":)" + json_quoted(command_) + R"(,"clock":)" +
          json_quoted(kClocks.at(static_cast<std::size_t>(clock_))) + R"(,"omitted":)" +

@@ -3,8 +3,8 @@
 //
 // The page must open quickly, so it contains numbers instead of JSON objects. A line becomes a
 // sequence of varints: the index of its shape, and one number for each field. A shape lists the
-// names and types of the fields. A text becomes its index in a table. web/timeline/unpack.ts reads
-// this format.
+// names and types of the fields. A text becomes its index in a table. Each trace is compressed with
+// gzip. web/timeline/unpack.ts reads this format.
 #pragma once
 
 #include <cstddef>
@@ -23,7 +23,7 @@ namespace quorate::cli {
 
 class TimelinePage {
  public:
-  // What the times in the lines mean.
+  // Tells the page which clock has produced the timestamps of the trace.
   enum class Clock : std::uint8_t {
     kShared,   // all nodes have the same clock
     kSteps,    // only the order of the lines counts

@@ -1,5 +1,6 @@
 // Diagram: draws a run on a canvas. Time runs to the right, each node has a lane, and messages are slanted lines
 // between the lanes. A colour stands for a term, a shape for a role, and red for a fault.
+import { type Colors, colorsOf, numberOfColor } from "../common/page";
 import {
   type MarkKind,
   type Message,
@@ -15,6 +16,7 @@ import {
 } from "./run";
 import { hasDuration } from "./faults";
 import { TimeScale } from "./scale";
+import { labelOfMessage } from "./steps";
 import { describe } from "./words";
 
 export interface Margins {
@@ -29,7 +31,7 @@ export interface View {
   until: number;
   cursor?: number; // the present. The diagram draws a line there, and draws later events faintly.
   chain?: RunEvent[]; // events to number and to connect
-  wrong?: RunEvent[]; // the events of the chain whose numbers are red, in addition to faults
+  wrong?: RunEvent[]; // the events of the chain whose numbers are red
   nodes?: number[]; // the visible nodes; by default, all
   group?: number;
   hidden?: Set<string>; // kinds of messages and marks, and `faults`
@@ -37,6 +39,10 @@ export interface View {
   only?: (event: RunEvent) => boolean; // filters the marks by their events, and the messages by their authors
   isFinished?: boolean; // messages that have not arrived count as lost
 }
+
+// A message of the chain, which ends at (x, y) and begins at (x + dx, y + dy).
+type Arrow = { x: number; y: number; dx: number; dy: number; label: string };
+const ARROWHEAD = new Path2D("M10 0l10 -4v8z");
 
 // By kind of message: opacity and width of its line.
 const LINES: Record<MessageKind, [number, number]> = {
@@ -52,6 +58,8 @@ const LONGEST_FLIGHT = 500_000;
 // Most messages arrive within this many microseconds. moveCursor() redraws this much time before the cursor, because
 // the line of a message in flight changes if the message gets lost.
 const USUAL_FLIGHT = 30_000;
+// The opacity of the messages and marks that do not belong to the chain.
+const BEHIND_CHAIN = 0.25;
 const WHOLE_TIME = { from: -Infinity, until: Infinity };
 
 export class Diagram {
@@ -59,7 +67,7 @@ export class Diagram {
   readonly scale = new TimeScale();
   width = 0;
   height = 0;
-  colors: Record<string, string> = {};
+  colors: Colors = {};
   font = "";
   private view: View = { from: 0, until: 1 };
   private nodes: number[] = [];
@@ -82,11 +90,8 @@ export class Diagram {
     canvas.width = this.width * devicePixelRatio;
     canvas.height = this.height * devicePixelRatio;
     this.pen.setTransform(devicePixelRatio, 0, 0, devicePixelRatio, 0, 0);
-    const style = getComputedStyle(canvas);
-    for (const name of ["ink", "muted", "line", "paper", "fault", "t0", "t1", "t2", "t3", "t4", "t5"]) {
-      this.colors[name] = style.getPropertyValue(`--${name}`).trim();
-    }
-    this.font = style.fontFamily;
+    this.colors = colorsOf(this.canvas);
+    this.font = getComputedStyle(canvas).fontFamily;
   }
 
   x = (time: number) => this.scale.x(time);
@@ -95,7 +100,7 @@ export class Diagram {
   y(node: number): number {
     const { top, bottom } = this.margins;
     const share = this.nodes.length > 1 ? this.nodes.indexOf(node) / (this.nodes.length - 1) : 0.5;
-    return top + share * (this.height - top - bottom);
+    return Math.round(top + share * (this.height - top - bottom));
   }
 
   // `drawLabels` may add texts above the run and below the chain.
@@ -112,7 +117,9 @@ export class Diagram {
     }
     pen.globalAlpha = 1;
     drawLabels();
-    this.nodes.forEach((node) => this.text(`n${node}`, 0, this.y(node), "ink", "left", "500 13px"));
+    if (this.strip === WHOLE_TIME) {
+      this.nodes.forEach((node) => this.text(`n${node}`, 0, this.y(node), "ink", "left", "500 13px"));
+    }
     if (view.cursor !== undefined) {
       pen.fillStyle = this.colors.ink;
       pen.fillRect(this.x(view.cursor) - 0.75, 0, 1.5, this.height);
@@ -188,7 +195,7 @@ export class Diagram {
   }
 
   private colorOfTerm(term: number): string {
-    return this.colors[`t${term === 0 ? 0 : ((term - 1) % 5) + 1}`];
+    return this.colors[`t${numberOfColor(term)}`];
   }
 
   private drawPeriod(run: Run, from: number, until: number, opacity: number) {
@@ -200,12 +207,14 @@ export class Diagram {
     pen.clip();
     this.opacity = opacity;
     if (!view.hidden?.has("faults")) {
-      run.faults.forEach((fault) => this.drawFault(fault, until));
+      run.faults
+        .filter((fault) => fault.time <= until && (fault.until ?? Infinity) >= from)
+        .forEach((fault) => this.drawFault(fault, until));
     }
     const replicas = this.nodes.map((node) => run.replica(node, view.group));
     const isShown = ({ kind, peer }: Track<string, unknown>) =>
       !view.hidden?.has(kind) && (peer === 0 || this.nodes.includes(peer));
-    this.opacity = opacity * (view.chain?.length ? 0.6 : 1);
+    this.opacity = opacity * (view.chain?.length ? BEHIND_CHAIN : 1);
     const links = replicas.flatMap((replica) => [...replica.links.values()]);
     links
       .flatMap((link) => [...link.tracks.values()])
@@ -249,8 +258,11 @@ export class Diagram {
   ) {
     const { pen, view } = this;
     const [top, bottom] = [this.y(node), this.y(peer)];
-    const crosses = new Path2D();
-    const earliest = Math.max(from - LONGEST_FLIGHT, this.timeAt(this.x(from) - this.width));
+    const crosses: [x: number, y: number][] = [];
+    const earliest = Math.max(
+      Math.max(from, this.strip.from) - LONGEST_FLIGHT,
+      this.timeAt(this.x(from) - this.width),
+    );
     const isDense = this.isLarge && firstFrom(items, until) - firstFrom(items, from) > this.width / 30;
     pen.globalAlpha = this.opacity * LINES[kind][0] * (isDense ? 0.45 : 1);
     pen.lineWidth = isDense ? 1 : LINES[kind][1];
@@ -276,9 +288,8 @@ export class Diagram {
       } else {
         this.line(start, top, x, y);
       }
-      for (const slope of isLost ? [2.5, -2.5] : []) {
-        crosses.moveTo(x - 2.5, y - slope);
-        crosses.lineTo(x + 2.5, y + slope);
+      if (isLost) {
+        crosses.push([x, y]);
       }
     };
     this.forEachVisible(
@@ -286,12 +297,24 @@ export class Diagram {
       earliest,
       Math.min(until, this.strip.until),
       draw,
-      isDense ? 3 * PIXELS_PER_ITEM : PIXELS_PER_ITEM,
+      isDense ? Math.max(3 * PIXELS_PER_ITEM, 1.5 * this.nodes.length ** 2) : PIXELS_PER_ITEM,
     );
+    crosses.length > 0 && this.drawCrosses(crosses);
+  }
+
+  private drawCrosses(centres: [x: number, y: number][]) {
+    const { pen } = this;
     pen.globalAlpha = this.opacity;
     pen.lineWidth = 1.2;
     pen.strokeStyle = this.colors.fault;
-    pen.stroke(crosses);
+    pen.beginPath();
+    for (const [x, y] of centres) {
+      for (const slope of [2.5, -2.5]) {
+        pen.moveTo(x - 2.5, y - slope);
+        pen.lineTo(x + 2.5, y + slope);
+      }
+    }
+    pen.stroke();
   }
 
   private drawMarks({ kind, items, node }: Track<MarkKind, RunEvent>, from: number, until: number) {
@@ -363,7 +386,9 @@ export class Diagram {
       const isFree = (y: number) =>
         y > 9 && y < this.height - 9 && badges.every((other) => Math.hypot(other.x - x, other.y - y) >= 20);
       if ((event.node === 0 || this.shows(event)) && x >= this.margins.left - 1) {
-        const y = [0, 22, -22, 44, -44].map((offset) => lane + offset).find(isFree) ?? lane;
+        // It moves away from the arrow that ends here.
+        const step = event.message && this.y(event.message.from) > lane ? -22 : 22;
+        const y = [0, step, -step, 2 * step, -2 * step].map((offset) => lane + offset).find(isFree) ?? lane;
         badges.push({ event, number: i + 1, x, y, lane });
       }
     });
@@ -377,25 +402,73 @@ export class Diagram {
     pen.rect(this.margins.left - 12, 0, this.width, this.height);
     pen.clip();
     pen.strokeStyle = this.colors.ink;
-    pen.lineWidth = 2;
-    for (const event of chain.filter((each) => this.shows(each))) {
-      const { cause, message } = event;
-      if (cause && this.shows(cause) && (message || (chain.includes(cause) && !isFault(cause)))) {
-        this.line(this.x(cause.time), this.y(cause.node), this.x(event.time), this.y(event.node));
+    pen.lineWidth = 1.5;
+    // Connects a write to the event that began it. The bar of a client connects a call to its answer.
+    for (const { cause, message, record, time, node } of chain.filter((event) => this.shows(event))) {
+      if (cause && !message && record.kind === "event" && chain.includes(cause)) {
+        this.line(this.x(cause.time), this.y(node), this.x(time), this.y(node));
       }
     }
-    pen.lineWidth = 1.2;
+    const arrows = chain
+      .filter((event) => event.message && this.shows(event) && this.shows(event.cause!))
+      .map((event) => this.drawArrow(event));
+    if (this.isLarge) {
+      this.drawLabelsOfArrows(arrows);
+    }
     const badges = this.badges(chain);
     badges.forEach(({ x, y, lane }) => this.line(x, lane, x, y));
     for (const { event, number, x, y } of badges) {
+      const isWrong = this.view.wrong?.includes(event);
+      const isHollow = isFault(event) && !isWrong;
       if (event === this.view.focus) {
         this.disc(x, y, 14, "t1");
       }
       this.disc(x, y, event === this.view.focus ? 12 : 10.5, "paper");
-      this.disc(x, y, 9, isFault(event) || this.view.wrong?.includes(event) ? "fault" : "ink");
-      this.text(String(number), x, y + 0.5, "paper", "center", "600 11px");
+      this.disc(x, y, 9, isWrong ? "error" : isHollow ? "fault" : "ink");
+      isHollow && this.disc(x, y, 7.5, "paper");
+      this.text(String(number), x, y + 0.5, isHollow ? "ink" : "paper", "center", "600 11px");
     }
     pen.restore();
+  }
+
+  // Draws the message that an event has received. The arrow ends in front of the event's number.
+  private drawArrow({ cause, time, node, record }: RunEvent): Arrow {
+    const { pen } = this;
+    const [x, y] = [this.x(time), this.y(node)];
+    const [dx, dy] = [this.x(cause!.time) - x, this.y(cause!.node) - y];
+    this.line(x + dx, y + dy, x, y);
+    pen.save();
+    pen.translate(x, y);
+    pen.rotate(Math.atan2(dy, dx));
+    pen.fillStyle = this.colors.ink;
+    pen.fill(ARROWHEAD);
+    pen.restore();
+    return { x, y, dx, dy, label: labelOfMessage(record) };
+  }
+
+  // Writes on each arrow what its message says, unless the text would cover another label or a lane.
+  private drawLabelsOfArrows(arrows: Arrow[]) {
+    const { pen } = this;
+    const boxes: { x: number; y: number; half: number }[] = [];
+    pen.font = `12px ${this.font}`;
+    for (const { x, y, dx, dy, label } of arrows) {
+      const half = pen.measureText(label).width / 2 + 3;
+      const box = [0.5, 0.65, 0.35, 0.75, 0.25]
+        .map((share) => ({ x: x + share * dx, y: y + share * dy, half }))
+        .filter((each) => each.x - half > this.margins.left - 12 && each.x + half < this.width)
+        .filter((each) => this.nodes.every((node) => Math.abs(this.y(node) + 7 - each.y) > 28))
+        .find((each) =>
+          boxes.every(
+            (other) => Math.abs(other.x - each.x) > half + other.half || Math.abs(other.y - each.y) >= 16,
+          ),
+        );
+      if (box) {
+        boxes.push(box);
+        pen.fillStyle = this.colors.paper;
+        pen.fillRect(box.x - half, box.y - 8, 2 * half, 16);
+        this.text(label, box.x, box.y, "ink");
+      }
+    }
   }
 
   private line(x1: number, y1: number, x2: number, y2: number) {

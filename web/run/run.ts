@@ -99,6 +99,9 @@ interface Link {
   messages: Message[];
 }
 
+// Events share this array until their first effect, so that a long run opens faster.
+const NO_EFFECTS: TraceRecord[] = [];
+
 // findMessage() searches only this many of the newest messages on a link.
 const LONGEST_SEARCH = 2000;
 
@@ -183,7 +186,7 @@ export class Run {
       node: record.node ?? 0,
       group: replica?.group ?? 0,
       record,
-      effects: [],
+      effects: NO_EFFECTS,
       previous: replica?.events.at(-1),
       cause: undefined,
       message: undefined,

@@ -1,9 +1,9 @@
 // Shows events as a list of numbered sentences. The diagram shows the same numbers.
 import { html, say } from "../common/page";
 import { isTimeout, lastContactBefore } from "./causes";
-import { type RunEvent, isFault } from "./run";
+import { type RunEvent, type TraceRecord, isFault } from "./run";
 import "./steps.css";
-import { describe, formatDuration, sourceOf } from "./words";
+import { describe, formatDuration, nameOfRange, parsePosition, sourceOf } from "./words";
 
 export interface Step {
   event: RunEvent;
@@ -26,6 +26,29 @@ export function stepsOf(chain: RunEvent[]): Step[] {
       : sentence.text;
     return { event, text, source: sourceOf(sentence) };
   });
+}
+
+// Returns a few words that say what a received message contains.
+export function labelOfMessage({ name, granted, prev, entries, match }: TraceRecord): string {
+  if (name === "append" && entries > 0) {
+    const [before] = parsePosition(prev);
+    return nameOfRange(before + 1, before + entries);
+  }
+  const labels: Record<string, string> = {
+    "pre-vote": say("PreVote request", "预投票请求"),
+    "pre-vote-answer": granted ? say("would vote", "愿意投票") : say("would not vote", "不愿投票"),
+    "request-vote": say("vote request", "投票请求"),
+    "vote-answer": granted ? say("vote", "选票") : say("no vote", "拒绝投票"),
+    append: say("no entries", "没有条目"),
+    "append-accepted": say(`has entry ${match}`, `已有条目 ${match}`),
+    "append-rejected": say("logs differ", "日志不一致"),
+    heartbeat: say("heartbeat", "心跳"),
+    "heartbeat-answer": say("answer to a heartbeat", "心跳应答"),
+    "install-snapshot": say("snapshot", "快照"),
+    "read-index": say("read request", "读请求"),
+    "read-index-answer": say("answer to a read", "读请求的应答"),
+  };
+  return labels[name] ?? name;
 }
 
 // Returns the list. A click on a sentence calls `select`.

@@ -105,7 +105,7 @@ function nameOfState(index: number): string {
     : say(`the state after entry ${index}`, `条目 ${index} 之后的状态`);
 }
 
-function nameOfRange(first: number, last: number): string {
+export function nameOfRange(first: number, last: number): string {
   return first >= last
     ? say(`entry ${last}`, `条目 ${last}`)
     : say(`entries ${first} ${last === first + 1 ? "and" : "to"} ${last}`, `条目 ${first} 至 ${last}`);

@@ -22,6 +22,13 @@ function save(command, exitCode = 0) {
   return `file://${path}`;
 }
 
+// Opens a page, and waits until it has unpacked its run.
+async function openRun(url, options) {
+  const page = await open(url, options);
+  await page.waitForSelector("h1");
+  return page;
+}
+
 const textsOf = async (page, selector) =>
   (await page.locator(selector).allTextContents()).map((text) => text.replaceAll("\u00a0", " "));
 const textOf = async (page, selector) => (await textsOf(page, selector)).join("\n");
@@ -66,7 +73,7 @@ const failed = save("check --replay votes.txt", 1);
 const simulated = save("sim --seed 7 --for 5s --nodes 3");
 
 await test("the page of a failed run opens at the violation and numbers the steps that lead to it", async () => {
-  const page = await open(failed);
+  const page = await openRun(failed);
   assert.equal(await textOf(page, "h1"), "The run failed. n2 voted for two candidates in the same term.");
   const steps = await textsOf(page, ".steps span");
   const [vote, crash] = ["n2 votes for n1 in term 1.", "n2 crashes."].map(
@@ -100,10 +107,16 @@ const MISTAKES = {
 await test("the page names the mistake that a planted bug causes", async () => {
   for (const [bug, mistake] of Object.entries(MISTAKES)) {
     assert.match(
-      await textOf(await open(save(`timeline ${ROOT}web/tests/failures/${bug}.jsonl`)), ".lead"),
+      await textOf(await openRun(save(`timeline ${ROOT}web/tests/failures/${bug}.jsonl`)), ".lead"),
       mistake,
     );
   }
+});
+
+await test("the title names the node that has made the first mistake, not the node that the check has caught", async () => {
+  const page = await openRun(save(`timeline ${ROOT}web/tests/failures/vote-without-log-check.jsonl`));
+  assert.match(await textOf(page, "h1"), /^The run failed. n1 voted for a candidate whose log was older/);
+  assert.match(await textOf(page, ".lead"), /The consequence. n3 became the leader without an entry/);
 });
 
 await test("the page finds no mistake in a correct run", async () => {
@@ -121,14 +134,14 @@ await test("the page finds no mistake in a correct run", async () => {
       `${folder}/correct.jsonl`,
       [...lines, JSON.stringify({ at, violation: "</script> is made up" })].join("\n"),
     );
-    const page = await open(save("timeline correct.jsonl"));
+    const page = await openRun(save("timeline correct.jsonl"));
     assert.equal(await textOf(page, "h1"), "The run failed. </script> is made up");
     assert.deepEqual(await textsOf(page, ".steps strong"), []);
   }
 });
 
 await test("an election is traced back to the fault that has silenced the old leader", async () => {
-  const page = await open(simulated);
+  const page = await openRun(simulated);
   await screenshot(page, "timeline-run");
   const causes = await causesOfLastElection(page);
   assert.match(
@@ -138,11 +151,12 @@ await test("an election is traced back to the fault that has silenced the old le
   assert.match(causes, /Rule 7 · Raft paper 5.2/);
   await screenshot(page, "timeline-causes");
   await page.reload();
+  await page.waitForSelector("h1");
   assert.equal(await textOf(page, ".steps span"), causes);
 });
 
 await test("the wheel zooms, a click selects an event, and the arrow keys select its neighbours", async () => {
-  const page = await open(simulated);
+  const page = await openRun(simulated);
   const all = await countOfVisible(page);
   const { x, y, width, height } = await page.locator("canvas").boundingBox();
   await page.mouse.move(x + width / 3, y + height - 40);
@@ -159,7 +173,7 @@ await test("the wheel zooms, a click selects an event, and the arrow keys select
 });
 
 await test("events can be filtered by node, kind, key and group", async () => {
-  const page = await open(save("sim --seed 128 --for 2s"));
+  const page = await openRun(save("sim --seed 128 --for 2s"));
   const actions = [
     () => page.getByLabel("n2", { exact: true }).uncheck(),
     () => page.getByLabel("heartbeats").uncheck(),
@@ -180,7 +194,7 @@ await test("simulated servers, the labs and random runs can be saved", async () 
     "check --random 7 --steps 500",
   ]) {
     assert.match(
-      await causesOfLastElection(await open(save(command))),
+      await causesOfLastElection(await openRun(save(command))),
       /receives|votes for|saved its vote/,
       command,
     );
@@ -208,7 +222,7 @@ await test("the files of real members contain no secrets, and are merged by caus
       trace.replace(/"at":(\d+)/g, (_, at) => `"at":${Number(at) + i * 3.6e9}`) + '{"at":1,"no',
     );
   });
-  const page = await open(save("timeline a.trace b.trace c.trace"));
+  const page = await openRun(save("timeline a.trace b.trace c.trace"));
   assert.match(await textOf(page, "h1"), /events on 3 nodes in ([\d.]+ ms|\d{1,3}\.\d s)/);
   assert.match(await textOf(page, ".origin"), /n1: a \([0-9a-f]+\)n2: b/);
   assert.match(await textOf(page, ".events"), /The trace of n1 ends here[^]*n1 restarts/);
@@ -235,7 +249,7 @@ await test("the page is accessible in both themes, in Chinese and on a phone", a
     ["timeline-phone", `${failure}?theme=dark`, PHONE],
     ["timeline-phone-run", simulated, PHONE],
   ]) {
-    const page = await open(url, options);
+    const page = await openRun(url, options);
     await checkAccessibility(page);
     await screenshot(page, name);
     assert.equal(/运行失败/.test(await textOf(page, "h1")), url.endsWith("zh"));

@@ -43,6 +43,7 @@ await test("the timeline opens and zooms", async () => {
   for (let round = 0; round < ROUNDS; round++) {
     const before = await busy();
     await page.reload();
+    await page.waitForFunction(() => performance.getEntriesByName("opened").length > 0);
     opened.push(await page.evaluate(() => performance.getEntriesByName("opened")[0].startTime));
     work.push((await busy()) - before);
   }

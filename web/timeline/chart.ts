@@ -118,6 +118,9 @@ export class Chart {
     const start = performance.now();
     cancelAnimationFrame(this.pendingFrame);
     this.pendingFrame = 0;
+    if (this.diagram.width === 0) {
+      return; // fit() has not been called yet
+    }
     const view = {
       from: this.from,
       until: this.until,

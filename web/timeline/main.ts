@@ -48,7 +48,7 @@ class Timeline {
       : this.story
         ? this.showStory(this.story.steps)
         : this.showOverview();
-    this.chart.fit();
+    // The observer also reports the first size, and so draws the first picture.
     new ResizeObserver(() => this.chart.fit()).observe(this.chart.canvas);
     addEventListener("themechange", () => this.chart.fit());
   }
@@ -90,7 +90,7 @@ class Timeline {
       header(navigation),
       html(
         "main",
-        {},
+        { class: story && "failed" },
         html("div", { class: "heading" }, this.title, this.lead),
         figure,
         this.side,
@@ -107,14 +107,16 @@ class Timeline {
       other === story.steps
         ? say("Show only the main steps", "只显示主要步骤")
         : say(`Show all ${other?.length} events`, `显示全部 ${other?.length} 个事件`);
+    const title = story.firstMistake ?? story.headline;
     this.setHeading(
-      say(`The run failed. ${story.headline}`, `运行失败：${story.headline}`),
-      story.promise && paragraph(say("What must hold.", "必须成立的条件："), story.promise),
+      say(`The run failed. ${title}`, `运行失败：${title}`),
       first >= 0 &&
         paragraph(
           say(`The first mistake is in step ${first + 1}.`, `第一个错误在第 ${first + 1} 步：`),
           `${describe(steps[first].event).text} ${steps[first].warning}`,
         ),
+      title !== story.headline && paragraph(say("The consequence.", "后果："), story.headline),
+      story.promise && paragraph(say("What must hold.", "必须成立的条件："), story.promise),
     );
     this.title.className = "violation";
     this.showSteps(
@@ -125,8 +127,8 @@ class Timeline {
           "h2",
           { class: "small" },
           say(
-            "What happened, in order. Red sentences are mistakes. The test causes crashes and other faults on purpose.",
-            "事情的经过。红色的句子是错误。崩溃等故障是测试故意制造的。",
+            "What happened, in order. Red marks the first mistake and its consequences. Hollow numbers are faults, such as crashes, which the test causes on purpose.",
+            "事情的经过。红色表示第一个错误及其后果。空心的编号是崩溃等故障，它们是测试故意制造的。",
           ),
         ),
       ],
@@ -259,7 +261,7 @@ class Timeline {
 
   private onMove() {
     this.hint.textContent = this.chart.isStretched
-      ? say("The steps are evenly spaced, not to scale.", "各步骤等距排列，不按时间比例。")
+      ? say("Time runs to the right, not to scale.", "时间向右流动，不按比例。")
       : say("Scroll to zoom, drag to move.", "滚动缩放，拖动平移。");
     clearTimeout(this.listTimer);
     if (this.isListing && this.describeView() !== this.listedView) {
@@ -357,8 +359,8 @@ function button(label: string, onclick: () => void, name?: string): HTMLElement 
 
 const packed = document.getElementById("run")?.textContent;
 if (packed) {
-  new Timeline(unpack(packed));
-  performance.mark("opened");
+  new Timeline(await unpack(packed));
+  requestAnimationFrame(() => setTimeout(() => performance.mark("opened"))); // after the first frame
 } else {
   const text = say("This page contains no run. Save one with: ", "此页面不包含运行记录。可以这样保存：");
   document.body.append(

@@ -10,6 +10,7 @@ import type { Logs } from "./logs";
 export interface Mistake {
   rule: string; // equal for mistakes of the same kind
   event: RunEvent;
+  title?: string; // a short sentence that names the node
   text: string; // `$1` stands for the number of the first related event, and so on
   related: RunEvent[];
   index?: number; // the entry that the mistake is about
@@ -279,11 +280,17 @@ function commitWithoutMajority(event: RunEvent, { logs, voters }: History): Find
     .filter((node) => voters.includes(node));
   if (2 * holders.length <= voters.length) {
     const lacksOwnCopy = !holders.includes(event.node);
+    const { name, from, match } = event.record;
+    const isMisled = name === "append-accepted" && match >= index && !holders.includes(from);
     const text = say(
       `This is too early: entry ${index} is on the disks of only ${holders.length} of the ${voters.length} voters, which is no majority.` +
-        (lacksOwnCopy ? ` n${event.node} must not count its own copy before its own disk has it.` : ""),
+        (lacksOwnCopy ? ` n${event.node} must not count its own copy before its own disk has it.` : "") +
+        (isMisled
+          ? ` n${event.node} relies on the acknowledgement of n${from}, whose disk does not have the entry.`
+          : ""),
       `提交得太早了：${voters.length} 个投票成员中只有 ${holders.length} 个把条目 ${index} 写入了磁盘，不是多数。` +
-        (lacksOwnCopy ? `n${event.node} 自己的副本在写入磁盘之前不能计入。` : ""),
+        (lacksOwnCopy ? `n${event.node} 自己的副本在写入磁盘之前不能计入。` : "") +
+        (isMisled ? `n${event.node} 依据的是 n${from} 的确认，但 n${from} 的磁盘上并没有这个条目。` : ""),
     );
     return { text, related: [], index };
   }
@@ -372,32 +379,57 @@ function reasonForStaleRead(arrival: RunEvent, successor?: RunEvent): string {
   );
 }
 
-const RULES = {
-  messageOfOldTerm,
-  voteForOlderLog,
-  secondVote,
-  electionWithoutMajority,
-  secondLeader,
-  leaderWithoutCommittedEntry,
-  answerBeforeWrite,
-  voteWithoutWrite,
-  confirmedEntryLostInCrash,
-  commitOfOlderTerm,
-  commitWithoutMajority,
-  commitOfOtherEntry,
-  deletionWithoutConflict,
-  staleRead,
-};
+// Each check, and the title of its mistake in English and in Chinese. The titles follow the name of the node.
+const RULES: [check: (event: RunEvent, history: History) => Finding, english: string, chinese: string][] = [
+  [messageOfOldTerm, "acted on a message of an old term.", "采纳了旧任期的消息。"],
+  [
+    voteForOlderLog,
+    "voted for a candidate whose log was older than its own.",
+    "把票投给了日志比自己旧的候选人。",
+  ],
+  [secondVote, "voted for two candidates in the same term.", "在同一个任期内给两个候选人投了票。"],
+  [electionWithoutMajority, "became the leader without a majority.", "没有多数选票就成为了领导者。"],
+  [secondLeader, "became the second leader of a term.", "成为了同一任期的第二个领导者。"],
+  [
+    leaderWithoutCommittedEntry,
+    "became the leader without an entry that was already committed.",
+    "缺少一个已提交的条目，却成为了领导者。",
+  ],
+  [
+    answerBeforeWrite,
+    "sent a message before its disk had saved what the message promises.",
+    "在消息所承诺的内容写入磁盘之前就发出了消息。",
+  ],
+  [voteWithoutWrite, "did not save its vote on its disk.", "没有把选票写入磁盘。"],
+  [confirmedEntryLostInCrash, "lost an entry that it had acknowledged.", "丢失了自己确认过的条目。"],
+  [
+    commitOfOlderTerm,
+    "committed an entry of an earlier term, which could still be lost.",
+    "提交了一个旧任期的条目，而这个条目仍可能丢失。",
+  ],
+  [
+    commitWithoutMajority,
+    "committed an entry that too few nodes had saved.",
+    "提交了一个条目，但保存它的节点太少。",
+  ],
+  [
+    commitOfOtherEntry,
+    "committed an entry that contradicts an earlier commit.",
+    "提交的条目与先前的提交相矛盾。",
+  ],
+  [deletionWithoutConflict, "deleted entries that it should have kept.", "删除了本应保留的条目。"],
+  [staleRead, "answered a read with outdated data.", "用过时的数据响应了读请求。"],
+];
 
 // Returns the mistakes in the order of the events. `voters` are the first voters, if they are known.
 export function findMistakes(events: RunEvent[], logs: Logs, voters?: number[]): Mistake[] {
   const history = new History(logs, voters);
   const mistakes: Mistake[] = [];
   for (const event of events.filter(({ group }) => group === 1)) {
-    for (const [rule, check] of Object.entries(RULES)) {
+    for (const [check, english, chinese] of RULES) {
       const finding = check(event, history);
       if (finding) {
-        mistakes.push({ rule, event, ...finding });
+        mistakes.push({ rule: english, event, title: `n${event.node} ${say(english, chinese)}`, ...finding });
       }
     }
     history.add(event);

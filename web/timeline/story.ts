@@ -14,6 +14,7 @@ const LONGEST_FULL_STORY = 200;
 
 export interface Story extends Meaning {
   violation: string; // the message of the checker
+  firstMistake?: string; // says which node has broken which rule first
   steps: Step[]; // the events that matter
   allSteps?: Step[];
 }
@@ -30,7 +31,10 @@ export function storyOf({ run, clock, configuration }: Recording, logs: Logs): S
   // The explorer checks after each event, so the last event of its runs is the violation.
   const steps = stepsOf([...new Set([...selected, ...(clock === "steps" ? events.slice(-1) : [])])]);
   const hasMore = events.length <= LONGEST_FULL_STORY && events.length > steps.length;
-  return { ...meaningOf(violation), violation, steps, allSteps: hasMore ? stepsOf(events) : undefined };
+  const firstWrong = steps.find(({ warning }) => warning)?.event;
+  const firstMistake = mistakes.find(({ event }) => event === firstWrong)?.title;
+  const allSteps = hasMore ? stepsOf(events) : undefined;
+  return { ...meaningOf(violation), violation, firstMistake, steps, allSteps };
 }
 
 // A bug often repeats the same mistake. Returns one of each kind, preferably one to which a later mistake refers.

@@ -29,10 +29,11 @@ export const STEP_MICROS = 1000;
 // Matches the id of a server, which is a hash.
 const LONG_ID = /\d{16,}/g;
 
-export function unpack(json: string): Recording {
+export async function unpack(json: string): Promise<Recording> {
   const packed: PackedRun = JSON.parse(json);
   const { texts, names } = renameMembers(packed);
-  const traces = packed.traces.map((trace) => decode(trace, packed.shapes, texts));
+  const expanded = await Promise.all(packed.traces.map(decompress));
+  const traces = expanded.map((bytes) => decode(bytes, packed.shapes, texts));
   const records = packed.clock === "members" ? mergeByCausality(traces) : traces[0];
   if (packed.clock === "steps") {
     numberSteps(records);
@@ -89,30 +90,43 @@ const NODE_FIELDS = ["node", "from", "to", "peer", "vote", "vote_before", "leade
 
 type Texts = ReturnType<typeof renameMembers>["texts"];
 
-function readVarints(base64: string): Float64Array {
-  const bytes = atob(base64);
-  const numbers = new Float64Array(bytes.length);
-  let count = 0;
-  for (let i = 0, value = 0, factor = 1; i < bytes.length; i++) {
-    const byte = bytes.charCodeAt(i);
-    value += (byte & 127) * factor;
-    factor *= 128;
-    if (byte < 128) {
-      numbers[count++] = value;
-      value = 0;
-      factor = 1;
-    }
+async function decompress(base64: string): Promise<Uint8Array> {
+  const text = atob(base64);
+  const bytes = new Uint8Array(text.length);
+  for (let i = 0; i < text.length; i++) {
+    bytes[i] = text.charCodeAt(i);
   }
-  return numbers.subarray(0, count);
+  const stream = new Response(bytes).body!.pipeThrough(new DecompressionStream("gzip"));
+  return new Uint8Array(await new Response(stream).arrayBuffer());
+}
+
+// JavaScript engines store integers below this limit without allocating memory.
+const SMALL_INTEGERS = 2 ** 30;
+
+// Returns the numbers of a trace. A negative element `~i` of `numbers` stands for `large[i]`.
+function readVarints(bytes: Uint8Array) {
+  const numbers = new Int32Array(bytes.length);
+  const large: number[] = [];
+  let count = 0;
+  for (let i = 0; i < bytes.length;) {
+    let value = bytes[i++];
+    for (let factor = 128, byte = value; byte >= 128; factor *= 128) {
+      byte = bytes[i++];
+      value += (byte - 1) * factor; // The 1 cancels the continuation bit of the previous byte.
+    }
+    numbers[count++] = value < SMALL_INTEGERS ? value : ~(large.push(value) - 1);
+  }
+  return { numbers: numbers.subarray(0, count), large };
 }
 
 // Returns the records of a trace. Their values stay in one array of numbers, and are read when they are used, because
 // an object with all fields for each record would make the page open more slowly.
-function decode(base64: string, shapes: PackedRun["shapes"], texts: Texts): TraceRecord[] {
-  const numbers = readVarints(base64);
+function decode(bytes: Uint8Array, shapes: PackedRun["shapes"], texts: Texts): TraceRecord[] {
+  const { numbers, large } = readVarints(bytes);
+  const fieldsOfShapes = shapes.map(Object.keys);
   // Returns a function that reads a field of the record with this shape, whose numbers begin at `start`.
   function readerOf(field: string) {
-    const offsets = Int32Array.from(shapes, (shape) => Object.keys(shape).indexOf(field) + 1);
+    const offsets = Int32Array.from(fieldsOfShapes, (fields) => fields.indexOf(field) + 1);
     const types = shapes.map((shape) => ["number", "text", "boolean"].indexOf(shape[field]));
     const isNode = NODE_FIELDS.includes(field);
     return (shape: number, start: number): any => {
@@ -121,7 +135,7 @@ function decode(base64: string, shapes: PackedRun["shapes"], texts: Texts): Trac
       }
       const number = numbers[start + offsets[shape]];
       if (types[shape] !== 1) {
-        return types[shape] === 0 ? number : number === 1;
+        return types[shape] === 2 ? number === 1 : number < 0 ? large[~number] : number;
       }
       const text = texts.all[number];
       return isNode && typeof text === "string" ? texts.numberOf(text) : text;
@@ -139,10 +153,10 @@ function decode(base64: string, shapes: PackedRun["shapes"], texts: Texts): Trac
       this.node = node(shape, start);
     }
     toJSON() {
-      return Object.fromEntries(Object.keys(shapes[this.shape]).map((field) => [field, this[field]]));
+      return Object.fromEntries(fieldsOfShapes[this.shape].map((field) => [field, this[field]]));
     }
   }
-  for (const field of new Set(shapes.flatMap(Object.keys))) {
+  for (const field of new Set(fieldsOfShapes.flat())) {
     const read = readerOf(field);
     if (!["at", "kind", "name", "node", "start", "shape", "toJSON"].includes(field)) {
       Object.defineProperty(PackedRecord.prototype, field, {
@@ -152,10 +166,10 @@ function decode(base64: string, shapes: PackedRun["shapes"], texts: Texts): Trac
       });
     }
   }
-  const lengths = shapes.map((shape) => Object.keys(shape).length + 1);
+  const lengths = fieldsOfShapes.map((fields) => fields.length + 1);
   const records: unknown[] = [];
   for (let start = 0; start < numbers.length; start += lengths[numbers[start]]) {
-    records.push(new PackedRecord(numbers[start] | 0, start));
+    records.push(new PackedRecord(numbers[start], start));
   }
   return records as TraceRecord[];
 }
