@@ -56,7 +56,7 @@ def call(function, *arguments):
 
 
 def callback(*types):
-    """Makes a C function of a Python function. Both take these types, and then a quorate_sink."""
+    """Wraps a Python function as a C callback. Its parameters have these types, followed by a quorate_sink."""
     def decorate(function):
         def guarded(*arguments):
             try:
@@ -71,7 +71,7 @@ def callback(*types):
 
 # ---- The state machine: a sum in memory. A snapshot of it is one file.
 
-totals = {}  # by group; the id of the group serves as the pointer `machine`
+totals = {}  # the sum of each group; the callbacks get the group's id as their pointer `machine`
 
 
 def put_total(machine, sink):

@@ -47,7 +47,7 @@ struct Queue {
     timers.start(take.time_limit, Expire{tickets});
     return TakenJob{tickets, taken[tickets]};
   }
-  // Returns false if the time limit has passed, so that another worker gets the job.
+  // Returns false if the time limit has passed. The job has then gone back to the queue.
   bool apply(Acknowledge done) { return taken.erase(done.ticket) > 0; }
   void apply(Expire late) {
     if (auto job = taken.extract(late.ticket)) {

@@ -4,9 +4,9 @@
 //
 // Every member accepts these lines on standard input: `append KEY TEXT`, `get KEY` and `snapshot`.
 //
-// Each write contains the position in the log. After a crash, the node continues at the position
-// that has survived, so it applies each command once. Quorate's log makes the commands durable, so
-// RocksDB needs no log of its own.
+// Each write to RocksDB also stores the log position of its last command. After a crash, the node
+// continues after the stored position, so it applies each command once. Quorate's log makes the
+// commands durable, so RocksDB needs no log of its own.
 #include <quorate/node.h>
 #include <rocksdb/db.h>
 #include <rocksdb/utilities/checkpoint.h>
@@ -18,7 +18,7 @@
 namespace fs = std::filesystem;
 using quorate::Result;
 
-// The key of the position. It contains a space, so it differs from all keys of commands.
+// The key under which the log position is stored. No user's key contains a space.
 constexpr std::string_view kPosition = "quorate position";
 
 // Throws if RocksDB has failed. Quorate then stops the state machine on this member.

@@ -10,8 +10,9 @@
 // Quorate can encode. Only typed commands have a timestamp, so the proposer writes its own time
 // into each command. The database uses the latest time so far, so that its time never goes back.
 //
-// All members need the same version of SQLite, and must trust their clients. Unusual SQL can still
-// make members differ, such as reading the table dbstat, or inserting after the largest rowid.
+// All members need the same version of SQLite. They must trust their clients, because unusual SQL
+// can make their states differ: for example, a read of the table dbstat, or an insert after the
+// largest possible rowid.
 #include <quorate/node.h>
 #include <sqlite3.h>
 #include <strings.h>
@@ -73,8 +74,8 @@ int authorize(void*, int action, const char* first, const char* second, const ch
 
 // ---- Helpers for SQLite
 
-// Executes SQL. Returns the rows as `a|b; c|d`, or an error that all members get. Throws if only
-// this member fails, for example because of its disk.
+// Executes SQL. Returns the rows as `a|b; c|d`, or an error that is the same on all members. Throws
+// if the error may affect only this member, such as a disk failure.
 Result<std::string> execute(const Connection& db, const std::string& sql) {
   std::string rows;
   const auto add_row = [](void* text, int count, char** values, char**) {
@@ -167,7 +168,8 @@ class Database : public quorate::StateMachine {
     return FinishSnapshot{[frozen, folder] {
       const Connection saved = connect(folder + "/database.sqlite");
       copy(frozen, saved);
-      // After a crash within restore(), the empty position makes the node call restore() again.
+      // Clears the position. If a crash interrupts restore() after the copy, the node then finds no
+      // position, and calls restore() again.
       execute(saved, "PRAGMA journal_mode = DELETE; UPDATE quorate SET position = ''").value();
       return Result<void>{};
     }};

@@ -42,7 +42,7 @@ class QUORATE_API ClientBase {
   ClientBase& operator=(const ClientBase&) = delete;
   ~ClientBase();
 
-  // Sends an encoded request. Outcome::result is its encoded result.
+  // Sends an encoded request. `done` receives the encoded result in Outcome::result.
   void send(std::string request, ClientRequestKind kind, const RequestOptions& options,
             Callback<Outcome> done);
 
@@ -54,12 +54,13 @@ class QUORATE_API ClientBase {
 }  // namespace detail
 
 // A client of the state machine `Machine`. It can be copied, and used by any thread. When the last
-// copy is destroyed, the remaining calls end with an unknown outcome.
+// copy is destroyed, the pending calls end as if their deadline had passed.
 template <class Machine>
 class Client {
  public:
-  // `addresses` are client ports, `host:port`. One running node is enough to reach the group. If an
-  // address or a TLS file is invalid, each call is refused with the reason.
+  // `addresses` are the client ports of the nodes, each as `host:port`. One running node is enough
+  // to reach the group. If an address or a TLS file is invalid, each call is refused with the
+  // reason.
   explicit Client(const std::vector<std::string>& addresses, const ClientSettings& settings = {})
       : base_(std::make_shared<detail::ClientBase>(addresses, settings)) {}
 

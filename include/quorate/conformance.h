@@ -30,7 +30,7 @@ namespace quorate::conformance {
 
 // A check that failed.
 struct Failure {
-  std::string check;  // the name of the check, as in the comment of the suite
+  std::string check;  // the name of the check; the comments below list these names
   std::string seen;   // what happened, for people
 };
 QUORATE_API std::string describe(const Failure& failure);

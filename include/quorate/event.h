@@ -43,9 +43,9 @@ struct NodeEvent {
     kDiverged,       // the state machines of this node and of `node` have different states
     kNote,           // other information for an operator
     // This node leads in `term`, and has applied all entries of earlier leaders. Work that only the
-    // leader may do can begin now. The next event kRole ends this state.
+    // leader may do can begin now. It must stop at the next kRole event.
     kLeaderReady,
-    kMembers,    // another list of members is in effect; Group::status() returns it
+    kMembers,    // the members have changed; Group::status() returns the new ones
     kQuiescent,  // the group is idle, and sends no heartbeats (NodeOptions::quiesce_after)
     kAwake,      // the group is no longer quiescent
   };

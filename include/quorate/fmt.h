@@ -1,4 +1,4 @@
-// Lets the library fmt print ids, terms and indexes. No other header of Quorate needs fmt.
+// Lets the {fmt} library print ids, terms and indexes. No other header of Quorate needs {fmt}.
 #pragma once
 
 #include <fmt/format.h>

@@ -31,7 +31,7 @@
 
 namespace quorate {
 
-// A std::function that also accepts a function that can only be moved.
+// A std::function that also accepts move-only functions.
 template <class... Arguments>
 class Callback : public std::function<void(Arguments...)> {
  public:
@@ -83,18 +83,19 @@ struct Response {
 
 namespace detail {
 
-// Returns an unknown outcome if the caller is a callback or a state machine, and otherwise nullopt.
-// These callers must not wait, because the library needs their thread to complete requests.
+// Returns nullopt if the caller may wait for a Future. A callback or a state machine must not wait,
+// because the library needs its thread to complete requests. For such a caller, returns the unknown
+// outcome that Future::get() reports instead.
 QUORATE_API std::optional<Outcome> cannot_wait();
 
 }  // namespace detail
 
-// The future outcome of a request that was already sent. Use only one of get(), then(), co_await
-// and the conversion to std::future, and use it once.
+// The outcome of a request that is already in progress. Take the outcome only once: with get(),
+// then(), co_await, or the conversion to std::future.
 template <class T>
 class [[nodiscard]] Future {
  public:
-  // Calls `send` with the callback that completes this future.
+  // Returns a new future, and calls `send` with the callback that completes it.
   template <class Send>
   static Future of(Send&& send) {
     Future future;
@@ -123,7 +124,7 @@ class [[nodiscard]] Future {
                ? std::future_status::ready
                : std::future_status::timeout;
   }
-  // Calls `callback` with the outcome. If the outcome already exists, it does so before it returns.
+  // Calls `callback` with the outcome. If the outcome is already there, calls it immediately.
   void then(Callback<T> callback) {
     if (!state_->continue_with(callback)) {
       callback(std::move(*state_->value));
@@ -149,7 +150,8 @@ class [[nodiscard]] Future {
   // ---- For co_await
 
   [[nodiscard]] bool await_ready() const { return false; }
-  // Arranges that the coroutine continues with the outcome. Returns false if it already exists.
+  // Suspends the coroutine until the outcome arrives. Returns false if the outcome is already
+  // there.
   template <class Coroutine>
   bool await_suspend(Coroutine coroutine) {
     Callback<T> resume = [state = state_.get(), coroutine](T value) mutable {

@@ -7,8 +7,8 @@
 //     auto total = group.read([](const Counter& counter) { return counter.total(); }).get();
 //     if (total) use(*total);
 //
-// Each request has two forms: one returns a Future, and one calls a callback (future.h, and Done in
-// outcome.h).
+// Each request has two forms: one returns a Future (future.h), and one calls a callback. The
+// comment on Done in outcome.h has the rules for callbacks.
 #pragma once
 
 #include <concepts>
@@ -75,10 +75,10 @@ template <class Function>
   requires requires { &Function::operator(); }
 struct QueryTraits<Function> : QueryCall<decltype(&Function::operator())> {};
 
-// Returns the outcome of a query that has thrown or does not fit the state machine.
+// Returns the outcome for a query that has thrown, or that expects another type of state machine.
 QUORATE_API Outcome query_failed(std::string detail);
 
-// Returns the response of a query that calls `query` with a state machine of this type.
+// Calls `query` with `machine` as a `Machine`, and returns the result or the error as a Response.
 template <class Machine, class Function>
 auto run_query(Function& query, const Outcome& outcome, const StateMachine* machine) {
   using Value = std::remove_cvref_t<std::invoke_result_t<Function&, const Machine&>>;
@@ -131,8 +131,8 @@ class QUORATE_API Group {
 
   // Calls `query` with the state machine, between two commands. `query` must not block.
   void read(ReadKind kind, Query query, const RequestOptions& options = {}) const;
-  // Calls `query` with the state machine, and returns a Future of its Response. The parameter of
-  // `query` must have the type of the state machine:
+  // Calls `query` with the state machine, and returns its result as a Future of a Response. The
+  // parameter of `query` must have the type of the state machine:
   //     group.read([](const Counter& counter) { return counter.total(); })
   template <class Ask>
     requires std::is_class_v<Ask>
@@ -179,16 +179,18 @@ class QUORATE_API Group {
   // target may still win its election.
   void transfer(NodeId target, Callback<Outcome> done, const RequestOptions& options = {}) const;
   Future<Outcome> transfer(NodeId target, const RequestOptions& options = {}) const;
-  // Makes the whole group refuse commands, as Refusal::kInvalid, or accept them again. Timers do
-  // not fire meanwhile. The mode is part of the configuration, so it survives restarts and changes
-  // of the leader. Only the leader accepts this request. While the group is read-only, no command
-  // follows the entry at Outcome::position.
+  // Switches the read-only mode of the whole group on or off. Only the leader accepts this request.
+  // A read-only group serves reads, but refuses all commands as Refusal::kInvalid, and its timers
+  // do not fire. The mode survives restarts and leader changes, because it is stored in a
+  // configuration entry. Outcome::position is the position of this entry. So a member of a
+  // read-only group has applied all commands as soon as it has reached this position.
   void set_read_only(bool read_only, Callback<Outcome> done,
                      const RequestOptions& options = {}) const;
   Future<Outcome> set_read_only(bool read_only, const RequestOptions& options = {}) const;
   // Stops passing commands and received snapshots to the state machine of this node, until resume()
   // or a restart. Outcome::position is the last applied entry. The node still votes and replicates
-  // the log. Its commands, and its reads that need newer entries, wait until resume().
+  // the log. Commands that are proposed at this node get their results only after resume(). Reads
+  // at this node wait, too, if they need newer entries.
   void pause(Callback<Outcome> done) const;
   Future<Outcome> pause() const;
   void resume(Callback<Outcome> done) const;
@@ -207,9 +209,9 @@ class QUORATE_API Group {
   void status(Callback<Result<GroupStatus>> done) const;
   Future<Result<GroupStatus>> status() const;
   // Replaces the options of this group on this node, until the node stops. Call it on each member.
-  // Fields that are not set return to their values in NodeOptions.
-  // Raise the election timeouts of all members before you raise the heartbeat interval. With lease
-  // reads, the election timeout cannot change while the group runs.
+  // Fields that are not set return to their values in NodeOptions. Before you raise the heartbeat
+  // interval, raise the election timeout on all members, or they will start needless elections.
+  // With lease reads, the election timeout cannot change while the group runs.
   void set_options(GroupOptions options, Callback<Outcome> done) const;
   Future<Outcome> set_options(GroupOptions options) const;
 

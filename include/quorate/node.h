@@ -12,8 +12,8 @@
 //     quorate::Group group = node.value().group();
 //
 // Acknowledged commands survive the loss of any minority of the members, and a crash or power
-// failure of all members. A witness weakens this (docs/membership.md). All functions are
-// thread-safe.
+// failure of all members. With a witness, this guarantee is weaker (docs/membership.md). All
+// functions are thread-safe.
 //
 // A child process after fork() has no threads of the node, so its requests are never answered. Fork
 // before you open a node, or call exec() in the child.
@@ -55,7 +55,7 @@ struct MetricValue {
   double value = 0;
 };
 
-// Specifies whether Node::remove() is part of removing the group from all its members.
+// Tells Node::remove() whether the group continues on other nodes.
 enum class Removal : std::uint8_t {
   kThisNode,    // the group continues without this node
   kAllMembers,  // the group ends: the program removes it from all its members
@@ -104,17 +104,17 @@ class QUORATE_API Node {
 
   // Creates a group with these members as voters. Call this function on each member, with the same
   // list. The group is durable when the outcome is done. Requires: the group has never existed. The
-  // library can check this only for this node.
+  // library checks only that it has never existed on this node.
   Future<Outcome> create(GroupId group, const std::vector<Member>& members);
   // Prepares this node to join an existing group. After this, the program must call Group::add() at
   // the leader of the group.
   Future<Outcome> join(GroupId group);
   // Removes a group from this node: destroys its state machine, and deletes its log and snapshots.
-  // After this, the program deletes the files of the state machine. The node remembers the removal,
-  // so only join() can bring the group back. With Removal::kThisNode, the request is refused while
-  // this node is a member of the group, because the other members rely on its votes and entries:
-  // first call Group::remove() at the leader. After Removal::kAllMembers, never use the id of the
-  // group again.
+  // If the state machine has files of its own, the program must delete them afterwards. The node
+  // remembers the removal, so only join() can bring the group back. With Removal::kThisNode, the
+  // request is refused while this node is a member of the group, because the other members rely on
+  // its votes and entries: first call Group::remove() at the leader. After Removal::kAllMembers,
+  // never use the id of the group again.
   Future<Outcome> remove(GroupId group, Removal removal = Removal::kThisNode);
 
   // ---- Status. These functions return an error if the node is closed.
@@ -123,7 +123,7 @@ class QUORATE_API Node {
   Future<Result<std::vector<GroupStatus>>> status() const;
   // Returns counters, gauges and latencies in Prometheus' text format.
   Future<Result<std::string>> metrics() const;
-  // Returns the same metrics as numbers.
+  // Returns the same metrics as metrics(), but as a list of values.
   Future<Result<std::vector<MetricValue>>> metric_values() const;
 
   // Stops the node: transfers leadership if possible, answers all pending requests, and closes the

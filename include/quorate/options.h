@@ -24,15 +24,15 @@ namespace quorate {
 struct Member {
   NodeId id;
   std::string address;
-  // Any data of the program, such as a zone or the address of its own RPC server. All members can
-  // read it in GroupStatus::members. Group::change() replaces it.
+  // Arbitrary data about the member, such as a zone or the address of its own RPC server. All
+  // members can read it in GroupStatus::members. Group::change() replaces it.
   std::string data = {};
-  // If a voter with a higher priority than the leader has caught up, the leader transfers the
-  // leadership to this voter.
+  // The group prefers a leader with a high priority: the leader transfers the leadership to a voter
+  // with a higher priority as soon as this voter has caught up.
   std::int32_t priority = 0;
   // A witness votes and acknowledges entries, but stores no commands, has no state machine, and
-  // never leads (docs/membership.md). A node is a witness if its own entry in NodeOptions::members
-  // says so at its first start.
+  // never leads (docs/membership.md). A node becomes a witness if this field is set in its own
+  // entry of NodeOptions::members at its first start. It cannot change this role later.
   bool witness = false;
 };
 
@@ -71,8 +71,8 @@ struct TlsFiles {
   std::string trusted_ca = {};  // the CAs that have signed the certificates of the other nodes
 };
 
-// Options in which one group differs from the other groups of a node. The fields of NodeOptions
-// with the same names describe them, and are their defaults.
+// Options for one group. Each field that is set overrides the field of NodeOptions with the same
+// name, and is described there.
 struct GroupOptions {
   std::optional<std::chrono::milliseconds> heartbeat_interval = {};
   std::optional<std::chrono::milliseconds> election_timeout = {};
@@ -82,8 +82,9 @@ struct GroupOptions {
 
 // Conditions for one request.
 struct RequestOptions {
-  // The request ends after this time at the latest. Then a read is refused, and the fate of other
-  // requests is unknown. This option replaces NodeOptions::request_deadline.
+  // The request ends after this time at the latest. A read that times out is refused. The fate of
+  // any other request that times out is unknown. This option replaces
+  // NodeOptions::request_deadline.
   std::optional<std::chrono::milliseconds> deadline = {};
   // A stop request on this token ends the request at once, as if its deadline had passed.
   std::stop_token cancel = {};
@@ -93,11 +94,11 @@ struct RequestOptions {
 
   // ---- Only for reads with ReadKind::kLocal
 
-  // The read waits until this node has applied this entry. With the position of an earlier command,
-  // a client reads its own write at any member.
+  // The read waits until this node has applied this entry. To read its own write at any member, a
+  // client passes the index in the Outcome::position of this write.
   Index min_index = {};
-  // The read sees every write that was acknowledged at least this long ago. The node contacts the
-  // leader only if no read with this option has done so within this time.
+  // The read sees every write that was acknowledged at least this long ago. The node answers
+  // without asking the leader, if an earlier read with this option has asked it within this time.
   std::optional<std::chrono::milliseconds> max_staleness = {};
 };
 
@@ -125,21 +126,22 @@ struct NodeOptions {
   std::string listen = {};
   // The name of the cluster. Nodes of clusters with different names refuse each other.
   std::string cluster = "quorate";
-  // If these files are set, the node connects only with nodes that have a certificate of the CA.
+  // If these files are set, the node talks only to nodes whose certificate a trusted CA has signed.
   // Set them on all nodes of a cluster, or on none. Without them, every program that can reach the
   // port of a node can read and change its data.
   TlsFiles tls = {};
   // The address at which the node listens for clients of typed state machines (client.h) and for
   // the tool `quorate members`, such as `0.0.0.0:5001`. By default, there is no such port.
   std::string client_address = {};
-  // Like `tls`, for the client port. Use another CA, or else each client can act as a node.
+  // The TLS files of the client port. Use a different CA than in `tls`. Otherwise, each client
+  // could pose as a node.
   TlsFiles client_tls = {};
   // If true, each client of the client port may list and change the members of all groups, with the
   // tool `quorate members`.
   bool clients_manage_members = false;
-  // The maximum number of connections of the client port, which also uses at most half of the file
-  // descriptors of the process. At this limit, a new connection replaces the one that has been idle
-  // for the longest time.
+  // The maximum number of connections to the client port. The port also never uses more than half
+  // of the file descriptors of the process. At either limit, a new connection replaces the one that
+  // has been idle for the longest time.
   std::size_t max_clients = 10'000;
   // The groups that this node creates at its first start, or joins with Start::kJoin.
   // Node::create() creates more groups.
@@ -199,7 +201,7 @@ struct NodeOptions {
   // The maximum number of pending requests. Further requests are refused as Refusal::kBusy.
   std::size_t max_waiting_requests = 65536;
 
-  // Options for single groups, also for those that Node::create() creates later.
+  // Options for individual groups, including groups that Node::create() creates later.
   std::map<GroupId, GroupOptions> group_options = {};
 
   // Receives all events. Several threads may call it at the same time. It must not block.

@@ -575,7 +575,7 @@ typedef enum quorate_event_kind QUORATE_C_ENUM {
   QUORATE_EVENT_DIVERGED = 15,           // `node` and this node have different states
   QUORATE_EVENT_NOTE = 16,               // other information for an operator
   QUORATE_EVENT_LEADER_READY = 17,       // this node leads, and has applied all earlier entries
-  QUORATE_EVENT_MEMBERS = 18,            // another list of members is in effect
+  QUORATE_EVENT_MEMBERS = 18,            // the members of the group have changed
   QUORATE_EVENT_QUIESCENT = 19,          // the group is idle, and sends no heartbeats
   QUORATE_EVENT_AWAKE = 20               // the group is no longer quiescent
 } quorate_event_kind;

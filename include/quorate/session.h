@@ -65,7 +65,7 @@ class QUORATE_API Sessions {
 
  private:
   struct State;
-  std::shared_ptr<State> state_;  // compiles faster than std::unique_ptr
+  std::shared_ptr<State> state_;  // never shared; std::unique_ptr would compile more slowly
 };
 
 // The client's side of a session. It numbers the commands, so that the group recognizes repeated

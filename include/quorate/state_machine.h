@@ -76,8 +76,8 @@ class QUORATE_API StateMachine {
   // writes the files into `folder`, which exists and is empty. It must create no subfolders. The
   // node syncs the files.
   virtual Result<FinishSnapshot> snapshot(const std::string& folder) = 0;
-  // Returns true if the files that snapshot() links into its folder never change afterwards. If the
-  // previous snapshot already contains a file, the node then does not read and sync it again. The
+  // Returns true if the files that snapshot() hard-links into its folder never change afterwards.
+  // The node then does not read and sync the files that the previous snapshot already contains. The
   // state machine finds the files of the previous snapshot in `before/files`, next to `folder`, and
   // need not verify them again.
   [[nodiscard]] virtual bool snapshot_links_are_final() const { return false; }

@@ -36,7 +36,8 @@ namespace quorate {
 // so new commands belong at the end.
 template <class... Command>
 struct Commands {};
-// Keeps the position of a command that the program no longer uses.
+// Replaces a command that the program no longer uses in the list of Commands, so that the later
+// commands keep their positions.
 struct RemovedCommand {};
 
 // Identifies a timer. A state machine can store it.
@@ -61,7 +62,8 @@ class Timers {
   template <class Command>
   TimerId start(Duration delay, const Command& command) {
     std::string bytes;
-    // The timer is part of the state, which must not depend on the version of a member's program.
+    // Uses version 0, because timers are part of the state, which must be the same on members that
+    // run different versions.
     detail::put_command<Machine>(bytes, command, /*version=*/0);
     return machine_.start_timer(delay, std::move(bytes));
   }
@@ -72,8 +74,8 @@ class Timers {
   detail::TypedMachineBase& machine_;
 };
 
-// Creates a StateMachine for Node::open() or for the conformance suite. `Base` only delays the
-// instantiation of std::unique_ptr until the function is used.
+// Creates a StateMachine for Node::open() or for the conformance suite. Do not pass `Base`: it only
+// saves compile time in programs that do not call this function.
 template <class Machine, class Base = MemoryMachine>
 std::unique_ptr<Base> typed_machine() {
   if constexpr (detail::is_valid_machine<Machine>()) {
@@ -83,7 +85,7 @@ std::unique_ptr<Base> typed_machine() {
   }
 }
 
-// Returns a command as bytes with this timestamp, for tests that call a StateMachine directly.
+// Encodes a command with the timestamp `time`, for tests that call a StateMachine directly.
 template <class Machine, class Command>
 std::string encode_command(const Command& command, Timestamp time = {}) {
   std::string bytes(1, static_cast<char>(detail::TimedKind::kCommand));
@@ -132,8 +134,8 @@ class Replicated {
     }
   }
 
-  // Calls `query` with the state machine, and returns a Future of its Response. The query is a
-  // function or a pointer to a member, such as `&Counter::total`.
+  // Calls `query` with the state machine, and returns its result as a Future of a Response. The
+  // query is a function or a pointer to a member, such as `&Counter::total`.
   template <class Query>
   auto read(Query query, ReadKind kind = ReadKind::kLinearizable,
             const RequestOptions& options = {}) const {
@@ -146,7 +148,7 @@ class Replicated {
         kind, options);
   }
 
-  // group() gives access to the members and the status. node() returns the group's node.
+  // Return the Group, for example for its members and its status, and the Node that runs it.
   [[nodiscard]] const Group& group() const { return group_; }
   [[nodiscard]] const std::shared_ptr<Node>& node() const { return node_; }
 

@@ -47,7 +47,7 @@ class Identifier {
   std::uint64_t value_ = 0;
 };
 
-// Prints the number. quorate/fmt.h does the same for the library fmt.
+// Prints the number. quorate/fmt.h does the same for the {fmt} library.
 template <class Char, class Traits, class Tag>
 auto& operator<<(std::basic_ostream<Char, Traits>& out, Ordinal<Tag> number) {
   return out << number.value();

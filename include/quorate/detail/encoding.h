@@ -2,10 +2,10 @@
 // docs/formats/typed.md describes the format.
 //
 // A struct begins with one byte, which contains the number of fields that follow and a checksum of
-// their kinds. The last fields are omitted if both their values and their defaults are zero or
-// empty. So a program with a new field can read old data, and an old program can read new data
-// until the field is used. Other defaults are always written, because they can differ between
-// members.
+// their kinds. The encoder omits fields at the end of a struct if both their values and their
+// defaults are zero or empty. So a program with a new field can read old data, and an old program
+// can read new data as long as the new field is zero. A field with any other default is always
+// written, because members with different versions can have different defaults.
 #pragma once
 
 #include <algorithm>
@@ -74,7 +74,7 @@ inline constexpr auto kFirstBytes = []<std::size_t... I>(std::index_sequence<I..
   return bytes;
 }(std::make_index_sequence<kFieldCount<T>>{});
 
-// Calls `visit` with each position and the elements of both tuples at this position.
+// Calls `visit(i, a, b)` for each i, where a and b are the i-th elements of the two tuples.
 template <class Tuple, class Visit>
 void for_each_pair(const Tuple& first, const Tuple& second, Visit visit) {
   [&]<std::size_t... I>(std::index_sequence<I...>) {
@@ -82,7 +82,7 @@ void for_each_pair(const Tuple& first, const Tuple& second, Visit visit) {
   }(std::make_index_sequence<std::tuple_size_v<Tuple>>{});
 }
 
-// Returns the fields of a constant struct. The caller only reads them.
+// Returns the fields of a const struct. Requires: the caller does not change them.
 template <class T>
 auto fields_to_read(const T& value) {
   return fields_of(const_cast<T&>(value));  // NOLINT(cppcoreguidelines-pro-type-const-cast)
@@ -123,7 +123,7 @@ template <class T>
 void put_value(std::string& out, const T& value) {
   if constexpr (std::is_enum_v<T>) {
     put_value(out, static_cast<std::underlying_type_t<T>>(value));
-  } else if constexpr (std::is_same_v<T, char>) {  // its sign depends on the processor
+  } else if constexpr (std::is_same_v<T, char>) {  // char is signed only on some processors
     put_number(out, static_cast<unsigned char>(value));
   } else if constexpr (std::is_floating_point_v<T>) {
     out.append(std::bit_cast<std::array<char, sizeof value>>(value).data(), sizeof value);
@@ -174,8 +174,8 @@ void put_value(std::string& out, const T& value) {
 // Decodes values from bytes. All functions throw DecodingError.
 class ValueReader {
  public:
-  // `max_depth` limits nested structs, and `max_memory` limits the total size of the elements of
-  // containers. They prevent that the data of a client exhausts the stack or the heap.
+  // `max_depth` limits how deeply structs are nested, and `max_memory` limits the total size of the
+  // elements of containers. With these limits, a client cannot exhaust the stack or the heap.
   explicit ValueReader(std::string_view in, std::size_t max_depth = SIZE_MAX,
                        std::size_t max_memory = SIZE_MAX)
       : in_(in), depth_left_(max_depth), memory_left_(max_memory) {}
@@ -295,7 +295,9 @@ class ValueReader {
     if (depth_left_-- == 0) {
       fail_invalid("the structs are nested too deeply");
     }
-    T defaults{};  // the struct that contains `value` can have given it other values
+    // Resets the omitted fields to the defaults of T, because an enclosing struct may have
+    // initialized `value` differently.
+    T defaults{};
     for_each_pair(fields_of(value), fields_of(defaults),
                   [&](std::size_t i, auto& field, auto& unset) {
                     i < count ? this->take(field) : void(field = std::move(unset));

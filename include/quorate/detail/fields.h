@@ -47,7 +47,8 @@ consteval std::size_t count_fields() {
   }
 }
 
-// Returns whether `T{before..., {}, after...}` compiles, with one value for each given index.
+// Returns whether `T{before..., {}, after...}` compiles. The lengths of the two sequences are the
+// numbers of values before and after the `{}`.
 template <class T, std::size_t... Before, std::size_t... After>
 consteval bool accepts_braces(std::index_sequence<Before...> /*before*/,
                               std::index_sequence<After...> /*after*/) {
@@ -57,8 +58,9 @@ consteval bool accepts_braces(std::index_sequence<Before...> /*before*/,
       (static_cast<void>(After), AnyField<T>{})...};
   };
 }
-// Returns whether the struct contains a C array. count_fields() counts each array element, but `{}`
-// initializes a whole array, so accepts_braces() fails there with too many initializers.
+// Returns whether the struct contains a C array. count_fields() counts each element of an array as
+// a field, but `{}` initializes the whole array. So with `{}` at the start of an array, there are
+// too many initializers, and accepts_braces() returns false.
 template <class T>
 consteval bool has_array() {
   constexpr std::size_t kCount = count_fields<T>();
@@ -152,7 +154,8 @@ concept IsTuple = requires { std::tuple_size<T>::value; };
 template <class T>
 concept IsVariant = requires { std::variant_size<T>::value; };
 
-// Takes all results as arguments, so that the compiler reports the mistakes of all checks.
+// Returns whether all checks have passed. Unlike `&&`, it evaluates every check, so that the
+// compiler reports all mistakes at once.
 consteval bool all_of(auto... results) { return (results && ...); }
 
 // Checks whether fields_of() works for this type.
@@ -176,8 +179,9 @@ consteval bool has_usable_fields() {
   return false;
 }
 
-// Checks whether a value of type T can be encoded. `Outer` are the structs that contain it. Reports
-// each mistake with one error, and returns false, so that the caller compiles no further code.
+// Checks whether a value of type T can be encoded. `Outer` are the structs that contain it. For
+// each mistake, a static_assert fails and the function returns false. The caller then skips the
+// code that would cause follow-up errors.
 template <class T, class... Outer>
 consteval bool can_be_encoded() {
   if constexpr (IsNumber<T> || IsDuration<T> || IsTimePoint<T> || IsId<T> ||

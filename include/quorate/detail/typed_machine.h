@@ -1,5 +1,5 @@
-// Internal: makes a StateMachine of a typed state machine (typed.h), and checks the types of the
-// program.
+// Internal: wraps a typed state machine (typed.h) in a StateMachine, and checks the program's types
+// at compile time.
 #pragma once
 
 #include <array>
@@ -34,7 +34,7 @@ namespace detail {
 // The first byte of a command with a timestamp. The next eight bytes are the leader's time.
 enum class TimedKind : std::uint8_t { kTimeOnly = 0xa0, kCommand = 0xa1, kInSession = 0xa2 };
 inline constexpr std::size_t kTimedHeadBytes = 9;
-// The limit for nested structs in a command.
+// The maximum depth of nested structs in a command.
 inline constexpr std::size_t kMaxCommandDepth = 200;
 // The client port refuses a command whose containers need more memory than this. The state machine
 // has no such limit, because the sizes of types can differ between members.
@@ -91,18 +91,18 @@ class QUORATE_API TypedMachineBase : public MemoryMachine {
                                                 std::uint64_t version) const;
 
   const std::uint64_t version_;
-  // The highest version in all commands so far. A snapshot contains it instead of `version_`, so
-  // that members with different versions save the same bytes.
+  // The highest program version in any command applied so far. A snapshot contains it instead of
+  // `version_`, so that members with different versions save the same bytes.
   std::uint64_t newest_version_ = 0;
   Timestamp now_;
-  Term term_;                    // of the last command
-  Duration ahead_of_leader_{0};  // the difference between now_ and the leader's clock
+  Term term_;                    // the term of the last command
+  Duration ahead_of_leader_{0};  // how far now_ is ahead of the leader's clock
   std::uint64_t started_timers_ = 0;
   std::map<std::pair<Timestamp, std::uint64_t>, std::string> timers_;  // the values are commands
   Sessions sessions_;
 };
 
-// ---- The functions apply() of a state machine
+// ---- The apply() functions of a state machine
 
 // True if apply() takes the timers or the time as its second argument. A query gets only the time.
 template <class Machine, class Command>
@@ -120,7 +120,7 @@ concept HasApply = TakesTime<Machine, Command> || requires(Machine& machine, Com
 template <class Machine, class Command>
 concept IsQuery = HasApply<const Machine, Command>;
 
-// Calls apply(). Returns std::monostate instead of void.
+// Calls apply(), and returns its result, or std::monostate if apply() returns void.
 template <class Machine, class Command, class Time>
 auto call_apply(Machine& machine, Command command, Time& time) {
   const auto call = [&]() -> decltype(auto) {
@@ -137,12 +137,12 @@ auto call_apply(Machine& machine, Command command, Time& time) {
     return call();
   }
 }
-// The result of a command.
+// The type of a command's result.
 template <class Machine, class Command>
 using ResultOf = decltype(call_apply(std::declval<Machine&>(), std::declval<Command>(),
                                      std::declval<Timers<Machine>&>()));
 
-// ---- Checks. Each mistake leads to one error, because no further code is compiled after it.
+// ---- Compile-time checks. After a failed check, callers skip code that would cause more errors.
 
 // Checks one of the commands in the list of a state machine.
 template <class Machine, class Command>
@@ -243,7 +243,7 @@ Response<T> decode_response(Outcome&& outcome) {
   return response;
 }
 
-// The state machine that a node runs for a typed one.
+// The StateMachine that wraps the program's typed state machine.
 template <class Machine>
 class TypedMachine final : public TypedMachineBase {
  public:

@@ -49,8 +49,9 @@ struct QUORATE_API Options {
 
   // If this is false, the member votes, but never campaigns. A witness needs this.
   bool may_lead = true;
-  // The last entry of an earlier log of this member, which was deleted after the member's removal.
-  // The member grants no vote to a candidate whose log is less up to date than this position.
+  // If this member was removed from the group and has deleted its log: the last entry of that log.
+  // The member may have acknowledged this entry, so it votes for no candidate whose log is less up
+  // to date, not even for itself.
   LogPosition deleted_log_end = {};
   bool pre_vote = true;
   bool check_quorum = true;

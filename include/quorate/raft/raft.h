@@ -70,11 +70,13 @@ class QUORATE_API Raft {
   // to step() after this call.
   void advance(Instant now, Output& output);
 
-  // Adopts the durations of `options`, and ignores its other fields. Call collect() afterwards.
-  // Returns an error if they are invalid, or would change the election timeout of lease reads.
+  // Copies the timeouts and intervals from `options`, and ignores its other fields. Call collect()
+  // afterwards. Returns an error if they are invalid, or if lease reads are enabled and the
+  // election timeout would change.
   Result<void> set_durations(const Options& options);
-  // Names the members that never lead (Options::may_lead). As long as the other voters form a
-  // majority, a leader sends these members only committed entries. Safety does not depend on this.
+  // Tells the core which members are witnesses, which never lead (Options::may_lead). As long as
+  // the other voters form a majority, a leader sends these members only committed entries. Safety
+  // does not depend on this.
   void set_witnesses(std::vector<NodeId> witnesses);
 
   // Answers all pending requests with `why`. The member must not be used afterwards.
