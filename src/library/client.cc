@@ -3,8 +3,8 @@
 // The client has one connection at a time. If a request fails there, the client closes the
 // connection, and sends all unanswered requests to the next node: to the leader if it knows its
 // address, and otherwise to the next address in its list. If no node accepts a request for a
-// second, the leader may be out of the client's reach. The client then asks the node to forward
-// requests.
+// second, the leader may be out of the client's reach. The client then asks the node that it can
+// reach to forward the requests to the leader.
 #include "quorate/client.h"
 
 #include <algorithm>
@@ -45,9 +45,10 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
     std::function<void(Outcome)> done = {};
     std::shared_ptr<std::stop_callback<std::function<void()>>> on_cancel = {};
     std::stop_token cancel = {};
-    Session::NumberedCommand numbered = {};  // only for commands; `sequence` is 0 without a session
-    bool is_sent = false;                    // on the current connection
-    bool may_have_effect = false;            // an earlier copy of the command may be in the log
+    // A command with its number in the session. `sequence` is 0 until the command has a number.
+    Session::NumberedCommand numbered = {};
+    bool is_sent = false;          // sent on the current connection, and not answered
+    bool may_have_effect = false;  // an earlier copy of the command may be in the log
   };
 
   Connector(const std::vector<std::string>& addresses, const ClientSettings& settings)
@@ -68,7 +69,7 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
     });
   }
 
-  // Thread-safe.
+  // Passes a call to the actor, or refuses it immediately. Thread-safe.
   void submit(RemoteCall call, const RequestOptions& options, Done&& done) {
     if (!usable_ || call.bytes.size() > kMaxCommandBytes) {
       return done(refused(Refusal::kInvalid,
@@ -169,7 +170,7 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
   }
 
   void finish(Calls::iterator at, Outcome outcome) {
-    const UserCallbackScope inside;  // covers the destructors of the callback's variables
+    const UserCallbackScope inside;  // also covers the destructors of the callback's captures
     const RemoteCall call = std::move(calls_.extract(at).mapped());
     if (call.numbered.sequence != 0) {
       session_->give_up(call.numbered.sequence);
@@ -218,8 +219,8 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
   void send(std::uint64_t number, ClientRequestKind kind, std::string_view bytes, Instant now) {
     silent_at_ = unanswered_++ == 0 ? now + patience_ : silent_at_;
     if (kind == ClientRequestKind::kMembers) {
-      // Disables the timeout for a silent node. Sessions do not deduplicate membership changes, so
-      // the client must not send the request again.
+      // Waits for the answer until the call's deadline, instead of repeating the request at the
+      // next node. A membership change can take long, and sessions do not deduplicate it.
       silent_at_ = kNever;
     }
     const ClientRequest request{number, settings_.group, kind, may_forward_, bytes};
@@ -240,7 +241,7 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
     Outcome& outcome = response->outcome;
     const auto call = calls_.find(response->number);
     if (call != calls_.end() && outcome.fate != Fate::kUnknown) {
-      call->second.is_sent = false;  // this copy has no further effect
+      call->second.is_sent = false;  // the outcome of this attempt is known
     }
     const bool is_invalid = outcome.fate == Fate::kRefused && outcome.why == Refusal::kInvalid;
     if (!outcome.done() && !is_invalid) {
@@ -271,7 +272,7 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
   }
 
   // Fails all waiting commands after the group has refused to open a session, for example because
-  // the group is read-only. None of these commands has been sent.
+  // the group is read-only. None of these commands has taken effect.
   void refuse_commands(const Outcome& refusal) {
     for (auto each = calls_.begin(); each != calls_.end();) {
       const auto call = each++;
@@ -325,7 +326,7 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
     frames_.begin(layer_.connect(actor_->connect(address), address));
     frames_.set_max_body(UINT32_MAX);
     may_forward_ = searching_since_ <= now - kSearchBeforeForwarding;
-    unanswered_ = 1;  // the connection itself
+    unanswered_ = 1;  // the attempt to connect counts as a request, so that it can time out
     silent_at_ = now + patience_;
   }
   void line_opened() override {
@@ -377,12 +378,12 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
   net::FrameStream frames_{*this};
   bool is_connected_ = false;
   bool may_forward_ = false;
-  std::size_t current_ = 0;                  // a position in addresses_
-  std::map<NodeId, std::size_t> positions_;  // of the nodes that have answered
-  std::uint64_t unanswered_ = 0;             // requests on the current connection
+  std::size_t current_ = 0;                  // the current node's position in addresses_
+  std::map<NodeId, std::size_t> positions_;  // the same for each node that has answered
+  std::uint64_t unanswered_ = 0;             // pending requests on the current connection
   Duration patience_ = kFirstPatience;
   Instant silent_at_;                 // when the current node counts as failed
-  Instant searching_since_ = kNever;  // the first failure since the last result
+  Instant searching_since_ = kNever;  // the time of the first failure since the last result
   Instant connect_at_;
   std::size_t failures_ = 0;
   std::string last_error_;

@@ -17,7 +17,7 @@
 namespace quorate {
 namespace {
 
-// The port closes the connection of a client that has not read this many bytes.
+// The port closes a connection if more bytes than this wait for the client to read them.
 constexpr std::size_t kMaxUnread = std::size_t{64} << 20U;
 
 // Returns the maximum number of connections. Half of the file descriptors remain for the log, the

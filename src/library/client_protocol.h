@@ -22,8 +22,8 @@ inline constexpr const char* kClientProtocol = "quorate-client";
 inline constexpr auto kClientRequestFrame = static_cast<net::FrameType>(32);
 inline constexpr auto kClientResponseFrame = static_cast<net::FrameType>(33);
 inline constexpr std::size_t kMaxClientRequest = kMaxCommandBytes + 1024;
-// The maximum number of unanswered requests of a connection. It is lower than the number of results
-// that a session can keep.
+// A client keeps at most this many requests unanswered on its connection. The limit is lower than
+// the number of results that a session can keep.
 inline constexpr std::uint64_t kMaxClientRequests = 1000;
 
 namespace detail {
@@ -62,7 +62,7 @@ std::string encode_client_message(const Message& message) {
   return out;
 }
 
-// Decodes a frame of the expected type. A request points into the frame.
+// Decodes a frame of the expected type. The `bytes` of a request point into the frame.
 template <class Message>
 Result<Message> decode_client_message(const net::Frame& frame, net::FrameType expected) {
   if (frame.type != expected) {

@@ -110,7 +110,7 @@ TEST_F(ControlTest, AChangeOfTheMembersAcceptsConditions) {
 
 // ---- Completions
 
-// The smallest type that a coroutine can return.
+// A minimal return type for coroutines.
 struct DetachedCoroutine {
   struct promise_type {
     DetachedCoroutine get_return_object() { return {}; }

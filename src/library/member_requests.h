@@ -24,7 +24,7 @@ struct MembersRequest {
 
 // The group to which the tool sends its request.
 struct RemoteGroup {
-  std::vector<std::string> addresses;  // of client ports; a change needs the leader's
+  std::vector<std::string> addresses;  // client ports; a change needs the leader's port
   GroupId group = kFirstGroup;
   TlsFiles tls = {};
   std::chrono::milliseconds deadline{10'000};

@@ -13,7 +13,7 @@ namespace quorate {
 std::string metrics_text(NodeId node, const EventPublisher& publisher,
                          const std::vector<GroupStatus>& groups);
 
-// Returns the samples in a result of metrics_text().
+// Parses a text that metrics_text() has returned.
 std::vector<MetricValue> parse_metrics(const std::string& text);
 
 }  // namespace quorate

@@ -106,7 +106,8 @@ const std::shared_ptr<NodeImplementation>& NodeImplementation::closed_one() {
 // Starts the runtime, and waits until it listens on its port. An actor of the runtime opens the
 // port, so a callback reports the error.
 Result<void> NodeImplementation::start(const NodeOptions& options, Node::Machines machines) {
-  auto port = ClientPort::open(env_, options, *this);  // before the start changes the disk
+  // Opens the client port first, so that an error there leaves the disk unchanged.
+  auto port = ClientPort::open(env_, options, *this);
   if (!port) {
     return port.error();
   }
@@ -344,8 +345,8 @@ void NodeImplementation::statuses(std::function<void(Result<std::vector<GroupSta
       [this, told](Runtime& runtime, Done answer) {
         runtime.statuses([this, told, answer = std::move(answer)](auto all) {
           // `all` does not contain fenced groups, because they have no core. The list of fenced
-          // groups is read now, because a group that is repaired later would then be in neither
-          // list.
+          // groups is read here, and not later on the worker. Otherwise, a group that is repaired
+          // in between would be in neither list.
           std::vector<GroupId> fenced = publisher_->fenced();
           for (const auto& [group, status] : all) {
             std::erase(fenced, group);

@@ -85,7 +85,8 @@ class NodeImplementation : public std::enable_shared_from_this<NodeImplementatio
                 std::function<void(Result<std::vector<LoggedCommand>>)> done);
   // Deletes the information about a group that was removed.
   void forget(GroupId group);
-  // Returns the function that checks the commands of a typed state machine, or null.
+  // Returns the function that checks the commands of a group, or null if the group has no typed
+  // state machine on this node.
   [[nodiscard]] detail::TypedMachineBase::CommandCheck command_check(GroupId group);
   void statuses(std::function<void(Result<std::vector<GroupStatus>>)> done);
 

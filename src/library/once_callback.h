@@ -43,7 +43,8 @@ class Interrupter {
   Interrupter(const Interrupter&) = delete;
   Interrupter& operator=(const Interrupter&) = delete;
 
-  // Watches the deadline and the token of a request, if it has them. Thread-safe.
+  // Interrupts the request when its deadline passes, or when its stop token is triggered.
+  // Thread-safe.
   void watch(const std::shared_ptr<Interruptible>& request, const RequestOptions& options) {
     const std::weak_ptr<Interruptible> weak = request;
     if (options.deadline) {

@@ -94,7 +94,7 @@ class TypedApiTest : public ApiTest {
       std::this_thread::yield();
     }
   }
-  // Waits for a leader, and returns its position.
+  // Waits for a leader, and returns its key in `accounts_`.
   std::size_t leader() {
     for (;; std::this_thread::yield()) {
       for (const auto& [i, each] : accounts_) {
@@ -104,7 +104,7 @@ class TypedApiTest : public ApiTest {
       }
     }
   }
-  // Deposits an amount at this node, in spite of elections. Repeats it only if it had no effect.
+  // Deposits an amount at node `i`. Repeats the command if an election has made it fail.
   Response<std::int64_t> deposit(std::size_t i, std::int64_t amount) {
     for (;;) {
       auto response = account(i).propose(Deposit{amount}).get();

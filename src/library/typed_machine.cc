@@ -100,7 +100,7 @@ std::string TypedMachineBase::name_needed_version(const DecodingError& error,
 // ---- Time
 
 // Sets the time of the next command, and executes the timers that have expired by then. If the
-// leader's clock is behind, the time neither goes back nor stops: it continues from the last
+// leader's clock is behind, the time neither goes back nor stops. It continues from the last
 // timestamp, at the speed of the leader's clock.
 void TypedMachineBase::advance_time(Timestamp leader_time) {
   ahead_of_leader_ = std::max(ahead_of_leader_, now_ - leader_time);

@@ -120,7 +120,7 @@ TEST(SlowElections, AMemberThatAsksAgainCountsTheAnswersToItsEarlierRequests) {
   EXPECT_EQ(member.basic_status().role, Role::kCandidate);
 }
 
-// Such a learner was a voter before, and may campaign until the new configuration is committed.
+// A voter that becomes a learner may still campaign until the new configuration is committed.
 TEST(SlowElections, ALearnerThatAsksAgainCountsTheAnswersToItsEarlierRequests) {
   Configuration demoted = voters({2, 3});
   demoted.learners = {n(1)};
@@ -553,7 +553,8 @@ TEST(ElectionRules, AMemberThatHasJoinedAgainDoesNotCampaignBeforeItHasCaughtUp)
   EXPECT_EQ(member.basic_status().role, Role::kFollower);
 }
 
-// Otherwise, the witness could refuse the only member that can replace the leader.
+// If the witness were ahead of the other follower, it would refuse to vote for the only member that
+// can replace the leader.
 TEST(ElectionRules, AWitnessReceivesUncommittedEntriesOnlyIfTheOtherVoterIsSilent) {
   Member leader;
   leader.set_witnesses({n(3)});

@@ -13,8 +13,8 @@
 namespace quorate::raft {
 namespace {
 
-// If QUORATE_EVERY_STEP is defined, every core checks its invariants after each step, even if it
-// runs in a whole node.
+// If QUORATE_EVERY_STEP is defined, every core checks its invariants after each step, even inside a
+// node. Debug builds define it.
 #ifdef QUORATE_EVERY_STEP
 constexpr bool kEveryStep = true;
 #else

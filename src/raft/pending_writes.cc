@@ -74,7 +74,7 @@ void PendingWrites::issue_records(const HardState& hard_state, Persist& persist)
 void PendingWrites::adapt_patience(Duration of_write) {
   constexpr Duration kMost = std::chrono::seconds{8};
   const Duration patience = std::min(4 * of_write, kMost);
-  // After about 200 faster writes, a slow one no longer counts.
+  // The patience shrinks by 1/64 with each write, so about 200 fast writes make up for a slow one.
   patience_ =
       std::max(patience_ - (patience_ + 63) / 64, static_cast<std::uint32_t>(patience.count()));
 }

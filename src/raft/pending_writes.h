@@ -101,7 +101,8 @@ class PendingWrites {
     bool installs = false;
   };
 
-  // Called after slow writes, and after the writes that follow them.
+  // Updates `patience_` with the duration of a write. Called if the write was slow, or if
+  // `patience_` is not 0.
   [[gnu::cold]] void adapt_patience(Duration of_write);
   void issue_records(const HardState& hard_state, Persist& persist);
   [[nodiscard]] bool has_pending_entries(const Log& log) const {
@@ -114,8 +115,8 @@ class PendingWrites {
   WriteNumber hard_state_write_;
   HardState durable_state_;
   Index written_;
-  // Four times the duration of the slowest recent write, in microseconds. It has 32 bits, because a
-  // node can have a million groups.
+  // Four times the duration of the slowest recent write, in microseconds. 32 bits save memory on a
+  // node with a million groups.
   std::uint32_t patience_ = 0;
   bool hard_state_changed_ = false;
   bool replacing_ = false;

@@ -43,7 +43,8 @@ bool Progress::accepted(Index match, Instant now, Duration timeout) {
     if (pace_ == ProgressState::kSnapshot) {
       lacked_ = std::numeric_limits<std::uint64_t>::max();
     } else if (unanswered_since_ != kNever) {
-      constexpr int kMostTimeouts = 8;  // the first append may have been lost
+      // Limits the measured time, which is too long if the first append was lost.
+      constexpr int kMostTimeouts = 8;
       answer_time_ = std::min(now - unanswered_since_, kMostTimeouts * timeout);
     }
     replicate_from_match();  // the logs agree up to `match`

@@ -80,7 +80,8 @@ bool is_ahead(const Progress& one, const Progress& other) {
 // If a peer that is ahead stops answering, this peer soon has more entries than that one, and is
 // not delayed any more. A peer that needs entries from the leader's disk is catching up, and is not
 // delayed either. If the leader's own disk is slow, one more peer must take the leader's place in
-// the majority. A group with a witness delays no peer, because the witness already comes last.
+// the majority. In a group with a witness, this function selects no peer, because last_for()
+// already delays the witness.
 bool majority_without(const Core& core, const Leader& leader, const Progress& peer) {
   const Index last = core.log.last().index;
   const bool slow = core.persistence.oldest() <= core.now - core.options.batch_delay;
@@ -97,10 +98,11 @@ bool may_wait(const Core& core, const Leader& leader, const Progress& peer) {
          (should_wait_for_more(core, leader, peer) || majority_without(core, leader, peer));
 }
 
-// Returns the last entry that a peer may receive. A witness never leads, and refuses candidates
-// that lack one of its entries. If it were ahead of the other followers, the group could not
-// replace the leader. So it receives only committed entries, as long as the other voters form a
-// majority. A voter does not count if it is silent, or is still catching up with the witness.
+// Returns the last entry that a peer may receive. A witness never leads, and does not vote for a
+// candidate that lacks one of its entries. If it were ahead of the other followers, the group could
+// not replace the leader. So it receives only committed entries, as long as the other voters form a
+// majority without it. A voter does not count for this majority if it is silent or is behind the
+// witness.
 [[gnu::cold, gnu::noinline]] Index last_for(const Core& core, const Leader& leader,
                                             const Progress& peer) {
   const Index last = core.log.last().index;
@@ -234,8 +236,8 @@ void send_heartbeat(Core& core, const Leader& leader, Progress& peer, Output& ou
 }
 
 // Sends all appends and heartbeats that are due. Appends also contain the round and the commit
-// index. So if an append was sent, these need no additional heartbeat. `flatten` saves 2 % of the
-// instructions for a proposal.
+// index. So if an append was sent, these need no additional heartbeat. The attribute `flatten`
+// saves 2 % of the instructions per proposal.
 [[gnu::flatten]] void replicate(Core& core, Leader& leader, Output& output) {
   if (leader.asleep) {
     return;

@@ -51,7 +51,7 @@ class TraceLine {
 
   void operator()(std::string_view field, const auto& value) {
     if (json_) {
-      // Every line already has the fields `at` and `kind`.
+      // Renames `at` and `kind`, because every JSON line already has fields with these names.
       field = field == "at" ? "position" : field == "kind" ? "read_kind" : field;
       fields_ += "," + json_quoted(field) + ":" + json_of(value);
     } else {
@@ -60,7 +60,7 @@ class TraceLine {
       fields_ += "=" + text_of(value);
     }
   }
-  // Adds a field that the text does not show.
+  // Adds a field only if the format is JSON.
   void add_to_json(std::string_view field, const auto& value) {
     if (json_) {
       (*this)(field, value);

@@ -83,10 +83,10 @@ struct AllStatusesTask {
 // snapshotter deletes its snapshots and calls `done`.
 struct RemoveGroupTask {
   GroupId group;
-  bool ends_everywhere = false;  // this node may still be a member
+  bool ends_everywhere = false;  // Removal::kAllMembers: allowed even if this node is a member
   Done done;
   Tombstones* tombstones = nullptr;
-  std::optional<HardState> recorded = {};  // the term and the vote in the tombstone
+  std::optional<HardState> recorded = {};  // the term and the vote, once a tombstone has them
 };
 // Reports when the next timer of a state machine expires (StateMachine::next_timer).
 struct SetCommandTimer {
@@ -148,8 +148,8 @@ struct MachineFailed {
   // replicate the log. Otherwise, such a command would stop all members.
   LogPosition command = {};
 };
-// Reports that a new state machine has replaced the failed one. It has not received the commands
-// that an operator has chosen to skip.
+// Reports that a new instance has replaced the state machine of a group, because an operator has
+// skipped a command. The new instance has not received this command.
 struct MachineReplaced {
   GroupId group;
 };
@@ -199,8 +199,7 @@ using DriverTask =
 
 // ---- Tasks of the log writer
 
-// If the log has lost entries, their positions can be unknown. Records in the log that all such
-// losses are repaired.
+// Records in the log that all losses of unknown entries are repaired (wal::UnknownLoss).
 struct MarkLossesRepaired {};
 // Repairs the log of a group: writes a lost entry back, deletes entries, or replaces entries by a
 // snapshot.

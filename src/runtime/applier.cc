@@ -20,7 +20,7 @@ constexpr Duration kFlushDelayAfterSnapshot = std::chrono::seconds{20};
 // The pause between a failed snapshot and the next one. If the disk was full, an immediate attempt
 // would fail, too.
 constexpr Duration kSnapshotRetryDelay = std::chrono::seconds{10};
-// If a state machine fails, a new instance applies the log again, in batches of this many bytes.
+// replace_machine() applies the log again in batches of this many bytes.
 constexpr std::uint64_t kReplayBytes = 1U << 20U;
 
 std::string machine_failed(const std::string& why) {
@@ -141,8 +141,8 @@ void Applier::on_skip_commands(GroupId /*group*/, GroupState& state, SkipCommand
   }
 }
 
-// Replaces a failed state machine: opens a new instance as after a restart, and applies the log
-// from there again, except for the commands that an operator has chosen to skip.
+// Replaces a state machine that has received a skipped command. Opens a new instance as after a
+// restart, and applies the rest of the log to it, without the skipped commands.
 void Applier::replace_machine(GroupId group, GroupState& state) {
   const Index delivered = state.delivered;
   SkipCommands skip{std::move(state.skipped)};

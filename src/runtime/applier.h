@@ -70,7 +70,7 @@ class Applier {
     OpenMachine open_machine;
     HashSchedule hashes{{}, {}};
     std::uint64_t after_bytes = 0;           // SnapshotPolicy::after_bytes of this group
-    std::uint64_t snapshot_after = 0;        // `after_bytes`, and a random part of it
+    std::uint64_t snapshot_after = 0;        // `after_bytes` plus up to a quarter, at random
     std::optional<Timestamp> timer;          // the last result of StateMachine::next_timer()
     std::optional<RemoveGroupTask> removal;  // waits until no snapshot or hash uses the machine
     bool snapshotting = false;

@@ -1,4 +1,5 @@
-// The leader's part of the time and the timers of typed state machines (quorate/typed.h).
+// How the leader supplies typed state machines with the time, and fires their timers
+// (quorate/typed.h).
 //
 // A timed command begins with one byte for its kind and eight bytes for a timestamp, which the
 // leader fills in. State machines learn the time only from these commands. So if a timer expires
@@ -19,7 +20,7 @@ namespace quorate {
 // A timed command without content. Its kind is detail::TimedKind::kTimeOnly.
 inline constexpr std::string_view kTimeOnlyCommand{"\xa0\0\0\0\0\0\0\0\0", 9};
 
-// Writes the time into a timed command, without a copy. Requires: the command is in no log yet.
+// Writes the time into a timed command, in place. Requires: the command is in no log yet.
 inline void write_timestamp(const Bytes& command, Timestamp now) {
   if (command.size() >= kTimeOnlyCommand.size()) {
     // NOLINTNEXTLINE(cppcoreguidelines-pro-type-const-cast): no other thread reads these bytes yet
@@ -50,7 +51,8 @@ class CommandTimer {
 
  private:
   static constexpr Duration kBetweenAttempts = std::chrono::milliseconds{100};
-  static constexpr Duration kLongestWait = std::chrono::seconds{10};  // the clock can be changed
+  // The leader reads its wall clock at least this often, because the clock can jump forward.
+  static constexpr Duration kLongestWait = std::chrono::seconds{10};
 
   Timestamp due_;
   Term term_;

@@ -55,7 +55,8 @@ class Members {
   [[nodiscard]] const std::vector<LogPosition>& skipped_commands() const { return skipped_; }
   void skip_command(LogPosition command) { skipped_.push_back(command); }
 
-  // Whether the leader refuses commands (Group::set_read_only).
+  // Returns whether the group is read-only. The leader of a read-only group appends no commands to
+  // the log (Group::set_read_only).
   [[nodiscard]] bool is_read_only() const { return is_read_only_; }
   void set_read_only(bool read_only) { is_read_only_ = read_only; }
 

@@ -24,7 +24,7 @@ static Message decode_message(wire::Decoder& decoder, const Bytes& encoded) {
   return std::move(message.value());
 }
 
-// FrameBodyBuilder encodes these messages.
+// Never called, because FrameBodyBuilder encodes group messages. encode() needs it to compile.
 template <class Sink>
 static void layout(wire::Encoder<Sink>& /*io*/, const GroupMessage& /*v*/) {
   QUORATE_ASSERT(false);
@@ -120,7 +120,8 @@ GroupMessage decode_group_message(wire::Decoder& decoder, std::size_t body_size)
   return received;
 }
 
-// Decodes a body with one message, whose type number is I + 1 or higher. Ignores unknown types.
+// Decodes a body that contains one message. Searches its type among the alternatives of
+// PeerMessage, starting at index I. Ignores a message of an unknown type.
 template <std::size_t I>
 void decode_one(std::uint8_t type, wire::Decoder& decoder, std::vector<PeerMessage>& received) {
   if constexpr (I < std::variant_size_v<PeerMessage>) {

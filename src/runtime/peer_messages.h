@@ -118,7 +118,7 @@ struct GroupMessage {
   Message message;
   Bytes entries = {};  // the encoded entries of an append
 };
-// In the order of their type numbers, from 1.
+// The type number of a message in a frame is its index in this variant plus 1.
 using PeerMessage =
     std::variant<GroupMessage, SnapshotOffer, SnapshotPieceRequest, SnapshotPiece, SnapshotGone,
                  LostEntryRequest, EntryFound, EntryMissing, SnapshotOfferRequest, PeerRequest,

@@ -187,8 +187,8 @@ Instant RaftDriver::release_memory_when_idle() {
 void RaftDriver::send_output() {
   for (PeerResponseTask& response : std::exchange(turn_.responses, {})) {
     if (!respond_on(Channel::kLog, response)) {
-      on_peer_response(
-          response);  // tries the other channel, and repeats this while there is no connection
+      // Tries the other channel, and tries again later if there is no connection.
+      on_peer_response(response);
     }
   }
   turn_.outbox.flush(send_);
@@ -232,7 +232,8 @@ void RaftDriver::on_core_event(CoreEvent& task) {
       repairs_.on_snapshot(task.group, install->snapshot, actions_);
     }
   } else if (const auto removed = removing_.find(task.group); removed != removing_.end()) {
-    // A write without a number is the deletion of the group's log. All other writes have numbers.
+    // Only the write that deletes the group's log has no number. When it is durable, the applier
+    // continues the removal.
     const auto* persisted = std::get_if<Persisted>(&task.event);
     if (persisted != nullptr && persisted->number == WriteNumber{}) {
       turn_.machine.push_back({task.group, std::move(removed->second)});
@@ -291,7 +292,7 @@ void RaftDriver::on_remove_group(RemoveGroupTask& remove) {
   Replica& group = *find(remove.group);
   const Raft& raft = group.raft();
   const BasicStatus at = raft.basic_status();
-  // A member is still needed while the configuration that leaves it out is not committed.
+  // The group needs this node until a configuration without it is committed.
   const bool is_needed = !at.removed && (raft.configuration().contains(self_) ||
                                          at.configuration_index > at.committed);
   if (is_needed && !remove.ends_everywhere) {
@@ -533,7 +534,8 @@ void RaftDriver::on_answer_missing_entry(AnswerMissingEntry& judge) {
   if (group != nullptr) {
     missing = why_missing(*group, missing.position);
     if (is_witness_ && missing.why == EntryMissing::Why::kCompacted) {
-      missing.why = EntryMissing::Why::kNotNow;  // otherwise, the node would request a snapshot
+      // After kCompacted, the other node would request a snapshot, which a witness cannot provide.
+      missing.why = EntryMissing::Why::kNotNow;
     }
   } else if (!repairs_.fenced(missing.group) || repairs_.has_unknown_losses(missing.group)) {
     missing = {missing.group, missing.position, EntryMissing::Why::kNotNow};

@@ -107,7 +107,7 @@ class RaftDriver final : public DriverMailbox, public PeerTransportEvents {
 
   // Runs one turn. Returns the time by which the next turn must follow.
   Instant work();
-  // Changes the durations in the options of a core.
+  // Changes the timeouts and intervals of a group's core (Raft::set_durations).
   Outcome set_durations(GroupId group, const Options& options);
   // Pauses or resumes a state machine. Calls `done` when the applier has finished its earlier work.
   void set_paused(GroupId group, bool paused, Done done);
@@ -236,8 +236,9 @@ class RaftDriver final : public DriverMailbox, public PeerTransportEvents {
   std::unordered_map<GroupId, std::shared_ptr<Replica>> groups_;
   std::vector<Replica*> replicas_;  // all groups, in the order in which they were added
   std::map<GroupId, CreateReplica> creating_;
-  std::map<GroupId, RemoveGroupTask> removing_;  // until the log has durably deleted the group
-  std::set<NodeId> known_nodes_;                 // the members of all groups on this node
+  // The removals that wait until the deletion of the group's log is durable.
+  std::map<GroupId, RemoveGroupTask> removing_;
+  std::set<NodeId> known_nodes_;  // the members of all groups on this node
 
   std::vector<PeerMessage> received_;
   // Nodes without a connection, and the time at which they count as lost. kNever: they do already.
@@ -255,7 +256,8 @@ class RaftDriver final : public DriverMailbox, public PeerTransportEvents {
   std::set<GroupId> restarting_;  // repaired groups that are not running yet
   std::vector<RepairTask> repair_tasks_;
   DriverTurn turn_;
-  // Groups with events or an expired timer. Each has a turn before their event queues are cleared.
+  // Groups with events or an expired timer. Each of them must get its turn before the driver clears
+  // the event queues.
   std::vector<Replica*> scheduled_;
   std::priority_queue<GroupTimer> timers_;
   Instant now_;

@@ -98,7 +98,7 @@ void RaftDriver::on_lost_entry_request(NodeId from, LostEntryRequest& request) {
 // cover the entry.
 void RaftDriver::on_snapshot_offer_request(NodeId from, SnapshotOfferRequest& request) {
   if (is_witness_) {
-    return;  // its snapshots are empty
+    return;  // the snapshots of a witness contain no state
   }
   if (request.committed != Term{}) {
     post(CoreEvent{request.group, CommittedElsewhere{{request.reaching, request.committed}}});
@@ -159,7 +159,7 @@ void RaftDriver::connected(NodeId peer) {
   if (unreachable_.erase(peer) == 0) {
     return;
   }
-  // This process may have been suspended, so an interruption that seems short may have been long.
+  // Even a short interruption counts. If this process was suspended, it was longer than it seems.
   for (Replica* group : replicas_) {
     const BasicStatus at = group->raft().basic_status();
     if (!at.asleep && at.leader == peer && at.role == Role::kFollower) {

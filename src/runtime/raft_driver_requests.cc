@@ -146,8 +146,8 @@ void RaftDriver::add_request(Replica& group, Event&& event, Ask&& ask) {
   schedule(group);
 }
 
-// Returns a callback that retries the request if this member's core refuses it for now. The core
-// reports this on the event loop, so retry() always runs there.
+// Returns a callback that retries the request if this member's core refuses it temporarily. The
+// core reports refusals on the event loop, so retry() always runs there.
 template <class Ask>
 ResultCallback RaftDriver::retry_callback(Ask ask) {
   return [this, ask = std::move(ask)](Outcome outcome, StateMachine* machine) mutable {

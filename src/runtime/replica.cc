@@ -40,7 +40,8 @@ class OutputMark {
         send_now_(output.send_now.size()),
         send_after_persist_(output.send_after_persist.size()) {}
 
-  // Returns `result` with the state changes and the messages that `output` has got since the mark.
+  // Returns `result`, but with the state changes and messages that were added to `output` after the
+  // mark.
   [[nodiscard]] Output additions(const Output& output, Output result) const {
     result.state_changes = after(state_changes_, output.state_changes);
     result.send_now = after(send_now_, output.send_now);
@@ -188,7 +189,7 @@ void Replica::step(ReplicaEvent& pending, DriverTurn& turn) {
   const bool is_change = std::holds_alternative<ChangeMembership>(pending.event);
   const Result<void> result = step_core(std::move(pending.event), turn);
   if (is_change) {
-    is_read_only_ = members().is_read_only();  // for the remaining commands of this turn
+    is_read_only_ = members().is_read_only();  // already applies to the next command of this turn
   }
   if (!result && request) {
     turn.output.answers.push_back({id, Refused{Refusal::kInvalid, {}, result.error().message}});
@@ -348,7 +349,8 @@ void Replica::carry_out(DriverTurn& turn) {
   notify_observer(turn);
 }
 
-// Returns when a leader needs a turn for its own tasks, even if the group is quiescent.
+// Returns when the leader needs its next turn to promote a learner, transfer the leadership or fire
+// a timer. This applies even if the group is quiescent.
 Instant Replica::next_leader_duty() const {
   if (!has_learners_to_promote_ && handover_ == nullptr && command_timer_ == nullptr) {
     return kNever;

@@ -235,12 +235,13 @@ class Replica {
     }
   };
 
-  // The attempts of a leader to transfer the leadership to a voter with a higher priority.
+  // The state of a leader's attempts to transfer the leadership to a voter with a higher priority.
   struct Handover {
     Term term;
     Instant next;
     Duration pause{0};
-    Index committed;  // at the last check; a voter with these entries has caught up
+    // The commit index at the last check. A voter whose log reaches it counts as caught up.
+    Index committed;
   };
 
   // The work for the applier that has accumulated during a pause. It is small, because the core
@@ -303,9 +304,8 @@ class Replica {
   Instant next_promotion_ = Instant::min();
   Instant round_began_ = Instant::min();  // when the promotion round began (see promote_learners)
   std::unique_ptr<CommandTimer> command_timer_;  // null while the state machine has no timer
-  std::unique_ptr<Handover>
-      handover_;        // null unless a voter has a higher priority than this member
-  Index round_target_;  // the commit index when the round began
+  std::unique_ptr<Handover> handover_;           // null unless another member has a higher priority
+  Index round_target_;                           // the commit index when the round began
 };
 
 }  // namespace quorate

@@ -314,7 +314,7 @@ Result<void> Runtime::Parts::begin_groups() {
 }
 
 // Returns the groups that have lost entries, or may have lost some, and need copies from other
-// members. Records that the other groups have lost nothing that they need.
+// members. For the other groups, records in the log that they need no repair.
 Result<std::set<GroupId>> Runtime::Parts::groups_with_losses() {
   std::set<GroupId> damaged;
   std::vector<wal::GroupWrite> writes;
@@ -583,8 +583,8 @@ void Runtime::Parts::add_contact(NodeId node, std::vector<env::Address>& address
   }
 }
 
-// Passes a request to the driver. A request from a callback of the application has to wait for the
-// next turn, and so has its refusal. Otherwise the stack would grow with each request, and a
+// Passes a request to the driver. If it comes from a callback of the application, both the request
+// and its refusal wait for the next turn. Otherwise the stack would grow with each request, and a
 // callback that repeats refused requests would never return.
 template <class Ask>
 void Runtime::Parts::submit(Ask ask) {

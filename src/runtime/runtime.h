@@ -40,7 +40,7 @@ namespace quorate {
 // practically no timeout, because the disk reader reports lost transfers.
 Options core_options();
 
-// Returns the options of the core for a group with its own options.
+// Returns `core`, overridden by the fields that are set in `group`.
 Options with_group_options(Options core, const GroupOptions& group);
 
 struct RuntimeOptions {
@@ -61,7 +61,7 @@ struct RuntimeOptions {
   std::function<Result<std::unique_ptr<PeerTransport>>(env::Actor&, PeerTransportEvents&)>
       transport;
   Options core = core_options();  // for every group; the node sets id, run_id and seed
-  std::map<GroupId, GroupOptions> group_options;  // differences from `core` and `snapshots`
+  std::map<GroupId, GroupOptions> group_options;  // overrides `core` and `snapshots` per group
   bool is_witness = false;                        // see witness.h
   wal::WalOptions log;
   SnapshotPolicy snapshots;
@@ -102,8 +102,8 @@ class Runtime final : public PeerRequests {
   // Prepares this node for a group to which a membership change adds it. The replica takes part as
   // soon as the leader sends it a message.
   void join(GroupId group, Done done);
-  // Removes a group with its log and snapshots (Node::remove). Unless the group `ends_everywhere`,
-  // the request is refused while this node is a voter.
+  // Removes a group with its log and snapshots (Node::remove). Unless `ends_everywhere` is set, the
+  // request is refused while this node is a member of the group.
   void remove(GroupId group, bool ends_everywhere, Done done);
   void set_options(GroupId group, const GroupOptions& options, Done done);
   // Pauses or resumes the state machine (Group::pause).

@@ -14,7 +14,8 @@ namespace {
 
 constexpr std::uint64_t kPieceBytes = 256U << 10U;
 constexpr std::uint64_t kMaxRequestedPieces = 4;
-// With a low bandwidth limit, the pieces are smaller, so that no transfer appears to be silent.
+// With a low bandwidth limit, the pieces become smaller, so that this many fit into a second.
+// Otherwise, the long pauses between them would look like a stalled transfer.
 constexpr std::uint64_t kLeastPiecesPerSecond = 20;
 // If no piece arrives for kPieceTimeout, this node requests the missing pieces again. If none
 // arrives for kTransferTimeout, it ends the transfer, and the sender's core starts another one.
@@ -321,7 +322,8 @@ void Snapshotter::repeat_requests() {
     transfer.asked = late ? now : transfer.asked;
     next = std::min(next, std::max(transfer.heard, transfer.asked) + kPieceTimeout);
     if (late) {
-      request_missing_pieces(group, transfer);  // the transfer is incomplete, so it does not end
+      // This does not erase the transfer from `transfers_`, because pieces are still missing.
+      request_missing_pieces(group, transfer);
     }
     next = std::min(next, transfer.reserved > now ? transfer.reserved : kNever);
   }

@@ -49,7 +49,8 @@ std::optional<Tombstone> Tombstones::find(GroupId group) const {
 }
 
 Result<void> Tombstones::write(GroupId group, Tombstone tombstone) {
-  // The log can be shorter than at an earlier removal, if the replica has not caught up since.
+  // Keeps the position of an earlier tombstone if it is more up to date. This happens if the node
+  // has joined again, and is removed before it has caught up.
   const LogPosition earlier = find(group).value_or(Tombstone{}).last;
   LogPosition& last = tombstone.last;
   last = std::tie(last.term, last.index) < std::tie(earlier.term, earlier.index) ? earlier : last;

@@ -1,7 +1,7 @@
 // A node keeps a tombstone for each group that it has removed. If the node joins the group again,
-// it must keep its earlier promises: it must not vote twice in a term, and not for a candidate that
-// lacks entries which it has acknowledged. Otherwise, a member with an outdated configuration could
-// become a second leader.
+// it must keep its earlier promises: it must not vote twice in a term, and must not vote for a
+// candidate that lacks entries which the node has acknowledged. Otherwise, a member with an
+// outdated configuration could become a second leader.
 //
 // A tombstone is a file `removed-GROUP` in the node's directory. It contains four decimal numbers:
 // the term, the vote, and the index and the term of the last entry.

@@ -1,6 +1,7 @@
 // A witness is a voter that stores the term, the vote, the configurations and the position of each
 // entry, but no commands. The leader sends it whole entries, but usually only committed ones
-// (Raft::set_witnesses). The witness ensures that its empty commands never reach another member:
+// (Raft::set_witnesses). The witness removes the commands from these entries, and ensures that such
+// entries never reach another member:
 //
 //   - it never campaigns (raft::Options::may_lead),
 //   - it sends no entries and no snapshots to a replica under repair (raft_driver_messages.cc), and
@@ -22,7 +23,8 @@ namespace quorate {
 // The file that marks the directory of a witness.
 inline constexpr const char* kWitnessFile = "witness";
 
-// Marks the directory of a new witness. Returns an error if the node had the other role before.
+// Checks that a node has not changed between witness and ordinary node since its first start.
+// Creates kWitnessFile for a new witness.
 inline Result<void> check_role(env::Files& files, const std::string& directory, bool is_witness,
                                bool is_new) {
   const std::string marker = env::join(directory, kWitnessFile);
