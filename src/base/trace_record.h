@@ -1,5 +1,6 @@
-// TraceRecord: a line of a JSON trace that is not about a step of a core (raft/trace.h), but for
-// example about a fault or a client. web/run/run.ts lists the kinds of records and their fields.
+// TraceRecord: a line of a JSON trace that describes, for example, a fault or a client's request.
+// The lines for the steps of a core come from raft/trace.h instead. web/run/run.ts lists the kinds
+// of records and their fields.
 #pragma once
 
 #include <cstdint>

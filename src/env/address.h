@@ -24,8 +24,8 @@ struct Address {
 };
 
 // Returns the path in a URL such as `unix:///run/quorate.sock`, or `unixs://` for a socket with
-// TLS. As in etcd, a path without a leading slash begins in the working directory. Returns nullopt
-// for other URLs.
+// TLS. As in etcd, a path without a leading slash is relative to the working directory. Returns
+// nullopt for other URLs.
 std::optional<Address> parse_unix_url(std::string_view url);
 
 // Returns the path, or `host:port` in the form that Address::parse() accepts.

@@ -48,7 +48,7 @@ void QuotaUsage::compact(std::int64_t main) {
   QUORATE_ASSERT(bytes_ >= due - subtracted_);
   bytes_ -= due - subtracted_;
   subtracted_ = due;
-  // Keeps the entry of the newest compacted revision, because the next call needs its sums.
+  // Keeps `last` and the entry before it, because the next call may need their sums.
   obsolete_.erase(obsolete_.begin(), last == obsolete_.begin() ? last : std::prev(last));
 }
 

@@ -81,7 +81,7 @@ Result<void> Store::apply(std::span<const Command> batch, std::string_view posit
     commands_.push_back(each.payload);
   }
   // If the batch fails, the node blames the first command without a result. A failure of the
-  // storage engine is not the fault of a command, so all results are added first.
+  // storage engine is not the fault of a command, so all results are added before the batch runs.
   results.resize(results.size() + batch.size(), std::string{});
   if (auto executed = execute_batch(commands_, position, outcomes_); !executed) {
     return executed;

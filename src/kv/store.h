@@ -39,7 +39,7 @@ namespace quorate::kv {
 class Store final : public StateMachine {
  public:
   // `listener` must outlive the store, and can be null. `version` is the newest version of commands
-  // that the store supports. Only tests of rolling upgrades pass another value than the default.
+  // that the store supports. Only tests of rolling upgrades change it.
   explicit Store(std::unique_ptr<StorageEngine> engine, ApplyListener* listener = nullptr,
                  std::uint8_t version = kCommandVersion);
 
@@ -60,7 +60,7 @@ class Store final : public StateMachine {
   // Returns true, because the storage engine never changes a file after it has written it.
   [[nodiscard]] bool snapshot_links_are_final() const override { return true; }
   Result<void> restore(const std::string& folder, std::string_view position) override;
-  // Reads the whole store, so it is only for tests and for requests of operators.
+  // Returns a hash of the whole store. This is slow, so only tests and operators request it.
   std::uint64_t hash() override;
 
   // ---- Commands

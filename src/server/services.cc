@@ -60,8 +60,9 @@ void Services::add_to(rpc::Router& router) {
   add_metrics_page(router, context_, hub_, calls_, call_times_, defragmenter_, worker_);
   add_health_pages(router, context_);
   console_.add_to(router);
-  // The wrapper that is added last runs first, so the call checks precede the audit log. They wait
-  // until this member knows the caller's token, which the audit log needs to name the user.
+  // The audit log can name the user of a call only if this member knows the call's token. `calls_`
+  // delays each call until then, so it must see the call before the audit log does. The wrapper
+  // that is added last sees a call first, so the order of the next two lines matters.
   audit_log_.observe(router);
   calls_.guard(router);
   if (measures_calls_) {

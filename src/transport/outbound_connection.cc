@@ -65,8 +65,9 @@ void OutboundConnection::connect_now() {
 }
 
 void OutboundConnection::dial() {
-  // The operating system doubles the time between its attempts. After a longer timeout, it would
-  // take longer to notice that a broken link works again.
+  // The timeout doubles after each failure, up to four times its initial value. During one dial,
+  // the operating system waits longer and longer between its attempts. So with a longer timeout,
+  // this node would notice later that a broken link works again.
   constexpr int kMostDoublings = 2;
   ++context_.counters.dials;
   dialed_ = context_.env.now();

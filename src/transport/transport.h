@@ -59,8 +59,8 @@ struct TransportOptions {
   Duration greeting_timeout = std::chrono::milliseconds{2000};
 
   // The interval between pings. A connection is closed if max_unanswered consecutive pings have no
-  // response. On a slow connection, this number is higher by the pings that are sent during one
-  // round trip.
+  // response. On a slow connection, this limit grows by the number of pings that are sent during
+  // one round trip.
   Duration ping_interval = std::chrono::milliseconds{500};
   int max_unanswered = 3;
 

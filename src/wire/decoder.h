@@ -33,8 +33,8 @@ struct ListLimits {
 
 class Decoder {
  public:
-  // `what` begins the path in error messages. Requires: `in` and `what` outlive the decoder, and
-  // `in` also outlives the decoded values of type std::string_view.
+  // `what` names the input, and is the first part of the path in error messages. Requires: `in` and
+  // `what` outlive the decoder, and `in` also outlives the decoded values of type std::string_view.
   Decoder(std::string_view in, std::string_view what) : rest_(in), what_(what) {}
   // Values of type Bytes share the memory of `in`, instead of being copies.
   Decoder(const Bytes& in, std::string_view what) : in_(&in), rest_(in.text()), what_(what) {}
@@ -68,7 +68,7 @@ class Decoder {
     rest_.remove_prefix(1);
     return value;
   }
-  // These functions read a size and this number of bytes.
+  // These functions read a size, and then that many bytes.
   std::string_view text() { return text(number()); }
   Bytes bytes() { return to_bytes(text()); }
   // Returns all remaining bytes.

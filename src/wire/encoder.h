@@ -29,7 +29,7 @@
 
 namespace quorate {
 
-// True for Known and const Known. Encoder passes const values to layout(); Decoder does not.
+// True if T is Known or const Known. Encoder passes const values to layout(); Decoder does not.
 template <class T, class Known>
 concept Is = std::same_as<std::remove_const_t<T>, Known>;
 

@@ -77,7 +77,7 @@ std::string member_name(const OverviewResponse& overview, std::uint64_t id) {
   return hex_of_number(id);
 }
 
-// Returns a problem and its remedy.
+// Returns a text that describes the problem and its remedy.
 std::string problem_text(Problem::Kind kind, const std::string& member) {
   switch (kind) {
     case Problem::NO_LEADER:
@@ -204,7 +204,7 @@ struct Chart {
   const char* name;
   float (Sample::*value)() const;
   std::string (*format)(double);
-  bool sums_members = false;  // otherwise, the chart shows the highest value of any member
+  bool sums_members = false;  // true: the sum of all members' values; false: their maximum
 };
 constexpr std::array kCharts{Chart{"reads/s", &Sample::reads, format_count, true},
                              Chart{"writes/s", &Sample::writes, format_count, true},
@@ -308,13 +308,13 @@ Screen screen_of(const OverviewResponse& overview, std::size_t width) {
 
 // ---- The terminal
 
-// Returns the size of the terminal, or a usual size if the output is not a terminal.
+// Returns the size of the terminal, or a default size if the output is not a terminal.
 winsize terminal_size() {
   winsize size{};
   if (::ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0 || size.ws_row == 0) {
     size = {24, 100, 0, 0};
   }
-  size.ws_col = std::max<unsigned short>(size.ws_col, 40);  // the terminal cuts longer lines
+  size.ws_col = std::max<unsigned short>(size.ws_col, 40);  // a narrower terminal cuts the lines
   return size;
 }
 
@@ -329,7 +329,7 @@ class FullScreen {
       unbuffered.c_cc[VMIN] = unbuffered.c_cc[VTIME] = 0;  // read() does not wait
       ::tcsetattr(STDIN_FILENO, TCSANOW, &unbuffered);
     }
-    output_.write("\x1b[?1049h\x1b[?25l\x1b[?7l");  // second screen, no cursor, no wrapping
+    output_.write("\x1b[?1049h\x1b[?25l\x1b[?7l");  // alternate screen, no cursor, no wrapping
   }
   ~FullScreen() {
     std::fputs("\x1b[?7h\x1b[?25h\x1b[?1049l", stdout);

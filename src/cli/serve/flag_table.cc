@@ -475,7 +475,7 @@ const std::vector<ServeFlag>& all_flags() {
 
 const ServeFlag* find_flag(std::string_view name) {
   auto at = std::ranges::find(all_flags(), name, &ServeFlag::name);
-  if (at == all_flags().end()) {  // etcd 3.6 has removed the prefix from several flags
+  if (at == all_flags().end()) {  // etcd 3.6 has dropped `experimental-` from several flags
     at = std::ranges::find(all_flags(), "experimental-" + std::string{name}, &ServeFlag::name);
   }
   return at != all_flags().end() ? &*at : nullptr;

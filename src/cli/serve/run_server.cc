@@ -152,7 +152,8 @@ std::uint64_t allow_connections(const ServeLog& log, std::uint64_t wanted) {
   return std::min(left, wanted);
 }
 
-// Opens the file of --audit-log. Returns null if the log of the server contains the records.
+// Opens the file of --audit-log. Without this flag, returns null, and the records go to the
+// server's log.
 Result<std::unique_ptr<ServeLog>> open_audit_log(const ServeOptions& options) {
   if (options.audit_log.empty()) {
     return std::unique_ptr<ServeLog>{};

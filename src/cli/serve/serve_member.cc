@@ -210,8 +210,9 @@ Result<std::unique_ptr<ServeMember>> ServeMember::start(env::Env& env, const Ser
   return member;
 }
 
-// Handshakes run on a worker. They take up to a millisecond each, and would otherwise delay
-// heartbeats and renewals of leases.
+// Returns the TLS state of a port, or null without credentials. The handshakes run on the worker
+// `handshakes`. They take up to a millisecond each, and would otherwise delay heartbeats and
+// renewals of leases.
 std::shared_ptr<tls::TlsPort> ServeMember::make_tls_port(
     const std::shared_ptr<const tls::Credentials>& credentials, env::Worker& handshakes) {
   if (!credentials) {

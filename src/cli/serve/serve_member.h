@@ -44,7 +44,7 @@ class LogLimit {
 
  private:
   std::atomic<std::int64_t> second_{0};
-  std::atomic<int> lines_{0};  // in this second
+  std::atomic<int> lines_{0};  // the number of lines in the current second
 };
 
 class ServeMember {
@@ -82,8 +82,8 @@ class ServeMember {
   // Returns an error if the member must end: it belongs to another cluster, or its log or its store
   // has failed permanently.
   Result<void> run_periodic_checks();
-  // Uses the current content of all certificate files. Existing connections continue, unless their
-  // certificate is revoked.
+  // Loads all certificate files again. Existing connections continue, unless their certificate is
+  // revoked.
   void reload_certificates();
   // Called when the disk of the store becomes full, and when it has room again.
   void on_store_disk_full(bool full);
@@ -142,7 +142,7 @@ class ServeMember {
   bool audit_fails_ = false;       // the latest write of audit_lines_ has failed
   // Each of the following members uses those above it, so they must be destroyed in reverse order.
   env::Executor loop_;  // event loop of the services
-  // These execute the handshakes of TLS. There are two, so that clients cannot delay members.
+  // These workers run the TLS handshakes. Members have their own, so clients cannot delay them.
   env::Worker client_handshakes_;
   env::Worker peer_handshakes_;
   std::shared_ptr<tls::TlsPort> client_tls_;  // null: no listen URL uses TLS

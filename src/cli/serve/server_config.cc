@@ -300,7 +300,7 @@ Result<void> store_removal_marker(const ServeOptions& options, const ServerConfi
 
 namespace {
 
-// Returns the content of a certificate for --auto-tls, with the hosts of these URLs.
+// Returns the request for a self-signed certificate that is valid for the hosts of these URLs.
 tls::CertificateRequest request_certificate(const ServeOptions& options,
                                             const std::vector<const Urls*>& urls) {
   tls::CertificateRequest request{.common_name = options.name, .hosts = {"localhost"}};
@@ -370,9 +370,10 @@ Result<void> check_peer_ca(const tls::TlsOptions& peer) {
   return {};
 }
 
-// A member uses TLS for all connections to other members or for none, because the configuration of
-// the group does not contain the schemes of URLs. While a cluster changes to TLS, its members
-// accept connections with and without TLS.
+// Checks the TLS flags for peers, and loads their certificates. A member uses TLS for all its
+// connections to other members or for none, because the configuration of the group does not contain
+// the schemes of URLs. While a cluster migrates to TLS, its members accept connections with and
+// without TLS.
 Result<void> load_peer_certificates(const ServeOptions& options, ServerConfig& config) {
   const auto is_tls = [](const std::string& url) { return url.starts_with(kTls); };
   const Urls& listens = options.listen_peer_urls;
@@ -392,7 +393,7 @@ Result<void> load_peer_certificates(const ServeOptions& options, ServerConfig& c
   }
   tls::TlsOptions peer = options.peer_tls;
   peer.protocols = {"quorate"};
-  peer.resumes_sessions = false;  // members stay connected
+  peer.resumes_sessions = false;  // members rarely reconnect, so resumption would gain nothing
   if (options.peer_auto_tls && peer.certificate.empty()) {
     if (!peer.trusted_ca.empty() || peer.requires_client_certificate) {
       return invalid(

@@ -41,7 +41,8 @@ struct ServerConfig {
   std::shared_ptr<const tls::Credentials> client_tls;          // null: no listen URL uses TLS
   std::shared_ptr<const tls::Credentials> peer_tls;            // null: members connect without TLS
   std::shared_ptr<const server::JsonWebTokens> signed_tokens;  // null: tokens are random texts
-  // The state of the certificate files before they were read, to notice later changes.
+  // The result of describe_certificate_files() before the files were read. The member compares it
+  // with later results to notice changes.
   std::string certificate_files;
   bool peers_permit_plain_text = false;  // --listen-peer-urls has http:// and https://
 };

@@ -41,11 +41,11 @@ class ServeLog {
 
   void write(Severity severity, std::string_view text,
              std::initializer_list<Field> fields = {}) const;
-  // Appends a line to `lines`. Ignores the log level.
+  // Formats a log line, and appends it to `lines`, regardless of the log level.
   void format(std::string& lines, Severity severity, std::string_view text,
               std::initializer_list<Field> fields) const;
   // Writes the lines with one system call, so that they do not mix with lines of other threads and
-  // processes. Returns false if an output has not taken all of them.
+  // processes. Returns false if a write has failed or was incomplete.
   bool write_lines(std::string_view lines) const;
   // Changes the lowest logged severity by one level, and returns it. Errors are always logged.
   Severity increase_verbosity();

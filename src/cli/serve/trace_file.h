@@ -20,7 +20,7 @@ namespace quorate::cli {
 
 class TraceFile {
  public:
-  // The most bytes that wait in memory, in addition to those that are being written.
+  // If this many bytes wait for the helper thread, add() drops further lines.
   static constexpr std::size_t kMaxWaiting = std::size_t{8} << 20U;
 
   // Opens the file, and appends the record that names the member. `env` and `log` must outlive the

@@ -23,9 +23,9 @@ epoll_event event_of(std::uint32_t what, EventHandler* by) {
   return event;
 }
 
-// The timer may be set to an earlier time than necessary. If it expires in less than this time,
-// wait() sets it again. Otherwise it stays as it is, because one unnecessary turn costs less than
-// setting the timer in each wait.
+// The timer may still be set to an earlier time than wait() needs. wait() corrects this only if the
+// timer would expire within kSoon, because one unnecessary turn costs less than setting the timer
+// in each wait.
 constexpr Duration kSoon = std::chrono::milliseconds{5};
 
 }  // namespace

@@ -23,7 +23,7 @@ using google::protobuf::MessageFactory;
 using google::protobuf::Reflection;
 using google::protobuf::TextFormat;
 
-// Names of fields that can contain secrets or much data.
+// The records omit the fields with these names, because they can contain secrets or be large.
 constexpr std::array<std::string_view, 5> kHidden{"password", "hashedPassword", "token", "value",
                                                   "blob"};
 
@@ -130,7 +130,7 @@ void shorten(std::string& request) {
 bool overlaps(std::string_view key, std::string_view end,
               const std::vector<std::string>& prefixes) {
   return std::ranges::any_of(prefixes, [&](std::string_view prefix) {
-    // A watch without a key, but with an end, begins at the first key.
+    // An empty `key` with an `end` is valid in a watch. The range then begins at the first key.
     return (!key.empty() && key.starts_with(prefix)) ||
            (!end.empty() && key <= prefix && (end > prefix || end == std::string_view{"\0", 1}));
   });

@@ -61,7 +61,7 @@ struct AuthContext {
 };
 
 // Calls `go_on` if the client has logged in, or if authentication is disabled. Hashing a password
-// takes long, so a client without a login must not cause it.
+// takes long, so anonymous clients must not be able to request it.
 template <class Response>
 void if_logged_in(ServiceContext& context, const std::shared_ptr<const ClientIdentity>& who,
                   const rpc::TypedReply<Response>& answer, const std::function<void()>& go_on) {

@@ -27,7 +27,7 @@ struct ClientIdentity {
   rpc::Status status;  // an error if the token is invalid
   std::string user;
   std::int64_t auth_revision = 0;
-  rpc::Metadata proof;  // the token and the certificate
+  rpc::Metadata proof;  // the client's token, and the user name in its certificate
 
   [[nodiscard]] kv::Caller caller() const { return {false, user, auth_revision}; }
   // Returns whether the client was identified under the store's current auth rules.
@@ -64,8 +64,8 @@ struct SignedTokens {
 // password. Other changes of users and roles do not affect it, because the permissions of the user
 // are checked for each request.
 //
-// With --auth-token=jwt, tokens are signed instead. They are valid until the time that they
-// contain, or until users or roles change. Clients then log in again.
+// With --auth-token=jwt, tokens are signed instead. A signed token is valid until its expiry time,
+// or until users or roles change. Clients then log in again.
 class Tokens {
  public:
   Tokens(std::function<Instant()> now, Duration lifetime, SignedTokens signed_tokens = {})
@@ -76,8 +76,8 @@ class Tokens {
   // or the token may have expired.
   [[nodiscard]] ClientIdentity identify(const rpc::Metadata& proof);
   [[nodiscard]] bool enabled() const { return enabled_; }
-  // Returns a new token, or nullopt if this member cannot sign tokens. `random` is used if tokens
-  // are not signed. Thread-safe.
+  // Returns a new token, or nullopt if this member cannot sign tokens. If tokens are not signed,
+  // the token is `random`. Thread-safe.
   [[nodiscard]] std::optional<std::string> create(const std::string& user, std::int64_t revision,
                                                   std::string random) const;
   // Called when this member has applied everything that was committed before a client presented

@@ -213,7 +213,7 @@ std::optional<std::string> JsonWebTokens::user_of(std::string_view token, std::i
   }
   const auto header = decode_json(token.substr(0, first));
   const auto claims = decode_json(token.substr(first + 1, second - first - 1));
-  // A token must not choose its own method of signing.
+  // Accepts only the configured signing method, whichever method the token names.
   if (!header || !claims || !header->fields().contains("alg") ||
       header->fields().at("alg").string_value() != options_.method) {
     return std::nullopt;

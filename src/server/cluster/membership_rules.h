@@ -58,7 +58,7 @@ struct LeaderView {
   std::map<NodeId, Duration> reached_for;
   std::map<NodeId, Index> match;  // the match index of each member
   Index last;                     // the last index of the leader's log
-  // If it is false, a member can be added or removed although the cluster may then lose its quorum.
+  // If true, the leader refuses to add or remove a member when the cluster could lose its quorum.
   bool is_strict = true;
 };
 

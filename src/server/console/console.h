@@ -19,8 +19,8 @@
 
 namespace quorate::server {
 
-// Returns an estimate, in seconds, of the duration that this `fraction` of all durations does not
-// exceed. Like Prometheus, it assumes an even distribution within a bucket. Returns 0 for an empty
+// Estimates a quantile of the durations, in seconds: for example, the 99th percentile if `fraction`
+// is 0.99. Like Prometheus, it assumes an even distribution within a bucket. Returns 0 for an empty
 // histogram.
 double quantile_of(const Histogram& durations, double fraction);
 
@@ -33,7 +33,7 @@ class Console {
     // The HTML of the page. If it is empty, the console is disabled: the member records no samples,
     // but still reports its state to the consoles of other members.
     std::string_view page;
-    std::string version;  // of Quorate
+    std::string version;  // the version of Quorate
   };
 
   // Requires: `loop`, `context` and `worker` outlive this object.
@@ -73,9 +73,9 @@ class Console {
   env::Worker& worker_;
   const ConsoleSettings settings_;
   Instant started_ = kNever;
-  Instant sampled_;                        // when the last sample has begun
-  Histogram reads_ = sample_histogram();   // durations of calls since then
-  Histogram writes_ = sample_histogram();  // durations of calls since then
+  Instant sampled_;                        // when the last sample was taken
+  Histogram reads_ = sample_histogram();   // the durations of reads since `sampled_`
+  Histogram writes_ = sample_histogram();  // the durations of writes since `sampled_`
   std::deque<TimedSample> samples_;        // the oldest first
   env::CallbackTimer sample_timer_;
 };

@@ -24,7 +24,7 @@ constexpr std::size_t kMostExaminedKeys = 10'000;
 constexpr std::size_t kMostExaminedBytes = std::size_t{1} << 20U;
 constexpr int kMostListedEntries = 200;
 
-// Requires: the leases of the request are sorted.
+// Returns whether the key passes all filters of the request. Requires: `leases` is sorted.
 bool passes_filters(const kv::IndexedKey& key, const ListKeysRequest& request) {
   const std::string_view name = key.key();
   const std::string& part = request.contains();

@@ -28,7 +28,7 @@ namespace quorate::rpc {
 // The request headers that services need. All other headers are dropped.
 struct Metadata {
   std::string token = {};     // the header `token`, or else `authorization`
-  std::string user = {};      // named by the client's certificate; a token replaces it
+  std::string user = {};      // the user in the client's certificate; ignored if there is a token
   bool needs_leader = false;  // `hasleader: true`: end the stream when this member has no leader
   std::string client_version = {};  // the header `client-api-version`
 };

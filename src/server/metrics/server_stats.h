@@ -115,7 +115,7 @@ class ServerStats {
   [[nodiscard]] Values values() const;
   // Returns the durations of the log's fdatasync calls since the last call of this function.
   Histogram take_recent_syncs();
-  // Requires: only the event loop uses the result.
+  // Returns the history of leader changes. Only the event loop may use it.
   [[nodiscard]] LeaderHistory& leaders() { return leaders_; }
 
  private:
