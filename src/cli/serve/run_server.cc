@@ -226,8 +226,10 @@ int serve(ServeOptions options, ServeLog& log) {
   if (!config) {
     return fail(log, config.error());
   }
-  if (auto loaded = load_certificates(options, config.value()); !loaded) {
-    return fail(log, loaded.error());
+  for (const auto load : {load_certificates, load_token_keys}) {
+    if (auto loaded = load(options, config.value()); !loaded) {
+      return fail(log, loaded.error());
+    }
   }
   warn_of_plain_text(log, config.value());
   if (auto prepared = prepare(log, options, config.value(), env); !prepared) {

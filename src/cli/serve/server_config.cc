@@ -443,6 +443,8 @@ Result<void> load_client_certificates(const ServeOptions& options, ServerConfig&
   return {};
 }
 
+}  // namespace
+
 Result<void> load_token_keys(const ServeOptions& options, ServerConfig& config) {
   if (options.signed_tokens.method.empty()) {
     return {};
@@ -460,16 +462,10 @@ Result<void> load_token_keys(const ServeOptions& options, ServerConfig& config) 
   return {};
 }
 
-}  // namespace
-
 Result<void> load_certificates(const ServeOptions& options, ServerConfig& config) {
   config.certificate_files = describe_certificate_files(options);
-  for (const auto load : {load_peer_certificates, load_client_certificates, load_token_keys}) {
-    if (auto loaded = load(options, config); !loaded) {
-      return loaded;
-    }
-  }
-  return {};
+  const Result<void> loaded = load_peer_certificates(options, config);
+  return loaded ? load_client_certificates(options, config) : loaded;
 }
 
 std::string describe_certificate_files(const ServeOptions& options) {
