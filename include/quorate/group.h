@@ -90,10 +90,10 @@ auto run_query(Function& query, const Outcome& outcome, const StateMachine* mach
     } catch (const std::exception& thrown) {
       response.outcome = query_failed(std::string{"the query threw: "} + thrown.what());
     } catch (...) {
-      response.outcome = query_failed("the query threw what is no std::exception");
+      response.outcome = query_failed("the query threw an exception that is not a std::exception");
     }
   } else if (machine != nullptr) {
-    response.outcome = query_failed("the group's state machine is not what the query names");
+    response.outcome = query_failed("the query expects another type of state machine");
   }
   return response;
 }

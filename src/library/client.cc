@@ -232,7 +232,8 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
   void line_received(net::Frame frame) override {
     auto response = decode_client_message<ClientResponse>(frame, kClientResponseFrame);
     if (!response || unanswered_ == 0) {
-      return line_corrupt(response ? invalid("it has sent too much") : response.error());
+      return line_corrupt(response ? invalid("the node sent a response without a request")
+                                   : response.error());
     }
     actor_->wake();
     --unanswered_;

@@ -92,7 +92,7 @@ int isolate(int socket) {
     result = thrown.what();
   } catch (...) {
     header.threw = 1;
-    result = "an exception that is no std::exception";
+    result = "an exception that is not a std::exception";
   }
   ::alarm(0);
   header.size = result.size();

@@ -266,7 +266,8 @@ void NodeImplementation::read(GroupId group, ReadKind kind, RequestRoute route,
         nullptr);
   }
   if (kind == ReadKind::kLocal && options.term != Term{}) {
-    return once->answer(refused(Refusal::kInvalid, "term: a local read has no term"), nullptr);
+    return once->answer(
+        refused(Refusal::kInvalid, "term: cannot be combined with ReadKind::kLocal"), nullptr);
   }
   const bool refreshes =
       kind == ReadKind::kLocal && options.max_staleness && !is_fresh(group, *options.max_staleness);

@@ -462,7 +462,7 @@ TEST_F(ApiTest, AQueryThatThrowsOrHasTheWrongTypeIsRefused) {
   class Other : public Tally {};
   const auto other = node(1).group().read([](const Other&) { return 1; }).get();
   EXPECT_FALSE(other);
-  EXPECT_THAT(other.outcome.detail, HasSubstr("not what the query names"));
+  EXPECT_THAT(other.outcome.detail, HasSubstr("expects another type of state machine"));
   const auto thrown =
       node(1).group().read([](const Tally&) -> int { throw std::runtime_error("oh"); }).get();
   EXPECT_FALSE(thrown);

@@ -104,7 +104,7 @@ class OnceCallback final : public Interruptible {
       : tell_(std::move(tell)), publisher_(publisher), request_(publisher.begin(asked)) {}
   ~OnceCallback() override {
     if (!is_answered_) {
-      answer(unknown("the node was closed before the request was settled"), Rest{}...);
+      answer(unknown("the node was closed before the request had an outcome"), Rest{}...);
     }
   }
 

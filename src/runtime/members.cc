@@ -30,7 +30,7 @@ Result<Members> Members::decode(const Bytes& context) {
   wire::Decoder decoder{context, "members"};
   const std::uint8_t version = decoder.byte();
   if (version < kOneAddress || version > kReadOnlyMode) {
-    decoder.fail("an unknown version; a newer Quorate has written them");
+    decoder.fail("an unknown version; a newer Quorate has written this list of members");
   }
   const std::uint64_t count = decoder.number();
   for (std::uint64_t i = 0; i < count && !decoder.failed(); ++i) {

@@ -40,7 +40,7 @@ auto call_user_code(const char* what, Call&& call) -> decltype(call()) {
   } catch (const std::exception& thrown) {
     return invalid(std::string{what} + " threw: " + thrown.what());
   } catch (...) {
-    return invalid(std::string{what} + " threw an exception that is no std::exception");
+    return invalid(std::string{what} + " threw an exception that is not a std::exception");
   }
 }
 

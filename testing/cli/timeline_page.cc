@@ -174,8 +174,8 @@ bool TimelinePage::save(const std::string& path) const {
   file << web::timeline_page() << R"(<script type="application/json" id="run">)"
        << without_markup(data()) << "</script>\n";
   if (file.close(); !file) {
-    std::fprintf(stderr, "quorate-lab: --html: %s: %s; give a file that may be written\n",
-                 path.c_str(), std::strerror(errno));
+    std::fprintf(stderr, "quorate-lab: --html: %s: %s; name a writable file\n", path.c_str(),
+                 std::strerror(errno));
     return false;
   }
   std::printf("open %s in a browser to see the run\n", path.c_str());

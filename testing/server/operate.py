@@ -412,7 +412,7 @@ client-transport-security:
         self.assertIn("error", json.loads(stream.readline()))
         watch.close()
         self.assertEqual(member.process.wait(timeout=PATIENCE), 1)
-        self.assertIn("takes no part in its cluster any more", member.log.read_text())
+        self.assertIn("no longer takes part in its cluster", member.log.read_text())
 
     def test_entries_that_are_only_on_disk_survive_a_restart(self):
         value = "x" * 300_000

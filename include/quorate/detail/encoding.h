@@ -204,7 +204,7 @@ class ValueReader {
   // Checks that all bytes were decoded.
   void expect_end() const {
     if (!in_.empty()) {
-      fail_invalid("the data continues after its end");
+      fail_invalid("extra bytes follow the last value");
     }
   }
 

@@ -379,7 +379,7 @@ rpc::Status fetch_overview(Context& context, OverviewResponse& overview) {
   rpc::Status status = context.try_call(context.client(), "/quoratepb.Console/Overview", request,
                                         overview, CallKind::kRead);
   if (status.code == rpc::Code::kUnimplemented) {
-    status.message = "this server has no console; `top` needs Quorate without --console=false";
+    status.message = "this server has no console: it is not Quorate, or runs with --console=false";
   }
   return status;
 }

@@ -281,10 +281,10 @@ const ServeFlag kFlags[] = {
     {"experimental-peer-skip-client-san-verification", kSupported, kSwitch,
      "accept members from addresses that their certificates do not contain", skip_address_check},
     {"auto-tls", kSupported, kSwitch,
-     "create a certificate for clients, which no CA signs, if there is no --cert-file",
+     "create a self-signed certificate for the client port if there is no --cert-file",
      reader::truth<&O::client_auto_tls>},
     {"peer-auto-tls", kSupported, kSwitch,
-     "create a certificate for members, which no CA signs, if there is no --peer-cert-file",
+     "create a self-signed certificate for the peer port if there is no --peer-cert-file",
      reader::truth<&O::peer_auto_tls>},
     {"self-signed-cert-validity", kSupported, kValue,
      "number of years for which the certificates of --auto-tls are valid",
@@ -491,7 +491,7 @@ Result<void> apply_flag(const ServeFlag& flag, const std::string& value, ServeOp
   const std::string name = "--" + std::string{flag.name};
   options.given.emplace(flag.name);
   if (flag.kind == ServeFlag::FlagType::kIgnored) {
-    options.warnings.push_back(name + " has no meaning here, and is passed over");
+    options.warnings.push_back(name + " has no effect in Quorate, and is ignored");
     return {};
   }
   if (flag.kind == ServeFlag::FlagType::kUnsupported) {

@@ -409,7 +409,7 @@ Result<void> ServeMember::run_periodic_checks() {
   const auto standing = this->standing();
   if (standing ? standing.value().at.stopped && !fenced_ : failed_.load()) {
     return Error{ErrorCode::kIo,
-                 "this member takes no part in its cluster any more, and stops; the log contains "
+                 "this member no longer takes part in its cluster, and stops; the log contains "
                  "the reason. Start it again"};
   }
   if (unpublished_.exchange(false)) {

@@ -64,7 +64,7 @@ Result<void> ServeLog::add_output(const std::string& name) {
     const int file = ::open(name.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
     if (file < 0) {
       return invalid("--log-outputs: " + name + ": " + std::strerror(errno) +
-                     "; give stderr, stdout or a file that may be written");
+                     "; name stderr, stdout or a writable file");
     }
     outputs_.push_back(file);
   }

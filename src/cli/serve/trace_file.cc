@@ -18,7 +18,7 @@ Result<std::unique_ptr<TraceFile>> TraceFile::open(env::Env& env, const ServeLog
   const int file = ::open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
   if (file < 0) {
     return invalid("--trace-file: " + path + ": " + std::strerror(errno) +
-                   "; give a file that may be written");
+                   "; name a writable file");
   }
   std::unique_ptr<TraceFile> trace{new TraceFile{env, log, file, member}};
   // Writes a newline first, in case a crash has left the last line of the file incomplete.
