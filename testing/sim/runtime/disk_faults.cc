@@ -174,16 +174,17 @@ void DiskFaults::corrupt_recent_entry(Random& random) {
                                           identity.value(), env::OpenMode::kRead, {})
                     : identity.error();
   };
+  copy.copy_from(damaged().disk());
+  auto before = read_log();
+  if (!before || before.value().tip().offset <= wal::kFirstBatch) {
+    return;
+  }
+  const std::uint64_t end = before.value().tip().offset;
+  const std::string path = before.value().segments().back().path;
   for (int i = 0; i < kAttempts; ++i) {
-    copy.copy_from(damaged().disk());
-    auto before = read_log();
-    if (!before || before.value().tip().offset <= wal::kFirstBatch) {
-      return;
-    }
-    const std::uint64_t end = before.value().tip().offset;
     const std::uint64_t offset =
         random.between(std::max(end, wal::kFirstBatch + kRecentBytes) - kRecentBytes, end - 1);
-    const std::string path = before.value().segments().back().path;
+    copy.copy_from(damaged().disk());
     copy.damage(path, offset, DamageKind::kBit);
     auto after = read_log();
     if (after && after.value().tip().sequence == before.value().tip().sequence &&
