@@ -6,7 +6,7 @@
 #include <atomic>
 #include <deque>
 #include <functional>
-#include <iterator>
+#include <map>
 #include <memory>
 #include <string>
 #include <utility>
@@ -34,29 +34,41 @@ class Worker {
   // Becomes true when the worker is about to end. Long functions should check it and return early.
   [[nodiscard]] const std::atomic<bool>& ending() const { return ending_; }
 
-  // Adds a function to the queue. Thread-safe.
-  void run(Work work) { mailbox_.put(std::move(work), *actor_); }
+  // Adds a function to the queue of `client`. The queues take turns, so a client with many
+  // functions hardly delays the others. Thread-safe.
+  void run(Work work, std::string client = {}) {
+    mailbox_.put({std::move(client), std::move(work)}, *actor_);
+  }
 
  private:
   void turn() {
     mailbox_.take(came_);
-    std::ranges::move(came_, std::back_inserter(works_));
+    for (auto& [client, work] : came_) {
+      queues_[client].push_back(std::move(work));
+    }
     came_.clear();
-    if (works_.empty()) {
+    if (queues_.empty()) {
       return;
     }
-    const Work work = std::move(works_.front());
-    works_.pop_front();
-    if (!works_.empty()) {
+    auto next = queues_.upper_bound(last_client_);
+    next = next == queues_.end() ? queues_.begin() : next;
+    last_client_ = next->first;
+    const Work work = std::move(next->second.front());
+    next->second.pop_front();
+    if (next->second.empty()) {
+      queues_.erase(next);
+    }
+    if (!queues_.empty()) {
       actor_->wake();
     }
     work();
   }
 
   std::atomic<bool> ending_{false};
-  Mailbox<Work> mailbox_;
-  std::vector<Work> came_;
-  std::deque<Work> works_;
+  Mailbox<std::pair<std::string, Work>> mailbox_;
+  std::vector<std::pair<std::string, Work>> came_;
+  std::map<std::string, std::deque<Work>> queues_;  // by client; none is empty
+  std::string last_client_;
   std::unique_ptr<Actor> actor_;
 };
 

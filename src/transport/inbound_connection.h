@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <string_view>
 
 #include "transport/frame_stream.h"
 #include "transport/transport_context.h"
@@ -28,6 +29,10 @@ class InboundConnection final : private FrameStream::Owner {
     return state_ == InboundState::kGreeting || state_ == InboundState::kLeaving;
   }
   [[nodiscard]] bool is_up() const { return state_ == InboundState::kUp; }
+  // Returns the IP address of the other side.
+  [[nodiscard]] std::string_view host() const {
+    return std::string_view{from_}.substr(0, from_.rfind(':'));
+  }
   // Requires: is_up().
   [[nodiscard]] NodeId peer() const { return caller_.from; }
   [[nodiscard]] Channel channel() const { return caller_.channel; }

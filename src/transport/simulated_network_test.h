@@ -87,12 +87,13 @@ class World {
   }
 
   std::map<std::uint16_t, env::Actor::Accept> listeners;
+  std::string calling_host = "caller";  // the host from which new connections come
 
   std::unique_ptr<env::Stream> connect(const env::Address& to) {
     ++connects;
     auto near = std::make_shared<WorldStream::End>();
     near->peer = env::describe(to);
-    after(latency, [this, near, to] {
+    after(latency, [this, near, to, host = calling_host] {
       const auto listener = listeners.find(to.port);
       if (near->events == nullptr || swallows) {
         return;
@@ -101,7 +102,7 @@ class World {
         return close(near, "cannot connect to " + near->peer + ": Connection refused");
       }
       auto far = std::make_shared<WorldStream::End>();
-      far->peer = "caller:" + std::to_string(connects);
+      far->peer = host + ":" + std::to_string(connects);
       far->other = near;
       near->other = far;
       near->open = far->open = true;

@@ -1,6 +1,7 @@
 #include "transport/transport.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "base/assert.h"
@@ -28,11 +29,17 @@ Result<env::Address> Transport::listen(const env::Address& at) {
   return listeners_.back()->address();
 }
 
-// If too many connections wait for their handshake, closes the oldest of them. Otherwise, programs
-// that connect and send nothing could keep all nodes out.
+// If too many connections wait for their handshake, closes the oldest one from the host that has
+// the most of them. Otherwise, programs that connect and send nothing could keep all nodes out.
 void Transport::accept(std::unique_ptr<env::Stream> stream) {
-  const auto ungreeted = static_cast<std::size_t>(
-      std::ranges::count_if(guests_, [](const auto& guest) { return guest->is_greeting(); }));
+  std::size_t ungreeted = 0;
+  std::map<std::string_view, std::size_t> of_host;
+  for (const auto& guest : guests_) {
+    if (guest->is_greeting()) {
+      ++ungreeted;
+      ++of_host[guest->host()];
+    }
+  }
   if (guests_.size() >= context_->options.max_accepted ||
       ungreeted >= context_->options.max_ungreeted) {
     ++context_->counters.over_cap;
@@ -43,7 +50,10 @@ void Transport::accept(std::unique_ptr<env::Stream> stream) {
     if (guests_.size() >= context_->options.max_accepted) {
       return;
     }
-    (*std::ranges::find_if(guests_, [](const auto& guest) { return guest->is_greeting(); }))->end();
+    const auto count = [&](const auto& guest) {
+      return guest->is_greeting() ? of_host[guest->host()] : 0;
+    };
+    (*std::ranges::max_element(guests_, {}, count))->end();
   }
   guests_.push_back(std::make_unique<InboundConnection>(
       *context_, context_->options.layer.accept(std::move(stream)),

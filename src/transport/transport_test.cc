@@ -504,6 +504,21 @@ TEST_F(Net, ConnectionsBeyondTheLimitsAreClosedAndPeersStillConnect) {
   introduce(a, b);
 }
 
+TEST_F(Net, AStrangerCannotPushOutTheConnectionOfAPeer) {
+  TransportOptions options;
+  options.max_ungreeted = 5;
+  Node a{world_, 1, options};
+  Caller peer{world_, a.address};
+  world_.calling_host = "stranger";
+  std::deque<Caller> strangers;
+  for (int i = 0; i < 50; ++i) {
+    strangers.emplace_back(world_, a.address);
+  }
+  world_.run_for(10ms);
+  EXPECT_EQ(peer.lost, "");
+  EXPECT_THAT(strangers.front().lost, HasSubstr("closed"));
+}
+
 TEST_F(Net, ANewConnectionReplacesThePreviousOne) {
   Node a{world_, 1};
   Caller first{world_, a.address};

@@ -39,6 +39,9 @@ def frame(kind, flags, stream, payload=b""):
     return struct.pack(">I", len(payload))[1:] + struct.pack(">BBI", kind, flags, stream) + payload
 
 
+PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, 0, 0)
+
+
 def head(method, path, *more):
     fields = [(":method", method), (":scheme", "https"), (":path", path), *more]
     return b"".join(bytes([0, len(name)]) + name.encode() + bytes([len(value)]) + value.encode() for name, value in fields)
@@ -120,7 +123,7 @@ class Attacker:
     def flood(self, attack, must_be_closed):
         """Sends the frames of an attack over 20 connections, and opens them again when the server closes them."""
         frames = attack()
-        data = bytearray(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, 0, 0))
+        data = bytearray(PREFACE)
         while len(data) < 3_000_000:  # less than the flow-control window of a connection
             data += next(frames)
 
@@ -158,6 +161,24 @@ class Attacker:
             if count == 300:
                 self.effective.set()
 
+    def tiny_records(self):
+        """Sends each byte of a flood of frames in its own TLS record."""
+        incoming, outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
+        session, to = self.tls.wrap_bio(incoming, outgoing, server_hostname="127.0.0.1"), self.connect()
+        while not session.version():
+            try:
+                session.do_handshake()
+            except ssl.SSLWantReadError:
+                to.sendall(outgoing.read())
+                incoming.write(to.recv(65536))
+        session.write(PREFACE)
+        for count, each in enumerate(priority_flood(), 1):
+            for byte in each:
+                session.write(bytes([byte]))
+            if count % 2000 == 0:
+                to.sendall(outgoing.read())
+                self.effective.set()
+
     def many_calls(self, method, message):
         """Keeps 5,000 calls running over 200 connections."""
         (self.folder / "body").write_bytes(struct.pack(">BI", 0, len(message)) + message)
@@ -193,6 +214,7 @@ ATTACKS = dict([
     *(flood_of(each, must_be_closed=False) for each in [rapid_reset, settings_flood, empty_frames, priority_flood]),
     ("half_open_handshakes", Attacker.half_open_handshakes),
     ("tls_garbage", Attacker.tls_garbage),
+    ("tiny_records", Attacker.tiny_records),
     ("many_puts", lambda attacker: attacker.many_calls("Put", b"\x0a\1x\x12\x64" + b"v" * 100)),
     ("many_reads", lambda attacker: attacker.many_calls("Range", b"\x0a\1x")),
 ])
@@ -257,6 +279,18 @@ def check_renegotiation(trial, member):
         trial.check("the server refuses a renegotiation", "no renegotiation" in client.stderr.read())
 
 
+def check_key_updates(trial, member):
+    with subprocess.Popen(["openssl", "s_client", "-tls1_3", "-connect", f"127.0.0.1:{member.client}"], bufsize=0,
+                          stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as client:
+        with contextlib.suppress(BrokenPipeError):
+            for _ in range(20):
+                client.stdin.write(b"k\n")
+                any(b"KEYUPDATE" in line for line in client.stderr)  # waits until the client has read the command
+        trial.check("the server closes a connection with many key updates",
+                    until(lambda: "changes its TLS keys too often" in member.log.read_text()))
+        client.kill()
+
+
 def main():
     server = str(pathlib.Path(sys.argv[1]).resolve())
     names = [word for word in sys.argv[2:] if word != "--measure"] or list(ATTACKS)
@@ -278,6 +312,7 @@ def main():
             ready = [member.start() for member in members]
             until(lambda: all(each() for each in ready))
             leader = until(lambda: next((each for each in members if Client(each.client, folder).status()[0]), None))
+            check_key_updates(trial, leader)  # before the attacks, after which the log omits rejections
             check_attacks(trial, leader, folder, names, "--measure" in sys.argv)
             check_renegotiation(trial, leader)
         finally:

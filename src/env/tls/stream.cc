@@ -14,6 +14,10 @@ namespace {
 constexpr std::size_t kMaxRecord = std::size_t{16} << 10U;  // plain text in a TLS record
 constexpr std::size_t kMaxHandshakes = 1000;                // of incoming connections at a port
 constexpr char kHandshakeRecord = 0x16;                     // the first byte of each TLS connection
+// The other side may change its keys (KeyUpdate of TLS 1.3) this often, and once more for each
+// kBytesPerKeyUpdate of plain text. A change is expensive, and real programs need it very rarely.
+constexpr std::uint64_t kFreeKeyUpdates = 4;
+constexpr std::uint64_t kBytesPerKeyUpdate = std::uint64_t{1} << 20U;
 // A browser or curl shows this text if the user has written http:// instead of https://.
 constexpr std::string_view kAnswerWithoutTls =
     "HTTP/1.0 400 Bad Request\r\nContent-Length: 55\r\nConnection: close\r\n\r\n"
@@ -163,6 +167,7 @@ struct TlsStream::Session {
     SSL_set_bio(ssl.get(), bio, bio);
     SSL_set_app_data(ssl.get(), this);
     SSL_set_verify(ssl.get(), SSL_get_verify_mode(ssl.get()), check_certificate);
+    SSL_set_msg_callback(ssl.get(), count_message);
     is_client ? SSL_set_connect_state(ssl.get()) : SSL_set_accept_state(ssl.get());
   }
 
@@ -171,7 +176,13 @@ struct TlsStream::Session {
     return current.check(SSL_get0_peer_certificate(ssl.get()), SSL_get0_verified_chain(ssl.get()));
   }
 
+  [[nodiscard]] bool has_too_many_key_updates() const {
+    return key_updates > kFreeKeyUpdates + decrypted_bytes / kBytesPerKeyUpdate;
+  }
+
   static int check_certificate(int is_valid, X509_STORE_CTX* chain);
+  static void count_message(int is_sent, int version, int type, const void* bytes, std::size_t size,
+                            SSL* connection, void* unused);
   static const BIO_METHOD* memory_methods();
   static int read_memory(BIO* bio, char* into, int size);
   static int write_memory(BIO* bio, const char* from, int size);
@@ -181,7 +192,24 @@ struct TlsStream::Session {
   std::string_view received;     // bytes that OpenSSL has not read yet
   std::vector<Bytes> encrypted;  // output of OpenSSL
   std::string refusal;           // why check_certificate() has refused the other side
+  // These count what the other side has sent.
+  std::uint64_t records = 0;
+  std::uint64_t key_updates = 0;
+  std::uint64_t decrypted_bytes = 0;
 };
+
+// Counts the received records and key updates. OpenSSL calls this function for each record and each
+// message of the TLS protocol.
+void TlsStream::Session::count_message(int is_sent, int /*version*/, int type, const void* bytes,
+                                       std::size_t size, SSL* connection, void* /*unused*/) {
+  auto& session = *static_cast<Session*>(SSL_get_app_data(connection));
+  if (is_sent == 0 && type == SSL3_RT_HEADER) {
+    ++session.records;
+  } else if (is_sent == 0 && type == SSL3_RT_HANDSHAKE && size > 0 &&
+             *static_cast<const unsigned char*>(bytes) == SSL3_MT_KEY_UPDATE) {
+    ++session.key_updates;
+  }
+}
 
 // Calls Credentials::check() during the handshake, so that OpenSSL tells the other side that its
 // certificate is refused. OpenSSL calls this function for each certificate of the chain.
@@ -220,9 +248,10 @@ const BIO_METHOD* TlsStream::Session::memory_methods() {
 }
 
 int TlsStream::Session::read_memory(BIO* bio, char* into, int size) {
-  std::string_view& received = static_cast<Session*>(BIO_get_data(bio))->received;
+  auto& session = *static_cast<Session*>(BIO_get_data(bio));
+  std::string_view& received = session.received;
   BIO_clear_retry_flags(bio);
-  if (received.empty()) {
+  if (received.empty() || session.has_too_many_key_updates()) {
     BIO_set_retry_read(bio);
     return -1;
   }
@@ -266,6 +295,10 @@ TlsStream::~TlsStream() {
 
 std::string TlsStream::user() const {
   return state_ == TlsState::kOpen ? session_->credentials->user_of(*session_->ssl) : std::string{};
+}
+
+std::uint64_t TlsStream::records() const {
+  return state_ == TlsState::kOpen ? session_->records : 0;
 }
 
 void TlsStream::want(bool more) {
@@ -520,6 +553,7 @@ void TlsStream::read(std::string_view bytes) {
   ERR_clear_error();
   while (SSL_read_ex(ssl, plain.get() + filled, room - filled, &count) == 1) {
     filled += count;
+    session_->decrypted_bytes += count;
   }
   const int error = SSL_get_error(ssl, 0);
   const std::string why = error == SSL_ERROR_SSL ? explain_failure(ssl) : std::string{};
@@ -534,6 +568,10 @@ void TlsStream::read(std::string_view bytes) {
   }
   if (error == SSL_ERROR_SSL) {
     fail("the TLS connection to " + peer() + " failed: " + why);
+  } else if (session_->has_too_many_key_updates()) {
+    const std::string reason = "it changes its TLS keys too often";
+    port_->report_rejection(peer(), reason);
+    fail("the TLS connection to " + peer() + " was closed: " + reason);
   } else if (error == SSL_ERROR_ZERO_RETURN && !events_->half_closed() && *self != nullptr) {
     fail(peer() + " closed the connection");
   }

@@ -58,7 +58,13 @@ void propose_unchanged(ServiceContext& context, rpc::Call& call, const Request& 
 struct AuthContext {
   ServiceContext& context;
   env::Worker& worker;
+  std::string address;  // of the client, without its port
 };
+
+AuthContext auth_context(ServiceContext& context, env::Worker& worker, const rpc::Call& call) {
+  const std::string peer = call.peer();
+  return {context, worker, peer.substr(0, peer.rfind(':'))};
+}
 
 // Calls `go_on` if the client has logged in, or if authentication is disabled. Hashing a password
 // takes long, so anonymous clients must not be able to request it.
@@ -81,8 +87,8 @@ void if_logged_in(ServiceContext& context, const std::shared_ptr<const ClientIde
 // returns. If the client has disconnected before the worker is free, does nothing, because other
 // clients wait for the worker.
 template <class Request, class Response, class Make>
-void propose_hashed(AuthContext with, rpc::Call& call, const Request& message, bool no_password,
-                    const rpc::TypedReply<Response>& answer, Make make) {
+void propose_hashed(const AuthContext& with, rpc::Call& call, const Request& message,
+                    bool no_password, const rpc::TypedReply<Response>& answer, Make make) {
   const auto who = identify(with.context, call, answer);
   if (!who) {
     return;
@@ -101,13 +107,14 @@ void propose_hashed(AuthContext with, rpc::Call& call, const Request& message, b
     propose(context, who, make(*kept, hash), answer, [](Response&, const kv::StoreOutcome&) {});
   };
   if_logged_in(with.context, who, answer,
-               [&worker = with.worker, hash_and_log] { worker.run(hash_and_log); });
+               [with, hash_and_log] { with.worker.run(hash_and_log, with.address); });
 }
 
 void user_add(ServiceContext& context, env::Worker& worker, rpc::Call& call,
               const pb::AuthUserAddRequest& message,
               const rpc::TypedReply<pb::AuthUserAddResponse>& answer) {
-  propose_hashed({context, worker}, call, message, message.options().no_password(), answer,
+  propose_hashed(auth_context(context, worker, call), call, message,
+                 message.options().no_password(), answer,
                  [](const pb::AuthUserAddRequest& m, const std::string& hash) -> kv::Request {
                    return kv::UserAddRequest{m.name(), hash, m.options().no_password()};
                  });
@@ -117,7 +124,7 @@ void change_password(ServiceContext& context, env::Worker& worker, rpc::Call& ca
                      const pb::AuthUserChangePasswordRequest& message,
                      const rpc::TypedReply<pb::AuthUserChangePasswordResponse>& answer) {
   propose_hashed(
-      {context, worker}, call, message, false, answer,
+      auth_context(context, worker, call), call, message, false, answer,
       [](const pb::AuthUserChangePasswordRequest& m, const std::string& hash) -> kv::Request {
         return kv::UserChangePasswordRequest{m.name(), hash};
       });
@@ -149,11 +156,12 @@ PasswordData find_password(const kv::Auth& auth, const std::string& name) {
 using Asked = std::shared_ptr<const pb::AuthenticateRequest>;
 using AuthenticateAnswer = rpc::TypedReply<pb::AuthenticateResponse>;
 
-void compare_password(AuthContext with, const Asked& asked, const AuthenticateAnswer& answer);
+void compare_password(const AuthContext& with, const Asked& asked,
+                      const AuthenticateAnswer& answer);
 
 // Proposes a new token. If the auth rules have changed since the password was compared, the
 // password may have changed, too. Then discards the token, and compares the password again.
-void issue_token(AuthContext with, const Asked& asked, std::int64_t auth_revision,
+void issue_token(const AuthContext& with, const Asked& asked, std::int64_t auth_revision,
                  const AuthenticateAnswer& answer) {
   const auto created = with.context.tokens.create(
       asked->name(), auth_revision,
@@ -184,7 +192,8 @@ void issue_token(AuthContext with, const Asked& asked, std::int64_t auth_revisio
                                });
 }
 
-void compare_password(AuthContext with, const Asked& asked, const AuthenticateAnswer& answer) {
+void compare_password(const AuthContext& with, const Asked& asked,
+                      const AuthenticateAnswer& answer) {
   with.context.backend.read_store(
       Freshness::kLinearizable, [=](const rpc::Status& status, kv::Store* store) {
         if (!status.ok()) {
@@ -194,21 +203,22 @@ void compare_password(AuthContext with, const Asked& asked, const AuthenticateAn
         if (!found.status.ok()) {
           return answer(found.status);
         }
-        with.worker.run([=] {
+        const auto compare = [=] {
           if (answer.over()) {
             return;  // the client has left, and other clients wait for the worker
           }
           is_password(asked->password(), found.hash)
               ? issue_token(with, asked, found.auth_revision, answer)
               : answer(status_of(kv::StoreRefusal::kAuthFailed));
-        });
+        };
+        with.worker.run(compare, with.address);
       });
 }
 
-void authenticate(ServiceContext& context, env::Worker& worker, rpc::Call& /*call*/,
+void authenticate(ServiceContext& context, env::Worker& worker, rpc::Call& call,
                   const pb::AuthenticateRequest& message, const AuthenticateAnswer& answer) {
-  compare_password({context, worker}, std::make_shared<const pb::AuthenticateRequest>(message),
-                   answer);
+  compare_password(auth_context(context, worker, call),
+                   std::make_shared<const pb::AuthenticateRequest>(message), answer);
 }
 
 // ---- Queries

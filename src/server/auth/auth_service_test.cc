@@ -51,6 +51,16 @@ TEST_F(AuthenticateTest, OnlyTheRightPasswordIsAccepted) {
   EXPECT_EQ(log_in("new"), status_of(kv::StoreRefusal::kAuthFailed));
 }
 
+TEST_F(AuthenticateTest, ClientsTakeTurnsAtTheWorker) {
+  std::string order;
+  worker.run([&] {  // keeps the worker busy until all functions are queued
+    for (const char* client : {"a", "a", "a", "b", "b"}) {
+      worker.run([&order, client] { order += client; }, client);
+    }
+  });
+  EXPECT_EQ(order, "ababa");
+}
+
 TEST_F(AuthenticateTest, NoPasswordIsHashedAfterTheClientHasLeft) {
   pb::AuthenticateRequest coming;
   coming.set_name("ann");

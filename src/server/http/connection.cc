@@ -17,6 +17,9 @@ constexpr Duration kLeavingTime = std::chrono::seconds{2};
 constexpr Duration kReadingTime = std::chrono::seconds{30};
 // Input is processed in parts of this size. After each part, the connection may have to wait.
 constexpr std::size_t kInputPart = 1024;
+// The client is charged this time for the decryption of each TLS record. Otherwise, it could occupy
+// the event loop with records that contain almost no input.
+constexpr Duration kRecordTime{1};
 
 }  // namespace
 
@@ -47,6 +50,10 @@ Connection::~Connection() {
 void Connection::received(std::string_view bytes) {
   if (state_ == ConnectionState::kListening && begun_.empty() && delayed_.empty()) {
     shares_.identify(*this, stream_->user());
+  }
+  if (const std::uint64_t records = stream_->records(); records > records_) {
+    const auto count = static_cast<Duration::rep>(records - std::exchange(records_, records));
+    shares_.charge(*this, context_.now(), count * kRecordTime, 0);
   }
   delayed_ += is_waiting() ? bytes : process(bytes, false);
   if (is_waiting()) {

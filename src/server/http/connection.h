@@ -91,9 +91,10 @@ class Connection final : public MeteredConnection, private env::StreamEvents, pr
   std::unique_ptr<env::Stream> stream_;
   std::unique_ptr<Session> session_;
   ConnectionState state_ = ConnectionState::kListening;
-  std::string begun_;        // received bytes, while the protocol is unknown
-  std::string delayed_;      // received bytes that wait for the client's share of time
-  std::size_t resumed_ = 0;  // the part of `delayed_` that is processed
+  std::string begun_;          // received bytes, while the protocol is unknown
+  std::string delayed_;        // received bytes that wait for the client's share of time
+  std::size_t resumed_ = 0;    // the part of `delayed_` that is processed
+  std::uint64_t records_ = 0;  // the TLS records for which the client has been charged
   bool session_wants_ = true;
   bool full_ = false;  // so much output is unsent that no more is produced
   bool reads_ = true;  // false: stops reading, because too much output is unsent
