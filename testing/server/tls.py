@@ -314,6 +314,20 @@ def check_revocation(trial, setup):
         trial.check("the log names the expired certificate", f"{own.pem}: the certificate has expired" in member.log.read_text())
 
 
+def check_reload_with_a_bad_file(trial, setup):
+    peer = setup.ca.issue("peer")
+    with setup.running(*setup.own.flags(setup.ca), f"--client-crl-file={setup.ca.revoke()}",
+                       *peer.flags(setup.ca, "--peer-"), tls=("client", "peer")) as member:
+        peer.key.chmod(0o644)
+        setup.ca.revoke(setup.alice)
+        trial.check("a client is revoked although a file of the peer port is bad",
+                    until(lambda: fetch(member.client, client_context(setup.alice))[0] is None))
+        before = member.log.read_text().count("reloaded the certificates")
+        peer.key.chmod(0o600)
+        trial.check("the member notices corrected permissions",
+                    until(lambda: member.log.read_text().count("reloaded the certificates") > before))
+
+
 def negotiate(member, context, session=None):
     """Returns the version, the cipher suite, the session, and whether it was resumed. Returns None if the request fails."""
     with contextlib.suppress(ConnectionError, ssl.SSLError), connect(member.client, context, session) as connection:
@@ -479,7 +493,8 @@ def check_refused_flags(trial, setup):
 
 # Each of these checks gets its own Setup.
 WITH_SETUP = (check_auto_tls, check_unix_sockets, check_host_whitelist, check_peer_addresses, check_intermediate_ca,
-              check_revocation, check_resumption, check_versions_and_suites, check_config_file_and_variables,
+              check_revocation, check_reload_with_a_bad_file, check_resumption,
+              check_versions_and_suites, check_config_file_and_variables,
               check_audit_and_secrets, check_bad_input, check_refused_flags)
 
 

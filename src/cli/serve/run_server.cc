@@ -226,7 +226,8 @@ int serve(ServeOptions options, ServeLog& log) {
   if (!config) {
     return fail(log, config.error());
   }
-  for (const auto load : {load_certificates, load_token_keys}) {
+  config.value().certificate_files = describe_certificate_files(options);
+  for (const auto load : {load_peer_certificates, load_client_certificates, load_token_keys}) {
     if (auto loaded = load(options, config.value()); !loaded) {
       return fail(log, loaded.error());
     }

@@ -242,24 +242,31 @@ std::shared_ptr<tls::TlsPort> ServeMember::make_tls_port(
 // they may revoke the certificates of clients.
 void ServeMember::reload_certificates() {
   ServerConfig loaded = config_;
-  auto result = load_certificates(options_, loaded);
-  if (!result) {
-    log_.write(Severity::kError, "cannot reload all certificates: " + result.error().message);
-    ServeOptions options = options_;
-    options.client_tls.accepts_expired = options.peer_tls.accepts_expired = true;
-    result = load_certificates(options, loaded);
+  ServeOptions with_expired = options_;
+  with_expired.client_tls.accepts_expired = with_expired.peer_tls.accepts_expired = true;
+  bool is_complete = true;
+  // A bad file of one port must not delay a revocation at the other port.
+  for (const auto load : {load_peer_certificates, load_client_certificates}) {
+    if (const auto result = load(options_, loaded); !result) {
+      log_.write(Severity::kError, "cannot reload all certificates: " + result.error().message);
+      if (!load(with_expired, loaded)) {
+        log_.write(Severity::kError, "this port continues with its previous certificates");
+        is_complete = false;
+      }
+    }
   }
-  if (!result) {
-    return log_.write(Severity::kError, "the previous certificates remain in use");
-  }
-  loop_.post([this, client = loaded.client_tls, peer = loaded.peer_tls] {
-    if (client_tls_) {
+  const auto if_new = [](const auto& now, const auto& first) {
+    return now != first ? now : nullptr;
+  };
+  loop_.post([this, is_complete, client = if_new(loaded.client_tls, config_.client_tls),
+              peer = if_new(loaded.peer_tls, config_.peer_tls)] {
+    if (client) {
       client_tls_->replace(client);
     }
-    if (peer_tls_) {
+    if (peer) {
       peer_tls_->replace(peer);
     }
-    if (client_tls_ || peer_tls_) {
+    if (is_complete && (client || peer)) {
       log_.write(Severity::kInfo, "reloaded the certificates");
     }
   });

@@ -370,7 +370,9 @@ Result<void> check_peer_ca(const tls::TlsOptions& peer) {
   return {};
 }
 
-// Checks the TLS flags for peers, and loads their certificates. A member uses TLS for all its
+}  // namespace
+
+// A member uses TLS for all its
 // connections to other members or for none, because the configuration of the group does not contain
 // the schemes of URLs. While a cluster migrates to TLS, its members accept connections with and
 // without TLS.
@@ -443,8 +445,6 @@ Result<void> load_client_certificates(const ServeOptions& options, ServerConfig&
   return {};
 }
 
-}  // namespace
-
 Result<void> load_token_keys(const ServeOptions& options, ServerConfig& config) {
   if (options.signed_tokens.method.empty()) {
     return {};
@@ -462,12 +462,6 @@ Result<void> load_token_keys(const ServeOptions& options, ServerConfig& config) 
   return {};
 }
 
-Result<void> load_certificates(const ServeOptions& options, ServerConfig& config) {
-  config.certificate_files = describe_certificate_files(options);
-  const Result<void> loaded = load_peer_certificates(options, config);
-  return loaded ? load_client_certificates(options, config) : loaded;
-}
-
 std::string describe_certificate_files(const ServeOptions& options) {
   std::string text;
   for (const tls::TlsOptions* port : {&options.client_tls, &options.peer_tls}) {
@@ -477,6 +471,7 @@ std::string describe_certificate_files(const ServeOptions& options) {
       const bool found = !file->empty() && ::stat(file->c_str(), &status) == 0;
       for (const std::int64_t each :
            {found ? static_cast<std::int64_t>(status.st_ino) : 0, std::int64_t{status.st_size},
+            std::int64_t{status.st_mode}, std::int64_t{status.st_uid}, std::int64_t{status.st_gid},
             std::int64_t{status.st_mtim.tv_sec}, std::int64_t{status.st_mtim.tv_nsec}}) {
         text += std::to_string(each) + " ";
       }

@@ -51,9 +51,10 @@ struct ServerConfig {
 // the flag or the directory, and suggests a correction.
 Result<ServerConfig> make_server_config(const ServeOptions& options, env::Env& env);
 
-// Loads the certificates of the ports that use TLS. The error names the flag or the file, and
-// suggests a correction.
-Result<void> load_certificates(const ServeOptions& options, ServerConfig& config);
+// These functions check the TLS flags of a port, and load its certificates if it uses TLS. The
+// error names the flag or the file, and suggests a correction.
+Result<void> load_peer_certificates(const ServeOptions& options, ServerConfig& config);
+Result<void> load_client_certificates(const ServeOptions& options, ServerConfig& config);
 // Loads the keys of signed tokens, if --auth-token names any.
 Result<void> load_token_keys(const ServeOptions& options, ServerConfig& config);
 // Returns a text that changes when a certificate file changes.
