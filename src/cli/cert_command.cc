@@ -17,6 +17,9 @@ namespace {
 
 constexpr std::uint64_t kMaxFile = std::uint64_t{1} << 20U;
 constexpr int kDaysOfCa = 3650;
+// Only the certificates of members contain this name. Without it, a member could not tell other
+// members from users, because one CA signs the certificates of both. No host has this name.
+constexpr const char* kMemberName = "member.quorate.invalid";
 
 struct CreateArguments {
   tls::CertificateRequest request;
@@ -77,8 +80,12 @@ int create(const CreateArguments& words) {
                        invalid(path + ".pem cannot be created; choose another name, or delete the "
                                       "old certificate"));
   }
+  tls::CertificateRequest request = words.request;
+  if (!request.hosts.empty()) {
+    request.hosts.emplace_back(kMemberName);
+  }
   const auto ca = find_or_create_ca(words.directory);
-  const auto made = ca ? tls::create_certificate(ca.value(), words.request) : ca.error();
+  const auto made = ca ? tls::create_certificate(ca.value(), request) : ca.error();
   const auto written = made ? write_pair(path, made.value()) : made.error();
   if (!written) {
     return print_error("quorate cert", written.error());
@@ -94,8 +101,10 @@ int create(const CreateArguments& words) {
     std::printf(
         "A member uses them like this, with URLs that begin with https://:\n"
         "  quorate serve --cert-file %s.pem --key-file %s.key --trusted-ca-file %s/ca.pem \\\n"
-        "    --peer-cert-file %s.pem --peer-key-file %s.key --peer-trusted-ca-file %s/ca.pem ...\n",
-        file, file, directory, file, file, directory);
+        "    --peer-cert-file %s.pem --peer-key-file %s.key --peer-trusted-ca-file %s/ca.pem \\\n"
+        "    --peer-cert-allowed-hostname %s ...\n"
+        "The last flag keeps clients from connecting as members.\n",
+        file, file, directory, file, file, directory, kMemberName);
   }
   return 0;
 }

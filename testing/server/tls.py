@@ -17,6 +17,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import types
 from concurrent.futures import ThreadPoolExecutor
 
 from cryptography.hazmat.primitives.asymmetric import ed25519
@@ -86,6 +87,7 @@ def check_users(trial, client, member):
         client.etcdctl(*words)
     trial.check("a certificate names the user", client.etcdctl("get", "a") == "a\n1\n")
     trial.check("the user has only its own permissions", "permission denied" in client.etcdctl("put", "a", "2"))
+    trial.check("the log warns that clients and members have one CA", "can connect as a member" in member.log.read_text())
     trial.check("a login replaces the certificate", "OK" in client.etcdctl("--user", "root:secret", "put", "a", "1"))
     client.etcdctl("--user", "root:secret", "auth", "disable")
     log = member.log.read_text()
@@ -205,6 +207,20 @@ class Setup:
 
     def ctl(self, url, *words, **variables):
         return run(self.server, "ctl", "--endpoints", url, *words, **variables)
+
+
+def check_printed_flags(trial, setup):
+    """A member uses the flags that `quorate cert` prints."""
+    folder = setup.folder / "printed"
+    printed = run(setup.server, "cert", "create", "member", "--host", "127.0.0.1", "--dir", folder)
+    run(setup.server, "cert", "create", "alice", "--dir", folder)
+    flags = printed.partition("quorate serve")[2].partition("...")[0].replace("\\", "").split()
+    with setup.running(*flags, tls=("client", "peer")) as member:
+        files = [types.SimpleNamespace(pem=folder / f"{name}.pem", key=folder / f"{name}.key") for name in ("member", "alice")]
+        trial.check("with the printed flags, a user cannot connect as a member",
+                    [answers_frame(member.peer, client_context(each, "quorate")) for each in files] == [True, False])
+        limits = pathlib.Path(f"/proc/{member.process.pid}/limits").read_text()
+        trial.check("core dumps are disabled", limits.partition("Max core file size")[2].split()[:2] == ["0", "0"])
 
 
 def check_auto_tls(trial, setup):
@@ -492,8 +508,8 @@ def check_refused_flags(trial, setup):
 
 
 # Each of these checks gets its own Setup.
-WITH_SETUP = (check_auto_tls, check_unix_sockets, check_host_whitelist, check_peer_addresses, check_intermediate_ca,
-              check_revocation, check_reload_with_a_bad_file, check_resumption,
+WITH_SETUP = (check_printed_flags, check_auto_tls, check_unix_sockets, check_host_whitelist, check_peer_addresses,
+              check_intermediate_ca, check_revocation, check_reload_with_a_bad_file, check_resumption,
               check_versions_and_suites, check_config_file_and_variables,
               check_audit_and_secrets, check_bad_input, check_refused_flags)
 

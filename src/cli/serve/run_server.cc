@@ -187,7 +187,15 @@ bool has_pending_stop_signal() {
   return ::sigismember(&waiting, SIGTERM) == 1 || ::sigismember(&waiting, SIGINT) == 1;
 }
 
-void warn_of_plain_text(const ServeLog& log, const ServerConfig& config) {
+void warn_of_weak_protection(const ServeLog& log, const ServeOptions& options,
+                             const ServerConfig& config) {
+  const tls::TlsOptions& peer = options.peer_tls;
+  if (!peer.trusted_ca.empty() && peer.trusted_ca == options.client_tls.trusted_ca &&
+      peer.allowed_common_names.empty() && peer.allowed_hosts.empty()) {
+    log.write(Severity::kWarn,
+              "clients and members have the same CA, so every client can connect as a member; set "
+              "--peer-cert-allowed-hostname or --peer-cert-allowed-cn, or use two CAs");
+  }
   if (config.peers_permit_plain_text ||
       std::ranges::any_of(config.listen_clients, &ListenUrl::permits_plain_text)) {
     log.write(Severity::kWarn,
@@ -232,7 +240,7 @@ int serve(ServeOptions options, ServeLog& log) {
       return fail(log, loaded.error());
     }
   }
-  warn_of_plain_text(log, config.value());
+  warn_of_weak_protection(log, options, config.value());
   if (auto prepared = prepare(log, options, config.value(), env); !prepared) {
     return fail(log, prepared.error());
   }
