@@ -492,6 +492,10 @@ def check_bad_input(trial, setup):
         check(early.flags(prefix=prefix), early.pem, "is not valid before", "correct the clock")
         check(public.flags(prefix=prefix), public.key, "every user", "chmod o=")
     check([f"--peer-trusted-ca-file={stranger.pem}"], own.pem, f"no CA in {stranger.pem} has signed it", "add the CA")
+    old_intermediate = ca.issue("old-intermediate", is_ca=True, days=(-2, -1))
+    check(old_intermediate.issue("below").flags(prefix="--peer-"), "its CA 'old-intermediate'", "has expired")
+    check([f"--peer-client-key-file={own.key}"], "--peer-client-cert-file and --peer-client-key-file belong together")
+    check(["--tls-min-version=TLS1.3", "--tls-max-version=TLS1.2"], "--tls-min-version is higher")
     check(["--tls-min-version=TLS1.3", "--cipher-suites=TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"], "none of the cipher suites")
 
 
@@ -501,8 +505,9 @@ def check_refused_flags(trial, setup):
     for tls, flags, error in ((("client",), [], "needs --cert-file"), ((), own, "use https://"),
                               (("client",), [*own, "--client-cert-auth"], "--trusted-ca-file is missing"),
                               (("peer",), setup.own.flags(prefix="--peer-"), "--peer-trusted-ca-file is missing"),
-                              ((), [*setup.own.flags(setup.ca), "--client-cert-auth",
-                                    "--listen-metrics-urls=https://127.0.0.1:0"], "clients would need no certificate"),
+                              ((), [*setup.own.flags(setup.ca), "--listen-metrics-urls=https://127.0.0.1:0"],
+                               "clients would need no certificate"),
+                              ((), setup.own.flags(prefix="--peer-client-"), "use https://"),
                               (("peer",), ["--peer-auto-tls", "--peer-client-cert-auth"], "no CA signs")):
         trial.check(f"the error for {flags} contains '{error}'", error in error_at_start(*setup.members(*flags, tls=tls)))
 

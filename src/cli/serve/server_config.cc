@@ -326,6 +326,12 @@ Result<std::shared_ptr<const tls::Credentials>> load_credentials(tls::TlsOptions
   if (options.certificate.empty() != options.key.empty()) {
     return invalid(certificate + " and --" + prefix + "key-file belong together; set both");
   }
+  if (options.client_certificate.empty() != options.client_key.empty()) {
+    return invalid("--peer-client-cert-file and --peer-client-key-file belong together; set both");
+  }
+  if (options.lowest_version > options.highest_version) {
+    return invalid("--tls-min-version is higher than --tls-max-version; correct one of them");
+  }
   if (!options.certificate.empty()) {
     options.self_signed.reset();  // as in etcd, the files have priority over --auto-tls
   }
@@ -337,7 +343,7 @@ Result<std::shared_ptr<const tls::Credentials>> load_credentials(tls::TlsOptions
   const bool restricts = options.requires_client_certificate || !options.trusted_ca.empty() ||
                          !options.revoked.empty() || !options.allowed_common_names.empty() ||
                          !options.allowed_hosts.empty();
-  if (!uses_tls && (has_certificate || restricts)) {
+  if (!uses_tls && (has_certificate || restricts || !options.client_certificate.empty())) {
     return invalid(std::string{url_flag} + ": connections to http:// are not encrypted, so the " +
                    "certificates would have no effect; use https://");
   }
@@ -435,10 +441,10 @@ Result<void> load_client_certificates(const ServeOptions& options, ServerConfig&
   if (!loaded) {
     return loaded.error();
   }
-  if (client.requires_client_certificate &&
+  if (!client.trusted_ca.empty() &&
       std::ranges::none_of(config.listen_clients, &ListenUrl::uses_tls)) {
     return invalid(
-        "--client-cert-auth: no URL of --listen-client-urls uses TLS, so clients would need no "
+        "--trusted-ca-file: no URL of --listen-client-urls uses TLS, so clients would need no "
         "certificate; use https://");
   }
   config.client_tls = std::move(loaded.value());

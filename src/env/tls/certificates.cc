@@ -114,8 +114,8 @@ std::string text_of_extension(const X509* certificate, int kind) {
   });
 }
 
-// Checks that a CA in the file `ca` has signed the certificate. `rest` is the rest of the
-// certificate's file, which can contain intermediate CAs.
+// Checks that a CA in the file `ca` has signed the certificate, and is valid now. `rest` is the
+// rest of the certificate's file, which can contain intermediate CAs.
 Result<void> check_signature(X509* certificate, BIO* rest, const std::string& ca) {
   const Owned<X509_STORE> store{X509_STORE_new()};
   if (X509_STORE_load_file(store.get(), ca.c_str()) != 1) {
@@ -129,10 +129,18 @@ Result<void> check_signature(X509* certificate, BIO* rest, const std::string& ca
   const Owned<X509_STORE_CTX> context{X509_STORE_CTX_new()};
   X509_STORE_CTX_init(context.get(), store.get(), certificate, chain.get());
   X509_STORE_CTX_set_flags(context.get(), X509_V_FLAG_NO_CHECK_TIME | X509_V_FLAG_PARTIAL_CHAIN);
-  return X509_verify_cert(context.get()) == 1
-             ? Result<void>{}
-             : invalid("no CA in " + ca + " has signed it: " +
-                       X509_verify_cert_error_string(X509_STORE_CTX_get_error(context.get())));
+  if (X509_verify_cert(context.get()) != 1) {
+    return invalid("no CA in " + ca + " has signed it: " +
+                   X509_verify_cert_error_string(X509_STORE_CTX_get_error(context.get())));
+  }
+  const STACK_OF(X509)* const verified = X509_STORE_CTX_get0_chain(context.get());
+  for (int i = 1; i < sk_X509_num(verified); ++i) {
+    if (const auto valid = check_dates(sk_X509_value(verified, i)); !valid) {
+      return invalid("its CA " + describe(sk_X509_value(verified, i)) + ": " +
+                     valid.error().message);
+    }
+  }
+  return {};
 }
 
 }  // namespace
@@ -191,6 +199,9 @@ Result<CertificateReport> examine_certificate(const std::string& path, const std
   }
   if (!host.empty() && !has_host(certificate.get(), host)) {
     report.problems.push_back("the host " + host + " is not in it");
+  }
+  if (!host.empty() && X509_check_purpose(certificate.get(), X509_PURPOSE_SSL_SERVER, 0) != 1) {
+    report.problems.emplace_back("its key usage does not permit a server to use it");
   }
   return report;
 }

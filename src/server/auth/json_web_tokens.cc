@@ -178,6 +178,11 @@ Result<std::shared_ptr<const JsonWebTokens>> JsonWebTokens::load(const JwtOption
     }
     (is_private ? made->private_key_ : made->public_key_) = std::move(key);
   }
+  if (made->private_key_ && made->public_key_ &&
+      EVP_PKEY_eq(made->private_key_.get(), made->public_key_.get()) != 1) {
+    return invalid(options.public_key + " is not the public key of " + options.private_key +
+                   "; use two keys that were created together");
+  }
   return std::shared_ptr<const JsonWebTokens>{made};
 }
 

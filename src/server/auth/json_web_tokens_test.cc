@@ -110,6 +110,10 @@ TEST_F(JsonWebTokensTest, ErrorsNameTheOptionOrTheFile) {
   EXPECT_THAT(error_of({"RS256", path("missing"), ""}), HasSubstr("missing: No such file"));
   write_keys(EVP_EC_gen("P-256"));
   EXPECT_THAT(error_of({"RS256", path("public"), ""}), HasSubstr("no RSA key, which RS256 needs"));
+  std::filesystem::rename(path("public"), path("older"));
+  write_keys(EVP_EC_gen("P-256"));
+  EXPECT_THAT(error_of({"ES256", path("older"), path("private")}),
+              HasSubstr("older is not the public key of"));
   std::ofstream{path("private")} << "no key";
   EXPECT_THAT(error_of({"RS256", "", path("private")}), HasSubstr("contains no private key"));
 }
