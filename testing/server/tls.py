@@ -92,6 +92,8 @@ def check_users(trial, client, member):
     client.etcdctl("--user", "root:secret", "auth", "disable")
     log = member.log.read_text()
     trial.check("the log names each change of a user", '"Auth/UserGrantRole"' in log and '"user":"root"' in log)
+    trial.check("the log names the user of a certificate before authentication is enabled", '"user":"alice"' in
+                next(line for line in log.splitlines() if '"Auth/RoleAdd"' in line))
     trial.check("the log contains no password", "secret" not in log)
 
 
@@ -414,10 +416,11 @@ peer-transport-security:
 def check_audit_and_secrets(trial, setup):
     """Plants secrets in requests that succeed and in requests that fail, and searches all output for them."""
     audit, password, value = setup.folder / "audit.log", "planted-password", "planted-value"
+    trace = setup.folder / "trace"
     for tokens in ("simple", f"jwt,sign-method=ES256,priv-key={setup.alice.key}"):
         audit.unlink(missing_ok=True)
         with setup.running(*setup.own.flags(), f"--audit-log={audit}", "--audit-keys=/audited/", f"--auth-token={tokens}",
-                           "--log-level=debug", "--metrics=extensive", "--bcrypt-cost=4",
+                           f"--trace-file={trace}", "--log-level=debug", "--metrics=extensive", "--bcrypt-cost=4",
                            "--experimental-warning-apply-duration=1us") as member:
             def post(path, token="", **request):
                 return json.loads(fetch(member.client, client_context(), f"/v3/{path}", json.dumps(request),
@@ -451,9 +454,17 @@ def check_audit_and_secrets(trial, setup):
         trial.check("the log describes requests, and the metrics exist", "took too long" in member.log.read_text() and "etcd_" in metrics)
         keys = [line for each in (setup.own, setup.alice) for line in each.key.read_text().splitlines()[1:-1]]
         secrets = [password, value, encoded(value), "$2a$", "$2b$", token, *keys]  # bcrypt's hashes begin with $2
-        for where, text in (("log", member.log.read_text()), ("audit log", audit.read_text()), ("metrics", metrics)):
+        for where, text in (("log", member.log.read_text()), ("audit log", audit.read_text()), ("metrics", metrics),
+                            ("trace", trace.read_text())):
             found = [secret for secret in secrets if secret in text]
             trial.check(f"there is no secret in the {where}", not found, f": {found}")
+
+
+def check_audit_of_alarms(trial, setup):
+    with setup.running("--quota-backend-bytes=1000", tls=()) as member:
+        until(lambda: "space exceeded" in setup.ctl(f"127.0.0.1:{member.client}", "put", "a", "x" * 600))
+        trial.check("the audit log records an alarm that the server raises",
+                    until(lambda: any("this server" in line and "NOSPACE" in line for line in member.log.read_text().splitlines())))
 
 
 def error_at_start(member):
@@ -516,7 +527,7 @@ def check_refused_flags(trial, setup):
 WITH_SETUP = (check_printed_flags, check_auto_tls, check_unix_sockets, check_host_whitelist, check_peer_addresses,
               check_intermediate_ca, check_revocation, check_reload_with_a_bad_file, check_resumption,
               check_versions_and_suites, check_config_file_and_variables,
-              check_audit_and_secrets, check_bad_input, check_refused_flags)
+              check_audit_and_secrets, check_audit_of_alarms, check_bad_input, check_refused_flags)
 
 
 def main():

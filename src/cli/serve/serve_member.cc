@@ -115,6 +115,11 @@ void ServeMember::make_backend() {
   };
   settings.on_removed = callbacks_.removed;
   settings.trace = callbacks_.trace;
+  if (callbacks_.audit_log != nullptr) {
+    settings.audit = [this](const std::string& method, const std::string& request) {
+      loop_.post([=, this] { audit({method, "", "this server", request, "OK"}); });
+    };
+  }
   settings.keeps_snapshots = keeps_snapshots(options_);
   settings.patience.request = options_.slow_request;
   settings.patience.heartbeat = options_.heartbeat_interval;

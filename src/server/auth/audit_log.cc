@@ -194,13 +194,18 @@ class AuditLog::RecordedCall final : public rpc::Handler {
 
  private:
   void record(const Message& request) {
-    AuditRecord record{.method = method_.path.substr(method_.path.find('.') + 1),
-                       .user = log_.tokens_.identify(call_.metadata()).user,
-                       .peer = call_.peer(),
-                       .request = describe(request),
-                       .result = "Requested"};
-    if (method_.client_streams) {
+    // While authentication is disabled, only the client's certificate can name a user.
+    const bool needs_user = log_.tokens_.enabled();
+    AuditRecord record{
+        .method = method_.path.substr(method_.path.find('.') + 1),
+        .user = needs_user ? log_.tokens_.identify(call_.metadata()).user : call_.metadata().user,
+        .peer = call_.peer(),
+        .request = describe(request),
+        .result = "Requested"};
+    if (method_.client_streams || (needs_user && record.user.empty())) {
       shorten(record.request);
+    }
+    if (method_.client_streams) {
       return log_.settings_.write(record);
     }
     call_.on_end([&log = log_, record = std::move(record)](rpc::Code code) mutable {

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "kv/store_hash.h"
-#include "server/auth/credentials.h"
+#include "server/cluster/service_context.h"
 
 namespace quorate::server {
 namespace {
@@ -116,11 +116,7 @@ void CorruptionChecker::compare() {
 
 void CorruptionChecker::raise(NodeId other) {
   settings_.differs(other);
-  kv::AlarmRequest request;
-  request.activate = true;
-  request.alarm.member = other.value();
-  request.alarm.kind = kv::AlarmKind::kCorrupt;
-  backend_.propose({server_itself(), request}, [](const rpc::Status&, const kv::StoreOutcome&) {});
+  raise_alarm(backend_, {other.value(), kv::AlarmKind::kCorrupt});
 }
 
 }  // namespace quorate::server

@@ -14,7 +14,16 @@ namespace quorate::server {
 class ImmediateActor final : public env::Actor {
  public:
   explicit ImmediateActor(Work work) : work_(std::move(work)) {}
-  void wake() override { work_(); }
+  // Runs the work at once. If the work is running, runs it again afterwards.
+  void wake() override {
+    is_woken_ = true;
+    if (!std::exchange(is_running_, true)) {
+      while (std::exchange(is_woken_, false)) {
+        work_();
+      }
+      is_running_ = false;
+    }
+  }
   void end(const Work& last) override { last ? last() : void(); }
   void alarm(Instant /*at*/) override {}
   std::unique_ptr<env::Stream> connect(const env::Address& /*to*/) override { return nullptr; }
@@ -25,6 +34,8 @@ class ImmediateActor final : public env::Actor {
 
  private:
   Work work_;
+  bool is_woken_ = false;
+  bool is_running_ = false;
 };
 
 class ImmediateEnv final : public env::Env {

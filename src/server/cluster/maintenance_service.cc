@@ -214,17 +214,25 @@ void move_leadership(ServiceContext& context, NodeId target,
   });
 }
 
+void raise_alarm(Backend& backend, const kv::Alarm& alarm) {
+  kv::AlarmRequest request;
+  request.activate = true;
+  request.alarm = alarm;
+  backend.propose({server_itself(), request},
+                  [&backend, alarm](const rpc::Status& status, const kv::StoreOutcome&) {
+                    if (status.ok()) {
+                      backend.audit("Maintenance/Alarm", text_of(alarm) + "action: ACTIVATE");
+                    }
+                  });
+}
+
 void raise_no_space_alarm(ServiceContext& context) {
   context.backend.read_store(
       Freshness::kLocal, [&context](const rpc::Status& status, kv::Store* store) {
         if (!status.ok() || store->settings().is_active(kv::AlarmKind::kNoSpace)) {
           return;
         }
-        kv::AlarmRequest request;
-        request.activate = true;
-        request.alarm = {context.backend.self().value(), kv::AlarmKind::kNoSpace};
-        context.backend.propose({server_itself(), request},
-                                [](const rpc::Status&, const kv::StoreOutcome&) {});
+        raise_alarm(context.backend, {context.backend.self().value(), kv::AlarmKind::kNoSpace});
       });
 }
 

@@ -84,6 +84,8 @@ void run_as_administrator(ServiceContext& context, rpc::Call& call,
   });
 }
 
+// Raises an alarm in the name of the server, and records this in the audit log.
+void raise_alarm(Backend& backend, const kv::Alarm& alarm);
 // Raises the NOSPACE alarm, unless it is active. Until an operator deactivates it, the store
 // refuses all writes that need space. Requires: the quota has refused a write. A refusal because of
 // the alarm is not enough, because the operator may have deactivated the alarm since.

@@ -106,6 +106,9 @@ class Backend {
   // Returns the interface for requests between members. Requires: the runtime is attached.
   [[nodiscard]] virtual PeerRequests& peers() = 0;
   [[nodiscard]] virtual ServerStats& stats() = 0;
+  // Adds an action to the audit log that the server has carried out without a client, such as an
+  // automatic compaction. The arguments are those of AuditRecord. Thread-safe.
+  virtual void audit(const std::string& /*method*/, const std::string& /*request*/) {}
   // Returns for how long each reachable member has been connected.
   [[nodiscard]] virtual std::map<NodeId, Duration> reached_for() const = 0;
   // Returns whether this member is a learner that is not promoted automatically. Such a learner

@@ -43,6 +43,8 @@ class ClusterBackend final : public Backend, public RuntimeObserver {
     std::function<void(NodeId leader, Term term)> on_leader_change;
     // Called on the event loop when this member was removed from the cluster.
     std::function<void()> on_removed;
+    // Called by audit(), on any thread. May be empty.
+    std::function<void(const std::string& method, const std::string& request)> audit;
     // Whether snapshot() takes a snapshot. Otherwise, snapshots are taken only for members that
     // need them.
     bool keeps_snapshots = true;
@@ -91,6 +93,11 @@ class ClusterBackend final : public Backend, public RuntimeObserver {
   [[nodiscard]] std::map<NodeId, Duration> reached_for() const override;
   [[nodiscard]] bool is_learner() const override { return is_learner_.load(); }
   [[nodiscard]] ServerStats& stats() override { return stats_; }
+  void audit(const std::string& method, const std::string& request) override {
+    if (settings_.audit) {
+      settings_.audit(method, request);
+    }
+  }
 
  private:
   // ---- RuntimeObserver

@@ -92,6 +92,9 @@ void AutoCompactor::add_revision(std::int64_t revision) {
   backend_.propose_as_leader(
       {server_itself(), kv::CompactRequest{*upto}},
       [this, upto = *upto](const rpc::Status& status, const kv::StoreOutcome& /*outcome*/) {
+        if (status.ok()) {
+          backend_.audit("KV/Compact", "revision: " + std::to_string(upto));
+        }
         if (status.ok() || status == status_of(kv::StoreRefusal::kCompacted)) {
           schedule_.done(loop_.now(), upto);
         }
