@@ -10,11 +10,12 @@
 namespace quorate {
 
 constexpr std::uint8_t last_of(MembersAction) {
-  return static_cast<std::uint8_t>(MembersAction::kTransfer);
+  return static_cast<std::uint8_t>(MembersAction::kSkip);
 }
 void layout(auto& io, Is<MembersRequest> auto& v) {
   io("action", v.action), io("id", v.member.id), io("address", v.member.address);
   io("data", v.member.data), io("priority", v.member.priority), io("witness", v.member.witness);
+  io("skipped", v.skipped);
 }
 
 namespace {
@@ -52,6 +53,8 @@ void carry_out_members_request(const Group& group, const GroupStatus& status,
       return group.remove(asked.member.id, done);
     case MembersAction::kTransfer:
       return group.transfer(asked.member.id, done);
+    case MembersAction::kSkip:
+      return group.skip_failed_command(asked.skipped, done);
   }
 }
 

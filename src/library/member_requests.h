@@ -15,11 +15,20 @@ namespace quorate {
 
 class Group;
 
-enum class MembersAction : std::uint8_t { kList, kAdd, kAddLearner, kPromote, kRemove, kTransfer };
+enum class MembersAction : std::uint8_t {
+  kList,
+  kAdd,
+  kAddLearner,
+  kPromote,
+  kRemove,
+  kTransfer,
+  kSkip
+};
 
 struct MembersRequest {
   MembersAction action = MembersAction::kList;
   Member member = {};  // only kAdd and kAddLearner use more than the id
+  Index skipped = {};  // only for kSkip
 };
 
 // The group to which the tool sends its request.

@@ -225,7 +225,9 @@ bool Applier::apply_commands(GroupId group, GroupState& state, DueProposals& due
          "entry " + describe(position) + " of " + describe(group) + ": " + applied.error().message +
              ". This node applies no more entries before you restart it with a program that can "
              "execute this command. If no member can execute it, you can skip it on all members: "
-             "call Group::skip_failed_command() (in C: quorate_node_skip_failed_command)",
+             "run `quorate members unsafe-skip " +
+             std::to_string(position.index.value()) +
+             "`, or call Group::skip_failed_command() (in C: quorate_node_skip_failed_command)",
          position);
     return false;
   }
