@@ -335,6 +335,9 @@ Result<void> ServeMember::open_runtime() {
   runtime_ = std::move(opened.value());
   backend_->attach(*runtime_);
   attached_.store(true);
+  if (backend_->stats().store_is_full()) {  // on_store_disk_full() was called before the line above
+    runtime_->delete_spare_segments();
+  }
   services_->resume();
   if (auto noted = store_member_name(options_.data_dir, options_.name, env_.files()); !noted) {
     return noted.error();
