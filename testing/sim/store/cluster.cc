@@ -39,7 +39,7 @@ class StoreRun {
         replacements_(environment_, places_,
                       {[this](const MemberMachine& place) { add_machine(place, {}); },
                        [this](const MemberMachine& place) { end(machine_of(place)); }}),
-        disks_(world_, setup.seed % setup.members),
+        disks_(world_, damaged()),
         faults_(
             world_, fault_setup(),
             {.machines = [this] { return machines(); }, .leader = [this] { return leader(); }}) {
@@ -50,6 +50,8 @@ class StoreRun {
     if (setup.disk_faults) {
       disks_.add_failures_to(faults_);
       disks_.add_log_corruption_to(faults_, segment_bytes());
+      faults_.add("restarts during a repair", 2,
+                  [this](simenv::Faults::Fault& fault) { interrupt_repair(fault); });
       shared_.disks_can_fail = true;
     }
     Members members;
@@ -209,6 +211,19 @@ class StoreRun {
             report_.counts["leadership transferred"] += outcome.done() ? 1 : 0;
           });
     }
+  }
+
+  // Returns the index of the only machine whose log becomes corrupt.
+  [[nodiscard]] std::size_t damaged() const { return setup_.seed % setup_.members; }
+
+  // Corrupts one of the last entries of a member. While the member repairs it, some of its links
+  // fail, so that the others answer at different times, and it crashes again.
+  void interrupt_repair(simenv::Faults::Fault& fault) {
+    Machine& victim = *world_.machines()[damaged()];
+    victim.crash(simenv::Survival::kAny);
+    disks_.corrupt_recent_entry(fault.random);
+    faults_.cut_some_links(victim, fault.length, fault.random);
+    faults_.crash_again(victim, fault.random.between(1, 4), fault.random);
   }
 
   void heal() {
