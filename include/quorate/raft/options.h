@@ -53,6 +53,9 @@ struct QUORATE_API Options {
   // The member may have acknowledged this entry, so it votes for no candidate whose log is less up
   // to date, not even for itself.
   LogPosition deleted_log_end = {};
+  // Only tests of the original Raft protocol, such as those of MIT's course, may switch PreVote
+  // off. Without it, elections are unreliable on slow or partly broken networks. Nodes always use
+  // it.
   bool pre_vote = true;
   bool check_quorum = true;
   // A new leader appends an empty entry, because earlier entries only commit together with one of
