@@ -21,7 +21,7 @@ struct Setting {
   const std::atomic<bool>* interrupted = nullptr;  // when true, the benchmark returns an error
   // Called before each step of a benchmark, with its name, its number, and the number of all steps.
   std::function<void(const std::string& now, std::size_t done, std::size_t all)> progress;
-  bool uses_tls = false;  // for the comparison with etcd
+  bool uses_tls = false;  // affects only the comparison with etcd
 };
 
 // Waits for this time. Returns an error if the benchmark is interrupted.

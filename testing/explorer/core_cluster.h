@@ -100,7 +100,9 @@ class CoreCluster {
     bool instant_apply = true;     // batches are applied at once
     bool durable_machine = false;  // the state machine keeps its state in a crash
     bool forgets_votes = false;    // a planted bug: a crash loses the vote on the disk
-    NodeId witness = kNoNode;  // it votes, but never leads; it keeps the commands of its entries
+    // This node votes, but never leads. Unlike a real witness, it keeps the commands of its
+    // entries.
+    NodeId witness = kNoNode;
     // A removed node deletes its log when it crashes, and restarts as a node that joins again.
     bool deletes_removed_logs = false;
   };

@@ -5,11 +5,10 @@
 //
 //     how & 1        the direction: 0 is from the client to the server
 //     how >> 1 & 3   0  delivers the waiting bytes in pieces of `size` + 1 bytes
-//                    1  delivers the bytes of the step instead of the waiting ones
-//                    2  XORs the bytes of the step into the waiting ones, at a position that
-//                    depends
-//                       on the other bits of `how`
-//                    3  makes the sender send the bytes of the step
+//                    1  delivers the bytes of the step ahead of the waiting ones
+//                    2  XORs the bytes of the step into the waiting ones
+//                    3  makes the sender encrypt and send the bytes of the step
+//     how >> 3       for XOR: the position in the waiting bytes, in 32nds of their size
 #include <array>
 #include <string>
 

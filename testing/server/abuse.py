@@ -30,7 +30,7 @@ import time
 from serving import PATIENCE, Trial, encoded, kill, members_of, until
 
 CONNECTION_MEMORY = 32 << 20
-MOST_GROWTH = 300 << 20  # of the leader's peak memory, in all attacks together
+MOST_GROWTH = 300 << 20  # how much the leader's peak memory may grow during all attacks together
 DATA, HEADERS, PRIORITY, RST_STREAM, SETTINGS, PING, WINDOW_UPDATE, CONTINUATION = 0, 1, 2, 3, 4, 6, 8, 9
 END_STREAM, END_HEADERS = 1, 4
 

@@ -110,7 +110,7 @@ class Identity:
 
 
 def create_identities(folder, clients, peers):
-    """Returns {name: identity}. A rejected certificate has the name that would otherwise permit the most."""
+    """Returns {name: identity}. Invalid certificates name root or a member, so that no other check refuses them."""
     both, nameless = ("client", "metrics"), clients.issue("nameless", common_name="")
     other = Certificate(folder, "other-ca")
     users = {"guest": SIGNED_IN, "user": PERMITTED, "root": ROOT}

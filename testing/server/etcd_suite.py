@@ -25,7 +25,7 @@ TIMEOUT = "90s"  # some tests wait forever for a log message
 # All tests use the same ports. They can run at the same time only if each has its own network.
 OWN_NETWORK = ["unshare", "--map-root-user", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
 AT_ONCE = 3
-ALONE = ("TestCtlV3Elect", "TestCtlV3Lock")  # they give etcdctl only 200 ms to start
+ALONE = ("TestCtlV3Elect", "TestCtlV3Lock")  # these tests run alone, because they give etcdctl only 200 ms to start
 
 # The programs that the tests start. setpriv ends the servers that a failed test leaves behind.
 ETCD = """#!/bin/sh

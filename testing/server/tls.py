@@ -293,7 +293,7 @@ def check_revocation(trial, setup):
         """Changes the list, but keeps its inode, size and time. So only SIGHUP makes the member read it."""
         before = crl.stat()
         with crl.open("r+b") as file:
-            file.write(setup.ca.revocation_list(client))  # the previous list is longer
+            file.write(setup.ca.revocation_list(client))  # the size stays the same, because the previous list is longer
         os.utime(crl, ns=(before.st_atime_ns, before.st_mtime_ns))
         member.process.send_signal(signal.SIGHUP)
 

@@ -233,8 +233,8 @@ class OrderSearch {
   std::uint64_t steps_ = 0;
 };
 
-// Removes the operations with an unknown outcome that no result shows. Such an operation may have
-// had no effect, and without it, the search has far fewer orders to try.
+// Removes each operation whose outcome is unknown, and whose argument appears in no result. Such an
+// operation may have had no effect, and without it, the search has far fewer orders to try.
 void remove_invisible(std::vector<const Operation*>& operations) {
   std::vector<std::string_view> results;
   for (const Operation* operation : operations) {

@@ -96,8 +96,9 @@ Result<std::string> cipher_list(const std::vector<std::string>& suites, bool for
   return list;
 }
 
-// Returns the whole common name, which can contain zero bytes: `root`, followed by a zero byte and
-// `.ann`, is not the user `root`. If there are several common names, the last one counts, as in Go.
+// Returns the whole common name, including any zero bytes. Otherwise, a certificate for
+// `root\0.ann` would name the user `root`. If there are several common names, returns the last one,
+// as Go does.
 std::string common_name(const X509* certificate) {
   const X509_NAME* const subject = X509_get_subject_name(certificate);
   int last = -1;
@@ -137,8 +138,8 @@ Result<void> use_new_certificate(SSL_CTX* context, const CertificateRequest& req
                  : invalid("cannot use a new certificate: " + take_openssl_error());
 }
 
-// Returns the IP address without its port. An IPv4 client at an IPv6 port has an address such as
-// `::ffff:10.0.0.1`.
+// Returns the IP address without its port. Also removes the prefix `::ffff:`, which the address of
+// an IPv4 client has at an IPv6 socket.
 std::string ip_of(const std::string& peer) {
   constexpr std::string_view kIpv4{"::ffff:"};
   const auto address = env::Address::parse(peer);

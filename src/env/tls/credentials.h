@@ -18,10 +18,11 @@ namespace quorate::tls {
 struct TlsOptions {
   std::string certificate = {};  // may also contain the certificates of intermediate CAs
   std::string key = {};
-  // If it is set, a new certificate is created with this content, and used instead of
-  // `certificate`. No CA has signed it.
+  // If this is set, Credentials::load() creates a self-signed certificate with this content, and
+  // uses it instead of `certificate`.
   std::optional<CertificateRequest> self_signed = {};
-  // Loads this side's certificate even if it has expired, so that the other files can be reloaded.
+  // If true, Credentials::load() does not check the dates of `certificate` and `trusted_ca`. So a
+  // server whose certificate has expired can still reload the other files.
   bool accepts_expired = false;
   // Used instead of `certificate` and `key` for outgoing connections, if they are set.
   std::string client_certificate = {};
@@ -30,8 +31,8 @@ struct TlsOptions {
   // connections accept the CAs of the operating system.
   std::string trusted_ca = {};
   bool requires_client_certificate = false;  // for incoming connections
-  // For incoming connections: if the certificate of the client contains hosts, its address must be
-  // one of them. This may need a DNS lookup.
+  // For incoming connections: if the client's certificate contains host names or IP addresses, the
+  // client must connect from one of them. This may need a DNS lookup.
   bool checks_client_address = false;
   bool names_users = false;     // the common name of a client's certificate is the name of its user
   bool verifies_server = true;  // for outgoing connections
@@ -56,9 +57,8 @@ class Credentials {
   [[nodiscard]] SSL* accept() const { return SSL_new(accepting_.get()); }
   [[nodiscard]] SSL* connect() const { return SSL_new(connecting_.get()); }
   // Checks the certificate of the other side against the revocation list and the allowed names.
-  // OpenSSL has already verified its signature and dates. Accepts null, which means that the other
-  // side needs no certificate.
-  // `chain` contains the certificate and its CAs, or is null.
+  // OpenSSL has already verified its signature and dates. Succeeds if `certificate` is null, which
+  // means that the other side needs none. `chain` contains the certificate and its CAs, or is null.
   [[nodiscard]] Result<void> check(X509* certificate, const STACK_OF(X509) * chain) const;
   // Checks that the client's address `peer`, such as `10.0.0.1:4242`, matches its certificate
   // (TlsOptions::checks_client_address). A DNS lookup may block for seconds.

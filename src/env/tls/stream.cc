@@ -12,7 +12,7 @@ namespace quorate::tls {
 namespace {
 
 constexpr std::size_t kMaxRecord = std::size_t{16} << 10U;  // plain text in a TLS record
-constexpr std::size_t kMaxHandshakes = 1000;                // of incoming connections at a port
+constexpr std::size_t kMaxHandshakes = 1000;                // unfinished incoming ones, per port
 constexpr char kHandshakeRecord = 0x16;                     // the first byte of each TLS connection
 // A browser or curl shows this text if the user has written http:// instead of https://.
 constexpr std::string_view kAnswerWithoutTls =
@@ -41,8 +41,9 @@ std::string explain_failure(SSL* connection) {
   }
 }
 
-// Returns whether a connection begins with TLS, or nullopt if this needs more bytes. A frame of a
-// member without TLS can begin with any bytes (transport/frame.h), but its eleventh byte is 0.
+// Returns whether a connection begins with TLS, or nullopt if more bytes are needed to decide. The
+// first byte is not enough, because a member without TLS begins with the checksum of a frame
+// (transport/frame.h). But the eleventh byte of its first frame is always 0, and that of TLS is 3.
 std::optional<bool> begins_with_tls(std::string_view bytes) {
   constexpr std::size_t kVersion = 10;  // the position of the version in a client's first message
   if (bytes.front() != kHandshakeRecord) {
@@ -257,8 +258,8 @@ TlsStream::~TlsStream() {
   port_->streams_.erase(this);
   port_->remove_handshake(*this);
   if (state_ == TlsState::kOpen) {
-    SSL_shutdown(
-        session_->ssl.get());  // so that the other side knows that it has received all data
+    // Tells the other side that it has received all data.
+    SSL_shutdown(session_->ssl.get());
     flush();
   }
   ERR_clear_error();
@@ -467,7 +468,8 @@ void TlsStream::flush() {
   }
 }
 
-// Counts plain text like send(), although the stream below counts encrypted bytes.
+// Returns at most the size of the plain text that was passed to send(), although the stream below
+// counts the larger size of the encrypted data.
 std::size_t TlsStream::unsent() const { return std::min(sent_, below_->unsent()); }
 
 void TlsStream::drained() {

@@ -39,12 +39,13 @@ class TlsPort final : public std::enable_shared_from_this<TlsPort> {
   TlsPort(std::shared_ptr<const Credentials> credentials, TlsPortOptions options)
       : credentials_(std::move(credentials)), options_(std::move(options)) {}
 
-  // Returns a layer that adds TLS. It keeps this object alive. If it permits plain text, it accepts
-  // connections without TLS, too, and connects without TLS to servers that do not use it. A running
-  // cluster needs this while its members are restarted with TLS one after another.
+  // Returns a layer that adds TLS, and keeps this object alive. If `permits_plain_text` is true,
+  // the layer also accepts connections without TLS. If a server then closes a connection during the
+  // handshake, the layer's next connection to this server uses no TLS. A running cluster needs this
+  // while its members are restarted with TLS one after another.
   [[nodiscard]] env::StreamLayer layer(bool permits_plain_text = false);
-  // Replaces the credentials of new connections. Closes existing connections whose certificate is
-  // revoked now.
+  // Replaces the credentials for new connections. Closes existing connections if the new
+  // credentials refuse the certificate of the other side, for example because it is revoked.
   void replace(std::shared_ptr<const Credentials> credentials);
 
  private:
@@ -62,8 +63,8 @@ class TlsPort final : public std::enable_shared_from_this<TlsPort> {
   // the oldest one, so that clients without a certificate cannot use up the memory.
   void add_handshake(TlsStream& stream);
   void remove_handshake(TlsStream& stream) { std::erase(handshakes_, &stream); }
-  // Passes a step of a handshake to the other thread. Each client address has at most one step
-  // there, so that the handshakes of one client do not delay those of other clients.
+  // Runs a step of a handshake through TlsPortOptions::offload. Passes on only one step of each IP
+  // address at a time, so that the handshakes of one client do not delay those of other clients.
   void offload(const std::string& peer, WaitingStep step);
   void offload_next(const std::string& address);
   void report_rejection(const std::string& peer, const std::string& why) const;
@@ -81,14 +82,16 @@ class TlsPort final : public std::enable_shared_from_this<TlsPort> {
 env::StreamLayer layer_of(const std::shared_ptr<const Credentials>& credentials,
                           bool permits_plain_text = false);
 
+// A connection has these states:
+//
 //     handshake -> open -> closed
 //       |   |
 //       |   +----> rejected -> closed
 //       +-> plain text -> closed
 class TlsStream final : public env::Stream, private env::StreamEvents {
  public:
-  // `to` is the address of an outgoing connection. The certificate of the other side must contain
-  // its host, which is a name or an IP address.
+  // `to` is the address of the server, and is empty for an incoming connection. The server's
+  // certificate must contain the host of this address, which is a name or an IP address.
   TlsStream(std::shared_ptr<TlsPort> port, std::unique_ptr<env::Stream> below,
             bool permits_plain_text, const env::Address& to = {});
   ~TlsStream() override;
@@ -145,7 +148,7 @@ class TlsStream final : public env::Stream, private env::StreamEvents {
   env::StreamEvents* events_ = nullptr;
   TlsState state_ = TlsState::kHandshake;
   bool is_shaking_ = false;   // a step of the handshake is running
-  bool speaks_tls_ = false;   // the client's first byte is that of TLS
+  bool speaks_tls_ = false;   // the first received byte can begin a TLS handshake
   bool wants_ = true;         // the last value of want()
   std::string input_;         // received during the handshake, and not processed yet
   std::vector<Bytes> early_;  // data that was sent before the handshake was complete

@@ -28,7 +28,7 @@ class Receiver {
   virtual void received(std::string_view bytes) = 0;
   // Called when the body is complete.
   virtual void ended() = 0;
-  // Returns the memory for the parts of the body that are not processed yet.
+  // Returns the size of the buffer that holds the unprocessed parts of the body.
   [[nodiscard]] virtual std::size_t buffered() const { return 0; }
   // Called when a part of the response was sent. Exchange::unsent() returns the size of the rest.
   virtual void on_sent() {}

@@ -84,8 +84,9 @@ std::unique_ptr<Receiver> begin_grpc(const CallContext& call_context, Exchange& 
   return nullptr;
 }
 
-// If a JSON gateway has sent the request, the certificate belongs to the gateway and not to the
-// client. So it does not name the user, as in etcd.
+// Returns the metadata of a request, with the user that the client's certificate names. Like etcd,
+// omits this user if a JSON gateway has sent the request, because the certificate then belongs to
+// the gateway.
 rpc::Metadata metadata_of(const Exchange& exchange) {
   rpc::Metadata metadata = metadata_of(exchange.request());
   if (!exchange.request().find("grpcgateway-accept")) {

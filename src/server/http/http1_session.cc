@@ -299,7 +299,7 @@ std::string_view Http1Session::produce() {
   return sending_;
 }
 
-// A response counts only up to the limit for slow clients, as in Http2Session::memory().
+// Counts an unsent response as at most max_client_bytes. Http2Session::memory() explains why.
 std::size_t Http1Session::memory() const {
   const std::size_t body = current_ && current_->receiver ? current_->receiver->buffered() : 0;
   return pending_.size() + body + std::min(out_.size(), context_.options.max_client_bytes);

@@ -15,7 +15,7 @@ namespace {
 
 // The only page that supports HEAD requests, as in etcd.
 constexpr std::string_view kMetrics = "/metrics";
-// The only page that needs the JSON gateway.
+// This page needs the JSON gateway, so it is missing at ports that serve only pages.
 constexpr std::string_view kConsole = "/console";
 
 std::string_view host_of(const Headers& request) {
@@ -37,7 +37,7 @@ void show_page(Exchange& exchange, const HttpOptions& options, const rpc::Page& 
   Headers fields = more;
   fields.add("content-type", page.content_type);
   if (page.content_type.starts_with("text/html")) {
-    // Prevents clickjacking. Browsers ignore this rule in the policy of the page itself.
+    // Prevents clickjacking. The rule must be in a header, because browsers ignore it in <meta>.
     fields.add("content-security-policy", "frame-ancestors 'none'");
   }
   add_cors(fields, options, exchange.request());
@@ -112,7 +112,7 @@ std::unique_ptr<Receiver> HttpRouter::begin(Exchange& exchange) {
   return begin_page(exchange, path);
 }
 
-// Checks HttpOptions::allowed_hosts.
+// Returns whether HttpOptions::allowed_hosts permits the host name of the request.
 bool HttpRouter::permits_host(const Headers& request) const {
   const std::vector<std::string>& allowed = call_context_.options.allowed_hosts;
   const auto permits = [&allowed](std::string_view host) {

@@ -19,7 +19,7 @@ struct HttpOptions {
   // The maximum number of connections to ports that serve only web pages. This limit is separate,
   // so that clients cannot block health checks.
   std::size_t max_page_connections = 256;
-  // The memory of all connections for running requests and unsent responses.
+  // The maximum memory that all connections together use for running requests and unsent responses.
   std::size_t max_connection_memory = std::size_t{1} << 30U;
   // The number of TLS handshakes that one IP address may begin per second.
   std::uint64_t handshakes_a_second = 500;

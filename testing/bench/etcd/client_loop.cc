@@ -84,7 +84,8 @@ GrpcConnection::GrpcConnection(env::Descriptor socket, TlsState tls)
   head_.authority = "127.0.0.1";
 }
 
-// These two functions return the same results and errno as the system calls.
+// send() and receive() use TLS if the port has it. Their results and errno are those of the system
+// calls.
 ssize_t GrpcConnection::send(const char* from, std::size_t size) {
   return tls_ ? SSL_write(tls_.get(), from, static_cast<int>(size))
               : ::send(socket_.number(), from, size, MSG_NOSIGNAL);

@@ -17,7 +17,7 @@
 
 namespace quorate::bench {
 
-// A client port of 127.0.0.1.
+// The client port of a server on 127.0.0.1.
 struct ClientPort {
   std::uint16_t number = 0;
   std::shared_ptr<const tls::Credentials> tls;  // null without TLS

@@ -37,7 +37,7 @@ def until(condition, what):
 
 
 def create_certificates(directory):
-    """Makes the members of a cluster in this directory use TLS for their connections to each other."""
+    """Creates a certificate in the directory. A Cluster in this directory then uses TLS between its members."""
     hosts = [f"--host={host}" for host in ("127.0.0.1", *map(address_of, range(1, 10)))]
     subprocess.run([BINARY, "cert", "create", "member", *hosts, "--dir", Path(directory) / "certs"], check=True,
                    capture_output=True)

@@ -490,10 +490,10 @@ class Run {
   struct LastWrite {
     bool done = false;            // a command has been applied
     std::set<Runtime*> proposed;  // nodes that have not answered yet
-    std::size_t elections = 0;    // before these proposals
+    std::size_t elections = 0;    // the number of elections before these proposals
   };
-  // Proposes a command at all nodes, of which only the leader accepts it. Leaves out the nodes that
-  // have not answered the previous one, because a long queue would delay all later commands.
+  // Proposes a command at all nodes. Only the leader accepts it. Leaves out the nodes that have not
+  // answered the previous command, because a long queue would delay all later commands.
   void propose_last_write(const std::shared_ptr<LastWrite>& write) {
     // Without Options::empty_entry, a new leader needs a new command to commit the previous one.
     if (std::exchange(write->elections, report_.counts["election"]) != report_.counts["election"]) {
@@ -626,7 +626,8 @@ class Run {
     const std::vector<NodeId>& voters = status->configuration.voters;
     const auto others = std::ranges::count_if(
         voters, [&](NodeId id) { return id != leader && serves_group(id.value() - 1); });
-    // While a voter lags, a witness may have entries that only the leader has, too.
+    // While a voter lags, only the leader and the witness may have the newest entries. Then no
+    // other node can win an election.
     const auto lags = [&](const PeerStatus& peer) {
       return peer.pace != ProgressState::kReplicate || peer.match < status->at.committed;
     };

@@ -34,7 +34,7 @@ struct ClusterSetup {
   bool typed = false;
   // One node is a witness. If data is damaged during the run, it is the data of this node.
   bool witness = false;
-  // Each member has its id as its priority, so the last voter must become the leader.
+  // Each member has its id as its priority, so the voter with the highest id must lead.
   bool priorities = false;
   // The nodes remove groups, join them again, and pause their state machines (group_faults.h).
   bool group_faults = false;

@@ -53,7 +53,7 @@ class ClusterObserver final : public RuntimeObserver {
     counts_["repaired log"] += text.find("the log is repaired") != std::string::npos ? 1 : 0;
   }
   [[nodiscard]] bool traces() const override { return setup_.trace != nullptr; }
-  // The trace has the simulated time, because the clocks of the nodes differ and jump.
+  // Traces the step with the simulator's time, because the clocks of the nodes differ and jump.
   void on_step(GroupId group, Instant /*now*/, const BasicStatus& before, const BasicStatus& after,
                const Event* event, const Output& output) override {
     const auto other = group == kSimulatedGroup ? std::nullopt : std::optional{group};

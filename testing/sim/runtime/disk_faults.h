@@ -18,7 +18,8 @@ class DiskFaults {
   // `damaged` is the index of the only machine whose data is damaged.
   DiskFaults(World& world, std::size_t damaged) : world_(world), damaged_(damaged) {}
 
-  // These functions add kinds of faults to `faults`, which lets them happen at random times.
+  // The next three functions add kinds of faults to `faults`, which injects them at random times.
+
   // Adds failed reads and writes, full disks and slow disks.
   void add_failures_to(Faults& faults);
   // Adds flipped bits in the log, which the node must always repair.

@@ -122,7 +122,7 @@ std::unique_ptr<simenv::Program> Member::start(env::Env& env, simenv::World& wor
                                                const MemberSetup& setup, Shared& shared) {
   auto member = std::make_unique<Member>(env, world, setup, shared);
   if (auto opened = member->open(); !opened) {
-    // The calls of a killed process fail, but this does not mean that the member refuses to start.
+    // Opening may fail if the machine has just crashed, or if its disk can fail. That is not a bug.
     if (!world.machine(setup.machine).down() && !shared.disks_can_fail) {
       shared.note(setup.machine + " does not start: " + opened.error().message);
     }
@@ -224,7 +224,7 @@ void Member::trace_note(const char* what) const {
   }
 }
 
-// The trace has the simulated time, because the clocks of the members differ.
+// Traces the step with the simulator's time, because the clocks of the members differ.
 void Member::on_step(GroupId /*group*/, Instant /*now*/, const BasicStatus& before,
                      const BasicStatus& after, const Event* event, const Output& output) {
   for (const std::string& line :

@@ -139,7 +139,7 @@ class SimulatedEnvironment final : public ClientEnvironment {
   void after(Duration time, std::function<void()> what) override {
     world_.after(time, std::move(what));
   }
-  // Lets the clients send requests to the member on this machine, or no longer.
+  // The clients send requests to the member on a machine from add() until remove().
   void add(const simenv::Machine& machine) { machines_.push_back(&machine); }
   void remove(const simenv::Machine& machine) { std::erase(machines_, &machine); }
   [[nodiscard]] std::size_t members() const override { return machines_.size(); }
