@@ -15,16 +15,25 @@ namespace quorate {
 
 class Group;
 
-enum class MembersAction : std::uint8_t { kList, kAdd, kAddLearner, kPromote, kRemove, kTransfer };
+enum class MembersAction : std::uint8_t {
+  kList,
+  kAdd,
+  kAddLearner,
+  kPromote,
+  kRemove,
+  kTransfer,
+  kSkip
+};
 
 struct MembersRequest {
   MembersAction action = MembersAction::kList;
   Member member = {};  // only kAdd and kAddLearner use more than the id
+  Index skipped = {};  // only for kSkip
 };
 
 // The group to which the tool sends its request.
 struct RemoteGroup {
-  std::vector<std::string> addresses;  // of client ports; a change needs the leader's
+  std::vector<std::string> addresses;  // client ports; a change needs the leader's port
   GroupId group = kFirstGroup;
   TlsFiles tls = {};
   std::chrono::milliseconds deadline{10'000};

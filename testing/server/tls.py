@@ -17,6 +17,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import types
 from concurrent.futures import ThreadPoolExecutor
 
 from cryptography.hazmat.primitives.asymmetric import ed25519
@@ -86,10 +87,13 @@ def check_users(trial, client, member):
         client.etcdctl(*words)
     trial.check("a certificate names the user", client.etcdctl("get", "a") == "a\n1\n")
     trial.check("the user has only its own permissions", "permission denied" in client.etcdctl("put", "a", "2"))
+    trial.check("the log warns that clients and members have one CA", "can connect as a member" in member.log.read_text())
     trial.check("a login replaces the certificate", "OK" in client.etcdctl("--user", "root:secret", "put", "a", "1"))
     client.etcdctl("--user", "root:secret", "auth", "disable")
     log = member.log.read_text()
     trial.check("the log names each change of a user", '"Auth/UserGrantRole"' in log and '"user":"root"' in log)
+    trial.check("the log names the user of a certificate before authentication is enabled", '"user":"alice"' in
+                next(line for line in log.splitlines() if '"Auth/RoleAdd"' in line))
     trial.check("the log contains no password", "secret" not in log)
 
 
@@ -207,6 +211,20 @@ class Setup:
         return run(self.server, "ctl", "--endpoints", url, *words, **variables)
 
 
+def check_printed_flags(trial, setup):
+    """A member uses the flags that `quorate cert` prints."""
+    folder = setup.folder / "printed"
+    printed = run(setup.server, "cert", "create", "member", "--host", "127.0.0.1", "--dir", folder)
+    run(setup.server, "cert", "create", "alice", "--dir", folder)
+    flags = printed.partition("quorate serve")[2].partition("...")[0].replace("\\", "").split()
+    with setup.running(*flags, tls=("client", "peer")) as member:
+        files = [types.SimpleNamespace(pem=folder / f"{name}.pem", key=folder / f"{name}.key") for name in ("member", "alice")]
+        trial.check("with the printed flags, a user cannot connect as a member",
+                    [answers_frame(member.peer, client_context(each, "quorate")) for each in files] == [True, False])
+        limits = pathlib.Path(f"/proc/{member.process.pid}/limits").read_text()
+        trial.check("core dumps are disabled", limits.partition("Max core file size")[2].split()[:2] == ["0", "0"])
+
+
 def check_auto_tls(trial, setup):
     with setup.running("--auto-tls", "--peer-auto-tls", tls=("client", "peer"), count=2) as member:
         url = f"https://127.0.0.1:{member.client}"
@@ -293,7 +311,7 @@ def check_revocation(trial, setup):
         """Changes the list, but keeps its inode, size and time. So only SIGHUP makes the member read it."""
         before = crl.stat()
         with crl.open("r+b") as file:
-            file.write(setup.ca.revocation_list(client))  # the previous list is longer
+            file.write(setup.ca.revocation_list(client))  # the size stays the same, because the previous list is longer
         os.utime(crl, ns=(before.st_atime_ns, before.st_mtime_ns))
         member.process.send_signal(signal.SIGHUP)
 
@@ -312,6 +330,20 @@ def check_revocation(trial, setup):
                 trial.check(f"the watch of a revoked client is closed when {when}", not receives_event(setup.alice))
                 trial.check(f"the watch of another client continues when {when}", other(setup.alice))
         trial.check("the log names the expired certificate", f"{own.pem}: the certificate has expired" in member.log.read_text())
+
+
+def check_reload_with_a_bad_file(trial, setup):
+    peer = setup.ca.issue("peer")
+    with setup.running(*setup.own.flags(setup.ca), f"--client-crl-file={setup.ca.revoke()}",
+                       *peer.flags(setup.ca, "--peer-"), tls=("client", "peer")) as member:
+        peer.key.chmod(0o644)
+        setup.ca.revoke(setup.alice)
+        trial.check("a client is revoked although a file of the peer port is bad",
+                    until(lambda: fetch(member.client, client_context(setup.alice))[0] is None))
+        before = member.log.read_text().count("reloaded the certificates")
+        peer.key.chmod(0o600)
+        trial.check("the member notices corrected permissions",
+                    until(lambda: member.log.read_text().count("reloaded the certificates") > before))
 
 
 def negotiate(member, context, session=None):
@@ -384,10 +416,11 @@ peer-transport-security:
 def check_audit_and_secrets(trial, setup):
     """Plants secrets in requests that succeed and in requests that fail, and searches all output for them."""
     audit, password, value = setup.folder / "audit.log", "planted-password", "planted-value"
+    trace = setup.folder / "trace"
     for tokens in ("simple", f"jwt,sign-method=ES256,priv-key={setup.alice.key}"):
         audit.unlink(missing_ok=True)
         with setup.running(*setup.own.flags(), f"--audit-log={audit}", "--audit-keys=/audited/", f"--auth-token={tokens}",
-                           "--log-level=debug", "--metrics=extensive", "--bcrypt-cost=4",
+                           f"--trace-file={trace}", "--log-level=debug", "--metrics=extensive", "--bcrypt-cost=4",
                            "--experimental-warning-apply-duration=1us") as member:
             def post(path, token="", **request):
                 return json.loads(fetch(member.client, client_context(), f"/v3/{path}", json.dumps(request),
@@ -421,9 +454,17 @@ def check_audit_and_secrets(trial, setup):
         trial.check("the log describes requests, and the metrics exist", "took too long" in member.log.read_text() and "etcd_" in metrics)
         keys = [line for each in (setup.own, setup.alice) for line in each.key.read_text().splitlines()[1:-1]]
         secrets = [password, value, encoded(value), "$2a$", "$2b$", token, *keys]  # bcrypt's hashes begin with $2
-        for where, text in (("log", member.log.read_text()), ("audit log", audit.read_text()), ("metrics", metrics)):
+        for where, text in (("log", member.log.read_text()), ("audit log", audit.read_text()), ("metrics", metrics),
+                            ("trace", trace.read_text())):
             found = [secret for secret in secrets if secret in text]
             trial.check(f"there is no secret in the {where}", not found, f": {found}")
+
+
+def check_audit_of_alarms(trial, setup):
+    with setup.running("--quota-backend-bytes=1000", tls=()) as member:
+        until(lambda: "space exceeded" in setup.ctl(f"127.0.0.1:{member.client}", "put", "a", "x" * 600))
+        trial.check("the audit log records an alarm that the server raises",
+                    until(lambda: any("this server" in line and "NOSPACE" in line for line in member.log.read_text().splitlines())))
 
 
 def error_at_start(member):
@@ -462,6 +503,10 @@ def check_bad_input(trial, setup):
         check(early.flags(prefix=prefix), early.pem, "is not valid before", "correct the clock")
         check(public.flags(prefix=prefix), public.key, "every user", "chmod o=")
     check([f"--peer-trusted-ca-file={stranger.pem}"], own.pem, f"no CA in {stranger.pem} has signed it", "add the CA")
+    old_intermediate = ca.issue("old-intermediate", is_ca=True, days=(-2, -1))
+    check(old_intermediate.issue("below").flags(prefix="--peer-"), "its CA 'old-intermediate'", "has expired")
+    check([f"--peer-client-key-file={own.key}"], "--peer-client-cert-file and --peer-client-key-file belong together")
+    check(["--tls-min-version=TLS1.3", "--tls-max-version=TLS1.2"], "--tls-min-version is higher")
     check(["--tls-min-version=TLS1.3", "--cipher-suites=TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"], "none of the cipher suites")
 
 
@@ -471,16 +516,18 @@ def check_refused_flags(trial, setup):
     for tls, flags, error in ((("client",), [], "needs --cert-file"), ((), own, "use https://"),
                               (("client",), [*own, "--client-cert-auth"], "--trusted-ca-file is missing"),
                               (("peer",), setup.own.flags(prefix="--peer-"), "--peer-trusted-ca-file is missing"),
-                              ((), [*setup.own.flags(setup.ca), "--client-cert-auth",
-                                    "--listen-metrics-urls=https://127.0.0.1:0"], "clients would need no certificate"),
+                              ((), [*setup.own.flags(setup.ca), "--listen-metrics-urls=https://127.0.0.1:0"],
+                               "clients would need no certificate"),
+                              ((), setup.own.flags(prefix="--peer-client-"), "use https://"),
                               (("peer",), ["--peer-auto-tls", "--peer-client-cert-auth"], "no CA signs")):
         trial.check(f"the error for {flags} contains '{error}'", error in error_at_start(*setup.members(*flags, tls=tls)))
 
 
 # Each of these checks gets its own Setup.
-WITH_SETUP = (check_auto_tls, check_unix_sockets, check_host_whitelist, check_peer_addresses, check_intermediate_ca,
-              check_revocation, check_resumption, check_versions_and_suites, check_config_file_and_variables,
-              check_audit_and_secrets, check_bad_input, check_refused_flags)
+WITH_SETUP = (check_printed_flags, check_auto_tls, check_unix_sockets, check_host_whitelist, check_peer_addresses,
+              check_intermediate_ca, check_revocation, check_reload_with_a_bad_file, check_resumption,
+              check_versions_and_suites, check_config_file_and_variables,
+              check_audit_and_secrets, check_audit_of_alarms, check_bad_input, check_refused_flags)
 
 
 def main():

@@ -115,6 +115,11 @@ void ServeMember::make_backend() {
   };
   settings.on_removed = callbacks_.removed;
   settings.trace = callbacks_.trace;
+  if (callbacks_.audit_log != nullptr) {
+    settings.audit = [this](const std::string& method, const std::string& request) {
+      loop_.post([=, this] { audit({method, "", "this server", request, "OK"}); });
+    };
+  }
   settings.keeps_snapshots = keeps_snapshots(options_);
   settings.patience.request = options_.slow_request;
   settings.patience.heartbeat = options_.heartbeat_interval;
@@ -210,8 +215,9 @@ Result<std::unique_ptr<ServeMember>> ServeMember::start(env::Env& env, const Ser
   return member;
 }
 
-// Handshakes run on a worker. They take up to a millisecond each, and would otherwise delay
-// heartbeats and renewals of leases.
+// Returns the TLS state of a port, or null without credentials. The handshakes run on the worker
+// `handshakes`. They take up to a millisecond each, and would otherwise delay heartbeats and
+// renewals of leases.
 std::shared_ptr<tls::TlsPort> ServeMember::make_tls_port(
     const std::shared_ptr<const tls::Credentials>& credentials, env::Worker& handshakes) {
   if (!credentials) {
@@ -241,24 +247,31 @@ std::shared_ptr<tls::TlsPort> ServeMember::make_tls_port(
 // they may revoke the certificates of clients.
 void ServeMember::reload_certificates() {
   ServerConfig loaded = config_;
-  auto result = load_certificates(options_, loaded);
-  if (!result) {
-    log_.write(Severity::kError, "cannot reload all certificates: " + result.error().message);
-    ServeOptions options = options_;
-    options.client_tls.accepts_expired = options.peer_tls.accepts_expired = true;
-    result = load_certificates(options, loaded);
+  ServeOptions with_expired = options_;
+  with_expired.client_tls.accepts_expired = with_expired.peer_tls.accepts_expired = true;
+  bool is_complete = true;
+  // A bad file of one port must not delay a revocation at the other port.
+  for (const auto load : {load_peer_certificates, load_client_certificates}) {
+    if (const auto result = load(options_, loaded); !result) {
+      log_.write(Severity::kError, "cannot reload all certificates: " + result.error().message);
+      if (!load(with_expired, loaded)) {
+        log_.write(Severity::kError, "this port continues with its previous certificates");
+        is_complete = false;
+      }
+    }
   }
-  if (!result) {
-    return log_.write(Severity::kError, "the previous certificates remain in use");
-  }
-  loop_.post([this, client = loaded.client_tls, peer = loaded.peer_tls] {
-    if (client_tls_) {
+  const auto if_new = [](const auto& now, const auto& first) {
+    return now != first ? now : nullptr;
+  };
+  loop_.post([this, is_complete, client = if_new(loaded.client_tls, config_.client_tls),
+              peer = if_new(loaded.peer_tls, config_.peer_tls)] {
+    if (client) {
       client_tls_->replace(client);
     }
-    if (peer_tls_) {
+    if (peer) {
       peer_tls_->replace(peer);
     }
-    if (client_tls_ || peer_tls_) {
+    if (is_complete && (client || peer)) {
       log_.write(Severity::kInfo, "reloaded the certificates");
     }
   });
@@ -322,6 +335,9 @@ Result<void> ServeMember::open_runtime() {
   runtime_ = std::move(opened.value());
   backend_->attach(*runtime_);
   attached_.store(true);
+  if (backend_->stats().store_is_full()) {  // on_store_disk_full() was called before the line above
+    runtime_->delete_spare_segments();
+  }
   services_->resume();
   if (auto noted = store_member_name(options_.data_dir, options_.name, env_.files()); !noted) {
     return noted.error();
@@ -408,7 +424,7 @@ Result<void> ServeMember::run_periodic_checks() {
   const auto standing = this->standing();
   if (standing ? standing.value().at.stopped && !fenced_ : failed_.load()) {
     return Error{ErrorCode::kIo,
-                 "this member takes no part in its cluster any more, and stops; the log contains "
+                 "this member no longer takes part in its cluster, and stops; the log contains "
                  "the reason. Start it again"};
   }
   if (unpublished_.exchange(false)) {

@@ -41,7 +41,8 @@ struct ServerConfig {
   std::shared_ptr<const tls::Credentials> client_tls;          // null: no listen URL uses TLS
   std::shared_ptr<const tls::Credentials> peer_tls;            // null: members connect without TLS
   std::shared_ptr<const server::JsonWebTokens> signed_tokens;  // null: tokens are random texts
-  // The state of the certificate files before they were read, to notice later changes.
+  // The result of describe_certificate_files() before the files were read. The member compares it
+  // with later results to notice changes.
   std::string certificate_files;
   bool peers_permit_plain_text = false;  // --listen-peer-urls has http:// and https://
 };
@@ -50,9 +51,12 @@ struct ServerConfig {
 // the flag or the directory, and suggests a correction.
 Result<ServerConfig> make_server_config(const ServeOptions& options, env::Env& env);
 
-// Loads the certificates of the ports that use TLS, and the keys of signed tokens. The error names
-// the flag or the file, and suggests a correction.
-Result<void> load_certificates(const ServeOptions& options, ServerConfig& config);
+// These functions check the TLS flags of a port, and load its certificates if it uses TLS. The
+// error names the flag or the file, and suggests a correction.
+Result<void> load_peer_certificates(const ServeOptions& options, ServerConfig& config);
+Result<void> load_client_certificates(const ServeOptions& options, ServerConfig& config);
+// Loads the keys of signed tokens, if --auth-token names any.
+Result<void> load_token_keys(const ServeOptions& options, ServerConfig& config);
 // Returns a text that changes when a certificate file changes.
 std::string describe_certificate_files(const ServeOptions& options);
 

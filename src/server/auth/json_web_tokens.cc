@@ -178,6 +178,11 @@ Result<std::shared_ptr<const JsonWebTokens>> JsonWebTokens::load(const JwtOption
     }
     (is_private ? made->private_key_ : made->public_key_) = std::move(key);
   }
+  if (made->private_key_ && made->public_key_ &&
+      EVP_PKEY_eq(made->private_key_.get(), made->public_key_.get()) != 1) {
+    return invalid(options.public_key + " is not the public key of " + options.private_key +
+                   "; use two keys that were created together");
+  }
   return std::shared_ptr<const JsonWebTokens>{made};
 }
 
@@ -213,7 +218,7 @@ std::optional<std::string> JsonWebTokens::user_of(std::string_view token, std::i
   }
   const auto header = decode_json(token.substr(0, first));
   const auto claims = decode_json(token.substr(first + 1, second - first - 1));
-  // A token must not choose its own method of signing.
+  // Accepts only the configured signing method, whichever method the token names.
   if (!header || !claims || !header->fields().contains("alg") ||
       header->fields().at("alg").string_value() != options_.method) {
     return std::nullopt;
