@@ -204,8 +204,9 @@ Result<NodeOptions> options_from_arguments(int count, const char* const* argumen
       options.client_address = words[++i];
     } else if ((words[i] == "--tls" || words[i] == "--client-tls") && i + 2 < words.size()) {
       const std::string name = words[i + 1] + "/" + words[i + 2];
-      (words[i] == "--tls" ? options.tls : options.client_tls) = {name + ".pem", name + ".key",
-                                                                  words[i + 1] + "/ca.pem"};
+      // Without this variable, g++ 12 crashes with -O1.
+      TlsFiles& files = words[i] == "--tls" ? options.tls : options.client_tls;
+      files = {name + ".pem", name + ".key", words[i + 1] + "/ca.pem"};
       i += 2;
     } else if (words[i].starts_with('-')) {
       return usage;
