@@ -38,13 +38,10 @@ enum class ClientRequestKind : std::uint8_t { kCommand, kQuery, kMembers };
 class QUORATE_API ClientBase {
  public:
   ClientBase(const std::vector<std::string>& addresses, const ClientSettings& settings);
-  ClientBase(const ClientBase&) = delete;
-  ClientBase& operator=(const ClientBase&) = delete;
-  ~ClientBase();
 
   // Sends an encoded request. Outcome::result is its encoded result.
   void send(std::string request, ClientRequestKind kind, const RequestOptions& options,
-            Callback<Outcome> done);
+            Callback<Outcome> done) const;
 
  private:
   class Connector;
@@ -61,7 +58,7 @@ class Client {
   // `addresses` are client ports, `host:port`. One running node is enough to reach the group. If an
   // address or a TLS file is invalid, each call is refused with the reason.
   explicit Client(const std::vector<std::string>& addresses, const ClientSettings& settings = {})
-      : base_(std::make_shared<detail::ClientBase>(addresses, settings)) {}
+      : base_(addresses, settings) {}
 
   // Sends a command or a query. If the Response has no value, Outcome::fate states whether the
   // command may have taken effect. Of the options, only `deadline` and `cancel` apply.
@@ -79,15 +76,15 @@ class Client {
     std::string bytes;
     detail::put_command<Machine>(bytes, command);
     using Kind = detail::ClientRequestKind;
-    base_->send(std::move(bytes), detail::IsQuery<Machine, Command> ? Kind::kQuery : Kind::kCommand,
-                options, [done = std::move(done)](Outcome&& outcome) mutable {
-                  using Value = detail::ResultOf<Machine, Command>;
-                  done(detail::decode_response<Value>(std::move(outcome)));
-                });
+    base_.send(std::move(bytes), detail::IsQuery<Machine, Command> ? Kind::kQuery : Kind::kCommand,
+               options, [done = std::move(done)](Outcome&& outcome) mutable {
+                 using Value = detail::ResultOf<Machine, Command>;
+                 done(detail::decode_response<Value>(std::move(outcome)));
+               });
   }
 
  private:
-  std::shared_ptr<detail::ClientBase> base_;
+  detail::ClientBase base_;
 };
 
 }  // namespace quorate

@@ -83,9 +83,11 @@ struct Response {
 
 namespace detail {
 
-// Returns an unknown outcome if the caller is a callback or a state machine, and otherwise nullopt.
-// These callers must not wait, because the library needs their thread to complete requests.
-QUORATE_API std::optional<Outcome> cannot_wait();
+// Returns false if the caller is a callback or a state machine. These callers must not wait,
+// because the library needs their thread to complete requests.
+QUORATE_API bool may_wait();
+// Returns the unknown outcome that such a caller receives instead.
+QUORATE_API Outcome cannot_wait();
 
 }  // namespace detail
 
@@ -106,8 +108,8 @@ class [[nodiscard]] Future {
   // Waits for the outcome. Within a callback or a state machine, it does not wait, and reports an
   // unknown outcome or an error instead.
   T get() {
-    if (auto outcome = detail::cannot_wait()) {
-      return instead(std::move(*outcome));
+    if (!detail::may_wait()) {
+      return instead(detail::cannot_wait());
     }
     wait();
     return std::move(*state_->value);

@@ -17,6 +17,7 @@
 #include "library/client_protocol.h"
 #include "library/once_callback.h"
 #include "library/runtime_options.h"
+#include "quorate/session.h"
 #include "transport/frame_stream.h"
 
 namespace quorate::detail {
@@ -389,21 +390,17 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
   const std::unique_ptr<env::Actor> actor_ = env_.start_actor("client", [this] { work(); });
 };
 
+// If a callback destroys the last copy of the client, a new thread closes the connector. Callbacks
+// run on the client's thread, which cannot join itself.
 ClientBase::ClientBase(const std::vector<std::string>& addresses, const ClientSettings& settings)
-    : connector_(std::make_shared<Connector>(addresses, settings)) {}
-
-// If a callback destroys the client, a new thread closes the connector. Callbacks run on the
-// client's thread, which cannot join itself.
-ClientBase::~ClientBase() {
-  if (UserCallbackScope::is_active()) {
-    env::start_thread("quorate-close", [connector = std::move(connector_)]() mutable {
-      connector.reset();
-    }).detach();
-  }
-}
+    : connector_(new Connector(addresses, settings), [](Connector* connector) {
+        const auto close = [connector] { delete connector; };
+        UserCallbackScope::is_active() ? env::start_thread("quorate-close", close).detach()
+                                       : close();
+      }) {}
 
 void ClientBase::send(std::string request, ClientRequestKind kind, const RequestOptions& options,
-                      Callback<Outcome> done) {
+                      Callback<Outcome> done) const {
   connector_->submit({kind, std::move(request)}, options, std::move(done));
 }
 

@@ -65,10 +65,6 @@ std::optional<Outcome> not_caught_up(const Status& leader, NodeId learner) {
 }
 
 Result<Configuration> without(const Configuration& now, NodeId member) {
-  auto known = Members::decode(now.context);
-  if (!known) {
-    return known.error();
-  }
   Configuration target = now.final_form();
   if (std::erase(target.voters, member) + std::erase(target.learners, member) == 0) {
     return invalid(name_of(member) + " is not a member");
@@ -76,20 +72,7 @@ Result<Configuration> without(const Configuration& now, NodeId member) {
   if (target.voters.empty()) {
     return invalid(name_of(member) + " is the last voter; a group without one cannot go on");
   }
-  known.value().remove(member);
-  target.context = known.value().encode();
-  return target;
-}
-
-Result<Configuration> with_read_only(const Configuration& now, bool read_only) {
-  auto known = Members::decode(now.context);
-  if (!known) {
-    return known.error();
-  }
-  known.value().set_read_only(read_only);
-  Configuration target = now.final_form();
-  target.context = known.value().encode();
-  return target;
+  return with_revised_members(target, [&](Members& members) { members.remove(member); });
 }
 
 Result<Configuration> configuration_of(const MembershipTarget& wanted, const Configuration& now) {
@@ -210,8 +193,9 @@ void Group::transfer(NodeId target, Callback<Outcome> done, const RequestOptions
 
 void Group::set_read_only(bool read_only, Callback<Outcome> done,
                           const RequestOptions& options) const {
-  change_members(*node_, id_, std::move(done), options,
-                 [read_only](const Configuration& now) { return with_read_only(now, read_only); });
+  change_members(*node_, id_, std::move(done), options, [read_only](const Configuration& now) {
+    return with_revised_members(now, [&](Members& members) { members.set_read_only(read_only); });
+  });
 }
 
 void Group::pause(Callback<Outcome> done) const {
@@ -331,10 +315,9 @@ Future<Outcome> Group::set_options(GroupOptions options) const {
 
 // ---- Helpers of the headers
 
-std::optional<Outcome> detail::cannot_wait() {
-  if (!UserCallbackScope::is_active()) {
-    return std::nullopt;
-  }
+bool detail::may_wait() { return !UserCallbackScope::is_active(); }
+
+Outcome detail::cannot_wait() {
   return unknown(
       "a callback or a state machine of a node cannot wait for a future; use then(), co_await, or "
       "another thread");

@@ -2,9 +2,11 @@
 // their commands and snapshots.
 #include <algorithm>
 #include <cstring>
+#include <map>
 #include <stdexcept>
 
 #include "base/result.h"
+#include "quorate/session.h"
 #include "quorate/typed.h"
 #include "runtime/command_timer.h"
 
@@ -17,6 +19,11 @@ constexpr Duration kLongestTime{std::int64_t{1} << 60U};
 
 static_assert(kTimeOnlyCommand.size() == kTimedHeadBytes &&
               kTimeOnlyCommand.front() == static_cast<char>(TimedKind::kTimeOnly));
+
+// The command of a timer has thrown an exception other than Rejected.
+struct TimerFailed : std::runtime_error {
+  using std::runtime_error::runtime_error;
+};
 
 }  // namespace
 
@@ -36,21 +43,35 @@ Result<SharedNode> open_shared(const Result<NodeOptions>& options, Node::Machine
                     options->groups.empty() ? kFirstGroup : options->groups.front()};
 }
 
-TypedMachineBase::TypedMachineBase(std::uint64_t version) : version_(version) {}
+struct TypedMachineBase::Tables {
+  std::map<std::pair<Timestamp, std::uint64_t>, std::string> timers;  // the values are commands
+  Sessions sessions;
+};
+
+TypedMachineBase::TypedMachineBase(std::uint64_t version)
+    : version_(version), tables_(std::make_shared<Tables>()) {}
 TypedMachineBase::~TypedMachineBase() = default;
 
 // ---- Commands
 
 Result<void> TypedMachineBase::apply(std::span<const Command> batch, std::string_view position,
                                      std::vector<Result<std::string>>& results) {
+  const std::size_t result_count = results.size() + batch.size();
   while (!batch.empty()) {
     const Term term = batch.front().term;
     if (std::exchange(term_, term) != term) {
       ahead_of_leader_ = Duration{0};  // another leader has another clock
     }
     const auto end = std::ranges::upper_bound(batch, term, {}, &Command::term);
-    if (auto applied = MemoryMachine::apply({batch.begin(), end}, position, results); !applied) {
-      return applied;
+    try {
+      if (auto applied = MemoryMachine::apply({batch.begin(), end}, position, results); !applied) {
+        return applied;
+      }
+    } catch (const TimerFailed& failure) {
+      // With a result for each command, the node blames none of them, and refuses to skip one. A
+      // skip would only lose this command, because the timer would expire before the next one.
+      results.resize(result_count, std::string{});
+      return invalid(failure.what());
     }
     batch = {end, batch.end()};
   }
@@ -68,8 +89,8 @@ std::string TypedMachineBase::execute(std::string_view entry) {
   advance_time(Timestamp{std::clamp(leader_time, Duration{0}, kLongestTime)});
   entry.remove_prefix(kTimedHeadBytes);
   if (kind == TimedKind::kInSession) {
-    return sessions_.execute(entry, now_,
-                             [this](std::string_view command) { return run_or_reject(command); });
+    return tables_->sessions.execute(
+        entry, now_, [this](std::string_view command) { return run_or_reject(command); });
   }
   return kind == TimedKind::kCommand ? run_or_reject(entry) : std::string{};
 }
@@ -105,13 +126,15 @@ std::string TypedMachineBase::name_needed_version(const DecodingError& error,
 void TypedMachineBase::advance_time(Timestamp leader_time) {
   ahead_of_leader_ = std::max(ahead_of_leader_, now_ - leader_time);
   now_ = std::min(leader_time + ahead_of_leader_, Timestamp{kLongestTime});
-  while (!timers_.empty() && timers_.begin()->first.first <= now_) {
+  auto& timers = tables_->timers;
+  while (!timers.empty() && timers.begin()->first.first <= now_) {
     try {
-      run_or_reject(timers_.extract(timers_.begin()).mapped());
+      run_or_reject(timers.extract(timers.begin()).mapped());
     } catch (const Rejected&) {  // NOLINT(bugprone-empty-catch): no client waits for the result
     } catch (const std::exception& error) {
-      throw std::runtime_error{std::string{"the command of a timer has failed: "} + error.what() +
-                               "; a timer cannot be skipped, so correct the program"};
+      throw TimerFailed{std::string{"the command of a timer has failed: "} + error.what() +
+                        ". A timer cannot be skipped. Restart the node with a program that "
+                        "executes this command, or rejects it with quorate::Rejected"};
     }
   }
 }
@@ -119,17 +142,18 @@ void TypedMachineBase::advance_time(Timestamp leader_time) {
 TimerId TypedMachineBase::start_timer(Duration delay, std::string command) {
   // The minimum delay prevents an endless loop in advance_time() if a timer restarts itself.
   const TimerId timer{now_ + std::clamp(delay, Duration{1}, kLongestTime), ++started_timers_};
-  timers_.emplace(std::pair{timer.due, timer.number}, std::move(command));
+  tables_->timers.emplace(std::pair{timer.due, timer.number}, std::move(command));
   return timer;
 }
 
 bool TypedMachineBase::cancel_timer(const TimerId& timer) {
-  return timers_.erase({timer.due, timer.number}) > 0;
+  return tables_->timers.erase({timer.due, timer.number}) > 0;
 }
 
 std::optional<Timestamp> TypedMachineBase::next_timer() const {
-  return timers_.empty() ? std::nullopt
-                         : std::optional{timers_.begin()->first.first - ahead_of_leader_};
+  const auto& timers = tables_->timers;
+  return timers.empty() ? std::nullopt
+                        : std::optional{timers.begin()->first.first - ahead_of_leader_};
 }
 
 // ---- Snapshots
@@ -137,8 +161,8 @@ std::optional<Timestamp> TypedMachineBase::next_timer() const {
 std::string TypedMachineBase::save() const {
   std::string out;
   put_value(out, std::tie(kSnapshotFormat, newest_version_, now_, term_, ahead_of_leader_,
-                          started_timers_, timers_));
-  put_value(out, sessions_.save());
+                          started_timers_, tables_->timers));
+  put_value(out, tables_->sessions.save());
   save_state(out);
   return out;
 }
@@ -150,9 +174,9 @@ Result<void> TypedMachineBase::load(std::string_view saved) {
       return invalid("the snapshot belongs to another state machine, or to a newer Quorate");
     }
     auto fields =
-        std::tie(newest_version_, now_, term_, ahead_of_leader_, started_timers_, timers_);
+        std::tie(newest_version_, now_, term_, ahead_of_leader_, started_timers_, tables_->timers);
     in.take(fields);
-    if (auto loaded = sessions_.load(in.bytes(in.number())); !loaded) {
+    if (auto loaded = tables_->sessions.load(in.bytes(in.number())); !loaded) {
       return loaded;
     }
     load_state(in);

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "library/typed_fixture_test.h"
+#include "quorate/session.h"
 
 namespace quorate::testing {
 namespace {
@@ -149,6 +150,38 @@ TEST_F(TypedApiTest, ATimerExpiresWithoutFurtherCommandsAfterAllNodesWereRestart
   }
   wait_until([&] { return account(follower).read(&Account::balance).get().value == 7; });
   EXPECT_EQ(*deposit(0, 0), 7);
+}
+
+struct SetAlarm {};
+struct Ring {};
+// A state machine whose timer throws an exception of this type.
+template <class Exception>
+struct Alarm {
+  using Commands = quorate::Commands<SetAlarm, Ring>;
+  int apply(SetAlarm /*command*/, Timers<Alarm>& timers) {
+    timers.start(1ms, Ring{});
+    return ++count;
+  }
+  void apply(Ring /*command*/) { throw Exception{"the bell is broken"}; }
+  int count = 0;
+};
+
+TEST_F(TypedApiTest, ATimerThatThrowsIsNotSkippedButACorrectedProgramRejectsIt) {
+  members_ = {new_member(1)};
+  client_ports_ = {""};
+  {
+    const auto broken = quorate::open<Alarm<std::logic_error>>(account_options(0));
+    const Group& group = broken->group();
+    ASSERT_EQ(*broken->propose(SetAlarm{}).get(), 1);
+    wait_until([&] { return group.status().get()->health == Health::kMachineFailed; });
+    const GroupStatus failed = group.status().get().value();
+    EXPECT_THAT(failed.trouble, HasSubstr("the bell is broken. A timer cannot be skipped"));
+    for (Index index{1}; index <= failed.last; index = index.next()) {
+      EXPECT_FALSE(group.skip_failed_command(index).get().done()) << index;
+    }
+  }
+  const auto corrected = quorate::open<Alarm<Rejected>>(account_options(0));
+  EXPECT_EQ(*corrected->propose(SetAlarm{}).get(), 2);
 }
 
 }  // namespace

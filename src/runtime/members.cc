@@ -121,4 +121,16 @@ const Location* Members::find(NodeId id) const {
   return at != members_.end() && at->id == id ? &*at : nullptr;
 }
 
+Result<Configuration> with_revised_members(const Configuration& now,
+                                           const std::function<void(Members&)>& revise) {
+  auto members = Members::decode(now.context);
+  if (!members) {
+    return members.error();
+  }
+  revise(members.value());
+  Configuration target = now.final_form();
+  target.context = members->encode();
+  return target;
+}
+
 }  // namespace quorate

@@ -14,6 +14,7 @@
 // read_only, and is written only if the group is read-only.
 #pragma once
 
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -66,5 +67,9 @@ class Members {
   std::vector<LogPosition> skipped_;
   bool is_read_only_ = false;
 };
+
+// Returns the final form of `now`, with the changes that `revise` makes to its Members.
+Result<Configuration> with_revised_members(const Configuration& now,
+                                           const std::function<void(Members&)>& revise);
 
 }  // namespace quorate

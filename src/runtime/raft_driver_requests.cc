@@ -362,15 +362,8 @@ void RaftDriver::on_skip_command(SkipCommandTask& ask) {
                                        std::to_string(ask.index.value())));
   }
   ChangeMembershipTask change{ask.group, {}, {}, ask.deadline};
-  change.revise = [command](const Configuration& now) -> Result<Configuration> {
-    auto members = Members::decode(now.context);
-    if (!members) {
-      return members.error();
-    }
-    members.value().skip_command(command);
-    Configuration target = now.final_form();
-    target.context = members.value().encode();
-    return target;
+  change.revise = [command](const Configuration& now) {
+    return with_revised_members(now, [&](Members& members) { members.skip_command(command); });
   };
   change.done = [this, ask = std::move(ask)](const Outcome& outcome) {
     const bool again = outcome.fate == Fate::kRefused && now_ < ask.deadline &&

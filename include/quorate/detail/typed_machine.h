@@ -5,7 +5,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
-#include <map>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -17,7 +17,6 @@
 #include "quorate/detail/encoding.h"
 #include "quorate/future.h"
 #include "quorate/memory_machine.h"
-#include "quorate/session.h"
 #include "quorate/time.h"
 
 namespace quorate {
@@ -98,8 +97,8 @@ class QUORATE_API TypedMachineBase : public MemoryMachine {
   Term term_;                    // of the last command
   Duration ahead_of_leader_{0};  // the difference between now_ and the leader's clock
   std::uint64_t started_timers_ = 0;
-  std::map<std::pair<Timestamp, std::uint64_t>, std::string> timers_;  // the values are commands
-  Sessions sessions_;
+  struct Tables;  // the timers and the sessions, whose containers are slow to compile
+  std::shared_ptr<Tables> tables_;
 };
 
 // ---- The functions apply() of a state machine
