@@ -111,6 +111,11 @@ class PackagesTest(unittest.TestCase):
         while node.ask("add 0") != "0":
             pass  # there is no leader yet
         self.assertEqual([node.ask("race 20000"), node.ask("get")], ["20000", "20000"])
+        node.kill()
+        node = Process(binary, os.path.join(self.folder, "node"), address, address)
+        while not (total := node.ask("add 0")).isdigit():
+            pass
+        self.assertEqual(total, "20000", "kill -9 has lost an addition")
         self.assertEqual(node.close(), 0)
 
     def test_sources_in_the_project(self):
