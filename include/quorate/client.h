@@ -39,7 +39,7 @@ class QUORATE_API ClientBase {
  public:
   ClientBase(const std::vector<std::string>& addresses, const ClientSettings& settings);
 
-  // Sends an encoded request. Outcome::result is its encoded result.
+  // Sends an encoded request. `done` receives the encoded result in Outcome::result.
   void send(std::string request, ClientRequestKind kind, const RequestOptions& options,
             Callback<Outcome> done) const;
 
@@ -51,12 +51,13 @@ class QUORATE_API ClientBase {
 }  // namespace detail
 
 // A client of the state machine `Machine`. It can be copied, and used by any thread. When the last
-// copy is destroyed, the remaining calls end with an unknown outcome.
+// copy is destroyed, the pending calls end as if their deadline had passed.
 template <class Machine>
 class Client {
  public:
-  // `addresses` are client ports, `host:port`. One running node is enough to reach the group. If an
-  // address or a TLS file is invalid, each call is refused with the reason.
+  // `addresses` are the client ports of the nodes, each as `host:port`. One running node is enough
+  // to reach the group. If an address or a TLS file is invalid, each call is refused with the
+  // reason.
   explicit Client(const std::vector<std::string>& addresses, const ClientSettings& settings = {})
       : base_(addresses, settings) {}
 

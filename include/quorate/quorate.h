@@ -213,7 +213,8 @@ typedef struct quorate_core_config {
 
   // ---- Switches. quorate_core_config_init() turns all of them on.
   // Before a member campaigns, it asks whether it would win (PreVote). Thus a member that was
-  // disconnected does not depose the leader when it returns.
+  // disconnected does not depose the leader when it returns. Switch this off only for tests of the
+  // original Raft protocol: without it, elections are unreliable on slow or partly broken networks.
   uint32_t pre_vote;
   // A leader that has not heard a majority for election_min_us steps down. Members give no votes
   // while they hear a leader.
@@ -575,7 +576,7 @@ typedef enum quorate_event_kind QUORATE_C_ENUM {
   QUORATE_EVENT_DIVERGED = 15,           // `node` and this node have different states
   QUORATE_EVENT_NOTE = 16,               // other information for an operator
   QUORATE_EVENT_LEADER_READY = 17,       // this node leads, and has applied all earlier entries
-  QUORATE_EVENT_MEMBERS = 18,            // another list of members is in effect
+  QUORATE_EVENT_MEMBERS = 18,            // the members of the group have changed
   QUORATE_EVENT_QUIESCENT = 19,          // the group is idle, and sends no heartbeats
   QUORATE_EVENT_AWAKE = 20               // the group is no longer quiescent
 } quorate_event_kind;

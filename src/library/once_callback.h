@@ -43,7 +43,8 @@ class Interrupter {
   Interrupter(const Interrupter&) = delete;
   Interrupter& operator=(const Interrupter&) = delete;
 
-  // Watches the deadline and the token of a request, if it has them. Thread-safe.
+  // Interrupts the request when its deadline passes, or when its stop token is triggered.
+  // Thread-safe.
   void watch(const std::shared_ptr<Interruptible>& request, const RequestOptions& options) {
     const std::weak_ptr<Interruptible> weak = request;
     if (options.deadline) {
@@ -103,7 +104,7 @@ class OnceCallback final : public Interruptible {
       : tell_(std::move(tell)), publisher_(publisher), request_(publisher.begin(asked)) {}
   ~OnceCallback() override {
     if (!is_answered_) {
-      answer(unknown("the node was closed before the request was settled"), Rest{}...);
+      answer(unknown("the node was closed before the request had an outcome"), Rest{}...);
     }
   }
 

@@ -49,9 +49,13 @@ struct QUORATE_API Options {
 
   // If this is false, the member votes, but never campaigns. A witness needs this.
   bool may_lead = true;
-  // The last entry of an earlier log of this member, which was deleted after the member's removal.
-  // The member grants no vote to a candidate whose log is less up to date than this position.
+  // If this member was removed from the group and has deleted its log: the last entry of that log.
+  // The member may have acknowledged this entry, so it votes for no candidate whose log is less up
+  // to date, not even for itself.
   LogPosition deleted_log_end = {};
+  // Only tests of the original Raft protocol, such as those of MIT's course, may switch PreVote
+  // off. Without it, elections are unreliable on slow or partly broken networks. Nodes always use
+  // it.
   bool pre_vote = true;
   bool check_quorum = true;
   // A new leader appends an empty entry, because earlier entries only commit together with one of

@@ -152,7 +152,8 @@ std::uint64_t allow_connections(const ServeLog& log, std::uint64_t wanted) {
   return std::min(left, wanted);
 }
 
-// Opens the file of --audit-log. Returns null if the log of the server contains the records.
+// Opens the file of --audit-log. Without this flag, returns null, and the records go to the
+// server's log.
 Result<std::unique_ptr<ServeLog>> open_audit_log(const ServeOptions& options) {
   if (options.audit_log.empty()) {
     return std::unique_ptr<ServeLog>{};
@@ -186,7 +187,15 @@ bool has_pending_stop_signal() {
   return ::sigismember(&waiting, SIGTERM) == 1 || ::sigismember(&waiting, SIGINT) == 1;
 }
 
-void warn_of_plain_text(const ServeLog& log, const ServerConfig& config) {
+void warn_of_weak_protection(const ServeLog& log, const ServeOptions& options,
+                             const ServerConfig& config) {
+  const tls::TlsOptions& peer = options.peer_tls;
+  if (!peer.trusted_ca.empty() && peer.trusted_ca == options.client_tls.trusted_ca &&
+      peer.allowed_common_names.empty() && peer.allowed_hosts.empty()) {
+    log.write(Severity::kWarn,
+              "clients and members have the same CA, so every client can connect as a member; set "
+              "--peer-cert-allowed-hostname or --peer-cert-allowed-cn, or use two CAs");
+  }
   if (config.peers_permit_plain_text ||
       std::ranges::any_of(config.listen_clients, &ListenUrl::permits_plain_text)) {
     log.write(Severity::kWarn,
@@ -225,10 +234,13 @@ int serve(ServeOptions options, ServeLog& log) {
   if (!config) {
     return fail(log, config.error());
   }
-  if (auto loaded = load_certificates(options, config.value()); !loaded) {
-    return fail(log, loaded.error());
+  config.value().certificate_files = describe_certificate_files(options);
+  for (const auto load : {load_peer_certificates, load_client_certificates, load_token_keys}) {
+    if (auto loaded = load(options, config.value()); !loaded) {
+      return fail(log, loaded.error());
+    }
   }
-  warn_of_plain_text(log, config.value());
+  warn_of_weak_protection(log, options, config.value());
   if (auto prepared = prepare(log, options, config.value(), env); !prepared) {
     return fail(log, prepared.error());
   }

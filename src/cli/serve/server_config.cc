@@ -300,7 +300,7 @@ Result<void> store_removal_marker(const ServeOptions& options, const ServerConfi
 
 namespace {
 
-// Returns the content of a certificate for --auto-tls, with the hosts of these URLs.
+// Returns the request for a self-signed certificate that is valid for the hosts of these URLs.
 tls::CertificateRequest request_certificate(const ServeOptions& options,
                                             const std::vector<const Urls*>& urls) {
   tls::CertificateRequest request{.common_name = options.name, .hosts = {"localhost"}};
@@ -326,6 +326,12 @@ Result<std::shared_ptr<const tls::Credentials>> load_credentials(tls::TlsOptions
   if (options.certificate.empty() != options.key.empty()) {
     return invalid(certificate + " and --" + prefix + "key-file belong together; set both");
   }
+  if (options.client_certificate.empty() != options.client_key.empty()) {
+    return invalid("--peer-client-cert-file and --peer-client-key-file belong together; set both");
+  }
+  if (options.lowest_version > options.highest_version) {
+    return invalid("--tls-min-version is higher than --tls-max-version; correct one of them");
+  }
   if (!options.certificate.empty()) {
     options.self_signed.reset();  // as in etcd, the files have priority over --auto-tls
   }
@@ -337,7 +343,7 @@ Result<std::shared_ptr<const tls::Credentials>> load_credentials(tls::TlsOptions
   const bool restricts = options.requires_client_certificate || !options.trusted_ca.empty() ||
                          !options.revoked.empty() || !options.allowed_common_names.empty() ||
                          !options.allowed_hosts.empty();
-  if (!uses_tls && (has_certificate || restricts)) {
+  if (!uses_tls && (has_certificate || restricts || !options.client_certificate.empty())) {
     return invalid(std::string{url_flag} + ": connections to http:// are not encrypted, so the " +
                    "certificates would have no effect; use https://");
   }
@@ -370,9 +376,12 @@ Result<void> check_peer_ca(const tls::TlsOptions& peer) {
   return {};
 }
 
-// A member uses TLS for all connections to other members or for none, because the configuration of
-// the group does not contain the schemes of URLs. While a cluster changes to TLS, its members
-// accept connections with and without TLS.
+}  // namespace
+
+// A member uses TLS for all its
+// connections to other members or for none, because the configuration of the group does not contain
+// the schemes of URLs. While a cluster migrates to TLS, its members accept connections with and
+// without TLS.
 Result<void> load_peer_certificates(const ServeOptions& options, ServerConfig& config) {
   const auto is_tls = [](const std::string& url) { return url.starts_with(kTls); };
   const Urls& listens = options.listen_peer_urls;
@@ -392,7 +401,7 @@ Result<void> load_peer_certificates(const ServeOptions& options, ServerConfig& c
   }
   tls::TlsOptions peer = options.peer_tls;
   peer.protocols = {"quorate"};
-  peer.resumes_sessions = false;  // members stay connected
+  peer.resumes_sessions = false;  // members rarely reconnect, so resumption would gain nothing
   if (options.peer_auto_tls && peer.certificate.empty()) {
     if (!peer.trusted_ca.empty() || peer.requires_client_certificate) {
       return invalid(
@@ -432,10 +441,10 @@ Result<void> load_client_certificates(const ServeOptions& options, ServerConfig&
   if (!loaded) {
     return loaded.error();
   }
-  if (client.requires_client_certificate &&
+  if (!client.trusted_ca.empty() &&
       std::ranges::none_of(config.listen_clients, &ListenUrl::uses_tls)) {
     return invalid(
-        "--client-cert-auth: no URL of --listen-client-urls uses TLS, so clients would need no "
+        "--trusted-ca-file: no URL of --listen-client-urls uses TLS, so clients would need no "
         "certificate; use https://");
   }
   config.client_tls = std::move(loaded.value());
@@ -459,18 +468,6 @@ Result<void> load_token_keys(const ServeOptions& options, ServerConfig& config) 
   return {};
 }
 
-}  // namespace
-
-Result<void> load_certificates(const ServeOptions& options, ServerConfig& config) {
-  config.certificate_files = describe_certificate_files(options);
-  for (const auto load : {load_peer_certificates, load_client_certificates, load_token_keys}) {
-    if (auto loaded = load(options, config); !loaded) {
-      return loaded;
-    }
-  }
-  return {};
-}
-
 std::string describe_certificate_files(const ServeOptions& options) {
   std::string text;
   for (const tls::TlsOptions* port : {&options.client_tls, &options.peer_tls}) {
@@ -480,6 +477,7 @@ std::string describe_certificate_files(const ServeOptions& options) {
       const bool found = !file->empty() && ::stat(file->c_str(), &status) == 0;
       for (const std::int64_t each :
            {found ? static_cast<std::int64_t>(status.st_ino) : 0, std::int64_t{status.st_size},
+            std::int64_t{status.st_mode}, std::int64_t{status.st_uid}, std::int64_t{status.st_gid},
             std::int64_t{status.st_mtim.tv_sec}, std::int64_t{status.st_mtim.tv_nsec}}) {
         text += std::to_string(each) + " ";
       }
