@@ -83,10 +83,11 @@ struct Response {
 
 namespace detail {
 
-// Returns nullopt if the caller may wait for a Future. A callback or a state machine must not wait,
-// because the library needs its thread to complete requests. For such a caller, returns the unknown
-// outcome that Future::get() reports instead.
-QUORATE_API std::optional<Outcome> cannot_wait();
+// Returns whether the caller may wait for a Future. A callback or a state machine must not wait,
+// because the library needs its thread to complete requests.
+QUORATE_API bool may_wait();
+// Returns the unknown outcome that Future::get() reports if the caller may not wait.
+QUORATE_API Outcome cannot_wait();
 
 }  // namespace detail
 
@@ -107,8 +108,8 @@ class [[nodiscard]] Future {
   // Waits for the outcome. Within a callback or a state machine, it does not wait, and reports an
   // unknown outcome or an error instead.
   T get() {
-    if (auto outcome = detail::cannot_wait()) {
-      return instead(std::move(*outcome));
+    if (!detail::may_wait()) {
+      return instead(detail::cannot_wait());
     }
     wait();
     return std::move(*state_->value);
