@@ -91,7 +91,9 @@ Result<StateMachine::FinishSnapshot> MemoryMachine::snapshot(const std::string& 
     std::uint64_t size = 0;
     auto saved = child->finish([&](std::string_view piece) {
       size += piece.size();
-      return file.value()->write(size - piece.size(), piece);
+      // Syncs each piece, because one large sync would delay the syncs of the log for a second.
+      const Result<void> written = file.value()->write(size - piece.size(), piece);
+      return written ? file.value()->sync() : written;
     });
     history->failures = saved ? 0 : history->failures + 1;
     history->size = saved ? size : history->size.load();
