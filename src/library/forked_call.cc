@@ -1,6 +1,7 @@
 #include "library/forked_call.h"
 
 #include <fcntl.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -11,7 +12,9 @@
 #include <csignal>
 #include <cstdint>
 #include <exception>
+#include <fstream>
 #include <span>
+#include <sstream>
 #include <utility>
 
 namespace quorate {
@@ -19,6 +22,10 @@ namespace {
 
 constexpr std::size_t kPieceBytes = std::size_t{1} << 20U;
 constexpr int kPriority = 10;  // so that the child does not delay requests
+constexpr std::size_t kPage = 4096;
+constexpr std::size_t kHugePage = std::size_t{2} << 20U;
+// Larger mappings only reserve addresses, for example for a sanitizer.
+constexpr std::size_t kLargestHeap = std::size_t{64} << 30U;
 
 // The child sends this header, and then the result of the function or the text of its exception.
 struct Header {
@@ -101,6 +108,39 @@ int isolate(int socket) {
   end_process();
 }
 
+// Turns the memory at `address` into one huge page if all of it is in use.
+void make_huge_page(std::uintptr_t address) {
+  constexpr int kCollapse = 25;  // MADV_COLLAPSE of Linux 6.1; older kernels refuse it
+  void* const memory = reinterpret_cast<void*>(address);  // NOLINT(performance-no-int-to-ptr)
+  std::array<unsigned char, kHugePage / kPage> is_used{};
+  if (::mincore(memory, kHugePage, is_used.data()) == 0 &&
+      std::ranges::all_of(is_used, [](unsigned char page) { return (page & 1U) != 0; })) {
+    ::madvise(memory, kHugePage, kCollapse);
+  }
+}
+
+// Moves the heap of this process into huge pages. A fork copies the page tables, which takes about
+// 40 ms for each gigabyte of normal pages, and a tenth of this for huge pages. While a child
+// exists, each write splits a huge page, so this must be repeated after each child.
+void use_huge_pages() {
+  std::ifstream maps{"/proc/self/maps"};
+  for (std::string line; ::getpagesize() == kPage && std::getline(maps, line);) {
+    std::uintptr_t begin = 0;
+    std::uintptr_t end = 0;
+    char dash = 0;
+    std::string rest;
+    std::istringstream fields{line};
+    std::getline(fields >> std::hex >> begin >> dash >> end, rest);
+    const bool is_heap = rest.starts_with(" rw-p 00000000 00:00 0");  // writable, and no file
+    if (!is_heap || end - begin > kLargestHeap) {
+      continue;
+    }
+    for (begin += -begin % kHugePage; begin + kHugePage <= end; begin += kHugePage) {
+      make_huge_page(begin);
+    }
+  }
+}
+
 }  // namespace
 
 Result<std::shared_ptr<ForkedCall>> ForkedCall::begin(const Function& function,
@@ -148,6 +188,10 @@ Result<void> ForkedCall::finish(const Receive& receive) {
       return received;
     }
   }
+  // Waits until the child has ended, so that it shares no pages with this process any more.
+  socket_ = env::Descriptor{};
+  ::waitpid(std::exchange(child_, 0), nullptr, 0);
+  use_huge_pages();
   return header.threw == 0 ? Result<void>{} : invalid("the forked child process threw: " + piece);
 }
 
