@@ -92,8 +92,8 @@ Result<StateMachine::FinishSnapshot> MemoryMachine::snapshot(const std::string& 
     auto saved = child->finish([&](std::string_view piece) {
       size += piece.size();
       // Syncs each piece, because one large sync would delay the syncs of the log for a second.
-      const Result<void> written = file.value()->write(size - piece.size(), piece);
-      return written ? file.value()->sync() : written;
+      const Result<void> appended = file.value()->write(size - piece.size(), piece);
+      return appended ? file.value()->sync() : appended;
     });
     history->failures = saved ? 0 : history->failures + 1;
     history->size = saved ? size : history->size.load();

@@ -335,7 +335,7 @@ Result<void> ServeMember::open_runtime() {
   runtime_ = std::move(opened.value());
   backend_->attach(*runtime_);
   attached_.store(true);
-  if (backend_->stats().store_is_full()) {  // on_store_disk_full() was called before the line above
+  if (backend_->stats().store_is_full()) {  // the disk became full while the store was opened
     runtime_->delete_spare_segments();
   }
   services_->resume();
