@@ -31,4 +31,7 @@ std::optional<Address> parse_unix_url(std::string_view url);
 // Returns the path, or `host:port` in the form that Address::parse() accepts.
 std::string describe(const Address& address);
 
+// Returns `10.0.0.1` for a result of Stream::peer() such as `10.0.0.1:4242`.
+inline std::string without_port(const std::string& peer) { return peer.substr(0, peer.rfind(':')); }
+
 }  // namespace quorate::env

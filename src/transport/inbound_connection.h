@@ -7,7 +7,6 @@
 #include <cstdint>
 #include <functional>
 #include <string>
-#include <string_view>
 
 #include "transport/frame_stream.h"
 #include "transport/transport_context.h"
@@ -30,9 +29,7 @@ class InboundConnection final : private FrameStream::Owner {
   }
   [[nodiscard]] bool is_up() const { return state_ == InboundState::kUp; }
   // Returns the IP address of the other side.
-  [[nodiscard]] std::string_view host() const {
-    return std::string_view{from_}.substr(0, from_.rfind(':'));
-  }
+  [[nodiscard]] std::string host() const { return env::without_port(from_); }
   // Requires: is_up().
   [[nodiscard]] NodeId peer() const { return caller_.from; }
   [[nodiscard]] Channel channel() const { return caller_.channel; }

@@ -33,7 +33,7 @@ Result<env::Address> Transport::listen(const env::Address& at) {
 // the most of them. Otherwise, programs that connect and send nothing could keep all nodes out.
 void Transport::accept(std::unique_ptr<env::Stream> stream) {
   std::size_t ungreeted = 0;
-  std::map<std::string_view, std::size_t> of_host;
+  std::map<std::string, std::size_t> of_host;
   for (const auto& guest : guests_) {
     if (guest->is_greeting()) {
       ++ungreeted;

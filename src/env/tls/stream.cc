@@ -111,7 +111,7 @@ void TlsPort::add_handshake(TlsStream& stream) {
 }
 
 void TlsPort::offload(const std::string& peer, WaitingStep step) {
-  const std::string address = peer.substr(0, peer.rfind(':'));
+  const std::string address = env::without_port(peer);
   std::list<WaitingStep>& steps = steps_[address];
   steps.push_back(std::move(step));
   if (steps.size() == 1) {

@@ -62,8 +62,7 @@ struct AuthContext {
 };
 
 AuthContext auth_context(ServiceContext& context, env::Worker& worker, const rpc::Call& call) {
-  const std::string peer = call.peer();
-  return {context, worker, peer.substr(0, peer.rfind(':'))};
+  return {context, worker, env::without_port(call.peer())};
 }
 
 // Calls `go_on` if the client has logged in, or if authentication is disabled. Hashing a password

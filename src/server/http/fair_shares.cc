@@ -4,6 +4,8 @@
 #include <chrono>
 #include <iterator>
 
+#include "env/address.h"
+
 namespace quorate::http {
 namespace {
 
@@ -24,8 +26,6 @@ constexpr Duration kLongestResume{200};
 // A client counts as connected for at least this time after its last connection was closed.
 constexpr Duration kForgetInterval = std::chrono::seconds{10};
 
-std::string without_port(const std::string& peer) { return peer.substr(0, peer.rfind(':')); }
-
 }  // namespace
 
 // ---- Connections
@@ -34,7 +34,7 @@ bool FairShares::make_room_for(const std::string& peer) {
   if (connections_ < max_connections_) {
     return true;
   }
-  const std::string address = without_port(peer);
+  const std::string address = env::without_port(peer);
   std::size_t own = 0;
   const ClientShare* largest = nullptr;
   for (const auto& [key, client] : clients_) {
@@ -51,7 +51,7 @@ bool FairShares::make_room_for(const std::string& peer) {
 }
 
 void FairShares::add(MeteredConnection& connection, const std::string& peer) {
-  link(connection, client_of(without_port(peer), {}));
+  link(connection, client_of(env::without_port(peer), {}));
 }
 
 ClientShare& FairShares::client_of(const std::string& address, const std::string& user) {
