@@ -1,6 +1,6 @@
-// Tests that this version reads the data of all earlier formats. testing/formats has the directory
-// of a node for each of them (docs/testing.md). Those directories contain the following types, so
-// only change the types as docs/upgrades.md permits.
+// Tests that this version reads the data of all earlier formats. For each format, testing/formats
+// contains the data directory of a node (docs/testing.md). The commands and snapshots in these
+// directories have the types below, so change these types only as docs/upgrades.md permits.
 #include <gtest/gtest.h>
 
 #include <deque>

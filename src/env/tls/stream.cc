@@ -193,7 +193,7 @@ struct TlsStream::Session {
   std::string_view received;     // bytes that OpenSSL has not read yet
   std::vector<Bytes> encrypted;  // output of OpenSSL
   std::string refusal;           // why check_certificate() has refused the other side
-  // These count what the other side has sent.
+  // These counters include only received data.
   std::uint64_t records = 0;
   std::uint64_t key_updates = 0;
   std::uint64_t decrypted_bytes = 0;
