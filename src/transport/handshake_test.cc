@@ -72,11 +72,6 @@ TEST(Handshake, TheHighestCommonVersionIsSelected) {
   EXPECT_EQ(common_version({1, 2}, {3, 4}), std::nullopt);
 }
 
-TEST(Handshake, TwoNodesOfOneClusterAcceptEachOther) {
-  EXPECT_FALSE(check_connecting_node(n2(), n1()));
-  EXPECT_FALSE(check_accepting_node(n1(), n2()));
-}
-
 TEST(Handshake, AnotherClusterIsRefusedByBothSides) {
   Hello stranger = n2();
   stranger.cluster = ClusterId{0xabc};

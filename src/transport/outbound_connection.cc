@@ -85,7 +85,10 @@ Hello OutboundConnection::hello() const {
 
 void OutboundConnection::line_opened() {
   const Instant now = context_.env.now();
-  round_trip_ = now - dialed_;
+  if (now <=
+      due_) {  // otherwise this process was suspended, so the time says nothing about the link
+    round_trip_ = now - dialed_;
+  }
   set_state(OutboundState::kGreeting, now + round_trip_ + context_.options.greeting_timeout);
   line_.send_frame(FrameType::kHello, false, encode(hello()));
 }
@@ -257,7 +260,9 @@ void OutboundConnection::pong() {
   unanswered_ = 0;
   --pongs_due_;
   if (const auto since = std::exchange(timed_since_, std::nullopt)) {
-    context_.events.answered(peer_, channel_, context_.env.now() - *since);
+    const Duration took = context_.env.now() - *since;
+    round_trip_ = std::min(round_trip_, took);  // the dial may have included a lost packet
+    context_.events.answered(peer_, channel_, took);
   }
 }
 

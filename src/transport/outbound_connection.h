@@ -78,7 +78,7 @@ class OutboundConnection final : private FrameStream::Owner {
   Instant due_;
   int failures_ = 0;  // consecutive failures
   Instant dialed_;
-  Duration round_trip_{0};  // the time in which the TCP connection was established
+  Duration round_trip_{0};  // measured by the dial, and corrected by faster pings
   Instant up_since_;
   SendQueue queue_;
   int unanswered_ = 0;

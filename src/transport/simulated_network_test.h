@@ -73,6 +73,8 @@ class World {
     }
     now_ = end;
   }
+  // Lets time pass without running any event, as if the machine were suspended.
+  void suspend(Duration time) { now_ += time; }
   // Runs events until the condition holds. Returns false if it does not hold within a virtual
   // minute.
   bool run_until(const std::function<bool()>& so) {
@@ -165,7 +167,7 @@ class World {
  private:
   void step() {
     const auto next = agenda_.begin();
-    now_ = next->first.first;
+    now_ = std::max(now_, next->first.first);
     const auto what = std::move(next->second);
     agenda_.erase(next);
     what();

@@ -592,6 +592,18 @@ TEST_F(Net, UnansweredPingsCloseAHalfOpenConnection) {
   EXPECT_TRUE(world_.run_until([&] { return both_reach(a, b); }));
 }
 
+TEST_F(Net, ASuspensionDuringTheDialDoesNotDelayTheDetectionOfAHalfOpenConnection) {
+  Node a{world_, 1};
+  Node b{world_, 2};
+  a.knows(b);
+  ASSERT_TRUE(world_.run_until([&] { return world_.connects == kChannels; }));
+  world_.suspend(100s);
+  ASSERT_TRUE(world_.run_until([&] { return a.reaches(b); }));
+  world_.swallows = true;
+  world_.run_for(3s);
+  EXPECT_FALSE(a.reaches(b));
+}
+
 TEST_F(Net, AnIdleConnectionStaysOpen) {
   Node a{world_, 1};
   Node b{world_, 2};
