@@ -64,7 +64,7 @@ enum class Start : std::uint8_t {
 };
 
 // Files in PEM format, with which nodes prove their identity to each other and encrypt their
-// connections. `quorate cert create` creates them.
+// connections. `quorate cert create` creates them. A node loads them again when they change.
 struct TlsFiles {
   std::string certificate = {};  // must contain the host of the node's `address`
   std::string key = {};

@@ -1,6 +1,7 @@
 #include "env/address.h"
 
 #include <charconv>
+#include <utility>
 
 namespace quorate::env {
 namespace {
@@ -42,14 +43,27 @@ Result<Address> Address::parse(std::string_view text) {
   return address;
 }
 
-std::optional<Address> parse_unix_url(std::string_view url) {
-  for (const std::string_view scheme : {"unix://", "unixs://"}) {
-    if (url.starts_with(scheme) && url.size() > scheme.size()) {
-      const std::string path{url.substr(scheme.size())};
-      return Address{path.starts_with('/') ? path : "./" + path, 0};
-    }
+Result<Url> Url::parse(std::string_view text) {
+  const std::size_t end = text.find("://");
+  const std::string_view scheme = end == std::string_view::npos ? "" : text.substr(0, end);
+  std::string_view rest = scheme.empty() ? "" : text.substr(end + 3);
+  if ((scheme == "unix" || scheme == "unixs") && !rest.empty()) {
+    return Url{{(rest.starts_with('/') ? "" : "./") + std::string{rest}, 0}, scheme == "unixs"};
   }
-  return std::nullopt;
+  if (scheme != "http" && scheme != "https") {
+    return invalid("'" + std::string{text} + "' is not a URL such as http://127.0.0.1:2379");
+  }
+  while (rest.ends_with('/')) {
+    rest.remove_suffix(1);
+  }
+  auto address = Address::parse(rest);
+  return address ? Result<Url>{{std::move(address.value()), scheme == "https"}} : address.error();
+}
+
+std::string describe(const Url& url) {
+  const std::string address = describe(url.at);
+  return std::string{url.at.is_path() ? "unix" : "http"} + (url.uses_tls ? "s://" : "://") +
+         address.substr(address.starts_with("./") ? 2 : 0);
 }
 
 std::string describe(const Address& address) {

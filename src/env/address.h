@@ -2,7 +2,6 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <string_view>
 
@@ -23,10 +22,17 @@ struct Address {
   friend bool operator==(const Address&, const Address&) = default;
 };
 
-// Returns the path in a URL such as `unix:///run/quorate.sock`, or `unixs://` for a socket with
-// TLS. As in etcd, a path without a leading slash is relative to the working directory. Returns
-// nullopt for other URLs.
-std::optional<Address> parse_unix_url(std::string_view url);
+struct Url {
+  Address at;
+  bool uses_tls = false;
+
+  // Parses `http://host:port` or `unix:///run/quorate.sock`, or the same with `https` or `unixs`
+  // for TLS. As in etcd, a path without a leading slash is relative to the working directory.
+  static Result<Url> parse(std::string_view text);
+};
+
+// Returns the URL in the form that Url::parse() accepts.
+std::string describe(const Url& url);
 
 // Returns the path, or `host:port` in the form that Address::parse() accepts.
 std::string describe(const Address& address);

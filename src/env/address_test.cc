@@ -37,5 +37,14 @@ TEST(Address, AnInvalidAddressIsRejectedWithTheReason) {
   EXPECT_THAT(error_of("a b:1"), HasSubstr("invalid characters"));
 }
 
+TEST(Url, ItsTextCanBeParsedAgain) {
+  for (const char* text : {"http://a:1", "https://[::1]:2", "unix:///run/a", "unixs://a:1"}) {
+    EXPECT_EQ(describe(Url::parse(text).value()), text);
+  }
+  for (const char* text : {"", "a:1", "://a:1", "ftp://a:1", "unix://", "http://a"}) {
+    EXPECT_FALSE(Url::parse(text)) << text;
+  }
+}
+
 }  // namespace
 }  // namespace quorate::env

@@ -80,6 +80,7 @@ class ApiTest : public ::testing::Test {
     options.start = start;
     options.segment_bytes = 1U << 20U;
     options.tls = tls_;
+    options.forward = forwards_;
     return options;
   }
   static Result<Node> open(const NodeOptions& options) {
@@ -137,6 +138,7 @@ class ApiTest : public ::testing::Test {
 
   std::filesystem::path directory_;
   TlsFiles tls_;
+  bool forwards_ = false;
   std::vector<Member> members_;
   std::map<NodeId, Node> nodes_;
 };

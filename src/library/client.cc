@@ -15,6 +15,7 @@
 #include "env/posix/env.h"
 #include "env/posix/system.h"
 #include "library/client_protocol.h"
+#include "library/node_tls.h"
 #include "library/once_callback.h"
 #include "library/runtime_options.h"
 #include "quorate/session.h"
@@ -101,12 +102,12 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
       }
       addresses_.push_back(address.value());
     }
-    auto layer = tls_layer("tls", settings_.tls, kClientProtocol);
-    if (!layer || addresses_.empty()) {
-      return layer ? invalid("addresses: empty; name the client ports of the nodes")
-                   : layer.error();
+    const auto credentials = load_tls_files("tls", settings_.tls, kClientProtocol);
+    if (!credentials || addresses_.empty()) {
+      return credentials ? invalid("addresses: empty; name the client ports of the nodes")
+                         : credentials.error();
     }
-    layer_ = std::move(layer.value());
+    layer_ = tls::layer_of(credentials.value());
     return {};
   }
 

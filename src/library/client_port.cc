@@ -106,7 +106,7 @@ ClientPort::ClientPort(NodeImplementation& node, const NodeOptions& options, env
 ClientPort::~ClientPort() { end(); }
 
 Result<std::unique_ptr<ClientPort>> ClientPort::open(env::Env& env, const NodeOptions& options,
-                                                     NodeImplementation& node) {
+                                                     NodeImplementation& node, NodeTls& tls) {
   if (options.client_address.empty()) {
     return std::unique_ptr<ClientPort>{};
   }
@@ -117,7 +117,7 @@ Result<std::unique_ptr<ClientPort>> ClientPort::open(env::Env& env, const NodeOp
     return invalid("max_clients: 0; leave `client_address` empty if the node has no clients");
   }
   const auto address = env::Address::parse(options.client_address);
-  auto layer = tls_layer("client_tls", options.client_tls, kClientProtocol);
+  auto layer = tls.open("client_tls", options.client_tls, kClientProtocol);
   if (!address || !layer) {
     return address ? layer.error() : invalid("client_address: " + address.error().message);
   }

@@ -17,13 +17,14 @@
 namespace quorate {
 
 class NodeImplementation;
+class NodeTls;
 
 class ClientPort {
  public:
   // Listens at NodeOptions::client_address. Returns null if this option is empty. Until begin(),
   // the port closes all new connections.
   static Result<std::unique_ptr<ClientPort>> open(env::Env& env, const NodeOptions& options,
-                                                  NodeImplementation& node);
+                                                  NodeImplementation& node, NodeTls& tls);
   ClientPort(const ClientPort&) = delete;
   ClientPort& operator=(const ClientPort&) = delete;
   // Requires: all requests that the port has passed to the node are answered.

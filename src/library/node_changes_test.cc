@@ -58,6 +58,16 @@ TEST_F(ApiTest, NodesWithCertificatesAcceptOnlyEachOther) {
   begin_cluster(3);
   EXPECT_EQ(add(3).result, "3");
 
+  // A node with the certificate of a second CA is accepted when the others have reloaded their CAs.
+  const tls::KeyPair new_ca = tls::create_ca("new CA", 10).value();
+  const tls::KeyPair renewed =
+      tls::create_certificate(new_ca, {.common_name = "node", .hosts = {"127.0.0.1"}}).value();
+  write("ca.pem", ca.certificate + new_ca.certificate);
+  stop(3);
+  tls_ = {write("new.pem", renewed.certificate), write("new.key", renewed.key), tls_.trusted_ca};
+  start(members_[2], Start::kAgain);
+  EXPECT_EQ(total(3), 3);
+
   tls_ = {};
   const Member stranger = new_member(4);
   NodeOptions options = options_of(stranger, Start::kJoin);
@@ -125,6 +135,18 @@ TEST_F(ApiTest, AfterAChangeTheGroupDoesNotNeedRemovedMembers) {
     stop(id);
   }
   EXPECT_TRUE(group.propose("1").get().done());
+}
+
+TEST_F(ApiTest, ARemovedNodeRefusesRequestsWithoutWaitingForALeader) {
+  forwards_ = true;
+  begin_cluster(3);
+  await_all_met(1);
+  while (!at_the_leader([](Group group) { return group.remove(NodeId{3}); }).done()) {
+  }
+  while (!node(3).group().status().get().value().removed) {
+    std::this_thread::yield();
+  }
+  EXPECT_THAT(node(3).group().propose("1").get().detail, HasSubstr("this node was removed"));
 }
 
 TEST_F(ApiTest, AnInvalidChangeReturnsTheReason) {

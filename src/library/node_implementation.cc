@@ -106,13 +106,17 @@ const std::shared_ptr<NodeImplementation>& NodeImplementation::closed_one() {
 // Starts the runtime, and waits until it listens on its port. An actor of the runtime opens the
 // port, so a callback reports the error.
 Result<void> NodeImplementation::start(const NodeOptions& options, Node::Machines machines) {
+  const auto log = [this](const std::string& text) { log_note(publisher_.get(), text); };
+  peer_tls_ = std::make_unique<NodeTls>(env_, log);
+  client_tls_ = std::make_unique<NodeTls>(env_, log);
   // Opens the client port first, so that an error there leaves the disk unchanged.
-  auto port = ClientPort::open(env_, options, *this);
+  auto port = ClientPort::open(env_, options, *this, *client_tls_);
   if (!port) {
     return port.error();
   }
   client_port_ = std::move(port.value());
-  auto settings = runtime_options_of(options, env_);
+  const auto layer = peer_tls_->open("tls", options.tls, "quorate");
+  auto settings = layer ? runtime_options_of(options, env_, layer.value()) : layer.error();
   if (!settings) {
     return settings.error();
   }
@@ -383,6 +387,8 @@ void NodeImplementation::close() {
   worker_.reset();
   interrupter_.reset();
   client_port_.reset();
+  client_tls_.reset();
+  peer_tls_.reset();
 }
 
 GroupStatus NodeImplementation::status_of(GroupId group, const Status* status) const {

@@ -17,6 +17,7 @@
 #include "env/worker.h"
 #include "library/client_port.h"
 #include "library/event_publisher.h"
+#include "library/node_tls.h"
 #include "library/once_callback.h"
 #include "library/shutdown_gate.h"
 #include "quorate/detail/typed_machine.h"
@@ -122,6 +123,8 @@ class NodeImplementation : public std::enable_shared_from_this<NodeImplementatio
   // For each group, the start time of the last `max_staleness` read that contacted the leader.
   std::map<GroupId, Instant> fresh_at_;
   std::map<GroupId, detail::TypedMachineBase::CommandCheck> command_checks_;
+  std::unique_ptr<NodeTls> peer_tls_;
+  std::unique_ptr<NodeTls> client_tls_;
   std::unique_ptr<ClientPort> client_port_;
   std::unique_ptr<Runtime> runtime_;
   std::atomic<Runtime*> attached_{nullptr};  // copy of runtime_ that actors can read

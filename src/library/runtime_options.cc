@@ -6,7 +6,6 @@
 #include <system_error>
 #include <utility>
 
-#include "env/tls/stream.h"
 #include "library/bootstrap.h"
 #include "runtime/witness.h"
 
@@ -154,28 +153,6 @@ Result<void> check_start(const NodeOptions& options, NodeId self, const Members&
 
 }  // namespace
 
-Result<env::StreamLayer> tls_layer(const std::string& field, const TlsFiles& files,
-                                   const std::string& protocol) {
-  if (files.certificate.empty() && files.key.empty() && files.trusted_ca.empty()) {
-    return env::StreamLayer{};
-  }
-  if (files.certificate.empty() || files.key.empty() || files.trusted_ca.empty()) {
-    return invalid(field +
-                   ": set the certificate, the key and the CA; otherwise, every program could "
-                   "connect");
-  }
-  tls::TlsOptions options;
-  options.certificate = files.certificate;
-  options.key = files.key;
-  options.trusted_ca = files.trusted_ca;
-  options.requires_client_certificate = true;
-  options.resumes_sessions = false;
-  options.protocols = {protocol};
-  const auto credentials = tls::Credentials::load(std::move(options));
-  return credentials ? Result<env::StreamLayer>{tls::layer_of(credentials.value())}
-                     : invalid(field + ": " + credentials.error().message);
-}
-
 Result<void> check_group_options(const GroupOptions& options) {
   NodeOptions same;
   same.heartbeat_interval = options.heartbeat_interval.value_or(same.heartbeat_interval);
@@ -252,7 +229,8 @@ Result<Members> locations_of(const std::vector<Member>& members) {
   return locations;
 }
 
-Result<RuntimeOptions> runtime_options_of(const NodeOptions& options, env::Env& env) {
+Result<RuntimeOptions> runtime_options_of(const NodeOptions& options, env::Env& env,
+                                          env::StreamLayer peer_layer) {
   if (options.directory.empty()) {
     return invalid("directory: empty; name the directory for this node's data");
   }
@@ -280,11 +258,7 @@ Result<RuntimeOptions> runtime_options_of(const NodeOptions& options, env::Env& 
   if (const auto right = check_start(options, self.value(), members.value()); !right) {
     return right.error();
   }
-  auto layer = tls_layer("tls", options.tls, "quorate");
-  if (!layer) {
-    return layer.error();
-  }
-  const auto cluster = find_cluster(options, self.value(), members.value(), env, layer.value());
+  const auto cluster = find_cluster(options, self.value(), members.value(), env, peer_layer);
   if (!cluster) {
     return cluster.error();
   }
@@ -296,7 +270,7 @@ Result<RuntimeOptions> runtime_options_of(const NodeOptions& options, env::Env& 
   settings.create = options.start != Start::kAgain;
   settings.listen = listen.value();
   settings.advertised = address.value();
-  settings.peer_layer = std::move(layer.value());
+  settings.peer_layer = std::move(peer_layer);
   settings.log.segment_bytes = options.segment_bytes;
   settings.hashes = options.compare_every ? HashPolicy{*options.compare_every, false}
                                           : HashPolicy{kDefaultHashInterval, true};

@@ -23,12 +23,9 @@ Result<Members> locations_of(const std::vector<Member>& members);
 
 // Returns the options of the runtime. The error names the field and suggests a correction. On the
 // first start, this function queries the other members.
-Result<RuntimeOptions> runtime_options_of(const NodeOptions& options, env::Env& env);
+Result<RuntimeOptions> runtime_options_of(const NodeOptions& options, env::Env& env,
+                                          env::StreamLayer peer_layer);
 
-// Returns the layer that adds TLS to a port, or no layer if no file is set. `field` names the
-// option in errors. Both sides of a connection must name the same `protocol`.
-Result<env::StreamLayer> tls_layer(const std::string& field, const TlsFiles& files,
-                                   const std::string& protocol);
 // Returns an error if a duration is outside of its range.
 Result<void> check_group_options(const GroupOptions& options);
 

@@ -181,6 +181,7 @@ class RaftDriver final : public DriverMailbox, public PeerTransportEvents {
 
   // ---- Requests (raft_driver_requests.cc)
 
+  bool may_retry(GroupId group, RequestRoute route, Outcome& refusal);
   void retry(ProposeTask ask, Outcome refusal);
   void retry(ReadTask ask, Outcome refusal);
   template <class Ask>

@@ -156,9 +156,22 @@ ResultCallback RaftDriver::retry_callback(Ask ask) {
   };
 }
 
+// Returns whether this node tries a refused request again. A node that was removed from the group
+// does not, because no leader contacts it any more. In this case, the function replaces `refusal`.
+bool RaftDriver::may_retry(GroupId group, RequestRoute route, Outcome& refusal) {
+  if (route == RequestRoute::kThisMember || !is_temporary(refusal)) {
+    return false;
+  }
+  if (const Replica* own = find(group); own != nullptr && own->raft().basic_status().removed) {
+    refusal = refused(Refusal::kNotLeader,
+                      "this node was removed from " + describe(group) + "; ask another node");
+    return false;
+  }
+  return waiting_requests_.size() < limits_.max_requests;
+}
+
 void RaftDriver::retry(ProposeTask ask, Outcome refusal) {
-  const bool is_final = ask.route == RequestRoute::kThisMember || !is_temporary(refusal);
-  if (is_final || waiting_requests_.size() >= limits_.max_requests) {
+  if (!may_retry(ask.group, ask.route, refusal)) {
     end(std::move(ask.callback), std::move(refusal));
   } else if (refusal.leader != kNoNode && refusal.leader != self_) {
     forward(refusal.leader, std::move(ask));
@@ -168,10 +181,8 @@ void RaftDriver::retry(ProposeTask ask, Outcome refusal) {
 }
 
 void RaftDriver::retry(ReadTask ask, Outcome refusal) {
-  const bool is_final = ask.route == RequestRoute::kThisMember || !is_temporary(refusal);
-  is_final || waiting_requests_.size() >= limits_.max_requests
-      ? end(std::move(ask.callback), std::move(refusal))
-      : retry_later(std::move(ask));
+  may_retry(ask.group, ask.route, refusal) ? retry_later(std::move(ask))
+                                           : end(std::move(ask.callback), std::move(refusal));
 }
 
 // Sends a command to the leader. Sends it again only if it certainly was not appended.

@@ -7,6 +7,7 @@ Prints each check that fails, and a last line `N passed, M failed`.
 """
 
 import contextlib
+import itertools
 import json
 import os
 import pathlib
@@ -20,6 +21,7 @@ import threading
 import types
 from concurrent.futures import ThreadPoolExecutor
 
+from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ed25519
 
 from certificates import LOCAL, Certificate, client_context, connect, pem_of, replace_file
@@ -226,8 +228,10 @@ def check_printed_flags(trial, setup):
 
 
 def check_auto_tls(trial, setup):
-    with setup.running("--auto-tls", "--peer-auto-tls", tls=("client", "peer"), count=2) as member:
+    with setup.running("--auto-tls", "--peer-auto-tls", "--self-signed-cert-validity=3", tls=("client", "peer"), count=2) as member:
         url = f"https://127.0.0.1:{member.client}"
+        served = x509.load_pem_x509_certificate(ssl.get_server_certificate(("127.0.0.1", member.client)).encode())
+        trial.check("--self-signed-cert-validity sets the years", (served.not_valid_after - served.not_valid_before).days // 365 == 3)
         trial.check("members with --auto-tls and --peer-auto-tls serve a client that skips the verification",
                     setup.ctl(url, "--insecure-skip-tls-verify", "put", "a", "1") == "OK\n")
         trial.check("quorate ctl does not trust the certificate of --auto-tls", "does not trust" in setup.ctl(url, "get", "a"))
@@ -251,6 +255,22 @@ def check_unix_sockets(trial, setup):
                     until(member.start()) and setup.ctl(plain, "get", "a") == "a\n1\n")
     other, = setup.members(f"--listen-client-urls=unix://{setup.alice.key}", tls=())
     trial.check("a socket does not replace another file", "cannot listen" in error_at_start(other) and setup.alice.key.is_file())
+
+
+def check_unix_sockets_between_members(trial, setup):
+    for scheme, flags in (("unix", []), ("unixs", setup.own.flags(setup.ca, "--peer-"))):
+        members = setup.members(*flags, tls=(), count=2)
+        urls = {f"http://127.0.0.1:{each.peer}": f"{scheme}://{setup.folder}/localhost:{each.peer}" for each in members}
+        for member, (old, new) in itertools.product(members, urls.items()):
+            member.command = [word.replace(old, new) for word in member.command]
+        try:
+            until(lambda ready=[member.start() for member in members]: all(each() for each in ready))
+            client = f"127.0.0.1:{members[0].client}"
+            trial.check(f"two members replicate through {scheme}://", setup.ctl(client, "put", "a", "1") == "OK\n")
+            listed = setup.ctl(client, "member", "list")
+            trial.check(f"the member list shows the {scheme}:// URLs", all(url in listed for url in urls.values()), listed)
+        finally:
+            kill(members)
 
 
 def check_host_whitelist(trial, setup):
@@ -284,13 +304,18 @@ def check_intermediate_ca(trial, setup):
         trial.check("a root CA is trusted through an intermediate CA", answers_frame(member.peer, client_context(own, "quorate")))
         trial.check("an intermediate CA is trusted without its root CA", fetch(member.client, client_context(own))[0] == 200)
         trial.check("this does not extend to the root CA", fetch(member.client, client_context(setup.alice))[0] is None)
-    with setup.running(*setup.own.flags(setup.ca), f"--client-crl-file={setup.ca.revoke(intermediate)}") as member:
+    with setup.running(*setup.own.flags(setup.ca), f"--client-crl-file={setup.ca.revoke()}") as member:
+        context = client_context(own)
+        with watching(member, context, negotiate(member, context)[2]) as receives_event:
+            setup.ca.revoke(intermediate)
+            until(lambda: not negotiate(member, context))
+            trial.check("a resumed connection is closed when its CA is revoked", not receives_event(setup.alice))
         trial.check("the clients of a revoked intermediate CA are refused",
                     [fetch(member.client, client_context(each))[0] for each in (own, setup.alice)] == [None, 200])
 
 
 @contextlib.contextmanager
-def watching(member, certificate):
+def watching(member, context, session=None):
     """Watches the key `a`. Yields a function that writes the key, and returns whether the watch receives the event."""
     def receives_event(writer):
         assert fetch(member.client, client_context(writer), "/v3/kv/put", json.dumps({"key": encoded("a")}))[0] == 200
@@ -298,7 +323,8 @@ def watching(member, certificate):
             return b"events" in response.readline()
         return False
 
-    with connect(member.client, client_context(certificate)) as connection:
+    with connect(member.client, context, session) as connection:
+        assert connection.session_reused == (session is not None)
         with send_request(connection, "/v3/watch", json.dumps({"create_request": {"key": encoded("a")}})) as response:
             assert b"created" in response.readline()
             yield receives_event
@@ -319,12 +345,13 @@ def check_revocation(trial, setup):
         setup.ca.issue("expiring", hosts=LOCAL, days=(-2, -1))
         setup.ca.revoke(client)
 
-    with setup.running(*own.flags(setup.ca), f"--client-crl-file={crl}") as member, watching(member, setup.alice) as other:
+    with setup.running(*own.flags(setup.ca), f"--client-crl-file={crl}") as member, \
+            watching(member, client_context(setup.alice)) as other:
         for when, revoke in (("the list changes", lambda client: setup.ca.revoke(client, setup.ca.issue("carol"))),
                              ("SIGHUP arrives", revoke_unnoticed),
                              ("the member's own certificate has expired", revoke_after_expiry)):
             client = setup.ca.issue("bob")
-            with watching(member, client) as receives_event:
+            with watching(member, client_context(client)) as receives_event:
                 revoke(client)
                 until(lambda: fetch(member.client, client_context(client))[0] is None)
                 trial.check(f"the watch of a revoked client is closed when {when}", not receives_event(setup.alice))
@@ -524,9 +551,9 @@ def check_refused_flags(trial, setup):
 
 
 # Each of these checks gets its own Setup.
-WITH_SETUP = (check_printed_flags, check_auto_tls, check_unix_sockets, check_host_whitelist, check_peer_addresses,
-              check_intermediate_ca, check_revocation, check_reload_with_a_bad_file, check_resumption,
-              check_versions_and_suites, check_config_file_and_variables,
+WITH_SETUP = (check_printed_flags, check_auto_tls, check_unix_sockets, check_unix_sockets_between_members,
+              check_host_whitelist, check_peer_addresses, check_intermediate_ca, check_revocation,
+              check_reload_with_a_bad_file, check_resumption, check_versions_and_suites, check_config_file_and_variables,
               check_audit_and_secrets, check_audit_of_alarms, check_bad_input, check_refused_flags)
 
 

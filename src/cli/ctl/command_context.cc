@@ -20,23 +20,14 @@ constexpr const char* kAuthenticate = "/etcdserverpb.Auth/Authenticate";
 constexpr std::string_view kStatus = "/etcdserverpb.Maintenance/Status";
 
 env::Address address_of(const std::string& endpoint) {
-  std::string_view text = endpoint;
-  if (const auto path = env::parse_unix_url(text)) {
-    return *path;
-  }
-  for (const std::string_view scheme : {"http://", "https://"}) {
-    text.remove_prefix(text.starts_with(scheme) ? scheme.size() : 0);
-  }
-  if (text.ends_with('/')) {
-    text.remove_suffix(1);
-  }
-  const auto parsed = env::Address::parse(text);
+  const bool has_scheme = endpoint.find("://") != std::string::npos;
+  const auto parsed = env::Url::parse(has_scheme ? endpoint : "http://" + endpoint);
   if (!parsed) {
     throw CommandError{kExitBadArguments, "endpoint " + in_quotes(endpoint) + ": " +
                                               parsed.error().message +
                                               "; an endpoint is host:port, such as 127.0.0.1:2379"};
   }
-  return parsed.value();
+  return parsed->at;
 }
 
 // Returns whether the client uses TLS. As with etcdctl, the scheme of the endpoints decides. If

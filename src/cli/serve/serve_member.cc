@@ -215,9 +215,7 @@ Result<std::unique_ptr<ServeMember>> ServeMember::start(env::Env& env, const Ser
   return member;
 }
 
-// Returns the TLS state of a port, or null without credentials. The handshakes run on the worker
-// `handshakes`. They take up to a millisecond each, and would otherwise delay heartbeats and
-// renewals of leases.
+// Returns the TLS state of a port, or null without credentials.
 std::shared_ptr<tls::TlsPort> ServeMember::make_tls_port(
     const std::shared_ptr<const tls::Credentials>& credentials, env::Worker& handshakes) {
   if (!credentials) {
@@ -234,12 +232,7 @@ std::shared_ptr<tls::TlsPort> ServeMember::make_tls_port(
       log_.write(Severity::kInfo, "accepted a connection without TLS", {{"remote-addr", peer}});
     }
   };
-  options.offload = [this, &handshakes](std::function<void()> work, std::function<void()> done) {
-    handshakes.run([this, work = std::move(work), done = std::move(done)] {
-      work();
-      loop_.post(done);
-    });
-  };
+  options.offload = tls::offload_to(handshakes, loop_);
   return std::make_shared<tls::TlsPort>(credentials, std::move(options));
 }
 

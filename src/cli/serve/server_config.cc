@@ -1,7 +1,5 @@
 #include "cli/serve/server_config.h"
 
-#include <sys/stat.h>
-
 #include <algorithm>
 #include <ctime>
 #include <map>
@@ -20,37 +18,16 @@ namespace {
 
 using Urls = std::vector<std::string>;
 
-constexpr std::string_view kTls = "https://";
-
-Result<ListenUrl> parse_url(const char* flag, std::string_view url) {
-  const bool uses_tls = url.starts_with(kTls);
-  const std::string_view scheme = uses_tls ? kTls : "http://";
-  const std::string named = std::string{flag} + ": '" + std::string{url} + "'";
-  if (auto path = env::parse_unix_url(url)) {
-    return ListenUrl{std::move(*path), url.starts_with("unixs")};
-  }
-  if (!url.starts_with(scheme)) {
-    return invalid(named + " is not a URL such as http://127.0.0.1:2379");
-  }
-  url.remove_prefix(scheme.size());
-  while (url.ends_with('/')) {
-    url.remove_suffix(1);
-  }
-  auto address = env::Address::parse(url);
-  return address ? Result<ListenUrl>{{std::move(address.value()), uses_tls}}
-                 : invalid(named + ": " + address.error().message);
-}
-
 Result<std::vector<ListenUrl>> parse_urls(const char* flag, const Urls& urls) {
   std::vector<ListenUrl> all;
   for (const std::string& url : urls) {
-    auto parsed = parse_url(flag, url);
+    const auto parsed = env::Url::parse(url);
     if (!parsed) {
-      return parsed.error();
+      return invalid(std::string{flag} + ": " + parsed.error().message);
     }
     const auto same = std::ranges::find(all, parsed.value().at, &ListenUrl::at);
     if (same == all.end()) {
-      all.push_back(std::move(parsed.value()));
+      all.push_back({parsed->at, parsed->uses_tls});
     } else if (same->uses_tls != parsed.value().uses_tls) {
       same->uses_tls = same->permits_plain_text = true;
     }
@@ -65,10 +42,6 @@ Result<std::vector<env::Address>> addresses_of(const char* flag, const Urls& url
   }
   std::vector<env::Address> all;
   for (const ListenUrl& url : parsed.value()) {
-    if (url.at.is_path()) {
-      return invalid(std::string{flag} + ": members do not connect through UNIX sockets; use a " +
-                     "URL such as http://127.0.0.1:2380");
-    }
     all.push_back(url.at);
   }
   return all;
@@ -378,12 +351,14 @@ Result<void> check_peer_ca(const tls::TlsOptions& peer) {
 
 }  // namespace
 
-// A member uses TLS for all its
-// connections to other members or for none, because the configuration of the group does not contain
-// the schemes of URLs. While a cluster migrates to TLS, its members accept connections with and
-// without TLS.
+// A member uses TLS for all its connections to other members or for none, because the configuration
+// of the group does not contain the schemes of URLs. While a cluster migrates to TLS, its members
+// accept connections with and without TLS.
 Result<void> load_peer_certificates(const ServeOptions& options, ServerConfig& config) {
-  const auto is_tls = [](const std::string& url) { return url.starts_with(kTls); };
+  const auto is_tls = [](const std::string& text) {
+    const auto url = env::Url::parse(text);
+    return url && url->uses_tls;
+  };
   const Urls& listens = options.listen_peer_urls;
   const bool peers_use_tls = std::ranges::any_of(listens, is_tls);
   config.peers_permit_plain_text = peers_use_tls && !std::ranges::all_of(listens, is_tls);
@@ -469,21 +444,7 @@ Result<void> load_token_keys(const ServeOptions& options, ServerConfig& config) 
 }
 
 std::string describe_certificate_files(const ServeOptions& options) {
-  std::string text;
-  for (const tls::TlsOptions* port : {&options.client_tls, &options.peer_tls}) {
-    for (const std::string* file : {&port->certificate, &port->key, &port->client_certificate,
-                                    &port->client_key, &port->trusted_ca, &port->revoked}) {
-      struct stat status{};
-      const bool found = !file->empty() && ::stat(file->c_str(), &status) == 0;
-      for (const std::int64_t each :
-           {found ? static_cast<std::int64_t>(status.st_ino) : 0, std::int64_t{status.st_size},
-            std::int64_t{status.st_mode}, std::int64_t{status.st_uid}, std::int64_t{status.st_gid},
-            std::int64_t{status.st_mtim.tv_sec}, std::int64_t{status.st_mtim.tv_nsec}}) {
-        text += std::to_string(each) + " ";
-      }
-    }
-  }
-  return text;
+  return tls::describe_files(options.client_tls) + tls::describe_files(options.peer_tls);
 }
 
 Result<void> check_ports(const ServerConfig& config, env::Env& env) {

@@ -22,6 +22,10 @@
 namespace quorate::tls {
 namespace {
 
+// These two limits bound the memory of the sessions that clients can resume.
+constexpr int kMaxSessions = 1000;
+constexpr int kMaxChainBytes = 32 << 10;
+
 struct Deleter {
   void operator()(std::FILE* file) const { std::fclose(file); }
   void operator()(X509* certificate) const { X509_free(certificate); }
@@ -257,6 +261,22 @@ Result<void> check_key_permissions(const std::string& path) {
                        "; run `chmod o= " + path + "`");
 }
 
+std::string describe_files(const TlsOptions& options) {
+  std::string text;
+  for (const std::string* file : {&options.certificate, &options.key, &options.client_certificate,
+                                  &options.client_key, &options.trusted_ca, &options.revoked}) {
+    struct stat status{};
+    const bool found = !file->empty() && ::stat(file->c_str(), &status) == 0;
+    for (const std::int64_t each :
+         {found ? static_cast<std::int64_t>(status.st_ino) : 0, std::int64_t{status.st_size},
+          std::int64_t{status.st_mode}, std::int64_t{status.st_uid}, std::int64_t{status.st_gid},
+          std::int64_t{status.st_mtim.tv_sec}, std::int64_t{status.st_mtim.tv_nsec}}) {
+      text += std::to_string(each) + " ";
+    }
+  }
+  return text;
+}
+
 bool has_host(X509* certificate, const std::string& host) {
   return X509_check_host(certificate, host.c_str(), host.size(),
                          X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, nullptr) == 1 ||
@@ -310,7 +330,14 @@ Result<Credentials::Context> Credentials::create_context(const std::string& cert
   // Like etcd, sends only the certificates in the certificate file. By default, OpenSSL also looks
   // up and sends the CA in each handshake, which costs both sides time.
   SSL_CTX_set_mode(made, SSL_MODE_NO_AUTO_CHAIN);
+  // Keeps the sessions in memory, instead of sending them to the clients as encrypted tickets. For
+  // such a ticket, OpenSSL parses the client's certificate a second time, and forgets its CAs.
+  SSL_CTX_set_options(made, SSL_OP_NO_TICKET);
   SSL_CTX_set_num_tickets(made, options_.resumes_sessions ? 1 : 0);
+  SSL_CTX_set_session_cache_mode(
+      made, options_.resumes_sessions ? SSL_SESS_CACHE_SERVER : SSL_SESS_CACHE_OFF);
+  SSL_CTX_sess_set_cache_size(made, kMaxSessions);
+  SSL_CTX_set_max_cert_list(made, kMaxChainBytes);
   // Without this id, OpenSSL rejects resumed sessions of clients that have a certificate.
   static constexpr std::array<unsigned char, 7> kSessions{'q', 'u', 'o', 'r', 'a', 't', 'e'};
   SSL_CTX_set_session_id_context(made, kSessions.data(), kSessions.size());
@@ -440,7 +467,7 @@ Result<void> Credentials::check(X509* certificate, const STACK_OF(X509) * chain)
   if (is_revoked(certificate)) {
     return invalid("its certificate " + describe(certificate) + " is revoked");
   }
-  for (int i = 1; i < sk_X509_num(chain); ++i) {
+  for (int i = 0; i < sk_X509_num(chain); ++i) {
     if (const X509* const ca = sk_X509_value(chain, i); is_revoked(ca)) {
       return invalid("its CA " + describe(ca) + " is revoked");
     }
@@ -459,7 +486,8 @@ Result<void> Credentials::check(X509* certificate, const STACK_OF(X509) * chain)
 
 Result<void> Credentials::check_client_address(SSL& connection, const std::string& peer) const {
   X509* const certificate = SSL_get0_peer_certificate(&connection);
-  if (!options_.checks_client_address || certificate == nullptr) {
+  const bool is_unix_socket = env::Address{peer}.is_path();
+  if (!options_.checks_client_address || certificate == nullptr || is_unix_socket) {
     return {};
   }
   const Names names{static_cast<GENERAL_NAMES*>(

@@ -41,7 +41,7 @@ struct TlsOptions {
   // names or one of the host names.
   std::vector<std::string> allowed_common_names = {};
   std::vector<std::string> allowed_hosts = {};
-  bool resumes_sessions = true;  // gives clients a ticket that shortens their next handshake
+  bool resumes_sessions = true;  // remembers recent sessions, so that the next handshake is shorter
   int lowest_version = TLS1_2_VERSION;
   int highest_version = TLS1_3_VERSION;
   std::vector<std::string> cipher_suites = {};  // IANA names, as in Go; empty: OpenSSL's defaults
@@ -58,7 +58,7 @@ class Credentials {
   [[nodiscard]] SSL* connect() const { return SSL_new(connecting_.get()); }
   // Checks the certificate of the other side against the revocation list and the allowed names.
   // OpenSSL has already verified its signature and dates. Succeeds if `certificate` is null, which
-  // means that the other side needs none. `chain` contains the certificate and its CAs, or is null.
+  // means that the other side needs none. `chain` contains the CAs of the certificate, or is null.
   [[nodiscard]] Result<void> check(X509* certificate, const STACK_OF(X509) * chain) const;
   // Checks that the client's address `peer`, such as `10.0.0.1:4242`, matches its certificate
   // (TlsOptions::checks_client_address). A DNS lookup may block for seconds.
@@ -100,6 +100,8 @@ std::string describe(const X509* certificate);
 Result<void> check_dates(const X509* certificate);
 // Returns an error if every user of this machine can access the file of a private key.
 Result<void> check_key_permissions(const std::string& path);
+// Returns a text that changes when one of the files is replaced or modified.
+std::string describe_files(const TlsOptions& options);
 // Returns whether the certificate is valid for this host name or IP address.
 bool has_host(X509* certificate, const std::string& host);
 

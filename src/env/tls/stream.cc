@@ -71,6 +71,15 @@ std::string server_name(const env::Address& server) {
 
 // ---- The port
 
+TlsPortOptions::Offload offload_to(env::Worker& worker, env::Executor& loop) {
+  return [&worker, &loop](std::function<void()> work, std::function<void()> done) {
+    worker.run([&loop, work = std::move(work), done = std::move(done)] {
+      work();
+      loop.post(done);
+    });
+  };
+}
+
 env::StreamLayer TlsPort::layer(bool permits_plain_text) {
   const std::shared_ptr<TlsPort> self = shared_from_this();
   return {[self, permits_plain_text](std::unique_ptr<env::Stream> below) {
@@ -156,7 +165,10 @@ env::StreamLayer layer_of(const std::shared_ptr<const Credentials>& credentials,
 // The state of OpenSSL. During a step of the handshake, only the thread of the step uses it.
 struct TlsStream::Session {
   struct Deleter {
-    void operator()(SSL* connection) const { SSL_free(connection); }
+    void operator()(SSL* connection) const {
+      SSL_set_shutdown(connection, SSL_SENT_SHUTDOWN);  // otherwise, OpenSSL forgets the session
+      SSL_free(connection);
+    }
   };
 
   explicit Session(std::shared_ptr<const Credentials> used, bool is_client)
@@ -174,7 +186,10 @@ struct TlsStream::Session {
 
   // Checks whether these credentials accept the certificate of the other side.
   [[nodiscard]] Result<void> check(const Credentials& current) const {
-    return current.check(SSL_get0_peer_certificate(ssl.get()), SSL_get0_verified_chain(ssl.get()));
+    // A resumed session has no verified chain, but has the chain of its first handshake.
+    return current.check(SSL_get0_peer_certificate(ssl.get()),
+                         SSL_session_reused(ssl.get()) != 0 ? SSL_get_peer_cert_chain(ssl.get())
+                                                            : SSL_get0_verified_chain(ssl.get()));
   }
 
   [[nodiscard]] bool has_too_many_key_updates() const {

@@ -15,8 +15,10 @@
 #include <string_view>
 #include <vector>
 
+#include "env/executor.h"
 #include "env/stream.h"
 #include "env/tls/credentials.h"
+#include "env/worker.h"
 #include "quorate/bytes.h"
 
 namespace quorate::tls {
@@ -24,14 +26,20 @@ namespace quorate::tls {
 class TlsStream;
 
 struct TlsPortOptions {
+  using Offload = std::function<void(std::function<void()> work, std::function<void()> done)>;
+
   // Called when an incoming connection fails because of TLS.
   std::function<void(const std::string& peer, const std::string& why)> on_rejection = {};
   // Runs `work` on another thread, and then `done` on the event loop. By default, handshakes run on
   // the event loop.
-  std::function<void(std::function<void()> work, std::function<void()> done)> offload = {};
+  Offload offload = {};
   // Called when a client or member that uses no TLS has connected to a port that permits this.
   std::function<void(const std::string& peer)> on_plain_text = {};
 };
+
+// Returns a value for TlsPortOptions::offload. A handshake takes up to a millisecond, and would
+// delay heartbeats and renewals of leases if it ran on the event loop.
+TlsPortOptions::Offload offload_to(env::Worker& worker, env::Executor& loop);
 
 // All functions run on the event loop.
 class TlsPort final : public std::enable_shared_from_this<TlsPort> {

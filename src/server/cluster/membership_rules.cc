@@ -233,24 +233,19 @@ Result<std::vector<env::Address>> addresses_of(std::vector<std::string> peer_url
   std::ranges::sort(peer_urls);
   std::vector<env::Address> addresses;
   for (const std::string& url : peer_urls) {
-    const std::size_t scheme = url.starts_with("http://") ? 7 : url.starts_with("https://") ? 8 : 0;
-    if (scheme == 0) {
-      return invalid("'" + url + "' is no URL such as http://10.0.0.1:2380");
+    auto parsed = env::Url::parse(url);
+    if (!parsed) {
+      return parsed.error();
     }
-    auto address = env::Address::parse(std::string_view{url}.substr(scheme));
-    if (!address) {
-      return address.error();
-    }
-    addresses.push_back(std::move(address.value()));
+    addresses.push_back(std::move(parsed.value().at));
   }
   return addresses;
 }
 
 std::vector<std::string> urls_of(const Location& location, bool with_tls) {
-  const std::string scheme = with_tls ? "https://" : "http://";
-  std::vector<std::string> urls{scheme + env::describe(location.address)};
+  std::vector<std::string> urls{describe(env::Url{location.address, with_tls})};
   for (const env::Address& other : location.others) {
-    urls.push_back(scheme + env::describe(other));
+    urls.push_back(describe(env::Url{other, with_tls}));
   }
   return urls;
 }

@@ -629,6 +629,9 @@ static void test_wrong_options(void) {
   BROKEN(config.reserved = 7, QUORATE_INVALID, "config.reserved: 7");
   BROKEN(config.heartbeat_ms = UINT64_MAX, QUORATE_INVALID, "config.heartbeat_ms");
   BROKEN((config.lease_reads = 1, config.quiesce_after_ms = 1000), QUORATE_INVALID, "lease_reads");
+  BROKEN((config.tls_certificate = "n.pem", config.tls_key = "n.key",
+          config.tls_trusted_ca = "no-ca.pem"),
+         QUORATE_INVALID, "no-ca.pem");
   struct stat there;
   CHECK(stat(c.directories[0], &there) != 0);  // the failed calls have not created the directory
 }

@@ -1,0 +1,85 @@
+#include "library/node_tls.h"
+
+#include <chrono>
+#include <filesystem>
+#include <system_error>
+#include <utility>
+
+namespace quorate {
+namespace {
+
+constexpr Duration kBetweenFileChecks = std::chrono::seconds{1};
+
+tls::TlsOptions tls_options_of(const TlsFiles& files, const std::string& protocol) {
+  return {.certificate = files.certificate,
+          .key = files.key,
+          .trusted_ca = files.trusted_ca,
+          .requires_client_certificate = true,
+          .resumes_sessions = false,
+          .protocols = {protocol}};
+}
+
+}  // namespace
+
+Result<std::shared_ptr<const tls::Credentials>> load_tls_files(const std::string& field,
+                                                               const TlsFiles& files,
+                                                               const std::string& protocol) {
+  if (files.certificate.empty() && files.key.empty() && files.trusted_ca.empty()) {
+    return std::shared_ptr<const tls::Credentials>{};
+  }
+  if (files.certificate.empty() || files.key.empty() || files.trusted_ca.empty()) {
+    return invalid(field +
+                   ": set the certificate, the key and the CA; otherwise, every program could "
+                   "connect");
+  }
+  auto credentials = tls::Credentials::load(tls_options_of(files, protocol));
+  return credentials ? credentials : invalid(field + ": " + credentials.error().message);
+}
+
+NodeTls::NodeTls(env::Env& env, Log log)
+    : log_(std::move(log)),
+      next_check_([this](Instant /*now*/) { worker_.run([this] { reload_if_changed(); }); }),
+      loop_(env, "tls"),
+      worker_(env, "handshakes") {}
+
+NodeTls::~NodeTls() {
+  worker_.end_actor();
+  loop_.end([this] { next_check_.cancel(); });
+}
+
+Result<env::StreamLayer> NodeTls::open(const std::string& field, TlsFiles files,
+                                       const std::string& protocol) {
+  file_versions_ = tls::describe_files(tls_options_of(files, protocol));
+  const auto credentials = load_tls_files(field, files, protocol);
+  if (!credentials || credentials.value() == nullptr) {
+    return credentials ? Result<env::StreamLayer>{env::StreamLayer{}} : credentials.error();
+  }
+  for (std::string* path : {&files.certificate, &files.key, &files.trusted_ca}) {
+    std::error_code ignored;  // the path is absolute, because the program may change its directory
+    *path = std::filesystem::absolute(*path, ignored).string();
+  }
+  field_ = field;
+  files_ = std::move(files);
+  protocol_ = protocol;
+  port_ = std::make_shared<tls::TlsPort>(
+      credentials.value(), tls::TlsPortOptions{.offload = tls::offload_to(worker_, loop_)});
+  worker_.run([this] { reload_if_changed(); });
+  return port_->layer();
+}
+
+// Runs on the worker, because it reads files. Schedules its own next call.
+void NodeTls::reload_if_changed() {
+  const std::string versions = tls::describe_files(tls_options_of(files_, protocol_));
+  if (std::exchange(file_versions_, versions) != versions) {
+    loop_.post([this, loaded = load_tls_files(field_, files_, protocol_)] {
+      if (!loaded) {
+        return log_(loaded.error().message + "; the node keeps its previous certificates");
+      }
+      port_->replace(loaded.value());
+      log_(field_ + ": the node has reloaded its certificates");
+    });
+  }
+  loop_.post([this] { loop_.set(next_check_, loop_.now() + kBetweenFileChecks); });
+}
+
+}  // namespace quorate

@@ -1,0 +1,51 @@
+// NodeTls: adds TLS to one port of a node. It runs the handshakes on a worker, and loads the
+// certificate files again when they change.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "base/result.h"
+#include "env/executor.h"
+#include "env/tls/stream.h"
+#include "env/worker.h"
+#include "quorate/options.h"
+
+namespace quorate {
+
+// Reads the files. Returns null if none of them is set. `field` names the option in errors. Both
+// sides of a connection must name the same `protocol`.
+Result<std::shared_ptr<const tls::Credentials>> load_tls_files(const std::string& field,
+                                                               const TlsFiles& files,
+                                                               const std::string& protocol);
+
+class NodeTls {
+ public:
+  // Receives the result of each reload, on the event loop.
+  using Log = std::function<void(const std::string&)>;
+
+  NodeTls(env::Env& env, Log log);
+  // Requires: all connections of the layer are destroyed.
+  ~NodeTls();
+
+  // Returns the layer that adds TLS, or an empty layer if no file is set. The arguments are those
+  // of load_tls_files(). Requires: called only once.
+  Result<env::StreamLayer> open(const std::string& field, TlsFiles files,
+                                const std::string& protocol);
+
+ private:
+  void reload_if_changed();
+
+  const Log log_;
+  std::string field_;
+  TlsFiles files_;
+  std::string protocol_;
+  std::string file_versions_;  // see tls::describe_files()
+  std::shared_ptr<tls::TlsPort> port_;
+  env::CallbackTimer next_check_;
+  env::Executor loop_;
+  env::Worker worker_;
+};
+
+}  // namespace quorate
