@@ -11,9 +11,9 @@ namespace {
 
 // A client is charged this multiple of the time spent on its input. This leaves time for the later
 // stages of its requests and for other clients.
-constexpr int kTimeFactor = 8;
+constexpr int kTimeFactor = 16;
 // Copying this many bytes to the disk or to the network counts as one microsecond.
-constexpr std::size_t kBytesPerMicrosecond = 1000;
+constexpr std::size_t kBytesPerMicrosecond = 2000;
 // The maximum time counted for one charge. A longer measurement usually means that the thread was
 // descheduled, which is not the client's fault.
 constexpr Duration kLongestCharge = std::chrono::milliseconds{5};
