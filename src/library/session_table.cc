@@ -12,11 +12,9 @@ namespace {
 
 constexpr char kTableVersion = 4;
 
-SessionTable::Decision answered(SessionResult result) {
-  return {SessionTable::Verdict::kAnswered, result};
-}
+std::string answered(const SessionResult& result) { return encode(result); }
 
-SessionTable::Decision refuse(SessionRefusal why) { return answered(SessionRefused{why}); }
+std::string refuse(SessionRefusal why) { return answered(SessionRefused{why}); }
 
 // Returns a hash of a command's payload, to tell a copy of the command from another command with
 // the same number. It has only 32 bits, because a snapshot contains one hash for each result.
@@ -26,7 +24,7 @@ std::uint64_t hash_of(std::string_view payload) {
 
 }  // namespace
 
-// ---- Deciding
+// ---- Commands
 
 std::uint64_t SessionTable::end_of(const SessionState& session) {
   constexpr std::uint64_t kForever = std::numeric_limits<std::uint64_t>::max();
@@ -47,18 +45,19 @@ void SessionTable::use(SessionId id, SessionState& session, std::uint64_t at) {
   ends_.emplace(end_of(session), id);
 }
 
-SessionTable::Decision SessionTable::decide(Index at, const SessionCommand& command) {
+std::string SessionTable::execute(Index at, const SessionCommand& command,
+                                  const RunPayload& run_payload) {
   expire_before(at.value());
   if (const auto* opening = std::get_if<OpenSession>(&command)) {
     return open(at.value(), *opening);
   }
   if (const auto* running = std::get_if<RunInSession>(&command)) {
-    return run(at.value(), *running);
+    return run(at.value(), *running, run_payload);
   }
   return close(std::get<CloseSession>(command));
 }
 
-SessionTable::Decision SessionTable::open(std::uint64_t at, const OpenSession& command) {
+std::string SessionTable::open(std::uint64_t at, const OpenSession& command) {
   if (sessions_.size() >= kMaxSessions) {
     return refuse(SessionRefusal::kTooMany);
   }
@@ -69,7 +68,8 @@ SessionTable::Decision SessionTable::open(std::uint64_t at, const OpenSession& c
   return answered(Opened{id});
 }
 
-SessionTable::Decision SessionTable::run(std::uint64_t at, const RunInSession& command) {
+std::string SessionTable::run(std::uint64_t at, const RunInSession& command,
+                              const RunPayload& run_payload) {
   const auto found = sessions_.find(command.session);
   if (found == sessions_.end()) {
     return refuse(SessionRefusal::kNoSession);
@@ -89,7 +89,7 @@ SessionTable::Decision SessionTable::run(std::uint64_t at, const RunInSession& c
     if (taken.payload != payload) {
       return refuse(SessionRefusal::kOtherCommand);
     }
-    return taken.result ? Decision{Verdict::kRepeated, {}} : refuse(SessionRefusal::kTooMany);
+    return taken.result ? *taken.result : refuse(SessionRefusal::kTooMany);
   }
   if (session.results.size() >= kMaxRemembered) {
     forget(found);
@@ -99,12 +99,12 @@ SessionTable::Decision SessionTable::run(std::uint64_t at, const RunInSession& c
     session.results.emplace(command.sequence, RememberedCommand{payload, std::nullopt});
     return refuse(SessionRefusal::kTooMany);
   }
-  // The command counts as executed from now on, because the same batch may contain a copy of it.
-  session.results.emplace(command.sequence, RememberedCommand{payload, std::string{}});
-  return {Verdict::kRun, {}};
+  std::string result = run_payload(command.payload);
+  session.results.emplace(command.sequence, RememberedCommand{payload, result});
+  return result;
 }
 
-SessionTable::Decision SessionTable::close(const CloseSession& command) {
+std::string SessionTable::close(const CloseSession& command) {
   const auto found = sessions_.find(command.session);
   if (found == sessions_.end()) {
     return refuse(SessionRefusal::kNoSession);
@@ -116,30 +116,6 @@ SessionTable::Decision SessionTable::close(const CloseSession& command) {
 void SessionTable::forget(SessionMap::iterator session) {
   ends_.erase({end_of(session->second), session->first});
   sessions_.erase(session);
-}
-
-void SessionTable::store_result(SessionId session, std::uint64_t sequence, std::string result) {
-  const auto found = sessions_.find(session);
-  if (found == sessions_.end()) {
-    return;
-  }
-  const auto place = found->second.results.find(sequence);
-  if (place != found->second.results.end()) {
-    place->second.result = std::move(result);
-  }
-}
-
-std::optional<std::string_view> SessionTable::result_of(SessionId session,
-                                                        std::uint64_t sequence) const {
-  const auto found = sessions_.find(session);
-  if (found == sessions_.end()) {
-    return std::nullopt;
-  }
-  const auto place = found->second.results.find(sequence);
-  if (place == found->second.results.end() || !place->second.result) {
-    return std::nullopt;
-  }
-  return *place->second.result;
 }
 
 // ---- Encoding

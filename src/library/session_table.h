@@ -12,6 +12,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -36,27 +37,13 @@ class SessionTable {
   // session ends, and all copies are refused for this reason.
   static constexpr std::size_t kMaxRemembered = 2 * kMaxUnsettled;
 
-  // How to process a command of the log.
-  enum class Verdict : std::uint8_t {
-    kAnswered,  // do not execute it: `answer` is the result
-    kRun,       // execute the payload, then call store_result()
-    kRepeated,  // already executed, maybe in this batch: call result_of()
-  };
-  struct Decision {
-    Verdict verdict = Verdict::kAnswered;
-    SessionResult answer = SessionRefused{};
-  };
+  // Executes a payload, and returns its encoded SessionResult.
+  using RunPayload = std::function<std::string(std::string_view)>;
 
-  // Decides how to process the command at this index, and removes sessions that have ended.
-  // Requires: the index is higher than that of the previous command.
-  Decision decide(Index at, const SessionCommand& command);
-  // Stores the encoded SessionResult of an executed payload. Does nothing if a command of the same
-  // batch has ended the session in the meantime.
-  void store_result(SessionId session, std::uint64_t sequence, std::string result);
-  // Returns the stored result of an executed command. Returns nullopt if the client has confirmed
-  // it, or if the session has ended.
-  [[nodiscard]] std::optional<std::string_view> result_of(SessionId session,
-                                                          std::uint64_t sequence) const;
+  // Processes the command at this index, and returns its encoded SessionResult. Calls `run_payload`
+  // only for the first copy of a command. Also removes sessions that have ended. Requires: the
+  // index is higher than that of the previous command.
+  std::string execute(Index at, const SessionCommand& command, const RunPayload& run_payload);
 
   [[nodiscard]] std::size_t sessions() const { return sessions_.size(); }
 
@@ -84,9 +71,9 @@ class SessionTable {
 
   void expire_before(std::uint64_t at);
   void use(SessionId id, SessionState& session, std::uint64_t at);
-  Decision open(std::uint64_t at, const OpenSession& command);
-  Decision run(std::uint64_t at, const RunInSession& command);
-  Decision close(const CloseSession& command);
+  std::string open(std::uint64_t at, const OpenSession& command);
+  std::string run(std::uint64_t at, const RunInSession& command, const RunPayload& run_payload);
+  std::string close(const CloseSession& command);
   void forget(SessionMap::iterator session);
   [[nodiscard]] static std::uint64_t end_of(const SessionState& session);
   static std::optional<SessionState> take_session(std::string_view& in);

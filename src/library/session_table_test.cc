@@ -12,60 +12,63 @@
 namespace quorate::session {
 namespace {
 
-using Verdict = SessionTable::Verdict;
+enum class Verdict : std::uint8_t {
+  kAnswered,  // the table has answered without the result of a payload
+  kRun,
+  kRepeated,
+};
+
+struct Decision {
+  Verdict verdict;
+  SessionResult answer;
+};
+
+// Executes a command. The result of a payload is the index at which it was executed.
+Decision decide(SessionTable& table, std::uint64_t at, const SessionCommand& command) {
+  Verdict verdict = Verdict::kRepeated;
+  const std::string result = table.execute(Index{at}, command, [&](std::string_view /*payload*/) {
+    verdict = Verdict::kRun;
+    return encode(SessionResult{Ran{std::to_string(at)}});
+  });
+  const SessionResult answer = decode_result(result).value();
+  return {std::holds_alternative<Ran>(answer) ? verdict : Verdict::kAnswered, answer};
+}
 
 // A session table, and the last index of the log.
 struct Log {
   SessionTable table;
   std::uint64_t last = 0;
 
-  SessionTable::Decision next(const SessionCommand& command) {
-    return table.decide(Index{++last}, command);
-  }
+  Decision next(const SessionCommand& command) { return decide(table, ++last, command); }
   SessionId open(std::uint64_t lifetime) {
     return std::get<Opened>(next(OpenSession{lifetime}).answer).session;
   }
-  SessionTable::Decision run(SessionId session, std::uint64_t sequence, std::uint64_t settled = 0) {
+  Decision run(SessionId session, std::uint64_t sequence, std::uint64_t settled = 0) {
     return next(RunInSession{session, sequence, settled, "x"});
   }
-  SessionRefusal refusal_of(const SessionTable::Decision& decision) {
+  SessionRefusal refusal_of(const Decision& decision) {
     return std::get<SessionRefused>(decision.answer).why;
   }
 };
 
 TEST(SessionTable, ARepeatedCommandReturnsTheFirstResult) {
-  Log log;
-  const SessionId session = log.open(100);
-  EXPECT_EQ(log.run(session, 1).verdict, Verdict::kRun);
-  log.table.store_result(session, 1, "first result");
-  EXPECT_EQ(log.run(session, 1).verdict, Verdict::kRepeated);
-  EXPECT_EQ(log.table.result_of(session, 1), "first result");
-}
-
-TEST(SessionTable, ACopyInTheSameBatchIsNotExecuted) {
-  Log log;
-  const SessionId session = log.open(100);
-  EXPECT_EQ(log.run(session, 1).verdict, Verdict::kRun);
-  EXPECT_EQ(log.run(session, 1).verdict, Verdict::kRepeated);
+  SessionTable table;
+  const SessionId session = std::get<Opened>(decide(table, 1, OpenSession{100}).answer).session;
+  for (const std::string result : {"first", "second"}) {
+    EXPECT_EQ(table.execute(Index{1 + result.size()}, RunInSession{session, 1, 0, "x"},
+                            [&](std::string_view /*payload*/) { return result; }),
+              "first");
+  }
 }
 
 TEST(SessionTable, AnotherCommandWithTheSameNumberIsRefused) {
   Log log;
   const SessionId session = log.open(100);
   EXPECT_EQ(log.run(session, 1).verdict, Verdict::kRun);
-  log.table.store_result(session, 1, "first result");
   log.table = SessionTable::decode(log.table.encode()).value();
   const RunInSession other{session, 1, 0, "y"};
   EXPECT_EQ(log.refusal_of(log.next(other)), SessionRefusal::kOtherCommand);
   EXPECT_EQ(log.run(session, 1).verdict, Verdict::kRepeated);
-}
-
-TEST(SessionTable, CommandsMayArriveInAnyOrder) {
-  Log log;
-  const SessionId session = log.open(100);
-  EXPECT_EQ(log.run(session, 3).verdict, Verdict::kRun);
-  EXPECT_EQ(log.run(session, 1).verdict, Verdict::kRun);
-  EXPECT_EQ(log.run(session, 3).verdict, Verdict::kRepeated);
 }
 
 TEST(SessionTable, ConfirmedCommandsAreForgottenAndNotExecutedAgain) {
@@ -73,7 +76,6 @@ TEST(SessionTable, ConfirmedCommandsAreForgottenAndNotExecutedAgain) {
   const SessionId session = log.open(100);
   log.run(session, 1);
   log.run(session, 3, 2);
-  EXPECT_EQ(log.table.result_of(session, 1), std::nullopt);
   EXPECT_EQ(log.refusal_of(log.run(session, 1)), SessionRefusal::kSettled);
   EXPECT_EQ(log.refusal_of(log.run(session, 2)), SessionRefusal::kSettled);
   EXPECT_EQ(log.run(session, 3).verdict, Verdict::kRepeated);
@@ -89,31 +91,12 @@ TEST(SessionTable, ASessionEndsAfterItsLifetime) {
   EXPECT_EQ(log.table.sessions(), 0U);
 }
 
-TEST(SessionTable, ARepeatedCommandOfAnEndedSessionIsRefused) {
-  Log log;
-  const SessionId session = log.open(1);
-  EXPECT_EQ(log.run(session, 1).verdict, Verdict::kRun);
-  log.last += 5;
-  const SessionId another = log.open(100);
-  EXPECT_NE(another, session);
-  EXPECT_EQ(log.run(session, 1).verdict, Verdict::kAnswered);
-}
-
 TEST(SessionTable, AClosedSessionRefusesCommands) {
   Log log;
   const SessionId session = log.open(100);
   EXPECT_EQ(std::get<Closed>(log.next(CloseSession{session}).answer), Closed{});
   EXPECT_EQ(log.refusal_of(log.run(session, 1)), SessionRefusal::kNoSession);
   EXPECT_EQ(log.refusal_of(log.next(CloseSession{session})), SessionRefusal::kNoSession);
-}
-
-TEST(SessionTable, AResultOfAClosedSessionIsDiscarded) {
-  Log log;
-  const SessionId session = log.open(100);
-  log.run(session, 1);
-  log.next(CloseSession{session});
-  log.table.store_result(session, 1, "nobody asks");
-  EXPECT_EQ(log.table.result_of(session, 1), std::nullopt);
 }
 
 TEST(SessionTable, TheNumbersOfResultsAndSessionsAreLimited) {
@@ -141,7 +124,6 @@ TEST(SessionTable, ACommandThatWasRefusedBecauseOfALimitIsNeverExecuted) {
   EXPECT_EQ(log.refusal_of(log.run(session, late)), SessionRefusal::kTooMany);
   log.table = SessionTable::decode(log.table.encode()).value();
   EXPECT_EQ(log.refusal_of(log.run(session, late, late - 1)), SessionRefusal::kTooMany);
-  EXPECT_EQ(log.table.result_of(session, late), std::nullopt);
   EXPECT_EQ(log.run(session, late + 1).verdict, Verdict::kRun);
 }
 
@@ -167,7 +149,6 @@ TEST(SessionTable, DamagedBytesAreRefused) {
   Log log;
   const SessionId session = log.open(100);
   log.run(session, 1);
-  log.table.store_result(session, 1, "result");
   const std::string bytes = log.table.encode();
   for (std::size_t size = 0; size < bytes.size(); ++size) {
     EXPECT_FALSE(SessionTable::decode(std::string_view{bytes}.substr(0, size)).ok()) << size;
@@ -268,7 +249,7 @@ TEST(SessionTableModel, DecidesLikeAModelThatForgetsNothing) {
     std::vector<std::uint64_t> opened;
     for (std::uint64_t at = 1; at <= 100; ++at) {
       const SessionCommand command = random_command(random, at, opened);
-      const Verdict verdict = table.decide(Index{at}, command).verdict;
+      const Verdict verdict = decide(table, at, command).verdict;
       ASSERT_EQ(verdict, twin.decide(at, command)) << "seed " << seed << " at " << at;
       ran += verdict == Verdict::kRun ? 1 : 0;
       repeated += verdict == Verdict::kRepeated ? 1 : 0;

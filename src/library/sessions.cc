@@ -42,21 +42,14 @@ std::string Sessions::execute(std::string_view command, Timestamp now, const Run
 }
 
 std::string Sessions::execute(std::string_view command, const Run& run) {
-  SessionTable& table = state_->table;
   ++state_->taken;
   const auto decoded = session::decode_command(command);
   if (!decoded) {
     return encode(session::SessionResult{session::SessionRefused{}});
   }
-  const SessionTable::Decision decision = table.decide(Index{state_->taken}, decoded.value());
-  if (decision.verdict == SessionTable::Verdict::kAnswered) {
-    return encode(decision.answer);
-  }
-  const auto& wanted = std::get<session::RunInSession>(decoded.value());
-  if (decision.verdict == SessionTable::Verdict::kRun) {
-    table.store_result(wanted.session, wanted.sequence, run_payload(run, wanted.payload));
-  }
-  return std::string{table.result_of(wanted.session, wanted.sequence).value()};
+  return state_->table.execute(
+      Index{state_->taken}, decoded.value(),
+      [&run](std::string_view payload) { return run_payload(run, payload); });
 }
 
 // Returns the number of commands, followed by the encoded table.
