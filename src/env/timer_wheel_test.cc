@@ -77,7 +77,7 @@ TEST(TimerWheel, ATimerMayDestroyAnotherAndSetItselfAgain) {
 }
 
 TEST(TimerWheel, FiresEachTimerAtItsTime) {
-  rc::check([] {
+  EXPECT_TRUE(rc::check([] {
     TimerWheel wheel;
     const auto times =
         *rc::gen::container<std::vector<std::int64_t>>(rc::gen::inRange(0, 30'000'000));
@@ -94,7 +94,7 @@ TEST(TimerWheel, FiresEachTimerAtItsTime) {
         RC_ASSERT(rang || instant(now) < instant(times[i]) + kTick);
       }
     }
-  });
+  }));
 }
 
 }  // namespace

@@ -67,14 +67,14 @@ TEST(SessionEnvelope, TheErrorForInvalidBytesNamesTheField) {
 }
 
 TEST(SessionEnvelope, AnyBytesAreDecodedOrRefused) {
-  rc::check([](const std::string& bytes) {
+  EXPECT_TRUE(rc::check([](const std::string& bytes) {
     if (const auto command = decode_command(bytes)) {
       RC_ASSERT(encode(command.value()) == bytes);
     }
     if (const auto result = decode_result(bytes)) {
       RC_ASSERT(encode(result.value()) == bytes);
     }
-  });
+  }));
 }
 
 RunInSession run_of(const std::string& bytes) {

@@ -12,11 +12,11 @@ namespace {
 using std::chrono::milliseconds;
 
 TEST(InQuotes, IsReversedByOutOfQuotes) {
-  rc::check([] {
+  EXPECT_TRUE(rc::check([] {
     const auto text = *rc::gen::container<std::string>(rc::gen::inRange<char>(0, 127));
     const std::string written = in_quotes(text);
     RC_ASSERT(out_of_quotes(std::string_view{written}.substr(1, written.size() - 2)) == text);
-  });
+  }));
 }
 
 TEST(OutOfQuotes, RefusesMalformedText) {

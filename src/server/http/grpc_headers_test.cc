@@ -40,14 +40,14 @@ TEST(GrpcTimeout, TheGatewayAcceptsLongNumbersAndZeroForNoTimeout) {
 }
 
 TEST(GrpcTimeout, ParsingAFormattedTimeoutLosesLessThanOnePartInTenThousand) {
-  rc::check([] {
+  EXPECT_TRUE(rc::check([] {
     const std::int64_t micros = *rc::gen::inRange<std::int64_t>(0, 100'000'000'000'000);
     const auto read = parse_grpc_timeout(format_grpc_timeout(Duration{micros}));
     RC_ASSERT(read.has_value());
     const std::int64_t expected = std::min<std::int64_t>(micros, Duration{hours{24 * 365}}.count());
     RC_ASSERT(read->count() <= expected);
     RC_ASSERT(expected - read->count() <= expected / 10'000 + 1);
-  });
+  }));
 }
 
 TEST(GrpcMessage, KeepsPrintableTextAndEncodesTheRest) {
@@ -58,13 +58,13 @@ TEST(GrpcMessage, KeepsPrintableTextAndEncodesTheRest) {
 }
 
 TEST(GrpcMessage, DecodingReversesEncoding) {
-  rc::check([](const std::string& text) {
+  EXPECT_TRUE(rc::check([](const std::string& text) {
     const std::string encoded = percent_encode(text);
     RC_ASSERT(percent_decode(encoded) == text);
     for (const char c : encoded) {
       RC_ASSERT(c >= ' ' && c <= '~');
     }
-  });
+  }));
 }
 
 TEST(GrpcMetadata, TokenHasPriorityOverAuthorization) {
