@@ -52,6 +52,7 @@ void take_entries(Core& core, std::span<const Entry> entries, Output& output) {
 void on_append(const MessageContext& context, const Append& request) {
   Core& core = context.core;
   heard_from_leader(context);
+  core.member_at = std::max(core.member_at, request.commit);
   if (must_wait(core)) {
     reply(context, TryLater{request.round});
     return;

@@ -132,7 +132,7 @@ TEST(Answers, MembershipChangesAreRefusedDuringATransfer) {
 
 TEST(Answers, AMemberThatWasRemovedAndIsAddedAgainTakesPart) {
   Member member = following();
-  member.hear(2, 1, Append{{}, Index{1}, Round{1}, {entry(1, 1, voters({2, 3}))}});
+  member.hear(2, 1, Append{{}, Index{}, Round{1}, {entry(1, 1, voters({2, 3}))}});
   member.hear(2, 1, Removed{at(1, 1)});
   EXPECT_TRUE(member.basic_status().removed);
   member.hear(2, 1, Append{at(1, 1), Index{1}, Round{1}, {entry(2, 1, voters({1, 2, 3}))}});

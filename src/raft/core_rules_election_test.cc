@@ -92,6 +92,22 @@ TEST(ElectionRules, VotesOfAnEarlierCandidacyDoNotCount) {
   EXPECT_EQ(member.term(), 2U);
 }
 
+TEST(ElectionRules, ABrokenConnectionShortensOnlyTheRandomPartOfTheTimeout) {
+  const Options options = with_pre_vote();
+  Member member{options};
+  member.hear(2, 1, Heartbeat{Index{}, Round{1}});
+  const Instant earliest = member.now() + options.election_timeout;
+  const Duration random_part = member.wake_at() - earliest;
+  ASSERT_GT(random_part, Duration{4});
+  member.lose_connection(3);
+  EXPECT_EQ(member.wake_at(), earliest + random_part);
+  member.lose_connection(2);
+  member.lose_connection(2);
+  EXPECT_EQ(member.wake_at(), earliest + random_part / 4);
+  member.hear(2, 1, Heartbeat{Index{}, Round{1}});
+  EXPECT_EQ(member.wake_at(), earliest + random_part);
+}
+
 TEST(ElectionRules, PreVotesOfAnEarlierRoundDoNotCount) {
   Member member{with_pre_vote(), fresh({1, 2, 3, 4, 5})};
   member.campaign();

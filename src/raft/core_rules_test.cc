@@ -272,15 +272,30 @@ TEST(MembershipRules, AMemberThatIsAddedAgainIgnoresItsEarlierRemoval) {
 }
 
 // The member has not received the entry yet that adds it again. Member 3 does not know it either.
-TEST(MembershipRules, AMemberThatHearsFromTheLeaderIgnoresTheNoticeOfALaggingPeer) {
-  Options options = plain();
-  options.check_quorum = true;
-  Member member = following(options);
-  member.hear(3, 1, Removed{at(1, 1)});
+TEST(MembershipRules, AMemberThatWasAddedAgainIgnoresTheNoticeOfALaggingPeer) {
+  Member member{plain()};
+  member.hear(2, 1, Append{at(9, 1), Index{8}, Round{1}, {}});
+  member.pass(10 * plain().election_timeout);  // the leader has failed
+  member.hear(3, 1, Removed{at(8, 1)});
   EXPECT_FALSE(member.basic_status().removed);
-  member.pass(options.election_timeout);
-  member.hear(3, 1, Removed{at(1, 1)});
+  member.hear(3, 1, Removed{at(10, 1)});
   EXPECT_TRUE(member.basic_status().removed);
+}
+
+// The learner may have deleted its log between its removal and its return.
+TEST(MembershipRules, ALeaderIgnoresAnswersThatAMemberHasSentBeforeItsRemoval) {
+  Member member = leading(plain(), InitialState::new_group(with_learner({1, 2, 3}, 4)));
+  const AppendAccepted late{Index{1}, member.round_to(4)};
+  for (const Configuration& target : {voters({1, 2, 3}), with_learner({1, 2, 3}, 4)}) {
+    member.change(9, target);
+    member.write();
+    member.accept(2, member.basic_status().last.index.value());
+    ASSERT_EQ(member.raft().configuration(), target);
+  }
+  member.hear(4, member.term(), late);
+  EXPECT_EQ(member.raft().status().peers.back().match, Index{});
+  member.accept(4, 1);
+  EXPECT_EQ(member.raft().status().peers.back().match, Index{1});
 }
 
 TEST(MembershipRules, ALearnerWithoutALeaderAsksWhetherItWasRemoved) {

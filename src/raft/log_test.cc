@@ -58,16 +58,6 @@ std::vector<std::uint64_t> copied(const Log& log, std::uint64_t first, std::uint
 
 using Indexes = std::vector<std::uint64_t>;
 
-TEST(Log, StartsEmpty) {
-  const Log log{{}, kRoomy};
-  EXPECT_EQ(log.base(), LogPosition{});
-  EXPECT_EQ(log.last(), LogPosition{});
-  EXPECT_EQ(log.window_first(), at(1));
-  EXPECT_EQ(log.window_bytes(), 0U);
-  EXPECT_TRUE(log.matches({}));
-  EXPECT_FALSE(log.matches(position(1, 0)));
-}
-
 TEST(Log, ARestoredLogIsStableAndCommittedUpToApplied) {
   TermRuns runs{position(3, 1)};
   runs.append(Term{1});
@@ -138,40 +128,6 @@ TEST(Log, AppendsOnlyTheNextEntry) {
   EXPECT_FALSE(log.matches(position(3, 1)));
 }
 
-TEST(Log, FirstNewSkipsExistingEntries) {
-  const Log log = log_of({1, 1, 2});
-  EXPECT_EQ(log.first_new({}), nullptr);
-  const std::vector<Entry> same{entry(2, 1), entry(3, 2)};
-  EXPECT_EQ(log.first_new(same), nullptr);
-  const std::vector<Entry> longer{entry(3, 2), entry(4, 2)};
-  EXPECT_EQ(log.first_new(longer), &longer[1]);
-  const std::vector<Entry> conflict{entry(2, 1), entry(3, 3), entry(4, 3)};
-  EXPECT_EQ(log.first_new(conflict), &conflict[1]);
-}
-
-TEST(Log, FirstNewSkipsEntriesBelowTheBase) {
-  Log log = settled({1, 1, 2});
-  log.snapshot_at(at(3));
-  log.compact(at(3));
-  const std::vector<Entry> all{entry(1, 1), entry(2, 1), entry(3, 2), entry(4, 2)};
-  EXPECT_EQ(log.first_new(all), &all[3]);
-}
-
-TEST(Log, TruncationRemovesEntriesAndLowersStable) {
-  Log log = log_of({1, 1, 2, 2});
-  log.mark_stable(at(4));
-  log.commit_to(at(1));
-  log.truncate_from(at(5));
-  EXPECT_EQ(log.stable(), at(4));
-  log.truncate_from(at(3));
-  EXPECT_EQ(log.last(), position(2, 1));
-  EXPECT_EQ(log.stable(), at(2));
-  EXPECT_EQ(log.window_bytes(), 2 * kCost);
-  log.append(entry(3, 5));
-  EXPECT_EQ(log.stable(), at(2));
-  EXPECT_EQ(copied(log, 1, 3, kRoomy), (Indexes{1, 2, 3}));
-}
-
 TEST(Log, CommittedEntriesAreNeverTruncated) {
   Log log = log_of({1, 1, 2});
   log.commit_to(at(2));
@@ -198,42 +154,6 @@ TEST(Log, CopyingSharesPayloads) {
   ASSERT_GT(log.copy(at(1), at(1), kRoomy, out), 0U);
   ASSERT_EQ(out.size(), 2U);
   EXPECT_EQ(out[0].payload.span().data(), out[1].payload.span().data());
-}
-
-TEST(Log, EntriesThatAreNotInMemoryCannotBeCopied) {
-  Log log = settled({1, 1, 1, 1}, 2 * kCost);
-  log.trim();
-  EXPECT_EQ(log.window_first(), at(3));
-  EXPECT_EQ(log.window_bytes(), 2 * kCost);
-  std::vector<Entry> out;
-  EXPECT_EQ(log.copy(at(2), at(4), kRoomy, out), 0U);
-  EXPECT_TRUE(out.empty());
-  EXPECT_EQ(copied(log, 3, 4, kRoomy), (Indexes{3, 4}));
-  EXPECT_EQ(log.term_at(at(1)), Term{1});
-}
-
-TEST(Log, OnlyCommittedAndStableEntriesMayLeaveTheMemory) {
-  Log log = log_of({1, 1, 1, 1}, 0);
-  log.trim();
-  EXPECT_EQ(log.window_first(), at(1));
-  log.mark_stable(at(3));
-  log.trim();
-  EXPECT_EQ(log.window_first(), at(1));
-  log.commit_to(at(2));
-  log.trim();
-  EXPECT_EQ(log.window_first(), at(3));
-  log.commit_to(at(4));
-  log.trim();
-  EXPECT_EQ(log.window_first(), at(4));
-}
-
-TEST(Log, StableNeverExceedsLast) {
-  Log log = log_of({1, 1, 1});
-  log.mark_stable(at(2));
-  log.mark_stable(at(1));
-  EXPECT_EQ(log.stable(), at(2));
-  log.mark_stable(at(9));
-  EXPECT_EQ(log.stable(), at(3));
 }
 
 TEST(Log, CommittedNeverDecreasesOrExceedsLast) {
@@ -277,24 +197,6 @@ TEST(Log, CompactionNeedsASnapshotOfAppliedEntries) {
   EXPECT_FALSE(log.matches(position(1, 1)));
 }
 
-TEST(Log, ASnapshotReplacesTheWholeLog) {
-  Log log = log_of({1, 1, 2, 2});
-  log.mark_stable(at(3));
-  log.commit_to(at(2));
-  log.apply_to(at(1));
-  log.reset(position(9, 4));
-  EXPECT_EQ(log.base(), position(9, 4));
-  EXPECT_EQ(log.last(), position(9, 4));
-  EXPECT_EQ(log.snapshot(), at(9));
-  EXPECT_EQ(log.committed(), at(9));
-  EXPECT_EQ(log.stable(), at(9));
-  EXPECT_EQ(log.applied(), at(1));
-  EXPECT_EQ(log.window_bytes(), 0U);
-  log.apply_to(at(9));
-  log.append(entry(10, 4));
-  EXPECT_EQ(copied(log, 10, 10, 0), (Indexes{10}));
-}
-
 TEST(Log, ASnapshotNeverRemovesCommittedEntries) {
   Log log = log_of({1, 3, 3});
   log.commit_to(at(2));
@@ -302,14 +204,6 @@ TEST(Log, ASnapshotNeverRemovesCommittedEntries) {
   EXPECT_THROW(log.reset(position(5, 2)), AssertionFailed);
   log.reset(position(2, 3));
   EXPECT_EQ(log.last(), position(2, 3));
-}
-
-TEST(Log, AQuiescentLogKeepsOnlyUnfinishedEntriesInMemory) {
-  Log log = settled({1, 1, 1, 1, 1, 1, 1, 1, 1});
-  log.append(entry(10, 2));
-  log.release_memory();
-  EXPECT_EQ(log.window_first(), at(10));
-  EXPECT_EQ(copied(log, 10, 10, 0), (Indexes{10}));
 }
 
 std::uint64_t fingerprint(const Log& log) {

@@ -118,6 +118,7 @@ class Member {
     }
     return round;
   }
+  void lose_connection(std::uint64_t peer) { take(Unreachable{n(peer)}); }
 
   // ---- Disk
 

@@ -143,9 +143,15 @@ void refresh_peers(Core& core, Leader& leader) {
       continue;
     }
     Progress* known = find_peer(leader, id);
-    peers.push_back(known != nullptr ? std::move(*known)
-                                     : Progress{id, core.log.last().index.next(), core.now});
+    peers.push_back(known != nullptr
+                        ? std::move(*known)
+                        : Progress{id, core.log.last().index.next(), core.now, leader.round});
     peers.back().set_votes(among(configuration.voters, id), among(configuration.old_voters, id));
+  }
+  // A removal begins a new round, so that the leader recognizes late answers of the removed peer.
+  if (!std::ranges::all_of(leader.peers,
+                           [&](const Progress& old) { return configuration.contains(old.id()); })) {
+    leader.round = leader.round.next();
   }
   leader.peers = std::move(peers);
   leader.self_votes = among(configuration.voters, core.self());
@@ -157,11 +163,11 @@ void refresh_peers(Core& core, Leader& leader) {
 // the notice. Otherwise, it conflicts with the removal, which is committed.
 //
 // This member may not have received the later configuration yet. But a leader sends messages only
-// to members. So while this member hears from the leader, notices of other members do not count.
+// to members. So the notice is also outdated if a leader has sent an Append after it had committed
+// the position of the notice.
 void on_removed(const MessageContext& context, const Removed& notice) {
   Core& core = context.core;
-  const bool is_outdated = leader_is_alive(core) && context.message.from != core.known_leader() &&
-                           context.message.term <= core.term();
+  const bool is_outdated = notice.as_of.index <= core.member_at;
   const bool agrees = notice.as_of.index <= core.log.base().index || core.log.matches(notice.as_of);
   const bool named_later = core.membership.contains_after(notice.as_of.index, core.self());
   if (core.removed() || core.configuration().voters.empty() || is_outdated ||

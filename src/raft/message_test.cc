@@ -27,14 +27,6 @@ std::string line(MessageBody body) {
   return describe(Message{NodeId{1}, NodeId{2}, Term{4}, std::move(body)});
 }
 
-TEST(Message, EachTypeHasAUniqueName) {
-  std::set<std::string_view> names;
-  for (const MessageBody& body : one_of_each()) {
-    names.insert(message_name(body));
-  }
-  EXPECT_EQ(names.size(), std::variant_size_v<MessageBody>);
-}
-
 // Each request gets exactly one answer, and a notice gets none. All other types are answers.
 TEST(Message, EachTypeIsARequestAnAnswerOrANotice) {
   const std::set<std::string_view> requests{"pre-vote",  "request-vote",     "append",

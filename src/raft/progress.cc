@@ -139,6 +139,7 @@ void Progress::fingerprint(Fingerprint& into, Instant now, Duration reach) const
   into.add(std::max(rejections_ignored_to_, match_));  // lower values have no effect
   into.add(sent_commit_);
   into.add(lacked_);
+  into.add(first_round_);
   into.add(round_);
   into.add_age(heard_, now, reach);
   into.add_age(sent_, now, reach);

@@ -29,7 +29,8 @@ class Progress {
     std::uint64_t bytes;
   };
 
-  Progress(NodeId id, Index next, Instant now) : id_(id), next_(next), heard_(now), sent_(now) {}
+  Progress(NodeId id, Index next, Instant now, Round first_round = {})
+      : id_(id), next_(next), first_round_(first_round), heard_(now), sent_(now) {}
 
   [[nodiscard]] NodeId id() const { return id_; }
   // votes() returns whether the peer is a voter of the latest configuration, and votes_in_old()
@@ -48,6 +49,8 @@ class Progress {
     return pace_ == ProgressState::kReplicate && inflight_.empty() && !reading_;
   }
   [[nodiscard]] Round acknowledged_round() const { return round_; }
+  // Returns the round in which the leader has begun to send to this peer.
+  [[nodiscard]] Round first_round() const { return first_round_; }
   [[nodiscard]] Instant heard() const { return heard_; }
   [[nodiscard]] Index pending_snapshot() const { return snapshot_; }
   // Returns whether a peer that has received a snapshot is catching up. The leader calls this at
@@ -175,6 +178,7 @@ class Progress {
   Index rejections_ignored_to_;  // a rejection up to here may have the same cause as an earlier one
   Index sent_commit_;
   Index client_waits_for_;
+  Round first_round_;
   Round round_;  // the newest round that the peer has answered
   Instant heard_;
   Instant sent_;

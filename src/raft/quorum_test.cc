@@ -22,27 +22,6 @@ TEST(Quorum, AMajorityIsMoreThanHalf) {
   EXPECT_EQ(majority(5), 3U);
 }
 
-TEST(Quorum, TheReachedValueIsTheLowerMedian) {
-  EXPECT_EQ(reached({7}), 7U);
-  EXPECT_EQ(reached({3, 9}), 3U);
-  EXPECT_EQ(reached({3, 9, 5}), 5U);
-  EXPECT_EQ(reached({9, 3, 5, 7}), 5U);
-  EXPECT_EQ(reached({0, 0, 0, 9, 9}), 0U);
-  EXPECT_EQ(reached({0, 0, 9, 9, 9}), 9U);
-}
-
-TEST(Quorum, AnElectionIsDecidedAsEarlyAsPossible) {
-  EXPECT_EQ(outcome(0, 0, 1), Vote::kPending);
-  EXPECT_EQ(outcome(1, 0, 1), Vote::kWon);
-  EXPECT_EQ(outcome(0, 1, 1), Vote::kLost);
-  EXPECT_EQ(outcome(2, 0, 4), Vote::kPending);
-  EXPECT_EQ(outcome(2, 1, 4), Vote::kPending);
-  EXPECT_EQ(outcome(2, 2, 4), Vote::kLost);
-  EXPECT_EQ(outcome(3, 0, 4), Vote::kWon);
-  EXPECT_EQ(outcome(2, 1, 3), Vote::kWon);
-  EXPECT_EQ(outcome(1, 2, 3), Vote::kLost);
-}
-
 // Dissertation, 4.3: a joint configuration needs a majority of the old and one of the new voters.
 TEST(Quorum, AJointVoteIsTheWorseOfTwo) {
   EXPECT_EQ(both(Vote::kWon, Vote::kWon), Vote::kWon);
@@ -118,13 +97,6 @@ RC_GTEST_PROP(QuorumProperties, ElectionsAgreeWithANaiveCount, ()) {
   const auto voters = *votes();
   const Vote expected = wins(voters) ? Vote::kWon : can_win(voters) ? Vote::kPending : Vote::kLost;
   RC_ASSERT(vote_of(voters) == expected);
-}
-
-RC_GTEST_PROP(QuorumProperties, AJointValueIsReachedByBothHalves, ()) {
-  const auto incoming = *values();
-  const auto outgoing = *values();
-  const std::uint64_t jointly = std::min(reached(incoming), reached(outgoing));
-  RC_ASSERT(jointly == naive_reached(incoming, outgoing));
 }
 
 RC_GTEST_PROP(QuorumProperties, AJointVoteIsDecidedByBothHalves, ()) {

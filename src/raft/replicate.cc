@@ -279,13 +279,28 @@ bool writes_may_wait(const Core& core, const Leader& leader) {
          });
 }
 
-void on_accepted(const MessageContext& context, Leader& leader, Index match, Round round) {
+namespace {
+
+// Records that the sender of an answer is alive, and returns its progress. Returns null if the
+// sender was removed after this round had begun. Even if it was added again since then, it may have
+// deleted the log that the answer describes (rule 8).
+Progress* note_answer(const MessageContext& context, Leader& leader, Round round) {
   Progress* peer = find_peer(leader, context.message.from);
+  if (peer == nullptr || round < peer->first_round()) {
+    return nullptr;
+  }
+  peer->heard_at(context.core.now, round);
+  return peer;
+}
+
+}  // namespace
+
+void on_accepted(const MessageContext& context, Leader& leader, Index match, Round round) {
+  Progress* peer = note_answer(context, leader, round);
   if (peer == nullptr) {
-    return;  // the peer was removed
+    return;
   }
   QUORATE_ASSERT(match <= context.core.log.last().index);
-  peer->heard_at(context.core.now, round);
   if (peer->accepted(match, context.core.now, context.core.options.resend_timeout) &&
       match > context.core.log.committed()) {
     advance_commit(context.core, leader, context.output);
@@ -293,25 +308,22 @@ void on_accepted(const MessageContext& context, Leader& leader, Index match, Rou
 }
 
 void on_rejected(const MessageContext& context, Leader& leader, const AppendRejected& answer) {
-  Progress* peer = find_peer(leader, context.message.from);
+  Progress* peer = note_answer(context, leader, answer.round);
   if (peer == nullptr) {
     return;
   }
-  peer->heard_at(context.core.now, answer.round);
   const Index common = context.core.log.terms().last_common(answer.last, answer.runs);
   either_is_legal(peer->rejected(answer.prev, common));
 }
 
 void on_heartbeat_answer(const MessageContext& context, Leader& leader, Round round) {
-  if (Progress* peer = find_peer(leader, context.message.from)) {
-    peer->heard_at(context.core.now, round);
+  if (Progress* peer = note_answer(context, leader, round)) {
     peer->heartbeat_answered(context.core.now, context.core.options.heartbeat_interval);
   }
 }
 
 void on_try_later(const MessageContext& context, Leader& leader, const TryLater& answer) {
-  if (Progress* peer = find_peer(leader, context.message.from)) {
-    peer->heard_at(context.core.now, answer.round);
+  if (Progress* peer = note_answer(context, leader, answer.round)) {
     if (peer->pace() != ProgressState::kSnapshot) {  // otherwise, the peer installs the snapshot
       peer->delay_probe(context.core.now, context.core.options.heartbeat_interval);
     }

@@ -174,6 +174,7 @@ void Raft::fingerprint(Fingerprint& into, Instant /*now*/) const {
   }
   into.add(core.attempts);
   into.add(core.yielded_in == core.term());
+  into.add(core.member_at);
   into.add(core.removed_at);
   into.add_deadline(core.no_votes_before, core.now);
   into.add(core.stopped);

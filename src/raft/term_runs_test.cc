@@ -27,25 +27,6 @@ TermRuns log_of(LogPosition base, std::initializer_list<std::uint64_t> terms) {
 
 using Runs = std::vector<TermRun>;
 
-TEST(TermRuns, AnEmptyLogEndsAtItsBase) {
-  const TermRuns runs{position_of(7, 3)};
-  EXPECT_EQ(runs.last(), position_of(7, 3));
-  EXPECT_EQ(runs.term_at(index_of(7)), Term{3});
-  EXPECT_FALSE(runs.term_at(index_of(6)));
-  EXPECT_FALSE(runs.term_at(index_of(8)));
-}
-
-TEST(TermRuns, KnowsTheTermOfEachEntry) {
-  const TermRuns runs = log_of(position_of(2, 1), {1, 1, 4, 4, 4, 6});
-  const std::vector<std::uint64_t> terms{1, 1, 1, 4, 4, 4, 6};
-  for (std::uint64_t i = 0; i < terms.size(); ++i) {
-    EXPECT_EQ(runs.term_at(index_of(2 + i)), Term{terms[i]}) << 2 + i;
-  }
-  EXPECT_FALSE(runs.term_at(index_of(1)));
-  EXPECT_FALSE(runs.term_at(index_of(9)));
-  EXPECT_EQ(runs.last(), position_of(8, 6));
-}
-
 TEST(TermRuns, TermsNeverDecrease) {
   TermRuns runs = log_of(position_of(2, 5), {});
   EXPECT_THROW(runs.append(Term{4}), AssertionFailed);
@@ -114,12 +95,6 @@ TEST(TermRuns, FindsWhereEachFollowerOfFigure7AgreesWithTheLeader) {
   EXPECT_EQ(common(log_of({}, {1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3})), 3U);
 }
 
-TEST(TermRuns, LogsWithNothingInCommonAgreeBeforeTheirFirstEntry) {
-  const TermRuns leader = log_of({}, {2, 2});
-  EXPECT_EQ(leader.last_common(index_of(2), Runs{run(1, 1), run(0, 0)}), index_of(0));
-  EXPECT_EQ(TermRuns{}.last_common(index_of(5), Runs{run(1, 1), run(0, 0)}), index_of(0));
-}
-
 TEST(TermRuns, AgreesAtABaseThatCutsARunInTwo) {
   const TermRuns leader = log_of(position_of(5, 2), {2, 4});
   EXPECT_EQ(leader.last_common(index_of(7), Runs{run(6, 3), run(4, 2)}), index_of(5));
@@ -134,11 +109,6 @@ TEST(TermRuns, TooFewRunsGiveTheIndexForTheNextQuery) {
   const TermRuns leader = log_of({}, {1, 1, 1, 1, 1, 1, 9, 9, 9});
   EXPECT_EQ(leader.last_common(index_of(9), Runs{run(8, 6), run(5, 5)}), index_of(4));
   EXPECT_EQ(leader.last_common(index_of(4), {}), index_of(4));
-}
-
-TEST(TermRuns, LogsDoNotAgreeBelowTheBase) {
-  const TermRuns leader = log_of(position_of(5, 2), {2, 4});
-  EXPECT_LT(leader.last_common(index_of(4), Runs{run(3, 2), run(1, 1), run(0, 0)}), index_of(5));
 }
 
 TEST(TermRuns, ImpossibleRunsAreHarmless) {

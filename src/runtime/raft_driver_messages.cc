@@ -212,8 +212,9 @@ void RaftDriver::on_messages_lost(NodeId peer) {
   actors_.reader->interrupted(peer);
   sent_.on_connection_lost(peer);
   for (Replica* group : replicas_) {
-    if (group->raft().basic_status().role == Role::kLeader &&
-        group->raft().configuration().contains(peer)) {
+    const BasicStatus at = group->raft().basic_status();
+    if (at.role == Role::kLeader ? group->raft().configuration().contains(peer)
+                                 : at.leader == peer && !at.asleep) {
       group->add_event(Unreachable{peer});
       schedule(*group);
     }

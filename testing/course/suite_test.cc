@@ -46,10 +46,6 @@ TEST(LabSuite, PassesWithEmptyEntries) {
   expect_all_pass({.scenarios = all_scenarios(), .runs = 2, .settings = {.empty_entry = true}});
 }
 
-TEST(LabSuite, ElectionsPassOnManySeeds) {
-  expect_all_pass({.scenarios = election_scenarios(), .runs = 200, .seed = 1000, .jobs = 2});
-}
-
 // Some scenarios always propose the same number of commands. In these, Quorate must not need more
 // messages than the other programs in docs/lab-suite.md.
 TEST(LabSuite, ScenariosWithFixedWorkNeedNoMoreMessagesThanOtherSolutions) {

@@ -300,7 +300,7 @@ void VirtualCluster::reply_arrives(const Call& call, const Message& message) {
 }
 
 void VirtualCluster::call_failed(const Call& call) {
-  if (settings_.report_failed_calls && !call.notice && lives(call.from, call.from_life)) {
+  if (!call.notice && lives(call.from, call.from_life)) {
     peers_[call.from].server->unreachable(now(), call.to);
     settle(call.from);
   }

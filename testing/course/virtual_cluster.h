@@ -32,8 +32,6 @@ struct Settings {
   // The scenario Figure8Unreliable2C, in which two of three answers are late, passes most often
   // with this value (docs/lab-suite.md).
   Duration resend_timeout = std::chrono::milliseconds{150};
-  // Whether the core is notified when a call fails.
-  bool report_failed_calls = true;
   raft::TraceFormat trace_format = raft::TraceFormat::kText;
 
   [[nodiscard]] Options options() const;

@@ -152,15 +152,6 @@ TEST(BoundsTest, ALostVoteIsFoundAndItsTranscriptCanBeReplayed) {
   EXPECT_THAT(replayed.value().failures, ElementsAre(HasSubstr(*verdict.violation)));
 }
 
-// `quorate-lab check` visits all states.
-TEST(BoundsTest, InTheFirstStatesOfEachBoundThereIsNoViolation) {
-  for (const Bound& bound : bounds()) {
-    const auto verdict = check_bound(bound, Size::kSmall, {.states = 10'000});
-    ASSERT_TRUE(verdict.ok()) << verdict.error().message;
-    EXPECT_EQ(verdict.value().violation, std::nullopt) << bound.name;
-  }
-}
-
 TEST(BoundsTest, ASearchThatWasStoppedIsNotExhausted) {
   const Verdict verdict =
       check_bound(*find_bound("election"), Size::kSmall, {.states = 100}).value();

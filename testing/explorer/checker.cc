@@ -183,12 +183,10 @@ Checker::Verdict Checker::commits_by_leader(const Nodes& nodes, const Node& node
 // ---- Requests and answers
 
 void Checker::asked(NodeId node, RequestId id) {
-  ++counters_.requests;
   requests_.push_back({id, node, false, false, {}});
 }
 
 void Checker::asked_to_read(NodeId node, RequestId id, bool lease) {
-  ++counters_.requests;
   requests_.push_back({id, node, true, lease, committed()});
 }
 
@@ -226,8 +224,6 @@ Checker::Verdict Checker::answered(const Node& node, const Answer& answer) {
     if (ready->index > committed()) {
       return "Fresh reads: " + who + " with " + text(ready->index) + ", which is not committed";
     }
-  } else if (const auto* refused = std::get_if<Refused>(&answer.outcome)) {
-    ++counters_.refused[static_cast<std::size_t>(refused->why)];
   } else if (std::holds_alternative<TransferDone>(answer.outcome)) {
     ++counters_.handed_over;
   }
@@ -261,15 +257,12 @@ Checker::Verdict Checker::stopped(NodeId node) const {
 }
 
 void Checker::crashed(NodeId node) {
-  ++counters_.crashes;
-  counters_.unanswered +=
-      std::erase_if(requests_, [node](const Request& request) { return request.node == node; });
+  std::erase_if(requests_, [node](const Request& request) { return request.node == node; });
 }
 
 // ---- Messages
 
 Checker::Verdict Checker::leaves(const Nodes& nodes, const Node& node, const Message& message) {
-  ++counters_.messages;
   const std::string what = "Durability: " + name(node.id) + " sends " + describe(message);
   if (std::holds_alternative<PreVote>(message.body)) {
     return std::nullopt;

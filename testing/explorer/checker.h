@@ -48,20 +48,11 @@ struct Counters {
   std::uint64_t snapshot_installs = 0;
   std::uint64_t joint_configurations = 0;  // how often a leader entered one
   std::uint64_t removals = 0;
-  std::uint64_t crashes = 0;
   std::uint64_t restarts = 0;
-  std::uint64_t messages = 0;
-  std::uint64_t requests = 0;
   std::uint64_t appended = 0;
   std::uint64_t reads_ready = 0;
   std::uint64_t lease_reads_stale = 0;
   std::uint64_t handed_over = 0;
-  std::array<std::uint64_t, 16> refused{};  // indexed by Refusal
-  std::uint64_t unanswered = 0;             // requests lost in a crash
-
-  [[nodiscard]] std::uint64_t refusals(Refusal why) const {
-    return refused[static_cast<std::size_t>(why)];
-  }
 };
 
 class Checker {

@@ -21,7 +21,7 @@ const PLACES = {
   "checkQuorum happened stepped down: its disk hangs": ["replicate.cc", "check_disk", "step_down("],
   heartbeat: ["roles.cc", "heard_from_leader", "election.restart("],
   "heartbeat event tick": ["replicate.cc", "send_heartbeat", "Heartbeat{"],
-  "heartbeat received heartbeat-answer": ["replicate.cc", "on_heartbeat_answer", "heard_at("],
+  "heartbeat received heartbeat-answer": ["replicate.cc", "on_heartbeat_answer", "note_answer("],
   propose: ["raft.cc", "propose", "append_as_leader("],
   "propose event change": ["membership_change.cc", "change_membership", "refuse("],
   "propose event transfer": ["transfer.cc", "transfer_leadership", "refuse("],

@@ -124,15 +124,17 @@ function start(core: Core) {
 
   const renderDiagram = () => time.renderDiagram(events.chain);
   const renderLogs = () => logs.render(player.session.state, player.session.now);
-  const renderSentences = () => [caption, events].forEach((view) => view.render());
+  function renderSentences() {
+    side.classList.toggle("with-story", player.story !== undefined);
+    [top, caption, events].forEach((view) => view.render());
+  }
   // While the run plays, each frame renders the cluster and only one of these parts, so that no frame is slow.
   const turns = [renderLogs, renderSentences, () => time.renderControls()].flatMap((part) => [
     part,
     renderDiagram,
   ]);
   function render() {
-    side.classList.toggle("with-story", player.story !== undefined);
-    [top, cluster].forEach((view) => view.render());
+    cluster.render();
     renderSentences();
     renderLogs();
     time.renderControls();

@@ -87,7 +87,7 @@ export class Player {
         this.story = undefined;
         this.chapters = [];
       });
-      this.changed(false);
+      this.changed(false, !this.isPlaying); // while the run plays, the next frames show the effect
     } catch (error) {
       this.error = (error as Error).message;
       this.render();
@@ -121,13 +121,15 @@ export class Player {
     history.replaceState(null, "", `#${parts.filter(Boolean).join("&")}`);
   }
 
-  private changed(showsEveryEvent: boolean) {
+  private changed(showsEveryEvent: boolean, rendersNow = true) {
     this.showsEveryEvent = showsEveryEvent;
     this.asked = this.error = undefined;
     // Browsers limit how often a page may change its address, and dragging causes many changes.
     clearTimeout(this.addressTimer);
     this.addressTimer = setTimeout(() => this.updateAddress(), 200);
-    this.render();
+    if (rendersNow) {
+      this.render();
+    }
   }
 
   private load(parameters: URLSearchParams) {

@@ -118,15 +118,6 @@ export class Run {
   // `nodes` are the ids in the order of their lanes. Nodes that appear only in the records are added.
   constructor(public nodes: number[] = []) {}
 
-  // Adds records, one JSON object on each line.
-  addLines(text: string) {
-    for (const line of text.split("\n")) {
-      if (line !== "") {
-        this.add(JSON.parse(line));
-      }
-    }
-  }
-
   add(record: TraceRecord) {
     this.records.push(record);
     this.end = record.at > this.end ? record.at : this.end;

@@ -25,7 +25,8 @@ struct Received {
   Message message;
 };
 // A message to this peer may be lost, for example because a connection broke. The leader probes the
-// peer and repeats missing entries.
+// peer and repeats missing entries. If the peer is the leader, a follower campaigns sooner, but not
+// before Options::election_timeout has passed without a message of the leader.
 struct Unreachable {
   NodeId peer;
 };
