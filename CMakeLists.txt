@@ -69,7 +69,7 @@ quorate_module(server
   DEPS server/grpc server/proto runtime kv wire raft env base
   LINK protobuf::libprotobuf crypto crypt Threads::Threads)
 quorate_module(testing/sim DEPS base)
-quorate_module(testing/explorer LONG Shrink.*:RandomWalk.No*:BoundsTest.InTheFirst* DEPS raft wire base testing/sim LINK Threads::Threads)
+quorate_module(testing/explorer LONG Shrink.* DEPS raft wire base testing/sim LINK Threads::Threads)
 quorate_module(testing/playground DEPS testing/explorer raft base)
 quorate_module(testing/sim/env DEPS env/tls env base)
 quorate_module(testing/sim/runtime
@@ -118,7 +118,6 @@ quorate_embed(testing/cli playground_wasm playground.wasm)
 quorate_binary(quorate cli)
 quorate_binary(quorate-lab testing/cli)
 quorate_binary(playground_native testing/playground)
-quorate_lab_alone()
 if(QUORATE_HAVE_TESTS)
   enable_language(C)
   quorate_c_programs()

@@ -11,7 +11,6 @@
 set_property(GLOBAL PROPERTY QUORATE_MODULES "")
 set_property(GLOBAL PROPERTY QUORATE_TESTS "")
 set_property(GLOBAL PROPERTY QUORATE_THREAD_TESTS "")
-set_property(GLOBAL PROPERTY QUORATE_LONG_TESTS "")
 
 # Returns the name of a folder in the names of targets, such as sim_env for testing/sim/env.
 function(quorate_name_of folder result)
@@ -32,7 +31,7 @@ endfunction()
 
 # quorate_module(<folder> [PARTS <subfolder>...] [DEPS <folder>...] [LINK <target>...] [THREADS] [LONG <filter>])
 # THREADS: the tests use threads, and also run with ThreadSanitizer.
-# LONG: a GoogleTest filter for tests that take minutes with sanitizers. CI runs them only in the release build.
+# LONG: a GoogleTest filter for tests that take minutes with sanitizers. `./dev test asan` omits them.
 # PARTS: subfolders that include each other, and are compiled into one library.
 function(quorate_module folder)
   cmake_parse_arguments(PARSE_ARGV 1 arg "THREADS" "LONG" "PARTS;DEPS;LINK")
@@ -133,7 +132,6 @@ function(quorate_test target)
   if(arg_LONG)
     quorate_register_tests(${target} ${target} "-${arg_LONG}" ${labels})
     quorate_register_tests(${target}_long ${target} "${arg_LONG}" long)
-    set_property(GLOBAL APPEND PROPERTY QUORATE_LONG_TESTS ${target})
   else()
     quorate_register_tests(${target} ${target} "*" ${labels})
   endif()
@@ -214,21 +212,10 @@ endfunction()
 function(quorate_groups_of_tests)
   get_property(all GLOBAL PROPERTY QUORATE_TESTS)
   get_property(threads GLOBAL PROPERTY QUORATE_THREAD_TESTS)
-  get_property(long GLOBAL PROPERTY QUORATE_LONG_TESTS)
   if(all)
     add_custom_target(all_tests DEPENDS ${all})
     add_custom_target(thread_tests DEPENDS ${threads})
-    add_custom_target(long_tests DEPENDS ${long})
   endif()
-endfunction()
-
-# Adds a program with only the command `quorate-lab lab`, because all commands take minutes to compile with
-# ThreadSanitizer.
-function(quorate_lab_alone)
-  add_executable(quorate_lab EXCLUDE_FROM_ALL testing/course/alone/main.cc testing/cli/lab.cc testing/cli/progress.cc
-    testing/cli/timeline_page.cc "${PROJECT_BINARY_DIR}/embedded/timeline_page.cc")
-  target_link_libraries(quorate_lab PRIVATE quorate_live CLI11::CLI11 protobuf::libprotobuf)
-  set_target_properties(quorate_lab PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/bin")
 endfunction()
 
 # Adds a test for each C program in testing/packages/c, and for the examples that need no arguments.

@@ -118,6 +118,7 @@ class PackagesTest(unittest.TestCase):
         self.assertEqual(total, "20000", "kill -9 has lost an addition")
         self.assertEqual(node.close(), 0)
 
+    @unittest.skipUnless(os.environ.get("QUORATE_WHOLE_PACKAGES"), "compiles the library again, so it runs in the night")
     def test_sources_in_the_project(self):
         # With _GLIBCXX_DEBUG, the program links only if Quorate was compiled with the same flags.
         flags = ("-DQUORATE_UNITY=ON", "-DCMAKE_BUILD_TYPE=Debug", "-DCMAKE_CXX_FLAGS_DEBUG=-O0 -D_GLIBCXX_DEBUG")
@@ -131,7 +132,7 @@ class PackagesTest(unittest.TestCase):
         self.assertLessEqual({"libquorate.a", "libquorate.so", "quorateConfig.cmake", "node.h"}, files)
 
     def test_sources_in_a_project_without_cxx(self):
-        # Does not compile, because the other tests have compiled the same sources.
+        # Only configures the project, because test_sources_in_the_project compiles the same sources.
         build = os.path.join(self.folder, "build")
         shutil.rmtree(build, ignore_errors=True)
         run("cmake", "-G", "Ninja", "-S", os.path.join(HERE, "sources_in_c"), "-B", build)

@@ -37,13 +37,13 @@ set(quorate_lab build/quorate-lab)
 set(python /usr/bin/python3)  # Debian's Python has the packages that scripts/setup installs
 
 add_test(NAME lint COMMAND scripts/dev/lint WORKING_DIRECTORY "${ROOT}")
-add_test(NAME release_build COMMAND scripts/dev/build release all long_tests WORKING_DIRECTORY "${ROOT}")
+add_test(NAME release_build COMMAND scripts/dev/build release WORKING_DIRECTORY "${ROOT}")
 set_tests_properties(lint release_build PROPERTIES LABELS ci TIMEOUT 7200)
 set_tests_properties(release_build PROPERTIES FIXTURES_SETUP release PROCESSORS ${JOBS})
 
-# The GoogleTest tests: the long ones in the release build, all others with AddressSanitizer and UBSan.
-step(ci busy long_tests scripts/ctest build -j ${JOBS} -L long)
-step(ci busy asan scripts/dev/test asan)
+# The unit tests. MALLOC_PERTURB_ overwrites freed memory. The builds with sanitizers take half an hour, so they
+# belong to the nightly tests.
+step(ci busy unit_tests env MALLOC_PERTURB_=165 scripts/ctest build -j ${JOBS})
 
 # Model checking and simulations.
 step(ci busy check ${quorate_lab} check --jobs ${JOBS})
@@ -56,9 +56,8 @@ step(ci busy lab ${quorate_lab} lab --runs 200 --jobs ${JOBS})
 step(ci busy lab_elections ${quorate_lab} lab Election --runs 10000 --jobs ${JOBS})
 step(ci busy lab_table bash -o pipefail -c
   "${quorate_lab} lab --runs 20 --jobs ${JOBS} --table | (! grep -vxFf docs/lab-suite.md)")
-step(ci waits lab_processes sh -c  # with ThreadSanitizer
-  "nice scripts/dev/build tsan quorate_lab && build/tsan/bin/quorate_lab lab 2A 2B Persist --on processes --jobs 8")
-step(ci busy mutants scripts/dev/mutants --quick --sample 6 core)
+step(ci waits lab_processes ${quorate_lab} lab 2A 2B Persist --on processes --jobs 8)
+step(ci waits mutants_fit scripts/dev/mutants --list)
 step(ci busy fuzz scripts/dev/fuzz 5)
 
 # Tests with real processes: kill -9, SIGSTOP, partitions, full disks.
@@ -102,7 +101,7 @@ math(EXPR LAST_RANDOM "${SEED} + 200000")
 math(EXPR LAST_SIM "${SEED} + 60 * 1440")
 math(EXPR LAST_SERVER "${SEED} + 5 * 1440")
 math(EXPR LAST_TLS "${SEED} + 500")
-step(night busy all_tests scripts/dev/test release)
+step(night busy asan scripts/dev/test asan)
 step(night busy asan_long scripts/dev/test asan -L long)
 step(night busy tsan scripts/dev/test tsan)
 step(night busy coverage scripts/dev/coverage)
@@ -122,9 +121,10 @@ step(night busy rocks_killed env QUORATE_CRASH_ROUNDS=1000 QUORATE_CRASH_FIRST=$
   build/bin/kv_rocks_test --gtest_filter=RocksCrash.*)
 step(night waits lab_whole ${quorate_lab} lab --on processes --seed ${SEED} --jobs 6)
 step(night busy lab_whole_tsan sh -c
-  "scripts/dev/build tsan quorate_lab && build/tsan/bin/quorate_lab lab --on processes --seed ${SEED} --jobs 6")
+  "scripts/dev/build tsan quorate-lab && build/tsan/quorate-lab lab --on processes --seed ${SEED} --jobs 6")
 step(night waits battery_long scripts/dev/battery --minutes 180 --seed ${SEED})
 step(night waits patroni sh -c "scripts/setup night && exec ${python} testing/server/patroni.py ${quorate}")
 step(night waits etcd_suite sh -c "scripts/setup night && exec ${python} testing/server/etcd_suite.py ${quorate}")
+step(night busy packages_whole env QUORATE_WHOLE_PACKAGES=1 ${python} testing/run_python.py packages)
 step(night waits docs_whole env QUORATE_WHOLE_TUTORIAL=1 ${python} testing/run_python.py packages/docs)
 step(night alone stalled_large ${python} testing/server/stalled.py ${quorate} 1024 100)
