@@ -42,16 +42,6 @@ TEST(CorePacket, ContainTheMessageAndTheSnapshot) {
   EXPECT_EQ(packet.value().content, content);
 }
 
-TEST(CorePacket, AreEqualAfterEncodingAndDecoding) {
-  rc::check([] {
-    const Message message = *wire::testing::messages_like(Append{});
-    const auto packet = decode_packet(Bytes::copy_of(packet_of(message, {})));
-    RC_ASSERT(packet.ok());
-    RC_ASSERT(packet.value().message == message);
-    RC_ASSERT(packet.value().content.empty());
-  });
-}
-
 TEST(CorePacket, AreRefusedIfABitOrTheEndIsWrong) {
   const std::string whole = packet_of(install_snapshot(), Bytes::copy_of("content"));
   for (std::size_t bit = 0; bit < 8 * whole.size(); ++bit) {

@@ -1,6 +1,7 @@
 #include "library/memory_storage.h"
 
 #include "base/assert.h"
+#include "base/little_endian.h"
 #include "raft/persist_in_memory.h"
 #include "wire/checksum.h"
 
@@ -57,12 +58,7 @@ Result<KeptState> decode_kept_state(const Bytes& bytes) {
   if (!state) {
     return state.error();
   }
-  KeptState kept{std::move(state.value()), 0};
-  for (std::size_t i = bytes.size(); i > size; --i) {
-    kept.snapshot_checksum =
-        kept.snapshot_checksum << 8U | static_cast<unsigned char>(bytes.text()[i - 1]);
-  }
-  return kept;
+  return KeptState{std::move(state.value()), read_little_endian(bytes.text().substr(size))};
 }
 
 std::string MemoryStorage::encode_state() const {
@@ -74,10 +70,7 @@ std::string MemoryStorage::encode_state() const {
   std::string out;
   out.reserve(most);
   wire::encode(state_, out);
-  std::uint64_t checksum = checksum_for(self_, snapshot_);
-  for (std::size_t i = 0; i < kSnapshotChecksum; ++i, checksum >>= 8U) {
-    out.push_back(static_cast<char>(checksum & 0xffU));
-  }
+  append_little_endian(out, checksum_for(self_, snapshot_), kSnapshotChecksum);
   return out;
 }
 

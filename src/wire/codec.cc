@@ -161,14 +161,6 @@ Bytes encode(std::span<const Entry> entries) {
   return out.finish();
 }
 
-std::size_t encode_around_payload(const Entry& entry, std::string& out) {
-  const auto head = wire::head_of(entry);
-  Writer writer{out};
-  writer.raw(head.text());
-  writer.fixed32(checksum_of(std::array{head.text(), entry.payload.text()}));
-  return head.text().size();
-}
-
 Result<Entry> decode_entry(const Bytes& in) {
   Decoder decoder{in, "log"};
   Entry entry;

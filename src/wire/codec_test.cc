@@ -270,13 +270,5 @@ TEST(Codec, TheHeadFollowedByTheEntriesIsTheMessage) {
   }
 }
 
-RC_GTEST_PROP(Codec, EncodingAroundThePayloadResultsInTheSameBytes, ()) {
-  const Entry entry = *testing::filled<Entry>();
-  std::string around = "before";
-  const std::size_t head = encode_around_payload(entry, around);
-  around.insert(6 + head, entry.payload.text());
-  RC_ASSERT(around == "before" + std::string{bytes_of(entry).text()});
-}
-
 }  // namespace
 }  // namespace quorate::wire

@@ -28,7 +28,6 @@ class WriterTo {
   void raw(std::string_view bytes) { out_.append(bytes); }
   void number(std::uint64_t value) { append_varint(out_, value); }
   // Writes the lowest 4 bytes of the value, low byte first.
-  void fixed32(std::uint64_t value) { append_little_endian(out_, value, 4); }
   // Appends the checksum of all bytes since position `from`.
   void checksum32(std::size_t from) { append_little_endian(out_, checksum(from), 4); }
   void checksum64(std::size_t from) { append_little_endian(out_, checksum(from), 8); }

@@ -17,10 +17,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   std::string out;
   raft::encode(entry.value(), out);
   fuzz::expect(out == in.text(), "encoding the decoded entry returns the input");
-  std::string around;
-  const std::size_t before = raft::encode_around_payload(entry.value(), around);
-  around.insert(before, entry.value().payload.text());
-  fuzz::expect(around == out, "encode_around_payload returns the position of the payload");
   if (entry.value().kind == EntryKind::kConfiguration) {
     const auto configuration = Configuration::decode(entry.value().payload);
     fuzz::expect(!configuration || configuration.value().encode() == entry.value().payload,

@@ -82,10 +82,6 @@ QUORATE_API void encode(const Entry& entry, std::string& out);
 [[nodiscard]] QUORATE_API std::size_t encoded_size(const Entry& entry);
 // Encodes consecutive entries, as in an append.
 [[nodiscard]] QUORATE_API Bytes encode(std::span<const Entry> entries);
-// Encodes an entry without its payload, so that a large payload need not be copied. Appends the
-// bytes before the payload to `out`, and then the bytes after the payload. Returns the number of
-// bytes before the payload.
-QUORATE_API std::size_t encode_around_payload(const Entry& entry, std::string& out);
 // Decodes the entry in `in`, or returns an error that names the invalid field.
 QUORATE_API Result<Entry> decode_entry(const Bytes& in);
 

@@ -58,8 +58,6 @@ class Exchange {
   virtual void finish(const Headers& trailers) = 0;
   // Sends a complete response without a body.
   virtual void respond_only(int status, const Headers& fields) = 0;
-  // Aborts the response. The client notices that it is incomplete.
-  virtual void break_off() = 0;
 
   // Charges the client for a response of this size (fair_shares.h). The events of a watch are not
   // charged, because other clients cause them.

@@ -143,14 +143,6 @@ void Http1Session::CurrentExchange::finish(const Headers& /*trailers*/) {
   session_.advance();
 }
 
-// Closes the connection before the response is complete, so that the client notices the failure.
-void Http1Session::CurrentExchange::break_off() {
-  finished = true;
-  session_.last_ = true;
-  session_.owner_.has_output();
-  session_.advance();
-}
-
 // ---- The session
 
 Http1Session::Http1Session(SessionContext& context, SessionOwner& owner)

@@ -247,23 +247,14 @@ void Http2Stream::finish(const Headers& trailers) {
   resume();
 }
 
-void Http2Stream::break_off() {
-  finished_ = true;
-  reset(NGHTTP2_INTERNAL_ERROR);
-}
-
-void Http2Stream::reset(std::uint32_t error) {
-  nghttp2_submit_rst_stream(session_.handle(), NGHTTP2_FLAG_NONE, id_, error);
-  session_.has_output();
-}
-
 // Resets the stream of an invalid request, unless the response is already complete.
 void Http2Stream::refuse_malformed() {
   if (!std::exchange(finished_, true)) {
     if (receiver_) {
       receiver_->lost();
     }
-    reset(NGHTTP2_PROTOCOL_ERROR);
+    nghttp2_submit_rst_stream(session_.handle(), NGHTTP2_FLAG_NONE, id_, NGHTTP2_PROTOCOL_ERROR);
+    session_.has_output();
   }
 }
 

@@ -70,7 +70,6 @@ class Http2Stream final : public Exchange {
   // Copies the next part of the response body to `into`. Returns its size, or NGHTTP2_ERR_DEFERRED
   // if there is no data yet.
   ssize_t read(std::span<std::uint8_t> into, std::uint32_t& flags);
-  [[nodiscard]] bool is_finished() const { return finished_; }
   // Called when the response is complete but the request is not. Returns true if the stream should
   // read and drop the rest of the request, up to a limit, because some clients treat a reset as a
   // failure. Returns false for gRPC, whose clients accept that the session resets the stream.
@@ -86,7 +85,6 @@ class Http2Stream final : public Exchange {
   void write(Bytes part) override;
   void finish(const Headers& trailers) override;
   void respond_only(int status, const Headers& fields) override;
-  void break_off() override;
   void count_response(std::size_t bytes) override;
   [[nodiscard]] std::size_t unsent() const override { return unsent_; }
   [[nodiscard]] std::shared_ptr<rpc::SendBacklog> backlog() const override;
@@ -100,7 +98,6 @@ class Http2Stream final : public Exchange {
   void resume();
   void count_request();
   void count_unsent(std::size_t now);
-  void reset(std::uint32_t error);
   void refuse_malformed();
 
   Http2Session& session_;
