@@ -19,8 +19,9 @@ constexpr Duration kPatience = std::chrono::milliseconds{5};
 constexpr Duration kCalm = std::chrono::milliseconds{100};
 // If the calls of an actor take longer than this on average, it always runs on a helper thread.
 constexpr Duration kSlow{500};
-// An idle helper thread ends after this time, unless it is the only idle one.
-constexpr std::chrono::seconds kIdle{10};
+// An idle helper thread ends after this time, unless it is the only idle one. The time is short,
+// because idle helpers take turns: periodic work would otherwise keep all of them alive.
+constexpr std::chrono::seconds kIdle{2};
 // Actors can wake each other. Woken actors run at most this many times before the loop polls the
 // sockets again.
 constexpr int kMostRounds = 8;
