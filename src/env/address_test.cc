@@ -44,6 +44,7 @@ TEST(Url, ItsTextCanBeParsedAgain) {
   for (const char* text : {"", "a:1", "://a:1", "ftp://a:1", "unix://", "http://a"}) {
     EXPECT_FALSE(Url::parse(text)) << text;
   }
+  EXPECT_THAT(Url::parse("unix://" + std::string(200, 'a')).error().message, HasSubstr("shorter"));
 }
 
 }  // namespace

@@ -54,8 +54,9 @@ Result<env::StreamLayer> NodeTls::open(const std::string& field, TlsFiles files,
   if (!credentials || credentials.value() == nullptr) {
     return credentials ? Result<env::StreamLayer>{env::StreamLayer{}} : credentials.error();
   }
+  // Makes the paths absolute, because the program may change its working directory.
   for (std::string* path : {&files.certificate, &files.key, &files.trusted_ca}) {
-    std::error_code ignored;  // the path is absolute, because the program may change its directory
+    std::error_code ignored;
     *path = std::filesystem::absolute(*path, ignored).string();
   }
   field_ = field;
@@ -67,17 +68,23 @@ Result<env::StreamLayer> NodeTls::open(const std::string& field, TlsFiles files,
   return port_->layer();
 }
 
-// Runs on the worker, because it reads files. Schedules its own next call.
+// Runs on the worker, because it reads files. Schedules its own next call. After an error, it tries
+// again, because a certificate may become valid later.
 void NodeTls::reload_if_changed() {
   const std::string versions = tls::describe_files(tls_options_of(files_, protocol_));
-  if (std::exchange(file_versions_, versions) != versions) {
-    loop_.post([this, loaded = load_tls_files(field_, files_, protocol_)] {
-      if (!loaded) {
-        return log_(loaded.error().message + "; the node keeps its previous certificates");
-      }
-      port_->replace(loaded.value());
-      log_(field_ + ": the node has reloaded its certificates");
-    });
+  if (versions != file_versions_) {
+    const auto loaded = load_tls_files(field_, files_, protocol_);
+    if (loaded) {
+      file_versions_ = versions;
+      last_error_.clear();
+      loop_.post([this, credentials = loaded.value()] {
+        port_->replace(credentials);
+        log_(field_ + ": the node has reloaded its certificates");
+      });
+    } else if (std::exchange(last_error_, loaded.error().message) != loaded.error().message) {
+      loop_.post(
+          [this, why = last_error_] { log_(why + "; the node keeps its previous certificates"); });
+    }
   }
   loop_.post([this] { loop_.set(next_check_, loop_.now() + kBetweenFileChecks); });
 }

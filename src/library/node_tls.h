@@ -42,6 +42,7 @@ class NodeTls {
   TlsFiles files_;
   std::string protocol_;
   std::string file_versions_;  // see tls::describe_files()
+  std::string last_error_;
   std::shared_ptr<tls::TlsPort> port_;
   env::CallbackTimer next_check_;
   env::Executor loop_;

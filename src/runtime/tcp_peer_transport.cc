@@ -131,7 +131,9 @@ Result<void> TcpPeerTransport::admit(const net::Hello& peer) {
   if (met.value()) {
     share_known_peers();
   }
-  if (const auto says = env::Address::parse(peer.address); says && says.value().port != 0) {
+  if (const env::Address socket{peer.address}; socket.is_path()) {
+    add_reported_address(peer.from, socket);
+  } else if (const auto says = env::Address::parse(peer.address); says && says.value().port != 0) {
     add_reported_address(peer.from, says.value());
   }
   return {};

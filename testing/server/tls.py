@@ -389,6 +389,8 @@ def check_resumption(trial, setup):
             context.maximum_version = version
             sessions[context] = negotiate(member, context)[2]
             trial.check(f"a client resumes its session with {version.name}", negotiate(member, context, sessions[context])[3])
+        large = client_context(setup.ca.issue("large", hosts=[f"host-{i}.example" for i in range(400)]))
+        trial.check("the session of a large certificate is not kept", not negotiate(member, large, negotiate(member, large)[2])[3])
         setup.ca.revoke(setup.alice)
         until(lambda: not negotiate(member, context))
         trial.check("a revoked client cannot resume a session", not any(negotiate(member, *each) for each in sessions.items()))

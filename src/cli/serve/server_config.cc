@@ -372,7 +372,7 @@ Result<void> load_peer_certificates(const ServeOptions& options, ServerConfig& c
       std::ranges::any_of(others, differs)) {
     return invalid(
         "--listen-peer-urls, --initial-advertise-peer-urls and --initial-cluster must all use "
-        "https://, or all use http://");
+        "TLS (https:// or unixs://), or none of them");
   }
   tls::TlsOptions peer = options.peer_tls;
   peer.protocols = {"quorate"};

@@ -22,9 +22,7 @@
 namespace quorate::tls {
 namespace {
 
-// These two limits bound the memory of the sessions that clients can resume.
-constexpr int kMaxSessions = 1000;
-constexpr int kMaxChainBytes = 32 << 10;
+constexpr int kMaxSessions = 1000;  // that clients can resume
 
 struct Deleter {
   void operator()(std::FILE* file) const { std::fclose(file); }
@@ -330,14 +328,14 @@ Result<Credentials::Context> Credentials::create_context(const std::string& cert
   // Like etcd, sends only the certificates in the certificate file. By default, OpenSSL also looks
   // up and sends the CA in each handshake, which costs both sides time.
   SSL_CTX_set_mode(made, SSL_MODE_NO_AUTO_CHAIN);
-  // Keeps the sessions in memory, instead of sending them to the clients as encrypted tickets. For
-  // such a ticket, OpenSSL parses the client's certificate a second time, and forgets its CAs.
+  // Keeps the sessions in memory, instead of sending them to the clients as encrypted tickets. With
+  // tickets, OpenSSL would parse the client's certificate twice, and a resumed session would lack
+  // the intermediate CAs that the revocation check needs.
   SSL_CTX_set_options(made, SSL_OP_NO_TICKET);
   SSL_CTX_set_num_tickets(made, options_.resumes_sessions ? 1 : 0);
   SSL_CTX_set_session_cache_mode(
       made, options_.resumes_sessions ? SSL_SESS_CACHE_SERVER : SSL_SESS_CACHE_OFF);
   SSL_CTX_sess_set_cache_size(made, kMaxSessions);
-  SSL_CTX_set_max_cert_list(made, kMaxChainBytes);
   // Without this id, OpenSSL rejects resumed sessions of clients that have a certificate.
   static constexpr std::array<unsigned char, 7> kSessions{'q', 'u', 'o', 'r', 'a', 't', 'e'};
   SSL_CTX_set_session_id_context(made, kSessions.data(), kSessions.size());

@@ -56,6 +56,21 @@ std::optional<bool> begins_with_tls(std::string_view bytes) {
   return bytes.size() > kVersion ? std::optional{bytes[kVersion] == 3} : std::nullopt;
 }
 
+// Removes the session from OpenSSL's cache if the client has sent unusually large certificates.
+// Parsed certificates can need ten times their size, so such sessions could fill the memory.
+void forget_large_session(SSL& connection) {
+  constexpr int kLargestChain = 6 << 10;
+  const X509* const own = SSL_get0_peer_certificate(&connection);
+  const STACK_OF(X509)* const cas = SSL_get_peer_cert_chain(&connection);
+  int bytes = own != nullptr ? i2d_X509(own, nullptr) : 0;
+  for (int i = 0; i < sk_X509_num(cas); ++i) {
+    bytes += i2d_X509(sk_X509_value(cas, i), nullptr);
+  }
+  if (bytes > kLargestChain) {
+    SSL_CTX_remove_session(SSL_get_SSL_CTX(&connection), SSL_get0_session(&connection));
+  }
+}
+
 // Returns the name that the certificate of a server must contain. For a UNIX socket, this is the
 // name of its file without a port, as in etcd: `localhost` for `/run/localhost:2379`.
 std::string server_name(const env::Address& server) {
@@ -186,7 +201,8 @@ struct TlsStream::Session {
 
   // Checks whether these credentials accept the certificate of the other side.
   [[nodiscard]] Result<void> check(const Credentials& current) const {
-    // A resumed session has no verified chain, but has the chain of its first handshake.
+    // For a resumed session, OpenSSL has only the chain that the client sent in the first
+    // handshake.
     return current.check(SSL_get0_peer_certificate(ssl.get()),
                          SSL_session_reused(ssl.get()) != 0 ? SSL_get_peer_cert_chain(ssl.get())
                                                             : SSL_get0_verified_chain(ssl.get()));
@@ -351,6 +367,7 @@ struct TlsStream::HandshakeStep {
       error = session.refusal.empty() ? explain_failure(session.ssl.get()) : session.refusal;
       ERR_clear_error();
     } else if (done && !client.empty()) {
+      forget_large_session(*session.ssl);
       const auto allowed = session.credentials->check_client_address(*session.ssl, client);
       error = allowed ? "" : allowed.error().message;
     }
