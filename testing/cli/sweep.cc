@@ -108,12 +108,12 @@ class Sweeper {
   // Returns false, and prints the numbers, if too many requests have failed. The limit applies to
   // all runs together, because the faults of a single run can stop a majority for most of its time.
   [[nodiscard]] bool enough_succeeded() const {
-    constexpr std::uint64_t kFewestSeeds = 50;
-    if (done_ < kFewestSeeds || 4 * successful_requests_ >= 3 * requests_) {
+    const std::size_t percent = done_ >= 50 ? 75 : 30;
+    if (requests_ < 100 || 100 * successful_requests_ >= percent * requests_) {
       return true;
     }
-    std::printf("only %zu of %zu requests succeeded, which is less than three quarters\n",
-                successful_requests_, requests_);
+    std::printf("only %zu of %zu requests succeeded, which is less than %zu %%\n",
+                successful_requests_, requests_, percent);
     return false;
   }
 
