@@ -53,6 +53,9 @@ void on_append(const MessageContext& context, const Append& request) {
   Core& core = context.core;
   heard_from_leader(context);
   core.member_at = std::max(core.member_at, request.commit);
+  if (core.member_at >= core.removed_at) {
+    core.removed_at = Index{};  // a leader sends appends only to members
+  }
   if (must_wait(core)) {
     reply(context, TryLater{request.round});
     return;

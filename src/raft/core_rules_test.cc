@@ -282,6 +282,36 @@ TEST(MembershipRules, AMemberThatWasAddedAgainIgnoresTheNoticeOfALaggingPeer) {
   EXPECT_TRUE(member.basic_status().removed);
 }
 
+TEST(MembershipRules, AMemberThatHearsFromTheLeaderIgnoresTheNoticeOfALaggingPeer) {
+  Options options = plain();
+  options.check_quorum = true;
+  Member member = following(options);
+  member.hear(3, 1, Removed{at(1, 1)});
+  EXPECT_FALSE(member.basic_status().removed);
+}
+
+TEST(MembershipRules, ARemovalEndsWithTheFirstAppendAfterTheMemberWasAddedAgain) {
+  Member member = following();
+  member.hear(2, 1, Removed{at(5, 1)});
+  member.hear(2, 1, Append{at(4, 1), Index{4}, Round{1}, {}});
+  EXPECT_TRUE(member.basic_status().removed);
+  member.hear(2, 1, Append{at(6, 1), Index{5}, Round{2}, {}});
+  EXPECT_FALSE(member.basic_status().removed);
+}
+
+TEST(MembershipRules, AHeartbeatForADeletedLogIsNoSignOfLostEntries) {
+  Options options = plain();
+  options.deleted_log_end = at(7, 1);
+  Raft raft = Raft::create(options, fresh({}), Instant{}).value();
+  const auto error_for = [&raft](std::uint64_t commit) {
+    Output output;
+    const Message heartbeat{n(2), n(1), Term{1}, Heartbeat{Index{commit}, Round{1}}};
+    return raft.step(Instant{}, Received{heartbeat}, output).error().code;
+  };
+  EXPECT_EQ(error_for(7), ErrorCode::kInvalid);
+  EXPECT_EQ(error_for(8), ErrorCode::kCorrupt);
+}
+
 // The learner may have deleted its log between its removal and its return.
 TEST(MembershipRules, ALeaderIgnoresAnswersThatAMemberHasSentBeforeItsRemoval) {
   Member member = leading(plain(), InitialState::new_group(with_learner({1, 2, 3}, 4)));

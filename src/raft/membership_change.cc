@@ -163,11 +163,14 @@ void refresh_peers(Core& core, Leader& leader) {
 // the notice. Otherwise, it conflicts with the removal, which is committed.
 //
 // This member may not have received the later configuration yet. But a leader sends messages only
-// to members. So the notice is also outdated if a leader has sent an Append after it had committed
-// the position of the notice.
+// to members. So the notice is also outdated if this member has received an Append whose commit
+// index is at least the notice's index, or if it hears from a leader other than the sender.
 void on_removed(const MessageContext& context, const Removed& notice) {
   Core& core = context.core;
-  const bool is_outdated = notice.as_of.index <= core.member_at;
+  const bool has_other_leader = leader_is_alive(core) &&
+                                context.message.from != core.known_leader() &&
+                                context.message.term <= core.term();
+  const bool is_outdated = has_other_leader || notice.as_of.index <= core.member_at;
   const bool agrees = notice.as_of.index <= core.log.base().index || core.log.matches(notice.as_of);
   const bool named_later = core.membership.contains_after(notice.as_of.index, core.self());
   if (core.removed() || core.configuration().voters.empty() || is_outdated ||

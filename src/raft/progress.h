@@ -49,7 +49,8 @@ class Progress {
     return pace_ == ProgressState::kReplicate && inflight_.empty() && !reading_;
   }
   [[nodiscard]] Round acknowledged_round() const { return round_; }
-  // Returns the round in which the leader has begun to send to this peer.
+  // Returns the leader's round at the time when this peer was added. The leader ignores answers to
+  // earlier rounds.
   [[nodiscard]] Round first_round() const { return first_round_; }
   [[nodiscard]] Instant heard() const { return heard_; }
   [[nodiscard]] Index pending_snapshot() const { return snapshot_; }

@@ -282,8 +282,8 @@ bool writes_may_wait(const Core& core, const Leader& leader) {
 namespace {
 
 // Records that the sender of an answer is alive, and returns its progress. Returns null if the
-// sender was removed after this round had begun. Even if it was added again since then, it may have
-// deleted the log that the answer describes (rule 8).
+// sender is no member, or if it answers a message from before its removal. It may have deleted its
+// log since then (rule 8).
 Progress* note_answer(const MessageContext& context, Leader& leader, Round round) {
   Progress* peer = find_peer(leader, context.message.from);
   if (peer == nullptr || round < peer->first_round()) {

@@ -208,7 +208,8 @@ struct CheckBody {
   }
   Result<void> operator()(const ReadIndexRefused& m) const { return check_tag(m.tag); }
   // The commit index in a heartbeat is at most the last entry that this member has acknowledged. If
-  // this log is shorter, it has lost durable entries.
+  // this log is shorter, it has lost durable entries, unless the heartbeat is a late one from the
+  // time before this member deleted its log (rule 8).
   Result<void> operator()(const Heartbeat& m) const {
     if (m.commit.value() >= kEndOfCounts) {
       return wrong_index(message, "commit", m.commit);
@@ -217,7 +218,8 @@ struct CheckBody {
       const Result<void> lost = wrong(message, "commit: " + number(m.commit.value()) +
                                                    " is beyond the log here, which ends at " +
                                                    number(core.log.last().index.value()));
-      return Error{ErrorCode::kCorrupt, lost.error().message};
+      const bool is_late = m.commit <= core.options.deleted_log_end.index;
+      return is_late ? lost : Error{ErrorCode::kCorrupt, lost.error().message};
     }
     return is_from_leader() ? Result<void>{} : check_other_leader(core, message);
   }

@@ -292,9 +292,11 @@ void RaftDriver::on_remove_group(RemoveGroupTask& remove) {
   Replica& group = *find(remove.group);
   const Raft& raft = group.raft();
   const BasicStatus at = raft.basic_status();
-  // The group needs this node until a configuration without it is committed.
-  const bool is_needed = !at.removed && (raft.configuration().contains(self_) ||
-                                         at.configuration_index > at.committed);
+  // The group needs this node until a configuration without it is committed. A leader that sends to
+  // this node may have added it again.
+  const bool is_needed =
+      !at.removed && (raft.configuration().contains(self_) || at.leader != kNoNode ||
+                      at.configuration_index > at.committed);
   if (is_needed && !remove.ends_everywhere) {
     return remove.done(refused(Refusal::kInvalid,
                                "this node is still a member of " + describe(remove.group) +

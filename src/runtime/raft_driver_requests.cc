@@ -156,8 +156,8 @@ ResultCallback RaftDriver::retry_callback(Ask ask) {
   };
 }
 
-// Returns whether this node tries a refused request again. A node that was removed from the group
-// does not, because no leader contacts it any more. In this case, the function replaces `refusal`.
+// Returns whether to retry a refused request. If this node was removed from the group, returns
+// false and changes `refusal` to say so.
 bool RaftDriver::may_retry(GroupId group, RequestRoute route, Outcome& refusal) {
   if (route == RequestRoute::kThisMember || !is_temporary(refusal)) {
     return false;

@@ -180,8 +180,8 @@ class PromotionTest : public OneMemberTest {
     now_ += seconds{1};
     turn();
     write();  // the vote for itself
-    learner_says(AppendRejected{Index{100}, Index{5}, {{Index{1}, kTerm}}, {}});
-    learner_says(AppendAccepted{Index{5}, {}});
+    learner_says(AppendRejected{Index{100}, Index{5}, {{Index{1}, kTerm}}, Round{1}});
+    learner_says(AppendAccepted{Index{5}, Round{1}});
   }
 
   static InitialState restored(bool promote) {
@@ -214,7 +214,7 @@ class PromotionTest : public OneMemberTest {
     write();
     now_ += milliseconds{50};
     learner_says(
-        AppendAccepted{Index{group_.raft().basic_status().committed.value() - behind}, {}});
+        AppendAccepted{Index{group_.raft().basic_status().committed.value() - behind}, Round{1}});
   }
   // The learner receives the last entry right after the leader has checked its progress. Then the
   // group becomes quiescent.
@@ -224,9 +224,9 @@ class PromotionTest : public OneMemberTest {
     const Index last = group_.raft().basic_status().last.index;
     group_.add_event(Applied{last});
     now_ += seconds{1};
-    learner_says(HeartbeatAnswer{});
+    learner_says(HeartbeatAnswer{Round{1}});
     now_ += milliseconds{1};
-    learner_says(AppendAccepted{last, {}});
+    learner_says(AppendAccepted{last, Round{1}});
     ASSERT_TRUE(group_.raft().basic_status().asleep);
   }
   [[nodiscard]] bool promoted() const { return group_.raft().configuration().is_voter(kFollowing); }

@@ -85,8 +85,8 @@ Hello OutboundConnection::hello() const {
 
 void OutboundConnection::line_opened() {
   const Instant now = context_.env.now();
-  if (now <=
-      due_) {  // otherwise this process was suspended, so the time says nothing about the link
+  // After the dial's deadline, this process must have been suspended, so the time is no round trip.
+  if (now <= due_) {
     round_trip_ = now - dialed_;
   }
   set_state(OutboundState::kGreeting, now + round_trip_ + context_.options.greeting_timeout);
