@@ -156,7 +156,8 @@ await test("an election is traced back to the fault that has silenced the old le
 });
 
 await test("the wheel zooms, a click selects an event, and the arrow keys select its neighbours", async () => {
-  const page = await openRun(simulated);
+  // Without faults, n3 has events at all times.
+  const page = await openRun(save("sim --seed 7 --nodes 3 --calm --for 3s"));
   const all = await countOfVisible(page);
   const { x, y, width, height } = await page.locator("canvas").boundingBox();
   await page.mouse.move(x + width / 3, y + height - 40);
