@@ -90,7 +90,9 @@ class RaftDriver final : public DriverMailbox, public PeerTransportEvents {
     const bool is_direct = is_on_event_loop && !in_turn_;
     if constexpr (requires { request.payload; }) {
       queued_command_bytes_ += request.payload.size();
-      direct_bytes_ += is_direct ? request.payload.size() : 0;
+      if (is_direct) {  // other threads must not access direct_bytes_
+        direct_bytes_ += request.payload.size();
+      }
     }
     if (is_direct) {
       now_ = env_.now();
