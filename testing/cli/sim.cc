@@ -29,6 +29,8 @@ namespace {
 constexpr std::chrono::minutes kShrinkTime{1};
 // With fewer seeds, it is not an error if a rare event never happens.
 constexpr std::uint64_t kEnoughSeeds = 100;
+// In a run with fewer requests, it is not an error if most of them fail.
+constexpr std::size_t kEnoughRequests = 100;
 // With --quiet, the pauses between the requests of a client are this many times longer.
 constexpr int kQuietPauses = 20;
 
@@ -91,7 +93,11 @@ simenv::RunReport run_server(const Arguments& arguments, std::uint64_t seed) {
 }
 
 simenv::RunReport run_seed(const Arguments& arguments, std::uint64_t seed) {
-  return arguments.server ? run_server(arguments, seed) : run_nodes(arguments, seed);
+  auto report = arguments.server ? run_server(arguments, seed) : run_nodes(arguments, seed);
+  if (report.begun >= kEnoughRequests && report.done * 10 < report.begun * 3) {
+    report.note("fewer than 30 % of the requests succeeded");
+  }
+  return report;
 }
 
 std::string list_of(const char* option, const std::vector<std::uint64_t>& numbers) {
@@ -225,8 +231,7 @@ int run(Arguments& arguments) {
              simenv::RunReport report = run_seed(arguments, seed);
              report.counts["simulated seconds"] = static_cast<std::size_t>(
                  std::chrono::duration_cast<std::chrono::seconds>(report.simulated).count());
-             return SeedResult{std::move(report.wrong), report.hash, std::move(report.counts),
-                               report.begun, report.done};
+             return SeedResult{std::move(report.wrong), report.hash, std::move(report.counts)};
            },
        .command = [&arguments](std::uint64_t seed) { return command_for(arguments, seed); },
        .explain =

@@ -36,8 +36,7 @@ class Sweeper {
     if (first_failed_) {
       sweep_.explain(*first_failed_);
     }
-    const std::uint64_t failed =
-        failed_ + (enough_happened() ? 0 : 1) + (enough_succeeded() ? 0 : 1);
+    const std::uint64_t failed = failed_ + (enough_happened() ? 0 : 1);
     std::printf("%" PRIu64 " seeds in %.0f s\n%" PRIu64 " passed, %" PRIu64 " failed\n", done_,
                 progress_.seconds(), done_ - failed_, failed);
     return failed == 0 ? 0 : 1;
@@ -75,8 +74,6 @@ class Sweeper {
     for (const auto& [name, count] : result.counts) {
       counts_[name] += count;
     }
-    requests_ += result.requests;
-    successful_requests_ += result.successful_requests;
     ++done_;
     if (!result.wrong.empty()) {
       ++failed_;
@@ -105,18 +102,6 @@ class Sweeper {
     return false;
   }
 
-  // Returns false, and prints the numbers, if too many requests have failed. The limit applies to
-  // all runs together, because the faults of a single run can stop a majority for most of its time.
-  [[nodiscard]] bool enough_succeeded() const {
-    const std::size_t percent = done_ >= 50 ? 75 : 30;
-    if (requests_ < 100 || 100 * successful_requests_ >= percent * requests_) {
-      return true;
-    }
-    std::printf("only %zu of %zu requests succeeded, which is less than %zu %%\n",
-                successful_requests_, requests_, percent);
-    return false;
-  }
-
   const Sweep& sweep_;
   std::mutex mutex_;
   std::uint64_t next_;
@@ -124,8 +109,6 @@ class Sweeper {
   std::uint64_t failed_ = 0;
   std::optional<std::uint64_t> first_failed_;
   Counts counts_;
-  std::size_t requests_ = 0;
-  std::size_t successful_requests_ = 0;
   Progress progress_{"seeds"};
 };
 

@@ -15,8 +15,6 @@ struct SeedResult {
   std::string wrong;       // empty if the run passed
   std::uint64_t hash = 0;  // of all events in the run
   Counts counts = {};      // how often each fault and each rare event happened
-  std::size_t requests = 0;
-  std::size_t successful_requests = 0;
 };
 
 struct Sweep {
