@@ -29,8 +29,8 @@ class NodeTls {
   // Requires: all connections of the layer are destroyed.
   ~NodeTls();
 
-  // Returns the layer that adds TLS, or an empty layer if no file is set. The arguments are those
-  // of load_tls_files(). Requires: called only once.
+  // Returns the layer that adds TLS, or an empty layer if no file is set. load_tls_files()
+  // describes the arguments. The caller must not call this function twice.
   Result<env::StreamLayer> open(const std::string& field, TlsFiles files,
                                 const std::string& protocol);
 
@@ -41,7 +41,7 @@ class NodeTls {
   std::string field_;
   TlsFiles files_;
   std::string protocol_;
-  std::string file_versions_;  // see tls::describe_files()
+  std::string file_versions_;  // changes when one of the files changes
   std::string last_error_;
   std::shared_ptr<tls::TlsPort> port_;
   env::CallbackTimer next_check_;

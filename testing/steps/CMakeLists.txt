@@ -41,8 +41,8 @@ add_test(NAME release_build COMMAND scripts/dev/build release WORKING_DIRECTORY 
 set_tests_properties(lint release_build PROPERTIES LABELS ci TIMEOUT 7200)
 set_tests_properties(release_build PROPERTIES FIXTURES_SETUP release PROCESSORS ${JOBS})
 
-# The unit tests. MALLOC_PERTURB_ overwrites freed memory. All of them with sanitizers take half an hour, so CI runs
-# only those of the library with ThreadSanitizer.
+# The unit tests. MALLOC_PERTURB_ overwrites freed memory. Running all unit tests with sanitizers takes half an hour,
+# so CI repeats only the library's tests with ThreadSanitizer.
 step(ci busy unit_tests env MALLOC_PERTURB_=165 scripts/ctest build -j ${JOBS})
 step(ci busy tsan_library sh -c "scripts/dev/build tsan library_test && build/tsan/bin/library_test --gtest_brief=1")
 

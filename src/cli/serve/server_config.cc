@@ -351,9 +351,9 @@ Result<void> check_peer_ca(const tls::TlsOptions& peer) {
 
 }  // namespace
 
-// A member uses TLS for all its connections to other members or for none, because the configuration
-// of the group does not contain the schemes of URLs. While a cluster migrates to TLS, its members
-// accept connections with and without TLS.
+// The group's configuration stores addresses without `http://` or `https://`. So a member uses TLS
+// either for all other members or for none. While a cluster migrates to TLS, its members accept
+// connections with and without TLS.
 Result<void> load_peer_certificates(const ServeOptions& options, ServerConfig& config) {
   const auto is_tls = [](const std::string& text) {
     const auto url = env::Url::parse(text);

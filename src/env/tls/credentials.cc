@@ -22,7 +22,8 @@
 namespace quorate::tls {
 namespace {
 
-constexpr int kMaxSessions = 1000;  // that clients can resume
+// The number of sessions that a port remembers, so that clients can resume them.
+constexpr int kMaxSessions = 1000;
 
 struct Deleter {
   void operator()(std::FILE* file) const { std::fclose(file); }
