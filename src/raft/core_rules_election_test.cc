@@ -276,13 +276,30 @@ TEST(SlowElections, AMemberThatYieldsWaitsAsLongAsItHasAskedItself) {
   EXPECT_GT(member.wake_at() - member.now(), member.now() - begun);
 }
 
-TEST(SlowElections, ACandidateDoesNotYieldToALearner) {
+// Returns the state of a member whose last entry turns the voter n3 into a learner.
+InitialState while_n3_is_demoted(std::uint64_t applied) {
   Configuration configuration = voters({1, 2});
   configuration.learners = {n(3)};
-  Member member{with_pre_vote(), InitialState::new_group(configuration)};
+  return with_log({entry(1, 1), entry(2, 1, configuration)}, applied);
+}
+
+// Returns whether the PreVote that n3 sends after its timeout ends the PreVote attempt of n1.
+bool n1_yields_to_n3(std::uint64_t applied_by_n3) {
+  Options options = with_pre_vote();
+  options.id = n(3);
+  Member demoted{options, while_n3_is_demoted(applied_by_n3)};
+  demoted.tick_at_deadline();
+  Member member{with_pre_vote(), while_n3_is_demoted(2)};
   member.campaign();
-  member.hear(3, 0, PreVote{Term{1}, {}, 1});
-  EXPECT_EQ(member.basic_status().role, Role::kPreCandidate);
+  member.hear(3, 1, demoted.sent<PreVote>(1).at(0));
+  return member.follows();
+}
+
+TEST(SlowElections, ACandidateDoesNotYieldToALearner) { EXPECT_FALSE(n1_yields_to_n3(2)); }
+
+// Such a member campaigns, so it would otherwise split the votes in every term.
+TEST(SlowElections, ACandidateYieldsToAMemberThatDoesNotKnowThatItsDemotionIsCommitted) {
+  EXPECT_TRUE(n1_yields_to_n3(1));
 }
 
 TEST(SlowElections, ACandidateDoesNotYieldToItsOwnVoter) {
