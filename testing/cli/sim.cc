@@ -31,7 +31,7 @@ constexpr std::chrono::minutes kShrinkTime{1};
 constexpr std::uint64_t kEnoughSeeds = 100;
 // In a run with fewer requests, it is not an error if most of them fail.
 constexpr std::size_t kEnoughRequests = 100;
-// With --quiet, the pauses between the requests of a client are this many times longer.
+// With --quiet, the clients send this many times fewer requests.
 constexpr int kQuietPauses = 20;
 
 struct Arguments {
@@ -43,6 +43,7 @@ struct Arguments {
   bool server = false;
   bool calm = false;
   bool quiet = false;
+  bool disk_faults = false;
   bool tls = false;
   bool trace = false;
   bool json = false;
@@ -58,12 +59,17 @@ std::optional<std::vector<std::uint64_t>> all_or(const std::vector<std::uint64_t
 }
 
 simenv::RunReport run_nodes(const Arguments& arguments, std::uint64_t seed) {
-  simenv::ClusterSetup setup = simenv::draw_cluster(seed);
+  simenv::ClusterSetup setup = simenv::draw_cluster(seed, arguments.disk_faults);
   setup.nodes = arguments.nodes != 0 ? arguments.nodes : setup.nodes;
   setup.length = arguments.time;
   setup.faults = !arguments.calm;
   setup.only_faults = all_or(arguments.faults);
-  setup.pause *= arguments.quiet ? kQuietPauses : 1;
+  if (arguments.quiet) {
+    setup.pause *= kQuietPauses;
+    // The logs are shorter, too. Otherwise, a node would rarely need a snapshot.
+    setup.snapshot_after_bytes /= kQuietPauses;
+    setup.core.compaction_tail /= kQuietPauses;
+  }
   setup.uses_tls = arguments.tls;
   setup.only_requests = all_or(arguments.requests);
   setup.trace = arguments.sink;
@@ -78,7 +84,7 @@ simenv::RunReport run_server(const Arguments& arguments, std::uint64_t seed) {
   setup.members = arguments.nodes != 0 ? arguments.nodes : (seed % 3 == 0 ? 5 : 3);
   setup.length = arguments.time;
   setup.users = seed % 2 == 0 ? kUsers : 0;
-  setup.replaces_members = seed % 3 == 1 && !arguments.calm;
+  setup.replaces_members = (seed % 3 == 1 || arguments.disk_faults) && !arguments.calm;
   setup.faults = !arguments.calm;
   setup.pause =
       std::chrono::milliseconds{20 + seed % 4 * 40} * (arguments.quiet ? kQuietPauses : 1);
@@ -115,6 +121,7 @@ std::string command_for(const Arguments& arguments, std::uint64_t seed) {
   command += " --for " + arguments.length;
   command += arguments.calm ? " --calm" : "";
   command += arguments.quiet ? " --quiet" : "";
+  command += arguments.disk_faults ? " --disk-faults" : "";
   command += arguments.tls ? " --tls" : "";
   return command + list_of(" --faults ", arguments.faults) +
          list_of(" --requests ", arguments.requests);
@@ -275,7 +282,11 @@ void add_sim_command(CLI::App& app, int& exit_code) {
       ->capture_default_str();
   command->add_flag("--server", arguments->server,
                     "Simulate complete servers, with leases, locks, watches and users");
-  command->add_flag("--calm", arguments->calm, "Inject no faults");
+  CLI::Option* calm = command->add_flag("--calm", arguments->calm, "Inject no faults");
+  command
+      ->add_flag("--disk-faults", arguments->disk_faults,
+                 "Combine disk faults and membership changes in every run")
+      ->excludes(calm);
   command->add_flag("--tls", arguments->tls, "Use TLS between the nodes, which is much slower");
   command->add_flag("--quiet", arguments->quiet,
                     "Send fewer requests, so that more faults fit into the same CPU time");

@@ -73,7 +73,8 @@ struct ClusterSetup {
 
 RunReport run_cluster(const ClusterSetup& setup);
 
-// Returns a setup with random options, faults and limits, which depend only on the seed.
-ClusterSetup draw_cluster(std::uint64_t seed);
+// Returns a setup with random options, faults and limits, which depend only on the seed. Half of
+// the setups have disk faults during the run, or all if `needs_disk_faults` is set.
+ClusterSetup draw_cluster(std::uint64_t seed, bool needs_disk_faults = false);
 
 }  // namespace quorate::simenv

@@ -78,7 +78,7 @@ TEST(Cluster, ATraceShowsFaultsAndStepsWithoutChangingTheRun) {
 
 // `quorate-lab sim` runs the same simulations with more seeds.
 TEST(Cluster, UnderFaultsAllResultsAreLinearizable) {
-  const Counts counts = run_seeds(60, draw_cluster);
+  const Counts counts = run_seeds(60, [](std::uint64_t seed) { return draw_cluster(seed); });
   for (const auto& [name, count] : counts) {
     EXPECT_GT(count, 0U) << name;
   }

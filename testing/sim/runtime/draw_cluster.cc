@@ -6,7 +6,7 @@
 
 namespace quorate::simenv {
 
-ClusterSetup draw_cluster(std::uint64_t seed) {
+ClusterSetup draw_cluster(std::uint64_t seed, bool needs_disk_faults) {
   Random random{seed};
   ClusterSetup setup;
   setup.seed = seed;
@@ -22,7 +22,7 @@ ClusterSetup draw_cluster(std::uint64_t seed) {
     setup.drift_ppm = 450 * static_cast<std::int64_t>(setup.core.lease_drift_permille);
   }
   setup.durable_machine = random.one_in(2);
-  const std::uint64_t trouble = random.below(8);
+  const std::uint64_t trouble = random.below(needs_disk_faults ? 4 : 8);
   setup.corrupt_one_log = trouble < 2;
   setup.disk_faults = trouble == 2 || trouble == 3;
   setup.damage_all_disks_at_end = trouble == 4;
