@@ -295,7 +295,23 @@ bool n1_yields_to_n3(std::uint64_t applied_by_n3) {
   return member.follows();
 }
 
-TEST(SlowElections, ACandidateDoesNotYieldToALearner) { EXPECT_FALSE(n1_yields_to_n3(2)); }
+TEST(SlowElections, ACandidateDoesNotYieldToALearner) {
+  EXPECT_FALSE(n1_yields_to_n3(2));
+
+  Configuration configuration = voters({1, 2});
+  configuration.learners = {n(3)};
+  Member with_empty_log{with_pre_vote(), InitialState::new_group(configuration)};
+  with_empty_log.campaign();
+  with_empty_log.hear(3, 0, PreVote{Term{1}, {}, 1});
+  EXPECT_EQ(with_empty_log.basic_status().role, Role::kPreCandidate);
+}
+
+TEST(SlowElections, ACandidateDoesNotYieldToARemovedMember) {
+  Member member{with_pre_vote(), with_log({entry(1, 1), entry(2, 1, voters({1, 2}))}, 2)};
+  member.campaign();
+  member.hear(3, 1, PreVote{Term{2}, at(2, 1), 1});
+  EXPECT_EQ(member.basic_status().role, Role::kPreCandidate);
+}
 
 // Such a member campaigns, so it would otherwise split the votes in every term.
 TEST(SlowElections, ACandidateYieldsToAMemberThatDoesNotKnowThatItsDemotionIsCommitted) {

@@ -184,8 +184,8 @@ void on_removed(const MessageContext& context, const Removed& notice) {
 }
 
 // Notifies the sender of a vote request that it was removed (rule 8), unless the committed
-// configuration or a later one contains the sender.
-void notify_if_removed(const MessageContext& context) {
+// configuration or a later one contains the sender. Returns whether it has sent the notice.
+bool notify_if_removed(const MessageContext& context) {
   const Core& core = context.core;
   const ConfigurationAt& known = core.membership.at(core.log.committed());
   const bool settled = !known.configuration.joint() && !known.configuration.voters.empty();
@@ -193,7 +193,9 @@ void notify_if_removed(const MessageContext& context) {
       !core.membership.contains_after(known.index, context.message.from)) {
     const Index committed = core.log.committed();
     reply(context, Removed{{committed, *core.log.term_at(committed)}});
+    return true;
   }
+  return false;
 }
 
 }  // namespace quorate::raft
