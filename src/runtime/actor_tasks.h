@@ -148,6 +148,11 @@ struct MachineFailed {
   // replicate the log. Otherwise, such a command would stop all members.
   LogPosition command = {};
 };
+// Reports that the state machine waits for an entry that the log cannot read. A leader then cannot
+// answer any request, so it transfers its leadership.
+struct ApplierBlocked {
+  GroupId group;
+};
 // Reports that a new instance has replaced the state machine of a group, because an operator has
 // skipped a command. The new instance has not received this command.
 struct MachineReplaced {
@@ -193,9 +198,9 @@ using DriverTask =
     std::variant<ProposeTask, ReadTask, PeerRequestTask, ChangeMembershipTask,
                  TransferLeadershipTask, SkipCommandTask, StatusTask, AllStatusesTask,
                  RequestSnapshotTask, PeerResponseTask, CallFunction, CoreEvent, AddReplica,
-                 CreateReplica, DiskStatus, MachineFailed, MachineReplaced, FenceReplica,
-                 CorruptEntryFound, CorruptSnapshotFound, RepairCompleted, AnswerMissingEntry,
-                 SendToPeer, StopDriver, RemoveGroupTask, SetCommandTimer>;
+                 CreateReplica, DiskStatus, MachineFailed, ApplierBlocked, MachineReplaced,
+                 FenceReplica, CorruptEntryFound, CorruptSnapshotFound, RepairCompleted,
+                 AnswerMissingEntry, SendToPeer, StopDriver, RemoveGroupTask, SetCommandTimer>;
 
 // ---- Tasks of the log writer
 

@@ -31,6 +31,8 @@ constexpr int kMaxReadFailures = 3;
 // After this many failed reads of an entry that the applier needs, the replica stops. The core
 // requests the entry four times a second, so this takes 15 seconds.
 constexpr int kMaxApplierFailures = 60;
+// Until then, a leader tries to transfer its leadership after every so many failed reads.
+constexpr int kFailuresBeforeHandover = 4;
 // The pause before the next attempt to prepare a segment of the log, after the disk was full.
 constexpr Duration kFullDiskRetry = std::chrono::seconds{1};
 // Snapshots are verified once a day, and at most 10 MB per second.
@@ -154,6 +156,8 @@ void DiskReader::on_applier_entry_lost(const DiskReaderTask& task, Index first, 
                             "; restart this node to fetch a snapshot from another member";
     driver_.post(
         MachineFailed{task.group, why, may_be_fetched ? std::optional{first} : std::nullopt});
+  } else if (failures.count % kFailuresBeforeHandover == 0) {
+    driver_.post(ApplierBlocked{task.group});
   }
 }
 

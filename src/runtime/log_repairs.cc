@@ -119,7 +119,8 @@ std::string Repairs::describe(GroupId group) const {
 void Repairs::on_entry_found(const EntryFound& found, RepairActions& actions) {
   const auto fence = repairs_.find(found.group);
   LossState* loss = fence == repairs_.end() ? nullptr : loss_at(fence->second, found.entry.index);
-  if (loss == nullptr || loss->being_written || found.entry.position() != loss->what.position) {
+  if (loss == nullptr || loss->being_written || fence->second.being_changed ||
+      found.entry.position() != loss->what.position) {
     return;
   }
   loss->without.clear();  // this member has the entry, so it is not lost everywhere
@@ -210,7 +211,10 @@ bool Repairs::helps(const GroupRepair& fence, const SnapshotMeta& snapshot) {
   if (fence.wanted) {
     return fence.wanted->reaching && *fence.wanted->reaching <= last;
   }
-  return fence.losses.front().what.position.index <= last;
+  // If the last lost entries are being written, the replica starts as soon as they are durable.
+  // The snapshot would then replace the log of a running replica.
+  return fence.losses.front().what.position.index <= last &&
+         !std::ranges::all_of(fence.losses, &LossState::being_written);
 }
 
 void Repairs::on_snapshot(GroupId group, const SnapshotMeta& snapshot, RepairActions& actions) {

@@ -238,6 +238,24 @@ TEST_F(RepairsTest, ASnapshotReplacesEntriesThatAMemberHasCompacted) {
   EXPECT_THAT(round(), SizeIs(1)) << "the entry behind it is still lost";
 }
 
+// Otherwise, the log writer would replace the log after the replica has read it.
+TEST_F(RepairsTest, TheReplicaDoesNotStartWhileASnapshotReplacesItsLog) {
+  SnapshotMeta snapshot;
+  snapshot.last = {Index{6}, Term{2}};
+  fence({lost_at(4)});
+  repairs_.on_entry_found({kRepaired, entry_at(4)}, actions_);
+  repairs_.on_snapshot(kRepaired, snapshot, actions_);
+  EXPECT_THAT(actions_.rewrite, SizeIs(1));
+  EXPECT_THAT(actions_.replace, IsEmpty());
+
+  actions_ = {};
+  fence({lost_at(4)});
+  repairs_.on_snapshot(kRepaired, snapshot, actions_);
+  repairs_.on_entry_found({kRepaired, entry_at(4)}, actions_);
+  EXPECT_THAT(actions_.replace, SizeIs(1));
+  EXPECT_THAT(actions_.rewrite, IsEmpty());
+}
+
 TEST_F(RepairsTest, ACorruptEntryOfARunningGroupIsFetchedAndNeverDeleted) {
   repairs_.fetch(lost_at(9), members({kSelf, kPeer, kThird}));
   repairs_.fetch(lost_at(4), members({kSelf, kPeer, kThird}));

@@ -85,6 +85,7 @@ void RaftDriver::dispatch(DriverTask& task) {
                         [&](CreateReplica& it) { on_create_replica(it); },
                         [&](DiskStatus& it) { on_disk_status(it); },
                         [&](MachineFailed& it) { on_machine_failed(it); },
+                        [&](ApplierBlocked& it) { hand_over(find(it.group)); },
                         [&](MachineReplaced& it) { on_machine_replaced(it); },
                         [&](FenceReplica& it) { on_fence_replica(it); },
                         [&](CorruptEntryFound& it) { on_corrupt_entry_found(it); },
@@ -617,26 +618,35 @@ void RaftDriver::on_stop_driver(StopDriver& stop) {
   }
   stop_by_ = now_ + limits_.transfer_timeout;
   for (Replica* group : replicas_) {
-    const Status status = group->raft().status();
-    const Members members = group->members();
-    const PeerStatus* best = nullptr;
-    for (const PeerStatus& peer : status.peers) {
-      // Prefers members that answer, then those with a high priority, then those with many entries.
-      const auto rank = [&members](const PeerStatus& each) {
-        const Location* member = members.find(each.id);
-        return std::tuple{each.pace == ProgressState::kReplicate,
-                          member != nullptr ? member->priority : 0, each.match};
-      };
-      const bool may_lead = peer.voter && std::ranges::count(members.witnesses(), peer.id) == 0;
-      if (may_lead && (best == nullptr || rank(peer) > rank(*best))) {
-        best = &peer;
-      }
+    hand_over(group);
+  }
+}
+
+// Transfers the leadership of a group to the best other voter. Does nothing if `group` is null, or
+// if this node does not lead.
+void RaftDriver::hand_over(Replica* group) {
+  if (group == nullptr) {
+    return;
+  }
+  const Status status = group->raft().status();
+  const Members members = group->members();
+  const PeerStatus* best = nullptr;
+  for (const PeerStatus& peer : status.peers) {
+    // Prefers members that answer, then those with a high priority, then those with many entries.
+    const auto rank = [&members](const PeerStatus& each) {
+      const Location* member = members.find(each.id);
+      return std::tuple{each.pace == ProgressState::kReplicate,
+                        member != nullptr ? member->priority : 0, each.match};
+    };
+    const bool may_lead = peer.voter && std::ranges::count(members.witnesses(), peer.id) == 0;
+    if (may_lead && (best == nullptr || rank(peer) > rank(*best))) {
+      best = &peer;
     }
-    if (best != nullptr) {
-      group->add_event(TransferLeadership{{}, best->id},
-                       {[](const Outcome&, StateMachine*) {}, kNever});
-      schedule(*group);
-    }
+  }
+  if (best != nullptr) {
+    group->add_event(TransferLeadership{{}, best->id},
+                     {[](const Outcome&, StateMachine*) {}, kNever});
+    schedule(*group);
   }
 }
 

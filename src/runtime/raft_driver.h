@@ -157,6 +157,7 @@ class RaftDriver final : public DriverMailbox, public PeerTransportEvents {
   void on_repair_completed(RepairCompleted& completed);
   void on_answer_missing_entry(AnswerMissingEntry& judge);
   void on_send_to_peer(SendToPeer& post);
+  void hand_over(Replica* group);
   void on_stop_driver(StopDriver& stop);
   void on_remove_group(RemoveGroupTask& remove);
   void on_set_command_timer(SetCommandTimer& timer);

@@ -413,6 +413,23 @@ TEST_F(NodeRepairOfARunningLeader, AStateMachineThatNeedsALostPageRecoversAfterA
   EXPECT_EQ(get(hurt, "k7"), std::string(300, 'H'));
 }
 
+// Such a leader commits commands, but cannot answer them.
+TEST_F(NodeRepairOfARunningLeader, ALeaderWhoseStateMachineNeedsALostPageTransfersItsLeadership) {
+  write_some();
+  const std::size_t first = leader();
+  const std::size_t hurt = other_than(first);
+  machine(hurt).crash(Survival::kNone);
+  start(hurt);
+  damage_between(hurt, 'C', 'R', DamageKind::kPage);
+  world.run_for(1500ms);
+  const auto answer = std::make_shared<std::optional<Outcome>>();
+  node(first).transfer(kGroup, NodeId{hurt + 1},
+                       [answer](const Outcome& outcome) { *answer = outcome; });
+  ASSERT_EQ(fate_of(answer), Fate::kDone);
+  world.run_for(2s);
+  EXPECT_NE(leader(), hurt);
+}
+
 // The other members have the corrupt entry only in their snapshots.
 TEST_F(NodeRepairOfARunningLeader,
        AStateMachineThatNeedsAnEntryThatOthersHaveCompactedRecoversAfterARestart) {
