@@ -47,6 +47,9 @@ class ClusterObserver final : public RuntimeObserver {
     counts_["quiescent group"] += what == StateChange::kBecameQuiescent ? 1 : 0;
   }
   void note(const std::string& text) override {
+    if (setup_.trace && !traces_json()) {
+      setup_.trace("log: " + text);
+    }
     if (text.find("a bug") != std::string::npos) {
       bug(text);
     }

@@ -46,11 +46,12 @@ void DiskFaults::add_log_corruption_to(Faults& faults, std::uint32_t segment_byt
   faults.add("corrupt log entry", 4, [this, segment_bytes](Faults::Fault& fault) {
     // Restarts the node in half of the cases, so that it finds the damage at its start. Otherwise,
     // it finds the damage when it reads the entries.
-    if (fault.random.one_in(2)) {
+    const bool crashes = fault.random.one_in(2);
+    if (crashes) {
       damaged().crash(Survival::kAny);
       world_.start_after(fault.length, damaged());
     }
-    fault.happened = flip_bits(damaged().disk(), fault.random, segment_bytes, false) > 0;
+    fault.happened = flip_bits(damaged().disk(), fault.random, segment_bytes, false) > 0 || crashes;
   });
 }
 
