@@ -44,21 +44,33 @@ std::optional<std::string> bytes_of_hex(std::string_view hex) {
 }
 
 std::string json_quoted(std::string_view text) {
+  std::string out;
+  append_json_quoted(out, text);
+  return out;
+}
+
+void append_json_quoted(std::string& out, std::string_view text) {
   const auto needs_escape = [](char c) {
     return c == '"' || c == '\\' || static_cast<unsigned char>(c) < 0x20;
   };
-  std::string out = "\"";
+  out += '"';
   while (true) {
     const auto plain =
         static_cast<std::size_t>(std::ranges::find_if(text, needs_escape) - text.begin());
     out += text.substr(0, plain);
     if (plain == text.size()) {
-      return std::move(out) + '"';
+      break;
     }
     const char c = text[plain];
-    out += c == '"' ? "\\\"" : c == '\\' ? "\\\\" : "\\u00" + hex_of_bytes({&c, 1});
+    out += '\\';
+    if (c == '"' || c == '\\') {
+      out += c;
+    } else {
+      out += "u00" + hex_of_bytes({&c, 1});
+    }
     text.remove_prefix(plain + 1);
   }
+  out += '"';
 }
 
 #ifndef __wasm__  // libc++ 19 cannot parse a double, and the playground does not need this function

@@ -23,6 +23,7 @@ std::optional<std::string> bytes_of_hex(std::string_view hex);
 
 // Returns the text as a JSON string, with quotes and escapes.
 std::string json_quoted(std::string_view text);
+void append_json_quoted(std::string& out, std::string_view text);
 
 // Parses a duration in the format of etcd's flags, such as 1h30m or 1.5s, and rounds it to
 // microseconds. Only `0` may have no unit. Returns nullopt if the text is invalid or the duration

@@ -93,9 +93,9 @@ void ServeLog::format(std::string& lines, Severity severity, std::string_view te
   if (as_json_) {
     lines.append(R"({"level":")").append(name_of(severity)).append(R"(","ts":")");
     append_time(lines);
-    lines.append(R"(","msg":)").append(json_quoted(text));
+    append_json_quoted(lines.append(R"(","msg":)"), text);
     for (const auto& [name, value] : fields) {
-      lines.append(",\"").append(name).append("\":").append(json_quoted(value));
+      append_json_quoted(lines.append(",\"").append(name).append("\":"), value);
     }
     lines += "}\n";
   } else {

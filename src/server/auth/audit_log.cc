@@ -1,15 +1,18 @@
 #include "server/auth/audit_log.h"
 
+#include <absl/strings/escaping.h>
+#include <google/protobuf/descriptor.h>
 #include <google/protobuf/message.h>
-#include <google/protobuf/text_format.h>
 
 #include <algorithm>
 #include <array>
 #include <memory>
+#include <optional>
 #include <string_view>
 #include <utility>
 
 #include "base/assert.h"
+#include "base/varint.h"
 #include "server/grpc/status.h"
 
 namespace quorate::server {
@@ -20,8 +23,6 @@ using google::protobuf::DescriptorPool;
 using google::protobuf::FieldDescriptor;
 using google::protobuf::Message;
 using google::protobuf::MessageFactory;
-using google::protobuf::Reflection;
-using google::protobuf::TextFormat;
 
 // The records omit the fields with these names, because they can contain secrets or be large.
 constexpr std::array<std::string_view, 5> kHidden{"password", "hashedPassword", "token", "value",
@@ -40,9 +41,12 @@ bool is_command(std::string_view path) {
   return is_for_operators && std::ranges::find(kQueries, method) == kQueries.end();
 }
 
+bool uses_lock(std::string_view path) {
+  return path.find(".Election/") != path.npos || path.find(".Lock/") != path.npos;
+}
+
 bool accesses_keys(std::string_view path) {
-  return path.find(".KV/") != path.npos || path.find(".Watch/") != path.npos ||
-         path.find(".Election/") != path.npos || path.find(".Lock/") != path.npos ||
+  return path.find(".KV/") != path.npos || path.find(".Watch/") != path.npos || uses_lock(path) ||
          path.ends_with("/ListKeys") || path.ends_with("/KeyHistory");
 }
 
@@ -50,79 +54,20 @@ bool accesses_keys(std::string_view path) {
 bool revokes_lease(std::string_view path) { return path.ends_with("/LeaseRevoke"); }
 
 // Returns the type of a method's requests. An example of a path is `/etcdserverpb.Auth/UserAdd`.
-const Message& request_type(std::string path) {
+const Descriptor& request_type(std::string path) {
   path.erase(0, 1);
   std::ranges::replace(path, '/', '.');
   const auto* method = DescriptorPool::generated_pool()->FindMethodByName(path);
   QUORATE_ASSERT(method != nullptr);
-  return *MessageFactory::generated_factory()->GetPrototype(method->input_type());
+  return *method->input_type();
 }
 
-// Returns how many values the field has in this message.
-int count_values(const Message& message, const FieldDescriptor& field) {
-  const Reflection& reflection = *message.GetReflection();
-  return field.is_repeated() ? reflection.FieldSize(message, &field)
-                             : static_cast<int>(reflection.HasField(message, &field));
-}
-
-const Message& inner_message(const Message& message, const FieldDescriptor& field, int index) {
-  const Reflection& reflection = *message.GetReflection();
-  return field.is_repeated() ? reflection.GetRepeatedMessage(message, &field, index)
-                             : reflection.GetMessage(message, &field);
-}
-
-bool is_plain_character(char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; }
-
-// Appends the fields of a message in protobuf's text format, each followed by a space. Omits the
-// fields in kHidden.
-void append_fields(std::string& text, const Message& message) {
-  std::vector<const FieldDescriptor*> fields;
-  message.GetReflection()->ListFields(message, &fields);
-  std::string value;
-  for (const FieldDescriptor* const each : fields) {
-    const FieldDescriptor& field = *each;
-    if (std::ranges::find(kHidden, field.name()) != kHidden.end()) {
-      continue;
-    }
-    // Most fields are plain keys, for which protobuf's printer would be slow.
-    if (field.cpp_type() == FieldDescriptor::CPPTYPE_STRING && !field.is_repeated()) {
-      const std::string& bytes =
-          message.GetReflection()->GetStringReference(message, &field, &value);
-      if (std::ranges::all_of(bytes, is_plain_character)) {
-        text.append(field.name()).append(": \"").append(bytes).append("\" ");
-        continue;
-      }
-    }
-    for (int i = 0; i < count_values(message, field); ++i) {
-      text += field.name();
-      if (field.cpp_type() == FieldDescriptor::CPPTYPE_MESSAGE) {
-        text += " { ";
-        append_fields(text, inner_message(message, field, i));
-        text += "} ";
-      } else {
-        static const TextFormat::Printer kPrinter;
-        kPrinter.PrintFieldValueToString(message, &field, field.is_repeated() ? i : -1, &value);
-        text.append(": ").append(value).append(" ");
-      }
-    }
-  }
-}
-
-std::string describe(const Message& request) {
-  std::string text;
-  append_fields(text, request);
-  if (text.empty()) {
-    return "{}";
-  }
-  text.pop_back();
-  return text;
-}
-
-// Shortens the text of a request, so that a client without permission cannot write much to the log.
-void shorten(std::string& request) {
+// Shortens a text, so that a client without permission cannot write much to the log.
+void shorten(std::string& text) {
   constexpr std::size_t kLongest = 1000;
-  if (request.size() > kLongest) {
-    request.replace(kLongest, request.npos, "...");
+  if (text.size() > kLongest) {
+    text = text.substr(0, kLongest) + "...";
+    text.shrink_to_fit();
   }
 }
 
@@ -136,96 +81,236 @@ bool overlaps(std::string_view key, std::string_view end,
   });
 }
 
-// Returns whether a range in the message, or in a message within it, contains a key with one of the
-// prefixes.
-bool has_audited_key(const Message& message, const std::vector<std::string>& prefixes) {
-  const Descriptor& type = *message.GetDescriptor();
-  std::string_view key;
-  std::string_view end;
-  std::string unused;  // protobuf needs this buffer only for strings of type Cord
-  for (int number = 0; number < type.field_count(); ++number) {
-    const FieldDescriptor& field = *type.field(number);
-    const std::string_view field_name = field.name();
-    if (field.cpp_type() == FieldDescriptor::CPPTYPE_MESSAGE) {
-      for (int i = count_values(message, field) - 1; i >= 0; --i) {
-        if (has_audited_key(inner_message(message, field, i), prefixes)) {
-          return true;
-        }
-      }
-    } else if (field_name == "key" || field_name == "range_end") {
-      (field_name == "key" ? key : end) =
-          message.GetReflection()->GetStringReference(message, &field, &unused);
-    } else if (field_name == "name") {
-      // A lock or an election reads all keys that begin with its name and a slash.
-      const std::string name = message.GetReflection()->GetString(message, &field);
-      if (overlaps(name + '/', name + '0', prefixes)) {
-        return true;
-      }
-    }
+bool is_plain_character(char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; }
+
+bool is_number(const FieldDescriptor& field) {
+  return FieldDescriptor::IsTypePackable(field.type());
+}
+
+std::string text_of_number(const FieldDescriptor& field, std::uint64_t number) {
+  if (field.type() == FieldDescriptor::TYPE_BOOL) {
+    return number != 0 ? "true" : "false";
   }
-  return overlaps(key, end, prefixes);
+  if (field.type() == FieldDescriptor::TYPE_ENUM) {
+    const auto* value = field.enum_type()->FindValueByNumber(static_cast<int>(number));
+    return value != nullptr ? value->name() : std::to_string(static_cast<int>(number));
+  }
+  return field.type() == FieldDescriptor::TYPE_UINT64
+             ? std::to_string(number)
+             : std::to_string(static_cast<std::int64_t>(number));
 }
 
 }  // namespace
 
-// Observes one call, and writes a record when the call ends. If the client sends a stream, writes a
-// record for each of its messages instead.
+// A method whose calls are recorded.
+struct AuditLog::RecordedMethod {
+  rpc::Method method;
+  const Descriptor& request_type;
+  bool records_all = false;  // if false, only requests for audited keys are recorded
+  bool uses_lock = false;
+};
+
+// Describes a request in protobuf's text format, and checks whether it accesses an audited key. It
+// reads the encoded request, which is much faster than protobuf's parser and reflection.
+class AuditLog::RequestReader {
+ public:
+  RequestReader(const RecordedMethod& method, const std::vector<std::string>& prefixes,
+                std::string& text)
+      : method_(method), prefixes_(prefixes), text_(text) {}
+
+  // Sets the text, and returns whether the request accesses an audited key. Returns nullopt if the
+  // request is invalid.
+  std::optional<bool> read(std::string_view bytes) {
+    const Descriptor& type = method_.request_type;
+    if (!read_message(bytes, type, 0)) {
+      // An unusual encoding could hide a key, so protobuf encodes the request again.
+      const std::unique_ptr<Message> request{
+          MessageFactory::generated_factory()->GetPrototype(&type)->New()};
+      if (!request->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
+        return std::nullopt;
+      }
+      request->DiscardUnknownFields();
+      text_.clear();
+      has_audited_key_ = false;
+      listed_numbers_ = 0;
+      if (!read_message(request->SerializeAsString(), type, 0)) {
+        return true;  // the text is incomplete, so the request may contain any key
+      }
+    }
+    if (text_.empty()) {
+      text_ = "{}";
+    } else {
+      text_.pop_back();
+    }
+    return has_audited_key_;
+  }
+
+ private:
+  static constexpr int kMaxDepth = 100;         // the limit of protobuf's parser
+  static constexpr int kMaxListedNumbers = 16;  // the text omits further elements of lists
+  // A watch is recorded before its permission is checked, so the text has only the beginning of its
+  // keys.
+  static constexpr std::size_t kLongestKeyOfWatch = 200;
+  // Protobuf's wire types. Requests have no fields of other wire types.
+  static constexpr std::uint64_t kVarint = 0;
+  static constexpr std::uint64_t kLengthAndBytes = 2;
+
+  struct KeyFields {
+    std::string_view key;
+    std::string_view end;
+    std::string_view name;  // of a lock or an election
+  };
+
+  // Appends each field and a space to the text. Returns false unless the encoding is the usual one,
+  // which has only known fields, in the order of their numbers, and one field of each oneof.
+  bool read_message(std::string_view bytes, const Descriptor& type, int depth) {
+    KeyFields keys;
+    int lowest = 0;  // the lowest permitted number of the next field
+    bool has_oneof = false;
+    while (!bytes.empty()) {
+      const std::uint64_t tag = take_varint(bytes).value_or(0);
+      const std::optional<std::uint64_t> number = take_varint(bytes);  // a value or a length
+      const FieldDescriptor* const field =
+          tag <= INT32_MAX ? type.FindFieldByNumber(static_cast<int>(tag >> 3U)) : nullptr;
+      if (!number || field == nullptr || field->number() < lowest ||
+          (field->containing_oneof() != nullptr && std::exchange(has_oneof, true))) {
+        return false;
+      }
+      lowest = field->number() + (field->is_repeated() ? 0 : 1);
+      if (tag % 8 == kVarint && is_number(*field)) {
+        add_number(*field, *number);
+      } else if (tag % 8 == kLengthAndBytes && *number <= bytes.size() &&
+                 read_bytes(*field, bytes.substr(0, *number), keys, depth)) {
+        bytes.remove_prefix(*number);
+      } else {
+        return false;
+      }
+    }
+    has_audited_key_ = has_audited_key_ || overlaps(keys.key, keys.end, prefixes_);
+    if (method_.uses_lock && type.FindFieldByName("name") != nullptr) {
+      // A lock or an election reads all keys that begin with its name and a slash.
+      const std::string name{keys.name};
+      has_audited_key_ |= overlaps(name + '/', name + '0', prefixes_);
+    }
+    return true;
+  }
+
+  // Reads a field that contains a message, a string, or a list of numbers.
+  bool read_bytes(const FieldDescriptor& field, std::string_view bytes, KeyFields& keys,
+                  int depth) {
+    if (field.type() == FieldDescriptor::TYPE_MESSAGE) {
+      text_.append(field.name()).append(" { ");
+      const bool is_usual =
+          depth < kMaxDepth && read_message(bytes, *field.message_type(), depth + 1);
+      text_ += "} ";
+      return is_usual;
+    }
+    if (!is_number(field)) {
+      add_string(field.name(), bytes, keys);
+      return true;
+    }
+    while (const auto number = field.is_repeated() ? take_varint(bytes) : std::nullopt) {
+      add_number(field, *number);
+    }
+    return field.is_repeated() && bytes.empty();
+  }
+
+  void add_number(const FieldDescriptor& field, std::uint64_t number) {
+    if (!field.is_repeated() || ++listed_numbers_ <= kMaxListedNumbers) {
+      text_.append(field.name()).append(": ").append(text_of_number(field, number)) += ' ';
+    } else if (listed_numbers_ == kMaxListedNumbers + 1) {
+      text_ += "... ";
+    }
+  }
+
+  void add_string(std::string_view name, std::string_view bytes, KeyFields& keys) {
+    if (name == "key") {
+      keys.key = bytes;
+    } else if (name == "range_end") {
+      keys.end = bytes;
+    } else if (name == "name") {
+      keys.name = bytes;
+    } else if (std::ranges::find(kHidden, name) != kHidden.end()) {
+      return;
+    }
+    const bool is_cut = method_.method.client_streams && bytes.size() > kLongestKeyOfWatch;
+    bytes = is_cut ? bytes.substr(0, kLongestKeyOfWatch) : bytes;
+    text_.append(name).append(": \"");
+    if (std::ranges::all_of(bytes, is_plain_character)) {
+      text_ += bytes;
+    } else {
+      text_ += absl::CEscape({bytes.data(), bytes.size()});
+    }
+    text_ += is_cut ? std::string_view{"\"... "} : std::string_view{"\" "};
+  }
+
+  const RecordedMethod& method_;
+  const std::vector<std::string>& prefixes_;
+  std::string& text_;
+  bool has_audited_key_ = false;
+  int listed_numbers_ = 0;
+};
+
+// Observes one call, and writes a record when the call ends. A stream also gets a record for each
+// request, because it may deliver keys for a long time before it ends.
 class AuditLog::RecordedCall final : public rpc::Handler {
  public:
-  // If `records_all` is false, only requests for audited keys are recorded.
-  RecordedCall(AuditLog& log, const rpc::Method& method, const Message& type, bool records_all,
-               rpc::Call& call)
-      : log_(log),
-        method_(method),
-        type_(type),
-        records_all_(records_all),
-        call_(call),
-        inner_(method.begin(call)) {}
+  RecordedCall(AuditLog& log, const RecordedMethod& method, rpc::Call& call)
+      : log_(log), method_(method), call_(call), inner_(method.method.begin(call)) {}
 
   void on_message(std::string_view bytes) override {
-    const std::unique_ptr<Message> request{type_.New()};
-    if (request->ParseFromArray(bytes.data(), static_cast<int>(bytes.size())) &&
-        (records_all_ || has_audited_key(*request, log_.settings_.key_prefixes))) {
-      record(*request);
+    request_.reserve(kUsualLength);
+    const auto is_audited =
+        RequestReader{method_, log_.settings_.key_prefixes, request_}.read(bytes);
+    if (!is_audited || !(method_.records_all || *is_audited) || !record()) {
+      std::string{}.swap(request_);  // frees the memory
     }
     inner_->on_message(bytes);
   }
   void on_half_close() override { inner_->on_half_close(); }
 
  private:
-  void record(const Message& request) {
+  static constexpr std::size_t kUsualLength = 127;
+
+  // Returns whether a record will be written when the call ends.
+  bool record() {
     // While authentication is disabled, only the client's certificate can name a user.
     const bool needs_user = log_.tokens_.enabled();
-    AuditRecord record{
-        .method = method_.path.substr(method_.path.find('.') + 1),
-        .user = needs_user ? log_.tokens_.identify(call_.metadata()).user : call_.metadata().user,
-        .peer = call_.peer(),
-        .request = describe(request),
-        .result = "Requested"};
-    if (method_.client_streams || (needs_user && record.user.empty())) {
-      shorten(record.request);
+    user_ = needs_user ? log_.tokens_.identify(call_.metadata()).user : call_.metadata().user;
+    peer_ = call_.peer();
+    if (needs_user && user_.empty()) {
+      shorten(request_);
     }
-    if (method_.client_streams) {
-      return log_.settings_.write(record);
+    if (method_.method.server_streams) {
+      write("Requested");
     }
-    call_.on_end([&log = log_, record = std::move(record)](rpc::Code code) mutable {
+    if (method_.method.client_streams) {
+      return false;
+    }
+    call_.on_end([this](rpc::Code code) {
       // Shortens the request only if the server has rejected it. Other failed calls, such as one
       // that the client has abandoned, may still take effect, so they are logged in full.
       if (code == rpc::Code::kUnauthenticated || code == rpc::Code::kPermissionDenied ||
           code == rpc::Code::kInvalidArgument) {
-        shorten(record.request);
+        shorten(request_);
       }
-      record.result = rpc::name_of(code);
-      log.settings_.write(record);
+      write(rpc::name_of(code));
     });
+    return true;
+  }
+
+  void write(std::string_view result) const {
+    const std::string_view path = method_.method.path;
+    log_.settings_.write({path.substr(path.find('.') + 1), user_, peer_, request_, result});
   }
 
   AuditLog& log_;
-  const rpc::Method& method_;
-  const Message& type_;
-  const bool records_all_;
+  const RecordedMethod& method_;
   rpc::Call& call_;
   const std::unique_ptr<rpc::Handler> inner_;
+  std::string user_;
+  std::string peer_;
+  std::string request_;
 };
 
 void AuditLog::observe(rpc::Router& router) {
@@ -239,9 +324,10 @@ void AuditLog::observe(rpc::Router& router) {
     if (!records_all && !(has_prefixes && accesses_keys(method.path))) {
       return method.begin;
     }
-    const Message& type = request_type(method.path);
-    return [this, method = std::move(method), &type, records_all](rpc::Call& call) {
-      return std::make_unique<RecordedCall>(*this, method, type, records_all, call);
+    const RecordedMethod recorded{method, request_type(method.path), records_all,
+                                  uses_lock(method.path)};
+    return [this, recorded](rpc::Call& call) {
+      return std::make_unique<RecordedCall>(*this, recorded, call);
     };
   });
 }

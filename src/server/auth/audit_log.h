@@ -8,6 +8,7 @@
 
 #include <functional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -16,12 +17,13 @@
 
 namespace quorate::server {
 
+// The fields are valid only during the call that receives the record.
 struct AuditRecord {
-  std::string method;   // such as `Auth/UserAdd`
-  std::string user;     // empty if the client has not authenticated
-  std::string peer;     // the client's address
-  std::string request;  // the fields of the request, such as `name: "ann"`
-  std::string result;   // `OK`, the code of the error, or `Requested` for a watch
+  std::string_view method;   // such as `Auth/UserAdd`
+  std::string_view user;     // empty if the client has not authenticated
+  std::string_view peer;     // the client's address
+  std::string_view request;  // the fields of the request, such as `name: "ann"`
+  std::string_view result;   // `OK`, the code of the error, or `Requested` for a stream
 };
 
 class AuditLog {
@@ -39,6 +41,8 @@ class AuditLog {
   void observe(rpc::Router& router);
 
  private:
+  struct RecordedMethod;
+  class RequestReader;
   class RecordedCall;
 
   Tokens& tokens_;

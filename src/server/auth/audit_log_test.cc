@@ -16,6 +16,13 @@ using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 using ::testing::Not;
 
+struct KeptRecord {
+  std::string method;
+  std::string peer;
+  std::string request;
+  std::string result;
+};
+
 class AuditLogTest : public ServiceTest {
  protected:
   AuditLogTest() {
@@ -27,7 +34,7 @@ class AuditLogTest : public ServiceTest {
   // Returns the recorded methods, and deletes the records.
   std::vector<std::string> take_methods() {
     std::vector<std::string> methods;
-    for (const AuditRecord& record : std::exchange(records_, {})) {
+    for (const KeptRecord& record : std::exchange(records_, {})) {
       methods.push_back(record.method + " " + record.result);
     }
     return methods;
@@ -41,10 +48,12 @@ class AuditLogTest : public ServiceTest {
 
   ImmediateEnv env_;
   env::Worker worker_{env_};
-  std::vector<AuditRecord> records_;
-  AuditLog log_{tokens, {.key_prefixes = {"/secrets/"}, .write = [this](const AuditRecord& record) {
-                           records_.push_back(record);
-                         }}};
+  std::vector<KeptRecord> records_;
+  AuditLog log_{tokens,
+                {.key_prefixes = {"/secrets/"}, .write = [this](const AuditRecord& record) {
+                   records_.push_back({std::string{record.method}, std::string{record.peer},
+                                       std::string{record.request}, std::string{record.result}});
+                 }}};
 };
 
 TEST_F(AuditLogTest, ChangesOfUsersAreRecordedWithoutPasswords) {
@@ -82,6 +91,42 @@ TEST_F(AuditLogTest, ARecordContainsNestedRequestsWithoutValues) {
   ASSERT_EQ(records_.size(), 1U);
   EXPECT_EQ(records_[0].request, R"(compare { target: VALUE key: "a\"\n" } )"
                                  R"(failure { request_put { key: "/secrets/a" prev_kv: true } })");
+}
+
+TEST_F(AuditLogTest, ARecordContainsNumbersAndEscapedBytes) {
+  pb::RangeRequest request;
+  request.set_key(std::string{"/secrets/\0\xff", 11});
+  request.set_revision(-1);
+  request.set_sort_order(pb::RangeRequest::DESCEND);
+  call<pb::RangeResponse>("/etcdserverpb.KV/Range", request);
+  ASSERT_EQ(records_.size(), 1U);
+  EXPECT_EQ(records_[0].request, R"(key: "/secrets/\000\377" revision: -1 sort_order: DESCEND)");
+}
+
+TEST_F(AuditLogTest, AnUnusualEncodingDoesNotHideAKey) {
+  using namespace std::string_literals;
+  const std::string other = "\x0a\x01z";
+  const std::string secret = "\x0a\x0a/secrets/z";
+  for (const std::string& bytes : {
+           other + secret,                     // the last of two keys counts
+           "\xa3\x06\xa4\x06" + secret,        // an unknown group
+           "\x08\x01" + secret,                // a number in the field of the key
+           "\x8a\x00"s + secret.substr(1),     // a tag with a needless byte
+           "\x0a\x8a\x00"s + secret.substr(2)  // a length with a needless byte
+       }) {
+    call_with_bytes<pb::RangeResponse>("/etcdserverpb.KV/Range", bytes);
+    ASSERT_EQ(records_.size(), 1U);
+    EXPECT_EQ(std::exchange(records_, {})[0].request, R"(key: "/secrets/z")");
+  }
+  // Protobuf merges two parts of a message, here the beginning and the end of a range.
+  call_with_bytes<pb::TxnResponse>("/etcdserverpb.KV/Txn",
+                                   "\x12\x0a\x0a\x03\x0a\x01/\x0a\x03\x12\x01z");
+  ASSERT_EQ(records_.size(), 1U);
+  EXPECT_EQ(records_[0].request, R"(success { request_range { key: "/" range_end: "z" } })");
+  // Protobuf ignores the read, because a later field of the same oneof replaces it.
+  call_with_bytes<pb::TxnResponse>("/etcdserverpb.KV/Txn",
+                                   "\x12\x10\x0a\x0c" + secret + "\x22\x00"s);
+  EXPECT_EQ(records_.size(), 1U);
 }
 
 TEST_F(AuditLogTest, TheRecordOfARefusedRequestIsShort) {

@@ -323,11 +323,16 @@ class ServiceTest : public testing::Test {
   template <class Response, class Request>
   AnswerOf<Response> call(const std::string& path, const Request& request,
                           const std::string& token = {}) {
+    return call_with_bytes<Response>(path, rpc::encode(request).text(), token);
+  }
+  template <class Response>
+  AnswerOf<Response> call_with_bytes(const std::string& path, std::string_view request,
+                                     const std::string& token = {}) {
     const rpc::Method* method = router.find(path);
     EXPECT_NE(method, nullptr) << path;
     TestCall call{token};
     const auto handler = method->begin(call);
-    handler->on_message(rpc::encode(request).text());
+    handler->on_message(request);
     return call.answered<Response>();
   }
   // Calls a method, and disconnects the client before the store is read. Returns whether the call

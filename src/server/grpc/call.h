@@ -52,7 +52,7 @@ class Call {
   virtual void send(const Bytes& message) = 0;
   // Ends the call. The handler receives nothing more, and is destroyed soon afterwards.
   virtual void finish(const Status& status) = 0;
-  // Calls the function when the call ends, for whatever reason.
+  // Calls the function when the call ends, for whatever reason. The handler still exists then.
   virtual void on_end(std::function<void(Code)> callback) = 0;
 };
 
