@@ -7,6 +7,7 @@ Prints each check that fails, and a last line `N passed, M failed`.
 """
 
 import contextlib
+import http.client
 import itertools
 import json
 import os
@@ -312,6 +313,17 @@ def check_intermediate_ca(trial, setup):
             trial.check("a resumed connection is closed when its CA is revoked", not receives_event(setup.alice))
         trial.check("the clients of a revoked intermediate CA are refused",
                     [fetch(member.client, client_context(each))[0] for each in (own, setup.alice)] == [None, 200])
+    # OpenSSL stops verifying at the first CA that is in the CA file.
+    upper = setup.ca.issue("upper", is_ca=True)
+    lower = upper.issue("lower", is_ca=True)
+    context = client_context(lower.issue("lowest"))
+    bundle = setup.folder / "bundle.pem"
+    bundle.write_text("".join(each.pem.read_text() for each in (setup.ca, upper, lower)))
+    with setup.running(*setup.own.flags(setup.ca), f"--trusted-ca-file={bundle}", f"--client-crl-file={setup.ca.revoke()}") as member:
+        with watching(member, context, negotiate(member, context)[2]) as receives_event:
+            setup.ca.revoke(upper)
+            trial.check("a revoked CA in the CA file is refused", until(lambda: not negotiate(member, context)))
+            trial.check("this also closes resumed connections", not receives_event(setup.alice))
 
 
 @contextlib.contextmanager
@@ -469,6 +481,11 @@ def check_audit_and_secrets(trial, setup):
             post("kv/put", token, key=5, value=value)
             post("election/leader", token, name="")  # reads all keys that begin with a slash
             post("election/resign", token, leader={"name": encoded("other"), "key": encoded("/audited/b")})
+            watch = {"key": encoded("/" + "a" * 2000), "range_end": encoded("0"), "filters": ["NOPUT"] * 1000}
+            connection = http.client.HTTPSConnection("127.0.0.1", member.client, context=client_context())
+            connection.request("POST", "/v3/watch", json.dumps({"create_request": watch}))
+            connection.getresponse().readline()
+            connection.close()
             post("auth/user/changepw", token, name="root", password=password + "-new")
             metrics = run("curl", "-sk", f"https://127.0.0.1:{member.client}/metrics")
             member.end()
@@ -479,6 +496,9 @@ def check_audit_and_secrets(trial, setup):
             str(records))
         trial.check("--audit-keys records elections that can read or delete such a key",
                     {"Election/Leader", "Election/Resign"} <= {each["method"] for each in records}, str(records))
+        watches = [each["request"] for each in records if each["method"] == "Watch/Watch"]
+        trial.check("the record of a large watch is short, and shows the end of its range",
+                    len(watches) == 1 and len(watches[0]) < 1000 and 'range_end: "0"' in watches[0], str(watches))
         trial.check("--audit-keys records no other keys", "/other/" not in audit.read_text())
         trial.check("the log describes requests, and the metrics exist", "took too long" in member.log.read_text() and "etcd_" in metrics)
         keys = [line for each in (setup.own, setup.alice) for line in each.key.read_text().splitlines()[1:-1]]

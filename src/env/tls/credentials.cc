@@ -459,17 +459,43 @@ bool Credentials::is_revoked(const X509* certificate) const {
   });
 }
 
-Result<void> Credentials::check(X509* certificate, const STACK_OF(X509) * chain) const {
+// Returns the first revoked CA above the certificate in the CA file of the connection, or null.
+// OpenSSL's chains end at the first trusted CA, or before it if the session was resumed.
+const X509* Credentials::find_revoked_issuer(SSL& connection, X509* certificate) const {
+  constexpr int kLongestChain = 10;
+  const std::unique_ptr<X509_STORE_CTX, Deleter> search{X509_STORE_CTX_new()};
+  X509_STORE_CTX_init(search.get(), SSL_CTX_get_cert_store(SSL_get_SSL_CTX(&connection)), nullptr,
+                      nullptr);
+  X509* issuer = nullptr;
+  for (int i = 0;
+       i < kLongestChain && X509_STORE_CTX_get1_issuer(&issuer, search.get(), certificate) == 1;
+       ++i) {
+    X509_free(issuer);  // the store keeps its own reference
+    if (is_revoked(issuer)) {
+      return issuer;
+    }
+    if (std::exchange(certificate, issuer) == issuer) {
+      break;  // a root CA
+    }
+  }
+  return nullptr;
+}
+
+Result<void> Credentials::check(SSL& connection, X509* certificate,
+                                const STACK_OF(X509) * chain) const {
   if (certificate == nullptr) {
     return {};
   }
   if (is_revoked(certificate)) {
     return invalid("its certificate " + describe(certificate) + " is revoked");
   }
-  for (int i = 0; i < sk_X509_num(chain); ++i) {
-    if (const X509* const ca = sk_X509_value(chain, i); is_revoked(ca)) {
-      return invalid("its CA " + describe(ca) + " is revoked");
-    }
+  const X509* revoked = revoked_.empty() ? nullptr : find_revoked_issuer(connection, certificate);
+  for (int i = 0; !revoked_.empty() && revoked == nullptr && i < sk_X509_num(chain); ++i) {
+    X509* const ca = sk_X509_value(chain, i);
+    revoked = is_revoked(ca) ? ca : find_revoked_issuer(connection, ca);
+  }
+  if (revoked != nullptr) {
+    return invalid("its CA " + describe(revoked) + " is revoked");
   }
   const auto& names = options_.allowed_common_names;
   const auto& hosts = options_.allowed_hosts;

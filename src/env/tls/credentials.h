@@ -59,7 +59,8 @@ class Credentials {
   // Checks the certificate of the other side against the revocation list and the allowed names.
   // OpenSSL has already verified its signature and dates. Succeeds if `certificate` is null, which
   // means that the other side needs none. `chain` contains the CAs of the certificate, or is null.
-  [[nodiscard]] Result<void> check(X509* certificate, const STACK_OF(X509) * chain) const;
+  [[nodiscard]] Result<void> check(SSL& connection, X509* certificate,
+                                   const STACK_OF(X509) * chain) const;
   // Checks that the client's address `peer`, such as `10.0.0.1:4242`, matches its certificate
   // (TlsOptions::checks_client_address). A DNS lookup may block for seconds.
   [[nodiscard]] Result<void> check_client_address(SSL& connection, const std::string& peer) const;
@@ -69,6 +70,7 @@ class Credentials {
  private:
   struct Deleter {
     void operator()(SSL_CTX* context) const { SSL_CTX_free(context); }
+    void operator()(X509_STORE_CTX* search) const { X509_STORE_CTX_free(search); }
     void operator()(X509_CRL* list) const { X509_CRL_free(list); }
   };
   using Context = std::unique_ptr<SSL_CTX, Deleter>;
@@ -80,6 +82,7 @@ class Credentials {
                                const std::string& key) const;
   Result<void> load_revoked();
   [[nodiscard]] bool is_revoked(const X509* certificate) const;
+  [[nodiscard]] const X509* find_revoked_issuer(SSL& connection, X509* certificate) const;
   static int choose_protocol(SSL* connection, const unsigned char** chosen, unsigned char* size,
                              const unsigned char* offered, unsigned int offered_size, void* self);
 

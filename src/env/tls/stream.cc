@@ -203,7 +203,7 @@ struct TlsStream::Session {
   [[nodiscard]] Result<void> check(const Credentials& current) const {
     // For a resumed session, OpenSSL has only the chain that the client sent in the first
     // handshake.
-    return current.check(SSL_get0_peer_certificate(ssl.get()),
+    return current.check(*ssl, SSL_get0_peer_certificate(ssl.get()),
                          SSL_session_reused(ssl.get()) != 0 ? SSL_get_peer_cert_chain(ssl.get())
                                                             : SSL_get0_verified_chain(ssl.get()));
   }
@@ -252,8 +252,8 @@ int TlsStream::Session::check_certificate(int is_valid, X509_STORE_CTX* chain) {
   const auto* const connection =
       static_cast<SSL*>(X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx()));
   auto& session = *static_cast<Session*>(SSL_get_app_data(connection));
-  const auto allowed =
-      session.credentials->check(X509_STORE_CTX_get0_cert(chain), X509_STORE_CTX_get0_chain(chain));
+  const auto allowed = session.credentials->check(*session.ssl, X509_STORE_CTX_get0_cert(chain),
+                                                  X509_STORE_CTX_get0_chain(chain));
   if (allowed) {
     return 1;
   }
