@@ -105,10 +105,9 @@ class Services final : public kv::ApplyListener {
   void add_to(rpc::Router& router);
   // Starts to handle requests of other members. Called when the backend is ready. Thread-safe.
   void resume();
-  // Passes to `done` whether the keys of this member differ from the leader's
-  // (corruption_checker.h). Calls `done` on any thread.
-  void compare_with_leader(std::function<void(bool differ)> done) {
-    server::compare_with_leader(context_.backend, hashes_, std::move(done));
+  // Compares the keys of this member with those of the others (corruption_checker.h).
+  void compare_with_members(std::function<void(const KeyComparison&)> done) {
+    server::compare_with_members(context_.backend, hashes_, std::move(done));
   }
   // Notifies the services that this member has become the leader of `term`, or is no longer the
   // leader. Called on the event loop.

@@ -395,6 +395,39 @@ client-transport-security:
         old.end()
         self.assertNotIn("cannot publish", old.log.read_text())
 
+    def test_a_member_with_other_keys_does_not_start_and_the_others_do(self):
+        def start(*members):
+            for member, ready in [(member, member.start()) for member in members]:
+                self.run_until_end(member.process)
+                self.assertTrue(until(ready), member.log.read_text())
+
+        def write_and_stop(members, value):
+            start(*members)
+            self.assertEqual(put(members[0].client, "k", value)[0], 200)
+            for member in members:
+                self.assertEqual(ask(member.client, "/v3/kv/range", {"key": encoded("k")})[0], 200)
+                self.assertEqual(ask(member.client, "/v3/maintenance/defragment", {})[0], 200)  # writes the key to a file
+            for member in members:
+                member.end()
+
+        # The same cluster is created twice, with different values. Then c gets its store from the first cluster.
+        a, b, c = members = members_of(SERVER, self.folder, "abc")
+        write_and_stop(members, "old")
+        (self.folder / "c" / "store").rename(self.folder / "old-store")
+        for name in "abc":
+            shutil.rmtree(self.folder / name)
+        write_and_stop(members, "new")
+        shutil.rmtree(self.folder / "c" / "store")
+        (self.folder / "old-store").rename(self.folder / "c" / "store")
+        for member in members:
+            member.command.append("--experimental-initial-corrupt-check")
+        start(a, b)
+        is_ready = c.start()
+        self.run_until_end(c.process)
+        self.assertTrue(until(lambda: is_ready() or c.process.poll() is not None))
+        self.assertEqual(c.process.poll(), 1, c.log.read_text())
+        self.assertIn("found data inconsistency with peers", c.log.read_text())
+
     def test_a_member_with_a_corrupt_store_ends(self):
         member = self.alone()
         mark = "abcdefghijklmnopqrstuvwxyz"  # a text that compression does not change

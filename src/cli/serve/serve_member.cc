@@ -392,22 +392,33 @@ Outcome ServeMember::create_or_join_group() {
   });
 }
 
-// Returns an error if this member's keys differ from the leader's. First waits until this member
-// has caught up. If no leader is found before the deadline of a request, skips the comparison.
+// Returns an error if the keys of most other members differ from this member's. First waits until
+// this member has caught up. If no leader is found before the deadline of a request, skips the
+// comparison.
 Result<void> ServeMember::check_keys() {
-  const auto promise = std::make_shared<std::promise<bool>>();
-  services_->compare_with_leader([promise](bool differ) { promise->set_value(differ); });
-  auto differ = promise->get_future();
-  while (differ.wait_for(kPollInterval) != std::future_status::ready) {
+  const auto promise = std::make_shared<std::promise<server::KeyComparison>>();
+  services_->compare_with_members([promise](const auto& result) { promise->set_value(result); });
+  auto future = promise->get_future();
+  while (future.wait_for(kPollInterval) != std::future_status::ready) {
     if (callbacks_.should_stop()) {
       return {};
     }
   }
-  return differ.get()
-             ? invalid("--experimental-initial-corrupt-check: the keys in " + options_.data_dir +
-                       " are not those of the leader (found data inconsistency with peers). Remove "
-                       "this member, and add it anew with an empty folder")
-             : Result<void>{};
+  const server::KeyComparison comparison = future.get();
+  if (comparison.is_outvoted()) {
+    return invalid("--experimental-initial-corrupt-check: the keys in " + options_.data_dir +
+                   " differ from those of the member " +
+                   hex_of_number(comparison.different.front().value()) +
+                   " (found data inconsistency with peers). If `etcdctl endpoint hashkv --cluster` "
+                   "shows that the other members agree, remove "
+                   "this member, and add it anew with an empty folder");
+  }
+  if (comparison.same == 0 && !comparison.is_alone) {
+    log_.write(Severity::kWarn,
+               "--experimental-initial-corrupt-check: no other member could compare its keys, so "
+               "this member starts without the check");
+  }
+  return {};
 }
 
 Result<void> ServeMember::run_periodic_checks() {

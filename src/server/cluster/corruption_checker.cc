@@ -1,5 +1,6 @@
 #include "server/cluster/corruption_checker.h"
 
+#include <mutex>
 #include <utility>
 #include <vector>
 
@@ -49,19 +50,60 @@ void hash(Backend& backend, env::Worker& worker, std::int64_t revision,
   });
 }
 
+// Receives the comparison after each answer, with the member that has different keys, or else
+// kNoNode. It is called at least once, and the calls do not overlap.
+using OnAnswer = std::function<void(const KeyComparison& so_far, NodeId different)>;
+
+void ask_members(Backend& backend, const KeyHash& ours, const std::vector<NodeId>& others,
+                 const OnAnswer& on_answer) {
+  const auto shared = std::make_shared<std::pair<std::mutex, KeyComparison>>();
+  shared->second.pending = others.size();
+  for (const NodeId other : others) {
+    backend.peers().ask(other, KeyHashRequest{ours.revision},
+                        [=](const Outcome& outcome, const KeyHash& theirs) {
+                          auto& [mutex, comparison] = *shared;
+                          const std::lock_guard lock{mutex};
+                          const bool is_different = outcome.done() && differ(ours, theirs);
+                          --comparison.pending;
+                          if (is_different) {
+                            comparison.different.push_back(other);
+                          } else if (outcome.done() && theirs.revision == ours.revision &&
+                                     theirs.compacted == ours.compacted) {
+                            ++comparison.same;
+                          }
+                          on_answer(comparison, is_different ? other : kNoNode);
+                        });
+  }
+}
+
+void compare_keys(Backend& backend, env::Worker& worker, const OnAnswer& on_answer) {
+  hash(backend, worker, 0, [&backend, on_answer](const KeyHash& ours) {
+    if (ours.revision == 0) {
+      return on_answer({}, kNoNode);
+    }
+    backend.raft_status([&backend, on_answer, ours](const Result<Status>& status) {
+      std::vector<NodeId> others =
+          status ? status.value().configuration.members() : std::vector<NodeId>{};
+      std::erase(others, backend.self());
+      if (others.empty()) {
+        return on_answer({.different = {}, .is_alone = status.ok()}, kNoNode);
+      }
+      ask_members(backend, ours, others, on_answer);
+    });
+  });
+}
+
 }  // namespace
 
-void compare_with_leader(Backend& backend, env::Worker& worker,
-                         std::function<void(bool differ)> done) {
-  hash(backend, worker, 0, [&backend, done = std::move(done)](const KeyHash& ours) {
-    if (ours.revision == 0) {
-      return done(false);
+void compare_with_members(Backend& backend, env::Worker& worker,
+                          std::function<void(const KeyComparison&)> done) {
+  const auto once = std::make_shared<decltype(done)>(std::move(done));
+  compare_keys(backend, worker, [once](const KeyComparison& so_far, NodeId /*different*/) {
+    const bool is_decided = so_far.same >= so_far.different.size() + so_far.pending ||
+                            so_far.different.size() > so_far.same + so_far.pending;
+    if (is_decided && *once) {
+      std::exchange(*once, nullptr)(so_far);
     }
-    // If this member has become the leader, it answers the request itself.
-    backend.peers().ask_leader(kStoreGroup, KeyHashRequest{ours.revision},
-                               [ours, done](const Outcome& outcome, const KeyHash& theirs) {
-                                 done(outcome.done() && differ(ours, theirs));
-                               });
   });
 }
 
@@ -93,24 +135,10 @@ void CorruptionChecker::check(Instant now) {
 void CorruptionChecker::compare() {
   const auto round = std::make_shared<const RunningComparison>();
   under_way_ = round;
-  hash(backend_, worker_, 0, [this, round](const KeyHash& ours) {
-    if (ours.revision == 0) {
-      return;
+  compare_keys(backend_, worker_, [this, round](const KeyComparison& /*so_far*/, NodeId different) {
+    if (different != kNoNode) {
+      raise(different);
     }
-    backend_.raft_status([this, round, ours](const Result<Status>& standing) {
-      for (const NodeId other :
-           standing ? standing.value().configuration.members() : std::vector<NodeId>{}) {
-        if (other != backend_.self()) {
-          backend_.peers().ask(
-              other, KeyHashRequest{ours.revision},
-              [this, round, ours, other](const Outcome& outcome, const KeyHash& theirs) {
-                if (outcome.done() && differ(ours, theirs)) {
-                  raise(other);
-                }
-              });
-        }
-      }
-    });
   });
 }
 

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <vector>
 
 #include "env/executor.h"
 #include "env/worker.h"
@@ -18,10 +19,21 @@
 
 namespace quorate::server {
 
-// Passes to `done` whether the keys of this member differ from the leader's. The answer is also
-// false if this is unknown, for example because there is no leader.
-void compare_with_leader(Backend& backend, env::Worker& worker,
-                         std::function<void(bool differ)> done);
+// The answers to a comparison of this member's keys with those of the other members. A member that
+// cannot compare its keys counts nowhere.
+struct KeyComparison {
+  std::size_t same = 0;
+  std::vector<NodeId> different;
+  std::size_t pending = 0;  // the members that have not answered yet
+  bool is_alone = false;    // the cluster has no other member
+
+  // Returns whether this member is probably the corrupt one.
+  [[nodiscard]] bool is_outvoted() const { return different.size() > same; }
+};
+// Compares this member's keys with those of the other members. Calls `done` on any thread, as soon
+// as further answers cannot change is_outvoted().
+void compare_with_members(Backend& backend, env::Worker& worker,
+                          std::function<void(const KeyComparison&)> done);
 
 // The hash of a member's keys at a revision.
 struct KeyHash {

@@ -81,10 +81,11 @@ TEST_F(CorruptionCheckerTest, AMemberThatLacksTheNewestRevisionRaisesTheAlarm) {
 }
 
 TEST_F(CorruptionCheckerTest, AMemberThatIsAheadOfTheLeaderHasOtherKeys) {
-  handle_hash_requests(backend.peers(), other, other_worker);  // the other member leads
   const auto differs = [this] {
     bool differs = false;
-    compare_with_leader(backend, worker, [&differs](bool differ) { differs = differ; });
+    compare_with_members(backend, worker, [&differs](const KeyComparison& result) {
+      differs = result.is_outvoted();
+    });
     return differs;
   };
   put(backend, "v");
