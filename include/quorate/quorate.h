@@ -213,8 +213,9 @@ typedef struct quorate_core_config {
 
   // ---- Switches. quorate_core_config_init() turns all of them on.
   // Before a member campaigns, it asks whether it would win (PreVote). Thus a member that was
-  // disconnected does not depose the leader when it returns. Switch this off only for tests of the
-  // original Raft protocol: without it, elections are unreliable on slow or partly broken networks.
+  // disconnected does not depose the leader when it returns. Without PreVote, elections are
+  // unreliable on slow or partly broken networks. So it can be switched off only together with
+  // empty_entry, for the test suite of the MIT course.
   uint32_t pre_vote;
   // A leader that has not heard a majority for election_min_us steps down. Members give no votes
   // while they hear a leader.

@@ -89,11 +89,9 @@ class TestCore {
   std::vector<std::unique_ptr<quorate_output, decltype(&quorate_output_free)>> outputs_;
 };
 
-quorate_core_config without_pre_vote(std::uint64_t id) {
-  quorate_core_config config = config_of(id);
-  config.pre_vote = 0;
-  return config;
-}
+// A garbage collector could reject a small number in a pointer.
+static_assert(std::is_integral_v<decltype(quorate_core::handle)>);
+static_assert(std::is_integral_v<decltype(quorate_node::handle)>);
 
 // Makes `candidate` the leader of term 1, with the vote of `voter`. Returns the time of the
 // election.
@@ -101,16 +99,18 @@ std::uint64_t elect(TestCore& candidate, TestCore& voter) {
   const std::uint64_t now = candidate.deadline();
   EXPECT_EQ(candidate.tick(now), QUORATE_OK);
   candidate.take();
-  for (const Envelope& letter : std::exchange(candidate.sent, {})) {
-    if (letter.to == voter.id) {
-      EXPECT_EQ(voter.step(now, letter), QUORATE_OK);
+  for (int round = 0; round < 2; ++round) {  // PreVotes, and then votes
+    for (const Envelope& letter : std::exchange(candidate.sent, {})) {
+      if (letter.to == voter.id) {
+        EXPECT_EQ(voter.step(now, letter), QUORATE_OK);
+      }
     }
+    voter.take();
+    for (const Envelope& letter : std::exchange(voter.sent, {})) {
+      EXPECT_EQ(candidate.step(now, letter), QUORATE_OK);
+    }
+    candidate.take();
   }
-  voter.take();
-  for (const Envelope& letter : std::exchange(voter.sent, {})) {
-    EXPECT_EQ(candidate.step(now, letter), QUORATE_OK);
-  }
-  candidate.take();
   EXPECT_EQ(candidate.state().role, QUORATE_LEADER);
   EXPECT_EQ(candidate.state().term, 1U);
   return now;
@@ -120,6 +120,17 @@ quorate_core_config alone() {
   quorate_core_config config = config_of(1);
   config.peer_count = 1;
   return config;
+}
+
+TEST(CoreAbi, OnlyTheSettingsOfTheCourseSwitchPreVoteOff) {
+  quorate_core_config config = config_of(1);
+  config.pre_vote = 0;
+  quorate_core refused{};
+  EXPECT_EQ(quorate_core_create(&config, &refused, &error), QUORATE_INVALID);
+  config.empty_entry = 0;
+  TestCore core{config};
+  core.tick(core.deadline());
+  EXPECT_EQ(core.state().term, 1U);
 }
 
 TEST(CoreAbi, ASingleMemberCommitsAlone) {
@@ -248,7 +259,7 @@ TEST(CoreAbi, TheErrorForAnImpossibleCountNamesTheArgument) {
 // Groups may share a network, so a message can reach a member of another group.
 TEST(CoreAbi, AMessageFromAnotherGroupIsRefused) {
   constexpr std::array<std::uint64_t, 3> kOthers{1, 8, 9};
-  quorate_core_config config = without_pre_vote(9);
+  quorate_core_config config = config_of(9);
   config.peers = kOthers.data();
   TestCore stranger{config};
   ASSERT_EQ(stranger.tick(stranger.deadline()), QUORATE_OK);
@@ -301,7 +312,7 @@ TEST(CoreAbi, ACoreAcceptsItsOwnDeadlineEvenAtTheLatestStart) {
 }
 
 TEST(CoreAbi, TooManyUncommittedBytesCauseBusy) {
-  quorate_core_config config = without_pre_vote(1);
+  quorate_core_config config = config_of(1);
   config.max_uncommitted_bytes = 100;
   TestCore leader{config};
   TestCore voter{2};
@@ -317,7 +328,7 @@ TEST(CoreAbi, TooManyUncommittedBytesCauseBusy) {
 // If each send fails immediately, the caller reports the peer very often. Most reports must cause
 // no new message, or sending would never end.
 TEST(CoreAbi, FrequentReportsOfAnUnreachablePeerCountOnce) {
-  TestCore leader{without_pre_vote(1)};
+  TestCore leader{config_of(1)};
   TestCore voter{2};
   std::uint64_t now = elect(leader, voter);
   leader.sent.clear();
@@ -331,7 +342,7 @@ TEST(CoreAbi, FrequentReportsOfAnUnreachablePeerCountOnce) {
 
 // quorate.h promises that the leader sends a snapshot again only after snapshot_resend_us.
 TEST(CoreAbi, ALostMessageDoesNotRepeatTheSnapshot) {
-  quorate_core_config config = without_pre_vote(1);
+  quorate_core_config config = config_of(1);
   config.snapshot_resend_us = 60'000'000;
   config.entries_behind_snapshot = 0;
   TestCore leader{config};
@@ -362,8 +373,8 @@ TEST(CoreAbi, ALostMessageDoesNotRepeatTheSnapshot) {
 }
 
 TEST(CoreAbi, ABugStopsTheCoreAndTheReportDescribesIt) {
-  TestCore one{without_pre_vote(1)};
-  TestCore two{without_pre_vote(2)};
+  TestCore one{config_of(1)};
+  TestCore two{config_of(2)};
   TestCore three{3};
   TestCore three_elsewhere{3};
   const std::uint64_t now = std::max(elect(one, three), elect(two, three_elsewhere));

@@ -33,6 +33,11 @@ Result<void> check_switches(const quorate_core_config& config) {
       return config_error(name, std::to_string(value) + "; must be 0 or 1");
     }
   }
+  if (config.pre_vote == 0 && config.empty_entry != 0) {
+    return config_error("pre_vote",
+                        "0; only the test suite of the MIT course may switch PreVote off, together "
+                        "with empty_entry. Set it to 1");
+  }
   return {};
 }
 

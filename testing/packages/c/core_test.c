@@ -399,6 +399,7 @@ static void a_configuration_that_cannot_work_is_refused_by_its_field(void) {
   BROKEN(config.resend_us = UINT64_MAX, QUORATE_INVALID, "config.resend_us");
   BROKEN(config.max_inflight_messages = UINT64_MAX, QUORATE_INVALID, "max_inflight_messages");
   BROKEN(config.pre_vote = 2, QUORATE_INVALID, "config.pre_vote: 2");
+  BROKEN(config.pre_vote = 0, QUORATE_INVALID, "config.pre_vote: 0");
   BROKEN(config.applied = 3, QUORATE_INVALID, "config.applied: 3");
   BROKEN(config.state_size = 3, QUORATE_INVALID, "config.state: NULL");
   BROKEN((config.state = "abc", config.state_size = 3), QUORATE_CORRUPT, "state: cut short");
