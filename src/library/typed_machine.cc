@@ -95,18 +95,23 @@ std::string TypedMachineBase::execute(std::string_view entry) {
   return kind == TimedKind::kCommand ? run_or_reject(entry) : std::string{};
 }
 
-// Runs a command. If no version of the program can decode it, every member rejects it. If only
-// another version can decode it, the state machine fails, so that the members do not diverge.
-std::string TypedMachineBase::run_or_reject(std::string_view command) {
+inline std::string TypedMachineBase::run_or_reject(std::string_view command) {
   try {
     newest_version_ = std::max(newest_version_, ValueReader{command}.number());
     return run(command);
   } catch (const DecodingError& error) {
-    if (!error.is_other_version) {
-      throw Rejected{std::string{"the command is invalid: "} + error.what()};
-    }
-    throw std::runtime_error{name_needed_version(error, ValueReader{command}.number())};
+    fail_command(error, command);
   }
+}
+
+// Handles a command that cannot be decoded. If no version of the program can decode it, every
+// member rejects it. If only another version can decode it, the state machine fails, so that the
+// members do not diverge.
+void TypedMachineBase::fail_command(const DecodingError& error, std::string_view command) const {
+  if (!error.is_other_version) {
+    throw Rejected{std::string{"the command is invalid: "} + error.what()};
+  }
+  throw std::runtime_error{name_needed_version(error, ValueReader{command}.number())};
 }
 
 std::string TypedMachineBase::name_needed_version(const DecodingError& error,
@@ -123,9 +128,15 @@ std::string TypedMachineBase::name_needed_version(const DecodingError& error,
 // Sets the time of the next command, and executes the timers that have expired by then. If the
 // leader's clock is behind, the time neither goes back nor stops. It continues from the last
 // timestamp, at the speed of the leader's clock.
-void TypedMachineBase::advance_time(Timestamp leader_time) {
+inline void TypedMachineBase::advance_time(Timestamp leader_time) {
   ahead_of_leader_ = std::max(ahead_of_leader_, now_ - leader_time);
   now_ = std::min(leader_time + ahead_of_leader_, Timestamp{kLongestTime});
+  if (!tables_->timers.empty()) {
+    run_expired_timers();
+  }
+}
+
+void TypedMachineBase::run_expired_timers() {
   auto& timers = tables_->timers;
   while (!timers.empty() && timers.begin()->first.first <= now_) {
     try {

@@ -191,8 +191,12 @@ class ValueReader {
   }
   // Returns the next varint.
   [[gnu::always_inline]] std::uint64_t number() {
-    std::uint64_t number = 0;
-    for (unsigned shift = 0; shift < 64; shift += 7) {
+    std::uint64_t number = static_cast<unsigned char>(bytes(1).front());
+    if (number < 128) {
+      return number;
+    }
+    number -= 128;
+    for (unsigned shift = 7; shift < 64; shift += 7) {
       const std::uint64_t next = static_cast<unsigned char>(bytes(1).front());
       number |= (next & 127U) << shift;
       if (next < 128) {

@@ -85,6 +85,8 @@ class QUORATE_API TypedMachineBase : public MemoryMachine {
   virtual void load_state(ValueReader& in) = 0;
 
   void advance_time(Timestamp leader_time);
+  void run_expired_timers();
+  [[noreturn]] void fail_command(const DecodingError& error, std::string_view command) const;
   std::string run_or_reject(std::string_view command);
   [[nodiscard]] std::string name_needed_version(const DecodingError& error,
                                                 std::uint64_t version) const;
