@@ -58,29 +58,16 @@ void status(const Group& counter) {
   std::cout << (status ? describe(status.value()) : status.error().message) << std::endl;
 }
 
-NodeOptions options_from(int count, char** words) {
-  NodeOptions options;
-  options.directory = words[1];
-  options.address = words[2];
-  for (int i = 3; i < count; ++i) {
-    if (words[i] == std::string_view{"--new"}) {
-      options.start = Start::kNewCluster;
-    } else {
-      options.members.push_back({NodeId{options.members.size() + 1}, words[i]});
-    }
-  }
-  return options;
-}
-
 }  // namespace
 
-int main(int count, char** words) {
-  if (count < 4) {
-    std::cerr << "usage: counter_bytes DIRECTORY ADDRESS [--new] MEMBER_ADDRESS...\n";
+int main(int argc, char** argv) {
+  auto options = options_from_arguments(argc, argv);
+  if (!options) {
+    std::cerr << options.error().message << '\n';
     return 2;
   }
-  auto node =
-      Node::open(options_from(count, words), [](GroupId) { return std::make_unique<Counter>(); });
+  options.value().forward = false;  // a follower refuses commands, and names the leader
+  auto node = Node::open(options.value(), [](GroupId) { return std::make_unique<Counter>(); });
   if (!node) {
     std::cerr << "counter_bytes: " << node.error().message << '\n';
     return 1;

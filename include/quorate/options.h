@@ -210,7 +210,7 @@ struct NodeOptions {
 
 // Returns the options for a command line of this form, or an error that explains the form:
 //
-//     PROGRAM DIRECTORY ADDRESS [--new] [--tls FOLDER NAME]
+//     PROGRAM DIRECTORY ADDRESS [--new] [--listen ADDRESS] [--tls FOLDER NAME]
 //             [--clients ADDRESS [--client-tls FOLDER NAME] [--manage]] MEMBER...
 //
 // The members are addresses, and get the ids 1, 2, 3 and so on. `--new` stands for

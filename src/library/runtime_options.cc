@@ -165,7 +165,7 @@ Result<NodeOptions> options_from_arguments(int count, const char* const* argumen
   const std::vector<std::string> words(arguments, arguments + count);
   const Error usage = invalid(
       "usage: " + (words.empty() ? "PROGRAM" : words[0]) +
-      " DIRECTORY ADDRESS [--new] [--tls FOLDER NAME]\n"
+      " DIRECTORY ADDRESS [--new] [--listen ADDRESS] [--tls FOLDER NAME]\n"
       "         [--clients ADDRESS [--client-tls FOLDER NAME] [--manage]] MEMBER...\n"
       "  ADDRESS and each MEMBER are HOST:PORT. Use --new only at the first start of a cluster.");
   if (words.size() < 4) {
@@ -177,6 +177,8 @@ Result<NodeOptions> options_from_arguments(int count, const char* const* argumen
       options.start = Start::kNewCluster;
     } else if (words[i] == "--manage") {
       options.clients_manage_members = true;
+    } else if (words[i] == "--listen" && i + 1 < words.size()) {
+      options.listen = words[++i];
     } else if (words[i] == "--clients" && i + 1 < words.size()) {
       options.client_address = words[++i];
     } else if ((words[i] == "--tls" || words[i] == "--client-tls") && i + 2 < words.size()) {

@@ -218,7 +218,7 @@ def slow_down_syncs(cluster, number, seconds):
     """Makes each disk sync of a member take longer, until the member ends."""
     member = cluster.members[number]
     # Creating a segment of the log takes many syncs, so it must happen before.
-    until(lambda: any(member.data.glob("node/log/spare-*")), f"n{number} has an unused segment")
+    until(lambda: any(member.data.glob("**/log/spare-*")), f"n{number} has an unused segment")
     subprocess.Popen(strace("fdatasync", f"delay_exit={int(seconds * 1e6)}", "-p", str(member.process.pid)))
 
 
