@@ -90,6 +90,12 @@ TEST_F(MemoryMachineTest, CommandsAreExecutedWhileTheStateIsCompared) {
   ASSERT_TRUE(at_the_leader([](Group group) { return group.propose(large_command()); }).done());
   expect_command_during_save();
   EXPECT_EQ(total(1), kWaits + 1);
+  const std::string no_hash = "quorate_hash_duration_seconds_count{node=\"1\"} 0\n";
+  const auto end = std::chrono::steady_clock::now() + 30s;
+  while (node(1).metrics().get().value().find(no_hash) != std::string::npos) {
+    ASSERT_LT(std::chrono::steady_clock::now(), end) << "the time of the hash is not measured";
+  }
+  EXPECT_THAT(node(1).metrics().get().value(), HasSubstr("quorate_hash_duration_seconds_count"));
 }
 
 // Otherwise, a node could not restart until the child process of its predecessor has ended.

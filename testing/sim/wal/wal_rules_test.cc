@@ -167,6 +167,7 @@ TEST_F(WalRules, Rule11ATruncatedSegmentIsAnError) {
     ASSERT_FALSE(opened.ok()) << size;
     EXPECT_EQ(opened.error().code, ErrorCode::kCorrupt) << error_of(opened);
     EXPECT_THAT(error_of(opened), HasSubstr("0000000001.log is truncated"));
+    EXPECT_THAT(error_of(opened), HasSubstr("add it as a new one"));
   }
 }
 
