@@ -16,12 +16,14 @@
 #include <thread>
 #include <vector>
 
+#include "base/trace_record.h"
 #include "cli/command_helpers.h"
 #include "testing/cli/commands.h"
 #include "testing/cli/progress.h"
 #include "testing/cli/timeline_page.h"
 #include "testing/course/report.h"
 #include "testing/course/runner.h"
+#include "testing/explorer/shrink.h"
 #include "testing/live/lab_member.h"
 #include "testing/live/process_cluster.h"
 
@@ -86,19 +88,34 @@ int nothing_matches(const std::vector<std::string>& filters) {
   return 2;
 }
 
-// Saves a run as the page of --html. Of the first test that has failed, it repeats the failed run
-// with the fewest messages. If no test has failed, it repeats the first run. Returns false if the
-// page cannot be written.
+// Saves a run as the page of --html. If a test has failed, tries more seeds of it, and saves the
+// run with the fewest messages that fails in the same way. Otherwise, saves the first run. Returns
+// false if the page cannot be written.
 bool save_lab_page(const LabArguments& arguments, const std::vector<lab::Runs>& all) {
+  constexpr std::size_t kSeedsToTry = 200;
   const auto failed = std::ranges::find_if(all, &lab::Runs::failed);
-  const lab::Runs& runs = failed != all.end() ? *failed : all.front();
-  const auto shortest = std::ranges::min_element(runs.outcomes, {}, [](const lab::Outcome& each) {
-    return each.passed ? std::numeric_limits<std::uint64_t>::max() : each.messages;
+  lab::Runs runs = failed != all.end() ? *failed : all.front();
+  std::string failure;
+  if (failed != all.end()) {
+    failure = sim::kind_of(std::ranges::find(runs.outcomes, false, &lab::Outcome::passed)->reason);
+    while (runs.outcomes.size() < kSeedsToTry) {
+      runs.outcomes.push_back(
+          lab::run_once(runs.scenario, arguments.settings, runs.seed_of(runs.outcomes.size())));
+    }
+  }
+  const auto shortest = std::ranges::min_element(runs.outcomes, {}, [&](const lab::Outcome& each) {
+    const bool is_similar = !each.passed && sim::kind_of(each.reason) == failure;
+    return is_similar ? each.messages : std::numeric_limits<std::uint64_t>::max();
   });
   const auto run = static_cast<std::size_t>(shortest - runs.outcomes.begin());
   lab::Settings settings = arguments.settings;
   settings.trace_format = raft::TraceFormat::kJson;
   TimelinePage page{lab::replay_command(runs, run, settings), TimelinePage::Clock::kShared};
+  raft::Configuration members;
+  while (members.voters.size() < runs.scenario.shape.peers) {
+    members.voters.emplace_back(members.voters.size() + 1);
+  }
+  page.add(TraceRecord{{}, "members", describe(members)}.text());
   page.set_failure(lab::run_once(runs.scenario, settings, runs.seed_of(run), page.sink()).reason);
   return page.save(arguments.html);
 }

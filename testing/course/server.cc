@@ -93,21 +93,29 @@ const Bytes& Server::snapshot_content(const SnapshotMeta& meta) const {
   return own_.disk.snapshot_content();
 }
 
-void Server::check(const BasicStatus& before) const {
-  if (const auto breach = check_invariants(before, raft_.basic_status())) {
-    throw Failed{name() + " breaks an invariant: " + *breach};
+// Calls the core, and checks its invariants. If this fails, the trace ends with the faulty event.
+void Server::call_core(Instant now, const BasicStatus& before, const auto& call) {
+  try {
+    call();
+    if (const auto breach = check_invariants(before, raft_.basic_status())) {
+      throw Failed{name() + " breaks an invariant: " + *breach};
+    }
+  } catch (const std::exception&) {
+    trace_settled(now, before);
+    throw;
   }
 }
 
 void Server::step(Instant now, const Event& event) {
   const BasicStatus before = raft_.basic_status();
-  if (const auto result = raft_.step(now, event, output_); !result) {
-    throw Failed{name() + " refused a valid event: " + result.error().message};
-  }
-  check(before);
   if (own_.trace) {
     traced_.emplace_back(before, event);
   }
+  call_core(now, before, [&] {
+    if (const auto result = raft_.step(now, event, output_); !result) {
+      throw Failed{name() + " refused a valid event: " + result.error().message};
+    }
+  });
 }
 
 std::optional<Placed> Server::propose(Instant now, Command command) {
@@ -134,8 +142,7 @@ void Server::receive(Instant now, const Message& message, const Bytes& files) {
 void Server::settle(Instant now) {
   do {
     const BasicStatus before = raft_.basic_status();
-    raft_.collect(now, output_);
-    check(before);
+    call_core(now, before, [&] { raft_.collect(now, output_); });
     trace_settled(now, before);
     wake_at_ = output_.wake_at;
     completions_.clear();

@@ -100,7 +100,7 @@ class Server {
   void restore(const SnapshotMeta& meta);
   void apply(const std::vector<Entry>& entries);
   void read(const LoadEntries& wanted);
-  void check(const BasicStatus& before) const;
+  void call_core(Instant now, const BasicStatus& before, const auto& call);
   void check_may_send(const std::vector<Message>& messages) const;
   void trace_settled(Instant now, const BasicStatus& before);
   [[nodiscard]] std::string name() const { return "peer " + std::to_string(peer_); }

@@ -64,7 +64,11 @@ await test("seven nodes under load", async () => {
   print("style and layout", "RecalcStyleDuration", "LayoutDuration");
   print("the page's main thread: script, style, layout and drawing", "TaskDuration");
   print("all threads of the page, which also compute the pixels without a GPU", "ProcessTime");
-  const [median, p95] = [0.5, 0.95].map((share) => costs[Math.floor(share * costs.length)].toFixed(2));
-  console.log(`single frames on the main thread: median ${median} ms, 95th percentile ${p95} ms`);
+  const [median, p95, p99] = [0.5, 0.95, 0.99].map((share) =>
+    costs[Math.floor(share * costs.length)].toFixed(2),
+  );
+  console.log(
+    `single frames on the main thread: median ${median} ms, 95th percentile ${p95} ms, 99th ${p99} ms, longest ${costs.at(-1).toFixed(2)} ms`,
+  );
 });
 await finish();

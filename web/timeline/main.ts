@@ -110,7 +110,8 @@ class Timeline {
     const title = story.firstMistake ?? story.headline;
     this.setHeading(
       say(`The run failed. ${title}`, `运行失败：${title}`),
-      first >= 0 &&
+      story.hasMistake &&
+        first >= 0 &&
         paragraph(
           say(`The first mistake is in step ${first + 1}.`, `第一个错误在第 ${first + 1} 步：`),
           `${describe(steps[first].event).text} ${steps[first].warning}`,

@@ -14,6 +14,7 @@ const LONGEST_FULL_STORY = 200;
 
 export interface Story extends Meaning {
   violation: string; // the message of the checker
+  hasMistake: boolean; // the page has recognized an event that breaks a rule
   firstMistake?: string; // says which node has broken which rule first
   steps: Step[]; // the events that matter
   allSteps?: Step[];
@@ -26,6 +27,10 @@ export function storyOf({ run, clock, configuration }: Recording, logs: Logs): S
   const events = run.events.slice(0, call ? (call.answer ?? call).id + 1 : run.eventsBeforeViolation);
   const voters = configuration?.split("+")[0].match(/\d+/g)?.map(Number);
   const mistakes = [...findMistakes(events, logs, voters), ...(call ? [mistakeOfResult(call, run)] : [])];
+  const hasMistake = mistakes.length > 0;
+  if (!hasMistake && events.length > 0) {
+    mistakes.push(failedCheck(violation, events));
+  }
   const stepsOf = (selected: RunEvent[]) => describeEvents(selected, mistakes, logs);
   const selected = selectEvents(events, selectMistakes(mistakes), call?.record.key);
   // The explorer checks after each event, so the last event of its runs is the violation.
@@ -34,7 +39,21 @@ export function storyOf({ run, clock, configuration }: Recording, logs: Logs): S
   const firstWrong = steps.find(({ warning }) => warning)?.event;
   const firstMistake = mistakes.find(({ event }) => event === firstWrong)?.title;
   const allSteps = hasMore ? stepsOf(events) : undefined;
-  return { ...meaningOf(violation), violation, firstMistake, steps, allSteps };
+  return { ...meaningOf(violation), violation, hasMistake, firstMistake, steps, allSteps };
+}
+
+// Marks the last event of a run in which the page has recognized no mistake.
+function failedCheck(violation: string, events: RunEvent[]): Mistake {
+  const [, index] = /\b(?:index|entry) (\d+)/.exec(violation) ?? [];
+  const proposal =
+    /was not applied/.test(violation) && events.findLast((event) => effectOf(event, "answers", "appended"));
+  return {
+    rule: "check",
+    event: events.at(-1)!,
+    text: say("The check fails after this step.", "这一步之后，检查失败。"),
+    related: proposal && proposal !== events.at(-1) ? [proposal] : [],
+    index: index === undefined ? undefined : Number(index),
+  };
 }
 
 // A bug often repeats the same mistake. Returns one of each kind, preferably one to which a later mistake refers.
@@ -57,10 +76,9 @@ function selectMistakes(mistakes: Mistake[]): Mistake[] {
   return selected;
 }
 
-// Returns the mistakes with their related events, or else the last event, and as much of their context as fits.
+// Returns the mistakes with their related events, and as much of their context as fits.
 function selectEvents(events: RunEvent[], mistakes: Mistake[], key?: string): RunEvent[] {
-  const needed =
-    mistakes.length > 0 ? mistakes.flatMap(({ event, related }) => [event, ...related]) : events.slice(-1);
+  const needed = mistakes.flatMap(({ event, related }) => [event, ...related]);
   const indexes = mistakes.map(({ index }) => index).filter((index) => index !== undefined);
   const distance = ({ id }: RunEvent) => Math.min(...needed.map((event) => Math.abs(event.id - id)));
   const selected = new Set(needed);

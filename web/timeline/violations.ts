@@ -129,6 +129,42 @@ const MEANINGS: [RegExp, string, string, string][] = [
     FRESH_READS,
   ],
   [
+    /PreVote \(|Stickiness \(/,
+    "A node disturbed a leader that was still working.",
+    "一个节点干扰了仍在正常工作的领导者。",
+    say(
+      "While a majority hears a leader, no node may raise its term or get a vote.",
+      "只要多数节点还能收到领导者的消息，任何节点都不得提高任期或获得选票。",
+    ),
+  ],
+  [
+    /Transfer \(/,
+    "A leader handed over to a node that lacked entries.",
+    "领导者把领导权移交给了缺少条目的节点。",
+    say(
+      "A leader must send all its entries to its successor before it lets the successor campaign.",
+      "领导者必须先把所有条目发给继任者，然后才能让它竞选。",
+    ),
+  ],
+  [
+    /Removal \(/,
+    "A leader continued to lead after its removal.",
+    "领导者被移除之后仍在领导。",
+    say(
+      "A leader must step down when its own removal is committed.",
+      "当移除自己的配置被提交后，领导者必须卸任。",
+    ),
+  ],
+  [
+    /Quiescence \(/,
+    "A group stopped its heartbeats although it had work to do.",
+    "一个组在还有工作要做时停止了心跳。",
+    say(
+      "A group may stop its heartbeats only if all members have all entries, and know that they are committed.",
+      "只有当所有成员都拥有全部条目并且知道它们已提交时，组才可以停止心跳。",
+    ),
+  ],
+  [
     /no write succeeds|no leader|was not applied by|never answered|took longer|does not finish|accepts no command/,
     "The cluster stopped making progress.",
     "集群不再有进展。",
