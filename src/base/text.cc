@@ -44,33 +44,28 @@ std::optional<std::string> bytes_of_hex(std::string_view hex) {
 }
 
 std::string json_quoted(std::string_view text) {
-  std::string out;
-  append_json_quoted(out, text);
+  std::string out(max_json_quoted_size(text), '\0');
+  out.resize(static_cast<std::size_t>(write_json_quoted(out.data(), text) - out.data()));
   return out;
 }
 
-void append_json_quoted(std::string& out, std::string_view text) {
-  const auto needs_escape = [](char c) {
-    return c == '"' || c == '\\' || static_cast<unsigned char>(c) < 0x20;
-  };
-  out += '"';
-  while (true) {
-    const auto plain =
-        static_cast<std::size_t>(std::ranges::find_if(text, needs_escape) - text.begin());
-    out += text.substr(0, plain);
-    if (plain == text.size()) {
-      break;
-    }
-    const char c = text[plain];
-    out += '\\';
-    if (c == '"' || c == '\\') {
-      out += c;
+char* write_json_quoted(char* out, std::string_view text) {
+  *out++ = '"';
+  for (const char c : text) {
+    if (static_cast<unsigned char>(c) > '"' && c != '\\') [[likely]] {
+      *out++ = c;
+    } else if (static_cast<unsigned char>(c) < ' ') {
+      const std::array escape{'\\', 'u', '0', '0', c < 16 ? '0' : '1', "0123456789abcdef"[c % 16]};
+      out = std::ranges::copy(escape, out).out;
     } else {
-      out += "u00" + hex_of_bytes({&c, 1});
+      if (c == '"' || c == '\\') {
+        *out++ = '\\';
+      }
+      *out++ = c;
     }
-    text.remove_prefix(plain + 1);
   }
-  out += '"';
+  *out++ = '"';
+  return out;
 }
 
 #ifndef __wasm__  // libc++ 19 cannot parse a double, and the playground does not need this function

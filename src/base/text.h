@@ -23,7 +23,10 @@ std::optional<std::string> bytes_of_hex(std::string_view hex);
 
 // Returns the text as a JSON string, with quotes and escapes.
 std::string json_quoted(std::string_view text);
-void append_json_quoted(std::string& out, std::string_view text);
+// Writes the same string to `out`, and returns its end. Requires: `out` has room for
+// max_json_quoted_size() bytes.
+char* write_json_quoted(char* out, std::string_view text);
+constexpr std::size_t max_json_quoted_size(std::string_view text) { return 6 * text.size() + 2; }
 
 // Parses a duration in the format of etcd's flags, such as 1h30m or 1.5s, and rounds it to
 // microseconds. Only `0` may have no unit. Returns nullopt if the text is invalid or the duration

@@ -17,19 +17,46 @@ namespace {
 constexpr std::array<const char*, 4> kNames{"debug", "info", "warn", "error"};
 constexpr std::array<std::string_view, 3> kFatal{"dpanic", "panic", "fatal"};
 
-// Appends the current time, such as 2026-11-21T21:37:54.123Z.
-void append_time(std::string& line) {
+// Returns the current time, such as 2026-11-21T21:37:54.123Z. The text is valid until the next
+// call.
+std::string_view text_of_now() {
+  constexpr std::size_t kFraction = 20;  // the position of the milliseconds
   thread_local std::time_t second = 0;
-  thread_local std::array<char, 32> text_of_second{};
+  thread_local std::array<char, 32> text{};
   timespec now{};
   ::clock_gettime(CLOCK_REALTIME, &now);
   if (std::exchange(second, now.tv_sec) != now.tv_sec) {
     std::tm parts{};
     ::gmtime_r(&now.tv_sec, &parts);
-    std::strftime(text_of_second.data(), text_of_second.size(), "%FT%T.", &parts);
+    std::strftime(text.data(), text.size(), "%FT%T.000Z", &parts);
   }
-  const std::string thousandths = std::to_string(1000 + now.tv_nsec / 1'000'000);
-  line.append(text_of_second.data()).append(thousandths, 1).append("Z");
+  const auto milliseconds = static_cast<unsigned>(now.tv_nsec) / 1'000'000;
+  text[kFraction] = static_cast<char>('0' + milliseconds / 100);
+  text[kFraction + 1] = static_cast<char>('0' + milliseconds / 10 % 10);
+  text[kFraction + 2] = static_cast<char>('0' + milliseconds % 10);
+  return {text.data(), kFraction + 4};
+}
+
+// Checks the size only once, because the audit log may write a line for each request.
+void append_json_line(std::string& lines, std::string_view level, std::string_view text,
+                      std::initializer_list<ServeLog::Field> fields) {
+  constexpr std::size_t kLongestFrame = 64;  // a line without its text and fields
+  std::size_t most = kLongestFrame + max_json_quoted_size(text);
+  for (const auto& [name, value] : fields) {
+    most += name.size() + 4 + max_json_quoted_size(value);
+  }
+  const std::size_t begin = lines.size();
+  lines.resize(begin + most);
+  char* out = &lines[begin];
+  const auto put = [&out](std::string_view part) { out += part.copy(out, part.size()); };
+  put(R"({"level":")"), put(level), put(R"(","ts":")"), put(text_of_now()), put(R"(","msg":)");
+  out = write_json_quoted(out, text);
+  for (const auto& [name, value] : fields) {
+    put(",\""), put(name), put("\":");
+    out = write_json_quoted(out, value);
+  }
+  put("}\n");
+  lines.erase(static_cast<std::size_t>(out - lines.data()));
 }
 
 }  // namespace
@@ -91,16 +118,9 @@ void ServeLog::write(Severity severity, std::string_view text,
 void ServeLog::format(std::string& lines, Severity severity, std::string_view text,
                       std::initializer_list<Field> fields) const {
   if (as_json_) {
-    lines.append(R"({"level":")").append(name_of(severity)).append(R"(","ts":")");
-    append_time(lines);
-    append_json_quoted(lines.append(R"(","msg":)"), text);
-    for (const auto& [name, value] : fields) {
-      append_json_quoted(lines.append(",\"").append(name).append("\":"), value);
-    }
-    lines += "}\n";
+    append_json_line(lines, name_of(severity), text, fields);
   } else {
-    append_time(lines);
-    lines.append(" ").append(name_of(severity)).append(" ").append(text);
+    lines.append(text_of_now()).append(" ").append(name_of(severity)).append(" ").append(text);
     for (const auto& [name, value] : fields) {
       lines.append(" ").append(name).append("=").append(value);
     }

@@ -81,7 +81,10 @@ bool overlaps(std::string_view key, std::string_view end,
   });
 }
 
-bool is_plain_character(char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; }
+bool needs_escapes(std::string_view bytes) {
+  return std::ranges::any_of(bytes,
+                             [](char c) { return c < ' ' || c > '~' || c == '"' || c == '\\'; });
+}
 
 bool is_number(const FieldDescriptor& field) {
   return FieldDescriptor::IsTypePackable(field.type());
@@ -235,13 +238,22 @@ class AuditLog::RequestReader {
     }
     const bool is_cut = method_.method.client_streams && bytes.size() > kLongestKeyOfWatch;
     bytes = is_cut ? bytes.substr(0, kLongestKeyOfWatch) : bytes;
-    text_.append(name).append(": \"");
-    if (std::ranges::all_of(bytes, is_plain_character)) {
-      text_ += bytes;
-    } else {
-      text_ += absl::CEscape({bytes.data(), bytes.size()});
-    }
-    text_ += is_cut ? std::string_view{"\"... "} : std::string_view{"\" "};
+    const std::string escaped =
+        needs_escapes(bytes) ? absl::CEscape({bytes.data(), bytes.size()}) : std::string{};
+    append(name, ": \"", escaped.empty() ? bytes : escaped,
+           is_cut ? std::string_view{"\"... "} : "\" ");
+  }
+
+  // Appends to the text with one check of its size.
+  void append(std::string_view name, std::string_view before, std::string_view value,
+              std::string_view after) {
+    const std::size_t begin = text_.size();
+    text_.append(name.size() + before.size() + value.size() + after.size(), ' ');
+    char* out = &text_[begin];
+    out += name.copy(out, name.size());
+    out += before.copy(out, before.size());
+    out += value.copy(out, value.size());
+    after.copy(out, after.size());
   }
 
   const RecordedMethod& method_;
