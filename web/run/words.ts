@@ -442,6 +442,14 @@ function describeRequest(event: RunEvent): Sentence | undefined {
         `${me} 开始把成员变更为 ${target}。`,
       );
     case "transfer":
+      if (target === event.node) {
+        return sentence(
+          0,
+          "transfer",
+          `${me} is asked to lead, and leads already.`,
+          `${me} 被要求担任领导者，而它已经是领导者。`,
+        );
+      }
       return sentence(
         2,
         "transfer",

@@ -16,7 +16,8 @@ export interface Mistake {
   index?: number; // the entry that the mistake is about
 }
 
-type Finding = Omit<Mistake, "rule" | "event"> | undefined;
+// By default, the mistake is in the event that is being examined.
+type Finding = (Omit<Mistake, "rule" | "event"> & { event?: RunEvent }) | undefined;
 
 // What all nodes have done before an event.
 class History {
@@ -106,7 +107,9 @@ function voteForOlderLog(event: RunEvent): Finding {
   if (ownTerm > theirTerm || (ownTerm === theirTerm && ownIndex > theirIndex)) {
     const text = say(
       `n${node} should have refused, because the candidate's log is older than its own. The log of n${from} ${endOfLog(last)}, but that of n${node} ${endOfLog(log_end)}.` +
-        (theirIndex >= ownIndex ? " The later term counts, not the length." : ""),
+        (theirIndex >= ownIndex
+          ? " The log whose last entry has the higher term is the newer one, even if it is shorter."
+          : ""),
       `n${node} 本应拒绝，因为候选人的日志比它自己的旧：n${from} 的日志${endOfLog(last)}，而 n${node} 的日志${endOfLog(log_end)}。` +
         (theirIndex >= ownIndex ? "比较的是任期的先后，而不是长度。" : ""),
     );
@@ -246,10 +249,15 @@ function confirmedEntryLostInCrash(event: RunEvent, { confirmations }: History):
     (restart === event || restart.record.log_end === undefined);
   if (isFirstState && confirmation && log_end && parsePosition(log_end)[0] < confirmation.index) {
     const text = say(
-      `After the restart, the log of n${node} ${endOfLog(log_end)}. But in step $1, n${node} has confirmed that it had saved entry ${confirmation.index}. The crash in step $2 has lost this entry.`,
-      `重启后 n${node} 的日志${endOfLog(log_end)}，但它曾在第 $1 步确认已保存条目 ${confirmation.index}。第 $2 步的崩溃丢失了这个条目。`,
+      `After the restart, the log of n${node} ${endOfLog(log_end)}. But in step $1, n${node} confirmed entry ${confirmation.index}, so this entry had to survive the crash in step $2.`,
+      `重启后 n${node} 的日志${endOfLog(log_end)}，但它曾在第 $1 步确认已保存条目 ${confirmation.index}，所以这个条目本应在第 $2 步的崩溃之后仍然存在。`,
     );
-    return { text, related: [confirmation.event, restart!.cause ?? restart!], index: confirmation.index };
+    return {
+      text,
+      event: restart,
+      related: [confirmation.event, restart!.cause ?? restart!],
+      index: confirmation.index,
+    };
   }
 }
 
@@ -304,7 +312,7 @@ function commitOfOtherEntry(event: RunEvent, { logs, commits }: History): Findin
   );
   if (first && own !== undefined && other !== undefined && own !== other) {
     const text = say(
-      `n${event.node} now treats entry ${index} of term ${own} as committed. But in step $1, n${first.event.node} has committed another entry at the same place, the one of term ${other}.`,
+      `n${event.node} now treats entry ${index} of term ${own} as committed. But in step $1, n${first.event.node} committed a different entry ${index}, which is of term ${other}.`,
       `n${event.node} 现在认为任期 ${own} 的条目 ${index} 已提交。但在第 $1 步，n${first.event.node} 已在同一位置提交了另一个条目，即任期 ${other} 的条目。`,
     );
     return { text, related: [first.event], index };
