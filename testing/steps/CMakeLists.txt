@@ -112,6 +112,9 @@ step(night busy check_random_many ${quorate_lab} check --random ${SEED}..${LAST_
 step(night busy repair_model sh -c "scripts/dev/build release repair_model && build/bin/repair_model --night")
 step(night busy sim_many ${quorate_lab} sim --seeds ${SEED}..${LAST_SIM} --for 1m --jobs ${JOBS})
 step(night busy sim_server_many ${quorate_lab} sim --server --seeds ${SEED}..${LAST_SERVER} --for 1m --jobs ${JOBS})
+step(night busy sim_disk_faults ${quorate_lab} sim --disk-faults --quiet --seeds ${SEED}..${LAST_SIM} --for 1m --jobs ${JOBS})
+step(night busy sim_server_disk_faults
+  ${quorate_lab} sim --server --disk-faults --quiet --seeds ${SEED}..${LAST_SERVER} --for 1m --jobs ${JOBS})
 step(night busy sim_tls_many ${quorate_lab} sim --tls --seeds ${SEED}..${LAST_TLS} --jobs ${JOBS})
 step(night busy mutants_all scripts/dev/mutants)
 step(night busy web_stories_many env QUORATE_SEEDS=100 ONLY=seeds scripts/dev/web test playground)
