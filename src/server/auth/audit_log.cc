@@ -126,18 +126,19 @@ class AuditLog::RequestReader {
   std::optional<bool> read(std::string_view bytes) {
     const Descriptor& type = method_.request_type;
     if (!read_message(bytes, type, 0)) {
-      // An unusual encoding could hide a key, so protobuf encodes the request again.
+      // A non-canonical encoding could hide a key, so protobuf parses and serializes the request.
       const std::unique_ptr<Message> request{
           MessageFactory::generated_factory()->GetPrototype(&type)->New()};
       if (!request->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
         return std::nullopt;
       }
       request->DiscardUnknownFields();
+      is_parsed_ = true;
       text_.clear();
       has_audited_key_ = false;
       listed_numbers_ = 0;
       if (!read_message(request->SerializeAsString(), type, 0)) {
-        return true;  // the text is incomplete, so the request may contain any key
+        return true;  // a request that cannot be read completely counts as audited
       }
     }
     if (text_.empty()) {
@@ -164,8 +165,9 @@ class AuditLog::RequestReader {
     std::string_view name;  // of a lock or an election
   };
 
-  // Appends each field and a space to the text. Returns false unless the encoding is the usual one,
-  // which has only known fields, in the order of their numbers, and one field of each oneof.
+  // Appends each field to the text, followed by a space. Returns false if the encoding is not
+  // canonical: it has an unknown field, fields out of order, a duplicate of a singular field, or
+  // two fields of a oneof.
   bool read_message(std::string_view bytes, const Descriptor& type, int depth) {
     KeyFields keys;
     int lowest = 0;  // the lowest permitted number of the next field
@@ -203,14 +205,15 @@ class AuditLog::RequestReader {
                   int depth) {
     if (field.type() == FieldDescriptor::TYPE_MESSAGE) {
       text_.append(field.name()).append(" { ");
-      const bool is_usual =
+      const bool is_canonical =
           depth < kMaxDepth && read_message(bytes, *field.message_type(), depth + 1);
       text_ += "} ";
-      return is_usual;
+      return is_canonical;
     }
     if (!is_number(field)) {
       add_string(field.name(), bytes, keys);
-      return true;
+      // Only protobuf's parser checks whether a string is valid UTF-8.
+      return is_parsed_ || field.type() != FieldDescriptor::TYPE_STRING || !needs_escapes(bytes);
     }
     while (const auto number = field.is_repeated() ? take_varint(bytes) : std::nullopt) {
       add_number(field, *number);
@@ -259,6 +262,7 @@ class AuditLog::RequestReader {
   const RecordedMethod& method_;
   const std::vector<std::string>& prefixes_;
   std::string& text_;
+  bool is_parsed_ = false;  // protobuf has accepted the request
   bool has_audited_key_ = false;
   int listed_numbers_ = 0;
 };
@@ -294,7 +298,11 @@ class AuditLog::RecordedCall final : public rpc::Handler {
       shorten(request_);
     }
     if (method_.method.server_streams) {
-      write("Requested");
+      std::string beginning = request_;  // the server has not checked the permission yet
+      if (!method_.method.client_streams) {
+        shorten(beginning);
+      }
+      write(beginning, "Requested");
     }
     if (method_.method.client_streams) {
       return false;
@@ -306,14 +314,14 @@ class AuditLog::RecordedCall final : public rpc::Handler {
           code == rpc::Code::kInvalidArgument) {
         shorten(request_);
       }
-      write(rpc::name_of(code));
+      write(request_, rpc::name_of(code));
     });
     return true;
   }
 
-  void write(std::string_view result) const {
+  void write(std::string_view request, std::string_view result) const {
     const std::string_view path = method_.method.path;
-    log_.settings_.write({path.substr(path.find('.') + 1), user_, peer_, request_, result});
+    log_.settings_.write({path.substr(path.find('.') + 1), user_, peer_, request, result});
   }
 
   AuditLog& log_;

@@ -129,6 +129,13 @@ TEST_F(AuditLogTest, AnUnusualEncodingDoesNotHideAKey) {
   EXPECT_EQ(records_.size(), 1U);
 }
 
+TEST_F(AuditLogTest, AMalformedRequestIsNotRecorded) {
+  call_with_bytes<pb::AuthUserAddResponse>("/etcdserverpb.Auth/UserAdd", "\x0a\x01\xff");
+  EXPECT_THAT(take_methods(), IsEmpty());
+  call_with_bytes<pb::AuthUserDeleteResponse>("/etcdserverpb.Auth/UserDelete", "\x0a\x02\xc3\xa4");
+  EXPECT_THAT(take_methods(), ElementsAre("Auth/UserDelete FailedPrecondition"));
+}
+
 TEST_F(AuditLogTest, TheRecordOfARefusedRequestIsShort) {
   pb::PutRequest request;
   request.set_key("/secrets/" + std::string(5000, 'a'));
