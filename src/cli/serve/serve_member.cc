@@ -180,7 +180,11 @@ void ServeMember::write_audit_lines() {
                "cannot write the audit log, so records are lost; make room on its disk",
                {{"audit-log", options_.audit_log}});
   }
+  constexpr std::size_t kLargestKeptBuffer = 1U << 20U;
   audit_lines_.clear();
+  if (audit_lines_.capacity() > kLargestKeptBuffer) {
+    audit_lines_.shrink_to_fit();
+  }
 }
 
 void ServeMember::log_slow_request(const server::SlowOperation& slow) {
@@ -392,8 +396,8 @@ Outcome ServeMember::create_or_join_group() {
   });
 }
 
-// Returns an error if the keys of most other members differ from this member's. First waits until
-// this member has caught up. If no leader is found before the deadline of a request, skips the
+// Returns an error if more members report different keys than the same keys. First waits until this
+// member has caught up. If no leader is found before the deadline of a request, skips the
 // comparison.
 Result<void> ServeMember::check_keys() {
   const auto promise = std::make_shared<std::promise<server::KeyComparison>>();
@@ -405,18 +409,23 @@ Result<void> ServeMember::check_keys() {
     }
   }
   const server::KeyComparison comparison = future.get();
-  if (comparison.is_outvoted()) {
-    return invalid("--experimental-initial-corrupt-check: the keys in " + options_.data_dir +
-                   " differ from those of the member " +
-                   hex_of_number(comparison.different.front().value()) +
-                   " (found data inconsistency with peers). If `etcdctl endpoint hashkv --cluster` "
-                   "shows that the other members agree, remove "
-                   "this member, and add it anew with an empty folder");
-  }
-  if (comparison.same == 0 && !comparison.is_alone) {
-    log_.write(Severity::kWarn,
-               "--experimental-initial-corrupt-check: no other member could compare its keys, so "
-               "this member starts without the check");
+  const std::string flag = "--experimental-initial-corrupt-check: ";
+  if (!comparison.different.empty()) {
+    const std::string difference = flag + "the keys in " + options_.data_dir +
+                                   " differ from those of the member " +
+                                   hex_of_number(comparison.different.front().value()) +
+                                   " (found data inconsistency with peers). Run `etcdctl endpoint "
+                                   "hashkv --cluster`. Remove the member whose hash differs from "
+                                   "the others, and add it again with an empty data directory";
+    if (comparison.is_outvoted()) {
+      return invalid(difference);
+    }
+    log_.write(Severity::kWarn, difference);
+  } else if (comparison.same == 0 && !comparison.is_alone) {
+    log_.write(
+        Severity::kWarn,
+        flag +
+            "this member could not compare its keys with any other member, so it starts unchecked");
   }
   return {};
 }

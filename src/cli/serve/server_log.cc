@@ -37,7 +37,8 @@ std::string_view text_of_now() {
   return {text.data(), kFraction + 4};
 }
 
-// Checks the size only once, because the audit log may write a line for each request.
+// Appends one JSON line. Grows the buffer only once, because the audit log may write a line for
+// each request.
 void append_json_line(std::string& lines, std::string_view level, std::string_view text,
                       std::initializer_list<ServeLog::Field> fields) {
   constexpr std::size_t kLongestFrame = 64;  // a line without its text and fields

@@ -50,8 +50,8 @@ void hash(Backend& backend, env::Worker& worker, std::int64_t revision,
   });
 }
 
-// Receives the comparison after each answer, with the member that has different keys, or else
-// kNoNode. It is called at least once, and the calls do not overlap.
+// A callback that runs after each answer, and at least once. `so_far` contains the totals.
+// `different` is the member that has just answered if its keys differ, and otherwise kNoNode.
 using OnAnswer = std::function<void(const KeyComparison& so_far, NodeId different)>;
 
 void ask_members(Backend& backend, const KeyHash& ours, const std::vector<NodeId>& others,

@@ -20,7 +20,7 @@
 namespace quorate::server {
 
 // The answers to a comparison of this member's keys with those of the other members. A member that
-// cannot compare its keys counts nowhere.
+// answers without a comparable hash is counted neither in `same` nor in `different`.
 struct KeyComparison {
   std::size_t same = 0;
   std::vector<NodeId> different;
