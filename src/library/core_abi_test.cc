@@ -89,7 +89,8 @@ class TestCore {
   std::vector<std::unique_ptr<quorate_output, decltype(&quorate_output_free)>> outputs_;
 };
 
-// A garbage collector could reject a small number in a pointer.
+// Handles must be integers, because a garbage collector may reject a pointer with an invalid
+// address.
 static_assert(std::is_integral_v<decltype(quorate_core::handle)>);
 static_assert(std::is_integral_v<decltype(quorate_node::handle)>);
 

@@ -35,8 +35,8 @@ Result<void> check_switches(const quorate_core_config& config) {
   }
   if (config.pre_vote == 0 && config.empty_entry != 0) {
     return config_error("pre_vote",
-                        "0; only the test suite of the MIT course may switch PreVote off, together "
-                        "with empty_entry. Set it to 1");
+                        "0; set it to 1. PreVote may be off only if empty_entry is also 0, which "
+                        "is meant for the test suite of the MIT course");
   }
   return {};
 }

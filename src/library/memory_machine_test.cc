@@ -11,6 +11,7 @@
 #include <string>
 
 #include "env/posix/files.h"
+#include "env/posix/system.h"
 #include "library/api_fixture_test.h"
 #include "library/forked_call.h"
 
@@ -91,9 +92,9 @@ TEST_F(MemoryMachineTest, CommandsAreExecutedWhileTheStateIsCompared) {
   expect_command_during_save();
   EXPECT_EQ(total(1), kWaits + 1);
   const std::string no_hash = "quorate_hash_duration_seconds_count{node=\"1\"} 0\n";
-  const auto end = std::chrono::steady_clock::now() + 30s;
+  const auto end = env::read_clock() + 30s;
   while (node(1).metrics().get().value().find(no_hash) != std::string::npos) {
-    ASSERT_LT(std::chrono::steady_clock::now(), end) << "the time of the hash is not measured";
+    ASSERT_LT(env::read_clock(), end) << "the time of the hash is not measured";
   }
   EXPECT_THAT(node(1).metrics().get().value(), HasSubstr("quorate_hash_duration_seconds_count"));
 }

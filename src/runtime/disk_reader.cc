@@ -31,7 +31,7 @@ constexpr int kMaxReadFailures = 3;
 // After this many failed reads of an entry that the applier needs, the replica stops. The core
 // requests the entry four times a second, so this takes 15 seconds.
 constexpr int kMaxApplierFailures = 60;
-// Until then, a leader tries to transfer its leadership after every so many failed reads.
+// A leader tries to transfer its leadership after every fourth of these failures, once a second.
 constexpr int kFailuresBeforeHandover = 4;
 // The pause before the next attempt to prepare a segment of the log, after the disk was full.
 constexpr Duration kFullDiskRetry = std::chrono::seconds{1};

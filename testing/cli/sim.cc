@@ -31,7 +31,7 @@ constexpr std::chrono::minutes kShrinkTime{1};
 constexpr std::uint64_t kEnoughSeeds = 100;
 // In a run with fewer requests, it is not an error if most of them fail.
 constexpr std::size_t kEnoughRequests = 100;
-// With --quiet, the clients send this many times fewer requests.
+// --quiet divides the request rate of the clients by this factor.
 constexpr int kQuietPauses = 20;
 
 struct Arguments {
@@ -66,7 +66,7 @@ simenv::RunReport run_nodes(const Arguments& arguments, std::uint64_t seed) {
   setup.only_faults = all_or(arguments.faults);
   if (arguments.quiet) {
     setup.pause *= kQuietPauses;
-    // The logs are shorter, too. Otherwise, a node would rarely need a snapshot.
+    // Lowers the snapshot thresholds, too. Otherwise, a node would rarely need a snapshot.
     setup.snapshot_after_bytes /= kQuietPauses;
     setup.core.compaction_tail /= kQuietPauses;
   }

@@ -93,7 +93,8 @@ const Bytes& Server::snapshot_content(const SnapshotMeta& meta) const {
   return own_.disk.snapshot_content();
 }
 
-// Calls the core, and checks its invariants. If this fails, the trace ends with the faulty event.
+// Calls the core, and checks its invariants. After a failure, writes the pending trace records
+// before it rethrows, so that the trace ends with the event that failed.
 void Server::call_core(Instant now, const BasicStatus& before, const auto& call) {
   try {
     call();

@@ -446,7 +446,7 @@ function describeRequest(event: RunEvent): Sentence | undefined {
         return sentence(
           0,
           "transfer",
-          `${me} is asked to lead, and leads already.`,
+          `${me} is asked to transfer the leadership to itself, so nothing changes.`,
           `${me} 被要求担任领导者，而它已经是领导者。`,
         );
       }

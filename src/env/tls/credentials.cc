@@ -459,8 +459,9 @@ bool Credentials::is_revoked(const X509* certificate) const {
   });
 }
 
-// Returns the first revoked CA above the certificate in the CA file of the connection, or null.
-// OpenSSL's chains end at the first trusted CA, or before it if the session was resumed.
+// Follows the issuers of `certificate` through the connection's trust store, and returns the first
+// revoked CA, or null. OpenSSL's chain is not enough: it ends at the first trusted CA, and for a
+// resumed session it contains only the certificates that the other side sent.
 const X509* Credentials::find_revoked_issuer(SSL& connection, X509* certificate) const {
   constexpr int kLongestChain = 10;
   const std::unique_ptr<X509_STORE_CTX, Deleter> search{X509_STORE_CTX_new()};
