@@ -481,7 +481,7 @@ class Run {
     run_clients(std::chrono::seconds{5});
     world_.run_for(2 * patience_);
     for (std::size_t i = 0; i < setup_.nodes; ++i) {
-      count("halted node", serves_group(i) ? 0 : 1);
+      count("halted node", status_of(i) ? 0 : 1);
     }
   }
 
@@ -616,7 +616,7 @@ class Run {
   }
 
   // Kills the leader, unless the group needs it for a majority. The others must elect a new one.
-  void lose_leader() {
+  void lose_leader(bool may_restart = true) {
     const std::optional<Status> status = wait_for_membership();
     if (!status) {
       return report_.note("a membership change does not finish after the faults have ended:" +
@@ -624,8 +624,20 @@ class Run {
     }
     const NodeId leader = status->at.id;
     const std::vector<NodeId>& voters = status->configuration.voters;
-    const auto others = std::ranges::count_if(
-        voters, [&](NodeId id) { return id != leader && serves_group(id.value() - 1); });
+    bool needs_restart = false;
+    const auto others = std::ranges::count_if(voters, [&](NodeId id) {
+      const auto other = id != leader ? status_of(id.value() - 1) : std::nullopt;
+      needs_restart |= other && other->at.stopped && id.value() - 1 == damaged();
+      return other.has_value();
+    });
+    // A replica stops if its state machine needs a destroyed part of the log. Its error message
+    // tells the operator to restart the node, which must then recover.
+    if (needs_restart && may_restart && setup_.disk_faults) {
+      machine(damaged()).kill();
+      heal();
+      converge();
+      return lose_leader(/*may_restart=*/false);
+    }
     // While a voter lags, only the leader and the witness may have the newest entries. Then no
     // other node can win an election.
     const auto lags = [&](const PeerStatus& peer) {
@@ -646,13 +658,16 @@ class Run {
     return setup_.disk_faults && i == damaged() && machine(i).down() && !refusals_[i].empty();
   }
 
-  bool serves_group(std::size_t i) {
-    bool does = false;
+  // Returns nullopt if the node is down, or has no replica of the group.
+  std::optional<Status> status_of(std::size_t i) {
+    std::optional<Status> found;
     if (Runtime* one = node(i)) {
-      one->status(kGroup, [&does](const Result<Status>& status) { does = status.ok(); });
+      one->status(kGroup, [&found](const Result<Status>& status) {
+        found = status ? std::optional{status.value()} : std::nullopt;
+      });
       world_.run_for(std::chrono::milliseconds{10});
     }
-    return does;
+    return found;
   }
 
   std::string describe_nodes() {
