@@ -50,6 +50,7 @@ struct ResponseOp {
   std::variant<RangeResponse, PutResponse, DeleteRangeResponse, TxnResponse> response;
   friend bool operator==(const ResponseOp&, const ResponseOp&) = default;
 };
+// NOLINTNEXTLINE(readability-redundant-inline-specifier): a definition outside the class needs it
 inline bool TxnResponse::operator==(const TxnResponse& other) const = default;
 
 struct LeaseGrantResponse {

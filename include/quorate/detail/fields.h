@@ -161,7 +161,7 @@ consteval bool all_of(auto... results) { return (results && ...); }
 // Checks whether fields_of() works for this type.
 template <class T>
 consteval bool has_usable_fields() {
-  if constexpr (ListsFields<T>) {
+  if constexpr (ListsFields<T>) {  // NOLINT(bugprone-branch-clone): the order of checks matters
     return true;
   } else if constexpr (!std::is_aggregate_v<T> || !std::is_class_v<T>) {
     static_assert(!sizeof(T),

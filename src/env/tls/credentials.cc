@@ -426,8 +426,8 @@ Result<void> Credentials::load_revoked() {
                    " contains a damaged certificate revocation list: " + take_openssl_error());
   }
   if (revoked_.empty()) {  // not PEM, so the file may have the binary format (DER), as for etcd
-    std::rewind(from);
-    revoked_.emplace_back(d2i_X509_CRL_fp(from, nullptr));
+    const bool is_at_start = std::fseek(from, 0, SEEK_SET) == 0;
+    revoked_.emplace_back(is_at_start ? d2i_X509_CRL_fp(from, nullptr) : nullptr);
   }
   ERR_clear_error();
   return revoked_.back() ? Result<void>{}

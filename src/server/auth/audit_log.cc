@@ -338,7 +338,7 @@ void AuditLog::observe(rpc::Router& router) {
     return;
   }
   const bool has_prefixes = !settings_.key_prefixes.empty();
-  router.intercept([&](rpc::Method method) -> rpc::Method::Begin {
+  router.intercept([&](const rpc::Method& method) -> rpc::Method::Begin {
     const bool records_all =
         is_command(method.path) || (has_prefixes && revokes_lease(method.path));
     if (!records_all && !(has_prefixes && accesses_keys(method.path))) {
