@@ -15,11 +15,12 @@ import time
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / "testing/live"), str(ROOT / "scripts")]
+sys.path[:0] = [str(ROOT / "testing/live"), str(ROOT / "scripts"), str(ROOT / "testing/packages/examples")]
 from battery import trials  # noqa: E402
 from battery.links import Links  # noqa: E402
 from battery.members import until  # noqa: E402
 from lib.ports import free_ports  # noqa: E402
+from processes import Process  # noqa: E402
 
 REGIONS = {frozenset((1, 2)): 0.03, frozenset((2, 3)): 0.08, frozenset((1, 3)): 0.15}
 
@@ -60,19 +61,7 @@ class Counter:
                         f"127.0.0.1:{cluster.proxies.ports[number]}", *cluster.proxies.addresses.values()]
 
     def start(self, *flags):
-        self.process = subprocess.Popen([*self.command, *flags], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
-                                        bufsize=1)
-
-    def wait_until_ready(self):
-        assert "is ready" in self.process.stdout.readline(), f"n{self.number} does not start"
-
-    def ask(self, command):
-        print(command, file=self.process.stdin)
-        return self.process.stdout.readline().strip()
-
-    def end(self):
-        self.process.kill()
-        self.process.wait()
+        self.process = Process(*self.command, *flags)
 
 
 class Counters:
@@ -85,36 +74,33 @@ class Counters:
 
     def start(self, number):
         self.members[number].start()
-        self.members[number].wait_until_ready()
 
     def __enter__(self):
         for member in self.members.values():
             member.start("--new")
-        for member in self.members.values():
-            member.wait_until_ready()
         return self
 
     def __exit__(self, *_):
         for member in self.members.values():
-            member.end()
+            member.process.kill()
         self.proxies.end()
 
     def write(self, but=None):
         """Repeats a command until it succeeds. Returns the number of the leader."""
         while True:
             for number, member in self.members.items():
-                if number != but and member.ask("add 1").isdigit():
+                if number != but and member.process.ask("add 1").isdigit():
                     return number
             time.sleep(0.005)
 
     def wait_for_operations(self, _):
         """Waits until all nodes have applied a new command."""
         self.write()
-        until(lambda: all(member.ask("get").isdigit() for member in self.members.values()), "all nodes are up to date")
+        until(lambda: all(member.process.ask("get").isdigit() for member in self.members.values()), "all nodes are up to date")
 
     def lose_leader(self):
         leader = self.write()
-        self.members[leader].end()
+        self.members[leader].process.kill()
         begun = time.monotonic()
         self.write(but=leader)
         return leader, time.monotonic() - begun

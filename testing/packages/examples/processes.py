@@ -30,6 +30,7 @@ class Process:
     def __init__(self, *command, folder=None, greets=True, env=None):
         self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                          stderr=subprocess.PIPE, text=True, bufsize=1, cwd=folder, env=env)
+        self.pid = self._process.pid
         self.greeting = self.hear() if greets else None
 
     def send(self, line):
