@@ -486,6 +486,7 @@ def check_audit_and_secrets(trial, setup):
             connection.request("POST", "/v3/watch", json.dumps({"create_request": watch}))
             connection.getresponse().readline()
             connection.close()
+            post("election/observe", name=encoded("/audited/" + "e" * 5000))
             post("auth/user/changepw", token, name="root", password=password + "-new")
             metrics = run("curl", "-sk", f"https://127.0.0.1:{member.client}/metrics")
             member.end()
@@ -499,6 +500,9 @@ def check_audit_and_secrets(trial, setup):
         watches = [each["request"] for each in records if each["method"] == "Watch/Watch"]
         trial.check("the record of a large watch is short, and shows the end of its range",
                     len(watches) == 1 and len(watches[0]) < 1000 and 'range_end: "0"' in watches[0], str(watches))
+        observed = [(each["result"], len(each["request"]) < 1100) for each in records if each["method"] == "Election/Observe"]
+        trial.check("a refused stream has a short record for its request, and one for its end",
+                    len(observed) == 2 and observed[0] == ("Requested", True) and observed[1][1], str(observed))
         trial.check("--audit-keys records no other keys", "/other/" not in audit.read_text())
         trial.check("the log describes requests, and the metrics exist", "took too long" in member.log.read_text() and "etcd_" in metrics)
         keys = [line for each in (setup.own, setup.alice) for line in each.key.read_text().splitlines()[1:-1]]

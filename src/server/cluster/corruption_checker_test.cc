@@ -2,6 +2,7 @@
 
 #include <gmock/gmock.h>
 
+#include "kv/store_hash.h"
 #include "server/auth/credentials.h"
 #include "server/cluster/immediate_env_test.h"
 #include "server/cluster/service_fixture_test.h"
@@ -94,6 +95,29 @@ TEST_F(CorruptionCheckerTest, AMemberThatIsAheadOfTheLeaderHasOtherKeys) {
   EXPECT_FALSE(differs());
   put(other, "w");
   EXPECT_FALSE(differs());
+}
+
+TEST_F(CorruptionCheckerTest, AMemberMayStartIfOneOfTwoOthersHasTheSameKeys) {
+  backend.configuration().voters.push_back(NodeId{99});
+  put(backend, "v");
+  put(other, "w");
+  std::vector<std::function<void(const std::optional<KeyHash>&)>> answers;
+  backend.others().handle<KeyHashRequest>(
+      [&](NodeId, const KeyHashRequest&, const auto& respond) { answers.push_back(respond); });
+  std::vector<KeyComparison> results;
+  compare_with_members(backend, worker,
+                       [&](const KeyComparison& result) { results.push_back(result); });
+  ASSERT_EQ(answers.size(), 2U);
+  const auto hash_of = [](MemoryBackend& member) {
+    const auto view = member.store().view().value();
+    return KeyHash{view.revision, view.compacted, kv::hash_at(view, view.revision).value()};
+  };
+  answers[0](hash_of(other));
+  EXPECT_THAT(results, IsEmpty());
+  answers[1](hash_of(backend));
+  ASSERT_EQ(results.size(), 1U);
+  EXPECT_EQ(results[0].different.size(), 1U);
+  EXPECT_FALSE(results[0].is_outvoted());
 }
 
 TEST_F(CorruptionCheckerTest, NoComparisonStartsWhileOneIsRunning) {
