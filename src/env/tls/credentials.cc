@@ -463,6 +463,9 @@ bool Credentials::is_revoked(const X509* certificate) const {
 // revoked CA, or null. OpenSSL's chain is not enough: it ends at the first trusted CA, and for a
 // resumed session it contains only the certificates that the other side sent.
 const X509* Credentials::find_revoked_issuer(SSL& connection, X509* certificate) const {
+  if (revoked_.empty()) {
+    return nullptr;
+  }
   constexpr int kLongestChain = 10;
   const std::unique_ptr<X509_STORE_CTX, Deleter> search{X509_STORE_CTX_new()};
   X509_STORE_CTX_init(search.get(), SSL_CTX_get_cert_store(SSL_get_SSL_CTX(&connection)), nullptr,
@@ -490,8 +493,8 @@ Result<void> Credentials::check(SSL& connection, X509* certificate,
   if (is_revoked(certificate)) {
     return invalid("its certificate " + describe(certificate) + " is revoked");
   }
-  const X509* revoked = revoked_.empty() ? nullptr : find_revoked_issuer(connection, certificate);
-  for (int i = 0; !revoked_.empty() && revoked == nullptr && i < sk_X509_num(chain); ++i) {
+  const X509* revoked = find_revoked_issuer(connection, certificate);
+  for (int i = 0; revoked == nullptr && i < sk_X509_num(chain); ++i) {
     X509* const ca = sk_X509_value(chain, i);
     revoked = is_revoked(ca) ? ca : find_revoked_issuer(connection, ca);
   }
