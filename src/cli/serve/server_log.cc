@@ -41,10 +41,10 @@ std::string_view text_of_now() {
 // each request.
 void append_json_line(std::string& lines, std::string_view level, std::string_view text,
                       std::initializer_list<ServeLog::Field> fields) {
-  constexpr std::size_t kLongestFrame = 64;  // a line without its text and fields
+  constexpr std::size_t kLongestFrame = 64;  // the length of a line without text and fields
   std::size_t most = kLongestFrame + max_json_quoted_size(text);
   for (const auto& [name, value] : fields) {
-    most += name.size() + 4 + max_json_quoted_size(value);
+    most += name.size() + std::string_view{R"(,"":)"}.size() + max_json_quoted_size(value);
   }
   const std::size_t begin = lines.size();
   lines.resize(begin + most);

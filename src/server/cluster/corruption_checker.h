@@ -27,11 +27,13 @@ struct KeyComparison {
   std::size_t pending = 0;  // the members that have not answered yet
   bool is_alone = false;    // the cluster has no other member
 
-  // Returns whether this member is probably the corrupt one.
+  // Returns whether more members have different keys than the same keys. Then this member is
+  // probably corrupt.
   [[nodiscard]] bool is_outvoted() const { return different.size() > same; }
 };
-// Compares this member's keys with those of the other members. Calls `done` on any thread, as soon
-// as further answers cannot change is_outvoted().
+// Compares this member's keys with those of the other members, and calls `done` once, on any
+// thread. It does not wait for the remaining members if the answers so far already decide whether
+// this member is corrupt.
 void compare_with_members(Backend& backend, env::Worker& worker,
                           std::function<void(const KeyComparison&)> done);
 
