@@ -5,23 +5,20 @@
 #include "server/kv/client_errors.h"
 
 namespace quorate::storesim {
-namespace {
 
 // A request whose caller waits. Its answer and its timeout both end it; the later one is ignored.
-struct Pending {
-  ClientEnvironment::Answered answered;
+struct ClientEnvironment::Pending {
+  Answered answered;
   std::shared_ptr<Exchange> exchange;
   std::string answer;
 
   void end(Fate fate, const rpc::Status& status) {
     exchange.reset();
-    if (const ClientEnvironment::Answered told = std::exchange(answered, nullptr)) {
+    if (const Answered told = std::exchange(answered, nullptr)) {
       told(fate, status, std::move(answer));
     }
   }
 };
-
-}  // namespace
 
 void ClientEnvironment::ask_as(const std::string& token, MemberConnection& connection,
                                const std::string& path,
@@ -42,9 +39,21 @@ void ClientEnvironment::ask_as(const std::string& token, MemberConnection& conne
            open->end(status.ok() ? Fate::kDone : unknown ? Fate::kUnknown : Fate::kRefused, status);
          }
        }});
+  while (!pending_.empty() && pending_.front().expired()) {
+    pending_.pop_front();
+  }
+  pending_.push_back(weak);
   after(patience_, [pending] { pending->end(Fate::kUnknown, {}); });
   pending->exchange->send_message(request);
   pending->exchange->half_close();
+}
+
+void ClientEnvironment::give_up_requests() {
+  for (const std::weak_ptr<Pending>& request : std::exchange(pending_, {})) {
+    if (const auto open = request.lock()) {
+      open->end(Fate::kUnknown, {});
+    }
+  }
 }
 
 }  // namespace quorate::storesim

@@ -6,6 +6,7 @@
 #include <google/protobuf/message_lite.h>
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <string>
@@ -97,8 +98,13 @@ class ClientEnvironment {
   }
   void ask_as(const std::string& token, MemberConnection& connection, const std::string& path,
               const google::protobuf::MessageLite& request, Answered answered);
+  // Ends all unanswered requests with the fate kUnknown, as if their time were up.
+  void give_up_requests();
 
  private:
+  struct Pending;
+
+  std::deque<std::weak_ptr<Pending>> pending_;  // the timer of each request owns it
   Random random_;
   Duration patience_;
   std::string token_;

@@ -13,7 +13,8 @@ constexpr std::size_t kLeaseholders = 6;
 }  // namespace
 
 Clients::Clients(ClientEnvironment& environment, const KeyClients::Setup& keys, std::size_t users)
-    : told_late_(keys.ledger != nullptr),
+    : environment_(environment),
+      told_late_(keys.ledger != nullptr),
       keys_(environment, keys),
       watches_(environment, kWatchers, [this] { return keys_.newest(); }),
       leases_(environment, keys_, kLeaseholders),
@@ -37,6 +38,8 @@ void Clients::wind_down() {
 }
 
 Verdict Clients::judge(const Ledger& ledger, const LeaseRules& rules) {
+  // An unanswered request may have taken effect, so it must be in the history.
+  environment_.give_up_requests();
   watches_.finish();
   locks_.finish();
   const OperationsVerdict operations = check_operations(keys_.history(), ledger);

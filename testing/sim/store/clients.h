@@ -47,6 +47,7 @@ class Clients {
  private:
   void add_users_to(Verdict& verdict) const;
 
+  ClientEnvironment& environment_;
   // In a real cluster, the members report their changes late. Then the exact times are unknown.
   const bool told_late_;
   KeyClients keys_;

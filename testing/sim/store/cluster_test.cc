@@ -8,6 +8,8 @@
 #include <optional>
 #include <string>
 
+#include "testing/sim/store/clients.h"
+#include "testing/sim/store/etcd_messages.h"
 #include "testing/sim/store/member.h"
 
 namespace quorate::storesim {
@@ -49,6 +51,44 @@ TEST(StoreCluster, UnderFaultsAllResultsAreCorrect) {
   for (const auto& [name, number] : counts) {
     EXPECT_GT(number, 0U) << name;
   }
+}
+
+// An environment whose time stands still, and whose only member never answers.
+class SilentMember final : public ClientEnvironment, MemberConnection {
+ public:
+  SilentMember() : ClientEnvironment(1) {}
+  [[nodiscard]] Instant now() const override { return {}; }
+  void after(Duration /*time*/, std::function<void()> what) override {
+    timers_.push_back(std::move(what));
+  }
+  [[nodiscard]] std::size_t members() const override { return 1; }
+  MemberConnection* connection(std::size_t /*member*/) override { return this; }
+
+ private:
+  struct Call final : Exchange {
+    void send_message(const google::protobuf::MessageLite& /*message*/) override {}
+    void half_close() override {}
+    void cancel() override {}
+    [[nodiscard]] bool has_ended() const override { return false; }
+    void stall(bool /*stalls*/) override {}
+  };
+  std::shared_ptr<Exchange> call(std::string_view /*path*/, const std::string& /*token*/,
+                                 ExchangeCallbacks /*callbacks*/) override {
+    return std::make_shared<Call>();
+  }
+
+  std::vector<std::function<void()>> timers_;
+};
+
+// Otherwise the checks would not know a request that has taken effect and whose answer was lost.
+TEST(StoreClients, AnUnansweredRequestEndsAsUnknownBeforeTheChecks) {
+  SilentMember member;
+  Clients clients{member, {}};
+  std::optional<Fate> fate;
+  member.ask(*member.connection(0), "/etcdserverpb.KV/Put", etcdserverpb::PutRequest{},
+             [&fate](Fate told, const rpc::Status&, const std::string&) { fate = told; });
+  clients.judge({});
+  EXPECT_EQ(fate, Fate::kUnknown);
 }
 
 // The entries fill the slow link. The answer must overtake them, or else the request times out.
