@@ -3,7 +3,7 @@
 namespace quorate::cli {
 
 const Program& quorate_program() {
-  static const Program program{
+  static const Program kProgram{
       .name = "quorate",
       .about = "Quorate: consensus for C++.",
       .examples =
@@ -21,7 +21,7 @@ const Program& quorate_program() {
               add_version_command,
           },
   };
-  return program;
+  return kProgram;
 }
 
 }  // namespace quorate::cli

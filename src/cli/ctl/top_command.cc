@@ -201,9 +201,9 @@ void add_members(Screen& screen, const OverviewResponse& overview) {
 }
 
 struct Chart {
-  const char* name;
-  float (Sample::*value)() const;
-  std::string (*format)(double);
+  const char* name = nullptr;
+  float (Sample::*value)() const = nullptr;
+  std::string (*format)(double) = nullptr;
   bool sums_members = false;  // true: the sum of all members' values; false: their maximum
 };
 constexpr std::array kCharts{Chart{"reads/s", &Sample::reads, format_count, true},

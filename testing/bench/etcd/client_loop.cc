@@ -115,7 +115,7 @@ Result<void> GrpcConnection::write() {
     if (sent < 0 && errno == EAGAIN) {
       return {};
     }
-    if (sent <= 0 && errno != EINTR) {
+    if (sent == 0 || (sent < 0 && errno != EINTR)) {
       return lose(std::strerror(errno));
     }
     written_ += static_cast<std::size_t>(std::max<ssize_t>(sent, 0));
