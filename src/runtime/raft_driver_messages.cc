@@ -58,6 +58,11 @@ void RaftDriver::on_group_message(NodeId from, GroupMessage& received) {
     std::ranges::for_each(append->entries, remove_command);
     received.entries = {};
   }
+  if (std::holds_alternative<VoteAnswer>(received.message.body)) {
+    // If this vote elects this node, the waiting commands share the first write and the first
+    // messages of its term. This saves a sync and a round trip.
+    retry_at_ = Instant::min();
+  }
   if (!stopped_) {
     group->add_event(Received{std::move(received.message)}, {}, {}, std::move(received.entries));
     schedule(*group);

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -37,6 +38,22 @@ TEST_F(NodeRequests, ACommandGivenToAnyMemberIsDoneWhenThatMemberHasAppliedIt) {
     EXPECT_GT((*answer)->position.index, Index{});
     EXPECT_EQ(get(i, "a", ReadKind::kLocal), value);
   }
+}
+
+TEST_F(NodeRequests, ACommandThatWaitsForTheElectionSharesTheFirstSyncOfTheTerm) {
+  put_until_done("a", "1");
+  const std::size_t first = leader();
+  const std::array others{other_than(first), third(first, other_than(first))};
+  for (const std::size_t i : others) {
+    machine(i).disk().behavior().sync = {300ms, 300ms};
+  }
+  machine(first).crash(Survival::kNone);
+  world.run_for(550ms);  // until no member knows a leader
+  const std::array commands{put(others[0], "a", "2", RequestRoute::kThroughLeader),
+                            put(others[1], "a", "3", RequestRoute::kThroughLeader)};
+  ASSERT_TRUE(world.run_until([&] { return is_leader(others[0]) || is_leader(others[1]); }, 5s));
+  world.run_for(450ms);
+  EXPECT_TRUE(commands[is_leader(others[0]) ? 0 : 1]->has_value());
 }
 
 TEST_F(NodeRequests, WithoutALeaderRequestsAreRefusedAtTheirDeadline) {
