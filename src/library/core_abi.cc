@@ -73,7 +73,7 @@ AbiOutcome create(const quorate_core_config& config, quorate_core& core) {
     return refused(setup.error());
   }
   auto raft =
-      Raft::create(setup.value().options, std::move(setup.value().restored), setup.value().now);
+      setup.value().options.create_core(std::move(setup.value().restored), setup.value().now);
   if (!raft) {
     return refused(raft.error());
   }

@@ -89,10 +89,11 @@ class TestCore {
   std::vector<std::unique_ptr<quorate_output, decltype(&quorate_output_free)>> outputs_;
 };
 
-// Handles must be integers, because a garbage collector may reject a pointer with an invalid
-// address.
-static_assert(std::is_integral_v<decltype(quorate_core::handle)>);
-static_assert(std::is_integral_v<decltype(quorate_node::handle)>);
+// A garbage collector may reject a pointer with an invalid address.
+TEST(CoreAbi, HandlesAreIntegers) {
+  EXPECT_TRUE(std::is_integral_v<decltype(quorate_core::handle)>);
+  EXPECT_TRUE(std::is_integral_v<decltype(quorate_node::handle)>);
+}
 
 // Makes `candidate` the leader of term 1, with the vote of `voter`. Returns the time of the
 // election.

@@ -54,7 +54,7 @@ Result<void> check_times(const quorate_core_config& config) {
   return {};
 }
 
-Result<void> set_times(const quorate_core_config& config, Options& options) {
+Result<void> set_times(const quorate_core_config& config, TestOptions& options) {
   if (auto sane = check_times(config); !sane) {
     return sane;
   }
@@ -84,7 +84,7 @@ Result<void> set_times(const quorate_core_config& config, Options& options) {
   return {};
 }
 
-Result<void> set_limits(const quorate_core_config& config, Options& options) {
+Result<void> set_limits(const quorate_core_config& config, TestOptions& options) {
   constexpr std::uint64_t kMost = std::numeric_limits<std::uint32_t>::max();
   if (config.max_inflight_messages > kMost) {
     return config_error("max_inflight_messages", "must be at most " + std::to_string(kMost));
@@ -101,14 +101,14 @@ Result<void> set_limits(const quorate_core_config& config, Options& options) {
   return {};
 }
 
-Result<Options> options_of(const quorate_core_config& config) {
+Result<TestOptions> options_of(const quorate_core_config& config) {
   if (config.id == 0) {
     return config_error("id", "0 is not a valid id; give each member its own number from 1 on");
   }
   if (auto sane = check_switches(config); !sane) {
     return sane.error();
   }
-  Options options;
+  TestOptions options;
   options.id = NodeId{config.id};
   options.seed = config.seed;
   options.pre_vote = config.pre_vote != 0;

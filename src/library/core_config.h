@@ -4,13 +4,13 @@
 #include "library/abi_helpers.h"
 #include "library/memory_storage.h"
 #include "quorate/quorate.h"
-#include "quorate/raft/options.h"
 #include "quorate/time.h"
+#include "raft/test_options.h"
 
 namespace quorate::abi {
 
 struct CoreSetup {
-  Options options;
+  TestOptions options;
   InitialState restored;
   MemoryStorage storage;
   Instant now;

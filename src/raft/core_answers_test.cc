@@ -11,7 +11,7 @@ namespace {
 // ---- Reads
 
 TEST(Answers, PendingReadsAreLimited) {
-  Options options = plain();
+  TestOptions options = plain();
   options.max_pending_reads = 1;
   Member leader = leading(options);
   leader.read(1);
@@ -37,7 +37,7 @@ TEST(Answers, AReadThatTheLeaderRefusesIsRefusedAtTheFollower) {
 }
 
 TEST(Answers, AForwardedReadTimesOutWithoutAnAnswer) {
-  const Options options = plain();
+  const TestOptions options = plain();
   Member member = following(options);
   member.read(1);
   for (Duration waited{}; waited < options.read_timeout; waited += milliseconds{100}) {
@@ -50,7 +50,7 @@ TEST(Answers, AForwardedReadTimesOutWithoutAnAnswer) {
 
 // Heartbeats postpone the election, so only the deadline of the read can wake the follower in time.
 TEST(Answers, AFollowerWakesUpForTheDeadlineOfARead) {
-  Options options = plain();
+  TestOptions options = plain();
   options.read_timeout = options.heartbeat_interval;
   Member member = following(options);
   member.read(1);
@@ -142,7 +142,7 @@ TEST(Answers, AMemberThatWasRemovedAndIsAddedAgainTakesPart) {
 // ---- Work that is repeated
 
 TEST(Answers, ASnapshotThatDidNotArriveIsSentAgain) {
-  Options options = plain();
+  TestOptions options = plain();
   options.check_quorum = false;
   Member member = leading(options);
   member.propose(1);
@@ -159,7 +159,7 @@ TEST(Answers, ASnapshotThatDidNotArriveIsSentAgain) {
 }
 
 TEST(Answers, ReadsOfCommittedEntriesAreRepeatedAfterADiskError) {
-  Options options = plain();
+  TestOptions options = plain();
   options.resend_timeout = milliseconds{100};
   InitialState restored = with_terms({1, 1});
   restored.tail.clear();

@@ -14,7 +14,7 @@ using testing::HasSubstr;
 constexpr std::uint64_t kHuge = std::uint64_t{1} << 62U;
 constexpr std::chrono::hours kTooLong{25};
 
-// ---- Options
+// ---- TestOptions
 
 struct BadOption {
   const char* field;
@@ -22,7 +22,7 @@ struct BadOption {
 };
 
 std::string refusal_of(const std::function<void(Options&)>& spoil) {
-  Options options = plain();
+  TestOptions options = plain();
   spoil(options);
   const auto valid = options.validate();
   return valid ? "" : valid.error().message;
@@ -46,12 +46,8 @@ TEST(Input, ErrorsNameTheOptionThatIsOutOfRange) {
       {"batch_delay", [](Options& o) { o.batch_delay = Duration{-1}; }},
       {"batch_delay", [](Options& o) { o.batch_delay = o.heartbeat_interval; }},
       {"quiesce_after", [](Options& o) { o.quiesce_after = Duration{-1}; }},
-      {"quiesce_after", [](Options& o) { o.pre_vote = true, o.quiesce_after = kTooLong; }},
-      {"quiesce_after", [](Options& o) { o.pre_vote = false, o.quiesce_after = Duration{1}; }},
-      {"quiesce_after",
-       [](Options& o) {
-         o.pre_vote = true, o.check_quorum = false, o.quiesce_after = Duration{1};
-       }},
+      {"quiesce_after", [](Options& o) { o.quiesce_after = kTooLong; }},
+      {"quiesce_after", [](Options& o) { o.check_quorum = false, o.quiesce_after = Duration{1}; }},
       {"max_append_bytes", [](Options& o) { o.max_append_bytes = 0; }},
       {"max_inflight_bytes", [](Options& o) { o.max_inflight_bytes = 0; }},
       {"max_inflight_messages", [](Options& o) { o.max_inflight_messages = 0; }},
@@ -59,8 +55,7 @@ TEST(Input, ErrorsNameTheOptionThatIsOutOfRange) {
       {"max_apply_bytes", [](Options& o) { o.max_apply_bytes = 0; }},
       {"max_pending_reads", [](Options& o) { o.max_pending_reads = 0; }},
       {"lease_reads", [](Options& o) { o.check_quorum = false, o.lease_reads = true; }},
-      {"lease_reads",
-       [](Options& o) { o.pre_vote = o.lease_reads = true, o.quiesce_after = Duration{1}; }},
+      {"lease_reads", [](Options& o) { o.lease_reads = true, o.quiesce_after = Duration{1}; }},
       {"lease_drift_permille", [](Options& o) { o.lease_drift_permille = 1000; }},
   };
   for (const BadOption& each : bad) {
@@ -70,7 +65,7 @@ TEST(Input, ErrorsNameTheOptionThatIsOutOfRange) {
 
 // Clients and operators rely on these values.
 TEST(Input, TheDefaultsAreNotChangedByAccident) {
-  const Options options;
+  const TestOptions options;
   EXPECT_EQ(options.heartbeat_interval, milliseconds{50});
   EXPECT_EQ(options.election_timeout, milliseconds{250});
   EXPECT_EQ(options.election_jitter, milliseconds{250});
@@ -92,7 +87,7 @@ TEST(Input, TheDefaultsAreNotChangedByAccident) {
 }
 
 TEST(Input, OtherTimeoutsGrowWithTheElectionTimeout) {
-  Options options = plain();
+  TestOptions options = plain();
   options.batch_delay = milliseconds{2};
   options.set_timeouts(options.heartbeat_interval, options.election_timeout);
   // The timeout for the disk does not become shorter, because the disk does not become faster.
@@ -115,17 +110,17 @@ TEST(Input, OptionsAtTheirLimitsAreAccepted) {
       [](Options& o) { o.election_jitter = Duration{0}; },
       [](Options& o) { o.resend_timeout = o.read_timeout = o.transfer_timeout = Duration{1}; },
       [](Options& o) { o.snapshot_timeout = o.persist_timeout = std::chrono::hours{24}; },
-      [](Options& o) { o.pre_vote = true, o.quiesce_after = std::chrono::hours{24}; },
-      [](Options& o) { o.pre_vote = true, o.quiesce_after = Duration{1}; },
+      [](Options& o) { o.quiesce_after = std::chrono::hours{24}; },
+      [](Options& o) { o.quiesce_after = Duration{1}; },
       [](Options& o) { o.max_append_bytes = o.max_inflight_bytes = o.max_inflight_messages = 1; },
       [](Options& o) { o.max_uncommitted_bytes = o.max_apply_bytes = o.max_pending_reads = 1; },
       [](Options& o) { o.lease_reads = true, o.lease_drift_permille = 999; },
-      [](Options& o) { o.pre_vote = o.check_quorum = false; },
+      [](Options& o) { o.check_quorum = false; },
   };
   for (const auto& spoil : good) {
     EXPECT_EQ(refusal_of(spoil), "");
   }
-  Options bad = plain();
+  TestOptions bad = plain();
   bad.id = kNoNode;
   EXPECT_FALSE(Raft::create(bad, fresh(), Instant{}).ok());
 }
@@ -363,7 +358,7 @@ TEST(Input, ReadsNeedAValidBatchNumber) {
 }
 
 TEST(Input, SnapshotTakenIsAcceptedDuringARestore) {
-  Raft raft = Raft::create(plain(), fresh(), Instant{}).value();
+  Raft raft = plain().create_core(fresh(), Instant{}).value();
   Output output;
   const InstallSnapshot snapshot{snapshot_at(at(9, 1)), Round{1}};
   ASSERT_TRUE(raft.step(Instant{}, Received{{n(2), n(1), Term{1}, snapshot}}, output).ok());

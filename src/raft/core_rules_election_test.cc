@@ -9,8 +9,8 @@ namespace {
 
 using std::chrono::seconds;
 
-Options with_pre_vote() {
-  Options options = plain();
+TestOptions with_pre_vote() {
+  TestOptions options = plain();
   options.pre_vote = true;
   return options;
 }
@@ -93,7 +93,7 @@ TEST(ElectionRules, VotesOfAnEarlierCandidacyDoNotCount) {
 }
 
 TEST(ElectionRules, ABrokenConnectionShortensOnlyTheRandomPartOfTheTimeout) {
-  const Options options = with_pre_vote();
+  const TestOptions options = with_pre_vote();
   Member member{options};
   member.hear(2, 1, Heartbeat{Index{}, Round{1}});
   const Instant earliest = member.now() + options.election_timeout;
@@ -231,7 +231,7 @@ TEST(SlowElections, ACandidateWaitsForVotesAsLongAsItsOwnVoteTook) {
 TEST(SlowElections, ACandidateThatHasLostWaitsForAnAdditionalRandomTime) {
   std::vector<Duration> waits;
   for (std::uint64_t seed = 1; seed <= 8; ++seed) {
-    Options options = plain();
+    TestOptions options = plain();
     options.seed = seed;
     Member member{options};
     member.campaign();
@@ -285,7 +285,7 @@ InitialState while_n3_is_demoted(std::uint64_t applied) {
 
 // Returns whether the PreVote that n3 sends after its timeout ends the PreVote attempt of n1.
 bool n1_yields_to_n3(std::uint64_t applied_by_n3) {
-  Options options = with_pre_vote();
+  TestOptions options = with_pre_vote();
   options.id = n(3);
   Member demoted{options, while_n3_is_demoted(applied_by_n3)};
   demoted.tick_at_deadline();
@@ -343,6 +343,20 @@ TEST(SlowElections, OneOfTwoMembersThatAskAtTheSameTimeYieldsOncePerTerm) {
   }
 }
 
+// On slow links, a voter often yields to a repeated PreVote of the member that has just been
+// elected.
+TEST(SlowElections, AMemberYieldsAgainAfterItHasHeardALeader) {
+  Member member{with_pre_vote()};
+  member.hear(2, 1, RequestVote{});
+  member.write();
+  for (int election = 0; election < 2; ++election) {
+    member.campaign();
+    member.hear(3, 1, PreVote{Term{2}, {}, 1});
+    EXPECT_TRUE(member.follows()) << election;
+    member.hear(2, 1, Append{});
+  }
+}
+
 TEST(ElectionRules, ACandidateThatHasLostDoesNotVoteAgainInItsTerm) {
   Member member;
   member.campaign();
@@ -393,7 +407,7 @@ TEST(ElectionRules, ACandidateThatIsNotElectedCampaignsAgain) {
 TEST(ElectionRules, ElectionTimeoutsAreRandom) {
   std::vector<Instant> deadlines;
   for (std::uint64_t seed = 1; seed <= 8; ++seed) {
-    Options options = plain();
+    TestOptions options = plain();
     options.seed = seed;
     deadlines.push_back(Member{options}.wake_at());
     EXPECT_GE(deadlines.back(), Instant{} + options.election_timeout);
@@ -552,7 +566,7 @@ TEST(ElectionRules, TryLaterCountsForCheckQuorum) {
 }
 
 TEST(ElectionRules, WithLeasesARestartedVoterGrantsNoVoteForOneElectionTimeout) {
-  Options options = plain();
+  TestOptions options = plain();
   options.lease_reads = true;
   Member member{options, with_terms({1})};
   member.hear(2, 4, RequestVote{at(5, 3), false});
@@ -567,7 +581,7 @@ TEST(ElectionRules, WithLeasesARestartedVoterGrantsNoVoteForOneElectionTimeout) 
 
 // The old leader may still answer reads from its lease, so no other leader may exist yet.
 TEST(ElectionRules, WithLeasesAHigherTermDoesNotAllowAnEarlierVote) {
-  Options options = plain();
+  TestOptions options = plain();
   options.lease_reads = true;
   Member member{options};
   member.hear(2, 1, Heartbeat{Index{}, Round{1}});
@@ -583,7 +597,7 @@ TEST(ElectionRules, WithLeasesAHigherTermDoesNotAllowAnEarlierVote) {
 }
 
 TEST(ElectionRules, AMemberThatHasJoinedAgainRemembersTheEndOfItsDeletedLog) {
-  Options options = plain();
+  TestOptions options = plain();
   options.deleted_log_end = at(7, 3);
   Member member{options, fresh({})};
   member.hear(2, 4, RequestVote{at(6, 3), false});
@@ -595,7 +609,7 @@ TEST(ElectionRules, AMemberThatHasJoinedAgainRemembersTheEndOfItsDeletedLog) {
 }
 
 TEST(ElectionRules, AMemberThatHasJoinedAgainDoesNotCampaignBeforeItHasCaughtUp) {
-  Options options = plain();
+  TestOptions options = plain();
   options.deleted_log_end = at(7, 3);
   Member member{options, fresh()};
   member.campaign();

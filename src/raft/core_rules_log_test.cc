@@ -7,15 +7,15 @@
 namespace quorate::rules {
 namespace {
 
-Options without_empty_entry() {
-  Options options = plain();
+TestOptions without_empty_entry() {
+  TestOptions options = plain();
   options.empty_entry = false;
   return options;
 }
 
 // Returns options with which a leader does not step down if its peers are silent.
-Options unwatched() {
-  Options options = plain();
+TestOptions unwatched() {
+  TestOptions options = plain();
   options.check_quorum = false;
   return options;
 }
@@ -116,7 +116,7 @@ TEST(LogRules, EntriesAfterASnapshotAreAcknowledgedOnlyWhenTheyAreDurable) {
 }
 
 TEST(LogRules, ALeaderWithAHangingDiskStepsDown) {
-  const Options options = unwatched();
+  const TestOptions options = unwatched();
   Member member = leading(options);
   member.propose();
   member.accept(2, 2);
@@ -185,7 +185,7 @@ TEST(LogRules, AnIdleFollowerReceivesANewCommitIndexAtOnce) {
 // The first two members are a majority. So the leader sends new entries to the third one a little
 // later, several at a time, or immediately if a client waits there.
 TEST(LogRules, APeerThatIsNotNeededForAMajorityWaitsUnlessItHasAWaitingClient) {
-  Options options = plain();
+  TestOptions options = plain();
   options.batch_delay = milliseconds{2};
   Member member = leading(options);
   member.propose();
@@ -215,7 +215,7 @@ TEST(LogRules, TryLaterDelaysAnAppendByOneHeartbeatInterval) {
 
 // A follower can answer a read only when it has applied the index that the leader has sent.
 TEST(LogRules, AFollowerWithAReadReceivesCommittedEntriesAtOnce) {
-  Options options = plain();
+  TestOptions options = plain();
   options.batch_delay = milliseconds{2};
   Member member = leading(options);
   member.propose();
@@ -275,7 +275,7 @@ TEST(LogRules, TheSizeOfARejectionIsLimited) {
 
 // Each entry counts as 33 bytes.
 TEST(LogRules, TheSizeOfAnAppendIsLimited) {
-  Options options = plain();
+  TestOptions options = plain();
   options.max_append_bytes = 66;
   Member member = elected(options, with_terms({1, 1, 1, 1, 1}));
   member.write();
@@ -300,7 +300,7 @@ TEST(LogRules, EntriesInFlightAreNotSentAgainWithNewOnes) {
 }
 
 TEST(LogRules, EntriesInFlightAreSentAgainOnlyAfterTheirDeadline) {
-  const Options options = unwatched();
+  const TestOptions options = unwatched();
   Member member = leading(options);
   member.propose();
   member.write();
@@ -324,7 +324,7 @@ TEST(LogRules, EntriesInFlightAreSentAgainOnlyAfterTheirDeadline) {
 
 // The next heartbeat may be due much later, so it must not determine when the leader wakes up.
 TEST(LogRules, ALeaderWakesUpAtTheDeadlineOfAnAppend) {
-  const Options options = unwatched();
+  const TestOptions options = unwatched();
   Member member = leading(options);
   member.pass(options.heartbeat_interval / 2);
   member.propose();
@@ -364,7 +364,7 @@ std::vector<Entry> after_ten(std::uint64_t count, std::uint64_t terms, std::uint
 
 // Returns the number of round trips that a leader needs until the other member has the same log.
 int round_trips(std::vector<Entry> of_leader, std::vector<Entry> of_other) {
-  Options options = plain();
+  TestOptions options = plain();
   options.id = n(3);
   Member leader = elected(plain(), with_log(std::move(of_leader)));
   Member other{options, with_log(std::move(of_other))};
@@ -392,7 +392,7 @@ TEST(LogRules, Scenario13AHundredThousandEntriesCostFewRoundTrips) {
 
 // The heartbeat becomes due while the program does other work between step() and collect().
 TEST(LogRules, AHeartbeatThatIsDueAfterAStepIsSentByTheNextCollect) {
-  const Options options = plain();
+  const TestOptions options = plain();
   const Member member = leading(options);
   Raft raft = member.raft();
   Output output;
@@ -505,7 +505,7 @@ TEST(LogRules, CompactionKeepsTheEntriesThatAPeerLacksWhileItCatchesUp) {
 // ---- Limits
 
 TEST(LogRules, ProposalsBeyondTheLimitOfUncommittedBytesAreRefused) {
-  Options options = plain();
+  TestOptions options = plain();
   options.max_uncommitted_bytes = 33;
   Member member = leading(options);
   member.propose(1);
@@ -519,7 +519,7 @@ TEST(LogRules, ProposalsBeyondTheLimitOfUncommittedBytesAreRefused) {
 }
 
 TEST(LogRules, AProposalThatReachesTheLimitOfUncommittedBytesIsAccepted) {
-  Options options = plain();
+  TestOptions options = plain();
   options.max_uncommitted_bytes = 34;
   Member member = leading(options);
   member.propose(1);  // counts as 33 bytes
@@ -529,7 +529,7 @@ TEST(LogRules, AProposalThatReachesTheLimitOfUncommittedBytesIsAccepted) {
 
 // Entries that were read from disk count towards max_inflight_bytes like those from memory.
 TEST(LogRules, EntriesFromDiskAreSentUntilTheWindowIsFull) {
-  Options options = plain();
+  TestOptions options = plain();
   options.max_inflight_bytes = 34;
   InitialState restored = with_terms({1, 1, 1, 1});
   restored.tail.clear();

@@ -6,14 +6,14 @@
 namespace quorate::rules {
 namespace {
 
-Options leases() {
-  Options options = plain();
+TestOptions leases() {
+  TestOptions options = plain();
   options.lease_reads = true;
   return options;
 }
 
-Options sleepy() {
-  Options options = plain();
+TestOptions sleepy() {
+  TestOptions options = plain();
   options.quiesce_after = milliseconds{100};
   options.pre_vote = true;
   return options;
@@ -43,7 +43,7 @@ TEST(ReadRules, ARoundThatBeganBeforeAReadDoesNotConfirmIt) {
 }
 
 TEST(ReadRules, AnAppendCarriesTheRoundOfARead) {
-  Options options = plain();
+  TestOptions options = plain();
   options.max_inflight_messages = 1;
   Member member = leading(options);
   member.propose(1);
@@ -81,7 +81,7 @@ TEST(ReadRules, AReadSeesAllEntriesThatWereCommittedWhenItsRoundBegan) {
 }
 
 TEST(ReadRules, AnAnswerToARequestBeforeTheRestartIsIgnored) {
-  Options options = plain();
+  TestOptions options = plain();
   options.run_id = 5;
   Member member = following(options);
   member.read(1);
@@ -283,7 +283,7 @@ TEST(MembershipRules, AMemberThatWasAddedAgainIgnoresTheNoticeOfALaggingPeer) {
 }
 
 TEST(MembershipRules, AMemberThatHearsFromTheLeaderIgnoresTheNoticeOfALaggingPeer) {
-  Options options = plain();
+  TestOptions options = plain();
   options.check_quorum = true;
   Member member = following(options);
   member.hear(3, 1, Removed{at(1, 1)});
@@ -300,9 +300,9 @@ TEST(MembershipRules, ARemovalEndsWithTheFirstAppendAfterTheMemberWasAddedAgain)
 }
 
 TEST(MembershipRules, AHeartbeatForADeletedLogIsNoSignOfLostEntries) {
-  Options options = plain();
+  TestOptions options = plain();
   options.deleted_log_end = at(7, 1);
-  Raft raft = Raft::create(options, fresh({}), Instant{}).value();
+  Raft raft = options.create_core(fresh({}), Instant{}).value();
   const auto error_for = [&raft](std::uint64_t commit) {
     Output output;
     const Message heartbeat{n(2), n(1), Term{1}, Heartbeat{Index{commit}, Round{1}}};
@@ -379,7 +379,7 @@ TEST(TransferRules, ProposalsAreRefusedDuringATransfer) {
 }
 
 TEST(TransferRules, ATransferWithoutSuccessEndsAtItsDeadline) {
-  const Options options = plain();
+  const TestOptions options = plain();
   Member member = leading(options);
   member.transfer(1, 2);
   member.pass_unseen(options.transfer_timeout - milliseconds{50});
@@ -395,7 +395,7 @@ TEST(TransferRules, ATransferWithoutSuccessEndsAtItsDeadline) {
 }
 
 TEST(TransferRules, ATransferToATargetThatLagsIsRefusedAtItsDeadline) {
-  const Options options = plain();
+  const TestOptions options = plain();
   Member member = leading(options);
   member.propose(2);
   member.transfer(1, 2);
@@ -423,7 +423,7 @@ TEST(TransferRules, ATransferIsAnsweredWhenTheNextLeaderIsKnown) {
 }
 
 TEST(TransferRules, ATransferWithoutANextLeaderIsAnsweredAtItsDeadline) {
-  const Options options = plain();
+  const TestOptions options = plain();
   Member member = leading(options);
   member.transfer(1, 2);
   member.hear(3, 2, StaleTerm{});

@@ -12,8 +12,8 @@
 #include <variant>
 #include <vector>
 
-#include "quorate/raft/raft.h"
 #include "raft/invariants.h"
+#include "raft/test_options.h"
 #include "raft/using_raft.h"
 
 namespace quorate::rules {
@@ -39,8 +39,8 @@ inline Entry entry(std::uint64_t index, std::uint64_t term, const Configuration&
 }
 
 // Returns the default options, but without PreVote, so that campaign() requests votes directly.
-inline Options plain() {
-  Options options;
+inline TestOptions plain() {
+  TestOptions options;
   options.id = n(1);
   options.pre_vote = false;
   options.compaction_tail = 0;
@@ -68,8 +68,8 @@ inline InitialState with_terms(const std::vector<std::uint64_t>& terms, std::uin
 
 class Member {
  public:
-  explicit Member(const Options& options = plain(), InitialState restored = fresh())
-      : raft_(Raft::create(options, std::move(restored), now_).value()) {
+  explicit Member(const TestOptions& options = plain(), InitialState restored = fresh())
+      : raft_(options.create_core(std::move(restored), now_).value()) {
     take(Tick{});
   }
 
@@ -303,7 +303,7 @@ class Member {
 };
 
 // Returns a leader that was elected just now. Its entry of the new term is not durable yet.
-inline Member elected(const Options& options = plain(), InitialState restored = fresh()) {
+inline Member elected(const TestOptions& options = plain(), InitialState restored = fresh()) {
   Member member{options, std::move(restored)};
   member.campaign();
   for (const NodeId id : member.raft().configuration().members()) {
@@ -322,7 +322,7 @@ inline Member elected(const Options& options = plain(), InitialState restored = 
 }
 
 // Returns a leader whose entries are all committed. All members have these entries.
-inline Member leading(const Options& options = plain(), InitialState restored = fresh()) {
+inline Member leading(const TestOptions& options = plain(), InitialState restored = fresh()) {
   Member member = elected(options, std::move(restored));
   member.write();
   for (const NodeId id : member.raft().configuration().members()) {
@@ -336,7 +336,7 @@ inline Member leading(const Options& options = plain(), InitialState restored = 
 }
 
 // Returns a follower whose leader is member 2. The follower's term is durable.
-inline Member following(const Options& options = plain(), InitialState restored = fresh()) {
+inline Member following(const TestOptions& options = plain(), InitialState restored = fresh()) {
   Member member{options, std::move(restored)};
   member.hear(2, std::max<std::uint64_t>(member.term(), 1), Heartbeat{Index{}, Round{1}});
   member.write();

@@ -51,13 +51,13 @@ std::size_t Disk::state_size() const {
 
 namespace {
 
-Raft create_core(Peer peer, const Options& options, const Disk& disk, Instant now) {
+Raft create_core(Peer peer, const TestOptions& options, const Disk& disk, Instant now) {
   auto restored = disk.restore();
   if (!restored) {
     throw Failed{"peer " + std::to_string(peer) +
                  " cannot read its disk: " + restored.error().message};
   }
-  auto raft = Raft::create(options, std::move(restored.value()), now);
+  auto raft = options.create_core(std::move(restored.value()), now);
   if (!raft) {
     throw Failed{"peer " + std::to_string(peer) + " does not start: " + raft.error().message};
   }
@@ -72,7 +72,7 @@ void require_none(const AppliedLogs::Problem& problem) {
 
 }  // namespace
 
-Server::Server(Peer peer, const Options& options, PersistentParts& persistent, Instant now)
+Server::Server(Peer peer, const TestOptions& options, PersistentParts& persistent, Instant now)
     : peer_(peer), own_(persistent), raft_(create_core(peer, options, persistent.disk, now)) {
   own_.logs->restarted(peer);
   if (!own_.disk.snapshot_content().empty()) {

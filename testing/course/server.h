@@ -20,7 +20,7 @@
 #include "quorate/raft/entry.h"
 #include "quorate/raft/options.h"
 #include "quorate/raft/output.h"
-#include "quorate/raft/raft.h"
+#include "raft/test_options.h"
 #include "raft/trace.h"
 #include "testing/course/applied.h"
 #include "testing/course/cluster.h"
@@ -74,7 +74,7 @@ struct PersistentParts {
 class Server {
  public:
   // Starts the core with the state on the disk. Throws Failed if the core refuses it.
-  Server(Peer peer, const Options& options, PersistentParts& persistent, Instant now);
+  Server(Peer peer, const TestOptions& options, PersistentParts& persistent, Instant now);
 
   // Pass an event to the core. Several events can share one call of settle().
   std::optional<Placed> propose(Instant now, Command command);

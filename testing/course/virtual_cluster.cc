@@ -19,8 +19,8 @@ Configuration everyone(std::size_t peers) {
 
 }  // namespace
 
-Options Settings::options() const {
-  Options options;
+TestOptions Settings::options() const {
+  TestOptions options;
   options.heartbeat_interval = milliseconds{100};
   options.election_timeout = milliseconds{300};
   options.election_jitter = milliseconds{300};
@@ -147,7 +147,7 @@ void VirtualCluster::restart(Peer peer) {
   if (slot.life > 1) {
     record("note", "restarted", peer);
   }
-  Options options = settings_.options();
+  TestOptions options = settings_.options();
   options.id = node_of(peer);
   options.run_id = slot.life;
   options.seed = random_.next();

@@ -34,7 +34,7 @@ struct Settings {
   Duration resend_timeout = std::chrono::milliseconds{150};
   raft::TraceFormat trace_format = raft::TraceFormat::kText;
 
-  [[nodiscard]] Options options() const;
+  [[nodiscard]] TestOptions options() const;
 };
 
 class VirtualCluster final : public VirtualTimeCluster {

@@ -18,8 +18,8 @@ Configuration voters(std::vector<NodeId> ids) { return {std::move(ids), {}, {}, 
 
 // Returns options that keep the number of states small: timeouts are not random, and few of them
 // differ. Their values have no influence, because the explorer fires the timers in every order.
-Options plain_options() {
-  Options options;
+TestOptions plain_options() {
+  TestOptions options;
   options.heartbeat_interval = milliseconds{10};
   options.election_timeout = milliseconds{20};
   options.election_jitter = milliseconds{0};

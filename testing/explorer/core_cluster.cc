@@ -395,7 +395,7 @@ bool CoreCluster::execute(At at, const Restart& action) {
 
 void CoreCluster::start(Node& node) {
   ++node.run_id;
-  Options options = setup_->options;
+  TestOptions options = setup_->options;
   options.id = node.id;
   options.run_id = node.run_id;
   options.seed = setup_->options.seed + node.id.value() + (node.run_id - 1) * 1'000'003;
@@ -411,7 +411,7 @@ void CoreCluster::start(Node& node) {
     record_violation(text_of(node.id) + " cannot be restored: " + restored.error().message);
     return;
   }
-  auto raft = Raft::create(options, std::move(restored).value(), node.clock);
+  auto raft = options.create_core(std::move(restored).value(), node.clock);
   if (!raft) {
     record_violation(text_of(node.id) + " cannot start: " + raft.error().message);
     return;

@@ -24,7 +24,7 @@
 #include <vector>
 
 #include "quorate/raft/message.h"
-#include "quorate/raft/raft.h"
+#include "raft/test_options.h"
 #include "raft/trace.h"
 #include "testing/explorer/checker.h"
 #include "testing/explorer/copy_on_write.h"
@@ -95,7 +95,7 @@ class CoreCluster {
     std::vector<NodeId> nodes;  // all nodes, including those that will be added later
     // The first members; all other nodes start empty, and wait until they are added.
     Configuration bootstrap;
-    Options options;               // `id`, `run_id` and `seed` are set for each node
+    TestOptions options;           // `id`, `run_id` and `seed` are set for each node
     bool instant_disk = false;     // writes and reads are completed at once
     bool instant_apply = true;     // batches are applied at once
     bool durable_machine = false;  // the state machine keeps its state in a crash

@@ -15,7 +15,7 @@ namespace {
 
 using std::chrono::milliseconds;
 
-void draw_timings(Options& options, Random& random) {
+void draw_timings(TestOptions& options, Random& random) {
   if (random.one_in(2)) {
     return;  // the defaults
   }
@@ -30,7 +30,7 @@ void draw_timings(Options& options, Random& random) {
   options.batch_delay = t.count() % 3 == 0 ? Duration{milliseconds{2}} : Duration{0};
 }
 
-void draw_features(Options& options, Random& random) {
+void draw_features(TestOptions& options, Random& random) {
   options.check_quorum = !random.one_in(10);
   options.empty_entry = !random.one_in(10);
   switch (random.below(8)) {
@@ -49,7 +49,7 @@ void draw_features(Options& options, Random& random) {
 }
 
 // Makes each limit very small in one of four runs, so that the run reaches it.
-void draw_limits(Options& options, Random& random) {
+void draw_limits(TestOptions& options, Random& random) {
   const auto sometimes = [&random](auto& limit, std::uint64_t low, std::uint64_t high) {
     if (random.one_in(4)) {
       limit = static_cast<std::remove_reference_t<decltype(limit)>>(random.between(low, high));
@@ -67,8 +67,8 @@ void draw_limits(Options& options, Random& random) {
 
 }  // namespace
 
-Options draw_options(Random& random) {
-  Options options;
+TestOptions draw_options(Random& random) {
+  TestOptions options;
   options.id = NodeId{1};
   options.seed = random.next() >> 8U;
   draw_timings(options, random);
@@ -87,7 +87,7 @@ using Move = BoundedCluster::Move;
 // The relative probability of each kind of event.
 using Weights = std::array<std::uint64_t, kEventKinds>;
 
-Weights draw_weights(const Options& options, Random& random) {
+Weights draw_weights(const TestOptions& options, Random& random) {
   Weights weights{};
   const auto set = [&weights](EventKind event_kind, std::uint64_t weight) {
     weights[static_cast<std::size_t>(event_kind)] = weight;

@@ -26,7 +26,7 @@ namespace quorate::sim {
 // Returns random valid options for the cores of a cluster. Half of the results have other timeouts
 // than the defaults. Each limit is very small in one of four results. This runs code that is rarely
 // used: for example, entries are loaded from the disk, or proposals are refused.
-Options draw_options(Random& random);
+TestOptions draw_options(Random& random);
 
 struct WalkOptions {
   std::uint64_t seed = 1;

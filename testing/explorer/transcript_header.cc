@@ -16,35 +16,35 @@ namespace {
 // available, because the cluster sets them for each node.
 struct OptionField {
   std::string_view name;
-  std::variant<Duration Options::*, bool Options::*, std::uint64_t Options::*,
-               std::uint32_t Options::*>
+  std::variant<Duration TestOptions::*, bool TestOptions::*, std::uint64_t TestOptions::*,
+               std::uint32_t TestOptions::*>
       field;
 };
 const std::array kOptions = {
-    OptionField{"heartbeat_interval", &Options::heartbeat_interval},
-    OptionField{"election_timeout", &Options::election_timeout},
-    OptionField{"election_jitter", &Options::election_jitter},
-    OptionField{"resend_timeout", &Options::resend_timeout},
-    OptionField{"snapshot_timeout", &Options::snapshot_timeout},
-    OptionField{"persist_timeout", &Options::persist_timeout},
-    OptionField{"read_timeout", &Options::read_timeout},
-    OptionField{"transfer_timeout", &Options::transfer_timeout},
-    OptionField{"pre_vote", &Options::pre_vote},
-    OptionField{"check_quorum", &Options::check_quorum},
-    OptionField{"empty_entry", &Options::empty_entry},
-    OptionField{"lease_reads", &Options::lease_reads},
-    OptionField{"lease_drift_permille", &Options::lease_drift_permille},
-    OptionField{"quiesce_after", &Options::quiesce_after},
-    OptionField{"batch_delay", &Options::batch_delay},
-    OptionField{"max_append_bytes", &Options::max_append_bytes},
-    OptionField{"max_inflight_bytes", &Options::max_inflight_bytes},
-    OptionField{"max_inflight_messages", &Options::max_inflight_messages},
-    OptionField{"max_uncommitted_bytes", &Options::max_uncommitted_bytes},
-    OptionField{"max_apply_bytes", &Options::max_apply_bytes},
-    OptionField{"log_window_bytes", &Options::log_window_bytes},
-    OptionField{"max_pending_reads", &Options::max_pending_reads},
-    OptionField{"compaction_tail", &Options::compaction_tail},
-    OptionField{"seed", &Options::seed},
+    OptionField{"heartbeat_interval", &TestOptions::heartbeat_interval},
+    OptionField{"election_timeout", &TestOptions::election_timeout},
+    OptionField{"election_jitter", &TestOptions::election_jitter},
+    OptionField{"resend_timeout", &TestOptions::resend_timeout},
+    OptionField{"snapshot_timeout", &TestOptions::snapshot_timeout},
+    OptionField{"persist_timeout", &TestOptions::persist_timeout},
+    OptionField{"read_timeout", &TestOptions::read_timeout},
+    OptionField{"transfer_timeout", &TestOptions::transfer_timeout},
+    OptionField{"pre_vote", &TestOptions::pre_vote},
+    OptionField{"check_quorum", &TestOptions::check_quorum},
+    OptionField{"empty_entry", &TestOptions::empty_entry},
+    OptionField{"lease_reads", &TestOptions::lease_reads},
+    OptionField{"lease_drift_permille", &TestOptions::lease_drift_permille},
+    OptionField{"quiesce_after", &TestOptions::quiesce_after},
+    OptionField{"batch_delay", &TestOptions::batch_delay},
+    OptionField{"max_append_bytes", &TestOptions::max_append_bytes},
+    OptionField{"max_inflight_bytes", &TestOptions::max_inflight_bytes},
+    OptionField{"max_inflight_messages", &TestOptions::max_inflight_messages},
+    OptionField{"max_uncommitted_bytes", &TestOptions::max_uncommitted_bytes},
+    OptionField{"max_apply_bytes", &TestOptions::max_apply_bytes},
+    OptionField{"log_window_bytes", &TestOptions::log_window_bytes},
+    OptionField{"max_pending_reads", &TestOptions::max_pending_reads},
+    OptionField{"compaction_tail", &TestOptions::compaction_tail},
+    OptionField{"seed", &TestOptions::seed},
 };
 
 struct SetupField {

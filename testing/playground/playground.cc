@@ -17,7 +17,7 @@ std::string Playground::execute(std::string_view command) {
   const std::string_view verb = take_word(command);
   JsonObject reply;
   if (verb == "fingerprint") {
-    replies_.add(cluster_.fingerprint());
+    replies_.add(cluster_.cores().fingerprint());
     reply.add("fingerprint", hex_of_number(replies_.value()));
   } else if (const Result<void> done = dispatch(verb, command); !done) {
     reply.add("error", done.error().message);

@@ -11,7 +11,6 @@ namespace {
 
 using std::chrono::milliseconds;
 
-constexpr Duration kSlowdown = milliseconds{120};  // of each message or write
 // The state contains only the newest entries of a log, so that its size is limited.
 constexpr std::uint64_t kEntriesShown = 12;
 
@@ -85,7 +84,8 @@ JsonArray newest_entries(const sim::Node& node) {
 }  // namespace
 
 TimedCluster::TimedCluster(const ClusterOptions& options)
-    : cluster_(make_cluster(options)),
+    : options_(options),
+      cluster_(make_cluster(options)),
       trace_(std::make_shared<std::vector<std::string>>()),
       random_(options.seed) {
   cluster_.trace_to([trace = trace_](const std::string& line) { trace->push_back(line); },
@@ -263,8 +263,8 @@ bool TimedCluster::has_link_fault(Fault::Kind kind, const Message& message) cons
 
 // ---- Durations
 
-Duration TimedCluster::draw_duration(bool slow, Duration low, Duration high) {
-  return random_.between(low, high) + (slow ? kSlowdown : Duration{0});
+Duration TimedCluster::draw_duration(Duration delay, Duration low, Duration high) {
+  return random_.between(low, high) + delay;
 }
 
 // Chooses the arrival times of the new messages, which are at the end of the messages in flight.
@@ -272,9 +272,10 @@ void TimedCluster::schedule_messages(JsonArray& records) {
   while (transits_.size() < cluster_.in_flight().size()) {
     const auto content = cluster_.in_flight().share(transits_.size());
     const Message& message = content->message;
-    const bool slow = has_link_fault(Fault::Kind::kSlowLink, message);
+    const Duration delay =
+        has_link_fault(Fault::Kind::kSlowLink, message) ? options_.slow_link : Duration{0};
     Instant& arrives = host(message.from).last_arrival[message.to.value() - 1];
-    arrives = std::max(arrives, now_ + draw_duration(slow, milliseconds{17}, milliseconds{27}));
+    arrives = std::max(arrives, now_ + draw_duration(delay, milliseconds{17}, milliseconds{27}));
     transits_.push_back({content, now_, arrives});
     JsonObject record = new_record("travels");
     record.add("node", message.from).add("to", message.to);
@@ -291,8 +292,9 @@ void TimedCluster::schedule_writes_and_timer(NodeId node) {
   }
   while (here.writes.size() < cluster_.outstanding_writes(node)) {
     const Instant from = here.writes.empty() ? now_ : std::max(now_, here.writes.back().until);
-    const bool slow = has_fault(Fault::Kind::kSlowDisk, node);
-    here.writes.push_back({from, from + draw_duration(slow, milliseconds{4}, milliseconds{9})});
+    const Duration delay =
+        has_fault(Fault::Kind::kSlowDisk, node) ? options_.slow_disk : Duration{0};
+    here.writes.push_back({from, from + draw_duration(delay, milliseconds{4}, milliseconds{9})});
   }
   if (cluster_.wake_at(node) != here.timer.until) {
     here.timer = {now_, cluster_.wake_at(node)};

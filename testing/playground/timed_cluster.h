@@ -26,6 +26,9 @@ struct ClusterOptions {
   std::uint64_t seed = 1;
   // Disables PreVote, CheckQuorum and a new leader's empty entry, as in section 5 of the paper.
   bool basic_raft = false;
+  // The additional time of each message on a slow link, and of each write to a slow disk.
+  Duration slow_link = std::chrono::milliseconds{120};
+  Duration slow_disk = std::chrono::milliseconds{120};
 };
 
 // The functions that execute events add a description of them to `records`, in the format that
@@ -48,7 +51,7 @@ class TimedCluster {
 
   [[nodiscard]] const std::optional<std::string>& violation() const { return violation_; }
   [[nodiscard]] JsonObject state() const;
-  [[nodiscard]] std::uint64_t fingerprint() const { return cluster_.fingerprint(); }
+  [[nodiscard]] const sim::CoreCluster& cores() const { return cluster_; }
 
  private:
   struct Transit {  // a message in flight
@@ -87,12 +90,13 @@ class TimedCluster {
   void set_fault(const SetFault& change, JsonArray& records);
   void schedule_messages(JsonArray& records);
   void schedule_writes_and_timer(NodeId node);
-  Duration draw_duration(bool slow, Duration low, Duration high);
+  Duration draw_duration(Duration delay, Duration low, Duration high);
 
   [[nodiscard]] JsonObject new_record(std::string_view kind) const;
   [[nodiscard]] JsonObject state_of(NodeId id) const;
   static JsonObject describe_transit(const Transit& transit);
 
+  ClusterOptions options_;
   sim::CoreCluster cluster_;
   // The trace lines of the current step. All copies share this buffer.
   std::shared_ptr<std::vector<std::string>> trace_;

@@ -53,10 +53,7 @@ struct QUORATE_API Options {
   // The member may have acknowledged this entry, so it votes for no candidate whose log is less up
   // to date, not even for itself.
   LogPosition deleted_log_end = {};
-  // Only tests of the original Raft protocol, such as those of MIT's course, may switch PreVote
-  // off. Without it, elections are unreliable on slow or partly broken networks. Nodes always use
-  // it.
-  bool pre_vote = true;
+  // PreVote is always enabled. CheckQuorum makes a leader without a majority step down.
   bool check_quorum = true;
   // A new leader appends an empty entry, because earlier entries only commit together with one of
   // its own term (Raft paper, 5.4.2). If this is false, the leader refuses reads and membership
@@ -68,7 +65,7 @@ struct QUORATE_API Options {
   bool lease_reads = false;
   std::uint32_t lease_drift_permille = 100;
   // The time after which an idle group becomes quiescent: no heartbeats are sent until the next
-  // request. 0 disables quiescence. Requires: `pre_vote` and `check_quorum`, so that a member that
+  // request. 0 disables quiescence. Requires: `check_quorum`, so that a member that
   // is still awake cannot replace the leader.
   Duration quiesce_after{0};
 
