@@ -205,6 +205,25 @@ std::optional<std::string> JsonWebTokens::create(const std::string& user, std::i
 
 std::optional<std::string> JsonWebTokens::user_of(std::string_view token, std::int64_t now,
                                                   std::int64_t revision) const {
+  constexpr std::size_t kMostVerified = 4096;
+  auto known = verified_.find(token);
+  if (known == verified_.end()) {
+    std::optional<Verified> claims = verify(token);
+    if (!claims) {
+      return std::nullopt;
+    }
+    if (verified_.size() == kMostVerified) {
+      verified_.clear();
+    }
+    known = verified_.emplace(token, std::move(*claims)).first;
+  }
+  const Verified& claims = known->second;
+  const bool is_current = claims.expires > static_cast<double>(now);
+  const bool knows_rules = claims.revision >= static_cast<double>(revision);
+  return is_current && knows_rules ? std::optional{claims.user} : std::nullopt;
+}
+
+std::optional<JsonWebTokens::Verified> JsonWebTokens::verify(std::string_view token) const {
   const std::size_t first = token.find('.');
   const std::size_t second = token.rfind('.');
   if (first == std::string_view::npos || first == second) {
@@ -224,13 +243,11 @@ std::optional<std::string> JsonWebTokens::user_of(std::string_view token, std::i
     return std::nullopt;
   }
   const auto& fields = claims->fields();
-  const bool is_current =
-      fields.contains("exp") && fields.at("exp").number_value() > static_cast<double>(now);
-  const bool knows_rules = fields.contains("revision") &&
-                           fields.at("revision").number_value() >= static_cast<double>(revision);
-  return is_current && knows_rules && fields.contains("username")
-             ? std::optional{fields.at("username").string_value()}
-             : std::nullopt;
+  if (!fields.contains("username") || !fields.contains("exp") || !fields.contains("revision")) {
+    return std::nullopt;
+  }
+  return Verified{fields.at("username").string_value(), fields.at("exp").number_value(),
+                  fields.at("revision").number_value()};
 }
 
 bool JsonWebTokens::set_padding(EVP_PKEY_CTX* context) const {

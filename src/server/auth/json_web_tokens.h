@@ -5,6 +5,7 @@
 #include <openssl/evp.h>
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -32,7 +33,8 @@ class JsonWebTokens {
   [[nodiscard]] std::optional<std::string> create(const std::string& user, std::int64_t revision,
                                                   std::int64_t now) const;
   // Returns the user of the token, or nullopt if the token is invalid, has expired, or is from an
-  // older revision of the auth rules than `revision`.
+  // older revision of the auth rules than `revision`. Requires: only one thread at a time calls
+  // this function, because it remembers the tokens that it has verified.
   [[nodiscard]] std::optional<std::string> user_of(std::string_view token, std::int64_t now,
                                                    std::int64_t revision = 0) const;
 
@@ -43,7 +45,15 @@ class JsonWebTokens {
   using Key = std::unique_ptr<EVP_PKEY, Deleter>;
   enum class Family : std::uint8_t { kHmac, kRsa, kRsaPss, kEcdsa, kEdDsa };
 
+  struct Verified {
+    std::string user;
+    double expires = 0;   // in seconds since 1970
+    double revision = 0;  // of the auth rules
+  };
+
   JsonWebTokens() = default;
+  // Returns the claims of the token, or nullopt if its signature or its content is invalid.
+  [[nodiscard]] std::optional<Verified> verify(std::string_view token) const;
   [[nodiscard]] std::string sign(std::string_view text) const;
   [[nodiscard]] bool verifies(std::string_view text, const std::string& signature) const;
   [[nodiscard]] bool set_padding(EVP_PKEY_CTX* context) const;
@@ -54,6 +64,9 @@ class JsonWebTokens {
   std::string secret_;              // for HMAC
   Key public_key_;
   Key private_key_;
+  // The server checks a token several times for each request, and a signature costs more than a
+  // put.
+  mutable std::map<std::string, Verified, std::less<>> verified_;
 };
 
 }  // namespace quorate::server
