@@ -158,15 +158,22 @@ void ServeMember::log_event(const NodeEvent& event) {
 
 // Collects the records of one turn of the event loop, so that they need only one system call.
 void ServeMember::audit(const server::AuditRecord& record) {
+  const ServeLog& log = *callbacks_.audit_log;
   if (audit_lines_.empty()) {
     loop_.post([this] { write_audit_lines(); });
   }
-  callbacks_.audit_log->format(audit_lines_, Severity::kInfo, "audit",
-                               {{"method", record.method},
-                                {"user", record.user},
-                                {"remote-addr", record.peer},
-                                {"request", record.request},
-                                {"result", record.result}});
+  // The requests of a connection arrive together, so their lines often begin in the same way.
+  AuditLineStart& start = audit_line_start_;
+  if (audit_lines_.empty() || start.method != record.method || start.user != record.user ||
+      start.peer != record.peer) {
+    start.method = record.method, start.user = record.user, start.peer = record.peer;
+    start.text.clear();
+    log.begin_line(
+        start.text, Severity::kInfo, "audit",
+        {{"method", record.method}, {"user", record.user}, {"remote-addr", record.peer}});
+  }
+  audit_lines_ += start.text;
+  log.end_line(audit_lines_, {{"request", record.request}, {"result", record.result}});
 }
 
 void ServeMember::write_audit_lines() {

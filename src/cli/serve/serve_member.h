@@ -139,7 +139,13 @@ class ServeMember {
   LogLimit tls_events_;
   std::string certificate_files_;  // used only by run_periodic_checks()
   std::string audit_lines_;        // not written yet; used only by the event loop
-  bool audit_fails_ = false;       // the latest write of audit_lines_ has failed
+  struct AuditLineStart {
+    std::string method;
+    std::string user;
+    std::string peer;
+    std::string text;
+  } audit_line_start_;        // of the last line in audit_lines_
+  bool audit_fails_ = false;  // the latest write of audit_lines_ has failed
   // Each of the following members uses those above it, so they must be destroyed in reverse order.
   env::Executor loop_;  // event loop of the services
   // These workers run the TLS handshakes. Members have their own, so clients cannot delay them.

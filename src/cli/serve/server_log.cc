@@ -37,29 +37,6 @@ std::string_view text_of_now() {
   return {text.data(), kFraction + 4};
 }
 
-// Appends one JSON line. Grows the buffer only once, because the audit log may write a line for
-// each request.
-void append_json_line(std::string& lines, std::string_view level, std::string_view text,
-                      std::initializer_list<ServeLog::Field> fields) {
-  constexpr std::size_t kLongestFrame = 64;  // the length of a line without text and fields
-  std::size_t most = kLongestFrame + max_json_quoted_size(text);
-  for (const auto& [name, value] : fields) {
-    most += name.size() + std::string_view{R"(,"":)"}.size() + max_json_quoted_size(value);
-  }
-  const std::size_t begin = lines.size();
-  lines.resize(begin + most);
-  char* out = &lines[begin];
-  const auto put = [&out](std::string_view part) { out += part.copy(out, part.size()); };
-  put(R"({"level":")"), put(level), put(R"(","ts":")"), put(text_of_now()), put(R"(","msg":)");
-  out = write_json_quoted(out, text);
-  for (const auto& [name, value] : fields) {
-    put(",\""), put(name), put("\":");
-    out = write_json_quoted(out, value);
-  }
-  put("}\n");
-  lines.erase(static_cast<std::size_t>(out - lines.data()));
-}
-
 }  // namespace
 
 std::optional<Severity> severity_of(std::string_view name) {
@@ -111,22 +88,49 @@ void ServeLog::write(Severity severity, std::string_view text,
                      std::initializer_list<Field> fields) const {
   if (severity >= least_.load(std::memory_order_relaxed)) {
     std::string line;
-    format(line, severity, text, fields);
+    begin_line(line, severity, text, fields);
+    end_line(line, {});
     write_lines(line);
   }
 }
 
-void ServeLog::format(std::string& lines, Severity severity, std::string_view text,
-                      std::initializer_list<Field> fields) const {
+void ServeLog::begin_line(std::string& lines, Severity severity, std::string_view text,
+                          std::initializer_list<Field> fields) const {
   if (as_json_) {
-    append_json_line(lines, name_of(severity), text, fields);
+    lines.append(R"({"level":")").append(name_of(severity));
+    lines.append(R"(","ts":")").append(text_of_now()).append(R"(","msg":)");
+    lines += json_quoted(text);
   } else {
     lines.append(text_of_now()).append(" ").append(name_of(severity)).append(" ").append(text);
-    for (const auto& [name, value] : fields) {
-      lines.append(" ").append(name).append("=").append(value);
-    }
-    lines += '\n';
   }
+  add_fields(lines, fields, "");
+}
+
+void ServeLog::end_line(std::string& lines, std::initializer_list<Field> fields) const {
+  add_fields(lines, fields, as_json_ ? std::string_view{"}\n"} : std::string_view{"\n"});
+}
+
+// Grows the buffer only once, because the audit log may write a line for each request.
+void ServeLog::add_fields(std::string& lines, std::initializer_list<Field> fields,
+                          std::string_view end) const {
+  std::size_t most = end.size();
+  for (const auto& [name, value] : fields) {
+    most += name.size() + std::string_view{R"(,"":)"}.size() + max_json_quoted_size(value);
+  }
+  const std::size_t begin = lines.size();
+  lines.append(most, ' ');
+  char* out = &lines[begin];
+  const auto put = [&out](std::string_view part) { out += part.copy(out, part.size()); };
+  for (const auto& [name, value] : fields) {
+    if (as_json_) {
+      put(",\""), put(name), put("\":");
+      out = write_json_quoted(out, value);
+    } else {
+      put(" "), put(name), put("="), put(value);
+    }
+  }
+  put(end);
+  lines.erase(static_cast<std::size_t>(out - lines.data()));
 }
 
 bool ServeLog::write_lines(std::string_view lines) const {

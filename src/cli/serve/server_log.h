@@ -41,9 +41,11 @@ class ServeLog {
 
   void write(Severity severity, std::string_view text,
              std::initializer_list<Field> fields = {}) const;
-  // Formats a log line, and appends it to `lines`, regardless of the log level.
-  void format(std::string& lines, Severity severity, std::string_view text,
-              std::initializer_list<Field> fields) const;
+  // These functions append the two parts of a line to `lines`, regardless of the log level. Several
+  // lines can share the first part.
+  void begin_line(std::string& lines, Severity severity, std::string_view text,
+                  std::initializer_list<Field> fields) const;
+  void end_line(std::string& lines, std::initializer_list<Field> fields) const;
   // Writes the lines with one system call, so that they do not mix with lines of other threads and
   // processes. Returns false if a write has failed or was incomplete.
   bool write_lines(std::string_view lines) const;
@@ -54,6 +56,8 @@ class ServeLog {
  private:
   ServeLog(Severity least, bool as_json) : least_(least), as_json_(as_json) {}
   Result<void> add_output(const std::string& name);
+  void add_fields(std::string& lines, std::initializer_list<Field> fields,
+                  std::string_view end) const;
 
   std::atomic<Severity> least_;
   const bool as_json_;

@@ -25,7 +25,7 @@ using google::protobuf::Message;
 using google::protobuf::MessageFactory;
 
 // The records omit the fields with these names, because they can contain secrets or be large.
-constexpr std::array<std::string_view, 5> kHidden{"password", "hashedPassword", "token", "value",
+constexpr std::array<std::string_view, 5> kHidden{"value", "password", "hashedPassword", "token",
                                                   "blob"};
 
 // Returns whether the method is for operators, and either changes something or reads the whole
@@ -50,8 +50,10 @@ bool accesses_keys(std::string_view path) {
          path.ends_with("/ListKeys") || path.ends_with("/KeyHistory");
 }
 
-// Returns whether the method deletes keys that its request does not name.
-bool revokes_lease(std::string_view path) { return path.ends_with("/LeaseRevoke"); }
+// Returns whether the method deletes or lists keys that its request does not name.
+bool accesses_keys_of_lease(std::string_view path) {
+  return path.ends_with("/LeaseRevoke") || path.ends_with("/LeaseTimeToLive");
+}
 
 // Returns the type of a method's requests. An example of a path is `/etcdserverpb.Auth/UserAdd`.
 const Descriptor& request_type(std::string path) {
@@ -82,8 +84,15 @@ bool overlaps(std::string_view key, std::string_view end,
 }
 
 bool needs_escapes(std::string_view bytes) {
-  return std::ranges::any_of(bytes,
-                             [](char c) { return c < ' ' || c > '~' || c == '"' || c == '\\'; });
+  static constexpr auto kNeedsEscape = [] {
+    std::array<bool, 256> table{};
+    for (std::size_t c = 0; c < table.size(); ++c) {
+      table[c] = c < ' ' || c > '~' || c == '"' || c == '\\';
+    }
+    return table;
+  }();
+  return std::any_of(bytes.begin(), bytes.end(),
+                     [](char c) { return kNeedsEscape[static_cast<unsigned char>(c)]; });
 }
 
 bool is_number(const FieldDescriptor& field) {
@@ -108,6 +117,7 @@ std::string text_of_number(const FieldDescriptor& field, std::uint64_t number) {
 // A method whose calls are recorded.
 struct AuditLog::RecordedMethod {
   rpc::Method method;
+  std::string name;  // such as `Auth/UserAdd`
   const Descriptor& request_type;
   bool records_all = false;  // if false, only requests for audited keys are recorded
   bool uses_lock = false;
@@ -272,7 +282,11 @@ class AuditLog::RequestReader {
 class AuditLog::RecordedCall final : public rpc::Handler {
  public:
   RecordedCall(AuditLog& log, const RecordedMethod& method, rpc::Call& call)
-      : log_(log), method_(method), call_(call), inner_(method.method.begin(call)) {}
+      : log_(log),
+        method_(method),
+        call_(call),
+        inner_(method.method.begin(call)),
+        peer_(call.peer()) {}
 
   void on_message(std::string_view bytes) override {
     request_.reserve(kUsualLength);
@@ -293,7 +307,6 @@ class AuditLog::RecordedCall final : public rpc::Handler {
     // While authentication is disabled, only the client's certificate can name a user.
     const bool needs_user = log_.tokens_.enabled();
     user_ = needs_user ? log_.tokens_.identify(call_.metadata()).user : call_.metadata().user;
-    peer_ = call_.peer();
     if (needs_user && user_.empty()) {
       shorten(request_);
     }
@@ -320,16 +333,15 @@ class AuditLog::RecordedCall final : public rpc::Handler {
   }
 
   void write(std::string_view request, std::string_view result) const {
-    const std::string_view path = method_.method.path;
-    log_.settings_.write({path.substr(path.find('.') + 1), user_, peer_, request, result});
+    log_.settings_.write({method_.name, user_, peer_, request, result});
   }
 
   AuditLog& log_;
   const RecordedMethod& method_;
   rpc::Call& call_;
   const std::unique_ptr<rpc::Handler> inner_;
+  const std::string peer_;
   std::string user_;
-  std::string peer_;
   std::string request_;
 };
 
@@ -340,12 +352,12 @@ void AuditLog::observe(rpc::Router& router) {
   const bool has_prefixes = !settings_.key_prefixes.empty();
   router.intercept([&](const rpc::Method& method) -> rpc::Method::Begin {
     const bool records_all =
-        is_command(method.path) || (has_prefixes && revokes_lease(method.path));
+        is_command(method.path) || (has_prefixes && accesses_keys_of_lease(method.path));
     if (!records_all && !(has_prefixes && accesses_keys(method.path))) {
       return method.begin;
     }
-    const RecordedMethod recorded{method, request_type(method.path), records_all,
-                                  uses_lock(method.path)};
+    const RecordedMethod recorded{method, method.path.substr(method.path.find('.') + 1),
+                                  request_type(method.path), records_all, uses_lock(method.path)};
     return [this, recorded](rpc::Call& call) {
       return std::make_unique<RecordedCall>(*this, recorded, call);
     };
