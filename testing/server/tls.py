@@ -414,7 +414,7 @@ def check_versions_and_suites(trial, setup):
     for flag, expected in {"--tls-min-version=TLS1.2": ["TLSv1.2", "TLSv1.3"],
                            "--tls-min-version=TLS1.3": [None, "TLSv1.3"],
                            "--tls-max-version=TLS1.2": ["TLSv1.2", "TLSv1.2"],
-                           "--cipher-suites=TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256": [old, "TLS_AES_256_GCM_SHA384"],
+                           "--cipher-suites=TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256": [old, "TLS_AES_128_GCM_SHA256"],
                            f"--cipher-suites={new}": [None, new]}.items():
         with setup.running(*setup.own.flags(), flag) as member:
             found = []
@@ -486,6 +486,7 @@ def check_audit_and_secrets(trial, setup):
             connection.request("POST", "/v3/watch", json.dumps({"create_request": watch}))
             connection.getresponse().readline()
             connection.close()
+            post("lease/timetolive", token, ID="7", keys=True)
             post("election/observe", name=encoded("/audited/" + "e" * 5000))
             post("auth/user/changepw", token, name="root", password=password + "-new")
             metrics = run("curl", "-sk", f"https://127.0.0.1:{member.client}/metrics")
@@ -497,6 +498,8 @@ def check_audit_and_secrets(trial, setup):
             str(records))
         trial.check("--audit-keys records elections that can read or delete such a key",
                     {"Election/Leader", "Election/Resign"} <= {each["method"] for each in records}, str(records))
+        trial.check("--audit-keys records who lists the keys of a lease",
+                    "Lease/LeaseTimeToLive" in {each["method"] for each in records}, str(records))
         watches = [each["request"] for each in records if each["method"] == "Watch/Watch"]
         trial.check("the record of a large watch is short, and shows the end of its range",
                     len(watches) == 1 and len(watches[0]) < 1000 and 'range_end: "0"' in watches[0], str(watches))
