@@ -93,6 +93,7 @@ class TestCore {
 TEST(CoreAbi, HandlesAreIntegers) {
   EXPECT_TRUE(std::is_integral_v<decltype(quorate_core::handle)>);
   EXPECT_TRUE(std::is_integral_v<decltype(quorate_node::handle)>);
+  EXPECT_TRUE(std::is_integral_v<decltype(quorate_sink::handle)>);
 }
 
 // Makes `candidate` the leader of term 1, with the vote of `voter`. Returns the time of the

@@ -14,7 +14,7 @@ using testing::HasSubstr;
 constexpr std::uint64_t kHuge = std::uint64_t{1} << 62U;
 constexpr std::chrono::hours kTooLong{25};
 
-// ---- TestOptions
+// ---- Options
 
 struct BadOption {
   const char* field;

@@ -334,7 +334,7 @@ TEST(SlowElections, ACandidateDoesNotYieldToItsOwnVoter) {
   EXPECT_TRUE(member.leads());
 }
 
-TEST(SlowElections, OneOfTwoMembersThatAskAtTheSameTimeYieldsOncePerTerm) {
+TEST(SlowElections, OneOfTwoMembersThatAskAtTheSameTimeYieldsOncePerElection) {
   Member member{with_pre_vote()};
   for (const bool yields : {true, false}) {
     member.campaign();
@@ -355,6 +355,13 @@ TEST(SlowElections, AMemberYieldsAgainAfterItHasHeardALeader) {
     EXPECT_TRUE(member.follows()) << election;
     member.hear(2, 1, Append{});
   }
+}
+
+TEST(ElectionRules, ACoreOfThePublicInterfaceAsksForPreVotes) {
+  Raft raft = Raft::create({.id = n(1)}, fresh(), Instant{}).value();
+  Output output;
+  ASSERT_TRUE(raft.step(Instant{} + seconds{1}, Tick{}, output).ok());
+  EXPECT_EQ(raft.basic_status().role, Role::kPreCandidate);
 }
 
 TEST(ElectionRules, ACandidateThatHasLostDoesNotVoteAgainInItsTerm) {

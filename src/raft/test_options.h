@@ -1,6 +1,6 @@
-// TestOptions: the options of a core that runs without PreVote. Elections without it are unreliable
-// on slow or partly broken networks, so the public headers do not offer this choice. The test suite
-// of MIT's course needs it, and so do the tests that examine the protocol of the Raft paper.
+// TestOptions: Options plus a switch for PreVote. Only tests and the settings of MIT's course in
+// the C interface switch it off, because elections are then unreliable on slow or partly broken
+// networks.
 #pragma once
 
 #include "quorate/raft/raft.h"
@@ -10,7 +10,7 @@ namespace quorate::raft {
 struct TestOptions : Options {
   bool pre_vote = true;
 
-  // Works like Raft::create().
+  // Works like Raft::create(), which would ignore `pre_vote`.
   [[nodiscard]] Result<Raft> create_core(InitialState initial, Instant now) const;
 };
 

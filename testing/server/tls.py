@@ -14,6 +14,7 @@ import os
 import pathlib
 import shutil
 import signal
+import socket
 import ssl
 import subprocess
 import sys
@@ -415,6 +416,7 @@ def check_versions_and_suites(trial, setup):
                            "--tls-min-version=TLS1.3": [None, "TLSv1.3"],
                            "--tls-max-version=TLS1.2": ["TLSv1.2", "TLSv1.2"],
                            "--cipher-suites=TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256": [old, "TLS_AES_128_GCM_SHA256"],
+                           "--cipher-suites=": [old, "TLS_AES_128_GCM_SHA256"],
                            f"--cipher-suites={new}": [None, new]}.items():
         with setup.running(*setup.own.flags(), flag) as member:
             found = []
@@ -454,6 +456,18 @@ peer-transport-security:
             answers_frame(peer_port, client_context(each, "quorate")) for each in (setup.own, setup.alice)])
 
 
+def put_together(member, request, tokens):
+    """Sends a put with each token, all in one packet, and waits for the answers."""
+    body = json.dumps(request)
+    puts = [f"POST /v3/kv/put HTTP/1.1\r\nHost: localhost\r\nAuthorization: {token}\r\nContent-Length: {len(body)}\r\n\r\n{body}"
+            for token in tokens]
+    with client_context().wrap_socket(socket.create_connection(("127.0.0.1", member.client)), server_hostname="127.0.0.1") as connection:
+        connection.sendall("".join(puts).encode())
+        answers = b""
+        while answers.count(b"HTTP/1.1 ") < len(puts) and (more := connection.recv(4096)):
+            answers += more
+
+
 def check_audit_and_secrets(trial, setup):
     """Plants secrets in requests that succeed and in requests that fail, and searches all output for them."""
     audit, password, value = setup.folder / "audit.log", "planted-password", "planted-value"
@@ -487,6 +501,8 @@ def check_audit_and_secrets(trial, setup):
             connection.getresponse().readline()
             connection.close()
             post("lease/timetolive", token, ID="7", keys=True)
+            post("lease/timetolive", token, ID="8")
+            put_together(member, {"key": encoded("/audited/c"), "value": encoded("x"), "ignore_value": True}, [token, "", token])
             post("election/observe", name=encoded("/audited/" + "e" * 5000))
             post("auth/user/changepw", token, name="root", password=password + "-new")
             metrics = run("curl", "-sk", f"https://127.0.0.1:{member.client}/metrics")
@@ -498,8 +514,10 @@ def check_audit_and_secrets(trial, setup):
             str(records))
         trial.check("--audit-keys records elections that can read or delete such a key",
                     {"Election/Leader", "Election/Resign"} <= {each["method"] for each in records}, str(records))
-        trial.check("--audit-keys records who lists the keys of a lease",
-                    "Lease/LeaseTimeToLive" in {each["method"] for each in records}, str(records))
+        trial.check("--audit-keys records who lists the keys of a lease", ["ID: 7 keys: true"] ==
+                    [each["request"] for each in records if each["method"] == "Lease/LeaseTimeToLive"], str(records))
+        trial.check("requests that arrive together are recorded with their own users",
+                    [each["user"] for each in records if "/audited/c" in each["request"]] == ["root", "", "root"], str(records))
         watches = [each["request"] for each in records if each["method"] == "Watch/Watch"]
         trial.check("the record of a large watch is short, and shows the end of its range",
                     len(watches) == 1 and len(watches[0]) < 1000 and 'range_end: "0"' in watches[0], str(watches))

@@ -53,7 +53,7 @@ struct QUORATE_API Options {
   // The member may have acknowledged this entry, so it votes for no candidate whose log is less up
   // to date, not even for itself.
   LogPosition deleted_log_end = {};
-  // PreVote is always enabled. CheckQuorum makes a leader without a majority step down.
+  // If this is true, a leader that hears no majority steps down (CheckQuorum).
   bool check_quorum = true;
   // A new leader appends an empty entry, because earlier entries only commit together with one of
   // its own term (Raft paper, 5.4.2). If this is false, the leader refuses reads and membership

@@ -99,19 +99,23 @@ Result<std::string> cipher_list(const std::vector<std::string>& suites, bool for
   return list;
 }
 
-// Makes a port choose TLS_AES_128_GCM_SHA256 if it is permitted, as etcd does. OpenSSL prefers a
-// suite with SHA-384, which makes a handshake slower.
-void prefer_fastest_suite(SSL_CTX* context) {
+// Makes a port prefer AES-128-GCM among the permitted suites, as etcd does. OpenSSL prefers
+// AES-256, whose hash function SHA-384 makes a handshake slower.
+void prefer_fastest_suites(SSL_CTX* context) {
   const STACK_OF(SSL_CIPHER)* const suites = SSL_CTX_get_ciphers(context);
-  std::string list;
+  std::string old;
+  std::string tls13;
   for (int i = 0; i < sk_SSL_CIPHER_num(suites); ++i) {
     const SSL_CIPHER* const suite = sk_SSL_CIPHER_value(suites, i);
-    if (SSL_CIPHER_get_kx_nid(suite) == NID_kx_any) {  // a suite of TLS 1.3
-      const bool is_fastest = SSL_CIPHER_get_id(suite) == TLS1_3_CK_AES_128_GCM_SHA256;
-      list.insert(is_fastest ? 0 : list.size(), SSL_CIPHER_get_name(suite) + std::string{":"});
-    }
+    const int key_exchange = SSL_CIPHER_get_kx_nid(suite);
+    const bool is_fastest = SSL_CIPHER_get_cipher_nid(suite) == NID_aes_128_gcm &&
+                            (key_exchange == NID_kx_any || key_exchange == NID_kx_ecdhe);
+    std::string& list = key_exchange == NID_kx_any ? tls13 : old;
+    list.insert(is_fastest ? 0 : list.size(), SSL_CIPHER_get_name(suite) + std::string{":"});
   }
-  SSL_CTX_set_ciphersuites(context, list.c_str());
+  SSL_CTX_set_cipher_list(context, old.c_str());
+  SSL_CTX_set_ciphersuites(context, tls13.c_str());
+  ERR_clear_error();  // an empty list is not an error here
   // Clients that prefer ChaCha20 still get it, because they may lack instructions for AES.
   SSL_CTX_set_options(context, SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
 }
@@ -322,7 +326,7 @@ Result<std::shared_ptr<const Credentials>> Credentials::load(TlsOptions options)
   }
   loaded->accepting_ = std::move(accepting.value());
   loaded->connecting_ = std::move(connecting.value());
-  prefer_fastest_suite(loaded->accepting_.get());
+  prefer_fastest_suites(loaded->accepting_.get());
   if (from.requires_client_certificate) {
     SSL_CTX_set_verify(loaded->accepting_.get(), SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT,
                        nullptr);

@@ -47,13 +47,12 @@ bool uses_lock(std::string_view path) {
 
 bool accesses_keys(std::string_view path) {
   return path.find(".KV/") != path.npos || path.find(".Watch/") != path.npos || uses_lock(path) ||
-         path.ends_with("/ListKeys") || path.ends_with("/KeyHistory");
+         path.ends_with("/ListKeys") || path.ends_with("/KeyHistory") ||
+         path.ends_with("/LeaseTimeToLive");
 }
 
-// Returns whether the method deletes or lists keys that its request does not name.
-bool accesses_keys_of_lease(std::string_view path) {
-  return path.ends_with("/LeaseRevoke") || path.ends_with("/LeaseTimeToLive");
-}
+// Returns whether the method deletes keys that its request does not name.
+bool revokes_lease(std::string_view path) { return path.ends_with("/LeaseRevoke"); }
 
 // Returns the type of a method's requests. An example of a path is `/etcdserverpb.Auth/UserAdd`.
 const Descriptor& request_type(std::string path) {
@@ -232,6 +231,8 @@ class AuditLog::RequestReader {
   }
 
   void add_number(const FieldDescriptor& field, std::uint64_t number) {
+    // This flag of LeaseTimeToLive lists the keys of the lease, which may be audited ones.
+    has_audited_key_ = has_audited_key_ || (field.name() == "keys" && number != 0);
     if (!field.is_repeated() || ++listed_numbers_ <= kMaxListedNumbers) {
       text_.append(field.name()).append(": ").append(text_of_number(field, number)) += ' ';
     } else if (listed_numbers_ == kMaxListedNumbers + 1) {
@@ -352,7 +353,7 @@ void AuditLog::observe(rpc::Router& router) {
   const bool has_prefixes = !settings_.key_prefixes.empty();
   router.intercept([&](const rpc::Method& method) -> rpc::Method::Begin {
     const bool records_all =
-        is_command(method.path) || (has_prefixes && accesses_keys_of_lease(method.path));
+        is_command(method.path) || (has_prefixes && revokes_lease(method.path));
     if (!records_all && !(has_prefixes && accesses_keys(method.path))) {
       return method.begin;
     }

@@ -2,9 +2,8 @@
 //
 // It records each login, each change of users, roles, members and alarms, each compaction, and each
 // maintenance command. Reads and writes of keys are recorded if the keys begin with one of the
-// configured prefixes. If there are such prefixes, each request to revoke or inspect a lease is
-// recorded as well, because it deletes or lists the keys of the lease. The records contain no
-// values, passwords or tokens.
+// configured prefixes. If there are such prefixes, each request that deletes or lists the keys of a
+// lease is recorded as well. The records contain no values, passwords or tokens.
 #pragma once
 
 #include <functional>
