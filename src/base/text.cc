@@ -68,6 +68,27 @@ char* write_json_quoted(char* out, std::string_view text) {
   return out;
 }
 
+std::optional<bool> parse_bool(std::string_view text) {
+  constexpr std::array<std::string_view, 6> kTrue{"1", "t", "T", "true", "TRUE", "True"};
+  constexpr std::array<std::string_view, 6> kFalse{"0", "f", "F", "false", "FALSE", "False"};
+  if (std::ranges::count(kTrue, text) > 0) {
+    return true;
+  }
+  return std::ranges::count(kFalse, text) > 0 ? std::optional{false} : std::nullopt;
+}
+
+std::string end_of_prefix(std::string prefix) {
+  while (!prefix.empty()) {
+    const auto last = static_cast<unsigned char>(prefix.back());
+    if (last < 0xff) {
+      prefix.back() = static_cast<char>(last + 1);
+      return prefix;
+    }
+    prefix.pop_back();
+  }
+  return std::string(1, '\0');
+}
+
 #ifndef __wasm__  // libc++ 19 cannot parse a double, and the playground does not need this function
 namespace {
 

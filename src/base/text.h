@@ -2,6 +2,7 @@
 // names.
 #pragma once
 
+#include <charconv>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -27,6 +28,22 @@ std::string json_quoted(std::string_view text);
 // max_json_quoted_size() bytes.
 char* write_json_quoted(char* out, std::string_view text);
 constexpr std::size_t max_json_quoted_size(std::string_view text) { return 6 * text.size() + 2; }
+
+// Returns the number that fills the whole text, or nullopt if there is none or it does not fit.
+template <class Integer>
+std::optional<Integer> parse_integer(std::string_view text, int base = 10) {
+  Integer number = 0;
+  const char* const end = text.data() + text.size();
+  const auto [last, error] = std::from_chars(text.data(), end, number, base);
+  return error == std::errc{} && last == end ? std::optional{number} : std::nullopt;
+}
+
+// Parses a value of one of etcd's boolean flags, such as `true`, `T` or `0`.
+std::optional<bool> parse_bool(std::string_view text);
+
+// Returns the end of the key range that contains all keys with this prefix. In etcd's API, a single
+// zero byte means that the range has no end.
+std::string end_of_prefix(std::string prefix);
 
 // Parses a duration in the format of etcd's flags, such as 1h30m or 1.5s, and rounds it to
 // microseconds. Only `0` may have no unit. Returns nullopt if the text is invalid or the duration

@@ -34,6 +34,26 @@ TEST(EditDistance, AnUnknownFlagIsReportedWithTheNearestOne) {
             "there is no flag --nmae; the nearest is --name");
 }
 
+TEST(EndOfPrefix, FollowsAllKeysWithThePrefix) {
+  EXPECT_EQ(end_of_prefix("a/"), "a0");
+  EXPECT_EQ(end_of_prefix("a\xff"), "b");
+  EXPECT_EQ(end_of_prefix("\xff"), std::string(1, '\0'));
+}
+
+TEST(ParseInteger, AcceptsOnlyAWholeNumberThatFits) {
+  EXPECT_EQ(parse_integer<std::uint8_t>("255"), 255);
+  EXPECT_EQ(parse_integer<int>("-ff", 16), -255);
+  for (const char* text : {"", "256", "-1", "+1", " 1", "1 "}) {
+    EXPECT_EQ(parse_integer<std::uint8_t>(text), std::nullopt) << text;
+  }
+}
+
+TEST(ParseBool, AcceptsTheSpellingsOfGo) {
+  EXPECT_EQ(parse_bool("True"), true);
+  EXPECT_EQ(parse_bool("F"), false);
+  EXPECT_EQ(parse_bool("yes"), std::nullopt);
+}
+
 }  // namespace
 
 }  // namespace quorate

@@ -1,20 +1,11 @@
 #include "cli/command_helpers.h"
 
-#include <charconv>
 #include <cstdio>
 #include <string_view>
 
+#include "base/text.h"
+
 namespace quorate::cli {
-namespace {
-
-std::optional<std::uint64_t> parse_number(std::string_view text) {
-  std::uint64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  const bool whole = error == std::errc{} && end == text.data() + text.size();
-  return whole ? std::optional{number} : std::nullopt;
-}
-
-}  // namespace
 
 int print_error(const char* command, const Error& error) {
   std::fprintf(stderr, "%s: %s\n", command, error.message.c_str());
@@ -26,8 +17,8 @@ std::optional<std::pair<std::uint64_t, std::uint64_t>> parse_range(const std::st
   if (dots == std::string::npos) {
     return std::nullopt;
   }
-  const auto first = parse_number(text.substr(0, dots));
-  const auto last = parse_number(text.substr(dots + 2));
+  const auto first = parse_integer<std::uint64_t>(text.substr(0, dots));
+  const auto last = parse_integer<std::uint64_t>(text.substr(dots + 2));
   if (!first || !last || *first > *last || *last > kLargestNumber) {
     return std::nullopt;
   }

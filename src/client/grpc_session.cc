@@ -2,12 +2,12 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <cstring>
 #include <utility>
 #include <vector>
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "server/http/grpc_headers.h"
 
 namespace quorate::client {
@@ -56,10 +56,8 @@ std::optional<rpc::Status> told_status(const http::Headers& fields) {
   if (!text) {
     return std::nullopt;
   }
-  unsigned code = 0;
-  const auto [end, error] = std::from_chars(text->data(), text->data() + text->size(), code);
-  if (error != std::errc{} || end != text->data() + text->size() ||
-      code > static_cast<unsigned>(rpc::Code::kUnauthenticated)) {
+  const unsigned code = parse_integer<unsigned>(*text).value_or(UINT32_MAX);
+  if (code > static_cast<unsigned>(rpc::Code::kUnauthenticated)) {
     return rpc::Status{rpc::Code::kUnknown,
                        "the server sent an unknown gRPC status: " + std::string{*text}};
   }

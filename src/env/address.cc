@@ -1,7 +1,8 @@
 #include "env/address.h"
 
-#include <charconv>
 #include <utility>
+
+#include "base/text.h"
 
 namespace quorate::env {
 namespace {
@@ -9,11 +10,6 @@ namespace {
 Error not_an_address(std::string_view text, std::string_view why) {
   return invalid("'" + std::string{text} + "' is not an address: " + std::string{why} +
                  "; write host:port, such as 10.0.0.1:2380, [::1]:2380 or node1.example:2380");
-}
-
-bool is_number(std::string_view text, std::uint16_t& number) {
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  return error == std::errc{} && end == text.data() + text.size();
 }
 
 }  // namespace
@@ -25,7 +21,9 @@ Result<Address> Address::parse(std::string_view text) {
   }
   Address address;
   std::string_view host = text.substr(0, colon);
-  if (!is_number(text.substr(colon + 1), address.port)) {
+  const auto port = parse_integer<std::uint16_t>(text.substr(colon + 1));
+  address.port = port.value_or(0);
+  if (!port) {
     return not_an_address(text, "the port is not a number from 0 to 65535");
   }
   if (host.size() >= 2 && host.front() == '[' && host.back() == ']') {

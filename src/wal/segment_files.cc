@@ -1,8 +1,9 @@
 #include "wal/segment_files.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
+
+#include "base/text.h"
 
 namespace quorate::wal {
 namespace {
@@ -36,11 +37,8 @@ std::string segment_name(std::uint32_t number) {
 }
 
 std::optional<std::uint32_t> segment_number(std::string_view name) {
-  std::uint32_t number = 0;
-  const char* end = name.data() + std::min(kDigitsInName, name.size());
-  const auto parsed = std::from_chars(name.data(), end, number);
-  const bool is_one = parsed.ec == std::errc{} && parsed.ptr == end && number > 0;
-  return is_one && name == segment_name(number) ? std::optional{number} : std::nullopt;
+  const auto number = parse_integer<std::uint32_t>(name.substr(0, kDigitsInName));
+  return number > 0U && name == segment_name(*number) ? number : std::nullopt;
 }
 
 std::string spare_name(std::uint32_t number) {
@@ -51,13 +49,8 @@ std::string unfinished_name(std::uint32_t number) {
 }
 
 std::optional<std::uint32_t> number_of(std::string_view name, std::string_view prefix) {
-  if (!name.starts_with(prefix)) {
-    return std::nullopt;
-  }
-  std::uint32_t number = 0;
-  const char* end = name.data() + name.size();
-  const auto parsed = std::from_chars(name.data() + prefix.size(), end, number);
-  return parsed.ec == std::errc{} && parsed.ptr == end ? std::optional{number} : std::nullopt;
+  return name.starts_with(prefix) ? parse_integer<std::uint32_t>(name.substr(prefix.size()))
+                                  : std::nullopt;
 }
 
 Result<void> make_zeros(env::Files& files, const std::string& path, std::uint32_t size) {

@@ -1,5 +1,4 @@
 #include <algorithm>
-#include <charconv>
 
 #include "base/text.h"
 #include "wal/format.h"
@@ -14,14 +13,6 @@ constexpr std::string_view kChecksum = "checksum ";  // begins the last line in 
 
 std::string checksum_line(std::string_view text) {
   return std::string{kChecksum} + hex_of_number(wire::checksum_of(text)) + "\n";
-}
-
-template <class Number>
-std::optional<Number> parse(std::string_view text, int base) {
-  Number number{};
-  const auto parsed = std::from_chars(text.data(), text.data() + text.size(), number, base);
-  const bool whole = parsed.ec == std::errc{} && parsed.ptr == text.data() + text.size();
-  return whole ? std::optional{number} : std::nullopt;
 }
 
 // Removes the text up to the first `end` from the front of `text`, and returns it without `end`.
@@ -41,7 +32,7 @@ bool harmless(std::string_view name) {
 bool read_line(std::string_view line, Manifest& manifest) {
   const std::string_view word = take(line, ' ');
   if (word == "group") {
-    const auto number = parse<std::uint64_t>(line, 10);
+    const auto number = parse_integer<std::uint64_t>(line);
     manifest.group = GroupId{number.value_or(0)};
     return number.has_value();
   }
@@ -54,8 +45,8 @@ bool read_line(std::string_view line, Manifest& manifest) {
   if (word != "file") {
     return false;
   }
-  const auto size = parse<std::uint64_t>(take(line, ' '), 10);
-  const auto checksum = parse<std::uint64_t>(take(line, ' '), 16);
+  const auto size = parse_integer<std::uint64_t>(take(line, ' '));
+  const auto checksum = parse_integer<std::uint64_t>(take(line, ' '), 16);
   manifest.files.push_back({std::string{line}, size.value_or(0), checksum.value_or(0)});
   return size && checksum;
 }
@@ -105,14 +96,6 @@ Result<Manifest> Manifest::decode(std::string_view text) {
     return invalid("the manifest contains '" + twice->name + "' twice or in the wrong order");
   }
   return manifest;
-}
-
-std::uint64_t Manifest::bytes() const {
-  std::uint64_t sum = 0;
-  for (const ManifestFile& file : files) {
-    sum += file.size;
-  }
-  return sum;
 }
 
 }  // namespace quorate::wal

@@ -65,7 +65,6 @@ struct Manifest {
   // Decodes and checks a manifest, which may come from a peer. Returns kCorrupt if it is damaged,
   // and kInvalid if it has another version or contains unsafe file names.
   static Result<Manifest> decode(std::string_view text);
-  [[nodiscard]] std::uint64_t bytes() const;
 
   friend bool operator==(const Manifest&, const Manifest&) = default;
 };

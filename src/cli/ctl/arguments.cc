@@ -44,11 +44,8 @@ bool is_flag(std::string_view word) { return word.size() > 1 && word[0] == '-'; 
 Result<std::string> checked(const Flag& flag, std::string value) {
   std::string wrong;
   if (flag.kind == FlagKind::kBool) {
-    if (value == "true" || value == "1" || value == "t" || value == "T" || value == "TRUE") {
-      return std::string{"true"};
-    }
-    if (value == "false" || value == "0" || value == "f" || value == "F" || value == "FALSE") {
-      return std::string{"false"};
+    if (const auto parsed = parse_bool(value)) {
+      return std::string{*parsed ? "true" : "false"};
     }
     wrong = "strconv.ParseBool: parsing " + in_quotes(value) + ": invalid syntax";
   } else if (flag.kind == FlagKind::kNumber) {

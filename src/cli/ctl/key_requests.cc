@@ -5,6 +5,7 @@
 #include <iostream>
 #include <iterator>
 
+#include "base/text.h"
 #include "cli/ctl/ctl_commands.h"
 #include "cli/ctl/text_helpers.h"
 
@@ -76,7 +77,7 @@ void set_range(const Arguments& arguments, Request& request) {
   } else if (has_prefix || has_from_key) {
     const bool is_all = words[0].empty();
     request.set_key(is_all ? zero : words[0]);
-    request.set_range_end(is_all || has_from_key ? zero : prefix_end(words[0]));
+    request.set_range_end(is_all || has_from_key ? zero : end_of_prefix(words[0]));
   }
 }
 

@@ -97,7 +97,7 @@ class Contender {
   std::optional<std::string> find_older_key() {
     pb::RangeRequest request;
     request.set_key(prefix_);
-    request.set_range_end(prefix_end(prefix_));
+    request.set_range_end(end_of_prefix(prefix_));
     request.set_sort_target(pb::RangeRequest::CREATE);
     request.set_sort_order(pb::RangeRequest::DESCEND);
     request.set_max_create_revision(created_ - 1);
@@ -220,7 +220,7 @@ int campaign(Context& context) {
 pb::RangeResponse leader_of(Context& context, const std::string& prefix) {
   pb::RangeRequest request;
   request.set_key(prefix);
-  request.set_range_end(prefix_end(prefix));
+  request.set_range_end(end_of_prefix(prefix));
   request.set_sort_target(pb::RangeRequest::CREATE);
   request.set_sort_order(pb::RangeRequest::ASCEND);
   request.set_limit(1);
@@ -246,7 +246,7 @@ int observe(Context& context) {
     }
     pb::WatchCreateRequest what;
     what.set_key(prefix);
-    what.set_range_end(prefix_end(prefix));
+    what.set_range_end(end_of_prefix(prefix));
     what.set_start_revision(revision + 1);
     ResumingWatch watcher{context, waiter.queue(), what};
     for (bool changed = false; !changed;) {

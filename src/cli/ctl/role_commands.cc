@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cctype>
 
+#include "base/text.h"
 #include "cli/ctl/ctl_commands.h"
 #include "cli/ctl/response_views.h"
 #include "cli/ctl/text_helpers.h"
@@ -22,7 +23,7 @@ std::string permission_line(const authpb::Permission& permission) {
     return "\t" + key + "\n";
   }
   std::string out = "\t[" + key + ", " + (end == kOpenEnd ? "<open ended>" : end + ")");
-  if (prefix_end(key) == end && !key.empty()) {
+  if (end_of_prefix(key) == end && !key.empty()) {
     out += " (prefix " + key + ")";
   }
   return out + "\n";
@@ -108,7 +109,7 @@ std::pair<std::string, std::string> range_of(const Context& context, std::size_t
   if (key.empty()) {
     return {kOpenEnd, kOpenEnd};
   }
-  return {key, has_prefix ? prefix_end(key) : kOpenEnd};
+  return {key, has_prefix ? end_of_prefix(key) : kOpenEnd};
 }
 
 authpb::Permission::Type type_of(const std::string& word) {

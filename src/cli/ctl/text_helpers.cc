@@ -174,18 +174,6 @@ std::string human_duration(Duration time) {
   return text.data();
 }
 
-std::string prefix_end(std::string_view prefix) {
-  std::string end{prefix};
-  while (!end.empty()) {
-    if (end.back() != '\xff') {
-      ++end.back();
-      return end;
-    }
-    end.pop_back();
-  }
-  return std::string(1, '\0');
-}
-
 Result<std::int64_t> parse_signed(std::string_view text, int base) {
   return parse_number<std::int64_t>("ParseInt", text, base);
 }

@@ -24,9 +24,6 @@ std::string human_bytes(std::uint64_t bytes);
 // Returns a duration such as `1.5s`, `2.25ms` or `17µs`.
 std::string human_duration(Duration time);
 
-// Returns the first key after all keys that begin with `prefix`.
-std::string prefix_end(std::string_view prefix);
-
 // Parses a number. An error has Go's text: `strconv.ParseInt: parsing "x": invalid syntax`.
 Result<std::int64_t> parse_signed(std::string_view text, int base);
 Result<std::uint64_t> parse_unsigned(std::string_view text, int base);

@@ -2,6 +2,7 @@
 #include <cstdlib>
 #include <iostream>
 
+#include "base/text.h"
 #include "cli/ctl/ctl_commands.h"
 #include "cli/ctl/event_waiter.h"
 #include "cli/ctl/text_helpers.h"
@@ -52,7 +53,7 @@ WatchArguments parse_watch_arguments(const Context& context) {
   if (keys.size() == 2) {
     parsed.request.set_range_end(keys[1]);
   } else if (has_prefix) {
-    parsed.request.set_range_end(prefix_end(keys[0]));
+    parsed.request.set_range_end(end_of_prefix(keys[0]));
   }
   parsed.request.set_start_revision(arguments.number("rev"));
   parsed.request.set_prev_kv(arguments.on("prev-kv"));

@@ -2,9 +2,10 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <string_view>
 #include <utility>
+
+#include "base/text.h"
 
 namespace quorate::cli {
 
@@ -29,24 +30,13 @@ std::vector<std::string> split(const std::string& text) {
 }
 
 Result<std::uint64_t> read_number(const std::string& text) {
-  std::uint64_t parsed = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), parsed);
-  if (error != std::errc{} || end != text.data() + text.size()) {
-    return invalid("'" + text + "' is not a number");
-  }
-  return parsed;
+  const auto number = parse_integer<std::uint64_t>(text);
+  return number ? Result<std::uint64_t>{*number} : invalid("'" + text + "' is not a number");
 }
 
 Result<bool> read_bool(const std::string& text) {
-  static constexpr std::array<std::string_view, 6> kTrue{"1", "t", "T", "true", "TRUE", "True"};
-  static constexpr std::array<std::string_view, 6> kFalse{"0", "f", "F", "false", "FALSE", "False"};
-  if (std::ranges::find(kTrue, text) != kTrue.end()) {
-    return true;
-  }
-  if (std::ranges::find(kFalse, text) != kFalse.end()) {
-    return false;
-  }
-  return invalid("'" + text + "' is neither true nor false");
+  const auto value = parse_bool(text);
+  return value ? Result<bool>{*value} : invalid("'" + text + "' is neither true nor false");
 }
 
 }  // namespace quorate::cli

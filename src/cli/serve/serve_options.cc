@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 #include <cctype>
-#include <charconv>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -16,10 +15,8 @@ namespace quorate::cli {
 namespace {
 
 std::optional<std::int64_t> whole_number(std::string_view text) {
-  std::int64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  const bool whole = error == std::errc{} && end == text.data() + text.size() && number >= 0;
-  return whole ? std::optional{number} : std::nullopt;
+  const auto number = parse_integer<std::int64_t>(text);
+  return number >= 0 ? number : std::nullopt;
 }
 
 }  // namespace

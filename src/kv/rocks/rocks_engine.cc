@@ -1,6 +1,5 @@
 #include "kv/rocks/rocks_engine.h"
 
-#include <charconv>
 #include <condition_variable>
 #include <cstddef>
 #include <deque>
@@ -15,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/text.h"
 #include "env/posix/files.h"
 
 namespace quorate::kv {
@@ -134,13 +134,8 @@ constexpr const char* kLive = "live";
 constexpr const char* kNewLive = "live.new";  // the temporary file of env::replace()
 
 std::optional<std::uint64_t> number_behind(std::string_view prefix, std::string_view name) {
-  std::uint64_t number = 0;
-  if (!name.starts_with(prefix)) {
-    return std::nullopt;
-  }
-  const char* end = name.data() + name.size();
-  const auto [rest, error] = std::from_chars(name.data() + prefix.size(), end, number);
-  return error == std::errc{} && rest == end ? std::optional{number} : std::nullopt;
+  return name.starts_with(prefix) ? parse_integer<std::uint64_t>(name.substr(prefix.size()))
+                                  : std::nullopt;
 }
 
 Error io_error(const std::string& path, const std::error_code& error) {

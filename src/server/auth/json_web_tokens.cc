@@ -1,5 +1,6 @@
 #include "server/auth/json_web_tokens.h"
 
+#include <absl/strings/escaping.h>
 #include <google/protobuf/struct.pb.h>
 #include <google/protobuf/util/json_util.h>
 #include <openssl/ec.h>
@@ -38,31 +39,15 @@ unsigned char* bytes_of(std::string& text) { return reinterpret_cast<unsigned ch
 
 // Encodes a text as base64 with the alphabet for URLs, without padding.
 std::string encode_base64(std::string_view text) {
-  std::string out((text.size() + 2) / 3 * 4 + 1, '\0');
-  const int size = EVP_EncodeBlock(bytes_of(out), bytes_of(text), static_cast<int>(text.size()));
-  out.resize(static_cast<std::size_t>(size));
-  std::ranges::replace(out, '+', '-');
-  std::ranges::replace(out, '/', '_');
-  out.erase(std::min(out.find('='), out.size()));
-  return out;
+  return absl::WebSafeBase64Escape({text.data(), text.size()});
 }
 
 std::optional<std::string> decode_base64(std::string_view text) {
-  std::string in{text};
-  if (in.find_first_of("+/=") != std::string::npos || in.size() % 4 == 1) {
-    return std::nullopt;
-  }
-  std::ranges::replace(in, '-', '+');
-  std::ranges::replace(in, '_', '/');
-  const std::size_t padding = (4 - in.size() % 4) % 4;
-  in.append(padding, '=');
-  std::string out(in.size() / 4 * 3, '\0');
-  if (EVP_DecodeBlock(bytes_of(out), bytes_of(std::as_const(in)), static_cast<int>(in.size())) <
-      0) {
-    return std::nullopt;
-  }
-  out.resize(out.size() - padding);
-  return out;
+  std::string out;
+  // Abseil also accepts padding and spaces, so the text is encoded again and compared.
+  const bool is_valid =
+      absl::WebSafeBase64Unescape({text.data(), text.size()}, &out) && encode_base64(out) == text;
+  return is_valid ? std::optional{out} : std::nullopt;
 }
 
 std::optional<Claims> decode_json(std::string_view text) {

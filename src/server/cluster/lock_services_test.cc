@@ -1,6 +1,7 @@
 // Tests locks and elections. Both are queues of keys: the oldest key holds the lock, or leads.
 #include <gmock/gmock.h>
 
+#include "base/text.h"
 #include "server/cluster/service_fixture_test.h"
 #include "server/cluster/stepped_env_test.h"
 #include "server/proto/election.pb.h"
@@ -489,12 +490,6 @@ TEST_F(LockServicesTest, AnObserverWithoutPermissionReceivesNothing) {
   const Pending ann = observe("ann");
   EXPECT_EQ(ann.status(), status_of(kv::StoreRefusal::kPermissionDenied));
   EXPECT_THAT(values_of(ann), testing::IsEmpty());
-}
-
-TEST(EndOfPrefix, FollowsAllKeysWithThePrefix) {
-  EXPECT_EQ(end_of_prefix("a/"), "a0");
-  EXPECT_EQ(end_of_prefix("a\xff"), "b");
-  EXPECT_EQ(end_of_prefix("\xff"), std::string(1, '\0'));
 }
 
 }  // namespace

@@ -1,8 +1,9 @@
 #include "server/http/grpc_headers.h"
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
+
+#include "base/text.h"
 
 namespace quorate::http {
 namespace {
@@ -46,9 +47,8 @@ std::optional<unsigned> hex_value(char digit) {
 std::optional<Duration> read_timeout(std::string_view text, Duration zero) {
   const auto unit = text.size() < 2 ? std::nullopt : micros_of_unit(text.back());
   text.remove_suffix(unit ? 1 : 0);
-  std::int64_t count = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), count);
-  if (!unit || error != std::errc{} || end != text.data() + text.size() || count < 0) {
+  const std::int64_t count = parse_integer<std::int64_t>(text).value_or(-1);
+  if (!unit || count < 0) {
     return std::nullopt;
   }
   const double micros = static_cast<double>(count) * *unit;

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "server/http/http2_session.h"
 #include "server/http/http_router.h"
 
@@ -63,12 +64,10 @@ bool Http2HeadCheck::plain_field(std::string_view name, std::string_view value) 
   if (name != "content-length") {
     return !is_of_connection(name);
   }
-  std::uint64_t length = 0;
-  const char* end = value.data() + value.size();
-  const auto [last, error] = std::from_chars(value.data(), end, length);
+  const auto length = parse_integer<std::uint64_t>(value);
   const bool is_new = !content_length_;
-  content_length_ = length;
-  return is_new && error == std::errc{} && last == end;
+  content_length_ = length.value_or(0);
+  return is_new && length;
 }
 
 namespace {

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/text.h"
 #include "server/kv/client_errors.h"
 
 namespace quorate::server {
@@ -21,18 +22,6 @@ rpc::Status may_read_queue(const kv::Store& store, const ClientIdentity& who,
 }
 
 }  // namespace
-
-std::string end_of_prefix(std::string prefix) {
-  while (!prefix.empty()) {
-    const auto last = static_cast<unsigned char>(prefix.back());
-    if (last < 0xff) {
-      prefix.back() = static_cast<char>(last + 1);
-      return prefix;
-    }
-    prefix.pop_back();
-  }
-  return std::string(1, '\0');
-}
 
 LockQueues::LockQueues(env::Executor& loop, Backend& backend)
     : loop_(loop), backend_(backend), next_read_([this](Instant) { ask_again(); }) {}

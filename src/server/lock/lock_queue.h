@@ -104,7 +104,4 @@ class LockQueues {
   env::CallbackTimer next_read_;                                      // repeats refused reads
 };
 
-// Returns the end of the range that contains all keys with this prefix.
-std::string end_of_prefix(std::string prefix);
-
 }  // namespace quorate::server

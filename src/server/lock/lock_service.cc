@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "base/text.h"
 #include "server/kv/etcd_conversion.h"
 #include "server/lock/lock_waiter.h"
 #include "server/proto/election.pb.h"

@@ -83,7 +83,8 @@ TEST(Snapshots, ASealedSnapshotSurvivesAPowerFailure) {
   const auto verified = place.snapshots.verify(kGroup, kAt);
   ASSERT_TRUE(verified.ok()) << error_of(verified);
   EXPECT_EQ(verified.value(), taken.value());
-  EXPECT_EQ(verified.value().bytes(), 5001U);
+  EXPECT_THAT(verified.value().files,
+              testing::Contains(testing::Field(&ManifestFile::size, 5000U)));
   EXPECT_THAT(place.snapshots.list(kGroup).value(), ElementsAre(kAt));
 }
 
