@@ -1,6 +1,58 @@
 #include "cli/commands.h"
 
+#include <CLI/CLI.hpp>
+#include <cstdlib>
+#include <iostream>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "cli/ctl/run_ctl.h"
+#include "cli/serve/run_server.h"
+
 namespace quorate::cli {
+namespace {
+
+// Passes the raw arguments to run_server(), because CLI11 cannot parse all forms of etcd's flags.
+void add_serve_command(CLI::App& app, int& exit_code) {
+  CLI::App* command =
+      app.add_subcommand("serve", "Run a server for etcd's clients, with etcd's flags");
+  command->prefix_command();
+  command->set_help_flag();
+  command->callback([command, &exit_code] { exit_code = run_server(command->remaining()); });
+}
+
+// Passes `first` and the raw arguments to ctl::run(), because CLI11 cannot parse all forms of
+// etcdctl's flags, and because some commands need the position of `--`.
+void pass_to_ctl(CLI::App* command, const std::vector<std::string>& first, int& exit_code) {
+  command->prefix_command();
+  command->set_help_flag();
+  command->callback([command, first, &exit_code] {
+    std::vector<std::string> words = command->remaining();
+    words.insert(words.begin(), first.begin(), first.end());
+    exit_code = ctl::run(words, [](const std::string& name) {
+      const char* value = std::getenv(name.c_str());
+      return value != nullptr ? std::optional<std::string>{value} : std::nullopt;
+    });
+  });
+}
+
+void add_ctl_command(CLI::App& app, int& exit_code) {
+  pass_to_ctl(app.add_subcommand("ctl", "Send requests to Quorate or etcd, like etcdctl"), {},
+              exit_code);
+  pass_to_ctl(app.add_subcommand("top", "Show the members, the health and the load of a cluster"),
+              {"top"}, exit_code);
+}
+
+void add_version_command(CLI::App& app, int& exit_code) {
+  CLI::App* command = app.add_subcommand("version", "Print the version of this binary");
+  command->callback([&exit_code] {
+    std::cout << "quorate " << QUORATE_VERSION << '\n';
+    exit_code = 0;
+  });
+}
+
+}  // namespace
 
 const Program& quorate_program() {
   static const Program kProgram{

@@ -6,12 +6,9 @@
 namespace quorate::cli {
 
 void add_log_command(CLI::App& app, int& exit_code);
-void add_serve_command(CLI::App& app, int& exit_code);
-void add_ctl_command(CLI::App& app, int& exit_code);  // also adds `top`
 void add_snapshot_command(CLI::App& app, int& exit_code);
 void add_members_command(CLI::App& app, int& exit_code);
 void add_cert_command(CLI::App& app, int& exit_code);
-void add_version_command(CLI::App& app, int& exit_code);
 
 const Program& quorate_program();
 

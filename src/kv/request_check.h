@@ -14,9 +14,6 @@
 
 namespace quorate::kv {
 
-// etcd's default limit for the operations of a transaction.
-inline constexpr std::size_t kMaxTxnOperations = 128;
-
 StoreRefusal check(const RangeRequest& request);
 StoreRefusal check(const PutRequest& request);
 StoreRefusal check(const DeleteRangeRequest& request);

@@ -160,7 +160,7 @@ TEST(Txn, APutMayOverlapWithADeletionWithoutUpperBound) {
 
 TEST(Check, AKeyCannotBePutTwiceOrPutAndDeleted) {
   const auto refusal = [](std::vector<RequestOp> operations) {
-    return check(txn_of(std::move(operations)), kMaxTxnOperations);
+    return check(txn_of(std::move(operations)), 128);
   };
   EXPECT_EQ(refusal({put_of("k", "1"), put_of("k", "2")}), StoreRefusal::kDuplicateKey);
   EXPECT_EQ(refusal({put_of("b", "1"), erase_of("a", "c")}), StoreRefusal::kDuplicateKey);

@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "server/cluster/cluster_version.h"
-#include "server/metrics/health_pages.h"
 #include "server/metrics/metrics_page.h"
 
 namespace quorate::server {

@@ -1,4 +1,4 @@
-#include "server/metrics/health_pages.h"
+#include "server/services.h"
 
 #include <string>
 

@@ -24,7 +24,7 @@ COMPILE = ["-std=c++20", "-fno-rtti", "-w", "-I.", "-Isrc", "-Iinclude", "-inclu
 LINK = ["-mexec-model=reactor", "-Wl,--strip-all,--stack-first,-z,stack-size=262144"]
 # Each unit is compiled as one file.
 UNITS = {
-    "core": ["src/base/assert.cc", "src/base/bytes.cc", "src/base/result.cc", "src/base/text.cc", "src/raft/*.cc"],
+    "core": ["src/base/assert.cc", "src/base/bytes.cc", "src/base/text.cc", "src/raft/*.cc"],
     "explorer": [f"testing/explorer/{name}.cc" for name in ("checker", "core_cluster", "node", "step")],
     "playground": ["testing/playground/*.cc", "testing/playground/wasm/exports.cc"],
 }
