@@ -65,10 +65,6 @@ void RaftDriver::run_task(DriverTask& task) {
   if (const auto* ask = std::get_if<ProposeTask>(&task)) {
     queued_command_bytes_ -= ask->payload.size();
   }
-  dispatch(task);
-}
-
-void RaftDriver::dispatch(DriverTask& task) {
   std::visit(Overloaded{[&](ProposeTask& it) { on_propose(it); },
                         [&](ReadTask& it) { on_read(it); },
                         [&](PeerRequestTask& it) { on_peer_request(it); },

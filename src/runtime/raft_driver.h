@@ -96,8 +96,11 @@ class RaftDriver final : public DriverMailbox, public PeerTransportEvents {
     }
     if (is_direct) {
       now_ = env_.now();
-      DriverTask task{std::move(request)};
-      dispatch(task);
+      if constexpr (requires { request.payload; }) {
+        on_propose(request);
+      } else {
+        on_read(request);
+      }
       actor_->wake();
     } else {
       post(std::move(request));
@@ -131,9 +134,8 @@ class RaftDriver final : public DriverMailbox, public PeerTransportEvents {
     }
   };
 
-  void run_task(DriverTask& task);
   // Calls the handler of this type of task.
-  void dispatch(DriverTask& task);
+  void run_task(DriverTask& task);
   void on_propose(ProposeTask& ask);
   void on_read(ReadTask& ask);
   void on_peer_request(PeerRequestTask& ask);
