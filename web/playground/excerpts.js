@@ -34,7 +34,7 @@ const PLACES = {
   commit: ["replicate.cc", "advance_commit", "core.term()"],
   "commit received append": ["append.cc", "on_append", "commit(core"],
   "commit received heartbeat": ["append.cc", "on_heartbeat", "commit(core"],
-  apply: ["snapshot.cc", "applied_to", "apply_to("],
+  apply: ["raft.cc", "applied_to", "apply_to("],
   write: ["raft.cc", "persisted", "persistence.complete("],
   membership: ["membership_change.cc", "continue_membership_change", "step_down("],
   "membership event change": ["membership_change.cc", "change_membership", "append_configuration("],
