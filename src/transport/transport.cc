@@ -5,9 +5,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "transport/inbound_connection.h"
-#include "transport/outbound_connection.h"
-#include "transport/transport_context.h"
+#include "transport/connections.h"
 
 namespace quorate::net {
 
