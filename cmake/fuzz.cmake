@@ -79,11 +79,4 @@ function(quorate_fuzz_targets)
   quorate_fuzz(json SOURCES src/server/http/json_codec.cc ${messages}
     LINK protobuf::libprotobuf)
   target_include_directories(fuzz_json SYSTEM PRIVATE "${CMAKE_BINARY_DIR}/generated")
-
-  add_executable(fuzz_seeds testing/fuzz/seeds.cc src/runtime/peer_messages.cc src/runtime/discovery_report.cc src/runtime/applied_state.cc
-                            src/runtime/members.cc src/transport/frame.cc src/transport/handshake.cc)
-  target_link_libraries(fuzz_seeds PRIVATE quorate_wal)
-  set_target_properties(fuzz_seeds PROPERTIES
-    OUTPUT_NAME seeds RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}")
-  add_custom_target(fuzz_corpus COMMAND fuzz_seeds "${PROJECT_SOURCE_DIR}/testing/fuzz/corpus")
 endfunction()

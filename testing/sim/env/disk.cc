@@ -125,14 +125,6 @@ std::optional<ErrorCode> SimulatedDisk::injected_error(Call call, const std::str
       code = fault.code;
     }
   }
-  const std::uint32_t odds = call == Call::kRead    ? behavior_.read_errors
-                             : call == Call::kWrite ? behavior_.write_errors
-                             : call == Call::kSync || call == Call::kSyncDirectory
-                                 ? behavior_.sync_errors
-                                 : 0;
-  if (!code && odds > 0 && failures_.below(1'000'000) < odds) {
-    code = ErrorCode::kIo;
-  }
   return code;
 }
 

@@ -74,7 +74,7 @@ struct DiskFault {
   std::uint32_t times = 1;
 };
 
-// The duration of calls, and how many of a million calls fail.
+// The duration of calls.
 struct DiskBehavior {
   Latency read{Duration{20}, Duration{120}, 200};
   Latency write{Duration{2}, Duration{15}, 500};
@@ -82,10 +82,7 @@ struct DiskBehavior {
   Latency name{Duration{3}, Duration{30}, 500};
   std::uint64_t bytes_per_us = 500;  // throughput of reads, and of syncs with unsynced data
   std::uint32_t slowness = 1;        // a factor for the duration of all calls
-  std::uint32_t read_errors = 0;
-  std::uint32_t write_errors = 0;
-  std::uint32_t sync_errors = 0;
-  bool ignores_syncs = false;  // sync() of a file returns success, but makes nothing durable
+  bool ignores_syncs = false;        // sync() of a file returns success, but makes nothing durable
 };
 
 enum class DamageKind : std::uint8_t {

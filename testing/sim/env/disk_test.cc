@@ -442,13 +442,12 @@ TEST_F(DiskTest, ABackupCanBeRestored) {
 TEST(Disk, TheSameSeedLeadsToTheSameHistory) {
   const auto run = [](std::uint64_t seed) {
     SimulatedDisk disk{seed};
-    disk.behavior().write_errors = 200'000;
     std::string shown;
     for (int i = 0; i < 50; ++i) {
       auto file = std::move(disk.files().open("/a", OpenMode::kOverwrite).value());
-      shown += file->write(0, block('a', 4096)).ok() ? '+' : '-';
+      EXPECT_TRUE(file->write(0, block('a', 4096)).ok());
       disk.crash(Survival::kAny);
-      (void)disk.files().open("/a", OpenMode::kOverwrite);
+      shown += disk.files().open("/a", OpenMode::kRead).ok() ? '+' : '-';
     }
     return shown + std::to_string(disk.hash());
   };

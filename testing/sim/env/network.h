@@ -31,7 +31,6 @@ struct Link {
   Latency latency{Duration{100}, Duration{800}, 2000};
   Duration delay{0};                  // the longest additional latency, which a fault has caused
   std::uint64_t bytes_per_us = 1000;  // 0: unlimited
-  std::uint32_t flips = 0;            // how many of a million pieces of data get a flipped bit
   std::uint32_t cuts = 0;             // the number of active faults that cut the link
   Instant free_at;                    // the time at which all previous data has been sent
 

@@ -310,12 +310,6 @@ bool StreamEnd::try_again() {
 // ---- Input
 
 void StreamEnd::deliver(StreamEnd& to, Piece piece) {
-  Random& random = network_.random();
-  const std::uint32_t flips = network_.link(machine(), *other_).flips;
-  if (flips > 0 && !piece.last && random.below(1'000'000) < flips) {
-    char& byte = piece.bytes[random.below(piece.bytes.size())];
-    byte = static_cast<char>(static_cast<unsigned char>(byte) ^ (1U << random.below(8)));
-  }
   event_queue().hash.add((machine().index() << 8U) + other_->index());
   // The hash omits the content, because TLS encrypts it with new keys in each run.
   event_queue().hash.add(static_cast<std::uint64_t>(micros(event_queue().now())));

@@ -315,16 +315,6 @@ TEST_F(StreamTest, ABlackHoleAffectsOnlyExistingStreams) {
   EXPECT_EQ(server().all, "again");
 }
 
-TEST_F(StreamTest, BitsFlipOnDemand) {
-  connect();
-  world.network().link(a.machine, b.machine).flips = 1'000'000;
-  const std::string text = pattern(10'000);
-  client_sends(text);
-  world.run_for(seconds{1});
-  EXPECT_EQ(server().all.size(), text.size());
-  EXPECT_NE(server().all, text);
-}
-
 // ---- Destruction of a stream by the handler of its event
 
 TEST_F(StreamTest, AStreamMayBeDestroyedDuringEachOfItsEvents) {
