@@ -6,8 +6,8 @@
 
 #include "quorate/raft/codec.h"
 #include "wire/checksum.h"
-#include "wire/random_messages.h"
-#include "wire/worked_example.h"
+#include "wire/random_messages_test.h"
+#include "wire/worked_example_test.h"
 
 namespace quorate::abi {
 namespace {

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "wire/worked_example.h"
+#include "wire/worked_example_test.h"
 
 namespace quorate::net {
 namespace {

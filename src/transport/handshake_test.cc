@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>
 
-#include "wire/worked_example.h"
+#include "wire/worked_example_test.h"
 
 namespace quorate::net {
 namespace {

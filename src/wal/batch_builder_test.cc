@@ -5,7 +5,7 @@
 #include <string>
 
 #include "wal/little_endian.h"
-#include "wire/worked_example.h"
+#include "wire/worked_example_test.h"
 
 namespace quorate::wal {
 namespace {

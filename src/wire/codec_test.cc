@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "base/assert.h"
-#include "wire/random_messages.h"
+#include "wire/random_messages_test.h"
 #include "wire/schema.h"
-#include "wire/worked_example.h"
+#include "wire/worked_example_test.h"
 #include "wire/writer.h"
 
 namespace quorate::wire {

@@ -6,9 +6,9 @@
 #include <string>
 #include <string_view>
 
-#include "wire/random_messages.h"
+#include "wire/random_messages_test.h"
 #include "wire/schema.h"
-#include "wire/worked_example.h"
+#include "wire/worked_example_test.h"
 #include "wire/writer.h"
 
 namespace quorate::wire {
