@@ -84,7 +84,7 @@ TEST(Snapshots, ASealedSnapshotSurvivesAPowerFailure) {
   ASSERT_TRUE(verified.ok()) << error_of(verified);
   EXPECT_EQ(verified.value(), taken.value());
   EXPECT_THAT(verified.value().files,
-              testing::Contains(testing::Field(&ManifestFile::size, 5000U)));
+              ::testing::Contains(::testing::Field(&ManifestFile::size, 5000U)));
   EXPECT_THAT(place.snapshots.list(kGroup).value(), ElementsAre(kAt));
 }
 
