@@ -357,6 +357,19 @@ TEST(SlowElections, AMemberYieldsAgainAfterItHasHeardALeader) {
   }
 }
 
+TEST(SlowElections, AFollowerThatGrantsAPreVoteWaitsOnceForTheDiskOfTheCandidate) {
+  Member member{with_pre_vote()};
+  member.hear(2, 1, StaleTerm{});
+  member.pass_unseen(seconds{1});
+  member.write();
+  member.hear(2, 1, PreVote{Term{2}, {}, 1});
+  const Instant deadline = member.wake_at();
+  EXPECT_EQ(deadline - member.now(), seconds{2});
+  member.pass_unseen(seconds{1});
+  member.hear(2, 1, PreVote{Term{2}, {}, 2});
+  EXPECT_EQ(member.wake_at(), deadline) << "n2 may be unable to reach a majority";
+}
+
 TEST(ElectionRules, ACoreOfThePublicInterfaceAsksForPreVotes) {
   Raft raft = Raft::create({.id = n(1)}, fresh(), Instant{}).value();
   Output output;
