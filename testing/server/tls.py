@@ -28,6 +28,7 @@ from cryptography.hazmat.primitives.asymmetric import ed25519
 
 from certificates import LOCAL, Certificate, client_context, connect, pem_of, replace_file
 from probes import answers_frame, fetch, send_request
+from abuse import DATA, END_HEADERS, END_STREAM, HEADERS, PREFACE, frame, head, streams
 from serving import PATIENCE, Trial, encoded, free_ports, kill, members_of, until
 
 TLS12, TLS13 = ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3
@@ -457,14 +458,19 @@ peer-transport-security:
 
 
 def put_together(member, request, tokens):
-    """Sends a put with each token, all in one packet, and waits for the answers."""
-    body = json.dumps(request)
-    puts = [f"POST /v3/kv/put HTTP/1.1\r\nHost: localhost\r\nAuthorization: {token}\r\nContent-Length: {len(body)}\r\n\r\n{body}"
-            for token in tokens]
-    with client_context().wrap_socket(socket.create_connection(("127.0.0.1", member.client)), server_hostname="127.0.0.1") as connection:
-        connection.sendall("".join(puts).encode())
+    """Sends a put with each token, all in one packet of HTTP/2, and waits for the answers."""
+    packet = PREFACE
+    for stream, token in zip(streams(), tokens):
+        # A JWT is too long for head(), so its length is encoded here.
+        length = bytes([len(token)] if len(token) < 127 else [127, (len(token) - 127) % 128 + 128, (len(token) - 127) // 128])
+        fields = head("POST", "/v3/kv/put", (":authority", "localhost")) + b"\0\x0dauthorization" + length + token.encode()
+        packet += frame(HEADERS, END_HEADERS, stream, fields) + frame(DATA, END_STREAM, stream, json.dumps(request).encode())
+    context = client_context()
+    context.set_alpn_protocols(["h2"])
+    with context.wrap_socket(socket.create_connection(("127.0.0.1", member.client)), server_hostname="127.0.0.1") as connection:
+        connection.sendall(packet)
         answers = b""
-        while answers.count(b"HTTP/1.1 ") < len(puts) and (more := connection.recv(4096)):
+        while answers.count(b'"code"') < len(tokens) and (more := connection.recv(4096)):
             answers += more
 
 
