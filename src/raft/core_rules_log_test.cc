@@ -476,6 +476,28 @@ TEST(LogRules, CompactionKeepsTheEntriesAfterASnapshotInFlight) {
   EXPECT_EQ(member.basic_status().base, Index{2});
 }
 
+TEST(LogRules, APeerThatHasInstalledAnOlderSnapshotGetsEntriesInsteadOfANewerOne) {
+  Member member = leading(unwatched());
+  member.propose(1);
+  member.write();
+  member.accept(2, 2);
+  member.snapshot(2);
+  member.pass(milliseconds{250});
+  member.beat(2);
+  member.lack(3, 2);
+  member.propose(2);
+  member.write();
+  member.accept(2, 3);
+  member.snapshot(3);
+  member.snapshot_failed(3);  // the report is wrong: the first snapshot has arrived
+  member.pass(milliseconds{250});
+  member.beat(3);
+  ASSERT_EQ(member.sent<InstallSnapshot>(3).back().snapshot.last.index, Index{3});
+  member.hear(3, 1, SnapshotAccepted{Index{2}, member.round_to(3)});
+  EXPECT_EQ(member.sent<Append>(3).back().prev.index, Index{2});
+  EXPECT_EQ(member.sent<Append>(3).back().entries.size(), 1U);
+}
+
 TEST(LogRules, CompactionKeepsTheEntriesThatAPeerLacksWhileItCatchesUp) {
   Member member = leading(unwatched());
   const auto write_and_compact = [&](std::uint64_t index) {

@@ -39,10 +39,12 @@ bool Progress::accepted(Index match, Instant now, Duration timeout) {
     } else {
       deadline_ = now + patience(timeout);
     }
-  } else if (match_ >= (pace_ == ProgressState::kProbe ? next_.previous() : snapshot_)) {
-    if (pace_ == ProgressState::kSnapshot) {
-      lacked_ = std::numeric_limits<std::uint64_t>::max();
-    } else if (unanswered_since_ != kNever) {
+  } else if (pace_ == ProgressState::kSnapshot) {
+    if (match_ >= snapshot_) {
+      end_snapshot();
+    }
+  } else if (match_ >= next_.previous()) {
+    if (unanswered_since_ != kNever) {
       // Limits the measured time, which is too long if the first append was lost.
       constexpr int kMostTimeouts = 8;
       answer_time_ = std::min(now - unanswered_since_, kMostTimeouts * timeout);
@@ -51,6 +53,12 @@ bool Progress::accepted(Index match, Instant now, Duration timeout) {
     deadline_ = kNever;
   }
   return news;
+}
+
+void Progress::end_snapshot() {
+  lacked_ = std::numeric_limits<std::uint64_t>::max();
+  replicate_from_match();
+  deadline_ = kNever;
 }
 
 bool Progress::rejected(Index prev, Index common) {

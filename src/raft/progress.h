@@ -123,6 +123,8 @@ class Progress {
   // Records that the peer has a durable copy of all entries up to `match`. Returns whether the
   // leader did not know this yet.
   bool accepted(Index match, Instant now, Duration timeout);
+  // Stops waiting for the answer to a snapshot, and sends the entries after match() instead.
+  void end_snapshot();
   // Records that the peer has no entry that matches `prev`, and that the logs agree up to `common`.
   // Returns false if the answer is ignored as an old one.
   bool rejected(Index prev, Index common);

@@ -301,8 +301,14 @@ void on_accepted(const MessageContext& context, Leader& leader, Index match, Rou
     return;
   }
   QUORATE_ASSERT(match <= context.core.log.last().index);
-  if (peer->accepted(match, context.core.now, context.core.options.resend_timeout) &&
-      match > context.core.log.committed()) {
+  if (!peer->accepted(match, context.core.now, context.core.options.resend_timeout)) {
+    return;
+  }
+  // The peer may have installed an older snapshot, after which this log still has all entries.
+  if (peer->pace() == ProgressState::kSnapshot && match >= context.core.log.base().index) {
+    peer->end_snapshot();
+  }
+  if (match > context.core.log.committed()) {
     advance_commit(context.core, leader, context.output);
   }
 }
