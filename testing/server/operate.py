@@ -14,6 +14,7 @@ import json
 import math
 import os
 import pathlib
+import re
 import resource
 import shutil
 import signal
@@ -402,23 +403,26 @@ client-transport-security:
                 self.assertTrue(until(ready), member.log.read_text())
 
         def write_and_stop(members, value):
+            """Returns the position in the log up to which the last member has written its store."""
             start(*members)
             self.assertEqual(put(members[0].client, "k", value)[0], 200)
             for member in members:
                 self.assertEqual(ask(member.client, "/v3/kv/range", {"key": encoded("k")})[0], 200)
                 self.assertEqual(ask(member.client, "/v3/maintenance/defragment", {})[0], 200)  # writes the key to a file
             for member in members:
-                member.end()
+                member.end(signal.SIGKILL)  # a transfer of the leadership would add entries
+            return re.findall(r"a snapshot at (\S+) was taken", members[-1].log.read_text())[-1]
 
-        # The same cluster is created twice, with different values. Then c gets its store from the first cluster.
+        # The same cluster is created with different values, until c has two stores with the same position in the log. The
+        # position depends on the first election. Then c gets the earlier store.
         a, b, c = members = members_of(SERVER, self.folder, "abc")
-        write_and_stop(members, "old")
-        (self.folder / "c" / "store").rename(self.folder / "old-store")
-        for name in "abc":
-            shutil.rmtree(self.folder / name)
-        write_and_stop(members, "new")
+        stores = {}
+        while (position := write_and_stop(members, f"value {len(stores)}")) not in stores:
+            stores[position] = (self.folder / "c" / "store").rename(self.folder / f"store-{len(stores)}")
+            for name in "abc":
+                shutil.rmtree(self.folder / name)
         shutil.rmtree(self.folder / "c" / "store")
-        (self.folder / "old-store").rename(self.folder / "c" / "store")
+        stores[position].rename(self.folder / "c" / "store")
         for member in members:
             member.command.append("--experimental-initial-corrupt-check")
         start(a, b)
