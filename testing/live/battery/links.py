@@ -55,6 +55,8 @@ class Links:
         """Passes on the data of a connection. Its first piece is a hello, which contains the address of the sender.
         With TLS, the proxy cannot read the hello, and the sender is None."""
         with contextlib.suppress(OSError):
+            for end in (near, far):
+                end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # or else small pieces would wait up to 40 ms
             hello = near.recv(65536)
             source = next((member for member, address in self.addresses.items() if address.encode() in hello), None)
             ends = frozenset((source, target))
