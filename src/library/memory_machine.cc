@@ -1,7 +1,11 @@
 #include "quorate/memory_machine.h"
 
+#include <unistd.h>
+
+#include <algorithm>
 #include <atomic>
 #include <cstring>
+#include <fstream>
 #include <optional>
 #include <stdexcept>
 #include <utility>
@@ -18,8 +22,12 @@ constexpr const char* kStateFile = "state";
 constexpr std::uint64_t kLargestState = std::uint64_t{1} << 40U;
 // States up to this size are saved in this process, because this takes as long as a fork.
 constexpr std::uint64_t kSmallState = std::uint64_t{1} << 20U;
+// If the process has grown by more than this for each state machine, their states count as large.
+constexpr std::uint64_t kLargeGrowth = std::uint64_t{64} << 20U;
 // After so many failed snapshots in a row, the state is saved in this process.
 constexpr int kMostFailures = 3;
+
+std::atomic<std::uint64_t> machines_in_process{0};
 
 // The size of the state that MemoryMachine::hash() has saved on this thread, if it was called.
 thread_local std::optional<std::uint64_t> saved_for_hash;
@@ -29,6 +37,14 @@ struct ComputedHash {
   std::uint64_t hash = 0;
   std::optional<std::uint64_t> saved;  // saved_for_hash
 };
+
+// Returns the number of bytes that this process has in memory, or 0 if /proc is not mounted.
+std::uint64_t resident_memory() {
+  std::uint64_t all_pages = 0;
+  std::uint64_t resident_pages = 0;
+  std::ifstream{"/proc/self/statm"} >> all_pages >> resident_pages;
+  return resident_pages * static_cast<std::uint64_t>(::getpagesize());
+}
 
 // Returns how long save() may take. Even on a busy machine, it saves 4 MB in a second.
 std::chrono::seconds time_to_save(std::uint64_t size) {
@@ -40,10 +56,27 @@ std::chrono::seconds time_to_save(std::uint64_t size) {
 // Statistics of earlier calls of save(), which decide how the next snapshot or hash is computed.
 // Unfinished snapshots and hashes share this object, because they update it when they end.
 struct MemoryMachine::SaveHistory {
+  SaveHistory() { ++machines_in_process; }
+  SaveHistory(const SaveHistory&) = delete;
+  SaveHistory& operator=(const SaveHistory&) = delete;
+  ~SaveHistory() { --machines_in_process; }
+
   // An estimate: the size of the state that was saved or loaded last, plus the commands since then.
   std::atomic<std::uint64_t> size{0};
   std::atomic<int> failures{0};        // of snapshots in a child process, in a row
   std::atomic<bool> hash_saves{true};  // false if a derived class computes hash() without save()
+  std::uint64_t counted_memory = resident_memory();
+
+  // Returns `size`. First adds any large growth of the process, because short commands can create a
+  // large state.
+  std::uint64_t estimate() {
+    const std::uint64_t memory = resident_memory();
+    counted_memory = std::min(counted_memory, memory);
+    if (memory - counted_memory > kLargeGrowth * machines_in_process) {
+      size += memory - std::exchange(counted_memory, memory);
+    }
+    return size;
+  }
 };
 
 MemoryMachine::MemoryMachine() : history_(std::make_shared<SaveHistory>()) {}
@@ -67,7 +100,7 @@ Result<void> MemoryMachine::apply(std::span<const Command> batch, std::string_vi
 
 Result<StateMachine::FinishSnapshot> MemoryMachine::snapshot(const std::string& folder) {
   const std::string path = env::join(folder, kStateFile);
-  const std::uint64_t estimate = history_->size;
+  const std::uint64_t estimate = history_->estimate();
   if (estimate <= kSmallState || history_->failures >= kMostFailures || !may_fork()) {
     std::string state = save();
     history_->size = state.size();
@@ -119,7 +152,7 @@ std::uint64_t MemoryMachine::hash() {
 }
 
 StateMachine::FinishHash MemoryMachine::begin_hash() {
-  const std::uint64_t estimate = history_->size;
+  const std::uint64_t estimate = history_->estimate();
   if (estimate <= kSmallState || !history_->hash_saves || !may_fork()) {
     return {};
   }

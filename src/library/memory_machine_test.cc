@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -84,6 +85,20 @@ TEST_F(MemoryMachineTest, CommandsAreExecutedWhileASnapshotIsTaken) {
   // If the snapshot contained the later command, the node would execute this command twice.
   start(Start::kAgain, 0);
   EXPECT_EQ(total(1), kWaits + 1);
+}
+
+TEST_F(MemoryMachineTest, AStateCountsAsLargeIfTheProcessHasGrown) {
+  start(Start::kNewCluster, 0);
+  ASSERT_TRUE(
+      at_the_leader([](Group group) { return group.propose(std::to_string(kWaits)); }).done());
+  // Stands for the memory that a short command has added to the state.
+  constexpr std::size_t kSize = std::size_t{200} << 20U;
+  void* const memory =
+      ::mmap(nullptr, kSize, PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_POPULATE, -1, 0);
+  auto snapshot = node(1).group().snapshot();
+  expect_command_during_save();
+  EXPECT_TRUE(snapshot.get().done());
+  ::munmap(memory, kSize);
 }
 
 TEST_F(MemoryMachineTest, CommandsAreExecutedWhileTheStateIsCompared) {
