@@ -13,7 +13,8 @@
 // Snapshots and comparisons of a state above 1 MB call save() in a forked child process, while this
 // process executes further commands. Commands only wait for the fork, which takes about 40 ms for
 // each gigabyte of memory that the process uses. The process can need twice its memory meanwhile.
-// For a larger state, or a state on disk, use StateMachine.
+// A smaller state is also saved in a child if the process has grown much since the last save().
+// For a state that does not fit in memory twice, or a state on disk, use StateMachine.
 #pragma once
 
 #include <cstdint>

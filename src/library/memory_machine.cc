@@ -22,7 +22,8 @@ constexpr const char* kStateFile = "state";
 constexpr std::uint64_t kLargestState = std::uint64_t{1} << 40U;
 // States up to this size are saved in this process, because this takes as long as a fork.
 constexpr std::uint64_t kSmallState = std::uint64_t{1} << 20U;
-// If the process has grown by more than this for each state machine, their states count as large.
+// All states count as large when the process has grown by this amount times the number of state
+// machines.
 constexpr std::uint64_t kLargeGrowth = std::uint64_t{64} << 20U;
 // After so many failed snapshots in a row, the state is saved in this process.
 constexpr int kMostFailures = 3;
@@ -65,7 +66,7 @@ struct MemoryMachine::SaveHistory {
   std::atomic<std::uint64_t> size{0};
   std::atomic<int> failures{0};        // of snapshots in a child process, in a row
   std::atomic<bool> hash_saves{true};  // false if a derived class computes hash() without save()
-  std::uint64_t counted_memory = resident_memory();
+  std::uint64_t counted_memory = resident_memory();  // growth is measured from here
 
   // Returns `size`. First adds any large growth of the process, because short commands can create a
   // large state.

@@ -304,7 +304,8 @@ void on_accepted(const MessageContext& context, Leader& leader, Index match, Rou
   if (!peer->accepted(match, context.core.now, context.core.options.resend_timeout)) {
     return;
   }
-  // The peer may have installed an older snapshot, after which this log still has all entries.
+  // The peer has acknowledged less than the pending snapshot. If the log has all later entries, the
+  // leader sends them instead of waiting.
   if (peer->pace() == ProgressState::kSnapshot && match >= context.core.log.base().index) {
     peer->end_snapshot();
   }

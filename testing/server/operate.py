@@ -413,8 +413,8 @@ client-transport-security:
                 member.end(signal.SIGKILL)  # a transfer of the leadership would add entries
             return re.findall(r"a snapshot at (\S+) was taken", members[-1].log.read_text())[-1]
 
-        # The same cluster is created with different values, until c has two stores with the same position in the log. The
-        # position depends on the first election. Then c gets the earlier store.
+        # c needs a store with the same position in the log, but another value. The position depends on the first election,
+        # so the cluster is created again until a position repeats.
         a, b, c = members = members_of(SERVER, self.folder, "abc")
         stores = {}
         while (position := write_and_stop(members, f"value {len(stores)}")) not in stores:

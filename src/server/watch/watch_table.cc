@@ -1,7 +1,6 @@
 #include "server/watch/watch_table.h"
 
 #include "base/text.h"
-#include "server/lock/lock_queue.h"
 
 namespace quorate::server {
 namespace {
