@@ -90,8 +90,8 @@ class OutboundConnection final : private FrameStream::Owner {
   // Closes the connection. No event follows.
   void end();
   // Replaces the addresses. Returns false, without a change, if there is no connection and the
-  // current address is not in the new list. An established connection stays open until it breaks,
-  // so that a mistyped address does no harm and can be corrected.
+  // current address is not in the new list. An established connection stays open until it breaks.
+  // If an operator has mistyped the new address, the peer therefore remains reachable.
   bool set_addresses(const std::vector<env::Address>& addresses);
   // Must be called when the peer has connected to this node. Ends the delay before the next attempt
   // to connect. If another address than the first is being tried, begins again with the first.
@@ -202,7 +202,8 @@ class InboundConnection final : private FrameStream::Owner {
   InboundState state_ = InboundState::kGreeting;
   Instant due_;
   Hello caller_;
-  // Whether a ping arrived in this ping interval. True at first, because no ping is due yet.
+  // True if the peer has sent a ping in the current ping interval. It is also true in the first
+  // interval, because the peer does not have to send a ping in that one.
   bool pinged_ = true;
   int silent_beats_ = 0;
 };
