@@ -457,38 +457,32 @@ TEST(LogRules, NoEntriesAreAcceptedWhileASnapshotIsInstalled) {
   EXPECT_EQ(member.basic_status().last, at(9, 1));
 }
 
-TEST(LogRules, CompactionKeepsTheEntriesAfterASnapshotInFlight) {
+// Returns a leader that has sent its snapshot at index 2 to n3, and has then taken one at index 3.
+Member leader_with_an_old_snapshot_in_flight() {
   Member member = leading(unwatched());
   member.propose(1);
   member.write();
   member.accept(2, 2);
   member.snapshot(2);
-  ASSERT_EQ(member.basic_status().base, Index{2});
+  EXPECT_EQ(member.basic_status().base, Index{2});
   member.pass(milliseconds{250});
   member.beat(2);
   member.lack(3, 2);  // the entries that member 3 lacks are compacted
-  ASSERT_EQ(member.sent<InstallSnapshot>(3).size(), 1U);
+  EXPECT_EQ(member.sent<InstallSnapshot>(3).size(), 1U);
   member.propose(2);
   member.write();
   member.accept(2, 3);
-  ASSERT_EQ(member.committed(), 3U);
+  EXPECT_EQ(member.committed(), 3U);
   member.snapshot(3);
-  EXPECT_EQ(member.basic_status().base, Index{2});
+  return member;
+}
+
+TEST(LogRules, CompactionKeepsTheEntriesAfterASnapshotInFlight) {
+  EXPECT_EQ(leader_with_an_old_snapshot_in_flight().basic_status().base, Index{2});
 }
 
 TEST(LogRules, APeerThatHasInstalledAnOlderSnapshotGetsEntriesInsteadOfANewerOne) {
-  Member member = leading(unwatched());
-  member.propose(1);
-  member.write();
-  member.accept(2, 2);
-  member.snapshot(2);
-  member.pass(milliseconds{250});
-  member.beat(2);
-  member.lack(3, 2);
-  member.propose(2);
-  member.write();
-  member.accept(2, 3);
-  member.snapshot(3);
+  Member member = leader_with_an_old_snapshot_in_flight();
   member.snapshot_failed(3);  // the report is wrong: the first snapshot has arrived
   member.pass(milliseconds{250});
   member.beat(3);
