@@ -6,7 +6,6 @@
 
 #include <array>
 #include <cerrno>
-#include <chrono>
 #include <csignal>
 #include <cstdlib>
 #include <limits>
@@ -230,10 +229,9 @@ namespace {
 
 // The check `survives-kill-9`: kills processes that use a store, and checks the stored data.
 
-using namespace std::chrono_literals;
-
 constexpr const char* kCheck = "survives-kill-9";
 constexpr int kKills = 60;
+constexpr std::uint64_t kEndless = std::numeric_limits<std::uint64_t>::max();
 constexpr std::size_t kBytes = 100'000;  // large enough to need several writes
 
 // Returns the n-th state that the test stores. Every second state comes with a new snapshot.
@@ -242,14 +240,14 @@ std::string state_of(std::uint64_t n) {
 }
 std::string snapshot_of(std::uint64_t n) { return state_of(n - n % 2); }
 
-// Stores one state after the other until the process is killed. Writes a byte to `pipe` for each
+// Stores the states `next` to `last`, and then kills the process. Writes a byte to `pipe` for each
 // state.
-[[noreturn]] void store_for_ever(const StoreUnderTest& tested, const std::string& folder,
-                                 std::uint64_t next, int pipe) {
+[[noreturn]] void store_states(const StoreUnderTest& tested, const std::string& folder,
+                               std::uint64_t next, std::uint64_t last, int pipe) {
   Findings unheard;  // not reported: the parent notices that no more bytes arrive
   unheard.run(kCheck, [&] {
     const auto store = open_store(tested, folder);
-    for (bool done = true; done; ++next) {
+    for (bool done = true; done && next <= last; ++next) {
       const std::string state = state_of(next);
       const auto snapshot = next % 2 == 0 ? std::optional<std::string_view>{state} : std::nullopt;
       done = store->store(state, snapshot).ok() && ::write(pipe, "", 1) == 1;
@@ -262,7 +260,8 @@ std::string snapshot_of(std::uint64_t n) { return state_of(n - n % 2); }
 
 class StoringProcess {
  public:
-  StoringProcess(const StoreUnderTest& tested, const std::string& folder, std::uint64_t next) {
+  StoringProcess(const StoreUnderTest& tested, const std::string& folder, std::uint64_t next,
+                 std::uint64_t last) {
     std::array<int, 2> ends{};
     if (::pipe2(ends.data(), O_CLOEXEC) != 0) {
       throw std::system_error{errno, std::generic_category(), "pipe2()"};
@@ -270,7 +269,7 @@ class StoringProcess {
     process_ = ::fork();
     if (process_ == 0) {
       ::close(ends[0]);  // so that write() fails after the end of the parent
-      store_for_ever(tested, folder, next, ends[1]);
+      store_states(tested, folder, next, last, ends[1]);
     }
     ::close(ends[1]);
     pipe_ = ends[0];
@@ -286,12 +285,13 @@ class StoringProcess {
     ::close(pipe_);
   }
 
-  // Returns whether the process stores another state within the time `most`.
-  bool stores_within(std::chrono::nanoseconds most) {
+  // Waits until the process has stored `count` states. Returns false if it fails or hangs.
+  bool has_stored(std::uint64_t count) {
+    constexpr int kTimeoutMs = 60'000;
     pollfd pipe{pipe_, POLLIN, 0};
-    const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(most);
-    const timespec timeout{seconds.count(), (most - seconds).count()};
-    return ::ppoll(&pipe, 1, &timeout, nullptr) == 1 && read_pipe() > 0;
+    while (stored_ < count && ::poll(&pipe, 1, kTimeoutMs) == 1 && read_pipe() > 0) {
+    }
+    return stored_ >= count;
   }
   // Kills the process. Returns the number of states that it has stored.
   std::uint64_t kill() {
@@ -337,12 +337,14 @@ std::string wrong_with(const CoreStore::StoredState& kept, std::uint64_t stored)
 void check_kills(const StoreUnderTest& tested, const std::string& folder, Findings& findings) {
   std::uint64_t stored = 0;
   for (int kill = 0; kill < kKills; ++kill) {
-    StoringProcess writer{tested, folder, stored + 1};
-    if (!writer.stores_within(60s)) {
+    // Every fifth process kills itself as soon as its second call of store() has returned.
+    StoringProcess writer{tested, folder, stored + 1, kill % 5 == 0 ? stored + 2 : kEndless};
+    if (!writer.has_stored(2)) {
       return findings.add(kCheck, "store() did not succeed in a process that was forked");
     }
-    // Waits for a different time before each kill, to interrupt store() at different points.
-    writer.stores_within(20us * (1 << (kill % 12)));
+    // Waits for 20 us to 40 ms before each kill, to interrupt store() at different points.
+    const timespec delay{0, 20'000L << (kill % 12)};
+    ::ppoll(nullptr, 0, &delay, nullptr);
     stored += writer.kill();
     const CoreStore::StoredState kept = value_of("load()", open_store(tested, folder)->load());
     if (const std::string wrong = wrong_with(kept, stored); !wrong.empty()) {
