@@ -370,6 +370,19 @@ TEST(SlowElections, AFollowerThatGrantsAPreVoteWaitsOnceForTheDiskOfTheCandidate
   EXPECT_EQ(member.wake_at(), deadline) << "n2 may be unable to reach a majority";
 }
 
+TEST(SlowElections, AFollowerWaitsAgainAfterItHasHeardTheSameLeader) {
+  Member member{with_pre_vote()};
+  member.hear(3, 1, Heartbeat{});
+  member.pass_unseen(seconds{1});
+  member.write();
+  for (int election = 0; election < 2; ++election) {
+    member.hear(3, 1, Heartbeat{});
+    member.pass_unseen(with_pre_vote().election_timeout);
+    member.hear(2, 1, PreVote{Term{2}, {}, 1});
+    EXPECT_EQ(member.wake_at() - member.now(), seconds{2}) << election;
+  }
+}
+
 TEST(ElectionRules, ACoreOfThePublicInterfaceAsksForPreVotes) {
   Raft raft = Raft::create({.id = n(1)}, fresh(), Instant{}).value();
   Output output;

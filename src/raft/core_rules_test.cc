@@ -407,6 +407,22 @@ TEST(TransferRules, ATransferToATargetThatLagsIsRefusedAtItsDeadline) {
   EXPECT_TRUE(member.sent<TimeoutNow>(2).empty());
 }
 
+TEST(TransferRules, TheLeaderWaitsLongerForATargetThatAnswersSlowly) {
+  TestOptions options = plain();
+  options.check_quorum = false;
+  for (const auto& [answer_time, waits] : {std::pair{200, 800}, std::pair{900, 2000}}) {
+    Member member = leading(options);
+    member.propose(2);
+    member.pass_unseen(milliseconds{answer_time});
+    member.accept(2, 2);
+    member.transfer(1, 2);
+    member.pass(milliseconds{waits - 1});
+    EXPECT_FALSE(member.answer(1).has_value()) << answer_time;
+    member.pass(milliseconds{1});
+    EXPECT_TRUE(member.answer(1).has_value()) << answer_time;
+  }
+}
+
 // A higher term does not show who has won the election.
 TEST(TransferRules, ATransferIsAnsweredWhenTheNextLeaderIsKnown) {
   for (const std::uint64_t next : {2, 3}) {

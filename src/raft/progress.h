@@ -92,6 +92,7 @@ class Progress {
     inflight_bytes_ += bytes;
     next_ = last.next();
   }
+  [[nodiscard]] Duration answer_time() const { return answer_time_; }
   void snapshot_sent(Index snapshot, Instant now, Duration timeout);
   // Sets whether entries are being read from disk for this peer. The leader sends no other entries
   // to it meanwhile.

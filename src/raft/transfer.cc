@@ -24,7 +24,13 @@ void transfer_leadership(Core& core, const TransferLeadership& request, Output& 
     return answer(output, request.id, TransferDone{});
   }
   leader->idle_since = core.now;
-  core.transfer = Transfer{request.id, request.target, core.now + core.options.transfer_timeout};
+  // On a slow link or disk, the target needs up to two of its answer times to catch up, and two
+  // more for its election. The extension is limited, because the leader accepts no commands
+  // meanwhile.
+  const Duration timeout = core.options.transfer_timeout;
+  const Duration needed = 4 * find_peer(*leader, request.target)->answer_time();
+  core.transfer =
+      Transfer{request.id, request.target, core.now + std::clamp(needed, timeout, 8 * timeout)};
 }
 
 // Sends TimeoutNow to the target as soon as the target has all entries. The message is sent only

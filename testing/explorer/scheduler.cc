@@ -282,7 +282,7 @@ std::optional<std::string> check_agreement(CoreCluster cluster, const std::vecto
       missing = "the leader accepts no command";
     }
     if (!missing) {
-      return std::nullopt;
+      break;
     }
   }
   return cluster.violation() ? cluster.violation() : missing;

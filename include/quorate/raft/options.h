@@ -43,7 +43,8 @@ struct QUORATE_API Options {
   // If a client waits at the peer (Propose::waiting_peer), the leader delays only the first kind. 0
   // disables all delays.
   Duration batch_delay{0};
-  // Reads and transfers that cannot be completed within these times are refused.
+  // Reads and transfers that cannot be completed within these times are refused. If the target of a
+  // transfer answers slowly, the leader waits up to eight times as long.
   Duration read_timeout = std::chrono::milliseconds{500};
   Duration transfer_timeout = std::chrono::milliseconds{250};
 
