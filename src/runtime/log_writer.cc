@@ -14,8 +14,10 @@ constexpr Duration kRetryWhenFull = std::chrono::seconds{1};
 // The approximate size limit of one write, in bytes.
 constexpr std::uint64_t kMaxWriteBytes = std::uint64_t{64} << 20U;
 // If there is nothing to write for this time, the log writer appends an end marker. Damage before
-// an end marker is corruption, and not a torn write.
+// an end marker is corruption, and not a torn write. The log writer adds four times the
+// duration of the last write, so that on a slow disk, no marker delays the writes of an election.
 constexpr Duration kIdle = std::chrono::milliseconds{100};
+constexpr Duration kLongestIdle = std::chrono::seconds{3};
 constexpr Duration kBetweenWarnings = std::chrono::hours{1};
 
 // Returns the first command in the writes, or null if there is none.
@@ -74,6 +76,7 @@ void LogWriter::work() {
   if (env_.now() < retry_at_) {
     return actor_->alarm(retry_at_);
   }
+  const Instant before = env_.now();
   const std::size_t durable = write();
   if (durable == 0) {
     return;
@@ -81,7 +84,8 @@ void LogWriter::work() {
   report_durable(durable);
   if (durable == waiting_.size()) {
     recycle(waiting_);
-    actor_->alarm(env_.now() + kIdle);
+    const Instant now = env_.now();
+    actor_->alarm(now + std::min(kIdle + 4 * (now - before), kLongestIdle));
   } else {
     waiting_.erase(waiting_.begin(), waiting_.begin() + static_cast<std::ptrdiff_t>(durable));
     actor_->alarm(env_.now());
