@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <functional>
 #include <memory>
+#include <numeric>
 #include <optional>
 #include <set>
 #include <utility>
@@ -66,7 +67,7 @@ class Run {
     }
     run_clients(setup_.length);
     heal();
-    if (!world_.run_until([this] { return waiting_ == 0; }, std::chrono::minutes{1})) {
+    if (!world_.run_until([this] { return are_all_answered(); }, std::chrono::minutes{1})) {
       report_.note("some requests are never answered" + describe_nodes());
     }
     check_violations();
@@ -276,6 +277,7 @@ class Run {
     }
     world_.after(patience_,
                  [this, client, place] { answered(client, place, quorate::Fate::kUnknown, {}); });
+    open_requests_[place] = {asked.value() - 1, machine(asked.value() - 1).life()};
     send(*node, client, place, operation);
   }
 
@@ -288,6 +290,7 @@ class Run {
                 [this, client, place, key = operation.key](const Outcome& outcome,
                                                            StateMachine* machine) {
                   const auto* registers = dynamic_cast<Readable*>(machine);
+                  open_requests_.erase(place);
                   answered(client, place, outcome.fate,
                            registers != nullptr ? registers->get(key) : std::string{});
                 });
@@ -299,6 +302,7 @@ class Run {
               const bool rejected =
                   outcome.fate == quorate::Fate::kRefused && outcome.position != LogPosition{};
               count("rejected command", rejected ? 1 : 0);
+              open_requests_.erase(place);
               answered(client, place, outcome.fate, outcome.result);
             });
   }
@@ -487,6 +491,15 @@ class Run {
 
   // ---- Checks
 
+  // A node must answer each request, even if the client has given up, unless the node crashes.
+  bool are_all_answered() {
+    std::erase_if(open_requests_, [this](const auto& request) {
+      const auto [i, life] = request.second;
+      return !machine(i).up() || machine(i).life() != life;
+    });
+    return waiting_ == 0 && open_requests_.empty();
+  }
+
   struct LastWrite {
     bool done = false;            // a command has been applied
     std::set<Runtime*> proposed;  // nodes that have not answered yet
@@ -503,7 +516,8 @@ class Run {
       if (!write->proposed.insert(&node).second) {
         return;
       }
-      propose(node, Registers::command(sim::Act::kPut, "last", "word"), RequestRoute::kThisMember,
+      const std::string unique = std::to_string(world_.now().time_since_epoch().count());
+      propose(node, Registers::command(sim::Act::kPut, "last", unique), RequestRoute::kThisMember,
               [write, &node](const Outcome& outcome) {
                 write->proposed.erase(&node);
                 write->done |= outcome.fate == quorate::Fate::kDone;
@@ -533,6 +547,7 @@ class Run {
     expect_write("the end of the faults");
     const auto write = std::make_shared<LastWrite>();
     const auto hashes = std::make_shared<std::vector<std::uint64_t>>(setup_.nodes);
+    std::iota(hashes->begin(), hashes->end(), 1);  // they differ until the nodes have answered
     const auto agreed = [&] {
       std::set<std::uint64_t> different;
       for (std::size_t i = 0; i < setup_.nodes; ++i) {
@@ -542,11 +557,26 @@ class Run {
       }
       return different.size() == 1;
     };
-    const Instant end = world_.now() + kConvergence + 10 * setup_.delays.round_trip();
+    const Duration bound = kConvergence + 10 * setup_.delays.round_trip();
+    Instant end = world_.now() + bound;
+    bool may_restart = setup_.disk_faults;
     while (!agreed() && world_.now() < end && world_.violations().empty()) {
+      // A replica stops if its state machine needs a destroyed part of the log. Its error message
+      // tells the operator to restart the node, which must then recover.
+      if (const auto status = may_restart ? status_of(damaged()) : std::nullopt;
+          status && status->at.stopped) {
+        machine(damaged()).kill();
+        heal();
+        may_restart = false;
+        end = world_.now() + bound;
+      }
       add_removed_nodes();
-      // A new leader commits entries of earlier terms only together with one of its own.
-      propose_last_write(write);
+      // A new leader commits entries of earlier terms only together with one of its own. Further
+      // writes would keep the states different, because slow nodes apply them later.
+      write->done &= write->elections == report_.counts["election"];
+      if (!write->done) {
+        propose_last_write(write);
+      }
       for (std::size_t i = 0; i < setup_.nodes; ++i) {
         (*hashes)[i] = i + 1;
         if (Runtime* one = node(i)) {
@@ -616,7 +646,7 @@ class Run {
   }
 
   // Kills the leader, unless the group needs it for a majority. The others must elect a new one.
-  void lose_leader(bool may_restart = true) {
+  void lose_leader() {
     const std::optional<Status> status = wait_for_membership();
     if (!status) {
       return report_.note("a membership change does not finish after the faults have ended:" +
@@ -624,20 +654,8 @@ class Run {
     }
     const NodeId leader = status->at.id;
     const std::vector<NodeId>& voters = status->configuration.voters;
-    bool needs_restart = false;
-    const auto others = std::ranges::count_if(voters, [&](NodeId id) {
-      const auto other = id != leader ? status_of(id.value() - 1) : std::nullopt;
-      needs_restart |= other && other->at.stopped && id.value() - 1 == damaged();
-      return other.has_value();
-    });
-    // A replica stops if its state machine needs a destroyed part of the log. Its error message
-    // tells the operator to restart the node, which must then recover.
-    if (needs_restart && may_restart && setup_.disk_faults) {
-      machine(damaged()).kill();
-      heal();
-      converge();
-      return lose_leader(/*may_restart=*/false);
-    }
+    const auto others = std::ranges::count_if(
+        voters, [&](NodeId id) { return id != leader && status_of(id.value() - 1); });
     // While a voter lags, only the leader and the witness may have the newest entries. Then no
     // other node can win an election.
     const auto lags = [&](const PeerStatus& peer) {
@@ -650,6 +668,9 @@ class Run {
     machine(leader.value() - 1).kill();
     expect_write("the loss of the leader");
     heal();
+    if (report_.wrong.empty()) {
+      converge();
+    }
   }
 
   // Returns whether the node may stay down. This is permitted only for the node with the damaged
@@ -735,6 +756,8 @@ class Run {
   std::vector<bool> kept_;  // by operation; false: it had no effect, so it is not checked
   Instant asking_until_;
   std::size_t waiting_ = 0;
+  // Maps the index of an operation in history_ to the machine that received it, and to its life.
+  std::map<std::size_t, std::pair<std::size_t, std::uint64_t>> open_requests_;
   World world_;
   DiskFaults disks_;
   GroupFaults groups_{world_, members_, report_, [this](std::size_t i) { return node(i); }};

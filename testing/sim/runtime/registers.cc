@@ -176,7 +176,7 @@ Result<void> Registers::flush() {
 }
 
 std::uint64_t Registers::hash() {
-  std::string all;
+  std::string all = persistence_.sessions ? sessions_.save() : "";
   for (const auto& [key, value] : values_) {
     wire::append(all, key, value);
   }

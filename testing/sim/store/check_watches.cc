@@ -104,7 +104,7 @@ class WatchChecker {
     }
     told_ = answer.revision;
     for (const WatchEvent& event : answer.events) {
-      take(event);
+      take(event, answer.newest_compaction);
       if (!wrong_.empty()) {
         return;
       }
@@ -127,7 +127,7 @@ class WatchChecker {
     }
   }
 
-  void take(const WatchEvent& event) {
+  void take(const WatchEvent& event, std::int64_t newest_compaction) {
     if (next_ == expected_.size()) {
       return wrong("received an event that never happened: " + describe({event.change}));
     }
@@ -140,7 +140,7 @@ class WatchChecker {
     }
     // The previous value may be missing if it was compacted before the event was sent, but it must
     // not be wrong.
-    const bool was_kept = expected.revision > ledger_.compacted();
+    const bool was_kept = expected.revision > newest_compaction;
     const bool differs = event.before != expected.before && (event.before || was_kept);
     if (watch_.with_before ? differs : event.before.has_value()) {
       return wrong("the previous value of " + describe({event.change}) + " was " +

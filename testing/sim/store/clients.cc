@@ -16,7 +16,7 @@ Clients::Clients(ClientEnvironment& environment, const KeyClients::Setup& keys, 
     : environment_(environment),
       told_late_(keys.ledger != nullptr),
       keys_(environment, keys),
-      watches_(environment, kWatchers, [this] { return keys_.newest(); }),
+      watches_(environment, kWatchers, keys_),
       leases_(environment, keys_, kLeaseholders),
       locks_(environment, keys_, leases_, kLeaseholders),
       users_(environment, keys_, users) {}

@@ -158,6 +158,8 @@ struct WatchAnswer {
   std::int64_t compacted = 0;
   std::vector<WatchEvent> events;
   bool turned_away = false;  // canceled, because the client has no valid token
+  // When the answer arrived, no revision after this one was compacted.
+  std::int64_t newest_compaction = 0;
 };
 
 // One watch of a client. A client that resumes after an interruption begins another Watch.

@@ -110,6 +110,7 @@ void KeyClients::compact(std::size_t client, MemberConnection& connection) {
   request.set_revision(std::min(told, newest_) -
                        static_cast<std::int64_t>(environment_.random().below(40)));
   request.set_physical(environment_.random().one_in(2));
+  newest_compaction_ = std::max(newest_compaction_, request.revision());
   environment_.ask(connection, "/etcdserverpb.KV/Compact", request,
                    [this, client](Fate fate, const rpc::Status&, const std::string&) {
                      counts_.compactions += fate == Fate::kDone ? 1 : 0;

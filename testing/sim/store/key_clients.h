@@ -65,6 +65,8 @@ class KeyClients {
   void note(Operation operation);
   // Returns the greatest revision that any client has received.
   [[nodiscard]] std::int64_t newest() const { return newest_; }
+  // Returns the greatest revision whose compaction a client has requested.
+  [[nodiscard]] std::int64_t newest_compaction() const { return newest_compaction_; }
 
  private:
   void schedule_next(std::size_t client);
@@ -86,6 +88,7 @@ class KeyClients {
   std::size_t waiting_ = 0;
   std::uint64_t values_ = 0;
   std::int64_t newest_ = 1;
+  std::int64_t newest_compaction_ = 0;
   bool winding_down_ = false;
   bool has_written_last_value_ = false;
 };

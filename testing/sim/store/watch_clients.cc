@@ -33,8 +33,8 @@ void ask_for_progress(Exchange& exchange) {
 
 // Each client watches another range, or with other options.
 WatchClients::WatchClients(ClientEnvironment& environment, std::size_t clients,
-                           std::function<std::int64_t()> newest)
-    : environment_(environment), newest_(std::move(newest)), clients_(clients) {
+                           const KeyClients& keys)
+    : environment_(environment), keys_(keys), clients_(clients) {
   for (std::size_t i = 0; i < clients; ++i) {
     Watch& what = clients_[i].what;
     what.name = "client " + std::to_string(i);
@@ -119,15 +119,16 @@ void WatchClients::resume(std::size_t number) {
     return;
   }
   Random& random = environment_.random();
-  const bool goes_back = !winding_down_ && newest_() > 60 && random.one_in(10);
+  const bool goes_back = !winding_down_ && keys_.newest() > 60 && random.one_in(10);
   if (goes_back) {
-    client.next = newest_() - static_cast<std::int64_t>(random.below(60));
+    client.next = keys_.newest() - static_cast<std::int64_t>(random.below(60));
   } else if (!winding_down_ && random.one_in(20)) {
-    client.next = newest_() + static_cast<std::int64_t>(random.below(20));  // a future revision
+    client.next =
+        keys_.newest() + static_cast<std::int64_t>(random.below(20));  // a future revision
   }
   counts_.begun += 1;
   counts_.resumed += client.current != kNoWatch && !goes_back && client.next > 1 ? 1 : 0;
-  counts_.from_the_past += client.next > 0 && client.next <= newest_() ? 1 : 0;
+  counts_.from_the_past += client.next > 0 && client.next <= keys_.newest() ? 1 : 0;
   client.current = watches_.size();
   watches_.push_back(client.what);
   Watch& watch = watches_.back();
@@ -164,7 +165,8 @@ void WatchClients::on_message(std::size_t number, std::size_t current, std::stri
                      response.canceled(),
                      response.compact_revision(),
                      {},
-                     is_turned_away(response)};
+                     is_turned_away(response),
+                     keys_.newest_compaction()};
   for (const auto& event : response.events()) {
     answer.events.push_back(watch_event_of(event));
   }

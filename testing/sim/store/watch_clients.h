@@ -12,6 +12,7 @@
 
 #include "testing/sim/store/client_environment.h"
 #include "testing/sim/store/history.h"
+#include "testing/sim/store/key_clients.h"
 
 namespace quorate::storesim {
 
@@ -28,9 +29,7 @@ class WatchClients {
     std::size_t turned_away = 0;  // watches that were refused because of their token
   };
 
-  // `newest` returns the greatest revision that any client has received.
-  WatchClients(ClientEnvironment& environment, std::size_t clients,
-               std::function<std::int64_t()> newest);
+  WatchClients(ClientEnvironment& environment, std::size_t clients, const KeyClients& keys);
   void begin();
   // From now on, the clients only receive events, and resume if their watch has ended.
   void wind_down();
@@ -61,7 +60,7 @@ class WatchClients {
   void on_message(std::size_t client, std::size_t number, std::string_view message);
 
   ClientEnvironment& environment_;
-  std::function<std::int64_t()> newest_;
+  const KeyClients& keys_;
   std::vector<Client> clients_;
   std::vector<Watch> watches_;
   Counts counts_;
