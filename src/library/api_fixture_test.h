@@ -109,7 +109,13 @@ class ApiTest : public ::testing::Test {
     }
   }
   Outcome add(int amount) {
-    return at_the_leader([&](Group group) { return group.propose(std::to_string(amount)); });
+    for (;;) {  // a command fails without any effect if a new leader replaces its entry
+      Outcome outcome =
+          at_the_leader([&](Group group) { return group.propose(std::to_string(amount)); });
+      if (outcome.fate != Fate::kFailed) {
+        return outcome;
+      }
+    }
   }
   // Waits until node `id` leads and all other members have its whole log. Transfers the leadership
   // to this node if necessary.
@@ -124,6 +130,23 @@ class ApiTest : public ::testing::Test {
             std::ranges::all_of(
                 status.peers, [&](const PeerProgress& peer) { return peer.match == status.last; });
     }
+  }
+  // Makes node `id` the leader, and raises the election timeout, so that no pause causes an
+  // election.
+  void pin_leader(std::uint64_t id) {
+    const auto set_election_timeout = [&](std::chrono::milliseconds timeout) {
+      for (auto& [each, node] : nodes_) {
+        EXPECT_TRUE(node.group().set_options({.election_timeout = timeout}).get().done());
+      }
+    };
+    const auto follows = [id](auto& each) {
+      return each.second.group().status().get().value().leader == NodeId{id};
+    };
+    do {
+      set_election_timeout(std::chrono::milliseconds{250});
+      await_all_met(id);
+      set_election_timeout(std::chrono::minutes{10});
+    } while (!std::ranges::all_of(nodes_, follows));
   }
   std::int64_t total(std::uint64_t id) {
     for (;;) {

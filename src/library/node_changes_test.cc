@@ -127,7 +127,7 @@ TEST_F(ApiTest, ALearnerThatDoesNotRunIsNotPromoted) {
 TEST_F(ApiTest, AfterAChangeTheGroupDoesNotNeedRemovedMembers) {
   begin_cluster(3);
   add(1);
-  await_all_met(1);
+  pin_leader(1);
   const Group group = node(1).group();
   for (const std::uint64_t id : {2U, 3U}) {
     const Outcome removed = group.remove(NodeId{id}).get();
@@ -164,13 +164,9 @@ TEST_F(ApiTest, AnInvalidChangeReturnsTheReason) {
 TEST_F(ApiTest, LeadershipCanBeTransferred) {
   begin_cluster(3);
   add(1);
-  const auto leader = [&] { return node(1).group().status().get().value().leader; };
-  const NodeId before = leader();
-  const NodeId target{before == NodeId{2} ? 3U : 2U};
-  EXPECT_TRUE(at_the_leader([&](Group group) { return group.transfer(target); }).done());
-  while (leader() != target) {
-    std::this_thread::yield();
-  }
+  pin_leader(1);
+  EXPECT_TRUE(node(1).group().transfer(NodeId{2}).get().done());
+  EXPECT_EQ(node(1).group().status().get().value().leader, NodeId{2});
 }
 
 TEST_F(ApiTest, ASnapshotIsTakenOnRequest) {

@@ -195,7 +195,7 @@ class Attacker:
             os.nice(19)  # a real attacker has its own machine
             attack(self)
 
-        self.effective.clear()
+        self.effective = multiprocessing.Event()  # the last attack may have been killed while it had locked the old event
         process = multiprocessing.Process(target=run)
         process.start()
         try:
@@ -297,7 +297,7 @@ def main():
     if unknown := set(names) - set(ATTACKS):
         sys.exit(f"there is no attack {', '.join(unknown)}; there are {', '.join(ATTACKS)}")
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    with tempfile.TemporaryDirectory(dir="/var/tmp") as name:
+    with tempfile.TemporaryDirectory(dir="/var/tmp" if "--measure" in sys.argv else None) as name:
         folder = pathlib.Path(name)
         subprocess.run([server, "cert", "create", "member", "--host", "127.0.0.1", "--dir", folder], check=True,
                        capture_output=True)

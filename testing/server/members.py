@@ -98,8 +98,8 @@ def add_two_members(cluster):
     check("the cluster accepts a put while the second member does not run", cluster.trial.ctl("put", "k", "w") == "OK")
     b = cluster.member_at("b", free_ports(1)[0], ["a"])
     check("the second member starts", until(b.start()))
-    check("the list has two started members", cluster.trial.ctl("member", "list").count(" started,") == 2)
-    check("the list has no learner", " true" not in cluster.trial.ctl("member", "list"))
+    check("the list has two started members", until(lambda: cluster.trial.ctl("member", "list").count(" started,") == 2))
+    check("the list has no learner", until(lambda: " true" not in cluster.trial.ctl("member", "list")))
     check("a third member can be added", _add_stopped(cluster, "c"))
     c = cluster.member_at("c", free_ports(1)[0], ["a", "b"])
     check("the third member starts", until(c.start()))
@@ -112,7 +112,7 @@ def change_peer_urls(cluster):
     urls = sorted(f"http://127.0.0.1:{port}" for port in (cluster.peers["c"], *free_ports(1)))
     check("the peer URLs of a member can be changed", "updated in cluster" in ctl(
         "member", "update", cluster.id_of("c"), "--peer-urls=" + ",".join(urls)))
-    check("the member has both peer URLs", cluster.listed()["c"]["peerURLs"] == urls)
+    check("the member has both peer URLs", until(lambda: cluster.listed()["c"]["peerURLs"] == urls))
     c = next(member for member in cluster.trial.members if member.name == "c")
     ctl("put", "moved", "1")
     check("the other members use the peer URL that works", until(lambda: ctl(
@@ -143,7 +143,7 @@ def move_to_another_port(cluster):
     c.command[c.command.index("--initial-advertise-peer-urls") + 1] = old
     check("the moved member starts although its flag has the old URL", until(c.start()))
     c.command[c.command.index("--initial-advertise-peer-urls") + 1] = new
-    following = next(each for each in cluster.listed().values() if old in each["peerURLs"])
+    following = until(lambda: next((each for each in cluster.listed().values() if old in each["peerURLs"]), None))
     check("the new member can be removed", until(lambda: "removed from cluster" in ctl(
         "member", "remove", f"{following['ID']:x}", check=False)))
 
@@ -158,7 +158,7 @@ def add_learner(cluster):
     check, ctl = cluster.trial.check, cluster.trial.ctl
     cluster.peers["d"] = free_ports(1)[0]
     check("a learner can be added", cluster.add("d", "--learner"))
-    learner = next(each for each in cluster.listed().values() if each.get("isLearner"))
+    learner = until(lambda: next((each for each in cluster.listed().values() if each.get("isLearner")), None))
     identity = f"{learner['ID']:x}"
     check("a learner that has not started cannot be promoted",
           "in sync with leader" in _complaint(cluster, "member", "promote", identity))
@@ -208,7 +208,7 @@ def remove_members(cluster):
     code, words = cluster.end_of(gone)
     check("it ends at its next start", code == 0 and
           words.count("permanently removed from the cluster") == 1)
-    check("the list has two members", len(cluster.listed()) == 2)
+    check("the list has two members", until(lambda: len(cluster.listed()) == 2))
 
 
 def start_refused_members(cluster):

@@ -9,6 +9,11 @@ cmake_path(SET ROOT NORMALIZE "${CMAKE_CURRENT_SOURCE_DIR}/../..")
 # The nightly tests use new seeds each time.
 string(TIMESTAMP SEED "%s" UTC)
 
+# The steps of CI keep their files in memory if there is room, because a slow sync of a shared disk causes elections that
+# most tests do not expect. The battery and the nightly tests expect them, and use the disk.
+execute_process(RESULT_VARIABLE memory_is_unusable
+  COMMAND sh -c "test -w /dev/shm && ! findmnt -O noexec /dev/shm && test $(df -m --output=avail /dev/shm | tail -1) -gt 4000")
+
 # step(<label> <kind> <name> <command>...)
 #   busy   keeps all processors busy: one such step at a time, with a lower priority
 #   waits  leaves the processors idle for at least half of its time, and runs at the same time as other steps
@@ -30,6 +35,9 @@ function(step label kind name)
     RUN_SERIAL $<STREQUAL:${kind},alone>
     TIMEOUT $<IF:$<STREQUAL:${label},night>,20000,3600>
     FIXTURES_REQUIRED release)
+  if(label STREQUAL "ci" AND NOT name STREQUAL "battery" AND NOT memory_is_unusable)
+    set_tests_properties(${name} PROPERTIES ENVIRONMENT TMPDIR=/dev/shm)
+  endif()
 endfunction()
 
 set(quorate build/quorate)
@@ -73,7 +81,7 @@ step(ci waits restore ${python} testing/server/restore.py ${quorate})
 step(ci waits members ${python} testing/server/members.py ${quorate})
 step(ci waits tls ${python} testing/server/tls.py ${quorate})
 step(ci waits access ${python} testing/server/access.py ${quorate})
-step(ci busy abuse ${python} testing/server/abuse.py ${quorate})
+step(ci alone abuse ${python} testing/server/abuse.py ${quorate})
 step(ci waits operate ${python} testing/server/operate.py ${quorate})
 step(ci waits make_run ${python} testing/server/run.py ${quorate})
 step(ci alone stalled ${python} testing/server/stalled.py ${quorate} 64 20)

@@ -2,10 +2,12 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include <array>
 #include <future>
+#include <thread>
 
 #include "env/posix/env.h"
 
@@ -31,6 +33,12 @@ TEST(TraceFile, AHangingDiskNeitherBlocksTheCallerNorFillsTheMemory) {
   ASSERT_TRUE(trace.ok());
   ::close(pipe[1]);
 
+  // This line is longer than the pipe, so the writer hangs as soon as the pipe contains a part of
+  // it.
+  trace.value()->add({std::string(2U << 20U, 'x')});
+  for (int in_pipe = 0; in_pipe < 1000; std::this_thread::yield()) {
+    ASSERT_EQ(::ioctl(pipe[0], FIONREAD, &in_pipe), 0);
+  }
   const std::string line(1000, 'x');
   for (std::size_t added = 0; added < 4 * TraceFile::kMaxWaiting; added += line.size()) {
     trace.value()->add({line});

@@ -2,6 +2,7 @@
 // file with the preset `tsan` after each change of event_loop.cc.
 #include "env/posix/event_loop.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <array>
@@ -9,6 +10,7 @@
 #include <csignal>
 #include <future>
 #include <memory>
+#include <optional>
 #include <thread>
 #include <vector>
 
@@ -49,25 +51,38 @@ class EventLoopTest : public ::testing::Test {
   PosixEnv env_;
 };
 
-TEST_F(EventLoopTest, OneThreadRunsAllActorsWhileNoneBlocks) {
+// Runs three actors, of which each wakes the next. Returns their threads. Returns nothing if this
+// took so long that the event loop had to assume a blocked thread, which happens on a busy machine.
+std::optional<std::array<std::thread::id, 3>> threads_of_a_quick_chain() {
+  PosixEnv env;
   std::array<std::thread::id, 3> threads;
+  Instant ended;
   Event done;
-  const auto last = env_.start_actor("last", [&] {
+  const auto last = env.start_actor("last", [&] {
     threads[2] = std::this_thread::get_id();
+    ended = env.now();
     done.set();
   });
-  const auto log = env_.start_blocking_actor("log", [&] {
+  const auto log = env.start_blocking_actor("log", [&] {
     threads[1] = std::this_thread::get_id();
     last->wake();
   });
-  const auto first = env_.start_actor("first", [&] {
+  const auto first = env.start_actor("first", [&] {
     threads[0] = std::this_thread::get_id();
     log->wake();
   });
+  const Instant began = env.now();
   first->wake();
   done.wait();
-  EXPECT_EQ(threads[0], threads[1]);
-  EXPECT_EQ(threads[0], threads[2]);
+  return ended - began < std::chrono::milliseconds{5} ? std::optional{threads} : std::nullopt;
+}
+
+TEST_F(EventLoopTest, OneThreadRunsAllActorsWhileNoneBlocks) {
+  auto threads = threads_of_a_quick_chain();
+  while (!threads) {
+    threads = threads_of_a_quick_chain();
+  }
+  EXPECT_THAT(*threads, ::testing::Each(threads->front()));
 }
 
 TEST_F(EventLoopTest, ItsThreadsBlockAllSignalsExceptFaultsAndThatOfProfilers) {
