@@ -13,13 +13,12 @@
 #include "base/result.h"
 #include "env/posix/files.h"
 #include "library/forked_call.h"
+#include "library/saved_state.h"
 #include "wire/checksum.h"
 
 namespace quorate {
 namespace {
 
-constexpr const char* kStateFile = "state";
-constexpr std::uint64_t kLargestState = std::uint64_t{1} << 40U;
 // States up to this size are saved in this process, because this takes as long as a fork.
 constexpr std::uint64_t kSmallState = std::uint64_t{1} << 20U;
 // All states count as large when the process has grown by this amount times the number of state
@@ -100,15 +99,14 @@ Result<void> MemoryMachine::apply(std::span<const Command> batch, std::string_vi
 }
 
 Result<StateMachine::FinishSnapshot> MemoryMachine::snapshot(const std::string& folder) {
-  const std::string path = env::join(folder, kStateFile);
   const std::uint64_t estimate = history_->estimate();
   if (estimate <= kSmallState || history_->failures >= kMostFailures || !may_fork()) {
     std::string state = save();
     history_->size = state.size();
     history_->failures = 0;
-    return FinishSnapshot{[path, state = std::move(state)] {
+    return FinishSnapshot{[folder, state = std::move(state)] {
       env::PosixFiles files;
-      return env::write_all(files, path, state);
+      return write_state(files, folder, state);
     }};
   }
   const auto child = ForkedCall::begin([this] { return save(); }, time_to_save(estimate));
@@ -116,28 +114,30 @@ Result<StateMachine::FinishSnapshot> MemoryMachine::snapshot(const std::string& 
     ++history_->failures;
     return child.error();
   }
-  return FinishSnapshot{[path, child = child.value(), history = history_]() -> Result<void> {
+  return FinishSnapshot{[folder, child = child.value(), history = history_]() -> Result<void> {
     env::PosixFiles files;
-    const auto file = files.open(path, env::OpenMode::kOverwrite);
+    const auto file = files.open(env::join(folder, kStateFile), env::OpenMode::kOverwrite);
     if (!file) {
       return file.error();
     }
     std::uint64_t size = 0;
+    wire::RunningChecksum checksum;
     auto saved = child->finish([&](std::string_view piece) {
       size += piece.size();
+      checksum.add(piece);
       // Syncs each piece, because one large sync would delay the syncs of the log for a second.
       const Result<void> appended = file.value()->write(size - piece.size(), piece);
       return appended ? file.value()->sync() : appended;
     });
     history->failures = saved ? 0 : history->failures + 1;
     history->size = saved ? size : history->size.load();
-    return saved;
+    return saved ? write_state_checksum(files, folder, checksum.value()) : saved;
   }};
 }
 
 Result<void> MemoryMachine::restore(const std::string& folder, std::string_view /*position*/) {
   env::PosixFiles files;
-  const auto state = env::read_all(files, env::join(folder, kStateFile), kLargestState);
+  const auto state = read_state(files, folder);
   if (!state) {
     return state.error();
   }

@@ -151,6 +151,21 @@ TEST_F(MemoryMachineTest, AHashThatDoesNotCallSaveIsComputedWithoutAFork) {
   EXPECT_FALSE(machine.begin_hash());
 }
 
+TEST_F(MemoryMachineTest, ADamagedStateIsNotRestored) {
+  for (const std::string& payload : {std::to_string(kWaits), large_command()}) {
+    testing::Tally machine;
+    std::vector<Result<std::string>> results;
+    const Command command{Index{1}, Term{1}, payload};
+    ASSERT_TRUE(machine.apply({&command, 1}, {}, results).ok());
+    ASSERT_TRUE(machine.snapshot(directory_).value()().ok());
+    EXPECT_TRUE(machine.restore(directory_, {}).ok());
+    std::ofstream{directory_ / "state"} << kWaits + 1;
+    const Result<void> restored = machine.restore(directory_, {});
+    ASSERT_FALSE(restored.ok());
+    EXPECT_EQ(restored.error().code, ErrorCode::kCorrupt);
+  }
+}
+
 TEST(ForkedCallTest, ACallThatDoesNotReturnFails) {
   const auto call = ForkedCall::begin(
       [] {

@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include "library/saved_state.h"
 #include "quorate/session.h"
 #include "quorate/typed.h"
 #include "wire/checksum.h"
@@ -14,15 +15,6 @@ namespace {
 
 constexpr std::uint64_t kLargestState = std::uint64_t{1} << 30U;
 constexpr const char* kSnapshotFile = "registers";
-
-Result<void> write_snapshot(env::Files& files, const std::string& folder,
-                            const std::string& state) {
-  return env::write_all(files, env::join(folder, kSnapshotFile), state);
-}
-
-Result<std::string> read_snapshot(env::Files& files, const std::string& folder) {
-  return env::read_all(files, env::join(folder, kSnapshotFile), kLargestState);
-}
 
 class InMemory final : public MemoryMachine {
  public:
@@ -148,12 +140,13 @@ Result<std::string> Registers::execute(std::map<std::string, std::string>& value
 }
 
 Result<StateMachine::FinishSnapshot> Registers::snapshot(const std::string& folder) {
-  return FinishSnapshot{
-      [&files = files_, folder, state = state()] { return write_snapshot(files, folder, state); }};
+  return FinishSnapshot{[&files = files_, folder, state = state()] {
+    return env::write_all(files, env::join(folder, kSnapshotFile), state);
+  }};
 }
 
 Result<void> Registers::restore(const std::string& folder, std::string_view position) {
-  const auto bytes = read_snapshot(files_, folder);
+  const auto bytes = env::read_all(files_, env::join(folder, kSnapshotFile), kLargestState);
   if (!bytes) {
     return bytes.error();
   }
@@ -271,12 +264,12 @@ Result<void> MemoryRegisters::apply(std::span<const Command> batch, std::string_
 
 Result<StateMachine::FinishSnapshot> MemoryRegisters::snapshot(const std::string& folder) {
   return FinishSnapshot{[&files = files_, folder, state = machine_->save()] {
-    return write_snapshot(files, folder, state);
+    return write_state(files, folder, state);
   }};
 }
 
 Result<void> MemoryRegisters::restore(const std::string& folder, std::string_view /*position*/) {
-  const auto state = read_snapshot(files_, folder);
+  const auto state = read_state(files_, folder);
   return state ? machine_->load(state.value()) : Result<void>{state.error()};
 }
 

@@ -1,0 +1,47 @@
+// The files of a snapshot that consists of one string: the state, and its checksum.
+//
+// The node computes its own checksums from the written files, and verifies them before restore()
+// reads the files. This checksum is computed and verified in memory, so it also detects damage that
+// happens between these steps.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "base/result.h"
+#include "env/files.h"
+#include "wire/checksum.h"
+
+namespace quorate {
+
+inline constexpr const char* kStateFile = "state";
+inline constexpr const char* kChecksumFile = "checksum";
+
+inline Result<void> write_state_checksum(env::Files& files, const std::string& folder,
+                                         std::uint64_t checksum) {
+  return env::write_all(files, env::join(folder, kChecksumFile), std::to_string(checksum));
+}
+
+inline Result<void> write_state(env::Files& files, const std::string& folder,
+                                std::string_view state) {
+  const Result<void> written = env::write_all(files, env::join(folder, kStateFile), state);
+  return written ? write_state_checksum(files, folder, wire::checksum_of(state)) : written;
+}
+
+// Returns the state, or kCorrupt if it does not match its checksum.
+inline Result<std::string> read_state(env::Files& files, const std::string& folder) {
+  constexpr std::uint64_t kLargestFile = std::uint64_t{1} << 40U;
+  auto state = env::read_all(files, env::join(folder, kStateFile), kLargestFile);
+  const std::string path = env::join(folder, kChecksumFile);
+  if (!state || !files.exists(path)) {  // earlier versions wrote no checksum
+    return state;
+  }
+  const auto checksum = env::read_all(files, path, kLargestFile);
+  if (checksum && checksum.value() != std::to_string(wire::checksum_of(state.value()))) {
+    return corrupt("the state does not match " + path);
+  }
+  return checksum ? std::move(state) : checksum.error();
+}
+
+}  // namespace quorate
