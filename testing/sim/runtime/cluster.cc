@@ -559,7 +559,7 @@ class Run {
     };
     const Duration bound = kConvergence + 10 * setup_.delays.round_trip();
     Instant end = world_.now() + bound;
-    bool may_restart = setup_.disk_faults;
+    bool may_restart = setup_.disk_faults || setup_.corrupt_one_log;
     while (!agreed() && world_.now() < end && world_.violations().empty()) {
       // A replica stops if its state machine needs a destroyed part of the log. Its error message
       // tells the operator to restart the node, which must then recover.
@@ -674,9 +674,13 @@ class Run {
   }
 
   // Returns whether the node may stay down. This is permitted only for the node with the damaged
-  // disk. It refuses to start if it has lost entries that no other node can identify.
+  // disk. It refuses to start if it has lost entries that no other node can identify. If only
+  // bits are flipped, they must have hit both copies of a record.
   bool may_stay_down(std::size_t i) {
-    return setup_.disk_faults && i == damaged() && machine(i).down() && !refusals_[i].empty();
+    const bool lost_both_copies =
+        setup_.corrupt_one_log && refusals_[i].find("both copies") != std::string::npos;
+    return (setup_.disk_faults || lost_both_copies) && i == damaged() && machine(i).down() &&
+           !refusals_[i].empty();
   }
 
   // Returns nullopt if the node is down, or has no replica of the group.

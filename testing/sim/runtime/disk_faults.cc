@@ -21,7 +21,8 @@ constexpr std::uint64_t kOperationsBehind = 20;
 std::vector<std::string> paths_with(const SimulatedDisk& disk, const std::string& text) {
   std::vector<std::string> found;
   for (const std::string& path : disk.paths()) {
-    if (path.find(text) != std::string::npos && path.find(wal::kSparePrefix) == std::string::npos) {
+    const auto contains = [&path](std::string_view part) { return path.find(part) != path.npos; };
+    if (contains(text) && !contains(wal::kSparePrefix) && !contains(wal::kUnfinishedPrefix)) {
       found.push_back(path);
     }
   }
