@@ -162,6 +162,13 @@ class Metrics(Folder):
             return any(not math.isnan(float(each["value"][1])) for each in found["data"]["result"])
         return [query for query in QUERIES if not answers(query)]
 
+    def test_deleted_keys_are_not_counted(self):
+        port = self.alone().client
+        for key in "ab":
+            self.assertEqual(put(port, key, "v")[0], 200)
+        self.assertEqual(ask(port, "/v3/kv/deleterange", {"key": encoded("a")})[0], 200)
+        self.assertEqual(metric(port, "etcd_debugging_mvcc_keys_total"), 1)
+
 
 class Operating(Folder):
     def test_with_a_configuration_file_other_flags_are_ignored(self):
@@ -614,5 +621,5 @@ class Bounds(Folder):
 if __name__ == "__main__":
     result = unittest.main(exit=False, verbosity=1).result
     failed = len(result.failures) + len(result.errors)
-    print(f"{result.testsRun - failed} passed, {failed} failed")
+    print(f"{result.testsRun - len(result.skipped) - failed} passed, {failed} failed")
     sys.exit(1 if failed else 0)

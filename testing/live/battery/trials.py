@@ -220,6 +220,9 @@ def slow_down_syncs(cluster, number, seconds):
     # Creating a segment of the log takes many syncs, so it must happen before.
     until(lambda: any(member.data.glob("**/log/spare-*")), f"n{number} has an unused segment")
     subprocess.Popen(strace("fdatasync", f"delay_exit={int(seconds * 1e6)}", "-p", str(member.process.pid)))
+    status = Path(f"/proc/{member.process.pid}/status")
+    until(lambda: "TracerPid:\t0" not in status.read_text(),
+          f"strace is attached to n{number}")
 
 
 def lose_leaders(cluster, times, sync_delay=0):
@@ -253,6 +256,7 @@ def slow_disks(directory, seed):
     """kill -9 of the leader while each disk sync takes 300 ms longer"""
     with checked_cluster(directory, seed, timeouts=()) as (cluster, _):
         took = lose_leaders(cluster, 3, sync_delay=0.3)
+        assert max(took) > 0.6, "an election needs two syncs, so the disks were not slow"
     return f"{in_seconds(took)}, {cluster.met}"
 
 

@@ -88,6 +88,17 @@ TEST_F(LogWriterTest, DividesLargeWritesIntoSeveralBatches) {
   EXPECT_EQ(writer().actor->syncs(), 3U);
 }
 
+// The writes of an election are about one sync apart. The sync of an end marker would delay them.
+TEST_F(LogWriterTest, WaitsLongerWithTheEndMarkerOnASlowDisk) {
+  machine.disk().behavior().sync = {500ms, 500ms};
+  world.run_for(5s);
+  write(1, Bytes::copy_of("x"));
+  world.run_for(2s);
+  EXPECT_TRUE(writer().wal->needs_end_marker());
+  world.run_for(2s);
+  EXPECT_FALSE(writer().wal->needs_end_marker());
+}
+
 // The log writer must remember this request, because the caller does not repeat it. Without the
 // record, the log would grow forever.
 TEST_F(LogWriterTest, RecordsRepairedLossesWithTheNextWriteIfTheDiskWasFull) {

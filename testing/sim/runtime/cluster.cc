@@ -542,9 +542,33 @@ class Run {
     }
   }
 
-  // Waits until all nodes have the same state.
+  // Checks that all nodes reach the same state.
   void converge() {
     expect_write("the end of the faults");
+    if (!wait_for_same_state() && !(restart_stopped_replicas() && wait_for_same_state())) {
+      report_.note("the nodes do not reach the same state:" + describe_nodes());
+    }
+  }
+
+  // A replica stops if it needs a destroyed part of its log, or cannot restore a snapshot that it
+  // has received from the damaged node. Its error message tells the operator to restart the node.
+  // Returns whether a node was restarted.
+  bool restart_stopped_replicas() {
+    bool restarted = false;
+    for (std::size_t i = 0; i < setup_.nodes; ++i) {
+      const std::optional<Status> status = status_of(i);
+      const bool lost_entries = i == damaged() && (setup_.disk_faults || setup_.corrupt_one_log);
+      if (status && status->at.stopped &&
+          (lost_entries || (setup_.disk_faults && status->at.restoring))) {
+        machine(i).kill();
+        restarted = true;
+      }
+    }
+    heal();
+    return restarted;
+  }
+
+  bool wait_for_same_state() {
     const auto write = std::make_shared<LastWrite>();
     const auto hashes = std::make_shared<std::vector<std::uint64_t>>(setup_.nodes);
     std::iota(hashes->begin(), hashes->end(), 1);  // they differ until the nodes have answered
@@ -557,19 +581,8 @@ class Run {
       }
       return different.size() == 1;
     };
-    const Duration bound = kConvergence + 10 * setup_.delays.round_trip();
-    Instant end = world_.now() + bound;
-    bool may_restart = setup_.disk_faults || setup_.corrupt_one_log;
+    const Instant end = world_.now() + kConvergence + 10 * setup_.delays.round_trip();
     while (!agreed() && world_.now() < end && world_.violations().empty()) {
-      // A replica stops if its state machine needs a destroyed part of the log. Its error message
-      // tells the operator to restart the node, which must then recover.
-      if (const auto status = may_restart ? status_of(damaged()) : std::nullopt;
-          status && status->at.stopped) {
-        machine(damaged()).kill();
-        heal();
-        may_restart = false;
-        end = world_.now() + bound;
-      }
       add_removed_nodes();
       // A new leader commits entries of earlier terms only together with one of its own. Further
       // writes would keep the states different, because slow nodes apply them later.
@@ -588,9 +601,7 @@ class Run {
       }
       world_.run_for(std::chrono::milliseconds{200});
     }
-    if (!agreed()) {
-      report_.note("the nodes do not reach the same state:" + describe_nodes());
-    }
+    return agreed();
   }
 
   // Waits until the leader has finished the last membership change, and returns the leader's
