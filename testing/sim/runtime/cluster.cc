@@ -669,8 +669,12 @@ class Run {
         voters, [&](NodeId id) { return id != leader && status_of(id.value() - 1); });
     // While a voter lags, only the leader and the witness may have the newest entries. Then no
     // other node can win an election.
+    Index needed = status->at.committed;
+    for (const PeerStatus& peer : status->peers) {
+      needed = is_witness(peer.id.value() - 1) ? std::max(needed, peer.next.previous()) : needed;
+    }
     const auto lags = [&](const PeerStatus& peer) {
-      return peer.pace != ProgressState::kReplicate || peer.match < status->at.committed;
+      return peer.pace != ProgressState::kReplicate || peer.match < needed;
     };
     if (2 * static_cast<std::size_t>(others) <= voters.size() ||
         (setup_.witness && std::ranges::any_of(status->peers, lags))) {
