@@ -318,6 +318,17 @@ TEST(SlowElections, ACandidateYieldsToAMemberThatDoesNotKnowThatItsDemotionIsCom
   EXPECT_TRUE(n1_yields_to_n3(1));
 }
 
+TEST(SlowElections, ACandidateYieldsToAFormerVoterWithALowerId) {
+  Configuration configuration = voters({2, 3});
+  configuration.learners = {n(1)};
+  TestOptions options = with_pre_vote();
+  options.id = n(3);
+  Member member{options, with_log({entry(1, 1), entry(2, 1, configuration)}, 1)};
+  member.campaign();
+  member.hear(1, 1, PreVote{Term{2}, at(2, 1), 1});
+  EXPECT_TRUE(member.follows());
+}
+
 TEST(SlowElections, ACandidateDoesNotYieldToItsOwnVoter) {
   Member member{with_pre_vote(), fresh({1, 2, 3, 4, 5})};
   member.campaign();
