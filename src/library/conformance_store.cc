@@ -252,6 +252,7 @@ std::string snapshot_of(std::uint64_t n) { return state_of(n - n % 2); }
       const auto snapshot = next % 2 == 0 ? std::optional<std::string_view>{state} : std::nullopt;
       done = store->store(state, snapshot).ok() && ::write(pipe, "", 1) == 1;
     }
+    ::raise(SIGKILL);  // before the store's destructor, which could complete its writes
   });
   for (;;) {
     ::raise(SIGKILL);  // does not run the program's exit handlers, unlike exit()

@@ -51,8 +51,8 @@ class EventLoopTest : public ::testing::Test {
   PosixEnv env_;
 };
 
-// Runs three actors, of which each wakes the next. Returns their threads. Returns nothing if this
-// took so long that the event loop had to assume a blocked thread, which happens on a busy machine.
+// Runs three actors, of which each wakes the next, and returns their threads. Returns nullopt if
+// the chain took 5 ms or more, because a helper thread may then have taken over the loop.
 std::optional<std::array<std::thread::id, 3>> threads_of_a_quick_chain() {
   PosixEnv env;
   std::array<std::thread::id, 3> threads;
@@ -79,9 +79,10 @@ std::optional<std::array<std::thread::id, 3>> threads_of_a_quick_chain() {
 
 TEST_F(EventLoopTest, OneThreadRunsAllActorsWhileNoneBlocks) {
   auto threads = threads_of_a_quick_chain();
-  while (!threads) {
+  for (int attempt = 0; !threads && attempt < 1000; ++attempt) {
     threads = threads_of_a_quick_chain();
   }
+  ASSERT_TRUE(threads.has_value());
   EXPECT_THAT(*threads, ::testing::Each(threads->front()));
 }
 

@@ -256,7 +256,7 @@ def slow_disks(directory, seed):
     """kill -9 of the leader while each disk sync takes 300 ms longer"""
     with checked_cluster(directory, seed, timeouts=()) as (cluster, _):
         took = lose_leaders(cluster, 3, sync_delay=0.3)
-        assert max(took) > 0.6, "an election needs two syncs, so the disks were not slow"
+        assert sorted(took)[1] > 0.6, "an election needs two syncs, so the disks were not slow"
     return f"{in_seconds(took)}, {cluster.met}"
 
 
