@@ -1,8 +1,8 @@
 // The files of a snapshot that consists of one string: the state, and its checksum.
 //
-// The node computes its own checksums from the written files, and verifies them before restore()
-// reads the files. This checksum is computed and verified in memory, so it also detects damage that
-// happens between these steps.
+// The node's own checksums of a snapshot miss damage that occurs before the node computes them, or
+// after it verifies them. This checksum detects such damage, because it is computed from the state
+// in memory.
 #pragma once
 
 #include <cstdint>

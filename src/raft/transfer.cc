@@ -24,9 +24,8 @@ void transfer_leadership(Core& core, const TransferLeadership& request, Output& 
     return answer(output, request.id, TransferDone{});
   }
   leader->idle_since = core.now;
-  // On a slow link or disk, the target needs up to two of its answer times to catch up, and two
-  // more for its election. The extension is limited, because the leader accepts no commands
-  // meanwhile.
+  // The target needs up to two round trips, including its disk writes, to catch up, and two more to
+  // be elected. The wait is capped, because the leader accepts no commands during a transfer.
   const Duration timeout = core.options.transfer_timeout;
   const Duration needed = 4 * find_peer(*leader, request.target)->answer_time();
   core.transfer =

@@ -14,8 +14,9 @@ constexpr Duration kRetryWhenFull = std::chrono::seconds{1};
 // The approximate size limit of one write, in bytes.
 constexpr std::uint64_t kMaxWriteBytes = std::uint64_t{64} << 20U;
 // If there is nothing to write for this time, the log writer appends an end marker. Damage before
-// an end marker is corruption, and not a torn write. The log writer adds four times the
-// duration of the last write, so that on a slow disk, no marker delays the writes of an election.
+// an end marker is corruption, and not a torn write. The log writer extends this time by four times
+// the duration of the last write, up to kLongestIdle. Otherwise, on a slow disk, the marker's sync
+// would delay the writes of an election.
 constexpr Duration kIdle = std::chrono::milliseconds{100};
 constexpr Duration kLongestIdle = std::chrono::seconds{3};
 constexpr Duration kBetweenWarnings = std::chrono::hours{1};

@@ -195,7 +195,8 @@ class Attacker:
             os.nice(19)  # a real attacker has its own machine
             attack(self)
 
-        self.effective = multiprocessing.Event()  # the last attack may have been killed while it had locked the old event
+        # The previous attack may have been killed while it held the lock of the old event.
+        self.effective = multiprocessing.Event()
         process = multiprocessing.Process(target=run)
         process.start()
         try:

@@ -10,7 +10,7 @@ cmake_path(SET ROOT NORMALIZE "${CMAKE_CURRENT_SOURCE_DIR}/../..")
 string(TIMESTAMP SEED "%s" UTC)
 
 # The steps of CI keep their files in memory if there is room, because a slow sync of a shared disk causes elections that
-# most tests do not expect. The battery and the nightly tests expect them, and use the disk.
+# most tests do not expect. The battery and the nightly tests tolerate such elections, so they use the disk.
 execute_process(RESULT_VARIABLE memory_is_unusable
   COMMAND sh -c "test -w /dev/shm && ! findmnt -O noexec /dev/shm && test $(df -m --output=avail /dev/shm | tail -1) -gt 4000")
 

@@ -33,8 +33,7 @@ TEST(TraceFile, AHangingDiskNeitherBlocksTheCallerNorFillsTheMemory) {
   ASSERT_TRUE(trace.ok());
   ::close(pipe[1]);
 
-  // This line is longer than the pipe, so the writer hangs as soon as the pipe contains a part of
-  // it.
+  // Adds a trace line that exceeds the pipe's capacity, and waits until the writer is blocked.
   trace.value()->add({std::string(2U << 20U, 'x')});
   for (int in_pipe = 0; in_pipe < 1000; std::this_thread::yield()) {
     ASSERT_EQ(::ioctl(pipe[0], FIONREAD, &in_pipe), 0);

@@ -584,8 +584,9 @@ class Run {
     const Instant end = world_.now() + kConvergence + 10 * setup_.delays.round_trip();
     while (!agreed() && world_.now() < end && world_.violations().empty()) {
       add_removed_nodes();
-      // A new leader commits entries of earlier terms only together with one of its own. Further
-      // writes would keep the states different, because slow nodes apply them later.
+      // A new leader commits entries of earlier terms only together with one of its own. So this
+      // loop proposes until one write succeeds after each election. With continuous writes, slow
+      // nodes would always lag.
       write->done &= write->elections == report_.counts["election"];
       if (!write->done) {
         propose_last_write(write);
@@ -689,8 +690,8 @@ class Run {
   }
 
   // Returns whether the node may stay down. This is permitted only for the node with the damaged
-  // disk. It refuses to start if it has lost entries that no other node can identify. If only
-  // bits are flipped, they must have hit both copies of a record.
+  // disk. It refuses to start if it has lost entries that no other node can identify. In runs that
+  // only flip bits, it may stay down only if both copies of its hard state are corrupt.
   bool may_stay_down(std::size_t i) {
     const bool lost_both_copies =
         setup_.corrupt_one_log && refusals_[i].find("both copies") != std::string::npos;
@@ -775,7 +776,8 @@ class Run {
   std::vector<bool> kept_;  // by operation; false: it had no effect, so it is not checked
   Instant asking_until_;
   std::size_t waiting_ = 0;
-  // Maps the index of an operation in history_ to the machine that received it, and to its life.
+  // The unanswered requests. The key is an index in history_. The value is the index of the
+  // machine, and its life() when the request was sent.
   std::map<std::size_t, std::pair<std::size_t, std::uint64_t>> open_requests_;
   World world_;
   DiskFaults disks_;

@@ -158,7 +158,7 @@ struct WatchAnswer {
   std::int64_t compacted = 0;
   std::vector<WatchEvent> events;
   bool turned_away = false;  // canceled, because the client has no valid token
-  // When the answer arrived, no revision after this one was compacted.
+  // The highest revision whose compaction any client had requested when this answer arrived.
   std::int64_t newest_compaction = 0;
 };
 
