@@ -13,6 +13,7 @@
 #include <stdexcept>
 #include <system_error>
 
+#include "env/posix/system.h"
 #include "library/conformance_helpers.h"
 #include "quorate/quorate.h"
 
@@ -338,14 +339,17 @@ std::string wrong_with(const CoreStore::StoredState& kept, std::uint64_t stored)
 void check_kills(const StoreUnderTest& tested, const std::string& folder, Findings& findings) {
   std::uint64_t stored = 0;
   for (int kill = 0; kill < kKills; ++kill) {
-    // Every fifth process kills itself as soon as its second call of store() has returned.
-    StoringProcess writer{tested, folder, stored + 1, kill % 5 == 0 ? stored + 2 : kEndless};
-    if (!writer.has_stored(2)) {
+    // Every fifth process kills itself as soon as its third call of store() has returned.
+    StoringProcess writer{tested, folder, stored + 1, kill % 5 == 0 ? stored + 3 : kEndless};
+    const bool has_begun = writer.has_stored(1);
+    const Instant first = env::read_clock();
+    if (!has_begun || !writer.has_stored(3)) {
       return findings.add(kCheck, "store() did not succeed in a process that was forked");
     }
-    // Waits for 20 us to 40 ms before each kill, to interrupt store() at different points.
-    const timespec delay{0, 20'000L << (kill % 12)};
-    ::ppoll(nullptr, 0, &delay, nullptr);
+    // The other kills are spread evenly over the duration of two calls, whatever the store's speed.
+    const Duration delay = (env::read_clock() - first) * kill / kKills;
+    const timespec timeout{delay.count() / 1'000'000, delay.count() % 1'000'000 * 1000};
+    ::ppoll(nullptr, 0, &timeout, nullptr);
     stored += writer.kill();
     const CoreStore::StoredState kept = value_of("load()", open_store(tested, folder)->load());
     if (const std::string wrong = wrong_with(kept, stored); !wrong.empty()) {
