@@ -99,7 +99,7 @@ def add_two_members(cluster):
     b = cluster.member_at("b", free_ports(1)[0], ["a"])
     check("the second member starts", until(b.start()))
     check("the list has two started members", until(lambda: cluster.trial.ctl("member", "list").count(" started,") == 2))
-    check("the list has no learner", until(lambda: " true" not in cluster.trial.ctl("member", "list")))
+    check("the list has no learner", " true" not in cluster.trial.ctl("member", "list"))
     check("a third member can be added", _add_stopped(cluster, "c"))
     c = cluster.member_at("c", free_ports(1)[0], ["a", "b"])
     check("the third member starts", until(c.start()))
