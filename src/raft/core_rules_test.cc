@@ -235,11 +235,38 @@ TEST(MembershipRules, ARemovedNodeIsNotifiedWhenItsRemovalIsCommitted) {
   EXPECT_EQ(member.sent<Removed>(3).front().as_of, at(3, 1));
 }
 
-TEST(MembershipRules, ARemovedNodeThatCampaignsIsNotified) {
-  Member member{plain(), fresh({1, 2})};
-  member.hear(3, 4, RequestVote{at(9, 3), false});
+// Returns whether the member answers a PreVote of node 4 with a notice of its removal.
+bool notifies_node_4(Member& member) {
+  member.forget();
+  member.hear(4, 1, PreVote{Term{2}, at(1, 1), 1});
   member.write();
-  EXPECT_EQ(member.sent<Removed>(3).size(), 1U);
+  return !member.sent<Removed>(4).empty();
+}
+
+TEST(MembershipRules, ARemovedNodeThatCampaignsIsNotified) {
+  Member leader = leading();
+  EXPECT_TRUE(notifies_node_4(leader));
+  Member follower{plain()};
+  follower.hear(2, 1, Append{{}, Index{1}, Round{1}, {entry(1, 1)}});
+  EXPECT_TRUE(notifies_node_4(follower));
+}
+
+// An entry that the member lacks may have added node 4 again.
+TEST(MembershipRules, AMemberThatMayLagSendsNoRemovedNotice) {
+  Member member{plain()};
+  EXPECT_FALSE(notifies_node_4(member)) << "without a leader";
+  member.hear(2, 1, Heartbeat{Index{}, Round{1}});
+  EXPECT_FALSE(notifies_node_4(member)) << "before the first append";
+  member.hear(2, 1, Append{{}, Index{2}, Round{1}, {entry(1, 1)}});
+  EXPECT_FALSE(notifies_node_4(member)) << "while a committed entry is missing";
+}
+
+TEST(MembershipRules, ALearnerThatHasLostItsLeaderSendsNoRemovedNotice) {
+  Member member{plain(), InitialState::new_group(with_learner({2, 3}, 1))};
+  member.hear(2, 1, Append{{}, Index{1}, Round{1}, {entry(1, 1)}});
+  ASSERT_TRUE(notifies_node_4(member));
+  member.tick_at_deadline();
+  EXPECT_FALSE(notifies_node_4(member));
 }
 
 TEST(MembershipRules, ARemovedMemberThatASnapshotAddsAgainTakesPart) {
@@ -280,6 +307,13 @@ TEST(MembershipRules, AMemberThatWasAddedAgainIgnoresTheNoticeOfALaggingPeer) {
   EXPECT_FALSE(member.basic_status().removed);
   member.hear(3, 1, Removed{at(10, 1)});
   EXPECT_TRUE(member.basic_status().removed);
+}
+
+TEST(MembershipRules, AMemberIgnoresANoticeThatIsOlderThanTheEntryThatAddsIt) {
+  Member member{plain()};
+  member.hear(2, 1, append({}, {entry(1, 1, voters({2, 3})), entry(2, 1, voters({1, 2, 3}))}));
+  member.hear(2, 1, Removed{at(1, 1)});
+  EXPECT_FALSE(member.basic_status().removed);
 }
 
 TEST(MembershipRules, AMemberThatHearsFromTheLeaderIgnoresTheNoticeOfALaggingPeer) {

@@ -40,6 +40,13 @@ void set_removed(Core& core, Index as_of, Output& output) {
   }
 }
 
+// Returns whether this member leads, or has committed all entries that its leader has committed.
+bool knows_all_committed(const Core& core) {
+  const auto* follower = std::get_if<Follower>(&core.role);
+  return core.leader() != nullptr || (follower != nullptr && follower->knows_leader_commit &&
+                                      core.log.committed() >= core.member_at);
+}
+
 // Marks this member as not removed if a later configuration contains it again.
 void clear_removal_if_member(Core& core) {
   if (core.removed() && core.membership.latest_index() > core.removed_at &&
@@ -183,19 +190,20 @@ void on_removed(const MessageContext& context, const Removed& notice) {
   }
 }
 
-// Notifies the sender of a vote request that it was removed (rule 8), unless the committed
-// configuration or a later one contains the sender. Returns whether it has sent the notice.
+// Returns whether the sender of a vote request was removed, as far as this member knows: neither
+// the committed configuration nor a later one contains the sender. Also notifies the sender (rule
+// 8), unless this member may lag, because a missing entry could add the sender again.
 bool notify_if_removed(const MessageContext& context) {
   const Core& core = context.core;
-  const ConfigurationAt& known = core.membership.at(core.log.committed());
+  const Index committed = core.log.committed();
+  const ConfigurationAt& known = core.membership.at(committed);
   const bool settled = !known.configuration.joint() && !known.configuration.voters.empty();
-  if (settled && !known.configuration.contains(context.message.from) &&
-      !core.membership.contains_after(known.index, context.message.from)) {
-    const Index committed = core.log.committed();
+  const bool is_removed = settled && !known.configuration.contains(context.message.from) &&
+                          !core.membership.contains_after(known.index, context.message.from);
+  if (is_removed && knows_all_committed(core)) {
     reply(context, Removed{{committed, *core.log.term_at(committed)}});
-    return true;
   }
-  return false;
+  return is_removed;
 }
 
 }  // namespace quorate::raft

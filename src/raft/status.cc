@@ -30,6 +30,8 @@ struct AddRole {
     into.add_age(std::max(f.heard, core.now - core.options.election_timeout), core.now,
                  core.options.election_timeout);
     into.add(f.asleep);
+    // The flag only affects notices of a removal, which require a membership change.
+    into.add(f.knows_leader_commit && core.membership.latest_index() > Index{});
     for (const ForwardedRead& each : f.reads) {
       into.add(each.id);
       into.add(core.read_batches - each.batch);
