@@ -554,6 +554,7 @@ class Run {
   // has received from the damaged node. Its error message tells the operator to restart the node.
   // Returns whether a node was restarted.
   bool restart_stopped_replicas() {
+    world_.run_for(std::chrono::seconds{15});  // a replica retries a failed read for this long
     bool restarted = false;
     for (std::size_t i = 0; i < setup_.nodes; ++i) {
       const std::optional<Status> status = status_of(i);
