@@ -95,7 +95,8 @@ std::string TypedMachineBase::execute(std::string_view entry) {
   return kind == TimedKind::kCommand ? run_or_reject(entry) : std::string{};
 }
 
-inline std::string TypedMachineBase::run_or_reject(std::string_view command) {
+[[gnu::always_inline]] inline std::string TypedMachineBase::run_or_reject(
+    std::string_view command) {
   try {
     newest_version_ = std::max(newest_version_, ValueReader{command}.number());
     return run(command);

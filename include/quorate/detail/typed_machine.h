@@ -230,18 +230,18 @@ void take_command(std::string_view bytes, Use use, std::size_t max_memory = SIZE
   }
 }
 
-// Returns the outcome of a command with its decoded result.
+// Returns the outcome of a command with its decoded result, which replaces the encoded one.
 template <class T>
 Response<T> decode_response(Outcome&& outcome) {
-  Response<T> response{std::move(outcome)};
-  try {
-    if (response.outcome.done()) {
-      response.value.emplace(ValueReader{response.outcome.result}.next<T>());
+  if (outcome.done()) {
+    try {
+      return {{Fate::kDone, outcome.position, {}, outcome.why, outcome.leader, {}},
+              std::optional<T>{std::in_place, ValueReader{outcome.result}.next<T>()}};
+    } catch (const DecodingError& error) {
+      outcome.detail = std::string{"its result cannot be decoded: "} + error.what();
     }
-  } catch (const DecodingError& error) {
-    response.outcome.detail = std::string{"its result cannot be decoded: "} + error.what();
   }
-  return response;
+  return {std::move(outcome)};
 }
 
 // The StateMachine that wraps the program's typed state machine.
