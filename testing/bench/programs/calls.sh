@@ -9,46 +9,15 @@ cd "$(dirname "$0")/../../.."
 binary=${CALLS_BINARY:-build/quorate}
 requests=${CALLS_REQUESTS:-3000}
 [[ -n ${CALLS_BINARY:-} ]] || scripts/dev/build release quorate >/dev/null
+source testing/bench/programs/cluster.sh
 
-work=$(mktemp -d)
-members=()
-trap 'kill "${members[@]}" 2>/dev/null || true; wait; rm -rf "$work"' EXIT
-
-mapfile -t ports < <(PYTHONPATH=scripts python3 -c 'from lib.ports import free_ports; print(*free_ports(6), sep="\n")')
-cluster=
-for i in 0 1 2; do cluster+="m$i=http://127.0.0.1:${ports[i]},"; done
-for i in 0 1 2; do
-  client=http://127.0.0.1:${ports[i + 3]}
-  "$binary" serve --name "m$i" --data-dir "$work/m$i" --initial-cluster "${cluster%,}" \
-    --listen-peer-urls "http://127.0.0.1:${ports[i]}" --initial-advertise-peer-urls "http://127.0.0.1:${ports[i]}" \
-    --listen-client-urls "$client" --advertise-client-urls "$client" >"$work/log$i" 2>&1 &
-  members+=($!)
-done
-
-# Framed requests: a put of 256 bytes under the key `key`, and a read of it.
-{ printf '\0\0\0\1\010\012\003key\022\200\002'; printf 'v%.0s' {1..256}; } >"$work/Put"
-printf '\0\0\0\0\005\012\003key' >"$work/Range"
-
-# Sends $2 requests of the method $1 to the leader.
-ask() {
-  h2load -t1 -c1 -m1 -n "$2" -d "$work/$1" -H 'content-type: application/grpc' -H 'te: trailers' \
-    "http://127.0.0.1:${ports[leader + 3]}/etcdserverpb.KV/$1" >"$work/load"
-  grep -q "$2 succeeded, 0 failed, 0 errored" "$work/load" || { cat "$work/load" >&2; exit 1; }
-}
-find_leader() {
-  for leader in 0 1 2; do
-    ! curl -s "http://127.0.0.1:${ports[leader + 3]}/metrics" | grep '^etcd_server_is_leader 1' >/dev/null || return 0
-  done
-  return 1
-}
 switches() { cat /proc/"$1"/task/*/status | awk '/ctxt_switches/ { sum += $2 } END { print sum }'; }
 # Prints the CPU time of all members in clock ticks.
 cpu() {
   for member in "${members[@]}"; do cut -d' ' -f14,15 "/proc/$member/stat"; done | awk '{ sum += $1 + $2 } END { print sum }'
 }
 
-for _ in $(seq 100); do ! find_leader || break; sleep 0.1; done
-find_leader || { cat "$work"/log* >&2; exit 1; }
+start_cluster "$binary" serve
 sleep 12  # until the threads have ended that only the start needs
 process=${members[leader]}
 echo "threads of an idle member: $(ls "/proc/$process/task" | wc -l)" \
