@@ -418,6 +418,8 @@ def check_versions_and_suites(trial, setup):
                            "--tls-max-version=TLS1.2": ["TLSv1.2", "TLSv1.2"],
                            "--cipher-suites=TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256": [old, "TLS_AES_128_GCM_SHA256"],
                            "--cipher-suites=": [old, "TLS_AES_128_GCM_SHA256"],
+                           "--cipher-suites=TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305,TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384":
+                               ["ECDHE-ECDSA-CHACHA20-POLY1305", "TLS_AES_128_GCM_SHA256"],
                            f"--cipher-suites={new}": [None, new]}.items():
         with setup.running(*setup.own.flags(), flag) as member:
             found = []

@@ -56,6 +56,18 @@ class JsonWebTokensTest : public ::testing::Test {
   const std::filesystem::path folder_;
 };
 
+TEST_F(JsonWebTokensTest, TokensNameTheirUsersWhenTheCacheOverflows) {
+  std::ofstream{path("private")} << "a secret";
+  const auto tokens = load("HS256");
+  const std::string first = tokens->create("first", 7, kNow).value();
+  EXPECT_EQ(tokens->user_of(first, kNow), "first");
+  for (int i = 0; i < 4200; ++i) {  // the cache holds 4,096 tokens
+    const std::string user = std::to_string(i);
+    ASSERT_EQ(tokens->user_of(tokens->create(user, 7, kNow).value(), kNow), user);
+  }
+  EXPECT_EQ(tokens->user_of(first, kNow), "first");
+}
+
 TEST_F(JsonWebTokensTest, TokensCanBeSignedWithEveryMethod) {
   std::ofstream{path("private")} << "a secret";
   for (const char* method : {"HS256", "HS384", "HS512"}) {
