@@ -67,7 +67,7 @@ quorate_module(client DEPS server/http server/grpc server/proto env base LINK qu
 quorate_module(server
   PARTS cluster kv watch lease lock auth metrics console
   DEPS server/grpc server/proto runtime kv wire raft env base
-  LINK absl::strings protobuf::libprotobuf crypto crypt Threads::Threads)
+  LINK absl::strings fmt::fmt-header-only protobuf::libprotobuf crypto crypt Threads::Threads)
 quorate_module(testing/sim DEPS base)
 quorate_module(testing/explorer LONG Shrink.* DEPS raft wire base testing/sim LINK Threads::Threads)
 quorate_module(testing/playground DEPS testing/explorer raft base)
@@ -98,7 +98,7 @@ quorate_module(cli/ctl DEPS client server/proto env/tls env/posix env base LINK 
 quorate_module(cli DEPS cli/serve cli/ctl server library runtime wal env/tls env/posix env raft wire base LINK CLI11::CLI11 Threads::Threads)
 quorate_module(cli/serve
   DEPS server server/http server/grpc kv/rocks kv runtime wal env/tls env/posix env base
-  LINK yaml-cpp crypto Threads::Threads)
+  LINK fmt::fmt-header-only yaml-cpp crypto Threads::Threads)
 quorate_embed(cli/serve console_page console.html)
 quorate_module(testing/server/connections
   THREADS

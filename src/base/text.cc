@@ -4,12 +4,34 @@
 #include <array>
 #include <charconv>
 #include <cmath>
+#include <cstring>
 #include <utility>
 
 namespace quorate {
 namespace {
 
 constexpr std::string_view kDigits = "0123456789abcdef";
+
+// The encoding of one byte in a JSON string.
+struct JsonCharacter {
+  std::array<char, 7> text;
+  std::uint8_t size;
+};
+
+constexpr auto kJsonCharacters = [] {
+  std::array<JsonCharacter, 256> table{};
+  for (std::size_t byte = 0; byte < table.size(); ++byte) {
+    const auto c = static_cast<char>(byte);
+    if (byte < ' ') {
+      table[byte] = {{'\\', 'u', '0', '0', kDigits[byte / 16], kDigits[byte % 16]}, 6};
+    } else if (c == '"' || c == '\\') {
+      table[byte] = {{'\\', c}, 2};
+    } else {
+      table[byte] = {{c}, 1};
+    }
+  }
+  return table;
+}();
 
 }  // namespace
 
@@ -51,18 +73,11 @@ std::string json_quoted(std::string_view text) {
 
 char* write_json_quoted(char* out, std::string_view text) {
   *out++ = '"';
+#pragma GCC unroll 4
   for (const char c : text) {
-    if (static_cast<unsigned char>(c) > '"' && c != '\\') [[likely]] {
-      *out++ = c;
-    } else if (static_cast<unsigned char>(c) < ' ') {
-      const std::array escape{'\\', 'u', '0', '0', c < 16 ? '0' : '1', "0123456789abcdef"[c % 16]};
-      out = std::ranges::copy(escape, out).out;
-    } else {
-      if (c == '"' || c == '\\') {
-        *out++ = '\\';
-      }
-      *out++ = c;
-    }
+    const JsonCharacter& encoded = kJsonCharacters[static_cast<unsigned char>(c)];
+    std::memcpy(out, &encoded, sizeof(encoded));  // the next character overwrites the excess
+    out += encoded.size;
   }
   *out++ = '"';
   return out;

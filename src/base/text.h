@@ -27,7 +27,7 @@ std::string json_quoted(std::string_view text);
 // Writes the same string to `out`, and returns its end. Requires: `out` has room for
 // max_json_quoted_size() bytes.
 char* write_json_quoted(char* out, std::string_view text);
-constexpr std::size_t max_json_quoted_size(std::string_view text) { return 6 * text.size() + 2; }
+constexpr std::size_t max_json_quoted_size(std::string_view text) { return 6 * text.size() + 4; }
 
 // Returns the number that fills the whole text, or nullopt if there is none or it does not fit.
 template <class Integer>

@@ -157,27 +157,30 @@ void ServeMember::log_event(const NodeEvent& event) {
 }
 
 // Collects the records of one turn of the event loop, so that they need only one system call.
-void ServeMember::audit(const server::AuditRecord& record) {
+[[gnu::flatten]] void ServeMember::audit(const server::AuditRecord& record) {
   const ServeLog& log = *callbacks_.audit_log;
-  if (audit_lines_.empty()) {
+  if (audit_lines_.size() == 0) {
     loop_.post([this] { write_audit_lines(); });
   }
   // The requests of a connection arrive together, so their lines often begin in the same way.
   AuditLineStart& start = audit_line_start_;
-  if (audit_lines_.empty() || start.method != record.method || start.user != record.user ||
-      start.peer != record.peer) {
+  if (audit_lines_.size() == 0 || start.method != record.method || start.user != record.user ||
+      start.peer != record.peer || start.result != record.result) {
     start.method = record.method, start.user = record.user, start.peer = record.peer;
+    start.result = record.result;
     start.text.clear();
-    log.begin_line(
-        start.text, Severity::kInfo, "audit",
-        {{"method", record.method}, {"user", record.user}, {"remote-addr", record.peer}});
+    log.begin_line(start.text, Severity::kInfo, "audit",
+                   {{"method", record.method},
+                    {"user", record.user},
+                    {"remote-addr", record.peer},
+                    {"result", record.result}});
   }
-  audit_lines_ += start.text;
-  log.end_line(audit_lines_, {{"request", record.request}, {"result", record.result}});
+  audit_lines_.append(start.text);
+  log.end_line(audit_lines_, {{"request", record.request}});
 }
 
 void ServeMember::write_audit_lines() {
-  if (audit_lines_.empty()) {
+  if (audit_lines_.size() == 0) {
     return;
   }
   const bool had_failed =
@@ -190,7 +193,7 @@ void ServeMember::write_audit_lines() {
   constexpr std::size_t kLargestKeptBuffer = 1U << 20U;
   audit_lines_.clear();
   if (audit_lines_.capacity() > kLargestKeptBuffer) {
-    audit_lines_.shrink_to_fit();
+    audit_lines_ = ServeLog::Lines{};
   }
 }
 

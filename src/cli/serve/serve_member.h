@@ -138,12 +138,13 @@ class ServeMember {
   LogLimit slow_requests_;
   LogLimit tls_events_;
   std::string certificate_files_;  // used only by run_periodic_checks()
-  std::string audit_lines_;        // not written yet; used only by the event loop
+  ServeLog::Lines audit_lines_;    // not written yet; used only by the event loop
   struct AuditLineStart {
     std::string method;
     std::string user;
     std::string peer;
-    std::string text;
+    std::string result;
+    ServeLog::Lines text;
   } audit_line_start_;        // of the last line in audit_lines_
   bool audit_fails_ = false;  // the latest write of audit_lines_ has failed
   // Each of the following members uses those above it, so they must be destroyed in reverse order.

@@ -87,39 +87,39 @@ ServeLog::~ServeLog() {
 void ServeLog::write(Severity severity, std::string_view text,
                      std::initializer_list<Field> fields) const {
   if (severity >= least_.load(std::memory_order_relaxed)) {
-    std::string line;
+    Lines line;
     begin_line(line, severity, text, fields);
     end_line(line, {});
     write_lines(line);
   }
 }
 
-void ServeLog::begin_line(std::string& lines, Severity severity, std::string_view text,
+void ServeLog::begin_line(Lines& lines, Severity severity, std::string_view text,
                           std::initializer_list<Field> fields) const {
+  const auto add = [&lines](const auto&... parts) { (lines.append(std::string_view{parts}), ...); };
   if (as_json_) {
-    lines.append(R"({"level":")").append(name_of(severity));
-    lines.append(R"(","ts":")").append(text_of_now()).append(R"(","msg":)");
-    lines += json_quoted(text);
+    add(R"({"level":")", name_of(severity), R"(","ts":")", text_of_now(), R"(","msg":)",
+        json_quoted(text));
   } else {
-    lines.append(text_of_now()).append(" ").append(name_of(severity)).append(" ").append(text);
+    add(text_of_now(), " ", name_of(severity), " ", text);
   }
   add_fields(lines, fields, "");
 }
 
-void ServeLog::end_line(std::string& lines, std::initializer_list<Field> fields) const {
+void ServeLog::end_line(Lines& lines, std::initializer_list<Field> fields) const {
   add_fields(lines, fields, as_json_ ? std::string_view{"}\n"} : std::string_view{"\n"});
 }
 
 // Grows the buffer only once, because the audit log may write a line for each request.
-void ServeLog::add_fields(std::string& lines, std::initializer_list<Field> fields,
+void ServeLog::add_fields(Lines& lines, std::initializer_list<Field> fields,
                           std::string_view end) const {
   std::size_t most = end.size();
   for (const auto& [name, value] : fields) {
     most += name.size() + std::string_view{R"(,"":)"}.size() + max_json_quoted_size(value);
   }
   const std::size_t begin = lines.size();
-  lines.append(most, ' ');
-  char* out = &lines[begin];
+  lines.resize(begin + most);
+  char* out = lines.data() + begin;
   const auto put = [&out](std::string_view part) { out += part.copy(out, part.size()); };
   for (const auto& [name, value] : fields) {
     if (as_json_) {
@@ -130,10 +130,10 @@ void ServeLog::add_fields(std::string& lines, std::initializer_list<Field> field
     }
   }
   put(end);
-  lines.erase(static_cast<std::size_t>(out - lines.data()));
+  lines.resize(static_cast<std::size_t>(out - lines.data()));
 }
 
-bool ServeLog::write_lines(std::string_view lines) const {
+bool ServeLog::write_lines(const Lines& lines) const {
   bool is_complete = true;
   for (const int output : outputs_) {
     is_complete &= ::write(output, lines.data(), lines.size()) == std::ssize(lines);

@@ -1,11 +1,13 @@
 #include "server/auth/audit_log.h"
 
 #include <absl/strings/escaping.h>
+#include <fmt/format.h>
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/message.h>
 
 #include <algorithm>
 #include <array>
+#include <cstring>
 #include <memory>
 #include <optional>
 #include <string_view>
@@ -23,6 +25,9 @@ using google::protobuf::DescriptorPool;
 using google::protobuf::FieldDescriptor;
 using google::protobuf::Message;
 using google::protobuf::MessageFactory;
+
+// The description of a request. A usual one needs no allocation.
+using RequestText = fmt::basic_memory_buffer<char, 128>;
 
 // The records omit the fields with these names, because they can contain secrets or be large.
 constexpr std::array<std::string_view, 5> kHidden{"value", "password", "hashedPassword", "token",
@@ -63,13 +68,27 @@ const Descriptor& request_type(std::string path) {
   return *method->input_type();
 }
 
-// Shortens a text, so that a client without permission cannot write much to the log.
-void shorten(std::string& text) {
+// Appends strings to the text.
+template <class... Parts>
+void append(RequestText& text, const Parts&... parts) {
+  const std::size_t begin = text.size();
+  text.resize((begin + ... + std::string_view{parts}.size()));
+  char* out = text.data() + begin;
+  const auto put = [&out](std::string_view part) {
+    std::memcpy(out, part.data(), part.size());
+    out += part.size();
+  };
+  (put(parts), ...);
+}
+
+// Returns the beginning of a text, so that a client without permission cannot write much to the
+// log.
+[[gnu::noinline]] RequestText shortened(const RequestText& text) {
   constexpr std::size_t kLongest = 1000;
-  if (text.size() > kLongest) {
-    text = text.substr(0, kLongest) + "...";
-    text.shrink_to_fit();
-  }
+  RequestText beginning;
+  append(beginning, std::string_view{text.data(), std::min(text.size(), kLongest)},
+         text.size() > kLongest ? "..." : "");
+  return beginning;
 }
 
 // Returns whether the range from `key` to `end` contains a key with one of the prefixes.
@@ -90,12 +109,12 @@ bool needs_escapes(std::string_view bytes) {
     }
     return table;
   }();
-  return std::any_of(bytes.begin(), bytes.end(),
-                     [](char c) { return kNeedsEscape[static_cast<unsigned char>(c)]; });
-}
-
-bool is_number(const FieldDescriptor& field) {
-  return FieldDescriptor::IsTypePackable(field.type());
+  bool found = false;
+#pragma GCC unroll 8
+  for (const char c : bytes) {
+    found |= kNeedsEscape[static_cast<unsigned char>(c)];
+  }
+  return found;
 }
 
 std::string text_of_number(const FieldDescriptor& field, std::uint64_t number) {
@@ -127,33 +146,19 @@ struct AuditLog::RecordedMethod {
 class AuditLog::RequestReader {
  public:
   RequestReader(const RecordedMethod& method, const std::vector<std::string>& prefixes,
-                std::string& text)
+                RequestText& text)
       : method_(method), prefixes_(prefixes), text_(text) {}
 
   // Sets the text, and returns whether the request accesses an audited key. Returns nullopt if the
   // request is invalid.
   std::optional<bool> read(std::string_view bytes) {
-    const Descriptor& type = method_.request_type;
-    if (!read_message(bytes, type, 0)) {
-      // A non-canonical encoding could hide a key, so protobuf parses and serializes the request.
-      const std::unique_ptr<Message> request{
-          MessageFactory::generated_factory()->GetPrototype(&type)->New()};
-      if (!request->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
-        return std::nullopt;
-      }
-      request->DiscardUnknownFields();
-      is_parsed_ = true;
-      text_.clear();
-      has_audited_key_ = false;
-      listed_numbers_ = 0;
-      if (!read_message(request->SerializeAsString(), type, 0)) {
-        return true;  // a request that cannot be read completely counts as audited
-      }
+    if (!read_message(bytes, method_.request_type, 0) && !parse_and_read(bytes)) {
+      return std::nullopt;
     }
-    if (text_.empty()) {
-      text_ = "{}";
+    if (text_.size() == 0) {
+      append(text_, "{}");
     } else {
-      text_.pop_back();
+      text_.resize(text_.size() - 1);  // removes the last space
     }
     return has_audited_key_;
   }
@@ -174,6 +179,26 @@ class AuditLog::RequestReader {
     std::string_view name;  // of a lock or an election
   };
 
+  // Reads the request again after protobuf has parsed and serialized it, because a non-canonical
+  // encoding could hide a key. Returns false if the request is invalid.
+  [[gnu::noinline]] bool parse_and_read(std::string_view bytes) {
+    const Descriptor& type = method_.request_type;
+    const std::unique_ptr<Message> request{
+        MessageFactory::generated_factory()->GetPrototype(&type)->New()};
+    if (!request->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
+      return false;
+    }
+    request->DiscardUnknownFields();
+    is_parsed_ = true;
+    text_.clear();
+    has_audited_key_ = false;
+    listed_numbers_ = 0;
+    // A request that cannot be read completely counts as audited.
+    const bool is_complete = read_message(request->SerializeAsString(), type, 0);
+    has_audited_key_ = has_audited_key_ || !is_complete;
+    return true;
+  }
+
   // Appends each field to the text, followed by a space. Returns false if the encoding is not
   // canonical: it has an unknown field, fields out of order, a duplicate of a singular field, or
   // two fields of a oneof.
@@ -191,7 +216,7 @@ class AuditLog::RequestReader {
         return false;
       }
       lowest = field->number() + (field->is_repeated() ? 0 : 1);
-      if (tag % 8 == kVarint && is_number(*field)) {
+      if (tag % 8 == kVarint && FieldDescriptor::IsTypePackable(field->type())) {
         add_number(*field, *number);
       } else if (tag % 8 == kLengthAndBytes && *number <= bytes.size() &&
                  read_bytes(*field, bytes.substr(0, *number), keys, depth)) {
@@ -212,17 +237,18 @@ class AuditLog::RequestReader {
   // Reads a field that contains a message, a string, or a list of numbers.
   bool read_bytes(const FieldDescriptor& field, std::string_view bytes, KeyFields& keys,
                   int depth) {
-    if (field.type() == FieldDescriptor::TYPE_MESSAGE) {
-      text_.append(field.name()).append(" { ");
+    const FieldDescriptor::Type type = field.type();
+    if (type == FieldDescriptor::TYPE_MESSAGE) {
+      append(text_, field.name(), " { ");
       const bool is_canonical =
           depth < kMaxDepth && read_message(bytes, *field.message_type(), depth + 1);
-      text_ += "} ";
+      append(text_, "} ");
       return is_canonical;
     }
-    if (!is_number(field)) {
+    if (type == FieldDescriptor::TYPE_BYTES || type == FieldDescriptor::TYPE_STRING) {
       add_string(field.name(), bytes, keys);
       // Only protobuf's parser checks whether a string is valid UTF-8.
-      return is_parsed_ || field.type() != FieldDescriptor::TYPE_STRING || !needs_escapes(bytes);
+      return is_parsed_ || type == FieldDescriptor::TYPE_BYTES || !needs_escapes(bytes);
     }
     while (const auto number = field.is_repeated() ? take_varint(bytes) : std::nullopt) {
       add_number(field, *number);
@@ -230,13 +256,13 @@ class AuditLog::RequestReader {
     return field.is_repeated() && bytes.empty();
   }
 
-  void add_number(const FieldDescriptor& field, std::uint64_t number) {
+  [[gnu::noinline]] void add_number(const FieldDescriptor& field, std::uint64_t number) {
     // This flag of LeaseTimeToLive lists the keys of the lease, which may be audited ones.
     has_audited_key_ = has_audited_key_ || (field.name() == "keys" && number != 0);
     if (!field.is_repeated() || ++listed_numbers_ <= kMaxListedNumbers) {
-      text_.append(field.name()).append(": ").append(text_of_number(field, number)) += ' ';
+      append(text_, field.name(), ": ", text_of_number(field, number), " ");
     } else if (listed_numbers_ == kMaxListedNumbers + 1) {
-      text_ += "... ";
+      append(text_, "... ");
     }
   }
 
@@ -252,27 +278,20 @@ class AuditLog::RequestReader {
     }
     const bool is_cut = method_.method.client_streams && bytes.size() > kLongestKeyOfWatch;
     bytes = is_cut ? bytes.substr(0, kLongestKeyOfWatch) : bytes;
-    const std::string escaped =
-        needs_escapes(bytes) ? absl::CEscape({bytes.data(), bytes.size()}) : std::string{};
-    append(name, ": \"", escaped.empty() ? bytes : escaped,
-           is_cut ? std::string_view{"\"... "} : "\" ");
-  }
-
-  // Appends to the text with one check of its size.
-  void append(std::string_view name, std::string_view before, std::string_view value,
-              std::string_view after) {
-    const std::size_t begin = text_.size();
-    text_.append(name.size() + before.size() + value.size() + after.size(), ' ');
-    char* out = &text_[begin];
-    out += name.copy(out, name.size());
-    out += before.copy(out, before.size());
-    out += value.copy(out, value.size());
-    after.copy(out, after.size());
+    if (needs_escapes(bytes)) {
+      append(text_, name, ": \"", absl::CEscape({bytes.data(), bytes.size()}), "\" ");
+    } else {
+      append(text_, name, ": \"", bytes, "\" ");
+    }
+    if (is_cut) {
+      text_.resize(text_.size() - 1);
+      append(text_, "... ");
+    }
   }
 
   const RecordedMethod& method_;
   const std::vector<std::string>& prefixes_;
-  std::string& text_;
+  RequestText& text_;
   bool is_parsed_ = false;  // protobuf has accepted the request
   bool has_audited_key_ = false;
   int listed_numbers_ = 0;
@@ -289,52 +308,52 @@ class AuditLog::RecordedCall final : public rpc::Handler {
         inner_(method.method.begin(call)),
         peer_(call.peer()) {}
 
-  void on_message(std::string_view bytes) override {
-    request_.reserve(kUsualLength);
+  // The attribute `flatten` saves about 250 instructions for each request (`./dev bench audit`).
+  // Rarely used functions have `noinline`, so that they are not copied into this function.
+  [[gnu::flatten]] void on_message(std::string_view bytes) override {
     const auto is_audited =
         RequestReader{method_, log_.settings_.key_prefixes, request_}.read(bytes);
     if (!is_audited || !(method_.records_all || *is_audited) || !record()) {
-      std::string{}.swap(request_);  // frees the memory
+      request_ = RequestText{};  // frees the memory
     }
     inner_->on_message(bytes);
   }
   void on_half_close() override { inner_->on_half_close(); }
 
  private:
-  static constexpr std::size_t kUsualLength = 127;
-
   // Returns whether a record will be written when the call ends.
   bool record() {
     // While authentication is disabled, only the client's certificate can name a user.
     const bool needs_user = log_.tokens_.enabled();
-    user_ = needs_user ? log_.tokens_.identify(call_.metadata()).user : call_.metadata().user;
-    if (needs_user && user_.empty()) {
-      shorten(request_);
+    if (needs_user) {
+      user_ = log_.tokens_.identify(call_.metadata()).user;
+    } else if (!call_.metadata().user.empty()) {
+      user_ = call_.metadata().user;
     }
-    if (method_.method.server_streams) {
-      std::string beginning = request_;  // the server has not checked the permission yet
-      if (!method_.method.client_streams) {
-        shorten(beginning);
-      }
-      write(beginning, "Requested");
+    if (needs_user && user_.empty()) {
+      request_ = shortened(request_);
     }
     if (method_.method.client_streams) {
+      write(request_, "Requested");
       return false;
+    }
+    if (method_.method.server_streams) {
+      write(shortened(request_), "Requested");  // the server has not checked the permission yet
     }
     call_.on_end([this](rpc::Code code) {
       // Shortens the request only if the server has rejected it. Other failed calls, such as one
       // that the client has abandoned, may still take effect, so they are logged in full.
       if (code == rpc::Code::kUnauthenticated || code == rpc::Code::kPermissionDenied ||
           code == rpc::Code::kInvalidArgument) {
-        shorten(request_);
+        return write(shortened(request_), rpc::name_of(code));
       }
       write(request_, rpc::name_of(code));
     });
     return true;
   }
 
-  void write(std::string_view request, std::string_view result) const {
-    log_.settings_.write({method_.name, user_, peer_, request, result});
+  void write(const RequestText& request, std::string_view result) const {
+    log_.settings_.write({method_.name, user_, peer_, {request.data(), request.size()}, result});
   }
 
   AuditLog& log_;
@@ -343,7 +362,7 @@ class AuditLog::RecordedCall final : public rpc::Handler {
   const std::unique_ptr<rpc::Handler> inner_;
   const std::string peer_;
   std::string user_;
-  std::string request_;
+  RequestText request_;
 };
 
 void AuditLog::observe(rpc::Router& router) {
