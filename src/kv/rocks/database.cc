@@ -114,7 +114,8 @@ rocksdb::Status verify_tables(const std::string& folder, const std::string& know
 std::string how_to_rebuild(const std::string& store) {
   return "; move " + store +
          " away and start this member again: it rebuilds its state from snapshot and log, or "
-         "copies it from another member";
+         "copies it from another member. If this fails for a cluster of one member, restore a "
+         "backup";
 }
 
 Database::Database(std::string folder, bool verified, std::stop_token ending,

@@ -264,32 +264,29 @@ Result<void> RocksEngine::open() {
 }
 
 // Sets `live_` to the number of the current state, which the file `live` names. At the first start,
-// this file is written before the state exists. So a folder that contains a state but no file
-// `live` is damaged.
+// this file is written before the state exists. So a folder is damaged if it contains a state, but
+// not the one that `live` names.
 Result<void> RocksEngine::find_live() {
   std::ifstream file{fs::path{folder_} / kLive};
   std::string name;
-  if (file && std::getline(file, name)) {
-    const auto number = number_behind(kState, name);
-    if (!number) {
-      return corrupt(folder_ + "/" + kLive + " contains no valid name of a state: '" + name + "'" +
-                     how_to_rebuild(folder_));
-    }
-    live_ = *number;
+  const bool has_file = file && std::getline(file, name);
+  const auto number = number_behind(kState, name);
+  if (has_file && !number) {
+    return corrupt(folder_ + "/" + kLive + " contains no valid name of a state: '" + name + "'" +
+                   how_to_rebuild(folder_));
+  }
+  live_ = number.value_or(1);
+  std::error_code error;
+  if (has_file && fs::exists(path_of(kState, live_), error)) {
     return {};
   }
-  std::error_code error;
   for (fs::directory_iterator at{folder_, error}, end; !error && at != end; at.increment(error)) {
-    if (number_behind(kState, at->path().filename().string())) {
-      return corrupt(folder_ + " contains " + at->path().filename().string() + ", but no file " +
-                     kLive + how_to_rebuild(folder_));
+    if (const std::string found = at->path().filename(); number_behind(kState, found)) {
+      return corrupt(folder_ + " contains " + found + ", but " + folder_ + "/" + kLive +
+                     (has_file ? " names " + name : " is missing") + how_to_rebuild(folder_));
     }
   }
-  if (error) {
-    return io_error(folder_, error);
-  }
-  live_ = 1;
-  return write_live_file(folder_, live_);
+  return error ? Result<void>{io_error(folder_, error)} : write_live_file(folder_, live_);
 }
 
 Result<void> RocksEngine::remove_obsolete_files() {

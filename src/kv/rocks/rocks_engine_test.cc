@@ -343,6 +343,12 @@ TEST(RocksEngine, RemovesObsoleteFilesAtStartAndNeverGuessesTheLiveState) {
     EXPECT_EQ(value_of(engine.get("a")), "1");
     EXPECT_THAT(names_in(location / "map"), ::testing::UnorderedElementsAre("live", "state-1"));
   }
+  std::ofstream{location / "map/live"} << "state-3\n";
+  const auto misled = RocksEngine{location / "map"}.open();
+  ASSERT_FALSE(misled.ok());
+  EXPECT_THAT(misled.error().message, HasSubstr("map/live names state-3"));
+  EXPECT_TRUE(fs::exists(location / "map/state-1"));
+
   fs::remove(location / "map/live");
   RocksEngine engine{location / "map"};
   const auto opened = engine.open();
