@@ -15,21 +15,6 @@ namespace {
 constexpr std::array kNames{"command", "read",
                             "other"};  // in the order of EventPublisher::RequestKind
 
-struct Metric {
-  const char* name;
-  const char* help;
-};
-constexpr std::array kMachineWork{
-    // in the order of MachineWork
-    Metric{"quorate_apply_duration_seconds",
-           "Time to apply a batch of commands to the state machine."},
-    Metric{"quorate_pause_duration_seconds",
-           "Time for which commands waited because a snapshot or a comparison began."},
-    Metric{"quorate_snapshot_duration_seconds", "Time to take a snapshot and make it durable."},
-    Metric{"quorate_hash_duration_seconds",
-           "Time to compute the hash of a state machine for a comparison of the members."},
-};
-
 void add_requests(PrometheusWriter& text, const std::string& self,
                   const EventPublisher& publisher) {
   text.begin("quorate_requests_total", MetricKind::kCounter,

@@ -2,6 +2,7 @@
 // Each comment names the actor that calls the function.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <string>
 #include <utility>
@@ -30,6 +31,23 @@ enum class MachineWork : std::uint8_t {
   kPause,     // beginning a snapshot or a hash, while no command can be applied
   kSnapshot,  // taking a snapshot, until it is durable
   kHash,      // computing a hash
+};
+
+struct MachineWorkMetric {
+  const char* name;
+  const char* help;
+};
+// The histogram for each MachineWork, in the order of that enum.
+inline constexpr std::array kMachineWork{
+    MachineWorkMetric{"quorate_apply_duration_seconds",
+                      "Time to apply a batch of commands to the state machine."},
+    MachineWorkMetric{"quorate_pause_duration_seconds",
+                      "Time for which commands waited because a snapshot or a comparison began."},
+    MachineWorkMetric{"quorate_snapshot_duration_seconds",
+                      "Time to take a snapshot and make it durable."},
+    MachineWorkMetric{
+        "quorate_hash_duration_seconds",
+        "Time to compute the hash of a state machine for a comparison of the members."},
 };
 
 class RuntimeObserver {

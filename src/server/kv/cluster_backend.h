@@ -112,6 +112,7 @@ class ClusterBackend final : public Backend, public RuntimeObserver {
   void on_step(GroupId group, Instant now, const BasicStatus& before, const BasicStatus& after,
                const Event* event, const Output& output) override;
   void on_sync(Duration took, std::uint64_t written, const Bytes* first) override;
+  void on_machine_work(MachineWork what, Duration took) override { stats_.worked(what, took); }
   void on_timer_delay(Duration late) override { stats_.heartbeat_delayed(late); }
   void on_traffic(NodeId node, const Traffic& traffic) override { stats_.measured(node, traffic); }
 

@@ -87,6 +87,10 @@ void add_measures(PrometheusWriter& text, NodeId self, const ServerStats::Values
   text.begin("etcd_disk_backend_commit_duration_seconds", MetricKind::kHistogram,
              "Duration of writing a batch of commands to the store, without sync.");
   text.add(values.writes);
+  for (std::size_t i = 0; i < kMachineWork.size(); ++i) {
+    text.begin(kMachineWork[i].name, MetricKind::kHistogram, kMachineWork[i].help);
+    text.add(values.machine_work[i]);
+  }
   text.gauge("quorate_store_disk_full", "1 while the disk of the store is full.",
              values.store_is_full);
   text.counter("etcd_server_heartbeat_send_failures_total",

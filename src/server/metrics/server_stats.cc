@@ -24,6 +24,11 @@ void ServerStats::synced(Duration took, std::uint64_t written,
   }
 }
 
+void ServerStats::worked(MachineWork what, Duration took) {
+  const std::lock_guard hold{mutex_};
+  values_.machine_work[static_cast<std::size_t>(what)].add(took);
+}
+
 void ServerStats::wrote(Duration took) {
   const std::lock_guard hold{mutex_};
   values_.writes.add(took);

@@ -56,6 +56,7 @@ class ServerStats {
   struct Values {
     Histogram syncs{std::chrono::milliseconds{1}, 14};   // fdatasync of the log
     Histogram writes{std::chrono::milliseconds{1}, 14};  // writes of batches to the store
+    std::vector<Histogram> machine_work = std::vector(kMachineWork.size(), sample_histogram());
     // All peers that were ever connected. values() returns only those that are members.
     std::map<NodeId, PeerStats> peers;
     std::uint64_t logged_bytes = 0;
@@ -80,6 +81,7 @@ class ServerStats {
   // `first` returns the first request of this write, and is called only if the write was slow.
   void synced(Duration took, std::uint64_t written, const std::function<std::string()>& first);
   void wrote(Duration took);
+  void worked(MachineWork what, Duration took);
   // Records how late this leader has sent its heartbeats.
   void heartbeat_delayed(Duration late);
   // Sets whether the disk of the store is full. While it is, the store answers no requests.
