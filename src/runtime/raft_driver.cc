@@ -442,7 +442,8 @@ void RaftDriver::on_fence_replica(FenceReplica& fence) {
   restarting_.erase(fence.group);
   std::visit([&](const auto& what) { repairs_.fence(fence.group, what, fence.replica); },
              fence.what);
-  report_event(observer_, NodeEvent::Kind::kFenced, fence.group, repairs_.describe(fence.group));
+  report_event(observer_, NodeEvent::Kind::kFenced, fence.group, repairs_.describe(fence.group),
+               self_);
 }
 
 void RaftDriver::on_corrupt_entry_found(CorruptEntryFound& rot) {

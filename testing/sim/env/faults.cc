@@ -151,7 +151,8 @@ void Faults::strike(Fault fault) {
 }
 
 // Adds a fault of links to a JSON trace. The links are a text such as `1>2 2>1`.
-void Faults::trace_links(const char* name, const std::vector<Link>& links, Duration length) {
+void Faults::trace_links(const char* name, const std::vector<Link>& links,
+                         std::optional<Duration> length) {
   ++link_faults_;
   if (!setup_.trace || !setup_.traces_json || links.empty()) {
     return;
@@ -162,11 +163,12 @@ void Faults::trace_links(const char* name, const std::vector<Link>& links, Durat
             std::to_string(to->index() + 1);
   }
   TraceRecord record{world_.now(), "fault", name};
-  setup_.trace(record.with("links", text).with("until", world_.now() + length).text());
+  record.with("links", text);
+  setup_.trace((length ? record.with("until", world_.now() + *length) : record).text());
 }
 
 void Faults::stop() {
-  if (setup_.trace && setup_.traces_json && !stopped_) {
+  if (setup_.trace && setup_.traces_json && (!stopped_ || std::exchange(has_lasting_cut_, false))) {
     setup_.trace(TraceRecord{world_.now(), "fault-ends", "all"}.text());
   }
   stopped_ = true;
@@ -243,6 +245,28 @@ void Faults::cut_some_links(Machine& machine, Duration longest, Random random) {
       cut({{&machine, other}, {other, &machine}}, random.between(kShortest, longest));
     }
   }
+}
+
+void Faults::take_out(Machine& machine, std::uint64_t choice) {
+  const bool cuts_outgoing = (choice & 1U) != 0;
+  const bool cuts_incoming = (choice & 2U) != 0;
+  if (!cuts_outgoing && !cuts_incoming) {
+    return machine.kill();
+  }
+  std::vector<Link> links;
+  for (Machine* other : cluster_.machines()) {
+    if (other != &machine && cuts_outgoing) {
+      links.push_back({&machine, other});
+    }
+    if (other != &machine && cuts_incoming) {
+      links.push_back({other, &machine});
+    }
+  }
+  for (const auto& [from, to] : links) {
+    world_.network().cut(*from, *to);
+  }
+  trace_links("cut links", links, std::nullopt);
+  has_lasting_cut_ = true;
 }
 
 void Faults::open_and_close(const std::vector<Link>& links, Instant end, Random random) {

@@ -62,6 +62,9 @@ class Faults {
   void crash_again(Machine& machine, std::uint64_t times, Random random);
   // Cuts the links between this machine and some of the others, each for its own time.
   void cut_some_links(Machine& machine, Duration longest, Random random);
+  // Takes the machine out of the cluster until World::heal(). Depending on `choice`, kills it, or
+  // cuts its links to all other machines in one direction or in both.
+  void take_out(Machine& machine, std::uint64_t choice);
 
   [[nodiscard]] const std::vector<Event>& events() const { return events_; }
   // Returns how often each kind of fault happened.
@@ -85,7 +88,8 @@ class Faults {
   void cut(const std::vector<Link>& links, Duration length);
   void open_and_close(const std::vector<Link>& links, Instant end, Random random);
   void slow_down(const std::vector<Link>& links, Duration delay, Duration length);
-  void trace_links(const char* name, const std::vector<Link>& links, Duration length);
+  void trace_links(const char* name, const std::vector<Link>& links,
+                   std::optional<Duration> length);
   // Calls `end` after `length`, or earlier if stop() is called.
   void end_after(Duration length, std::function<void()> end);
 
@@ -94,6 +98,7 @@ class Faults {
   Cluster cluster_;
   std::vector<Kind> kinds_;
   bool stopped_ = false;
+  bool has_lasting_cut_ = false;  // the trace does not contain the end of take_out() yet
   std::uint64_t next_end_ = 0;
   std::uint64_t link_faults_ = 0;                        // how often links were cut or slowed down
   std::map<std::uint64_t, std::function<void()>> ends_;  // functions that end the active faults

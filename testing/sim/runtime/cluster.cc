@@ -90,6 +90,7 @@ class Run {
         machine->crash(Survival::kAny);
         DiskFaults::flip_bits(machine->disk(), random_, setup_.segment_bytes, true);
       }
+      observer_.trace_fault("corrupt logs of all nodes");
       heal();
       converge();
     }
@@ -146,6 +147,7 @@ class Run {
         &observer_);
     refusals_[i] = node ? "" : node.error().message;
     if (!node) {
+      observer_.trace_note(options.id, "crashed: refuses to start: " + refusals_[i]);
       return nullptr;
     }
     const std::vector<GroupId>& groups = node.value()->groups();
@@ -481,6 +483,7 @@ class Run {
       machine->crash(Survival::kAny);
     }
     disks_.damage_all(random_);
+    observer_.trace_fault("damaged disks of all nodes");
     heal();
     run_clients(std::chrono::seconds{5});
     world_.run_for(2 * patience_);
@@ -658,7 +661,8 @@ class Run {
     }
   }
 
-  // Kills the leader, unless the group needs it for a majority. The others must elect a new one.
+  // Kills the leader or cuts its links, unless the group needs it for a majority. The other nodes
+  // must elect a new one.
   void lose_leader() {
     const std::optional<Status> status = wait_for_membership();
     if (!status) {
@@ -682,7 +686,7 @@ class Run {
         (setup_.witness && std::ranges::any_of(status->peers, lags))) {
       return;
     }
-    machine(leader.value() - 1).kill();
+    faults_.take_out(machine(leader.value() - 1), random_.below(4));
     expect_write("the loss of the leader");
     heal();
     if (report_.wrong.empty()) {

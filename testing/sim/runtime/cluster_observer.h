@@ -55,6 +55,13 @@ class ClusterObserver final : public RuntimeObserver {
     }
     counts_["repaired log"] += text.find("the log is repaired") != std::string::npos ? 1 : 0;
   }
+  void on_event(const NodeEvent& event) override {
+    RuntimeObserver::on_event(event);
+    if (event.kind == NodeEvent::Kind::kFenced && event.group == kSimulatedGroup &&
+        event.node != kNoNode && traces_json()) {
+      trace_note(event.node, "fenced");
+    }
+  }
   [[nodiscard]] bool traces() const override { return setup_.trace != nullptr; }
   // Traces the step with the simulator's time, because the clocks of the nodes differ and jump.
   void on_step(GroupId group, Instant /*now*/, const BasicStatus& before, const BasicStatus& after,
@@ -65,7 +72,13 @@ class ClusterObserver final : public RuntimeObserver {
       setup_.trace(line);
     }
   }
-  void trace_note(NodeId node, const char* what) const {
+  // Adds a fault that affects all nodes at one moment.
+  void trace_fault(const char* name) const {
+    if (setup_.trace) {
+      setup_.trace(traces_json() ? TraceRecord{world_->now(), "fault", name}.text() : name);
+    }
+  }
+  void trace_note(NodeId node, const std::string& what) const {
     if (setup_.trace) {
       setup_.trace(raft::trace_note(setup_.trace_format, world_->now(), node, {}, what));
     }

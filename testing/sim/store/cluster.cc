@@ -265,7 +265,7 @@ class StoreRun {
     return *settled;
   }
 
-  // Kills the leader. The other members must elect a new one.
+  // Kills the leader or cuts its links. The other members must elect a new one.
   void lose_leader() {
     if (places_.size() < 3) {
       return;
@@ -277,9 +277,12 @@ class StoreRun {
       }
       world_.run_for(std::chrono::milliseconds{100});
     }
-    leader()->kill();
+    Machine& lost = *leader();
+    faults_.take_out(lost, world_.random().below(4));
+    environment_.remove(lost);  // the clients use only the majority
     clients_.write_last_value();
     expect_write("the loss of the leader");
+    environment_.add(lost);
     heal();
     converge("the return of the leader");
   }

@@ -99,6 +99,9 @@ void UserClients::begin() {
 }
 
 void UserClients::prepare(std::size_t step) {
+  if (winding_down_) {
+    return;  // enabling authentication now would cancel the watches during the final checks
+  }
   if (step == preparations_.size()) {
     return enable();
   }
