@@ -168,6 +168,9 @@ def add_learner(cluster):
     check("the learner starts", until(d.start()))
     check("the learner answers serializable reads", until(lambda: ctl(
         "get", "k", "--consistency=s", "--print-value-only", at=d, check=False) == "w"))
+    top = subprocess.run([d.command[0], "top", f"--endpoints=127.0.0.1:{d.client}"], capture_output=True, text=True,
+                         timeout=PATIENCE, check=False)
+    check("the learner shows the overview", "learner" in top.stdout, top.stderr)
     check("the learner refuses puts", "rpc not supported for learner" in _complaint(cluster, "put", "k", "x", at=d))
     check("the learner can be promoted when it has caught up", until(
         lambda: "promoted in cluster" in ctl("member", "promote", identity, check=False,

@@ -31,8 +31,9 @@ bool may_run_long(const rpc::Method& method) {
 // Returns whether a learner serves the method. A learner also refuses linearizable ranges, but
 // KV.Range checks this itself.
 bool serves_learners(const rpc::Method& method) {
-  return is_one_of(method.path, {"/etcdserverpb.Maintenance/Status",
-                                 "/etcdserverpb.Maintenance/Snapshot", "/etcdserverpb.KV/Range"});
+  return is_one_of(method.path,
+                   {"/etcdserverpb.Maintenance/Status", "/etcdserverpb.Maintenance/Snapshot",
+                    "/etcdserverpb.KV/Range", "/quoratepb.Console/Overview"});
 }
 
 // Ends a call with an error. A stream ends immediately, because its client may wait for the server
