@@ -59,7 +59,7 @@ void EndpointConnection::flush() {
   if (!is_closed_ && session_->is_over()) {
     const std::string& words = session_->shutdown_reason();
     if (!session_->is_ready()) {
-      close(peer_ + ": the server does not support HTTP/2");
+      close(peer_ + ": the server does not support HTTP/2, or it requires TLS (https://)");
     } else {
       close(peer_ + ": the server closed the connection" + (words.empty() ? "" : ": " + words));
     }

@@ -34,9 +34,10 @@ class Certificate:
     ca           signs the certificate; without it, the certificate is a root CA
     common_name  the default is `name`; with "", the certificate has no common name
     days         the begin and the end of the validity, relative to now
+    usage        the only permitted extended key usage; the default permits all
     """
 
-    def __init__(self, folder, name, ca=None, common_name=None, hosts=(), days=(-1, 30), is_ca=False):
+    def __init__(self, folder, name, ca=None, common_name=None, hosts=(), days=(-1, 30), is_ca=False, usage=None):
         self.folder, self.pem, self.key = folder, folder / f"{name}.pem", folder / f"{name}.key"
         self.private = ec.generate_private_key(ec.SECP256R1())
         self.subject = x509.Name.from_rfc4514_string("O=test" if common_name == "" else f"CN={common_name or name}")
@@ -44,6 +45,8 @@ class Certificate:
         builder = x509.CertificateBuilder(issuer.subject, self.subject, self.private.public_key(), self.serial,
                                           now + days[0] * DAY, now + days[1] * DAY)
         builder = builder.add_extension(x509.BasicConstraints(is_ca or not ca, None), True)
+        if usage:
+            builder = builder.add_extension(x509.ExtendedKeyUsage([usage]), False)
         if hosts:
             builder = builder.add_extension(x509.SubjectAlternativeName(
                 x509.IPAddress(ipaddress.ip_address(host)) if host[0].isdigit() else x509.DNSName(host)

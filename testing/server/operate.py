@@ -439,6 +439,19 @@ client-transport-security:
         self.assertEqual(c.process.poll(), 1, c.log.read_text())
         self.assertIn("found data inconsistency with peers", c.log.read_text())
 
+        # If c starts alone, it repeats the comparison later. Only b starts, without the flag, so no other member ends.
+        for member in members:
+            member.end(signal.SIGKILL)
+        c.log.unlink()
+        c.start()
+        self.run_until_end(c.process)
+        self.assertTrue(until(lambda: "unchecked until there is a leader" in c.log.read_text()), c.log.read_text())
+        b.command.pop()
+        b.start()
+        self.run_until_end(b.process)
+        self.assertEqual(c.process.wait(timeout=PATIENCE), 1)
+        self.assertIn("found data inconsistency with peers", c.log.read_text())
+
     def test_a_member_with_a_corrupt_store_ends(self):
         member = self.alone()
         mark = "abcdefghijklmnopqrstuvwxyz"  # a text that compression does not change
@@ -477,6 +490,7 @@ client-transport-security:
         lines = [json.loads(line) for line in member.log.read_text().splitlines() if "too long" in line]
         self.assertTrue(any('put:<key:"slow-key" value_size:5 >' in line["request"] for line in lines), lines)
         self.assertGreater(metric(member.client, "etcd_server_slow_apply_total"), 0)
+        self.assertTrue(until(lambda: metric(member.client, "quorate_apply_duration_seconds_count") > 0))
 
 
 class FullDisks(Folder):

@@ -25,6 +25,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ed25519
+from cryptography.hazmat.primitives.serialization import BestAvailableEncryption, Encoding, PrivateFormat
 
 from certificates import LOCAL, Certificate, client_context, connect, pem_of, replace_file
 from probes import answers_frame, fetch, send_request
@@ -160,11 +161,11 @@ def check_migration(trial, server, folder, certificates):
     def ctl(scheme, *flags):
         return [server, "ctl", *flags, "--endpoints", ",".join(f"{scheme}://127.0.0.1:{each.client}" for each in members)]
 
-    def restart_all(urls):
-        """Restarts each member with certificates. `urls` maps the old value of each --listen-* flag to its new one."""
+    def restart_all(flags, urls):
+        """Restarts each member with certificates. `urls` maps the old value of each of the flags to its new one."""
         for member, command in zip(members, plain):
             member.end()
-            member.command = [urls(word) if before.startswith("--listen-") else word
+            member.command = [urls(word) if before.startswith(flags) else word
                               for before, word in zip(["", *command], command)]
             member.command += [f"--cert-file={certificates}/member.pem", f"--key-file={certificates}/member.key",
                                *tls_flags(certificates, "member")[6:]]
@@ -174,9 +175,12 @@ def check_migration(trial, server, folder, certificates):
         ready = [member.start() for member in members]
         until(lambda: all(each() for each in ready))
         with writing(trial, "the members begin to accept TLS", ctl("http")):
-            restart_all(lambda url: f"{url},{url.replace('http:', 'https:')}")
+            restart_all("--listen-", lambda url: f"{url},{url.replace('http:', 'https:')}")
         with writing(trial, "the members begin to require TLS", ctl("https", f"--cacert={certificates}/ca.pem")):
-            restart_all(lambda url: url.replace("http:", "https:"))
+            restart_all(("--listen-", "--advertise-", "--initial-advertise-"), lambda url: url.replace("http:", "https:"))
+        listed = [*ctl("https", f"--cacert={certificates}/ca.pem"), "member", "list"]
+        trial.check("the member list has only https:// URLs",
+                    until(lambda: (text := run(*listed)).count("https://") == 6 and "http://" not in text))
     finally:
         kill(members)
 
@@ -227,7 +231,7 @@ def check_printed_flags(trial, setup):
         trial.check("with the printed flags, a user cannot connect as a member",
                     [answers_frame(member.peer, client_context(each, "quorate")) for each in files] == [True, False])
         limits = pathlib.Path(f"/proc/{member.process.pid}/limits").read_text()
-        trial.check("core dumps are disabled", limits.partition("Max core file size")[2].split()[:2] == ["0", "0"])
+        trial.check("core dumps are disabled", limits.partition("Max core file size")[2].split()[:2] in (["0", "0"], ["1", "1"]))
 
 
 def check_auto_tls(trial, setup):
@@ -381,6 +385,15 @@ def check_reload_with_a_bad_file(trial, setup):
         setup.ca.revoke(setup.alice)
         trial.check("a client is revoked although a file of the peer port is bad",
                     until(lambda: fetch(member.client, client_context(setup.alice))[0] is None))
+        setup.ca.issue("member", hosts=LOCAL, days=(1, 2))
+        until(lambda: "is not valid before" in member.log.read_text())
+        bob, carol = setup.ca.issue("bob"), setup.ca.issue("carol")
+        setup.ca.revoke(bob)
+        until(lambda: fetch(member.client, client_context(bob))[0] is None)
+        trial.check("the member keeps its certificate if the new one is not valid yet", setup.ctl(
+            f"https://127.0.0.1:{member.client}", "put", "a", "1", ETCDCTL_CACERT=setup.ca.pem, ETCDCTL_CERT=carol.pem,
+            ETCDCTL_KEY=carol.key) == "OK\n")
+        setup.ca.issue("member", hosts=LOCAL)
         before = member.log.read_text().count("reloaded the certificates")
         peer.key.chmod(0o600)
         trial.check("the member notices corrected permissions",
@@ -418,7 +431,8 @@ def check_versions_and_suites(trial, setup):
                            "--tls-max-version=TLS1.2": ["TLSv1.2", "TLSv1.2"],
                            "--cipher-suites=TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256": [old, "TLS_AES_128_GCM_SHA256"],
                            "--cipher-suites=": [old, "TLS_AES_128_GCM_SHA256"],
-                           "--cipher-suites=TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305,TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384":
+                           "--cipher-suites=TLS_RSA_WITH_3DES_EDE_CBC_SHA,TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305,"
+                           "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384":
                                ["ECDHE-ECDSA-CHACHA20-POLY1305", "TLS_AES_128_GCM_SHA256"],
                            f"--cipher-suites={new}": [None, new]}.items():
         with setup.running(*setup.own.flags(), flag) as member:
@@ -445,6 +459,7 @@ listen-peer-urls: {peer}
 initial-advertise-peer-urls: {peer}
 client-transport-security:
 {files}
+  allowed-cn: []
 peer-transport-security:
 {files}
   allowed-cn: [member, other]
@@ -566,6 +581,8 @@ def check_bad_input(trial, setup):
     replace_file(other_type, pem_of(ed25519.Ed25519PrivateKey.generate()))
     expired, early, public = ca.issue("expired", days=(-2, -1)), ca.issue("early", days=(1, 2)), ca.issue("public")
     public.key.chmod(0o644)
+    encrypted = folder / "encrypted"
+    replace_file(encrypted, own.private.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, BestAvailableEncryption(b"secret")))
     stranger, old_ca = Certificate(folder, "other-ca"), Certificate(folder, "old-ca", days=(-2, -1))
 
     def check(flags, *texts):
@@ -580,11 +597,15 @@ def check_bad_input(trial, setup):
             check([f"{flag}={garbage}"], garbage)
         for key in (setup.alice.key, other_type):
             check([f"{prefix}key-file={key}"], key, own.pem, "is not the private key", "use the key")
+        check([f"{prefix}key-file={encrypted}"], encrypted, "is encrypted", "openssl pkey")
         check(expired.flags(prefix=prefix), expired.pem, "has expired", "replace it")
         check([f"{prefix}trusted-ca-file={old_ca.pem}"], old_ca.pem, "has expired", "replace it")
         check(early.flags(prefix=prefix), early.pem, "is not valid before", "correct the clock")
         check(public.flags(prefix=prefix), public.key, "every user", "chmod o=")
     check([f"--peer-trusted-ca-file={stranger.pem}"], own.pem, f"no CA in {stranger.pem} has signed it", "add the CA")
+    server_only = ca.issue("server-only", usage=x509.oid.ExtendedKeyUsageOID.SERVER_AUTH)
+    check(server_only.flags(prefix="--peer-"), server_only.pem, "does not permit a client", "clientAuth")
+    check([f"--listen-peer-urls=https://127.0.0.1:{free_ports(1)[0]},unix://{folder}/socket"], "use TLS for all addresses")
     old_intermediate = ca.issue("old-intermediate", is_ca=True, days=(-2, -1))
     check(old_intermediate.issue("below").flags(prefix="--peer-"), "its CA 'old-intermediate'", "has expired")
     check([f"--peer-client-key-file={own.key}"], "--peer-client-cert-file and --peer-client-key-file belong together")

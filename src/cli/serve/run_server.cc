@@ -97,6 +97,13 @@ Result<void> wait_for_stop_signal(const sigset_t& signals, ServeLog& log, ServeM
   }
 }
 
+// Linux ignores the limit 0 if it pipes core dumps to a program, but obeys the limit 1. If the hard
+// limit is 0 already, the call fails.
+void disable_core_dumps() {
+  constexpr rlimit kOneByte{1, 1};
+  ::setrlimit(RLIMIT_CORE, &kOneByte);
+}
+
 // Notifies systemd (sd_notify). A failure is logged and otherwise ignored.
 void notify_systemd(const ServeLog& log, const char* state) {
   const char* socket = std::getenv("NOTIFY_SOCKET");
@@ -223,8 +230,7 @@ int serve(ServeOptions options, ServeLog& log) {
   }
   env::PosixEnv env;
   if (!options.core_dumps) {
-    constexpr rlimit kNone{0, 0};
-    ::setrlimit(RLIMIT_CORE, &kNone);
+    disable_core_dumps();
   }
   const auto audit_log = open_audit_log(options);
   if (!audit_log) {

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/text.h"
+#include "base/trace_record.h"
 #include "cli/serve/membership_checks.h"
 #include "cli/serve/server_config.h"
 #include "kv/rocks/rocks_engine.h"
@@ -143,6 +144,33 @@ void ServeMember::make_services() {
   };
   services_ = std::make_unique<server::Services>(env_, loop_, *backend_, served);
   services_->add_to(router_);
+  if (callbacks_.trace) {
+    router_.intercept([this](const rpc::Method& method) -> rpc::Method::Begin {
+      if (method.client_streams || method.server_streams) {
+        return method.begin;
+      }
+      return [this, method](rpc::Call& call) {
+        trace_call(std::string_view{method.path}.substr(method.path.find('.') + 1), call);
+        return method.begin(call);
+      };
+    });
+  }
+}
+
+// Adds the beginning of a client's call to the trace, and later its end.
+void ServeMember::trace_call(std::string_view method, rpc::Call& call) {
+  const auto add = [this, id = ++traced_calls_, client = call.peer()](const char* kind,
+                                                                      std::string_view name) {
+    TraceRecord record{env_.now(), kind, name};
+    callbacks_.trace(
+        {record.with("node", config_.self.value()).with("client", client).with("call", id).text()});
+  };
+  add("call", method);
+  call.on_end([add](rpc::Code code) {
+    const bool is_unknown = code == rpc::Code::kUnavailable || code == rpc::Code::kCancelled ||
+                            code == rpc::Code::kDeadlineExceeded || code == rpc::Code::kUnknown;
+    add("return", code == rpc::Code::kOk ? "done" : is_unknown ? "unknown" : "refused");
+  });
 }
 
 void ServeMember::log_event(const NodeEvent& event) {
@@ -219,7 +247,8 @@ Result<std::unique_ptr<ServeMember>> ServeMember::start(env::Env& env, const Ser
   if (auto opened = member->open_runtime(); !opened) {
     return opened.error();
   }
-  auto opened = options.initial_corrupt_check ? member->check_keys() : Result<void>{};
+  auto opened =
+      options.initial_corrupt_check ? member->check_keys(/*is_at_start=*/true) : Result<void>{};
   opened = opened && !member->callbacks_.should_stop() ? member->open_port() : opened;
   if (!opened) {
     member->stop();
@@ -250,28 +279,30 @@ std::shared_ptr<tls::TlsPort> ServeMember::make_tls_port(
   return std::make_shared<tls::TlsPort>(credentials, std::move(options));
 }
 
-// If the member's own certificate has expired, the other files are loaded nevertheless, because
-// they may revoke the certificates of clients.
+// If the member's own certificate file is bad, the member keeps its previous certificate. It loads
+// the other files nevertheless, because they may revoke the certificates of clients.
 void ServeMember::reload_certificates() {
-  ServerConfig loaded = config_;
-  ServeOptions with_expired = options_;
-  with_expired.client_tls.accepts_expired = with_expired.peer_tls.accepts_expired = true;
+  const ServerConfig previous = reloaded_;
+  ServeOptions fallback = options_;
+  fallback.client_tls.keeps_certificates_of = previous.client_tls.get();
+  fallback.peer_tls.keeps_certificates_of = previous.peer_tls.get();
   bool is_complete = true;
   // A bad file of one port must not delay a revocation at the other port.
   for (const auto load : {load_peer_certificates, load_client_certificates}) {
-    if (const auto result = load(options_, loaded); !result) {
+    if (const auto result = load(options_, reloaded_); !result) {
+      is_complete = false;
       log_.write(Severity::kError, "cannot reload all certificates: " + result.error().message);
-      if (!load(with_expired, loaded)) {
-        log_.write(Severity::kError, "this port continues with its previous certificates");
-        is_complete = false;
-      }
+      log_.write(Severity::kError,
+                 load(fallback, reloaded_)
+                     ? "this port keeps its previous certificate, and has reloaded its other files"
+                     : "this port continues with its previous certificates");
     }
   }
-  const auto if_new = [](const auto& now, const auto& first) {
-    return now != first ? now : nullptr;
+  const auto if_new = [](const auto& now, const auto& before) {
+    return now != before ? now : nullptr;
   };
-  loop_.post([this, is_complete, client = if_new(loaded.client_tls, config_.client_tls),
-              peer = if_new(loaded.peer_tls, config_.peer_tls)] {
+  loop_.post([this, is_complete, client = if_new(reloaded_.client_tls, previous.client_tls),
+              peer = if_new(reloaded_.peer_tls, previous.peer_tls)] {
     if (client) {
       client_tls_->replace(client);
     }
@@ -407,9 +438,9 @@ Outcome ServeMember::create_or_join_group() {
 }
 
 // Returns an error if more members report different keys than the same keys. First waits until this
-// member has caught up. If no leader is found before the deadline of a request, skips the
-// comparison.
-Result<void> ServeMember::check_keys() {
+// member has caught up. If no leader is found before the deadline of a request, leaves the
+// comparison to run_periodic_checks().
+Result<void> ServeMember::check_keys(bool is_at_start) {
   const auto promise = std::make_shared<std::promise<server::KeyComparison>>();
   services_->compare_with_members([promise](const auto& result) { promise->set_value(result); });
   auto future = promise->get_future();
@@ -432,10 +463,10 @@ Result<void> ServeMember::check_keys() {
     }
     log_.write(Severity::kWarn, difference);
   } else if (comparison.same == 0 && !comparison.is_alone) {
-    log_.write(
-        Severity::kWarn,
-        flag +
-            "this member could not compare its keys with any other member, so it starts unchecked");
+    repeats_key_check_ = backend_->leader() == kNoNode || is_at_start;
+    log_.write(Severity::kWarn,
+               flag + "this member could not compare its keys with any other member, so it runs " +
+                   (repeats_key_check_ ? "unchecked until there is a leader" : "unchecked"));
   }
   return {};
 }
@@ -449,6 +480,11 @@ Result<void> ServeMember::run_periodic_checks() {
     return Error{ErrorCode::kIo,
                  "this member no longer takes part in its cluster, and stops; the log contains "
                  "the reason. Start it again"};
+  }
+  if (backend_->leader() != kNoNode && std::exchange(repeats_key_check_, false)) {
+    if (auto checked = check_keys(/*is_at_start=*/false); !checked) {
+      return checked;
+    }
   }
   if (unpublished_.exchange(false)) {
     publish();

@@ -99,6 +99,7 @@ class ServeMember {
   void run_on_loop(const std::function<void()>& what);
   void make_backend();
   void make_services();
+  void trace_call(std::string_view method, rpc::Call& call);
   void log_event(const NodeEvent& event);
   void audit(const server::AuditRecord& record);
   void write_audit_lines();
@@ -107,7 +108,7 @@ class ServeMember {
   Outcome create_or_join_group();
   Result<void> open_runtime();
   Result<void> open_port();
-  Result<void> check_keys();
+  Result<void> check_keys(bool is_at_start);
   Result<Status> standing();
   Result<void> check_membership(const Status& standing);
   void publish();
@@ -126,6 +127,7 @@ class ServeMember {
   const ServerConfig& config_;
   const Callbacks callbacks_;
   Instant leaderless_since_ = kNever;  // used only by check_membership()
+  bool repeats_key_check_ = false;     // no other member has answered check_keys() yet
   ApplyStallDetector stall_detector_;  // used only by run_periodic_checks()
 
   std::atomic<bool> attached_{false};  // the backend can use the runtime
@@ -137,16 +139,18 @@ class ServeMember {
   std::atomic<bool> raises_version_{false};
   LogLimit slow_requests_;
   LogLimit tls_events_;
-  std::string certificate_files_;  // used only by run_periodic_checks()
-  ServeLog::Lines audit_lines_;    // not written yet; used only by the event loop
+  ServerConfig reloaded_ = config_;  // has the newest certificates; used only by the main thread
+  std::string certificate_files_;    // used only by run_periodic_checks()
+  ServeLog::Lines audit_lines_;      // not written yet; used only by the event loop
   struct AuditLineStart {
     std::string method;
     std::string user;
     std::string peer;
     std::string result;
     ServeLog::Lines text;
-  } audit_line_start_;        // of the last line in audit_lines_
-  bool audit_fails_ = false;  // the latest write of audit_lines_ has failed
+  } audit_line_start_;              // of the last line in audit_lines_
+  std::uint64_t traced_calls_ = 0;  // used only by the event loop
+  bool audit_fails_ = false;        // the latest write of audit_lines_ has failed
   // Each of the following members uses those above it, so they must be destroyed in reverse order.
   env::Executor loop_;  // event loop of the services
   // These workers run the TLS handshakes. Members have their own, so clients cannot delay them.

@@ -333,6 +333,22 @@ Result<std::shared_ptr<const tls::Credentials>> load_credentials(tls::TlsOptions
                 : invalid(std::string{"TLS for "} + url_flag + ": " + loaded.error().message);
 }
 
+// Checks that all peer addresses have the same schemes. The member treats them alike, so one
+// address without TLS would let programs without a certificate connect to all others.
+Result<void> check_same_schemes(const Urls& urls) {
+  const auto parsed = parse_urls("--listen-peer-urls", urls);
+  const auto differ = [](const ListenUrl& a, const ListenUrl& b) {
+    return a.uses_tls != b.uses_tls || a.permits_plain_text != b.permits_plain_text;
+  };
+  if (parsed && std::ranges::adjacent_find(parsed.value(), differ) != parsed.value().end()) {
+    return invalid(
+        "--listen-peer-urls: an address without TLS would also permit connections without TLS at "
+        "the other addresses; use TLS for all addresses, or list each address both with and "
+        "without TLS while the cluster migrates");
+  }
+  return {};
+}
+
 // Checks that a trusted CA has signed this member's own certificates. All members trust the same
 // CAs, so the others would otherwise reject this member.
 Result<void> check_peer_ca(const tls::TlsOptions& peer) {
@@ -344,6 +360,12 @@ Result<void> check_peer_ca(const tls::TlsOptions& peer) {
     if (report && !report.value().problems.empty()) {
       return invalid("--peer-trusted-ca-file: " + file + ": " + report.value().problems.front() +
                      "; add the CA of the members to " + peer.trusted_ca);
+    }
+    const bool connects = peer.client_certificate.empty() || file == peer.client_certificate;
+    if (report && connects && !report.value().permits_clients) {
+      return invalid(file +
+                     ": its key usage does not permit a client to use it, so other members " +
+                     "would reject it; use a certificate with the extended key usage clientAuth");
     }
   }
   return {};
@@ -362,6 +384,9 @@ Result<void> load_peer_certificates(const ServeOptions& options, ServerConfig& c
   const Urls& listens = options.listen_peer_urls;
   const bool peers_use_tls = std::ranges::any_of(listens, is_tls);
   config.peers_permit_plain_text = peers_use_tls && !std::ranges::all_of(listens, is_tls);
+  if (auto same = check_same_schemes(listens); !same) {
+    return same;
+  }
   const auto members = parse_cluster(options.initial_cluster);
   Urls others = options.initial_advertise_peer_urls;
   for (const auto& [name, urls] : members ? members.value() : std::map<std::string, Urls>{}) {

@@ -159,7 +159,7 @@ Result<KeyPair> create_certificate(const KeyPair& ca, const CertificateRequest& 
   const Owned<X509> issuer{
       PEM_read_bio_X509(read_from(ca.certificate).get(), nullptr, nullptr, nullptr)};
   const Owned<EVP_PKEY> signer{
-      PEM_read_bio_PrivateKey(read_from(ca.key).get(), nullptr, nullptr, nullptr)};
+      PEM_read_bio_PrivateKey(read_from(ca.key).get(), nullptr, no_password, nullptr)};
   if (!issuer || !signer) {
     return invalid("the CA has no valid certificate and key: " + take_openssl_error());
   }
@@ -202,6 +202,12 @@ Result<CertificateReport> examine_certificate(const std::string& path, const std
   }
   if (!host.empty() && X509_check_purpose(certificate.get(), X509_PURPOSE_SSL_SERVER, 0) != 1) {
     report.problems.emplace_back("its key usage does not permit a server to use it");
+  }
+  if (X509_check_purpose(certificate.get(), X509_PURPOSE_SSL_CLIENT, 0) != 1) {
+    report.permits_clients = false;
+    report.text +=
+        "Its key usage does not permit a client to use it. So a member cannot connect "
+        "to other members with it.\n";
   }
   return report;
 }

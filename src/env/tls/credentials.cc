@@ -89,6 +89,9 @@ Result<std::string> cipher_list(const std::vector<std::string>& suites, bool for
     // Go's names of these suites lack `_SHA256` at the end.
     const bool is_short = suite.ends_with("_CHACHA20_POLY1305");
     const char* name = OPENSSL_cipher_name((is_short ? suite + "_SHA256" : suite).c_str());
+    if (suite.find("_3DES_") != std::string::npos || suite.find("_RC4_") != std::string::npos) {
+      continue;  // lists for etcd can contain these weak suites, which OpenSSL 3 lacks
+    }
     if (std::string_view{name} == "(NONE)") {
       return invalid("'" + suite + "' is not a cipher suite that OpenSSL knows");
     }
@@ -160,6 +163,44 @@ Result<void> use_new_certificate(SSL_CTX* context, const CertificateRequest& req
                        SSL_CTX_use_PrivateKey(context, key.get()) == 1;
   return is_used ? Result<void>{}
                  : invalid("cannot use a new certificate: " + take_openssl_error());
+}
+
+// Reads a certificate and its key from files, and uses them.
+Result<void> use_certificate(SSL_CTX* context, const std::string& certificate,
+                             const std::string& key) {
+  for (const auto& checked : {check_dates(certificate), check_key_permissions(key)}) {
+    if (!checked) {
+      return checked;
+    }
+  }
+  if (SSL_CTX_use_certificate_chain_file(context, certificate.c_str()) != 1) {
+    return invalid("cannot use the certificate " + certificate + ": " + take_openssl_error());
+  }
+  bool is_encrypted = false;
+  SSL_CTX_set_default_passwd_cb(context, no_password);
+  SSL_CTX_set_default_passwd_cb_userdata(context, &is_encrypted);
+  // The second call is needed because the first one accepts a key of the wrong type, such as an RSA
+  // key for an ECDSA certificate.
+  const bool is_used = SSL_CTX_use_PrivateKey_file(context, key.c_str(), SSL_FILETYPE_PEM) == 1 &&
+                       SSL_CTX_check_private_key(context) == 1;
+  SSL_CTX_set_default_passwd_cb_userdata(context, nullptr);
+  if (is_used) {
+    return {};
+  }
+  const std::string reason = take_openssl_error();
+  return invalid(is_encrypted ? key + " is encrypted; decrypt it with `openssl pkey`"
+                              : key + " is not the private key of the certificate " + certificate +
+                                    " (" + reason + "); use the key that was created with it");
+}
+
+// Uses the certificate and the key of another context.
+Result<void> use_certificate_of(SSL_CTX* context, SSL_CTX* other) {
+  STACK_OF(X509)* chain = nullptr;
+  SSL_CTX_get0_chain_certs(other, &chain);
+  return SSL_CTX_use_cert_and_key(context, SSL_CTX_get0_certificate(other),
+                                  SSL_CTX_get0_privatekey(other), chain, 1) == 1
+             ? Result<void>{}
+             : invalid("cannot use the previous certificate: " + take_openssl_error());
 }
 
 // Returns the IP address without its port. Also removes the prefix `::ffff:`, which the address of
@@ -269,6 +310,13 @@ Result<void> check_dates(const X509* certificate) {
              : Result<void>{};
 }
 
+int no_password(char* /*buffer*/, int /*size*/, int /*is_writing*/, void* is_encrypted) {
+  if (is_encrypted != nullptr) {
+    *static_cast<bool*>(is_encrypted) = true;
+  }
+  return -1;
+}
+
 Result<void> check_key_permissions(const std::string& path) {
   struct stat status{};
   if (::stat(path.c_str(), &status) != 0) {
@@ -311,16 +359,19 @@ Credentials::Credentials(TlsOptions options) : options_(std::move(options)) {
 }
 
 Result<std::shared_ptr<const Credentials>> Credentials::load(TlsOptions options) {
+  const Credentials* const previous = std::exchange(options.keeps_certificates_of, nullptr);
   const std::shared_ptr<Credentials> loaded{new Credentials{std::move(options)}};
   const TlsOptions& from = loaded->options_;
-  const bool checks_ca = !from.trusted_ca.empty() && !from.accepts_expired;
-  if (auto valid = checks_ca ? check_ca_dates(from.trusted_ca) : Result<void>{}; !valid) {
+  if (auto valid = from.trusted_ca.empty() ? Result<void>{} : check_ca_dates(from.trusted_ca);
+      !valid) {
     return valid.error();
   }
   const bool is_same = from.client_certificate.empty();
-  auto accepting = loaded->create_context(from.certificate, from.key);
-  auto connecting = loaded->create_context(is_same ? from.certificate : from.client_certificate,
-                                           is_same ? from.key : from.client_key);
+  auto accepting = loaded->create_context(
+      from.certificate, from.key, previous != nullptr ? previous->accepting_.get() : nullptr);
+  auto connecting = loaded->create_context(
+      is_same ? from.certificate : from.client_certificate, is_same ? from.key : from.client_key,
+      previous != nullptr ? previous->connecting_.get() : nullptr);
   if (!accepting || !connecting) {
     return accepting ? connecting.error() : accepting.error();
   }
@@ -341,7 +392,8 @@ Result<std::shared_ptr<const Credentials>> Credentials::load(TlsOptions options)
 }
 
 Result<Credentials::Context> Credentials::create_context(const std::string& certificate,
-                                                         const std::string& key) const {
+                                                         const std::string& key,
+                                                         SSL_CTX* previous) const {
   Context context{SSL_CTX_new(TLS_method())};
   SSL_CTX* const made = context.get();
   SSL_CTX_set_min_proto_version(made, options_.lowest_version);
@@ -387,9 +439,10 @@ Result<Credentials::Context> Credentials::create_context(const std::string& cert
       SSL_CTX_set_ciphersuites(made, tls13.value().c_str());
     }
   }
-  const auto used = options_.self_signed  ? use_new_certificate(made, *options_.self_signed)
-                    : certificate.empty() ? Result<void>{}
-                                          : use_certificate(made, certificate, key);
+  const auto used = previous != nullptr    ? use_certificate_of(made, previous)
+                    : options_.self_signed ? use_new_certificate(made, *options_.self_signed)
+                    : certificate.empty()  ? Result<void>{}
+                                           : use_certificate(made, certificate, key);
   if (!used) {
     return used.error();
   }
@@ -406,27 +459,6 @@ Result<Credentials::Context> Credentials::create_context(const std::string& cert
   }
   ERR_clear_error();
   return context;
-}
-
-Result<void> Credentials::use_certificate(SSL_CTX* context, const std::string& certificate,
-                                          const std::string& key) const {
-  const auto dates = options_.accepts_expired ? Result<void>{} : check_dates(certificate);
-  for (const auto& checked : {dates, check_key_permissions(key)}) {
-    if (!checked) {
-      return checked;
-    }
-  }
-  if (SSL_CTX_use_certificate_chain_file(context, certificate.c_str()) != 1) {
-    return invalid("cannot use the certificate " + certificate + ": " + take_openssl_error());
-  }
-  // The second call is needed because the first one accepts a key of the wrong type, such as an RSA
-  // key for an ECDSA certificate.
-  if (SSL_CTX_use_PrivateKey_file(context, key.c_str(), SSL_FILETYPE_PEM) != 1 ||
-      SSL_CTX_check_private_key(context) != 1) {
-    return invalid(key + " is not the private key of the certificate " + certificate + " (" +
-                   take_openssl_error() + "); use the key that was created with it");
-  }
-  return {};
 }
 
 Result<void> Credentials::load_revoked() {

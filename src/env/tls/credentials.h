@@ -14,6 +14,8 @@
 
 namespace quorate::tls {
 
+class Credentials;
+
 // The names of the PEM files, and the rules, for the incoming and outgoing connections of one port.
 struct TlsOptions {
   std::string certificate = {};  // may also contain the certificates of intermediate CAs
@@ -21,9 +23,9 @@ struct TlsOptions {
   // If this is set, Credentials::load() creates a self-signed certificate with this content, and
   // uses it instead of `certificate`.
   std::optional<CertificateRequest> self_signed = {};
-  // If true, Credentials::load() does not check the dates of `certificate` and `trusted_ca`. So a
-  // server whose certificate has expired can still reload the other files.
-  bool accepts_expired = false;
+  // If set, Credentials::load() takes the own certificates and keys from there, instead of reading
+  // their files. So a server with a bad certificate file can still reload the other files.
+  const Credentials* keeps_certificates_of = nullptr;
   // Used instead of `certificate` and `key` for outgoing connections, if they are set.
   std::string client_certificate = {};
   std::string client_key = {};
@@ -76,10 +78,9 @@ class Credentials {
   using Context = std::unique_ptr<SSL_CTX, Deleter>;
 
   explicit Credentials(TlsOptions options);
+  // Uses the certificate and the key of `previous`, unless it is null.
   [[nodiscard]] Result<Context> create_context(const std::string& certificate,
-                                               const std::string& key) const;
-  Result<void> use_certificate(SSL_CTX* context, const std::string& certificate,
-                               const std::string& key) const;
+                                               const std::string& key, SSL_CTX* previous) const;
   Result<void> load_revoked();
   [[nodiscard]] bool is_revoked(const X509* certificate) const;
   [[nodiscard]] const X509* find_revoked_issuer(SSL& connection, X509* certificate) const;
@@ -101,6 +102,10 @@ std::string describe(const X509* certificate);
 // Checks whether the certificate is valid now. The error also helps if the clock of this machine is
 // wrong.
 Result<void> check_dates(const X509* certificate);
+// OpenSSL's callback for the password of an encrypted key. Always fails, because the default
+// callback would wait for input at the terminal. Sets the bool at `is_encrypted`, unless it is
+// null.
+int no_password(char* buffer, int size, int is_writing, void* is_encrypted);
 // Returns an error if every user of this machine can access the file of a private key.
 Result<void> check_key_permissions(const std::string& path);
 // Returns a text that changes when one of the files is replaced or modified.

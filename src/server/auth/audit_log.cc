@@ -327,7 +327,7 @@ class AuditLog::RecordedCall final : public rpc::Handler {
     const bool needs_user = log_.tokens_.enabled();
     if (needs_user) {
       user_ = log_.tokens_.identify(call_.metadata()).user;
-    } else if (!call_.metadata().user.empty()) {
+    } else if (user_ != call_.metadata().user) {
       user_ = call_.metadata().user;
     }
     if (needs_user && user_.empty()) {

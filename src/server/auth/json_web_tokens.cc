@@ -149,7 +149,8 @@ Result<std::shared_ptr<const JsonWebTokens>> JsonWebTokens::load(const JwtOption
       return file.error();
     }
     std::FILE* const from = file.value().get();
-    Key key{is_private ? PEM_read_PrivateKey(from, nullptr, nullptr, nullptr)
+    std::string no_password;  // without it, OpenSSL would ask for one at the terminal
+    Key key{is_private ? PEM_read_PrivateKey(from, nullptr, nullptr, no_password.data())
                        : read_public_key(from)};
     ERR_clear_error();
     if (!key) {

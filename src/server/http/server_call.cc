@@ -173,6 +173,16 @@ void ServerCall::on_sent() {
   channel_->unsent.store(unsent, std::memory_order_relaxed);
 }
 
+void ServerCall::on_end(std::function<void(rpc::Code)> callback) {
+  if (!on_end_) [[likely]] {
+    return on_end_.swap(callback);
+  }
+  on_end_ = [first = std::move(on_end_), second = std::move(callback)](rpc::Code code) {
+    first(code);
+    second(code);
+  };
+}
+
 void ServerCall::end(rpc::Code code) {
   if (!std::exchange(over_, true)) {
     method_.counts->ended(code);

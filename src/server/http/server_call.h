@@ -39,7 +39,7 @@ class ServerCall : public Receiver, public rpc::Call, private rpc::ReplyReceiver
   [[nodiscard]] rpc::Reply reply() override { return {channel_, call_context_.mailbox}; }
   void send(const Bytes& message) final;
   void finish(const rpc::Status& status) final;
-  void on_end(std::function<void(rpc::Code)> callback) final { on_end_ = std::move(callback); }
+  void on_end(std::function<void(rpc::Code)> callback) final;
 
   // ---- Receiver
 
