@@ -2,8 +2,10 @@
 import { html, say } from "../common/page";
 import { causesOf } from "../run/causes";
 import { type RunEvent, firstFrom } from "../run/run";
-import { listOfSteps, stepsOf } from "../run/steps";
+import { type Step, listOfSteps, stepsOf } from "../run/steps";
 import { describe } from "../run/words";
+import { Logs } from "../timeline/logs";
+import { storyOf } from "../timeline/story";
 import { meaningOf } from "../timeline/violations";
 import { sourcesOfEvent } from "./code";
 import type { Player } from "./player";
@@ -52,8 +54,14 @@ export class EventsView {
       return explained ? sources : [...sources, sources.length > 0 && " · ", why];
     });
     setChildren(this.list, [explained, asked], () => {
-      this.chain = explained ? causesOf(explained, session.run) : [];
-      return explained ? this.createCauses() : [this.earlier];
+      const { run } = session;
+      const steps = asked
+        ? stepsOf(causesOf(asked, run))
+        : explained
+          ? storyOf({ run, clock: "steps" }, new Logs(run)).steps
+          : [];
+      this.chain = steps.map((step) => step.event);
+      return explained ? this.createCauses(steps) : [this.earlier];
     });
     const earlier = session.notable
       .slice(Math.max(0, count - EARLIER_EVENTS), count)
@@ -61,7 +69,7 @@ export class EventsView {
     setKeyedChildren(this.earlier, earlier.reverse(), (each) => this.createItem(each));
   }
 
-  private createCauses() {
+  private createCauses(steps: Step[]) {
     const { player } = this;
     const close = html(
       "button",
@@ -70,7 +78,7 @@ export class EventsView {
     );
     return [
       html("h2", { class: "small" }, say("How it came to this", "事情的经过"), player.asked && close),
-      listOfSteps(stepsOf(this.chain), (event) => player.ask(event)),
+      listOfSteps(steps, (event) => player.ask(event)),
     ];
   }
 

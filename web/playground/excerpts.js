@@ -27,6 +27,7 @@ const PLACES = {
   "propose event transfer": ["transfer.cc", "transfer_leadership", "refuse("],
   "propose answers refused": ["raft.cc", "propose", "refuse("],
   append: ["append.cc", "on_append", "take_entries("],
+  "append event tick": ["replicate.cc", "send_append", "Append{"],
   truncate: ["append.cc", "take_entries", "truncate("],
   acknowledged: ["replicate.cc", "on_accepted", "peer->accepted("],
   rejected: ["replicate.cc", "on_rejected", "last_common("],

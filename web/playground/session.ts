@@ -1,5 +1,5 @@
 // Session: one run of the playground, and the present time in it. The setup and the actions determine the run.
-import { Run, type RunEvent, firstFrom } from "../run/run";
+import { Run, type RunEvent, type TraceRecord, firstFrom } from "../run/run";
 import { describe } from "../run/words";
 import type { Core, State } from "./core";
 
@@ -78,6 +78,10 @@ export class Session {
   private accept({ now, state, records }: ReturnType<Core["execute"]>) {
     const known = this.run.events.length;
     records.forEach((record) => this.run.add(record));
+    if (state.violation && this.run.violation === undefined) {
+      this.run.events.at(-1)!.record.is_last = true; // an assertion may have interrupted this event
+      this.run.add({ at: now, violation: state.violation } as unknown as TraceRecord);
+    }
     this.run.events.slice(known).forEach((event) => isNotable(event) && this.notable.push(event));
     this.now = now;
     this.end = Math.max(this.end, now);

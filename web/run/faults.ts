@@ -30,6 +30,14 @@ const FAULTS: Record<string, [string, string]> = {
   "misdirected write": ["A disk writes data to the wrong place.", "磁盘把数据写到了错误的位置。"],
   "corrupt snapshot": ["A snapshot on a disk becomes corrupt.", "磁盘上的一个快照损坏。"],
   "corrupt log entry": ["An entry on a disk becomes corrupt.", "磁盘上的一个条目损坏。"],
+  "corrupt logs of all nodes": [
+    "All machines lose power, and entries on all disks become corrupt.",
+    "所有机器断电，且所有磁盘上都有条目损坏。",
+  ],
+  "damaged disks of all nodes": [
+    "All machines lose power, and all disks are damaged, perhaps beyond repair. The nodes may stop, but must not give wrong answers.",
+    "所有机器断电，且所有磁盘都被损坏，可能无法修复。节点可以停止，但不得给出错误的结果。",
+  ],
   "corrupt recent log entry": [
     "A recent entry on a disk will become corrupt.",
     "磁盘上一个较新的条目即将损坏。",

@@ -332,6 +332,8 @@ export class Run {
     if (isCrash(event)) {
       this.faults.push(event);
       this.replicas.forEach((each) => each.node === record.node && this.crash(each));
+    } else if (record.name === "fenced") {
+      this.crash(replica); // the core does not run until the log is repaired
     } else if (record.name.startsWith("restarted")) {
       event.cause = this.faults.findLast((fault) => fault.node === record.node && isCrash(fault));
       this.setRole(replica, "follower", record.in_term ?? replica.periods.at(-1)?.term ?? 0);
@@ -373,7 +375,10 @@ export class Run {
     const { client, called } = record;
     event.cause = this.calls.findLast(
       (call) =>
-        !call.answer && call.record.client === client && call.record.at === (called ?? call.record.at),
+        !call.answer &&
+        call.record.client === client &&
+        call.record.call === record.call && // real members number their calls
+        call.record.at === (called ?? call.record.at),
     );
     if (event.cause) {
       event.node = event.cause.node;

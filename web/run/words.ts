@@ -165,6 +165,18 @@ function describeNote(event: RunEvent): Sentence {
       `${me} 的记录到此结束：它已停止或崩溃。`,
     );
   }
+  const [, refusal] = record.name.split("crashed: refuses to start: ");
+  if (refusal) {
+    return sentence(2, undefined, `${me} refuses to start: ${refusal}`, `${me} 拒绝启动：${refusal}`);
+  }
+  if (record.name === "fenced") {
+    return sentence(
+      2,
+      undefined,
+      `${me} has lost entries of its log. It takes no part until other nodes have repaired the log.`,
+      `${me} 丢失了日志条目。在其他节点修复它的日志之前，它不参与任何工作。`,
+    );
+  }
   if (record.name === "dropped") {
     return sentence(
       2,
@@ -525,7 +537,14 @@ function describeLocalStep(event: RunEvent): Sentence | undefined {
             `${me} sends heartbeats, to show that it still leads.`,
             `${me} 发送心跳，表明自己仍是领导者。`,
           )
-        : sentence(0, undefined, `A timer of ${me} fires.`, `${me} 的一个计时器到期。`);
+        : effectOf(event, "sends", "append")
+          ? sentence(
+              0,
+              "append",
+              `${me} sends an append that it had postponed.`,
+              `${me} 发送此前推迟的追加请求。`,
+            )
+          : sentence(0, undefined, `A timer of ${me} fires.`, `${me} 的一个计时器到期。`);
   }
 }
 
@@ -562,6 +581,14 @@ function describeRefusal(event: RunEvent): Sentence | undefined {
       "term",
       `${me} refuses a message of n${from} from the old term ${term}, because it is in term ${in_term}.`,
       `${me} 已在任期 ${in_term}，因此拒绝 n${from} 来自旧任期 ${term} 的消息。`,
+    );
+  }
+  if (term < in_term && event.record.is_last) {
+    return sentence(
+      1,
+      "term",
+      `${me} receives a message of n${from} from the old term ${term}.`,
+      `${me} 收到 n${from} 来自旧任期 ${term} 的消息。`,
     );
   }
   if (term < in_term && !name.startsWith("pre-vote") && event.effects.length === 0) {

@@ -90,6 +90,7 @@ await test("every story reaches its outcome with several seeds, with and without
     assert.doesNotMatch(await page.innerText(".side"), /undefined|NaN/, address);
     const isViolated = await page.isVisible("h1.violation");
     assert.ok(!isViolated || (list === "What if" && (await page.locator(".steps li").count()) > 1), address);
+    assert.ok(!isViolated || (await page.locator(".steps li.wrong").count()) > 0, address);
     violations += isViolated;
     for (let seed = 1; seed <= Number(process.env.QUORATE_SEEDS ?? 2); seed++) {
       await goTo(page, `${address}&seed=${seed}`);

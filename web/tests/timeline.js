@@ -228,6 +228,8 @@ await test("the files of real members contain no secrets, and are merged by caus
   assert.match(await textOf(page, ".origin"), /n1: a \([0-9a-f]+\)n2: b/);
   assert.match(await textOf(page, ".events"), /The trace of n1 ends here[^]*n1 restarts/);
   await screenshot(page, "timeline-cluster");
+  const traces = cluster.members.map((member) => readFileSync(fileOf(member), "utf8")).join("");
+  assert.match(traces, /"kind":"call","name":"KV\/Put"[^]*"kind":"return","name":"done"/);
   assert.match(
     await causesOfLastElection(page),
     /begins term[^]*votes for[^]*becomes the leader of term \d+, elected by/,

@@ -339,8 +339,8 @@ function isMilestone(event: RunEvent): boolean {
 function primer({ run }: Recording): HTMLElement {
   const nodes = listOf(run.nodes.map((node) => `n${node}`));
   const text = say(
-    `The nodes ${nodes} keep copies of one log, a numbered list of commands called entries. For each term (a numbered period), they elect one leader. The leader copies new entries to the others. When a majority has saved an entry, the leader commits it: the entry is then final. Crashes and lost messages are normal, and must do no harm.`,
-    `节点 ${nodes} 各自保存同一份日志的副本。日志是一串带编号的命令，称为条目。节点在每个任期（带编号的时间段）选出一个领导者，由它把新条目复制给其他节点。多数节点保存了某个条目后，领导者就提交它，此后它不可再更改。崩溃和消息丢失是正常现象，不应造成任何损害。`,
+    `The nodes ${nodes} keep copies of one log, a numbered list of commands called entries. For each term (a numbered period), they elect one leader. The leader copies new entries to the others. When a majority has saved an entry of the current term, the leader commits it and all earlier entries: they are then final. Crashes and lost messages are normal, and must do no harm.`,
+    `节点 ${nodes} 各自保存同一份日志的副本。日志是一串带编号的命令，称为条目。节点在每个任期（带编号的时间段）选出一个领导者，由它把新条目复制给其他节点。多数节点保存了本任期的某个条目后，领导者就提交它及之前的所有条目，此后它们不可再更改。崩溃和消息丢失是正常现象，不应造成任何损害。`,
   );
   return html(
     "details",

@@ -183,7 +183,7 @@ function messageOfOldTerm(event: RunEvent): Finding {
   if (
     kind === "received" &&
     term < in_term &&
-    hasActed &&
+    (hasActed || event.record.is_last) &&
     !name.startsWith("pre-vote") &&
     name !== "removed" &&
     name !== "wake" &&
@@ -382,8 +382,8 @@ function reasonForStaleRead(arrival: RunEvent, successor?: RunEvent): string {
     return "";
   }
   return say(
-    ` When the read arrived, the new leader n${node} had not yet committed an entry of its own term, so it could not know what is committed. It kept the commit index of that moment for the read. It should have waited for its first commit, and used the commit index after it.`,
-    `读请求到达时，新领导者 n${node} 还没有提交过本任期的条目，因此不可能知道哪些条目已提交。它却把那一刻的提交索引用于这次读取。它本应等到本任期的第一次提交，再使用那之后的提交索引。`,
+    ` When the read arrived, the new leader n${node} had not yet committed an entry of its own term, so it could not know what is committed. n${node} should have waited for its first commit, but it chose the entries for the read at once.`,
+    `读请求到达时，新领导者 n${node} 还没有提交过本任期的条目，因此不可能知道哪些条目已提交。n${node} 本应等到本任期的第一次提交，却立即确定了这次读取所依据的条目。`,
   );
 }
 
@@ -426,7 +426,7 @@ const RULES: [check: (event: RunEvent, history: History) => Finding, english: st
     "提交的条目与先前的提交相矛盾。",
   ],
   [deletionWithoutConflict, "deleted entries that it should have kept.", "删除了本应保留的条目。"],
-  [staleRead, "answered a read with outdated data.", "用过时的数据响应了读请求。"],
+  [staleRead, "allowed a read of outdated data.", "允许读取过时的数据。"],
 ];
 
 // Returns the mistakes in the order of the events. `voters` are the first voters, if they are known.

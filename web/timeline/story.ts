@@ -20,7 +20,10 @@ export interface Story extends Meaning {
   allSteps?: Step[];
 }
 
-export function storyOf({ run, clock, configuration }: Recording, logs: Logs): Story {
+export function storyOf(
+  { run, clock, configuration }: Pick<Recording, "run" | "clock" | "configuration">,
+  logs: Logs,
+): Story {
   // The lab suite numbers its peers from 0.
   const violation = run.violation!.replace(/\bpeer (\d+)/g, (_, peer) => `n${Number(peer) + 1}`);
   const call = rejectedCall(violation, run);
@@ -110,7 +113,9 @@ function selectEvents(events: RunEvent[], mistakes: Mistake[], key?: string): Ru
 // Returns whether the event is a fault, or changes the leader or the members.
 function isMilestone(event: RunEvent): boolean {
   const { weight, topic } = describe(event);
+  const stepsDown = event.previous?.record.role === "leader" && event.record.role === "follower";
   return (
+    (event.group === 1 && stepsDown) ||
     (event.group <= 1 &&
       weight === 2 &&
       !["preVote", "campaign", "propose", "commit", "snapshot"].includes(topic!)) ||
@@ -172,8 +177,11 @@ function detailOf(event: RunEvent, logs: Logs): string | undefined {
     );
   }
   if (effectOf(event, "happened", "became leader") && log_end !== (event.previous?.record.log_end ?? "0/0")) {
-    const [index] = parsePosition(log_end);
-    return say(`It adds the empty entry ${index} to its log.`, `它在日志末尾追加空条目 ${index}。`);
+    const [index, term] = parsePosition(log_end);
+    return say(
+      `It adds the empty entry ${index} of term ${term} to its log.`,
+      `它在日志末尾追加任期 ${term} 的空条目 ${index}。`,
+    );
   }
   if (
     effectOf(event, "happened", "became leader") ||
