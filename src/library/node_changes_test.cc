@@ -74,8 +74,37 @@ TEST_F(ApiTest, NodesWithCertificatesAcceptOnlyEachOther) {
   options.id = stranger.id;
   const auto opened = open(options);
   ASSERT_FALSE(opened.ok()) << "a node without a certificate has reached the others";
+  options.tls = {directory_ / "new.pem", directory_ / "new.key",
+                 write("old-ca.pem", ca.certificate)};
+  EXPECT_THAT(open(options).error().message, HasSubstr("add the CA of the nodes"));
+  options.tls = {};
   options.tls.certificate = "own.pem";
   EXPECT_THAT(open(options).error().message, HasSubstr("tls: set the certificate, the key and"));
+}
+
+TEST_F(ApiTest, ANodeReportsWhyItRejectsAConnection) {
+  const tls::KeyPair own = tls::create_self_signed_certificate({.common_name = "node"}).value();
+  const std::string file = directory_ / "own.pem";
+  std::ofstream{file} << own.certificate << own.key;
+  ::chmod(file.c_str(), 0600);
+  members_ = {new_member(1)};
+  NodeOptions options = options_of(members_[0], Start::kNewCluster);
+  options.tls = {file, file, file};
+  const auto rejected = std::make_shared<std::atomic<bool>>(false);
+  options.on_event = [rejected](const NodeEvent& event) {
+    if (event.text.find("it does not use TLS") != std::string::npos) {
+      *rejected = true;
+      rejected->notify_all();
+    }
+  };
+  const auto node = open(options);
+  ASSERT_TRUE(node.ok()) << node.error().message;
+
+  const Member stranger = new_member(2);
+  NodeOptions plain = options_of(stranger, Start::kJoin);
+  plain.id = stranger.id;
+  EXPECT_FALSE(open(plain).ok());
+  rejected->wait(false);
 }
 
 // A new member applies old entries before it receives the entry that lists the members. Until then,

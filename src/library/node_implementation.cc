@@ -115,7 +115,7 @@ Result<void> NodeImplementation::start(const NodeOptions& options, Node::Machine
     return port.error();
   }
   client_port_ = std::move(port.value());
-  const auto layer = peer_tls_->open("tls", options.tls, "quorate");
+  const auto layer = peer_tls_->open("tls", options.tls, kPeerProtocol);
   auto settings = layer ? runtime_options_of(options, env_, layer.value()) : layer.error();
   if (!settings) {
     return settings.error();

@@ -5,6 +5,8 @@
 #include <system_error>
 #include <utility>
 
+#include "env/tls/certificates.h"
+
 namespace quorate {
 namespace {
 
@@ -33,7 +35,16 @@ Result<std::shared_ptr<const tls::Credentials>> load_tls_files(const std::string
                    "connect");
   }
   auto credentials = tls::Credentials::load(tls_options_of(files, protocol));
-  return credentials ? credentials : invalid(field + ": " + credentials.error().message);
+  if (!credentials) {
+    return invalid(field + ": " + credentials.error().message);
+  }
+  // All nodes trust the same CAs, so one of these CAs must have signed the node's own certificate.
+  const auto report = tls::examine_certificate(files.certificate, files.trusted_ca, "");
+  if (protocol == kPeerProtocol && report && !report.value().problems.empty()) {
+    return invalid(field + ": " + files.certificate + ": " + report.value().problems.front() +
+                   "; add the CA of the nodes to " + files.trusted_ca);
+  }
+  return credentials;
 }
 
 NodeTls::NodeTls(env::Env& env, Log log)
@@ -62,10 +73,22 @@ Result<env::StreamLayer> NodeTls::open(const std::string& field, TlsFiles files,
   field_ = field;
   files_ = std::move(files);
   protocol_ = protocol;
-  port_ = std::make_shared<tls::TlsPort>(
-      credentials.value(), tls::TlsPortOptions{.offload = tls::offload_to(worker_, loop_)});
+  tls::TlsPortOptions options;
+  options.offload = tls::offload_to(worker_, loop_);
+  options.on_rejection = [this](const std::string& peer, const std::string& why) {
+    loop_.post([this, peer, why] { log_rejection(peer, why); });
+  };
+  port_ = std::make_shared<tls::TlsPort>(credentials.value(), std::move(options));
   worker_.run([this] { reload_if_changed(); });
   return port_->layer();
+}
+
+// Logs at most one rejection per second, so that an attacker cannot fill the log.
+void NodeTls::log_rejection(const std::string& peer, const std::string& why) {
+  if (loop_.now() >= next_rejection_log_) {
+    next_rejection_log_ = loop_.now() + std::chrono::seconds{1};
+    log_(field_ + ": rejected a connection from " + peer + ": " + why);
+  }
 }
 
 // Runs on the worker, because it reads files. Schedules its own next call. After an error, it tries

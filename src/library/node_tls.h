@@ -14,6 +14,9 @@
 
 namespace quorate {
 
+// The protocol between nodes, for ALPN.
+inline constexpr const char* kPeerProtocol = "quorate";
+
 // Reads the files. Returns null if none of them is set. `field` names the option in errors. Both
 // sides of a connection must name the same `protocol`.
 Result<std::shared_ptr<const tls::Credentials>> load_tls_files(const std::string& field,
@@ -22,7 +25,7 @@ Result<std::shared_ptr<const tls::Credentials>> load_tls_files(const std::string
 
 class NodeTls {
  public:
-  // Receives the result of each reload, on the event loop.
+  // Receives the results of reloads and the reasons of rejections, on the event loop.
   using Log = std::function<void(const std::string&)>;
 
   NodeTls(env::Env& env, Log log);
@@ -35,6 +38,7 @@ class NodeTls {
                                 const std::string& protocol);
 
  private:
+  void log_rejection(const std::string& peer, const std::string& why);
   void reload_if_changed();
 
   const Log log_;
@@ -43,6 +47,7 @@ class NodeTls {
   std::string protocol_;
   std::string file_versions_;  // changes when one of the files changes
   std::string last_error_;
+  Instant next_rejection_log_ = Instant::min();
   std::shared_ptr<tls::TlsPort> port_;
   env::CallbackTimer next_check_;
   env::Executor loop_;

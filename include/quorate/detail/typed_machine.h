@@ -230,7 +230,7 @@ void take_command(std::string_view bytes, Use use, std::size_t max_memory = SIZE
   }
 }
 
-// Returns the outcome of a command with its decoded result, which replaces the encoded one.
+// Returns the outcome and the decoded result. If decoding succeeds, `outcome.result` is empty.
 template <class T>
 Response<T> decode_response(Outcome&& outcome) {
   if (outcome.done()) {

@@ -190,6 +190,7 @@ Result<CertificateReport> examine_certificate(const std::string& path, const std
   }
   const std::string hosts = text_of_extension(certificate.get(), NID_subject_alt_name);
   CertificateReport report{describe(certificate.get()) + "\nhosts: " + hosts + "\n", {}};
+  report.common_name = common_name(certificate.get());
   if (auto valid = check_dates(certificate.get()); !valid) {
     report.problems.push_back(valid.error().message);
   }
@@ -206,8 +207,8 @@ Result<CertificateReport> examine_certificate(const std::string& path, const std
   if (X509_check_purpose(certificate.get(), X509_PURPOSE_SSL_CLIENT, 0) != 1) {
     report.permits_clients = false;
     report.text +=
-        "Its key usage does not permit a client to use it. So a member cannot connect "
-        "to other members with it.\n";
+        "It lacks the extended key usage clientAuth, so neither a client nor a member can "
+        "connect with it.\n";
   }
   return report;
 }

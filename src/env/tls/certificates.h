@@ -35,6 +35,7 @@ Result<KeyPair> create_self_signed_certificate(const CertificateRequest& request
 struct CertificateReport {
   std::string text;
   std::vector<std::string> problems;
+  std::string common_name = {};
   bool permits_clients = true;  // false if its key usage permits only servers, for example
 };
 // Examines the first certificate of a file. Checks its signature if `ca` names a file, and its

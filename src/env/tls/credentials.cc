@@ -102,6 +102,34 @@ Result<std::string> cipher_list(const std::vector<std::string>& suites, bool for
   return list;
 }
 
+Result<void> set_cipher_suites(SSL_CTX* context, const TlsOptions& options) {
+  if (options.cipher_suites.empty()) {
+    return {};
+  }
+  const auto old = cipher_list(options.cipher_suites, false);
+  const auto tls13 = cipher_list(options.cipher_suites, true);
+  if (!old || !tls13) {
+    return old ? tls13.error() : old.error();
+  }
+  if (old.value().empty() && tls13.value().empty()) {
+    return invalid("OpenSSL has none of the cipher suites, because they are weak; add another one");
+  }
+  if ((old.value().empty() && options.highest_version < TLS1_3_VERSION) ||
+      (tls13.value().empty() && options.lowest_version == TLS1_3_VERSION)) {
+    return invalid("none of the cipher suites belongs to a permitted TLS version; add one");
+  }
+  if (old.value().empty()) {  // OpenSSL would use its default suites for TLS 1.2
+    SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION);
+  }
+  SSL_CTX_set_cipher_list(context, old.value().c_str());
+  // Keeps OpenSSL's TLS 1.3 defaults if the list has no TLS 1.3 suite. Lists written for etcd
+  // usually have none, because etcd ignores the list for TLS 1.3.
+  if (!tls13.value().empty()) {
+    SSL_CTX_set_ciphersuites(context, tls13.value().c_str());
+  }
+  return {};
+}
+
 // Makes a port prefer AES-128-GCM among the permitted suites, as etcd does. OpenSSL prefers
 // AES-256, whose hash function SHA-384 makes a handshake slower.
 void prefer_fastest_suites(SSL_CTX* context) {
@@ -121,28 +149,6 @@ void prefer_fastest_suites(SSL_CTX* context) {
   ERR_clear_error();  // an empty list is not an error here
   // Clients that prefer ChaCha20 still get it, because they may lack instructions for AES.
   SSL_CTX_set_options(context, SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
-}
-
-// Returns the whole common name, including any zero bytes. Otherwise, a certificate for
-// `root\0.ann` would name the user `root`. If there are several common names, returns the last one,
-// as Go does.
-std::string common_name(const X509* certificate) {
-  const X509_NAME* const subject = X509_get_subject_name(certificate);
-  int last = -1;
-  for (int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1); at >= 0;
-       at = X509_NAME_get_index_by_NID(subject, NID_commonName, at)) {
-    last = at;
-  }
-  if (last < 0) {
-    return {};
-  }
-  unsigned char* text = nullptr;
-  const int size =
-      ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, last)));
-  const std::string name{reinterpret_cast<const char*>(text),
-                         static_cast<std::size_t>(std::max(size, 0))};
-  OPENSSL_free(text);
-  return name;
 }
 
 // Creates a certificate that no CA has signed, and uses it.
@@ -294,6 +300,25 @@ std::string take_openssl_error() {
   return reason == nullptr ? "OpenSSL reports no reason" : reason;
 }
 
+std::string common_name(const X509* certificate) {
+  const X509_NAME* const subject = X509_get_subject_name(certificate);
+  int last = -1;
+  for (int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1); at >= 0;
+       at = X509_NAME_get_index_by_NID(subject, NID_commonName, at)) {
+    last = at;
+  }
+  if (last < 0) {
+    return {};
+  }
+  unsigned char* text = nullptr;
+  const int size =
+      ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, last)));
+  const std::string name{reinterpret_cast<const char*>(text),
+                         static_cast<std::size_t>(std::max(size, 0))};
+  OPENSSL_free(text);
+  return name;
+}
+
 std::string describe(const X509* certificate) {
   return "'" + common_name(certificate) + "', valid until " + date(X509_get0_notAfter(certificate));
 }
@@ -362,8 +387,8 @@ Result<std::shared_ptr<const Credentials>> Credentials::load(TlsOptions options)
   const Credentials* const previous = std::exchange(options.keeps_certificates_of, nullptr);
   const std::shared_ptr<Credentials> loaded{new Credentials{std::move(options)}};
   const TlsOptions& from = loaded->options_;
-  if (auto valid = from.trusted_ca.empty() ? Result<void>{} : check_ca_dates(from.trusted_ca);
-      !valid) {
+  const bool checks_ca = !from.trusted_ca.empty() && previous == nullptr;
+  if (auto valid = checks_ca ? check_ca_dates(from.trusted_ca) : Result<void>{}; !valid) {
     return valid.error();
   }
   const bool is_same = from.client_certificate.empty();
@@ -419,25 +444,8 @@ Result<Credentials::Context> Credentials::create_context(const std::string& cert
     SSL_CTX_set_alpn_protos(made, list, static_cast<unsigned>(protocols_.size()));
     SSL_CTX_set_alpn_select_cb(made, choose_protocol, const_cast<Credentials*>(this));
   }
-  if (!options_.cipher_suites.empty()) {
-    const auto old = cipher_list(options_.cipher_suites, false);
-    const auto tls13 = cipher_list(options_.cipher_suites, true);
-    if (!old || !tls13) {
-      return old ? tls13.error() : old.error();
-    }
-    if ((old.value().empty() && options_.highest_version < TLS1_3_VERSION) ||
-        (tls13.value().empty() && options_.lowest_version == TLS1_3_VERSION)) {
-      return invalid("none of the cipher suites belongs to a permitted TLS version; add one");
-    }
-    if (old.value().empty()) {  // OpenSSL would use its default suites for TLS 1.2
-      SSL_CTX_set_min_proto_version(made, TLS1_3_VERSION);
-    }
-    SSL_CTX_set_cipher_list(made, old.value().c_str());
-    // Keeps OpenSSL's TLS 1.3 defaults if the list has no TLS 1.3 suite. Lists written for etcd
-    // usually have none, because etcd ignores the list for TLS 1.3.
-    if (!tls13.value().empty()) {
-      SSL_CTX_set_ciphersuites(made, tls13.value().c_str());
-    }
+  if (auto set = set_cipher_suites(made, options_); !set) {
+    return set.error();
   }
   const auto used = previous != nullptr    ? use_certificate_of(made, previous)
                     : options_.self_signed ? use_new_certificate(made, *options_.self_signed)

@@ -23,8 +23,9 @@ struct TlsOptions {
   // If this is set, Credentials::load() creates a self-signed certificate with this content, and
   // uses it instead of `certificate`.
   std::optional<CertificateRequest> self_signed = {};
-  // If set, Credentials::load() takes the own certificates and keys from there, instead of reading
-  // their files. So a server with a bad certificate file can still reload the other files.
+  // If this is set, Credentials::load() copies the certificates and keys from these credentials
+  // instead of reading their files, and accepts an expired CA. So neither problem can prevent the
+  // reload of a revocation list.
   const Credentials* keeps_certificates_of = nullptr;
   // Used instead of `certificate` and `key` for outgoing connections, if they are set.
   std::string client_certificate = {};
@@ -97,6 +98,10 @@ class Credentials {
 // Returns the oldest error that OpenSSL has reported on this thread, in plain words, and removes
 // all errors.
 std::string take_openssl_error();
+// Returns the whole common name, including any zero bytes. Otherwise, a certificate for
+// `root\0.ann` would name the user `root`. If there are several common names, returns the last one,
+// as Go does.
+std::string common_name(const X509* certificate);
 // Describes a certificate for error messages, such as `'m1', valid until 2027-01-31 12:00 UTC`.
 std::string describe(const X509* certificate);
 // Checks whether the certificate is valid now. The error also helps if the clock of this machine is
