@@ -81,6 +81,14 @@ int create(const CreateArguments& words) {
                                       "old certificate"));
   }
   tls::CertificateRequest request = words.request;
+  for (const std::string& host : request.hosts) {
+    const bool has_port = std::ranges::count(host, ':') == 1;  // an IPv6 address has more colons
+    if (host.empty() || has_port || host.find_first_of("/[] ") != std::string::npos) {
+      return print_error("quorate cert",
+                         invalid("--host: '" + host + "' is not a host name or an IP " +
+                                 "address; leave out the scheme and the port"));
+    }
+  }
   if (!request.hosts.empty()) {
     request.hosts.emplace_back(kMemberName);
   }
@@ -132,8 +140,10 @@ void add_cert_command(CLI::App& app, int& exit_code) {
   const auto request = std::make_shared<CreateArguments>();
   creating->add_option("NAME", request->request.common_name, "The name of the member or the user")
       ->required();
-  creating->add_option("--host", request->request.hosts,
-                       "A host name or IP address of the member; can be repeated");
+  creating
+      ->add_option("--host", request->request.hosts,
+                   "A host name or IP address of the member; can be repeated")
+      ->delimiter(',');
   creating->add_option("--days", request->request.days, "How long the certificate is valid")
       ->check(CLI::Range(1, kDaysOfCa))
       ->capture_default_str();

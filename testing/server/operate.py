@@ -439,13 +439,13 @@ client-transport-security:
         self.assertEqual(c.process.poll(), 1, c.log.read_text())
         self.assertIn("found data inconsistency with peers", c.log.read_text())
 
-        # If c starts alone, it repeats the comparison later. Only b starts, without the flag, so no other member ends.
+        # If c starts alone, it repeats the comparison later. b starts without the flag, because it would otherwise exit, too.
         for member in members:
             member.end(signal.SIGKILL)
         c.log.unlink()
         c.start()
         self.run_until_end(c.process)
-        self.assertTrue(until(lambda: "unchecked until there is a leader" in c.log.read_text()), c.log.read_text())
+        self.assertTrue(until(lambda: "try again when it knows a leader" in c.log.read_text()), c.log.read_text())
         b.command.pop()
         b.start()
         self.run_until_end(b.process)

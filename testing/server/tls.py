@@ -225,13 +225,28 @@ def check_printed_flags(trial, setup):
     folder = setup.folder / "printed"
     printed = run(setup.server, "cert", "create", "member", "--host", "127.0.0.1", "--dir", folder)
     run(setup.server, "cert", "create", "alice", "--dir", folder)
+    run(setup.server, "cert", "create", "two", "--host", "10.0.0.1,m1", "--dir", folder)
+    trial.check("--host takes a list", "IP Address:10.0.0.1, DNS:m1" in run(setup.server, "cert", "show", folder / "two.pem"))
+    trial.check("--host refuses a URL", "leave out the scheme" in run(
+        setup.server, "cert", "create", "url", "--host", "https://10.0.0.1:2380", "--dir", folder))
     flags = printed.partition("quorate serve")[2].partition("...")[0].replace("\\", "").split()
     with setup.running(*flags, tls=("client", "peer")) as member:
         files = [types.SimpleNamespace(pem=folder / f"{name}.pem", key=folder / f"{name}.key") for name in ("member", "alice")]
         trial.check("with the printed flags, a user cannot connect as a member",
                     [answers_frame(member.peer, client_context(each, "quorate")) for each in files] == [True, False])
+        trial.check("the printed flags cause no warning about certificates", "will reject it" not in member.log.read_text())
         limits = pathlib.Path(f"/proc/{member.process.pid}/limits").read_text()
         trial.check("core dumps are disabled", limits.partition("Max core file size")[2].split()[:2] in (["0", "0"], ["1", "1"]))
+
+
+def check_warnings(trial, setup):
+    copy = setup.folder / "copy.pem"
+    shutil.copy(setup.ca.pem, copy)
+    for flag, warning in ((f"--peer-trusted-ca-file={copy}", "every client can connect as a member"),
+                          ("--peer-cert-allowed-cn=other", "will reject it"),
+                          ("--peer-cert-allowed-hostname=other", "will reject it")):
+        with setup.running(*setup.own.flags(setup.ca), *setup.own.flags(setup.ca, "--peer-"), flag, tls=("client", "peer")) as member:
+            trial.check(f"{flag} causes a warning", warning in member.log.read_text())
 
 
 def check_auto_tls(trial, setup):
@@ -289,6 +304,13 @@ def check_host_whitelist(trial, setup):
                 trial.check(f"--host-whitelist answers {path} at {host} with {status}",
                             fetch(member.client, None, path, body, {"Host": host})[0] == status)
         trial.check("--host-whitelist does not apply to TLS", fetch(port, client_context(), headers={"Host": "bad"})[0] == 200)
+    member, = setup.members("--host-whitelist=127.0.0.1", *setup.own.flags(), tls=())
+    member.command += [f"--listen-client-urls=http://127.0.0.1:{member.client},https://127.0.0.1:{member.client}"]
+    try:
+        trial.check("--host-whitelist applies to an address with and without TLS", until(member.start())
+                    and fetch(member.client, None, "/version", None, {"Host": "bad.example"})[0] == 421)
+    finally:
+        kill([member])
 
 
 def check_peer_addresses(trial, setup):
@@ -386,14 +408,16 @@ def check_reload_with_a_bad_file(trial, setup):
         trial.check("a client is revoked although a file of the peer port is bad",
                     until(lambda: fetch(member.client, client_context(setup.alice))[0] is None))
         setup.ca.issue("member", hosts=LOCAL, days=(1, 2))
-        until(lambda: "is not valid before" in member.log.read_text())
+        trial.check("the log names a certificate that is not valid yet", until(lambda: "not valid before" in member.log.read_text()))
         bob, carol = setup.ca.issue("bob"), setup.ca.issue("carol")
         setup.ca.revoke(bob)
-        until(lambda: fetch(member.client, client_context(bob))[0] is None)
+        trial.check("a client is revoked meanwhile", until(lambda: fetch(member.client, client_context(bob))[0] is None))
         trial.check("the member keeps its certificate if the new one is not valid yet", setup.ctl(
             f"https://127.0.0.1:{member.client}", "put", "a", "1", ETCDCTL_CACERT=setup.ca.pem, ETCDCTL_CERT=carol.pem,
             ETCDCTL_KEY=carol.key) == "OK\n")
-        setup.ca.issue("member", hosts=LOCAL)
+        setup.ca.issue("member", hosts=LOCAL, common_name="renewed")
+        trial.check("the member uses a valid new certificate", until(lambda: "CN = renewed" in run(
+            "sh", "-c", f"openssl s_client -connect 127.0.0.1:{member.client} </dev/null")))
         before = member.log.read_text().count("reloaded the certificates")
         peer.key.chmod(0o600)
         trial.check("the member notices corrected permissions",
@@ -459,7 +483,7 @@ listen-peer-urls: {peer}
 initial-advertise-peer-urls: {peer}
 client-transport-security:
 {files}
-  allowed-cn: []
+  allowed-cn: [alice]
 peer-transport-security:
 {files}
   allowed-cn: [member, other]
@@ -470,6 +494,7 @@ peer-transport-security:
             trial.check(f"quorate ctl reads {name}", setup.ctl(client, "put", "a", "1", **variables, **{name: value}) == "OK\n")
         client_port, peer_port = (int(url.rpartition(":")[2]) for url in (client, peer))
         trial.check("a YAML file requires client certificates", fetch(client_port, client_context())[0] is None)
+        trial.check("a YAML file restricts the names of clients", fetch(client_port, client_context(setup.own))[0] is None)
         trial.check("a YAML file restricts the names of members", [True, False] == [
             answers_frame(peer_port, client_context(each, "quorate")) for each in (setup.own, setup.alice)])
 
@@ -604,7 +629,7 @@ def check_bad_input(trial, setup):
         check(public.flags(prefix=prefix), public.key, "every user", "chmod o=")
     check([f"--peer-trusted-ca-file={stranger.pem}"], own.pem, f"no CA in {stranger.pem} has signed it", "add the CA")
     server_only = ca.issue("server-only", usage=x509.oid.ExtendedKeyUsageOID.SERVER_AUTH)
-    check(server_only.flags(prefix="--peer-"), server_only.pem, "does not permit a client", "clientAuth")
+    check(server_only.flags(prefix="--peer-"), server_only.pem, "lacks the extended key usage clientAuth")
     check([f"--listen-peer-urls=https://127.0.0.1:{free_ports(1)[0]},unix://{folder}/socket"], "use TLS for all addresses")
     old_intermediate = ca.issue("old-intermediate", is_ca=True, days=(-2, -1))
     check(old_intermediate.issue("below").flags(prefix="--peer-"), "its CA 'old-intermediate'", "has expired")
@@ -627,7 +652,7 @@ def check_refused_flags(trial, setup):
 
 
 # Each of these checks gets its own Setup.
-WITH_SETUP = (check_printed_flags, check_auto_tls, check_unix_sockets, check_unix_sockets_between_members,
+WITH_SETUP = (check_printed_flags, check_warnings, check_auto_tls, check_unix_sockets, check_unix_sockets_between_members,
               check_host_whitelist, check_peer_addresses, check_intermediate_ca, check_revocation,
               check_reload_with_a_bad_file, check_resumption, check_versions_and_suites, check_config_file_and_variables,
               check_audit_and_secrets, check_audit_of_alarms, check_bad_input, check_refused_flags)

@@ -15,8 +15,10 @@
 #include <cstdlib>
 #include <cstring>
 #include <ctime>
+#include <fstream>
 #include <functional>
 #include <memory>
+#include <sstream>
 #include <string>
 #include <vector>
 
@@ -97,8 +99,8 @@ Result<void> wait_for_stop_signal(const sigset_t& signals, ServeLog& log, ServeM
   }
 }
 
-// Linux ignores the limit 0 if it pipes core dumps to a program, but obeys the limit 1. If the hard
-// limit is 0 already, the call fails.
+// Sets the size limit to 1 byte, because Linux ignores a limit of 0 if it pipes core dumps to a
+// program. If the hard limit is already 0, the call fails and the limit stays.
 void disable_core_dumps() {
   constexpr rlimit kOneByte{1, 1};
   ::setrlimit(RLIMIT_CORE, &kOneByte);
@@ -197,11 +199,29 @@ bool has_pending_stop_signal() {
 void warn_of_weak_protection(const ServeLog& log, const ServeOptions& options,
                              const ServerConfig& config) {
   const tls::TlsOptions& peer = options.peer_tls;
-  if (!peer.trusted_ca.empty() && peer.trusted_ca == options.client_tls.trusted_ca &&
+  const auto content_of = [](const std::string& path) {
+    return (std::ostringstream{} << std::ifstream{path}.rdbuf()).str();
+  };
+  if (!peer.trusted_ca.empty() &&
+      content_of(peer.trusted_ca) == content_of(options.client_tls.trusted_ca) &&
       peer.allowed_common_names.empty() && peer.allowed_hosts.empty()) {
     log.write(Severity::kWarn,
               "clients and members have the same CA, so every client can connect as a member; set "
               "--peer-cert-allowed-hostname or --peer-cert-allowed-cn, or use two CAs");
+  }
+  const auto own = tls::examine_certificate(peer.certificate, "", "");
+  const auto has_host = [&peer](const std::string& host) {
+    const auto report = tls::examine_certificate(peer.certificate, "", host);
+    return report && report.value().problems.empty();
+  };
+  if (own && peer.client_certificate.empty() &&
+      (!peer.allowed_common_names.empty() || !peer.allowed_hosts.empty()) &&
+      std::ranges::count(peer.allowed_common_names, own.value().common_name) == 0 &&
+      std::ranges::none_of(peer.allowed_hosts, has_host)) {
+    log.write(
+        Severity::kWarn,
+        peer.certificate + " contains none of the names that this member allows for members, " +
+            "so other members with the same flags will reject it; use a member's certificate");
   }
   if (config.peers_permit_plain_text ||
       std::ranges::any_of(config.listen_clients, &ListenUrl::permits_plain_text)) {

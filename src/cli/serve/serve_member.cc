@@ -167,9 +167,11 @@ void ServeMember::trace_call(std::string_view method, rpc::Call& call) {
   };
   add("call", method);
   call.on_end([add](rpc::Code code) {
-    const bool is_unknown = code == rpc::Code::kUnavailable || code == rpc::Code::kCancelled ||
-                            code == rpc::Code::kDeadlineExceeded || code == rpc::Code::kUnknown;
-    add("return", code == rpc::Code::kOk ? "done" : is_unknown ? "unknown" : "refused");
+    const bool is_refused =
+        code == rpc::Code::kInvalidArgument || code == rpc::Code::kNotFound ||
+        code == rpc::Code::kPermissionDenied || code == rpc::Code::kUnauthenticated ||
+        code == rpc::Code::kFailedPrecondition || code == rpc::Code::kOutOfRange;
+    add("return", code == rpc::Code::kOk ? "done" : is_refused ? "refused" : "unknown");
   });
 }
 
@@ -247,8 +249,7 @@ Result<std::unique_ptr<ServeMember>> ServeMember::start(env::Env& env, const Ser
   if (auto opened = member->open_runtime(); !opened) {
     return opened.error();
   }
-  auto opened =
-      options.initial_corrupt_check ? member->check_keys(/*is_at_start=*/true) : Result<void>{};
+  auto opened = options.initial_corrupt_check ? member->check_keys() : Result<void>{};
   opened = opened && !member->callbacks_.should_stop() ? member->open_port() : opened;
   if (!opened) {
     member->stop();
@@ -288,16 +289,21 @@ void ServeMember::reload_certificates() {
   fallback.peer_tls.keeps_certificates_of = previous.peer_tls.get();
   bool is_complete = true;
   // A bad file of one port must not delay a revocation at the other port.
-  for (const auto load : {load_peer_certificates, load_client_certificates}) {
+  for (const auto& [port, load] :
+       {std::pair{std::string{"the peer port"}, &load_peer_certificates},
+        std::pair{std::string{"the client port"}, &load_client_certificates}}) {
     if (const auto result = load(options_, reloaded_); !result) {
       is_complete = false;
       log_.write(Severity::kError, "cannot reload all certificates: " + result.error().message);
-      log_.write(Severity::kError,
-                 load(fallback, reloaded_)
-                     ? "this port keeps its previous certificate, and has reloaded its other files"
-                     : "this port continues with its previous certificates");
+      log_.write(
+          Severity::kError,
+          port + (load(fallback, reloaded_)
+                      ? " keeps its previous certificate, but has reloaded its other TLS files"
+                      : " keeps all its previous TLS files"));
     }
   }
+  // A new certificate can become valid although its file does not change.
+  retries_reload_at_ = is_complete ? kNever : env_.now() + std::chrono::minutes{1};
   const auto if_new = [](const auto& now, const auto& before) {
     return now != before ? now : nullptr;
   };
@@ -440,7 +446,7 @@ Outcome ServeMember::create_or_join_group() {
 // Returns an error if more members report different keys than the same keys. First waits until this
 // member has caught up. If no leader is found before the deadline of a request, leaves the
 // comparison to run_periodic_checks().
-Result<void> ServeMember::check_keys(bool is_at_start) {
+Result<void> ServeMember::check_keys() {
   const auto promise = std::make_shared<std::promise<server::KeyComparison>>();
   services_->compare_with_members([promise](const auto& result) { promise->set_value(result); });
   auto future = promise->get_future();
@@ -463,10 +469,11 @@ Result<void> ServeMember::check_keys(bool is_at_start) {
     }
     log_.write(Severity::kWarn, difference);
   } else if (comparison.same == 0 && !comparison.is_alone) {
-    repeats_key_check_ = backend_->leader() == kNoNode || is_at_start;
+    constexpr int kMaxKeyChecks = 5;
+    repeats_key_check_ = ++failed_key_checks_ < kMaxKeyChecks;
     log_.write(Severity::kWarn,
-               flag + "this member could not compare its keys with any other member, so it runs " +
-                   (repeats_key_check_ ? "unchecked until there is a leader" : "unchecked"));
+               flag + "this member could not compare its keys with any other member; it will " +
+                   (repeats_key_check_ ? "try again when it knows a leader" : "not try again"));
   }
   return {};
 }
@@ -482,7 +489,7 @@ Result<void> ServeMember::run_periodic_checks() {
                  "the reason. Start it again"};
   }
   if (backend_->leader() != kNoNode && std::exchange(repeats_key_check_, false)) {
-    if (auto checked = check_keys(/*is_at_start=*/false); !checked) {
+    if (auto checked = check_keys(); !checked) {
       return checked;
     }
   }
@@ -490,7 +497,8 @@ Result<void> ServeMember::run_periodic_checks() {
     publish();
   }
   raise_version([](const rpc::Status& /*status*/) {});
-  if (std::string files = describe_certificate_files(options_); files != certificate_files_) {
+  if (std::string files = describe_certificate_files(options_);
+      files != certificate_files_ || env_.now() >= retries_reload_at_) {
     certificate_files_ = std::move(files);
     reload_certificates();
   }
@@ -556,7 +564,8 @@ Result<void> ServeMember::open_port() {
   const auto add = [&](const std::vector<ListenUrl>& urls, http::HttpRouter::Serves serves) {
     for (const auto& [at, uses_tls, permits_plain_text] : urls) {
       listen_addresses.push_back(
-          {at, serves, uses_tls ? client_tls_->layer(permits_plain_text) : env::StreamLayer{}});
+          {at, serves, uses_tls ? client_tls_->layer(permits_plain_text) : env::StreamLayer{},
+           permits_plain_text});
     }
   };
   add(config_.listen_clients, http::HttpRouter::Serves::kEverything);

@@ -108,7 +108,7 @@ class ServeMember {
   Outcome create_or_join_group();
   Result<void> open_runtime();
   Result<void> open_port();
-  Result<void> check_keys(bool is_at_start);
+  Result<void> check_keys();
   Result<Status> standing();
   Result<void> check_membership(const Status& standing);
   void publish();
@@ -127,7 +127,8 @@ class ServeMember {
   const ServerConfig& config_;
   const Callbacks callbacks_;
   Instant leaderless_since_ = kNever;  // used only by check_membership()
-  bool repeats_key_check_ = false;     // no other member has answered check_keys() yet
+  bool repeats_key_check_ = false;     // run_periodic_checks() must call check_keys() again
+  int failed_key_checks_ = 0;
   ApplyStallDetector stall_detector_;  // used only by run_periodic_checks()
 
   std::atomic<bool> attached_{false};  // the backend can use the runtime
@@ -139,9 +140,10 @@ class ServeMember {
   std::atomic<bool> raises_version_{false};
   LogLimit slow_requests_;
   LogLimit tls_events_;
-  ServerConfig reloaded_ = config_;  // has the newest certificates; used only by the main thread
-  std::string certificate_files_;    // used only by run_periodic_checks()
-  ServeLog::Lines audit_lines_;      // not written yet; used only by the event loop
+  ServerConfig reloaded_ = config_;     // has the newest certificates; used only by the main thread
+  Instant retries_reload_at_ = kNever;  // used only by the main thread
+  std::string certificate_files_;       // used only by run_periodic_checks()
+  ServeLog::Lines audit_lines_;         // not written yet; used only by the event loop
   struct AuditLineStart {
     std::string method;
     std::string user;

@@ -333,8 +333,8 @@ Result<std::shared_ptr<const tls::Credentials>> load_credentials(tls::TlsOptions
                 : invalid(std::string{"TLS for "} + url_flag + ": " + loaded.error().message);
 }
 
-// Checks that all peer addresses have the same schemes. The member treats them alike, so one
-// address without TLS would let programs without a certificate connect to all others.
+// Checks that all peer addresses permit the same schemes. The member uses one TLS setting for all
+// of them, so one address without TLS would disable the certificate requirement at every address.
 Result<void> check_same_schemes(const Urls& urls) {
   const auto parsed = parse_urls("--listen-peer-urls", urls);
   const auto differ = [](const ListenUrl& a, const ListenUrl& b) {
@@ -349,11 +349,11 @@ Result<void> check_same_schemes(const Urls& urls) {
   return {};
 }
 
-// Checks that a trusted CA has signed this member's own certificates. All members trust the same
-// CAs, so the others would otherwise reject this member.
-Result<void> check_peer_ca(const tls::TlsOptions& peer) {
+// Checks that the other members can accept this member's certificates. All members trust the same
+// CAs, so one of them must have signed the certificates.
+Result<void> check_peer_certificates(const tls::TlsOptions& peer) {
   for (const std::string& file : {peer.certificate, peer.client_certificate}) {
-    if (file.empty() || peer.trusted_ca.empty()) {
+    if (file.empty() || peer.trusted_ca.empty() || peer.keeps_certificates_of != nullptr) {
       continue;
     }
     const auto report = tls::examine_certificate(file, peer.trusted_ca, "");
@@ -363,9 +363,8 @@ Result<void> check_peer_ca(const tls::TlsOptions& peer) {
     }
     const bool connects = peer.client_certificate.empty() || file == peer.client_certificate;
     if (report && connects && !report.value().permits_clients) {
-      return invalid(file +
-                     ": its key usage does not permit a client to use it, so other members " +
-                     "would reject it; use a certificate with the extended key usage clientAuth");
+      return invalid(file + " lacks the extended key usage clientAuth, so this member cannot " +
+                     "connect to other members with it; use a certificate that has this usage");
     }
   }
   return {};
@@ -419,8 +418,7 @@ Result<void> load_peer_certificates(const ServeOptions& options, ServerConfig& c
     return invalid(
         "--peer-trusted-ca-file is missing; without it, every program could connect as a member");
   }
-  const bool is_reload = config.peer_tls != nullptr;
-  if (auto trusted = is_reload ? Result<void>{} : check_peer_ca(peer); !trusted) {
+  if (auto trusted = check_peer_certificates(peer); !trusted) {
     return trusted;
   }
   config.peer_tls = std::move(loaded.value());

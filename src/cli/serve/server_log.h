@@ -33,7 +33,7 @@ struct LogSettings {
 class ServeLog {
  public:
   using Field = std::pair<std::string_view, std::string_view>;
-  using Lines = fmt::memory_buffer;  // grows faster than a std::string
+  using Lines = fmt::memory_buffer;  // appends need fewer instructions than with std::string
 
   static Result<std::unique_ptr<ServeLog>> open(const LogSettings& settings);
   ServeLog(const ServeLog&) = delete;

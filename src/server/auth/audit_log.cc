@@ -26,7 +26,7 @@ using google::protobuf::FieldDescriptor;
 using google::protobuf::Message;
 using google::protobuf::MessageFactory;
 
-// The description of a request. A usual one needs no allocation.
+// The description of a request. Up to 128 bytes need no allocation.
 using RequestText = fmt::basic_memory_buffer<char, 128>;
 
 // The records omit the fields with these names, because they can contain secrets or be large.

@@ -118,7 +118,7 @@ bool HttpRouter::permits_host(const Headers& request) const {
   const auto permits = [&allowed](std::string_view host) {
     return std::ranges::find(allowed, host) != allowed.end();
   };
-  if (uses_tls_ || allowed.empty() || permits("*")) {
+  if (requires_tls_ || allowed.empty() || permits("*")) {
     return true;
   }
   const std::string_view name = host_of(request);

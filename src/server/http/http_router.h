@@ -17,12 +17,12 @@ class HttpRouter {
   enum class Serves : std::uint8_t { kEverything, kPages };
 
   HttpRouter(const rpc::Router& router, const Gateway& gateway, const CallContext& call_context,
-             Serves serves, bool uses_tls)
+             Serves serves, bool requires_tls)
       : router_(router),
         gateway_(gateway),
         call_context_(call_context),
         serves_(serves),
-        uses_tls_(uses_tls) {}
+        requires_tls_(requires_tls) {}
 
   // Returns the receiver of a new exchange, or null if the response is already sent.
   std::unique_ptr<Receiver> begin(Exchange& exchange);
@@ -37,7 +37,7 @@ class HttpRouter {
   const Gateway& gateway_;
   const CallContext& call_context_;
   const Serves serves_;
-  const bool uses_tls_;
+  const bool requires_tls_;
 };
 
 }  // namespace quorate::http

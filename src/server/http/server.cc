@@ -53,7 +53,8 @@ Server::Server(env::Env& env, HttpOptions options, const rpc::Router& router,
       json_worker_(env, "json") {
   for (const ListenAddress& listen_address : listen_addresses_) {
     routers_.push_back(std::make_unique<HttpRouter>(
-        router, gateway_, call_context_, listen_address.serves, listen_address.uses_tls()));
+        router, gateway_, call_context_, listen_address.serves,
+        listen_address.uses_tls() && !listen_address.permits_plain_text));
     session_contexts_.push_back(std::make_unique<SessionContext>(
         SessionContext{options_, *routers_.back(), wheel_, call_context_.now}));
   }

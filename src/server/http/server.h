@@ -28,6 +28,7 @@ struct ListenAddress {
   HttpRouter::Serves serves = HttpRouter::Serves::kEverything;
   env::StreamLayer layer;  // adds TLS
 
+  bool permits_plain_text = false;  // the layer also accepts connections without TLS
   [[nodiscard]] bool uses_tls() const { return layer.to_accepted != nullptr; }
 };
 
