@@ -51,7 +51,7 @@ struct NodeEvent {
   };
   Kind kind = Kind::kNote;
   GroupId group;  // 0 if the event is about the whole node
-  NodeId node;    // the leader, the peer or the repairing node that the event is about
+  NodeId node;    // the leader, the peer, or the node whose log is being repaired
   Role role = Role::kFollower;
   Term term;
   // For kDiverged: the first entry after which the members compared their states and found a

@@ -76,7 +76,8 @@ char* write_json_quoted(char* out, std::string_view text) {
 #pragma GCC unroll 4
   for (const char c : text) {
     const JsonCharacter& encoded = kJsonCharacters[static_cast<unsigned char>(c)];
-    std::memcpy(out, &encoded, sizeof(encoded));  // the next character overwrites the excess
+    // Copies 8 bytes. Those after `encoded.size` are overwritten, or lie beyond the result.
+    std::memcpy(out, &encoded, sizeof(encoded));
     out += encoded.size;
   }
   *out++ = '"';

@@ -382,8 +382,8 @@ function reasonForStaleRead(arrival: RunEvent, successor?: RunEvent): string {
     return "";
   }
   return say(
-    ` When the read arrived, the new leader n${node} had not yet committed an entry of its own term, so it could not know what is committed. n${node} should have waited for its first commit, but it chose the entries for the read at once.`,
-    `读请求到达时，新领导者 n${node} 还没有提交过本任期的条目，因此不可能知道哪些条目已提交。n${node} 本应等到本任期的第一次提交，却立即确定了这次读取所依据的条目。`,
+    ` When the read arrived, the new leader n${node} had not yet committed an entry of its own term, so it could not know what is committed. n${node} should have waited for its first commit, but it used its outdated commit index for the read.`,
+    `读请求到达时，新领导者 n${node} 还没有提交过本任期的条目，因此不可能知道哪些条目已提交。n${node} 本应等到本任期的第一次提交，却把过时的提交索引用于这次读取。`,
   );
 }
 

@@ -114,7 +114,8 @@ rocksdb::Status verify_tables(const std::string& folder, const std::string& know
 std::string how_to_rebuild(const std::string& store) {
   return "; move " + store +
          " away and start this member again: it rebuilds its state from snapshot and log, or "
-         "copies it from another member. If this fails for a cluster of one member, restore a "
+         "copies it from another member. If the cluster has only one member and this fails, "
+         "restore a "
          "backup";
 }
 

@@ -264,8 +264,8 @@ Result<void> RocksEngine::open() {
 }
 
 // Sets `live_` to the number of the current state, which the file `live` names. At the first start,
-// this file is written before the state exists. So a folder is damaged if it contains a state, but
-// not the one that `live` names.
+// this file is written before the state exists. So the folder is damaged if it contains a state
+// while `live` is missing or names a state that does not exist.
 Result<void> RocksEngine::find_live() {
   std::ifstream file{fs::path{folder_} / kLive};
   std::string name;

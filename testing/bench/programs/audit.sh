@@ -42,6 +42,6 @@ for prefix in '' /key/; do
 done
 for method in Range Put; do
   awk -v name=$method -v plain="${instructions[$method]}" -v audited="${instructions[$method/key/]}" 'BEGIN {
-    printf "instructions for one %s: %d, and %d with a record (%.1f %% less throughput)\n", name, plain, audited,
+    printf "instructions for one %s: %d, and %d with a record (the record is %.1f %% of them)\n", name, plain, audited,
       100 - 100 * plain / audited }'
 done

@@ -98,7 +98,7 @@ class Faults {
   Cluster cluster_;
   std::vector<Kind> kinds_;
   bool stopped_ = false;
-  bool has_lasting_cut_ = false;  // the trace does not contain the end of take_out() yet
+  bool has_lasting_cut_ = false;  // take_out() has cut links, and the trace lacks their repair
   std::uint64_t next_end_ = 0;
   std::uint64_t link_faults_ = 0;                        // how often links were cut or slowed down
   std::map<std::uint64_t, std::function<void()>> ends_;  // functions that end the active faults
