@@ -22,7 +22,7 @@ class Worker {
   using Work = std::function<void()>;
 
   explicit Worker(Env& env, const std::string& name = "worker")
-      : actor_(env.start_long_actor(name, [this] { turn(); })) {}
+      : env_(env), actor_(env.start_long_actor(name, [this] { turn(); })) {}
   ~Worker() { end_actor(); }
   Worker(const Worker&) = delete;
   Worker& operator=(const Worker&) = delete;
@@ -33,6 +33,7 @@ class Worker {
   }
   // Becomes true when the worker is about to end. Long functions should check it and return early.
   [[nodiscard]] const std::atomic<bool>& ending() const { return ending_; }
+  [[nodiscard]] Instant now() const { return env_.now(); }
 
   // Adds a function to the queue of `client`. The queues take turns, so a client with many
   // functions hardly delays the others. Thread-safe.
@@ -65,6 +66,7 @@ class Worker {
   }
 
   std::atomic<bool> ending_{false};
+  Env& env_;
   Mailbox<std::pair<std::string, Work>> mailbox_;
   std::vector<std::pair<std::string, Work>> came_;
   std::map<std::string, std::deque<Work>> queues_;  // by client; none is empty

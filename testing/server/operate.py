@@ -491,6 +491,8 @@ client-transport-security:
         self.assertTrue(any('put:<key:"slow-key" value_size:5 >' in line["request"] for line in lines), lines)
         self.assertGreater(metric(member.client, "etcd_server_slow_apply_total"), 0)
         self.assertTrue(until(lambda: metric(member.client, "quorate_apply_duration_seconds_count") > 0))
+        self.assertEqual(ask(member.client, "/v3/maintenance/hash", {})[0], 200)
+        self.assertEqual(metric(member.client, "quorate_hash_duration_seconds_count"), 1)
 
 
 class FullDisks(Folder):

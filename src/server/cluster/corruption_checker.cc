@@ -28,7 +28,7 @@ bool differ(const KeyHash& ours, const KeyHash& theirs) {
 // passes its newest revision without a hash.
 void hash(Backend& backend, env::Worker& worker, std::int64_t revision,
           const HashCallback& callback) {
-  backend.read_store(Freshness::kLinearizable, [&worker, revision, callback](
+  backend.read_store(Freshness::kLinearizable, [&backend, &worker, revision, callback](
                                                    const rpc::Status& status, kv::Store* store) {
     if (!status.ok()) {
       return callback({});
@@ -42,9 +42,11 @@ void hash(Backend& backend, env::Worker& worker, std::int64_t revision,
     if (!snapshot) {
       return callback({});
     }
-    worker.run([&worker, revision, callback, view = std::move(snapshot.value())] {
+    worker.run([&backend, &worker, revision, callback, view = std::move(snapshot.value())] {
       const std::int64_t at = revision > 0 ? revision : view.revision;
+      const Instant begun = worker.now();
       const auto hash = kv::hash_at(view, at, worker.ending());
+      backend.stats().worked(MachineWork::kHash, worker.now() - begun);
       callback(hash ? KeyHash{at, view.compacted, hash.value()} : KeyHash{});
     });
   });

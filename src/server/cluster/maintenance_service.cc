@@ -149,7 +149,9 @@ void hash_kv(ServiceContext& context, env::Worker& worker, rpc::Call& call,
         return;
       }
       const std::int64_t revision = asked > 0 ? asked : view.revision;
+      const Instant begun = worker.now();
       const auto hash = kv::hash_at(view, revision, worker.ending());
+      context.backend.stats().worked(MachineWork::kHash, worker.now() - begun);
       if (!hash) {
         return answer(why_no_hash(context, worker, hash.error()));
       }
@@ -174,7 +176,9 @@ void hash_all(ServiceContext& context, env::Worker& worker, rpc::Call& call,
       if (answer.over()) {
         return;
       }
+      const Instant begun = worker.now();
       const auto hash = kv::hash_all(view, worker.ending());
+      context.backend.stats().worked(MachineWork::kHash, worker.now() - begun);
       if (!hash) {
         return answer(why_no_hash(context, worker, hash.error()));
       }
