@@ -323,7 +323,7 @@ TEST(RocksEngine, TheErrorForADamagedStoreNamesTheFileAndTheRemedy) {
   std::ofstream{store + "/live"} << "damaged\n";
   expect_error(store + "/live");
   fs::remove(store + "/live");
-  expect_error("no file live");
+  expect_error("map/live is missing");
 }
 
 TEST(RocksEngine, RemovesObsoleteFilesAtStartAndNeverGuessesTheLiveState) {
