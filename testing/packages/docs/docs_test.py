@@ -152,7 +152,7 @@ class DocsTest(unittest.TestCase):
                     self.assertIn(flag, known, f"{page}: {program} {words}{rest}")
 
     def test_metrics_that_are_named_exist(self):
-        source = (ROOT / "src/library/metrics.cc").read_text()
+        source = "".join((ROOT / "src" / name).read_text() for name in ("library/metrics.cc", "runtime/runtime_observer.h"))
         for name in re.findall(r"`(quorate_\w+)`", (ROOT / "docs/slow.md").read_text()):
             self.assertIn(f'"{name}"', source)
 
