@@ -202,7 +202,7 @@ Result<void> use_certificate(SSL_CTX* context, const std::string& certificate,
 // Uses the certificate and the key of another context.
 Result<void> use_certificate_of(SSL_CTX* context, SSL_CTX* other) {
   STACK_OF(X509)* chain = nullptr;
-  SSL_CTX_get0_chain_certs(other, &chain);
+  SSL_CTX_get0_chain_certs(other, static_cast<void*>(&chain));
   return SSL_CTX_use_cert_and_key(context, SSL_CTX_get0_certificate(other),
                                   SSL_CTX_get0_privatekey(other), chain, 1) == 1
              ? Result<void>{}
