@@ -44,6 +44,7 @@ class KeyClients {
   void begin();
   // Ends the run, and calls write_last_value().
   void wind_down();
+  [[nodiscard]] Duration pause() const { return setup_.pause; }
   // One client repeats a write until it succeeds.
   void write_last_value();
   // Returns whether all requests have been answered after wind_down().

@@ -1,5 +1,6 @@
 #include "testing/sim/store/user_clients.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "kv/refusal.h"
@@ -229,7 +230,7 @@ void UserClients::act_as_user(std::size_t number) {
       use(number, *connection);
     }
   }
-  environment_.after(environment_.up_to(2 * kBetweenTries),
+  environment_.after(environment_.up_to(2 * std::max(kBetweenTries, keys_.pause())),
                      [this, number] { act_as_user(number); });
 }
 
