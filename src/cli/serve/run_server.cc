@@ -15,10 +15,8 @@
 #include <cstdlib>
 #include <cstring>
 #include <ctime>
-#include <fstream>
 #include <functional>
 #include <memory>
-#include <sstream>
 #include <string>
 #include <vector>
 
@@ -200,7 +198,10 @@ void warn_of_weak_protection(const ServeLog& log, const ServeOptions& options,
                              const ServerConfig& config) {
   const tls::TlsOptions& peer = options.peer_tls;
   const auto content_of = [](const std::string& path) {
-    return (std::ostringstream{} << std::ifstream{path}.rdbuf()).str();
+    constexpr std::size_t kLargestCaFile = std::size_t{16} << 20U;
+    env::PosixFiles files;
+    const auto content = env::read_all(files, path, kLargestCaFile);
+    return content ? content.value() : std::string{};
   };
   if (!peer.trusted_ca.empty() &&
       content_of(peer.trusted_ca) == content_of(options.client_tls.trusted_ca) &&

@@ -333,8 +333,8 @@ Result<std::shared_ptr<const tls::Credentials>> load_credentials(tls::TlsOptions
                 : invalid(std::string{"TLS for "} + url_flag + ": " + loaded.error().message);
 }
 
-// Checks that all peer addresses permit the same schemes. The member uses one TLS setting for all
-// of them, so one address without TLS would disable the certificate requirement at every address.
+// Checks that all peer addresses permit the same schemes, because the member has only one TLS
+// setting for them. If one address permitted plain text, no address would require a certificate.
 Result<void> check_same_schemes(const Urls& urls) {
   const auto parsed = parse_urls("--listen-peer-urls", urls);
   const auto differ = [](const ListenUrl& a, const ListenUrl& b) {
