@@ -35,11 +35,13 @@ class Certificate:
     common_name  the default is `name`; with "", the certificate has no common name
     days         the begin and the end of the validity, relative to now
     usage        the only permitted extended key usage; the default permits all
+    key          the private key; the default is a new one on the curve P-256
     """
 
-    def __init__(self, folder, name, ca=None, common_name=None, hosts=(), days=(-1, 30), is_ca=False, usage=None):
+    def __init__(self, folder, name, ca=None, common_name=None, hosts=(), days=(-1, 30), is_ca=False, usage=None,
+                 key=None):
         self.folder, self.pem, self.key = folder, folder / f"{name}.pem", folder / f"{name}.key"
-        self.private = ec.generate_private_key(ec.SECP256R1())
+        self.private = key or ec.generate_private_key(ec.SECP256R1())
         self.subject = x509.Name.from_rfc4514_string("O=test" if common_name == "" else f"CN={common_name or name}")
         self.serial, now, issuer = x509.random_serial_number(), datetime.datetime.utcnow(), ca or self
         builder = x509.CertificateBuilder(issuer.subject, self.subject, self.private.public_key(), self.serial,

@@ -24,7 +24,7 @@ import types
 from concurrent.futures import ThreadPoolExecutor
 
 from cryptography import x509
-from cryptography.hazmat.primitives.asymmetric import ed25519
+from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 from cryptography.hazmat.primitives.serialization import BestAvailableEncryption, Encoding, PrivateFormat
 
 from certificates import LOCAL, Certificate, client_context, connect, pem_of, replace_file
@@ -447,6 +447,45 @@ def check_resumption(trial, setup):
         trial.check("a revoked client cannot resume a session", not any(negotiate(member, *each) for each in sessions.items()))
 
 
+def check_known_chains(trial, setup):
+    """The server checks the signatures of a chain only once (ADR 26). All other checks must still happen."""
+    with setup.running(*setup.own.flags(setup.ca)) as member:
+        trial.check("a client connects twice", all(negotiate(member, client_context(setup.alice)) for _ in range(2)))
+        der = ssl.PEM_cert_to_DER_cert(setup.alice.pem.read_text())
+        setup.alice.pem.write_text(ssl.DER_cert_to_PEM_cert(der[:-1] + bytes([der[-1] ^ 1])))
+        trial.check("a known certificate with another signature is refused every time",
+                    not any(negotiate(member, client_context(setup.alice)) for _ in range(2)))
+
+        def accepted_client():  # on a busy machine, a certificate can expire before its first use
+            context = client_context(setup.ca.issue("brief", days=(-1, 2 / 86400)))
+            return negotiate(member, context) and context
+
+        brief = until(accepted_client)
+        trial.check("a known certificate is refused when it expires", brief and until(lambda: not negotiate(member, brief)))
+
+
+def check_key_types(trial, setup):
+    """The server has only a part of OpenSSL's algorithms (ADR 26). No kind of key, curve or suite may be missing."""
+    keys = {"RSA": rsa.generate_private_key(65537, 2048), "P-384": ec.generate_private_key(ec.SECP384R1()),
+            "Ed25519": ed25519.Ed25519PrivateKey.generate()}
+    for name, key in keys.items():
+        certificate = setup.ca.issue(name, hosts=LOCAL, key=key)
+        with setup.running(*certificate.flags(setup.ca)) as member:
+            for version in (TLS12, TLS13):
+                context = client_context(certificate)
+                context.maximum_version = version
+                trial.check(f"{name} keys work with {version.name}", negotiate(member, context))
+    with setup.running(*setup.own.flags()) as member:
+        for curve in ("X25519", "P-256", "P-384", "P-521"):
+            trial.check(f"the curve {curve} works", "etcdserver" in run(
+                "curl", "-sSk", "--curves", curve, f"https://127.0.0.1:{member.client}/version"))
+        for cipher in ("AES128-GCM-SHA256", "AES256-GCM-SHA384", "CHACHA20-POLY1305", "AES128-SHA256", "AES256-SHA"):
+            context = client_context()
+            context.maximum_version = TLS12
+            context.set_ciphers(f"ECDHE-ECDSA-{cipher}")
+            trial.check(f"the cipher {cipher} works", negotiate(member, context))
+
+
 def check_versions_and_suites(trial, setup):
     old, new = "ECDHE-ECDSA-AES128-GCM-SHA256", "TLS_CHACHA20_POLY1305_SHA256"
     # flag: what is negotiated with clients whose highest versions are TLS 1.2 and TLS 1.3
@@ -654,7 +693,8 @@ def check_refused_flags(trial, setup):
 # Each of these checks gets its own Setup.
 WITH_SETUP = (check_printed_flags, check_warnings, check_auto_tls, check_unix_sockets, check_unix_sockets_between_members,
               check_host_whitelist, check_peer_addresses, check_intermediate_ca, check_revocation,
-              check_reload_with_a_bad_file, check_resumption, check_versions_and_suites, check_config_file_and_variables,
+              check_reload_with_a_bad_file, check_resumption, check_known_chains, check_key_types,
+              check_versions_and_suites, check_config_file_and_variables,
               check_audit_and_secrets, check_audit_of_alarms, check_bad_input, check_refused_flags)
 
 

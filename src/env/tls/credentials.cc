@@ -18,6 +18,8 @@
 #include <utility>
 
 #include "env/address.h"
+#include "env/tls/known_chains.h"
+#include "env/tls/library_context.h"
 
 namespace quorate::tls {
 namespace {
@@ -182,14 +184,17 @@ Result<void> use_certificate(SSL_CTX* context, const std::string& certificate,
   if (SSL_CTX_use_certificate_chain_file(context, certificate.c_str()) != 1) {
     return invalid("cannot use the certificate " + certificate + ": " + take_openssl_error());
   }
+  const auto key_file = open(key);
+  if (!key_file) {
+    return key_file.error();
+  }
   bool is_encrypted = false;
-  SSL_CTX_set_default_passwd_cb(context, no_password);
-  SSL_CTX_set_default_passwd_cb_userdata(context, &is_encrypted);
-  // The second call is needed because the first one accepts a key of the wrong type, such as an RSA
-  // key for an ECDSA certificate.
-  const bool is_used = SSL_CTX_use_PrivateKey_file(context, key.c_str(), SSL_FILETYPE_PEM) == 1 &&
+  const std::unique_ptr<EVP_PKEY, Deleter> private_key{
+      PEM_read_PrivateKey(key_file.value().get(), nullptr, no_password, &is_encrypted)};
+  // The last call is needed because OpenSSL accepts a key of the wrong type, such as an RSA key for
+  // an ECDSA certificate.
+  const bool is_used = private_key && SSL_CTX_use_PrivateKey(context, private_key.get()) == 1 &&
                        SSL_CTX_check_private_key(context) == 1;
-  SSL_CTX_set_default_passwd_cb_userdata(context, nullptr);
   if (is_used) {
     return {};
   }
@@ -419,7 +424,7 @@ Result<std::shared_ptr<const Credentials>> Credentials::load(TlsOptions options)
 Result<Credentials::Context> Credentials::create_context(const std::string& certificate,
                                                          const std::string& key,
                                                          SSL_CTX* previous) const {
-  Context context{SSL_CTX_new(TLS_method())};
+  Context context{SSL_CTX_new_ex(library_context(), nullptr, TLS_method())};
   SSL_CTX* const made = context.get();
   SSL_CTX_set_min_proto_version(made, options_.lowest_version);
   SSL_CTX_set_max_proto_version(made, options_.highest_version);
@@ -454,6 +459,7 @@ Result<Credentials::Context> Credentials::create_context(const std::string& cert
   if (!used) {
     return used.error();
   }
+  skip_known_signatures(made);
   // Like etcd, accepts a chain that ends at a trusted intermediate CA instead of a root CA.
   X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(made), X509_V_FLAG_PARTIAL_CHAIN);
   if (options_.trusted_ca.empty()) {
