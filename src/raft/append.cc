@@ -52,7 +52,7 @@ void take_entries(Core& core, std::span<const Entry> entries, Output& output) {
 // The attribute `flatten` saves 1 % of the instructions per proposal.
 [[gnu::flatten]] void on_append(const MessageContext& context, const Append& request) {
   Core& core = context.core;
-  heard_from_leader(context).knows_leader_commit = true;
+  heard_from_leader(context);
   core.member_at = std::max(core.member_at, request.commit);
   if (core.member_at >= core.removed_at) {
     core.removed_at = Index{};  // a leader sends appends only to members

@@ -235,38 +235,59 @@ TEST(MembershipRules, ARemovedNodeIsNotifiedWhenItsRemovalIsCommitted) {
   EXPECT_EQ(member.sent<Removed>(3).front().as_of, at(3, 1));
 }
 
-// Returns whether the member answers a PreVote of node 4 with a notice of its removal.
-bool notifies_node_4(Member& member) {
+// Returns the state of a group whose first entry has removed node 4.
+InitialState without_node_4() { return with_log({entry(1, 1, voters({1, 2, 3}))}, 1); }
+
+// Forgets the earlier messages, and receives a PreVote request of node 4.
+void hear_node_4(Member& member) {
   member.forget();
-  member.hear(4, 1, PreVote{Term{2}, at(1, 1), 1});
-  member.write();
-  return !member.sent<Removed>(4).empty();
+  member.hear(4, 1, PreVote{Term{2}, LogPosition{}, 1});
 }
 
-TEST(MembershipRules, ARemovedNodeThatCampaignsIsNotified) {
-  Member leader = leading();
-  EXPECT_TRUE(notifies_node_4(leader));
-  Member follower{plain()};
-  follower.hear(2, 1, Append{{}, Index{1}, Round{1}, {entry(1, 1)}});
-  EXPECT_TRUE(notifies_node_4(follower));
+// Answers the read that a follower has sent to its leader, node 2.
+void answer_read(Member& follower, std::uint64_t index) {
+  ASSERT_EQ(follower.sent<ReadIndex>(2).size(), 1U);
+  follower.hear(2, 1, ReadIndexAnswer{follower.sent<ReadIndex>(2).front().tag, Index{index}});
 }
 
-// An entry that the member lacks may have added node 4 again.
-TEST(MembershipRules, AMemberThatMayLagSendsNoRemovedNotice) {
-  Member member{plain()};
-  EXPECT_FALSE(notifies_node_4(member)) << "without a leader";
-  member.hear(2, 1, Heartbeat{Index{}, Round{1}});
-  EXPECT_FALSE(notifies_node_4(member)) << "before the first append";
-  member.hear(2, 1, Append{{}, Index{2}, Round{1}, {entry(1, 1)}});
-  EXPECT_FALSE(notifies_node_4(member)) << "while a committed entry is missing";
+// A later leader may have added node 4 again.
+TEST(MembershipRules, ALeaderNotifiesARemovedNodeOnlyAfterItHasConfirmedItsLeadership) {
+  Member member = leading(plain(), without_node_4());
+  hear_node_4(member);
+  EXPECT_TRUE(member.sent<Removed>(4).empty());
+  member.beat(2);
+  EXPECT_EQ(member.sent<Removed>(4).size(), 1U);
 }
 
-TEST(MembershipRules, ALearnerThatHasLostItsLeaderSendsNoRemovedNotice) {
-  Member member{plain(), InitialState::new_group(with_learner({2, 3}, 1))};
-  member.hear(2, 1, Append{{}, Index{1}, Round{1}, {entry(1, 1)}});
-  ASSERT_TRUE(notifies_node_4(member));
-  member.tick_at_deadline();
-  EXPECT_FALSE(notifies_node_4(member));
+TEST(MembershipRules, AFollowerThatIsUpToDateNotifiesARemovedNode) {
+  Member member = following(plain(), without_node_4());
+  hear_node_4(member);
+  EXPECT_TRUE(member.sent<Removed>(4).empty());
+  answer_read(member, 1);
+  EXPECT_EQ(member.sent<Removed>(4).size(), 1U);
+}
+
+// The follower receives heartbeats but no appends. Entry 2 may have added node 4 again.
+TEST(MembershipRules, AFollowerThatLagsSendsNoRemovedNotice) {
+  Member member = following(plain(), without_node_4());
+  hear_node_4(member);
+  answer_read(member, 2);
+  EXPECT_TRUE(member.sent<Removed>(4).empty());
+}
+
+TEST(MembershipRules, AFollowerSendsNoRemovedNoticeIfTheNodeIsAddedDuringItsRead) {
+  Member member = following(plain(), without_node_4());
+  hear_node_4(member);
+  member.hear(2, 1, append(at(1, 1), {entry(2, 1, with_learner({1, 2, 3}, 4))}));
+  answer_read(member, 1);
+  EXPECT_TRUE(member.sent<Removed>(4).empty());
+}
+
+TEST(MembershipRules, AMemberWithoutALeaderSendsNoRemovedNotice) {
+  Member member{plain(), without_node_4()};
+  hear_node_4(member);
+  EXPECT_TRUE(member.sent<Removed>(4).empty());
+  EXPECT_EQ(member.raft().status().pending_reads, 0U);
 }
 
 TEST(MembershipRules, ARemovedMemberThatASnapshotAddsAgainTakesPart) {

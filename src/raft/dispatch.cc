@@ -58,11 +58,6 @@ TermRule term_rule(const MessageBody& body) {
   return std::visit([](const auto& m) { return kTermRule<std::decay_t<decltype(m)>>; }, body);
 }
 
-void refuse_vote(const MessageContext& context) {
-  notify_if_removed(context);
-  reply(context, VoteAnswer{false});
-}
-
 // Reacts to a message of a lower term. Returns true if the message itself must still be handled.
 [[gnu::cold]] bool must_handle_lower_term(const MessageContext& context) {
   switch (term_rule(context.message.body).lower) {
@@ -72,7 +67,7 @@ void refuse_vote(const MessageContext& context) {
       reply(context, StaleTerm{});
       return false;
     case LowerTermAction::kRefuseVote:
-      refuse_vote(context);
+      reply(context, VoteAnswer{false});
       return false;
     case LowerTermAction::kSendWake:
       reply(context, Wake{});
@@ -99,7 +94,7 @@ bool must_ignore_vote_request(const Core& core, const RequestVote& request) {
   }
   if (rule == HigherTermAction::kAdoptTermUnlessLed &&
       must_ignore_vote_request(context.core, std::get<RequestVote>(context.message.body))) {
-    refuse_vote(context);
+    reply(context, VoteAnswer{false});
     return false;
   }
   // Before this member forgets its leader, it promises to grant no vote for some time. For a vote

@@ -40,13 +40,6 @@ void set_removed(Core& core, Index as_of, Output& output) {
   }
 }
 
-// Returns whether this member leads, or has committed all entries that its leader has committed.
-bool knows_all_committed(const Core& core) {
-  const auto* follower = std::get_if<Follower>(&core.role);
-  return core.leader() != nullptr || (follower != nullptr && follower->knows_leader_commit &&
-                                      core.log.committed() >= core.member_at);
-}
-
 // Marks this member as not removed if a later configuration contains it again.
 void clear_removal_if_member(Core& core) {
   if (core.removed() && core.membership.latest_index() > core.removed_at &&
@@ -190,20 +183,22 @@ void on_removed(const MessageContext& context, const Removed& notice) {
   }
 }
 
-// Returns whether the sender of a vote request was removed, as far as this member knows: neither
-// the committed configuration nor a later one contains the sender. Also notifies the sender (rule
-// 8), unless this member may lag, because a missing entry could add the sender again.
-bool notify_if_removed(const MessageContext& context) {
-  const Core& core = context.core;
-  const Index committed = core.log.committed();
-  const ConfigurationAt& known = core.membership.at(committed);
+// Returns whether a node was removed, as far as this member knows: neither the committed
+// configuration nor a later one contains the node.
+bool seems_removed(const Core& core, NodeId id) {
+  const ConfigurationAt& known = core.membership.at(core.log.committed());
   const bool settled = !known.configuration.joint() && !known.configuration.voters.empty();
-  const bool is_removed = settled && !known.configuration.contains(context.message.from) &&
-                          !core.membership.contains_after(known.index, context.message.from);
-  if (is_removed && knows_all_committed(core)) {
-    reply(context, Removed{{committed, *core.log.term_at(committed)}});
+  return settled && !known.configuration.contains(id) &&
+         !core.membership.contains_after(known.index, id);
+}
+
+// Notifies a node of its removal (rule 8), when the read of confirm_removal() has its index. A
+// member that has not committed this index sends nothing, and the node asks again later.
+void notify_if_removed(Core& core, NodeId id, Index read_index, Output& output) {
+  const Index committed = core.log.committed();
+  if (committed >= read_index && seems_removed(core, id)) {
+    send(core, output, id, Removed{{committed, *core.log.term_at(committed)}});
   }
-  return is_removed;
 }
 
 }  // namespace quorate::raft

@@ -30,10 +30,9 @@ struct AddRole {
     into.add_age(std::max(f.heard, core.now - core.options.election_timeout), core.now,
                  core.options.election_timeout);
     into.add(f.asleep);
-    // The flag only affects notices of a removal, which require a membership change.
-    into.add(f.knows_leader_commit && core.membership.latest_index() > Index{});
     for (const ForwardedRead& each : f.reads) {
       into.add(each.id);
+      into.add(each.removed_node);
       into.add(core.read_batches - each.batch);
       into.add_deadline(each.deadline, core.now);
     }
@@ -77,6 +76,7 @@ struct AddRole {
       into.add(l.reads[i].index);
       into.add(l.reads[i].id);
       into.add(l.reads[i].waiting_peer);
+      into.add(l.reads[i].removed_node);
       into.add(l.reads[i].tag.batch);
       into.add_deadline(l.reads[i].deadline, core.now);
     }

@@ -312,7 +312,7 @@ Bound joint() {
 Bound split() {
   Bound bound;
   bound.name = "split";
-  bound.states = 158'954;
+  bound.states = 129'315;
   bound.covers = "an uncommitted joint configuration, with a candidate on each side";
   bound.setup = three_nodes();
   bound.setup.nodes = {k1, k2, k3, k4};
@@ -460,7 +460,7 @@ Bound witness() {
 Bound rejoin() {
   Bound bound;
   bound.name = "rejoin";
-  bound.states = 2'518;
+  bound.states = 1'821;
   bound.covers = "a removed node has deleted its log and joins again, next to an outdated member";
   bound.setup = three_nodes();
   bound.setup.deletes_removed_logs = true;

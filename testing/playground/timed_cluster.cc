@@ -26,7 +26,6 @@ sim::CoreCluster make_cluster(const ClusterOptions& options) {
   setup.options.set_timeouts(milliseconds{100}, milliseconds{300});
   setup.options.snapshot_timeout = milliseconds{600};
   setup.options.compaction_tail = 0;
-  setup.options.pre_vote = !options.basic_raft;
   setup.options.check_quorum = !options.basic_raft;
   setup.options.empty_entry = !options.basic_raft;
   sim::CoreCluster cluster{std::move(setup)};

@@ -24,7 +24,7 @@ namespace quorate::playground {
 struct ClusterOptions {
   std::uint64_t members = 5;  // the other nodes are down until the user starts them
   std::uint64_t seed = 1;
-  // Disables PreVote, CheckQuorum and a new leader's empty entry, as in section 5 of the paper.
+  // Disables CheckQuorum and the empty entry of a new leader, which section 5 of the paper lacks.
   bool basic_raft = false;
   // The additional time of each message on a slow link, and of each write to a slow disk.
   Duration slow_link = std::chrono::milliseconds{120};

@@ -114,13 +114,22 @@ export class Director {
     });
   }
 
-  // Lets a node campaign until its term is the highest one, and waits until it has won.
+  // Lets a node campaign, and waits until it has won. A node with an old term needs two attempts, because it learns
+  // the current term from the answers to the first one.
   elect(id: number) {
-    const highest = Math.max(...this.session.state.nodes.map((node) => node.term));
-    do {
+    for (let attempt = 0; attempt < 2 && this.leader() !== id; attempt++) {
       this.act(`campaign ${id}`);
-    } while (this.session.setup.isBasic && this.node(id).term <= highest);
-    this.until(() => this.leader() === id);
+      this.until(() => ["leader", "follower"].includes(this.node(id).role));
+    }
+    this.expect(this.leader() === id);
+  }
+
+  // Lets n1 and n2 campaign while their link is cut, so that neither yields to the other one. Returns when the other
+  // nodes have granted their PreVotes, and before n1 and n2 request votes.
+  startRivalCampaigns() {
+    this.act("cut 1 2", "campaign 1", "campaign 2");
+    this.wait(30);
+    this.act("repair-link 1 2");
   }
 
   // Proposes a command to the leader, and waits until it is committed.

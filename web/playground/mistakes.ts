@@ -4,48 +4,49 @@ import { say } from "../common/page";
 import type { Director, Story } from "./director";
 
 function staleTimer(d: Director) {
-  // n1 gets the longest log, so that it will refuse to vote for n2. n2 reaches term 2.
+  // n1 gets the longest log, so that it will refuse to vote for n2.
   d.elect(1);
   d.untilInSync();
-  d.act("crash 3", "cut 1 2", "propose 1 a", "campaign 2");
+  d.act("crash 2", "crash 3", "propose 1 a");
   d.wait(50);
-  d.act("crash 1", "crash 2", "repair-link 1 2", "restart 1");
+  d.act("crash 1", "restart 1");
   d.say(
     "A common mistake is a timer that keeps running when the role changes, and then fires in the new role. Here, n1 is alone and starts an election that it cannot win.",
     "一个常见的错误是：角色变了，计时器却继续运行，然后在新角色里触发。这里只剩 n1 一个节点，它发起一场赢不了的选举。",
   );
   d.act("campaign 1");
   d.wait(20);
-  d.wait(d.timeLeft(1) - 45);
+  d.wait(d.timeLeft(1) - 100);
   d.say(
-    "The timer of the candidate n1 has almost run out. Now the other nodes restart, and n2 starts an election in term 3. Watch the arc around n1.",
-    "候选人 n1 的计时器快到期了。现在其他节点重启，n2 在任期 3 发起选举。注意看 n1 外圈的弧线。",
+    "The timer of the candidate n1 has almost run out. Now the other nodes restart, and n2 starts an election in term 2. Watch the arc around n1.",
+    "候选人 n1 的计时器快到期了。现在其他节点重启，n2 在任期 2 发起选举。注意看 n1 外圈的弧线。",
   );
   d.act("restart 2", "restart 3", "campaign 2");
-  d.until(() => d.node(1).term === 3);
-  d.expect(d.node(1).role === "follower" && d.timeLeft(1) < 45 === d.hasBug);
+  d.until(() => d.node(1).term === 2);
+  d.act("slow-link 1 2");
+  d.expect(d.node(1).role === "follower" && d.timeLeft(1) < 50 === d.hasBug);
   if (d.hasBug) {
     d.say(
-      "n1 has learned of term 3, and has become a follower. But it has kept the timer of the candidate, which is about to fire.",
-      "n1 得知了任期 3，变成跟随者。但它保留了候选人的计时器，而这个计时器马上就要到期。",
+      "n1 has learned of term 2, and has become a follower. But it has kept the timer of the candidate, which is about to fire.",
+      "n1 得知了任期 2，变成跟随者。但它保留了候选人的计时器，而这个计时器马上就要到期。",
     );
-    d.until(() => d.node(1).term === 4);
+    d.until(() => d.node(1).term === 3);
     d.say(
-      "The old timer has fired. n1 starts another election, without giving n2 the time to win.",
-      "旧计时器触发了。n1 没给 n2 留出获胜的时间，又发起了一场选举。",
+      "The old timer has fired before the first heartbeat of n2 could cross the slow link. So n1 has started another election.",
+      "n2 的第一次心跳还没通过慢链路，旧计时器就触发了。于是 n1 又发起了一场选举。",
     );
-    d.until(() => d.node(2).term === 4);
+    d.until(() => d.node(2).term === 3);
     return d.say(
-      "Term 4 has ended the term of n2 as soon as it began. No data is lost, but such a cluster changes its leader for no visible reason.",
-      "n2 的任期刚开始就被任期 4 终结了。数据没有丢，但这样的集群会莫名其妙地更换领导者。",
+      "Term 3 has ended the term of n2 as soon as it began. No data is lost, but such a cluster changes its leader for no visible reason.",
+      "n2 的任期刚开始就被任期 3 终结了。数据没有丢，但这样的集群会莫名其妙地更换领导者。",
     );
   }
   d.say(
-    "n1 has learned of term 3, and has become a follower with a new timer. In Quorate, each timer is part of the state of a role, and is deleted together with it.",
-    "n1 得知了任期 3，变成跟随者，并有了新的计时器。在 Quorate 中，计时器是角色状态的一部分，随角色一起被删除。",
+    "n1 has learned of term 2, and has become a follower with a new timer. In Quorate, each timer is part of the state of a role, and is deleted together with it.",
+    "n1 得知了任期 2，变成跟随者，并有了新的计时器。在 Quorate 中，计时器是角色状态的一部分，随角色一起被删除。",
   );
   d.wait(300);
-  d.expect(d.leader() === 2 && d.node(1).term === 3);
+  d.expect(d.leader() === 2 && d.node(1).term === 2);
   d.say(
     "The deadline of the old timer has passed without effect, and n2 leads undisturbed.",
     "旧计时器的到期时间过去了，什么也没发生，n2 安稳地担任领导者。",
@@ -148,19 +149,20 @@ function blockedHandler(d: Director) {
     "在其他节点看来，卡住的节点和崩溃的节点没有区别。n2 发起选举，它发给 n1 的请求不会得到应答。",
   );
   d.act("campaign 2");
-  d.untilEvent({ kind: "received", name: "vote-answer", granted: true });
+  d.untilEvent({ kind: "received", name: "pre-vote-answer", granted: true });
   if (d.hasBug) {
     d.say(
-      "n2 has two of three votes, which would be sufficient. But it waits for the answers of all nodes.",
-      "n2 已有三票中的两票，本来足够了。但它在等所有节点的应答。",
+      "Two of three nodes would vote for n2, which would be sufficient. But n2 waits for the answers of all nodes.",
+      "三个节点中已有两个愿意投票给 n2，本来足够了。但 n2 在等所有节点的应答。",
     );
     d.wait(1200);
-    d.expect(d.leader() === 0 && d.node(2).term > 2);
+    d.expect(d.leader() === 0);
     return d.say(
       "Each election times out while its candidate waits for n1. One blocked node has stopped the whole cluster.",
       "每场选举都在候选人等待 n1 时超时。一个卡住的节点拖垮了整个集群。",
     );
   }
+  d.until(() => d.leader() === 2);
   d.commit("b");
   d.say(
     "n2 has won as soon as it had a majority, and has committed b. Quorate's core never waits: each answer is a separate event. But what if the same bug also blocks n3?",
@@ -197,7 +199,7 @@ function voteWithoutLogCheck(d: Director) {
     "n1 和 n2 已提交 a，所以它绝不能丢失。现在 n1 崩溃。n3 带着空日志重启，并向 n2 请求投票。",
   );
   d.act("crash 1", "restart 3", "campaign 3");
-  d.untilEvent({ kind: "sends", name: "vote-answer", granted: d.hasBug });
+  d.untilEvent({ kind: "sends", name: d.hasBug ? "vote-answer" : "pre-vote-answer", granted: d.hasBug });
   if (d.hasBug) {
     d.say(
       "n2 has not voted in term 2 yet, so it votes for n3. It has not compared the logs.",
@@ -222,13 +224,13 @@ function voteWithoutLogCheck(d: Director) {
 }
 
 function waitingCandidates(d: Director) {
-  d.act("crash 3");
   d.say(
-    "n3 is down, so a leader needs the votes of both n1 and n2. Now both start an election at the same moment.",
-    "n3 已宕机，所以领导者需要 n1 和 n2 两张选票。现在它们同时发起选举。",
+    "n1 and n2 start an election at the same moment, while they cannot hear each other. n3 would vote for either of them, but then it crashes.",
+    "n1 和 n2 在互相听不到的时候同时发起选举。n3 愿意投给其中任何一个，但随后它崩溃了。",
   );
-  d.act("campaign 1", "campaign 2");
-  d.wait(80);
+  d.startRivalCampaigns();
+  d.act("crash 3");
+  d.wait(110);
   d.expect(d.node(1).role === "candidate" && d.node(2).role === "candidate");
   d.say(
     "Each candidate has voted for itself, and has refused the other one. Neither has lost yet, because n3 could still answer.",

@@ -6,7 +6,7 @@ import type { Core, State } from "./core";
 export interface Setup {
   nodes: number;
   seed: number;
-  isBasic: boolean; // Raft as in section 5 of the paper: no PreVote, no CheckQuorum, no empty entry
+  isBasic: boolean; // switches off CheckQuorum and the empty entry of a new leader
   plantedBug: string;
 }
 

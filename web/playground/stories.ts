@@ -7,23 +7,28 @@ function firstElection(d: Director) {
     "Three nodes must agree on a log of commands. For this, they need a leader. All of them begin as followers. The grey arc around a node is its election timer.",
     "三个节点要对一份命令日志达成一致，为此它们需要一个领导者。一开始它们都是跟随者。节点外圈的灰色弧线是它的选举计时器。",
   );
-  const { node } = d.untilEvent({ name: "became candidate" });
+  const { node } = d.untilEvent({ name: "became pre-candidate" });
   if (d.hasBug) {
     d.wait(1);
-    d.expect([1, 2, 3].every((id) => d.node(id).role === "candidate"));
+    d.expect([1, 2, 3].every((id) => d.node(id).role === "pre-candidate"));
     d.say(
-      "All timers were equally long, so all three nodes have become candidates at the same moment. Each one has voted for itself.",
-      "所有计时器一样长，所以三个节点同时成为候选人，并且都把票投给了自己。",
+      "All timers were equally long, so all three nodes campaign at the same moment. If each one now voted for itself, the term would have no leader, and the next term would repeat the tie.",
+      "所有计时器一样长，所以三个节点同时发起竞选。如果它们现在都投给自己，这个任期就没有领导者，下一个任期还会重演平局。",
     );
-    d.until(() => [1, 2, 3].every((id) => d.node(id).role === "follower" && d.node(id).term === 1));
+    d.until(() => d.leader() !== 0);
     return d.say(
-      "No node had a vote left for another one, so term 1 has no leader. Random timeouts make such ties rare.",
-      "谁都没有票可以投给别人，所以任期 1 没有领导者。随机的超时时间让这种平局很少发生。",
+      `Quorate has a second defence against ties: a node that hears a rival with a higher id gives up. So n${d.leader()} has won. This defence fails if the rivals cannot hear each other, as the story “A split vote” shows.`,
+      `Quorate 对平局还有第二道防线：节点听到编号更大的对手就会退出，所以 n${d.leader()} 当选了。如果对手之间互相听不到，这道防线就会失效，见故事“选票被瓜分”。`,
     );
   }
   d.say(
-    `Each timer has a random length, and that of n${node} has run out first. n${node} is now a candidate: it begins term 1, and votes for itself. Each term has its own colour.`,
-    `每个计时器的长度是随机的，n${node} 的最先到期。n${node} 成为候选人：它开始任期 1，并投票给自己。每个任期有自己的颜色。`,
+    `Each timer has a random length, and that of n${node} has run out first. n${node} asks the others whether they would vote for it (PreVote).`,
+    `每个计时器的长度是随机的，n${node} 的最先到期。n${node} 先询问其他节点是否愿意投票给它（预投票）。`,
+  );
+  const candidate = d.untilEvent({ name: "became candidate" }).node;
+  d.say(
+    `A majority would vote for n${candidate}, so it is now a candidate: it begins term 1, and votes for itself. Each term has its own colour.`,
+    `多数节点愿意投票给 n${candidate}，于是它成为候选人：它开始任期 1，并投票给自己。每个任期有自己的颜色。`,
   );
   d.untilEvent({ name: "vote-answer", granted: true });
   d.say(
@@ -53,12 +58,13 @@ function firstElection(d: Director) {
 }
 
 function splitVote(d: Director) {
-  d.act("crash 5", "slow-link 1 4", "slow-link 2 3");
+  d.act("crash 5");
   d.say(
-    "A leader needs three of five votes. n5 is down, and two links are slow. Now n1 and n2 start an election at the same moment.",
-    "领导者需要五票中的三票。n5 已宕机，还有两条链路很慢。现在 n1 和 n2 同时发起选举。",
+    "A leader needs three of five votes, and n5 is down. Now n1 and n2 start an election at the same moment, while they cannot hear each other. Then two other links become slow.",
+    "领导者需要五票中的三票，而 n5 已宕机。现在 n1 和 n2 在互相听不到的时候同时发起选举，随后另外两条链路变慢。",
   );
-  d.act("campaign 1", "campaign 2");
+  d.startRivalCampaigns();
+  d.act("slow-link 1 4", "slow-link 2 3");
   d.until(() => d.node(3).vote === 1 && d.node(4).vote === 2);
   d.say(
     "A node votes for the first suitable candidate that asks. n3 has voted for n1, and n4 for n2. Each candidate has also voted for itself.",

@@ -120,7 +120,7 @@ await test("without a rule, the checker stops the run and shows its causes", asy
   await checkAccessibility(page);
   await screenshot(page, "playground-violation");
   await press(page, "vote-without-log-check");
-  assert.match(await page.textContent("dialog pre"), /^- .*is_up_to_date/);
+  assert.match(await page.textContent("dialog pre"), /^- .*at_least_as_up_to_date/);
   await press(page, "Close");
   await press(page, "Step back");
   assert.ok(await page.isHidden("h1.violation"));
