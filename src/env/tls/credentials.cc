@@ -425,6 +425,9 @@ Result<Credentials::Context> Credentials::create_context(const std::string& cert
                                                          const std::string& key,
                                                          SSL_CTX* previous) const {
   Context context{SSL_CTX_new_ex(library_context(), nullptr, TLS_method())};
+  if (!context) {
+    return invalid("OpenSSL cannot set up TLS (" + take_openssl_error() + "); check openssl.cnf");
+  }
   SSL_CTX* const made = context.get();
   SSL_CTX_set_min_proto_version(made, options_.lowest_version);
   SSL_CTX_set_max_proto_version(made, options_.highest_version);

@@ -16,7 +16,8 @@ constexpr std::size_t kMaxChains = 1000;
 // The SHA-256 hashes of all certificates in a chain.
 using ChainId = std::vector<std::array<unsigned char, SHA256_DIGEST_LENGTH>>;
 
-// Returns an empty id if a certificate is not valid now, so that OpenSSL reports the reason.
+// Returns the id of a chain, or an empty id if one of its certificates is not valid now. An empty
+// id is never stored, so OpenSSL checks such a chain and reports the error.
 ChainId id_if_current(const STACK_OF(X509) * chain) {
   ChainId id;
   for (int i = 0; i < sk_X509_num(chain); ++i) {
@@ -32,6 +33,7 @@ ChainId id_if_current(const STACK_OF(X509) * chain) {
 
 class KnownChains {
  public:
+  // OpenSSL does not export its function for signatures, so this reads it from a X509_STORE_CTX.
   KnownChains() {
     X509_STORE_CTX* const defaults = X509_STORE_CTX_new();
     X509_STORE_CTX_init(defaults, nullptr, nullptr, nullptr);
@@ -46,7 +48,8 @@ class KnownChains {
     const bool is_known = chains_.contains(id);
     lock.unlock();
     if (is_known) {
-      // Like OpenSSL's step, this one ends with the callback for the first certificate.
+      // Calls the verify callback for the other side's own certificate, as OpenSSL does. The
+      // callback checks the revocation list and the allowed names.
       X509_STORE_CTX_set_error_depth(search, 0);
       X509_STORE_CTX_set_current_cert(search, X509_STORE_CTX_get0_cert(search));
       return X509_STORE_CTX_get_verify_cb(search)(1, search);
@@ -72,6 +75,7 @@ class KnownChains {
 
 void skip_known_signatures(SSL_CTX* context) {
   X509_STORE_set_verify(SSL_CTX_get_cert_store(context), [](X509_STORE_CTX* search) {
+    // All contexts share this object, so they must use the same verification flags.
     static auto* const kKnown = new KnownChains;  // threads may use it until the process ends
     return kKnown->check(search);
   });

@@ -35,13 +35,14 @@ bool contains_any(std::string_view names, std::initializer_list<std::string_view
   return std::ranges::any_of(parts, [names](auto part) { return names.find(part) != names.npos; });
 }
 
-// Returns whether a decoder reads a kind of public key that can sign a TLS handshake.
+// Returns whether a decoder reads the public key of a TLS certificate or of its CA.
 bool is_decoder_for_tls(const OSSL_ALGORITHM& decoder) {
-  return contains_any(decoder.algorithm_names, {"RSA", "EC", "ED25519", "ED448"}) &&
+  return contains_any(decoder.algorithm_names, {"RSA", "DSA", "EC", "ED25519", "ED448"}) &&
          contains_any(decoder.property_definition, {"SubjectPublicKeyInfo"});
 }
 
-// Returns false for the key lengths, modes and ciphers that no cipher suite of OpenSSL 3 uses.
+// Returns whether TLS may need a cipher. No cipher suite uses the key lengths, modes and ciphers in
+// this list.
 bool is_cipher_for_tls(const OSSL_ALGORITHM& cipher) {
   return !contains_any(cipher.algorithm_names,
                        {"-192-", "WRAP", "CFB", "OFB", "OCB", "SIV", "XTS", "CTS", "SM4", "DES"});
@@ -76,7 +77,7 @@ const OSSL_ALGORITHM* query_operation(void* /*state*/, int operation, int* no_ca
   return all;
 }
 
-// Reports the curves of the default provider to OpenSSL's TLS code.
+// Tells OpenSSL's TLS code which key exchange groups the default provider has.
 int get_capabilities(void* /*state*/, const char* name, OSSL_CALLBACK* report, void* argument) {
   return OSSL_PROVIDER_get_capabilities(only_provider(), name, report, argument);
 }
@@ -90,6 +91,7 @@ int start_provider(const OSSL_CORE_HANDLE* /*core*/, const OSSL_DISPATCH* /*core
       {},
   }};
   *functions = kFunctions.data();
+  // The algorithms belong to the default provider, so they need its state.
   *state = OSSL_PROVIDER_get0_provider_ctx(only_provider());
   return 1;
 }

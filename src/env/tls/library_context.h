@@ -6,9 +6,9 @@
 namespace quorate::tls {
 
 // Returns a context with those algorithms of OpenSSL's default provider that TLS needs. It cannot
-// decode private keys, so the caller must read them in OpenSSL's default context. Returns null,
-// which stands for this default context, if another provider is active, such as FIPS, or if
-// OpenSSL is recent enough to be fast by itself.
+// decode private keys, so the caller must read them in OpenSSL's default context. Returns null if
+// another provider is active, such as FIPS, and with OpenSSL 3.2 or later. OpenSSL then uses its
+// default context.
 OSSL_LIB_CTX* library_context();
 
 }  // namespace quorate::tls
