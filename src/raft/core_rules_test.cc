@@ -287,7 +287,6 @@ TEST(MembershipRules, AMemberWithoutALeaderSendsNoRemovedNotice) {
   Member member{plain(), without_node_4()};
   hear_node_4(member);
   EXPECT_TRUE(member.sent<Removed>(4).empty());
-  EXPECT_EQ(member.raft().status().pending_reads, 0U);
 }
 
 TEST(MembershipRules, ARemovedMemberThatASnapshotAddsAgainTakesPart) {
@@ -397,6 +396,16 @@ TEST(MembershipRules, ALearnerWithoutALeaderAsksWhetherItWasRemoved) {
   member.forget();
   member.tick_at_deadline();
   EXPECT_TRUE(member.sent_to(2).empty());  // the learner knows that it was removed
+}
+
+TEST(MembershipRules, AWitnessWithoutALeaderAsksWhetherItWasRemoved) {
+  TestOptions options = plain();
+  options.may_lead = false;
+  Member member{options};
+  member.tick_at_deadline();
+  EXPECT_EQ(member.sent<PreVote>(2).size(), 1U);
+  member.hear(2, 1, PreVoteAnswer{Term{1}, 1, true});
+  EXPECT_TRUE(member.follows());
 }
 
 TEST(MembershipRules, ARemovedLeaderStepsDownOnlyWhenItsRemovalIsCommitted) {

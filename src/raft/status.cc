@@ -122,10 +122,13 @@ Status Raft::status() const {
       status.peers.push_back({peer.id(), peer.pace(), peer.match(), peer.next(), peer.inflight(),
                               core.configuration().is_voter(peer.id())});
     }
-    status.pending_reads = leader->reads.size();
+    for (std::size_t i = 0; i < leader->reads.size(); ++i) {
+      status.pending_reads += leader->reads[i].removed_node == kNoNode ? 1 : 0;
+    }
     status.uncommitted_bytes = leader->uncommitted_bytes;
   } else if (const auto* follower = std::get_if<Follower>(&core.role)) {
-    status.pending_reads = follower->reads.size();
+    status.pending_reads = static_cast<std::size_t>(
+        std::ranges::count(follower->reads, kNoNode, &ForwardedRead::removed_node));
   }
   return status;
 }

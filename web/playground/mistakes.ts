@@ -18,8 +18,8 @@ function staleTimer(d: Director) {
   d.wait(20);
   d.wait(d.timeLeft(1) - 100);
   d.say(
-    "The timer of the candidate n1 has almost run out. Now the other nodes restart, and n2 starts an election in term 2. Watch the arc around n1.",
-    "候选人 n1 的计时器快到期了。现在其他节点重启，n2 在任期 2 发起选举。注意看 n1 外圈的弧线。",
+    "The timer of the pre-candidate n1 has almost run out. Now the other nodes restart, and n2 starts an election in term 2. Watch the arc around n1.",
+    "预候选人 n1 的计时器快到期了。现在其他节点重启，n2 在任期 2 发起选举。注意看 n1 外圈的弧线。",
   );
   d.act("restart 2", "restart 3", "campaign 2");
   d.until(() => d.node(1).term === 2);
@@ -27,13 +27,13 @@ function staleTimer(d: Director) {
   d.expect(d.node(1).role === "follower" && d.timeLeft(1) < 50 === d.hasBug);
   if (d.hasBug) {
     d.say(
-      "n1 has learned of term 2, and has become a follower. But it has kept the timer of the candidate, which is about to fire.",
-      "n1 得知了任期 2，变成跟随者。但它保留了候选人的计时器，而这个计时器马上就要到期。",
+      "n1 has learned of term 2, and has become a follower. But it has kept the timer of the pre-candidate, which is about to fire.",
+      "n1 得知了任期 2，变成跟随者。但它保留了预候选人的计时器，而这个计时器马上就要到期。",
     );
     d.until(() => d.node(1).term === 3);
     d.say(
-      "The old timer has fired before the first heartbeat of n2 could cross the slow link. So n1 has started another election.",
-      "n2 的第一次心跳还没通过慢链路，旧计时器就触发了。于是 n1 又发起了一场选举。",
+      "The link between n1 and n2 has become slow, so the old timer has fired before the first heartbeat of n2 arrived. Without CheckQuorum, n3 grants PreVotes although it has a leader. So n1 has begun term 3.",
+      "n1 和 n2 之间的链路变慢了，n2 的第一次心跳还没到，旧计时器就触发了。没有 CheckQuorum 时，n3 即使有领导者也会同意预投票，于是 n1 开始了任期 3。",
     );
     d.until(() => d.node(2).term === 3);
     return d.say(
@@ -158,8 +158,8 @@ function blockedHandler(d: Director) {
     d.wait(1200);
     d.expect(d.leader() === 0);
     return d.say(
-      "Each election times out while its candidate waits for n1. One blocked node has stopped the whole cluster.",
-      "每场选举都在候选人等待 n1 时超时。一个卡住的节点拖垮了整个集群。",
+      "Each PreVote times out while its sender waits for n1, so no new term begins. One blocked node has stopped the whole cluster.",
+      "每轮预投票都在等待 n1 时超时，新任期始终无法开始。一个卡住的节点拖垮了整个集群。",
     );
   }
   d.until(() => d.leader() === 2);
@@ -212,8 +212,8 @@ function voteWithoutLogCheck(d: Director) {
     );
   }
   d.say(
-    "n2 refuses, because its own log is more up to date. A majority has each committed entry, so each majority of voters contains such a node.",
-    "n2 拒绝了，因为它自己的日志更新。每个已提交的条目都在多数节点上，所以任何多数派里都有这样一个节点。",
+    "n2 already refuses the PreVote, because its own log is more up to date. A majority has each committed entry, so each majority of voters contains such a node.",
+    "n2 在预投票时就拒绝了，因为它自己的日志更新。每个已提交的条目都在多数节点上，所以任何多数派里都有这样一个节点。",
   );
   d.untilInSync();
   d.expect(d.leader() === 2 && d.commands(3) === "a");
@@ -246,8 +246,8 @@ function waitingCandidates(d: Director) {
   }
   const { node } = d.untilEvent({ name: "became candidate" });
   d.say(
-    `A candidate has an election timer, too, with a new random length. That of n${node} has run out first, and it begins term 2. In a new term, each node has a new vote.`,
-    `候选人也有选举计时器，长度重新随机选取。n${node} 的先到期，它开始任期 2。在新的任期里，每个节点又有了一票。`,
+    `A candidate has an election timer, too, with a new random length. That of n${node} has run out, and after a PreVote it begins term 2. In a new term, each node has a new vote.`,
+    `候选人也有选举计时器，长度重新随机选取。n${node} 的到期了，它通过预投票后开始任期 2。在新的任期里，每个节点又有了一票。`,
   );
   d.untilInSync();
   d.say(

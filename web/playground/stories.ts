@@ -79,8 +79,8 @@ function splitVote(d: Director) {
   d.act("repair-link 1 4", "repair-link 2 3");
   const { node } = d.untilEvent({ name: "became candidate" });
   d.say(
-    `Raft does not resolve the tie, but tries again in a new term. The timers have random lengths, so one node usually starts well before the others. Here it is n${node}.`,
-    `Raft 不去裁决平局，而是在新的任期重试。计时器的长度是随机的，所以通常有一个节点明显先开始。这次是 n${node}。`,
+    `Raft does not resolve the tie, but tries again in a new term. The timers have random lengths, so another tie is unlikely. n${node} is the first to begin a new term.`,
+    `Raft 不去裁决平局，而是在新的任期重试。计时器的长度是随机的，所以不太可能再次平局。n${node} 第一个开始新任期。`,
   );
   d.untilInSync();
   d.expect(d.node(d.leader()).term > 1);

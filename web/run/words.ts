@@ -798,8 +798,8 @@ function describeAnswer(event: RunEvent): Sentence | undefined {
       return sentence(
         1,
         "read",
-        `${me} gets the answer of ${from}, and serves a read with ${nameOfState(index)}.`,
-        `${me} 收到 ${from} 的答复，用${nameOfState(index)}响应读请求。`,
+        `${me} learns from ${from} that its read needs ${nameOfState(index)}.`,
+        `${me} 从 ${from} 得知，它的读请求需要${nameOfState(index)}。`,
       );
   }
 }

@@ -97,7 +97,7 @@ await test("the page of a failed run opens at the violation and numbers the step
   assert.ok((await page.locator(".steps li").count()) > steps.length);
 });
 
-// Each file is the trace of the shortest run that `quorate-lab check` has found with the planted bug of this name.
+// Each file is the trace of the shortest run that `quorate-lab check` has found with a planted bug.
 const MISTAKES = {
   "vote-without-log-check": /should have refused, because the candidate's log is older/,
   "older-terms-committed-by-counting": /may count copies only for entries of its own term/,
