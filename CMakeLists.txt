@@ -93,7 +93,7 @@ quorate_module(testing/live/store
   THREADS
   DEPS testing/sim/store client server server/http server/proto env/posix env base
   LINK protobuf::libprotobuf Threads::Threads)
-quorate_module(cli/ctl DEPS client server/proto env/tls env/posix env base LINK protobuf::libprotobuf crypto Threads::Threads)
+quorate_module(cli/ctl DEPS client server/proto env/tls env/posix env base LINK absl::strings protobuf::libprotobuf crypto Threads::Threads)
 # `cli` is listed before `cli/serve`, because it takes longer to compile, and Ninja compiles in this order.
 quorate_module(cli DEPS cli/serve cli/ctl server library runtime wal env/tls env/posix env raft wire base LINK CLI11::CLI11 Threads::Threads)
 quorate_module(cli/serve

@@ -1,5 +1,6 @@
 #include "cli/ctl/command_context.h"
 
+#include <absl/strings/str_split.h>
 #include <termios.h>
 #include <unistd.h>
 
@@ -67,7 +68,7 @@ env::StreamLayer tls_layer(const Arguments& arguments) {
 }  // namespace
 
 std::vector<std::string> Context::endpoints() const {
-  std::vector<std::string> all = split(arguments_.text("endpoints"), ',');
+  std::vector<std::string> all = absl::StrSplit(arguments_.text("endpoints"), ',');
   std::erase(all, "");
   if (all.empty()) {
     throw CommandError{kExitBadArguments,

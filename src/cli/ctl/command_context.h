@@ -34,10 +34,6 @@ struct CommandError {
   int code;
   std::string message;
 };
-// An exception that ends the command with this exit code, and prints nothing.
-struct CommandExit {
-  int code;
-};
 
 enum class CallKind : std::uint8_t {
   kRead,   // idempotent: may be sent again after any failure

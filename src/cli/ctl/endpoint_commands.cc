@@ -1,4 +1,5 @@
 // The commands `endpoint status`, `health` and `hashkv`. They query each endpoint separately.
+#include <absl/strings/str_join.h>
 #include <iostream>
 
 #include "base/text.h"
@@ -67,7 +68,7 @@ Row status_row(const EndpointResponse<pb::StatusResponse>& each) {
           std::to_string(status.raftterm()),
           std::to_string(status.raftindex()),
           std::to_string(status.raftappliedindex()),
-          join({status.errors().begin(), status.errors().end()}, ", ")};
+          absl::StrJoin(status.errors(), ", ")};
 }
 
 std::string status_fields(const EndpointResponse<pb::StatusResponse>& each) {
@@ -77,8 +78,7 @@ std::string status_fields(const EndpointResponse<pb::StatusResponse>& each) {
          field("IsLearner", status.islearner()) + field("RaftIndex", status.raftindex()) +
          field("RaftTerm", status.raftterm()) +
          field("RaftAppliedIndex", status.raftappliedindex()) +
-         field_word("Errors",
-                    "[" + join({status.errors().begin(), status.errors().end()}, " ") + "]") +
+         field_word("Errors", "[" + absl::StrJoin(status.errors(), " ") + "]") +
          field_text("Endpoint", each.endpoint) + "\n";
 }
 
@@ -108,10 +108,7 @@ int run_status(Context& context) {
                                 "raft term", "raft index", "raft applied index", "errors"},
                                rows());
                          }});
-  if (!wrong.ok()) {
-    throw CommandExit{kExitError};
-  }
-  return 0;
+  return wrong.ok() ? 0 : kExitError;
 }
 
 // ---- hashkv

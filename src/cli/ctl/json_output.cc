@@ -1,6 +1,6 @@
 // Creates etcdctl's JSON of any protobuf message. The descriptor of the message lists its fields.
-#include <openssl/evp.h>
 
+#include <absl/strings/escaping.h>
 #include <array>
 #include <cctype>
 #include <cstdio>
@@ -13,15 +13,6 @@ namespace {
 using google::protobuf::FieldDescriptor;
 using google::protobuf::Message;
 using google::protobuf::Reflection;
-
-std::string base64(std::string_view bytes) {
-  std::string out((bytes.size() + 2) / 3 * 4 + 1, '\0');  // OpenSSL appends a zero byte
-  EVP_EncodeBlock(reinterpret_cast<unsigned char*>(out.data()),
-                  reinterpret_cast<const unsigned char*>(bytes.data()),
-                  static_cast<int>(bytes.size()));
-  out.pop_back();
-  return out;
-}
 
 // Converts a name such as `response_put` to `ResponsePut`.
 std::string go_name(const std::string& name) {
@@ -68,7 +59,7 @@ std::string json_value(const Message& message, const FieldDescriptor& field, int
     case FieldDescriptor::CPPTYPE_STRING: {
       const std::string text =
           one ? read.GetString(message, &field) : read.GetRepeatedString(message, &field, index);
-      return field.type() == FieldDescriptor::TYPE_BYTES ? "\"" + base64(text) + "\""
+      return field.type() == FieldDescriptor::TYPE_BYTES ? "\"" + absl::Base64Escape(text) + "\""
                                                          : json_text(text);
     }
     default:

@@ -1,7 +1,7 @@
 #include "cli/ctl/key_requests.h"
 
+#include <absl/strings/ascii.h>
 #include <algorithm>
-#include <cctype>
 #include <iostream>
 #include <iterator>
 
@@ -14,14 +14,8 @@ namespace {
 
 namespace pb = etcdserverpb;
 
-std::string upper(std::string text) {
-  std::transform(text.begin(), text.end(), text.begin(),
-                 [](unsigned char c) { return static_cast<char>(std::toupper(c)); });
-  return text;
-}
-
 pb::RangeRequest::SortOrder order_of(const std::string& word) {
-  const std::string name = upper(word);
+  const std::string name = absl::AsciiStrToUpper(word);
   if (name.empty()) {
     return pb::RangeRequest::NONE;
   }
@@ -35,7 +29,7 @@ pb::RangeRequest::SortOrder order_of(const std::string& word) {
 }
 
 pb::RangeRequest::SortTarget target_of(const std::string& word) {
-  const std::string name = upper(word);
+  const std::string name = absl::AsciiStrToUpper(word);
   if (name.empty() || name == "KEY") {
     return pb::RangeRequest::KEY;
   }

@@ -1,4 +1,5 @@
 // The commands `lease grant`, `revoke`, `timetolive`, `list` and `keep-alive`.
+#include <absl/strings/str_join.h>
 #include <iostream>
 
 #include "base/text.h"
@@ -75,7 +76,7 @@ std::string remaining_text(const pb::LeaseTimeToLiveResponse& answer, bool with_
                     std::to_string(answer.grantedttl()) + "s), remaining(" +
                     std::to_string(answer.ttl()) + "s)";
   if (with_keys) {
-    out += ", attached keys([" + join({answer.keys().begin(), answer.keys().end()}, " ") + "])";
+    out += ", attached keys([" + absl::StrJoin(answer.keys(), " ") + "])";
   }
   return out + "\n";
 }

@@ -1,4 +1,5 @@
 // The commands `alarm`, `defrag` and `snapshot save`.
+#include <absl/strings/str_join.h>
 #include <fcntl.h>
 #include <openssl/evp.h>
 #include <unistd.h>
@@ -98,10 +99,7 @@ int run_defrag(Context& context) {
       ++failures;
     }
   }
-  if (failures > 0) {
-    throw CommandExit{kExitError};
-  }
-  return 0;
+  return failures > 0 ? kExitError : 0;
 }
 
 // ---- snapshot
@@ -171,7 +169,6 @@ class SnapshotDownload {
     }
     is_done_ = true;
   }
-  [[nodiscard]] std::size_t size() const { return size_; }
 
  private:
   [[noreturn]] void fail(const std::string& what) const {
@@ -192,7 +189,7 @@ int run_snapshot_save(Context& context) {
   if (context.endpoints().size() != 1) {
     throw CommandError{kExitBadArguments,
                        "snapshot must be requested to one selected node, not multiple [" +
-                           join(context.endpoints(), " ") + "]"};
+                           absl::StrJoin(context.endpoints(), " ") + "]"};
   }
   SnapshotDownload file{context.words()[0]};
   const auto queue = std::make_shared<client::CallEventQueue>();

@@ -1,4 +1,6 @@
 // The commands `member add`, `remove`, `update`, `promote`, `list`, and `move-leader`.
+#include <absl/strings/str_join.h>
+#include <absl/strings/str_split.h>
 #include <array>
 #include <cstdio>
 
@@ -24,8 +26,8 @@ std::vector<Row> rows_of(const pb::MemberListResponse& answer) {
   std::vector<Row> rows;
   for (const pb::Member& member : answer.members()) {
     rows.push_back({hex_of_number(member.id()), member.name().empty() ? "unstarted" : "started",
-                    member.name(), join({member.peerurls().begin(), member.peerurls().end()}, ","),
-                    join({member.clienturls().begin(), member.clienturls().end()}, ","),
+                    member.name(), absl::StrJoin(member.peerurls(), ","),
+                    absl::StrJoin(member.clienturls(), ","),
                     member.islearner() ? "true" : "false"});
   }
   return rows;
@@ -72,7 +74,7 @@ std::vector<std::string> peer_urls_of(const Context& context) {
   if (urls.empty()) {
     throw CommandError{kExitBadArguments, "member peer urls not provided"};
   }
-  return split(urls, ',');
+  return absl::StrSplit(urls, ',');
 }
 
 // Returns the environment variables with which the new member must be started.
@@ -87,8 +89,8 @@ std::string settings_of(const pb::MemberAddResponse& answer, const std::string& 
   const std::vector<std::string> own{answer.member().peerurls().begin(),
                                      answer.member().peerurls().end()};
   return "\nETCD_NAME=" + in_quotes(name) +
-         "\nETCD_INITIAL_CLUSTER=" + in_quotes(join(cluster, ",")) +
-         "\nETCD_INITIAL_ADVERTISE_PEER_URLS=" + in_quotes(join(own, ",")) +
+         "\nETCD_INITIAL_CLUSTER=" + in_quotes(absl::StrJoin(cluster, ",")) +
+         "\nETCD_INITIAL_ADVERTISE_PEER_URLS=" + in_quotes(absl::StrJoin(own, ",")) +
          "\nETCD_INITIAL_CLUSTER_STATE=\"existing\"\n";
 }
 
@@ -174,8 +176,8 @@ int run_move_leader(Context& context) {
                                                 hex_of_number(target.value()) + "\n"));
     return 0;
   }
-  throw CommandError{kExitBadArguments,
-                     "no leader endpoint given at [" + join(context.endpoints(), " ") + "]"};
+  throw CommandError{kExitBadArguments, "no leader endpoint given at [" +
+                                            absl::StrJoin(context.endpoints(), " ") + "]"};
 }
 
 }  // namespace

@@ -1,10 +1,11 @@
 #include "cli/ctl/output.h"
 
+#include <absl/strings/ascii.h>
+#include <absl/strings/str_join.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <cstdio>
 
 #include "cli/ctl/command_context.h"
@@ -85,7 +86,7 @@ std::string pair_fields(std::string_view prefix, const mvccpb::KeyValue& pair) {
 std::string comma_lines(const std::vector<Row>& rows) {
   std::string out;
   for (const Row& row : rows) {
-    out += join(row, ", ") + "\n";
+    out += absl::StrJoin(row, ", ") + "\n";
   }
   return out;
 }
@@ -107,9 +108,7 @@ std::string table_of(const Row& head, const std::vector<Row>& rows,
   rule += "\n";
   std::string out = rule + "|";
   for (std::size_t i = 0; i < head.size(); ++i) {
-    std::string name = head[i];
-    std::transform(name.begin(), name.end(), name.begin(),
-                   [](unsigned char c) { return static_cast<char>(std::toupper(c)); });
+    const std::string name = absl::AsciiStrToUpper(head[i]);
     const std::size_t room = widths[i] - name.size();
     // If the spaces cannot be divided equally, the right side gets one more.
     const std::size_t left = room / 2;

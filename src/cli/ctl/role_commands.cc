@@ -1,7 +1,7 @@
 // The commands `role add`, `delete`, `get`, `list`, `grant-permission`, `revoke-permission`, and
 // `auth enable`, `disable`.
+#include <absl/strings/ascii.h>
 #include <algorithm>
-#include <cctype>
 
 #include "base/text.h"
 #include "cli/ctl/ctl_commands.h"
@@ -113,9 +113,7 @@ std::pair<std::string, std::string> range_of(const Context& context, std::size_t
 }
 
 authpb::Permission::Type type_of(const std::string& word) {
-  std::string name = word;
-  std::transform(name.begin(), name.end(), name.begin(),
-                 [](unsigned char c) { return static_cast<char>(std::toupper(c)); });
+  const std::string name = absl::AsciiStrToUpper(word);
   authpb::Permission::Type type{};
   if (!authpb::Permission::Type_Parse(name, &type)) {
     throw CommandError{kExitBadArguments, "invalid permission type: " + word};

@@ -203,8 +203,6 @@ int execute_command(const CtlCommand& command, const Arguments& arguments) {
     std::cout.flush();
     std::cerr << "Error: " << failure.message << '\n';
     return failure.code;
-  } catch (const CommandExit& leave) {
-    return leave.code;
   }
 }
 

@@ -182,25 +182,4 @@ Result<std::uint64_t> parse_unsigned(std::string_view text, int base) {
   return parse_number<std::uint64_t>("ParseUint", text, base);
 }
 
-std::vector<std::string> split(std::string_view text, char separator) {
-  std::vector<std::string> parts;
-  for (;;) {
-    const std::size_t at = text.find(separator);
-    parts.emplace_back(text.substr(0, at));
-    if (at == std::string_view::npos) {
-      return parts;
-    }
-    text.remove_prefix(at + 1);
-  }
-}
-
-std::string join(const std::vector<std::string>& parts, std::string_view separator) {
-  std::string out;
-  for (std::size_t i = 0; i < parts.size(); ++i) {
-    out += i == 0 ? "" : std::string{separator};
-    out += parts[i];
-  }
-  return out;
-}
-
 }  // namespace quorate::ctl

@@ -28,7 +28,4 @@ std::string human_duration(Duration time);
 Result<std::int64_t> parse_signed(std::string_view text, int base);
 Result<std::uint64_t> parse_unsigned(std::string_view text, int base);
 
-std::vector<std::string> split(std::string_view text, char separator);
-std::string join(const std::vector<std::string>& parts, std::string_view separator);
-
 }  // namespace quorate::ctl

@@ -1,4 +1,5 @@
 // The command `top`, which shows the overview of the console in a terminal (docs/console.md).
+#include <absl/strings/str_split.h>
 #include <sys/ioctl.h>
 #include <termios.h>
 #include <unistd.h>
@@ -132,7 +133,8 @@ std::string reason_text(LeaderChange::Reason reason, const std::string& previous
 
 void add_paragraph(Screen& screen, const std::string& text, Emphasis emphasis, std::size_t width) {
   screen.push_back({"", emphasis});
-  for (const std::string& word : split(text, ' ')) {
+  const std::vector<std::string> words = absl::StrSplit(text, ' ');
+  for (const std::string& word : words) {
     if (screen.back().text.size() + word.size() >= width) {
       screen.push_back({" ", emphasis});
     }

@@ -1,4 +1,5 @@
 // The command `watch`: prints events until a signal arrives.
+#include <absl/strings/str_join.h>
 #include <cstdlib>
 #include <iostream>
 
@@ -99,7 +100,8 @@ void show(const CommandOutput& output, const pb::WatchResponse& answer) {
   output.show({&answer, simple, fields, [&] { return json_of_answer(answer); }, {}});
 }
 
-void run_command(const std::vector<std::string>& command, const pb::WatchResponse& answer) {
+// Runs the command for each event. Returns false as soon as it fails.
+bool run_command(const std::vector<std::string>& command, const pb::WatchResponse& answer) {
   for (const auto& event : answer.events()) {
     const pid_t child =
         start_child(command, {"ETCD_WATCH_REVISION=" + std::to_string(answer.header().revision()),
@@ -107,11 +109,12 @@ void run_command(const std::vector<std::string>& command, const pb::WatchRespons
                               "ETCD_WATCH_KEY=" + in_quotes(event.kv().key()),
                               "ETCD_WATCH_VALUE=" + in_quotes(event.kv().value())});
     if (const int code = *child_exit_code(child, true); code != 0) {
-      std::cerr << "command " << in_quotes(join(command, " ")) << " ended with exit status " << code
-                << '\n';
-      throw CommandExit{kExitError};
+      std::cerr << "command " << in_quotes(absl::StrJoin(command, " "))
+                << " ended with exit status " << code << '\n';
+      return false;
     }
   }
+  return true;
 }
 
 std::string why_canceled(const pb::WatchResponse& answer) {
@@ -142,8 +145,8 @@ int run_watch(Context& context) {
       throw CommandError{kExitInterrupted, "watch is canceled by the server"};
     }
     show(context.output(), *answer);
-    if (!parsed.command.empty()) {
-      run_command(parsed.command, *answer);
+    if (!parsed.command.empty() && !run_command(parsed.command, *answer)) {
+      return kExitError;
     }
   }
 }
