@@ -35,7 +35,7 @@ auto find_permission(auto& role, std::string_view key, std::string_view range_en
 
 }  // namespace
 
-StoreRefusal Auth::enable() {
+StoreRefusal Auth::change(const AuthEnableRequest& /*request*/) {
   if (enabled_) {
     return StoreRefusal::kNone;
   }
@@ -50,7 +50,7 @@ StoreRefusal Auth::enable() {
   return StoreRefusal::kNone;
 }
 
-StoreRefusal Auth::disable() {
+StoreRefusal Auth::change(const AuthDisableRequest& /*request*/) {
   if (!enabled_) {
     return StoreRefusal::kNone;
   }
@@ -69,7 +69,7 @@ StoreRefusal Auth::check_login(const AuthenticateRequest& request) const {
   return found->no_password ? StoreRefusal::kNoPasswordUser : StoreRefusal::kNone;
 }
 
-StoreRefusal Auth::add_user(const UserAddRequest& request) {
+StoreRefusal Auth::change(const UserAddRequest& request) {
   if (request.name.empty()) {
     return StoreRefusal::kUserEmpty;
   }
@@ -84,7 +84,7 @@ StoreRefusal Auth::add_user(const UserAddRequest& request) {
   return changed();
 }
 
-StoreRefusal Auth::delete_user(const UserDeleteRequest& request) {
+StoreRefusal Auth::change(const UserDeleteRequest& request) {
   if (enabled_ && request.name == kRoot) {
     return StoreRefusal::kInvalidAuthManagement;
   }
@@ -95,7 +95,7 @@ StoreRefusal Auth::delete_user(const UserDeleteRequest& request) {
   return changed();
 }
 
-StoreRefusal Auth::change_password(const UserChangePasswordRequest& request) {
+StoreRefusal Auth::change(const UserChangePasswordRequest& request) {
   const auto at = users_.find(request.name);
   if (at == users_.end()) {
     return StoreRefusal::kUserNotFound;
@@ -106,7 +106,7 @@ StoreRefusal Auth::change_password(const UserChangePasswordRequest& request) {
 }
 
 // The role root can be granted before it exists, as in etcd.
-StoreRefusal Auth::grant_role(const UserGrantRoleRequest& request) {
+StoreRefusal Auth::change(const UserGrantRoleRequest& request) {
   const auto at = users_.find(request.user);
   if (at == users_.end()) {
     return StoreRefusal::kUserNotFound;
@@ -124,7 +124,7 @@ StoreRefusal Auth::grant_role(const UserGrantRoleRequest& request) {
   return changed();
 }
 
-StoreRefusal Auth::revoke_role(const UserRevokeRoleRequest& request) {
+StoreRefusal Auth::change(const UserRevokeRoleRequest& request) {
   if (enabled_ && request.user == kRoot && request.role == kRoot) {
     return StoreRefusal::kInvalidAuthManagement;
   }
@@ -139,7 +139,7 @@ StoreRefusal Auth::revoke_role(const UserRevokeRoleRequest& request) {
   return changed();
 }
 
-StoreRefusal Auth::add_role(const RoleAddRequest& request) {
+StoreRefusal Auth::change(const RoleAddRequest& request) {
   if (request.name.empty()) {
     return StoreRefusal::kRoleEmpty;
   }
@@ -150,7 +150,7 @@ StoreRefusal Auth::add_role(const RoleAddRequest& request) {
   return changed();
 }
 
-StoreRefusal Auth::delete_role(const RoleDeleteRequest& request) {
+StoreRefusal Auth::change(const RoleDeleteRequest& request) {
   if (enabled_ && request.name == kRoot) {
     return StoreRefusal::kInvalidAuthManagement;
   }
@@ -166,7 +166,7 @@ StoreRefusal Auth::delete_role(const RoleDeleteRequest& request) {
   return changed();
 }
 
-StoreRefusal Auth::grant_permission(const RoleGrantPermissionRequest& request) {
+StoreRefusal Auth::change(const RoleGrantPermissionRequest& request) {
   if (!request.given) {
     return StoreRefusal::kPermissionNotGiven;
   }
@@ -191,7 +191,7 @@ StoreRefusal Auth::grant_permission(const RoleGrantPermissionRequest& request) {
   return changed();
 }
 
-StoreRefusal Auth::revoke_permission(const RoleRevokePermissionRequest& request) {
+StoreRefusal Auth::change(const RoleRevokePermissionRequest& request) {
   const auto at = roles_.find(request.role);
   if (at == roles_.end()) {
     return StoreRefusal::kRoleNotFound;

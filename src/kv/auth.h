@@ -39,18 +39,18 @@ class Auth {
 
   // ---- Changes. Requires: check_permission() has checked that the caller may make them.
 
-  StoreRefusal enable();
-  StoreRefusal disable();
+  StoreRefusal change(const AuthEnableRequest& request);
+  StoreRefusal change(const AuthDisableRequest& request);
   [[nodiscard]] StoreRefusal check_login(const AuthenticateRequest& request) const;
-  StoreRefusal add_user(const UserAddRequest& request);
-  StoreRefusal delete_user(const UserDeleteRequest& request);
-  StoreRefusal change_password(const UserChangePasswordRequest& request);
-  StoreRefusal grant_role(const UserGrantRoleRequest& request);
-  StoreRefusal revoke_role(const UserRevokeRoleRequest& request);
-  StoreRefusal add_role(const RoleAddRequest& request);
-  StoreRefusal delete_role(const RoleDeleteRequest& request);
-  StoreRefusal grant_permission(const RoleGrantPermissionRequest& request);
-  StoreRefusal revoke_permission(const RoleRevokePermissionRequest& request);
+  StoreRefusal change(const UserAddRequest& request);
+  StoreRefusal change(const UserDeleteRequest& request);
+  StoreRefusal change(const UserChangePasswordRequest& request);
+  StoreRefusal change(const UserGrantRoleRequest& request);
+  StoreRefusal change(const UserRevokeRoleRequest& request);
+  StoreRefusal change(const RoleAddRequest& request);
+  StoreRefusal change(const RoleDeleteRequest& request);
+  StoreRefusal change(const RoleGrantPermissionRequest& request);
+  StoreRefusal change(const RoleRevokePermissionRequest& request);
 
   // ---- Queries
 

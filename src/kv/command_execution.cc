@@ -193,28 +193,6 @@ Result<StoreOutcome> run(StoreState& state, const TxnRequest& request,
   return answered(OperationExecutor{state.keys, state.leases, events}.txn(request, path.value()));
 }
 
-// Executes the requests that change users and roles.
-struct ChangeAuth {
-  Auth& auth;
-  StoreRefusal operator()(const AuthEnableRequest& /*r*/) const { return auth.enable(); }
-  StoreRefusal operator()(const AuthDisableRequest& /*r*/) const { return auth.disable(); }
-  StoreRefusal operator()(const UserAddRequest& r) const { return auth.add_user(r); }
-  StoreRefusal operator()(const UserDeleteRequest& r) const { return auth.delete_user(r); }
-  StoreRefusal operator()(const UserChangePasswordRequest& r) const {
-    return auth.change_password(r);
-  }
-  StoreRefusal operator()(const UserGrantRoleRequest& r) const { return auth.grant_role(r); }
-  StoreRefusal operator()(const UserRevokeRoleRequest& r) const { return auth.revoke_role(r); }
-  StoreRefusal operator()(const RoleAddRequest& r) const { return auth.add_role(r); }
-  StoreRefusal operator()(const RoleDeleteRequest& r) const { return auth.delete_role(r); }
-  StoreRefusal operator()(const RoleGrantPermissionRequest& r) const {
-    return auth.grant_permission(r);
-  }
-  StoreRefusal operator()(const RoleRevokePermissionRequest& r) const {
-    return auth.revoke_permission(r);
-  }
-};
-
 class CommandExecutor {
  public:
   explicit CommandExecutor(StoreState& state) : state_(state) {}
@@ -305,7 +283,7 @@ class CommandExecutor {
     return change_user(request);
   }
   Result<StoreOutcome> operator()(const auto& request) {
-    return refused(ChangeAuth{state_.auth}(request));
+    return refused(state_.auth.change(request));
   }
 
  private:
@@ -315,7 +293,7 @@ class CommandExecutor {
   OperationExecutor executor() { return OperationExecutor{state_.keys, state_.leases, events()}; }
   // Changes or deletes a user, and invalidates its tokens.
   Result<StoreOutcome> change_user(const auto& request) {
-    const StoreRefusal refusal = ChangeAuth{state_.auth}(request);
+    const StoreRefusal refusal = state_.auth.change(request);
     if (refusal == StoreRefusal::kNone && state_.applied != nullptr) {
       state_.applied->tokens.push_back({std::string{request.name}, {}, state_.auth.revision()});
     }

@@ -1,6 +1,7 @@
 #include "server/auth/credentials.h"
 
 #include <crypt.h>
+#include <openssl/crypto.h>
 
 #include <algorithm>
 #include <array>
@@ -143,11 +144,7 @@ bool is_password(const std::string& password, const std::string& hash) {
   }
   // This comparison takes equally long for all hashes, so that its duration reveals nothing.
   const std::string_view made{again};
-  unsigned difference = made.size() == hash.size() ? 0 : 1;
-  for (std::size_t i = 0; i < made.size() && i < hash.size(); ++i) {
-    difference |= static_cast<unsigned char>(made[i]) ^ static_cast<unsigned char>(hash[i]);
-  }
-  return difference == 0;
+  return made.size() == hash.size() && CRYPTO_memcmp(again, hash.data(), hash.size()) == 0;
 }
 
 }  // namespace quorate::server

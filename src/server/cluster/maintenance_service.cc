@@ -128,39 +128,44 @@ std::uint32_t folded(std::uint64_t hash) {
   return static_cast<std::uint32_t>(hash ^ (hash >> 32U));
 }
 
-rpc::Status why_no_hash(const ServiceContext& context, const env::Worker& worker,
-                        const Error& why) {
-  return worker.ending().load() ? status_of(fault::kStopped)
-                                : context.backend.report_store_failure(why);
+// Computes a hash on the worker, and answers the call. `hash_of` receives a view of the store, and
+// the response, in which it may set further fields.
+template <class Response>
+void send_hash(ServiceContext& context, env::Worker& worker, kv::Store& store,
+               const rpc::TypedReply<Response>& answer, auto hash_of) {
+  auto snapshot = store.view();
+  if (!snapshot) {
+    return answer(context.backend.report_store_failure(snapshot.error()));
+  }
+  worker.run([&context, &worker, answer, hash_of, view = std::move(snapshot.value())] {
+    if (answer.over()) {
+      return;
+    }
+    Response response;
+    const Instant begun = worker.now();
+    const auto hash = hash_of(view, response);
+    context.backend.stats().worked(MachineWork::kHash, worker.now() - begun);
+    if (!hash) {
+      return answer(worker.ending().load() ? status_of(fault::kStopped)
+                                           : context.backend.report_store_failure(hash.error()));
+    }
+    context.fill(*response.mutable_header(), view.revision);
+    response.set_hash(folded(hash.value()));
+    answer(response);
+  });
 }
 
 void hash_kv(ServiceContext& context, env::Worker& worker, rpc::Call& call,
              const pb::HashKVRequest& message, const rpc::TypedReply<pb::HashKVResponse>& answer) {
   const std::int64_t asked = message.revision();
   run_as_administrator(context, call, answer, [&context, &worker, answer, asked](kv::Store& store) {
-    const auto refusal = store.check_hashable(asked);
-    auto snapshot = store.view();
-    if (refusal != kv::StoreRefusal::kNone || !snapshot) {
-      return answer(snapshot ? status_of(refusal)
-                             : context.backend.report_store_failure(snapshot.error()));
+    if (const auto refusal = store.check_hashable(asked); refusal != kv::StoreRefusal::kNone) {
+      return answer(status_of(refusal));
     }
-    worker.run([&context, &worker, answer, asked, view = std::move(snapshot.value())] {
-      if (answer.over()) {
-        return;
-      }
-      const std::int64_t revision = asked > 0 ? asked : view.revision;
-      const Instant begun = worker.now();
-      const auto hash = kv::hash_at(view, revision, worker.ending());
-      context.backend.stats().worked(MachineWork::kHash, worker.now() - begun);
-      if (!hash) {
-        return answer(why_no_hash(context, worker, hash.error()));
-      }
-      pb::HashKVResponse response;
-      context.fill(*response.mutable_header(), view.revision);
-      response.set_hash(folded(hash.value()));
+    send_hash(context, worker, store, answer, [&worker, asked](const auto& view, auto& response) {
       response.set_compact_revision(view.compacted);
-      response.set_hash_revision(revision);
-      answer(response);
+      response.set_hash_revision(asked > 0 ? asked : view.revision);
+      return kv::hash_at(view, response.hash_revision(), worker.ending());
     });
   });
 }
@@ -168,24 +173,8 @@ void hash_kv(ServiceContext& context, env::Worker& worker, rpc::Call& call,
 void hash_all(ServiceContext& context, env::Worker& worker, rpc::Call& call,
               const pb::HashRequest& /*message*/, const rpc::TypedReply<pb::HashResponse>& answer) {
   run_as_administrator(context, call, answer, [&context, &worker, answer](kv::Store& store) {
-    auto snapshot = store.view();
-    if (!snapshot) {
-      return answer(context.backend.report_store_failure(snapshot.error()));
-    }
-    worker.run([&context, &worker, answer, view = std::move(snapshot.value())] {
-      if (answer.over()) {
-        return;
-      }
-      const Instant begun = worker.now();
-      const auto hash = kv::hash_all(view, worker.ending());
-      context.backend.stats().worked(MachineWork::kHash, worker.now() - begun);
-      if (!hash) {
-        return answer(why_no_hash(context, worker, hash.error()));
-      }
-      pb::HashResponse response;
-      context.fill(*response.mutable_header(), view.revision);
-      response.set_hash(folded(hash.value()));
-      answer(response);
+    send_hash(context, worker, store, answer, [&worker](const auto& view, auto& /*response*/) {
+      return kv::hash_all(view, worker.ending());
     });
   });
 }

@@ -1,7 +1,6 @@
 #include "server/cluster/member_attributes.h"
 
 #include <algorithm>
-#include <charconv>
 #include <concepts>
 #include <string_view>
 
@@ -40,13 +39,11 @@ MemberAttributes attributes_of(const kv::ClusterSettings& settings, NodeId membe
 std::set<NodeId> started_members(const kv::ClusterSettings& settings) {
   std::set<NodeId> started;
   for (const auto& [name, value] : settings.facts()) {
-    std::uint64_t id = 0;
-    const std::string_view digits =
-        std::string_view{name}.substr(std::min(name.size(), kPrefix.size()));
-    const auto end = digits.data() + digits.size();
-    if (name.starts_with(kPrefix) && std::from_chars(digits.data(), end, id, 16).ptr == end &&
-        !attributes_of(settings, NodeId{id}).name.empty()) {
-      started.insert(NodeId{id});
+    const auto id = name.starts_with(kPrefix)
+                        ? parse_integer<std::uint64_t>(name.substr(kPrefix.size()), 16)
+                        : std::nullopt;
+    if (id && !attributes_of(settings, NodeId{*id}).name.empty()) {
+      started.insert(NodeId{*id});
     }
   }
   return started;

@@ -32,17 +32,6 @@ std::optional<double> micros_of_unit(char unit) {
   }
 }
 
-std::optional<unsigned> hex_value(char digit) {
-  const auto lower = static_cast<char>(digit | 0x20);
-  if (digit >= '0' && digit <= '9') {
-    return static_cast<unsigned>(digit - '0');
-  }
-  if (lower >= 'a' && lower <= 'f') {
-    return static_cast<unsigned>(lower - 'a') + 10U;
-  }
-  return std::nullopt;
-}
-
 // Parses a number and a unit. Returns `zero` if the number is 0.
 std::optional<Duration> read_timeout(std::string_view text, Duration zero) {
   const auto unit = text.size() < 2 ? std::nullopt : micros_of_unit(text.back());
@@ -95,10 +84,8 @@ std::string percent_decode(std::string_view text) {
   std::string out;
   for (std::size_t i = 0; i < text.size(); ++i) {
     if (text[i] == '%' && i + 2 < text.size()) {
-      const auto high = hex_value(text[i + 1]);
-      const auto low = hex_value(text[i + 2]);
-      if (high && low) {
-        out += static_cast<char>(*high << 4U | *low);
+      if (const auto byte = parse_integer<std::uint8_t>(text.substr(i + 1, 2), 16)) {
+        out += static_cast<char>(*byte);
         i += 2;
         continue;
       }

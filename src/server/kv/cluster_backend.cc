@@ -59,7 +59,7 @@ void ClusterBackend::on_proposal_outcome(const std::shared_ptr<WaitingRequest>& 
   const bool is_elsewhere =
       route == RequestRoute::kThisMember && status == status_of(fault::kNoLeader);
   loop_.run([this, request, status = is_elsewhere ? status_of(fault::kNotLeader) : status] {
-    stats_.proposal_failed();
+    stats_.count(&ServerStats::Values::failed_proposals);
     answer(*request, status, {});
   });
 }
@@ -182,7 +182,7 @@ void ClusterBackend::answer(WaitingRequest& request, const rpc::Status& status,
 // Ends a request that has timed out. The store may still apply the command, or may have applied it.
 void ClusterBackend::end_timed_out(WaitingRequest& request) {
   if (request.callback) {
-    stats_.proposal_failed();
+    stats_.count(&ServerStats::Values::failed_proposals);
     return answer(request, status_of(fault::kTimedOut), {});
   }
   if (!request.is_answered.exchange(true)) {

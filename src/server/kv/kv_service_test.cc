@@ -2,6 +2,7 @@
 
 #include "server/cluster/immediate_env_test.h"
 #include "server/cluster/service_fixture_test.h"
+#include "server/cluster/stepped_env_test.h"
 #include "server/proto/kv.pb.h"
 
 namespace quorate::server {
@@ -196,23 +197,8 @@ TEST_F(KvServiceTest, ARangeAboveTheMessageLimitIsRefused) {
   EXPECT_EQ(get("a").status, rpc::answer_too_large());
 }
 
-// An environment whose worker runs only when the test calls let().
-class HeldEnv final : public env::Env {
- public:
-  env::Files& files() override { QUORATE_ASSERT(false, "there are no files here"); }
-  [[nodiscard]] Instant now() override { return instant(1); }
-  [[nodiscard]] std::uint64_t random() override { return 4; }
-  std::unique_ptr<env::Actor> start_actor(const std::string& /*name*/,
-                                          env::Actor::Work work) override {
-    let = work;
-    return std::make_unique<ImmediateActor>([] {});
-  }
-
-  env::Actor::Work let;
-};
-
 TEST_F(KvServiceTest, TheWorkerReadsALongRangeFromAView) {
-  HeldEnv env;
+  SteppedEnv env;
   env::Worker worker{env};
   rpc::Router with_worker;
   add_kv_service(with_worker, context, &worker);
@@ -229,7 +215,7 @@ TEST_F(KvServiceTest, TheWorkerReadsALongRangeFromAView) {
   EXPECT_EQ(held.answered<pb::RangeResponse>().status.code, rpc::Code::kUnknown)
       << "the applier has read it itself";
   ASSERT_TRUE(put("k1000", "new").status.ok());
-  env.let();
+  env.turn();
   const auto found = held.answered<pb::RangeResponse>();
   ASSERT_TRUE(found.status.ok()) << found.status.message;
   EXPECT_EQ(found.response.kvs_size(), kMany);
@@ -244,7 +230,7 @@ TEST_F(KvServiceTest, TheWorkerReadsALongRangeFromAView) {
 }
 
 TEST_F(KvServiceTest, TheWorkerReadsLargeValues) {
-  HeldEnv env;
+  SteppedEnv env;
   env::Worker worker{env};
   rpc::Router with_worker;
   add_kv_service(with_worker, context, &worker);
@@ -259,14 +245,14 @@ TEST_F(KvServiceTest, TheWorkerReadsLargeValues) {
   handler->on_message(rpc::encode(request).text());
   EXPECT_EQ(held.answered<pb::RangeResponse>().status.code, rpc::Code::kUnknown)
       << "the applier has read it itself";
-  env.let();
+  env.turn();
   const auto found = held.answered<pb::RangeResponse>();
   ASSERT_EQ(found.response.kvs_size(), 3);
   EXPECT_EQ(found.response.kvs(2).value(), std::string(200'000, 'c'));
 }
 
 TEST_F(KvServiceTest, ALongRangeIsNotReadIfTheClientHasLeft) {
-  HeldEnv env;
+  SteppedEnv env;
   env::Worker worker{env};
   rpc::Router with_worker;
   add_kv_service(with_worker, context, &worker);
@@ -277,12 +263,12 @@ TEST_F(KvServiceTest, ALongRangeIsNotReadIfTheClientHasLeft) {
   const auto handler = with_worker.find("/etcdserverpb.KV/Range")->begin(held);
   handler->on_message(rpc::encode(request).text());
   held.hang_up();
-  env.let();
+  env.turn();
   EXPECT_FALSE(held.is_finished());
 }
 
 TEST_F(KvServiceTest, TheWorkerReadsTheLargeResultsOfATransaction) {
-  HeldEnv env;
+  SteppedEnv env;
   env::Worker worker{env};
   rpc::Router with_worker;
   add_kv_service(with_worker, context, &worker);
@@ -308,7 +294,7 @@ TEST_F(KvServiceTest, TheWorkerReadsTheLargeResultsOfATransaction) {
   compaction.set_physical(true);
   ASSERT_TRUE(call<pb::CompactionResponse>("/etcdserverpb.KV/Compact", compaction).status.ok());
   for (int i = 0; i < 4; ++i) {  // the worker runs one function in each call
-    env.let();
+    env.turn();
   }
   const auto before = read.answered<pb::TxnResponse>().response;
   EXPECT_EQ(before.header().revision(), 4);

@@ -83,11 +83,6 @@ void ServerStats::reached(NodeId peer, bool reached) {
   known.reached = reached;
 }
 
-void ServerStats::proposal_failed() {
-  const std::lock_guard hold{mutex_};
-  ++values_.failed_proposals;
-}
-
 void ServerStats::read_failed(bool late) {
   const std::lock_guard hold{mutex_};
   ++values_.failed_reads;

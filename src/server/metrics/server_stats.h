@@ -98,7 +98,6 @@ class ServerStats {
   // Sets whether a peer is connected.
   void reached(NodeId peer, bool reached);
   // Counts a command that was not applied or has an unknown outcome.
-  void proposal_failed();
   // Counts a read that could not be confirmed. `late` means that it timed out.
   void read_failed(bool late);
   void count(std::uint64_t Values::* what) {
