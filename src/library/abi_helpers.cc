@@ -14,25 +14,22 @@ void fill(quorate_error* error, std::string_view message, std::uint64_t leader,
   }
 }
 
-AbiOutcome check_version(const char* field, std::uint32_t version) {
-  if (version == QUORATE_ABI_VERSION) {
-    return {};
+AbiOutcome check_layout(const char* field, const char* struct_name, std::uint32_t version,
+                        std::size_t size, std::size_t expected_size) {
+  if (version != QUORATE_ABI_VERSION) {
+    return refused(QUORATE_VERSION_MISMATCH,
+                   std::string{field} + ".version: " + std::to_string(version) +
+                       ", but this library has version " + std::to_string(QUORATE_ABI_VERSION) +
+                       "; set QUORATE_ABI_VERSION, and compile with the header of the library");
   }
-  return refused(QUORATE_VERSION_MISMATCH,
-                 std::string{field} + ".version: " + std::to_string(version) +
-                     ", but this library has version " + std::to_string(QUORATE_ABI_VERSION) +
-                     "; set QUORATE_ABI_VERSION, and compile with the header of the library");
-}
-
-AbiOutcome check_size(const char* field, const char* struct_name, std::size_t size,
-                      std::size_t right) {
-  if (size == right) {
-    return {};
+  if (size != expected_size) {
+    return refused(QUORATE_VERSION_MISMATCH, std::string{field} + ".size: " + std::to_string(size) +
+                                                 ", but this library expects " +
+                                                 std::to_string(expected_size) + "; set sizeof(" +
+                                                 struct_name +
+                                                 "), and compile with the header of the library");
   }
-  return refused(QUORATE_VERSION_MISMATCH,
-                 std::string{field} + ".size: " + std::to_string(size) +
-                     ", but this library expects " + std::to_string(right) + "; set sizeof(" +
-                     struct_name + "), and compile with the header of the library");
+  return {};
 }
 
 Result<void> check_list(const char* name, const void* list, std::size_t count, std::size_t size) {

@@ -16,6 +16,7 @@
 #include <utility>
 
 #include "base/result.h"
+#include "quorate/event.h"
 #include "quorate/quorate.h"
 
 namespace quorate::abi {
@@ -103,10 +104,12 @@ Result<void> check_bytes(const char* name, const void* bytes, std::size_t size);
 // Checks an array of `count` elements with `size` bytes each.
 Result<void> check_list(const char* name, const void* list, std::size_t count, std::size_t size);
 
-// Check the version and the size that the caller has set in a struct of the C type `struct_name`.
-AbiOutcome check_version(const char* field, std::uint32_t version);
-AbiOutcome check_size(const char* field, const char* struct_name, std::size_t size,
-                      std::size_t right);
+// Checks the version and the size that the caller has set in a struct of the C type `struct_name`.
+AbiOutcome check_layout(const char* field, const char* struct_name, std::uint32_t version,
+                        std::size_t size, std::size_t expected_size);
+
+static_assert(static_cast<std::uint32_t>(Role::kLeader) + 1 == QUORATE_LEADER);
+inline std::uint32_t role_of(Role role) { return static_cast<std::uint32_t>(role) + 1; }
 
 // Handles: finds the object that belongs to a handle of the C ABI.
 //

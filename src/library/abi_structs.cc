@@ -92,20 +92,15 @@ Result<void> set_lists(const quorate_node_config& config, NodeOptions& options) 
 }  // namespace
 
 AbiOutcome check_node_config_version(std::uint32_t version, std::size_t size) {
-  AbiOutcome known = check_version("config", version);
-  return known.ok() ? check_size("config", "quorate_node_config", size, sizeof(quorate_node_config))
-                    : known;
+  return check_layout("config", "quorate_node_config", version, size, sizeof(quorate_node_config));
 }
 
 AbiOutcome check_machine(const char* field, const quorate_machine* machine) {
   if (machine == nullptr) {
     return missing(field);
   }
-  if (AbiOutcome known = check_version("machine", machine->version); !known.ok()) {
-    return known;
-  }
-  if (AbiOutcome known =
-          check_size("machine", "quorate_machine", machine->size, sizeof(quorate_machine));
+  if (AbiOutcome known = check_layout("machine", "quorate_machine", machine->version, machine->size,
+                                      sizeof(quorate_machine));
       !known.ok()) {
     return known;
   }
@@ -180,11 +175,8 @@ namespace {
 
 static_assert(static_cast<std::uint32_t>(NodeEvent::Kind::kAwake) + 1 == QUORATE_EVENT_AWAKE);
 static_assert(static_cast<std::uint32_t>(NodeEvent::Kind::kFenced) + 1 == QUORATE_EVENT_FENCED);
-static_assert(static_cast<std::uint32_t>(Role::kLeader) + 1 == QUORATE_LEADER);
 static_assert(static_cast<std::uint32_t>(Health::kInternalError) == QUORATE_HEALTH_INTERNAL_ERROR);
 static_assert(kMaxCommandBytes == QUORATE_MAX_COMMAND_BYTES);
-
-std::uint32_t role_of(Role role) { return static_cast<std::uint32_t>(role) + 1; }
 
 quorate_status status_of_refusal(Refusal why) {
   switch (why) {

@@ -4,6 +4,7 @@
 #include "base/varint.h"
 #include "library/session_codec.h"
 #include "quorate/session.h"
+#include "wire/decoder.h"
 
 namespace quorate {
 namespace {
@@ -99,19 +100,15 @@ std::string Session::save() const {
 }
 
 Result<Session> Session::load(std::string_view saved) {
-  const bool known = !saved.empty() && saved.front() == kSavedVersion;
-  saved.remove_prefix(known ? 1 : 0);
-  const auto id = known ? take_varint(saved) : std::nullopt;
-  const auto last = id ? take_varint(saved) : std::nullopt;
-  const auto count = last ? take_varint(saved) : std::nullopt;
-  Session session{id.value_or(0)};
-  session.last_ = last.value_or(0);
-  bool whole = count.has_value();
-  for (std::uint64_t i = 0; whole && i < *count; ++i) {
-    const auto sequence = take_varint(saved);
-    whole = sequence && *sequence <= *last && session.waiting_.insert(*sequence).second;
+  wire::Decoder in{saved, "session"};
+  bool whole = in.byte() == kSavedVersion;
+  Session session{in.number()};
+  session.last_ = in.number();
+  for (std::uint64_t left = in.number(); whole && !in.failed() && left > 0; --left) {
+    const std::uint64_t sequence = in.number();
+    whole = sequence <= session.last_ && session.waiting_.insert(sequence).second;
   }
-  if (!whole || !saved.empty()) {
+  if (!whole || in.failed() || !in.rest().empty()) {
     return Error{ErrorCode::kCorrupt, "session: cut short, or not returned by save()"};
   }
   return session;

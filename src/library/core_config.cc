@@ -218,9 +218,7 @@ Result<Index> applied_of(const quorate_core_config& config, const wire::Persiste
 }  // namespace
 
 AbiOutcome check_config_version(std::uint32_t version, std::size_t size) {
-  AbiOutcome known = check_version("config", version);
-  return known.ok() ? check_size("config", "quorate_core_config", size, sizeof(quorate_core_config))
-                    : known;
+  return check_layout("config", "quorate_core_config", version, size, sizeof(quorate_core_config));
 }
 
 Result<Instant> time_of(std::uint64_t microseconds) {

@@ -364,30 +364,12 @@ void CoreDriver::pack_messages() {
 
 // ---- Status
 
-namespace {
-
-quorate_role name_of_role(Role role) {
-  switch (role) {
-    case Role::kFollower:
-      return QUORATE_FOLLOWER;
-    case Role::kPreCandidate:
-      return QUORATE_PRE_CANDIDATE;
-    case Role::kCandidate:
-      return QUORATE_CANDIDATE;
-    case Role::kLeader:
-      return QUORATE_LEADER;
-  }
-  return QUORATE_FOLLOWER;
-}
-
-}  // namespace
-
 std::uint64_t CoreDriver::deadline() const { return in_micros(is_idle_ ? deadline_ : now_); }
 
 quorate_state CoreDriver::state() const {
   const BasicStatus at = core_.raft().basic_status();
   quorate_state state{};
-  state.role = name_of_role(at.role);
+  state.role = role_of(at.role);
   state.term = at.term.value();
   state.leader = at.leader.value();
   state.commit = at.committed.value();

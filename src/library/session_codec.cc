@@ -1,8 +1,7 @@
 #include "library/session_codec.h"
 
-#include <optional>
-
 #include "base/varint.h"
+#include "wire/decoder.h"
 
 namespace quorate::session {
 namespace {
@@ -59,52 +58,6 @@ struct PutResult {
   }
 };
 
-Error cut_short(const char* what) {
-  return invalid(std::string{what} + ": cut short, or it contains an invalid number");
-}
-
-Error left_over(const char* what, std::size_t bytes) {
-  return invalid(std::string{what} + ": " + std::to_string(bytes) + " bytes too many");
-}
-
-Result<SessionCommand> decode_open(std::string_view in) {
-  const auto lifetime = take_varint(in);
-  if (!lifetime) {
-    return cut_short("open");
-  }
-  if (*lifetime == 0) {
-    return invalid("open.lifetime: 0; must be at least one entry");
-  }
-  if (!in.empty()) {
-    return left_over("open", in.size());
-  }
-  return SessionCommand{OpenSession{*lifetime}};
-}
-
-Result<SessionCommand> decode_run(std::string_view in) {
-  const auto session = take_varint(in);
-  const auto sequence = session ? take_varint(in) : std::nullopt;
-  const auto settled = sequence ? take_varint(in) : std::nullopt;
-  if (!settled) {
-    return cut_short("run");
-  }
-  if (*sequence == 0) {
-    return invalid("run.sequence: 0; a session's commands count from 1");
-  }
-  return SessionCommand{RunInSession{SessionId{*session}, *sequence, *settled, in}};
-}
-
-Result<SessionCommand> decode_close(std::string_view in) {
-  const auto session = take_varint(in);
-  if (!session) {
-    return cut_short("close");
-  }
-  if (!in.empty()) {
-    return left_over("close", in.size());
-  }
-  return SessionCommand{CloseSession{SessionId{*session}}};
-}
-
 Result<SessionResult> decode_refused(std::string_view in) {
   const auto last = static_cast<unsigned char>(SessionRefusal::kOtherCommand);
   if (in.size() != 1 || in.front() < 1 || static_cast<unsigned char>(in.front()) > last) {
@@ -127,42 +80,48 @@ std::string encode(const SessionResult& result) {
   return out;
 }
 
-Result<SessionCommand> decode_command(std::string_view in) {
-  const char kind = in.empty() ? '\0' : in.front();
-  const std::string_view rest = in.substr(in.empty() ? 0 : 1);
-  switch (kind) {
-    case kOpen:
-      return decode_open(rest);
-    case kRun:
-      return decode_run(rest);
-    case kClose:
-      return decode_close(rest);
-    default:
-      return invalid(
-          "command: it belongs to no session; in a group with sessions, every command needs one");
+Result<SessionCommand> decode_command(std::string_view bytes) {
+  wire::Decoder in{bytes, "command"};
+  const auto kind = static_cast<char>(in.byte());
+  SessionCommand command;
+  if (kind == kOpen) {
+    const auto& open = command.emplace<OpenSession>(OpenSession{in.number()});
+    if (open.lifetime == 0) {
+      in.fail("open.lifetime: 0; must be at least one entry");
+    }
+  } else if (kind == kRun) {
+    const auto& run = command.emplace<RunInSession>(
+        RunInSession{SessionId{in.number()}, in.number(), in.number(), in.text(in.rest().size())});
+    if (run.sequence == 0) {
+      in.fail("run.sequence: 0; a session's commands count from 1");
+    }
+  } else if (kind == kClose) {
+    command = CloseSession{SessionId{in.number()}};
+  } else {
+    return invalid(
+        "command: it belongs to no session; in a group with sessions, every command needs one");
   }
+  in.expect_end();
+  return in.failed() ? Result<SessionCommand>{in.error()} : command;
 }
 
-Result<SessionResult> decode_result(std::string_view in) {
-  const char kind = in.empty() ? '\0' : in.front();
-  std::string_view rest = in.substr(in.empty() ? 0 : 1);
-  switch (kind) {
+Result<SessionResult> decode_result(std::string_view bytes) {
+  wire::Decoder in{bytes, "result"};
+  const auto whole = [&in](SessionResult result) {
+    in.expect_end();
+    return in.failed() ? Result<SessionResult>{in.error()} : result;
+  };
+  switch (static_cast<char>(in.byte())) {
     case kRan:
-      return SessionResult{Ran{rest}};
+      return SessionResult{Ran{in.rest()}};
     case kOpened:
-      if (const auto session = take_varint(rest); session && rest.empty()) {
-        return SessionResult{Opened{SessionId{*session}}};
-      }
-      return cut_short("opened");
+      return whole(Opened{SessionId{in.number()}});
     case kClosed:
-      if (rest.empty()) {
-        return SessionResult{Closed{}};
-      }
-      return left_over("closed", rest.size());
+      return whole(Closed{});
     case kRefused:
-      return decode_refused(rest);
+      return decode_refused(in.rest());
     case kRejected:
-      return SessionResult{PayloadRejected{rest}};
+      return SessionResult{PayloadRejected{in.rest()}};
     default:
       return invalid("result: its type is unknown; check that the command belongs to a session");
   }

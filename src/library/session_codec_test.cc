@@ -55,11 +55,11 @@ TEST(SessionEnvelope, TheErrorForInvalidBytesNamesTheField) {
   EXPECT_THAT(decode_command("").error().message, HasSubstr("belongs to no session"));
   EXPECT_THAT(decode_command("put x").error().message, HasSubstr("belongs to no session"));
   EXPECT_THAT(decode_command({"\x01\x00", 2}).error().message, HasSubstr("open.lifetime: 0"));
-  EXPECT_THAT(decode_command("\x01\x02\x03").error().message, HasSubstr("1 bytes too many"));
+  EXPECT_THAT(decode_command("\x01\x02\x03").error().message, HasSubstr("1 unexpected bytes"));
   EXPECT_THAT(decode_command({"\x02\x05\x00\x01", 4}).error().message,
               HasSubstr("run.sequence: 0"));
-  EXPECT_THAT(decode_command("\x02\x05").error().message, HasSubstr("cut short"));
-  EXPECT_THAT(decode_command("\x03\x80").error().message, HasSubstr("cut short"));
+  EXPECT_THAT(decode_command("\x02\x05").error().message, HasSubstr("truncated"));
+  EXPECT_THAT(decode_command("\x03\x80").error().message, HasSubstr("truncated"));
   EXPECT_FALSE(decode_result("").ok());
   EXPECT_FALSE(decode_result("\x02\x05\x05").ok());
   EXPECT_FALSE(decode_result("\x03\x05").ok());

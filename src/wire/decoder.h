@@ -71,6 +71,8 @@ class Decoder {
   // These functions read a size, and then that many bytes.
   std::string_view text() { return text(number()); }
   Bytes bytes() { return to_bytes(text()); }
+  // Returns the next `size` bytes.
+  std::string_view text(std::uint64_t size);
   // Returns all remaining bytes.
   Bytes remaining_bytes() { return to_bytes(text(rest_.size())); }
 
@@ -169,7 +171,6 @@ class Decoder {
   std::uint8_t limited(std::uint8_t value, std::uint8_t last);
   bool check_count(std::uint64_t count, std::size_t smallest, std::size_t most);
   std::uint64_t long_number();
-  std::string_view text(std::uint64_t size);
   Bytes to_bytes(std::string_view text) const;
 
   const Bytes* in_ = nullptr;
