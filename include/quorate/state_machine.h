@@ -76,10 +76,10 @@ class QUORATE_API StateMachine {
   // writes the files into `folder`, which exists and is empty. It must create no subfolders. The
   // node syncs the files.
   virtual Result<FinishSnapshot> snapshot(const std::string& folder) = 0;
-  // Returns true if the files that snapshot() hard-links into its folder never change afterwards.
-  // The node then does not read and sync the files that the previous snapshot already contains. The
-  // state machine finds the files of the previous snapshot in `before/files`, next to `folder`, and
-  // need not verify them again.
+  // Returns true if the files that snapshot() hard-links never change afterwards. The node then
+  // neither reads nor syncs the files that the previous snapshot already contains, and the state
+  // machine need not verify them again. These files are in `before/files`, next to the new
+  // snapshot's folder.
   [[nodiscard]] virtual bool snapshot_links_are_final() const { return false; }
   // Replaces the state with a snapshot, and stores `position` with the new state. `folder` contains
   // the files of the snapshot, which this function may move away. If the files are damaged, it

@@ -15,8 +15,7 @@ namespace quorate::env {
 template <class Task>
 class Mailbox {
  public:
-  // Adds a value, and wakes the receiver, unless it was already woken and has not called take()
-  // since.
+  // Adds a task. Only the first put() after a take() wakes the receiver.
   void put(Task task, Actor& receiver) {
     std::unique_lock hold{mutex_};
     tasks_.push_back(std::move(task));

@@ -49,7 +49,8 @@ class NodeImplementation : public std::enable_shared_from_this<NodeImplementatio
   // Returns whether this node forwards requests to the leader, or refuses them while another member
   // is the leader (NodeOptions::forward).
   [[nodiscard]] RequestRoute route() const { return route_; }
-  // Returns the status for the public API. `status` is null for a fenced group, which has no core.
+  // Returns the status for the public API. `status` is null while the group waits for the repair of
+  // its log (rule 12).
   [[nodiscard]] GroupStatus status_of(GroupId group, const Status* status) const;
 
   // Calls `use` with the runtime. Returns false if the node is closed.

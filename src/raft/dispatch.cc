@@ -45,7 +45,7 @@ constexpr TermRule kTermRule<RequestVote>{LowerTermAction::kRefuseVote,
                                           HigherTermAction::kAdoptTermUnlessLed};
 template <>
 constexpr TermRule kTermRule<Quiesce>{LowerTermAction::kSendWake, HigherTermAction::kAdoptTerm};
-// A PreVote never changes a term, and a removal is valid in all terms.
+// A PreVote never changes a term, and the message Removed is valid in all terms.
 template <>
 constexpr TermRule kTermRule<PreVote>{LowerTermAction::kHandle, HigherTermAction::kHandle};
 template <>

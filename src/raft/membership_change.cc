@@ -192,8 +192,8 @@ bool seems_removed(const Core& core, NodeId id) {
          !core.membership.contains_after(known.index, id);
 }
 
-// Notifies a node of its removal (rule 8), when the read of confirm_removal() has its index. A
-// member that has not committed this index sends nothing, and the node asks again later.
+// Notifies a node of its removal (rule 8), once confirm_removal() has obtained a read index. If
+// this member has not committed `read_index` yet, it sends nothing, and the node asks again later.
 void notify_if_removed(Core& core, NodeId id, Index read_index, Output& output) {
   const Index committed = core.log.committed();
   if (committed >= read_index && seems_removed(core, id)) {

@@ -72,7 +72,7 @@ class TermRuns {
   // Returns the run that contains `index`. Requires: `index` is after the base, and at most last.
   [[nodiscard]] std::size_t run_of(Index index) const;
   [[nodiscard]] Index end_of(std::size_t run) const;
-  // Returns the last index with this term, which may be the base.
+  // Returns the last index with this term. The result may be the last compacted index.
   [[nodiscard]] std::optional<Index> last_of(Term term) const;
 
   LogPosition base_;

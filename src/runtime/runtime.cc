@@ -79,7 +79,7 @@ bool may_have_named_others(const FenceReplica& fence) {
                                              });
 }
 
-// Checks whether this node can listen on its addresses, before the start changes the disk.
+// Checks that this node can listen on its addresses, before it writes anything to its disk.
 Result<void> can_listen(env::Env& env, const RuntimeOptions& options) {
   Result<void> can = options.transport ? Result<void>{} : env.can_listen(options.listen);
   for (std::size_t i = 0; can && !options.transport && i < options.also_listen.size(); ++i) {

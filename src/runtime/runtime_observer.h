@@ -107,7 +107,7 @@ class RuntimeObserver {
   virtual void on_traffic(NodeId /*node*/, const Traffic& /*traffic*/) {}
 };
 
-// Returns the name of a group in messages.
+// Returns the name of a group for errors and log lines.
 inline std::string describe(GroupId group) { return "group " + std::to_string(group.value()); }
 
 // log_note() and report_event() do nothing if there is no observer.

@@ -33,7 +33,7 @@ ChainId id_if_current(const STACK_OF(X509) * chain) {
 
 class KnownChains {
  public:
-  // OpenSSL does not export its function for signatures, so this reads it from a X509_STORE_CTX.
+  // OpenSSL does not export its default verify function, but a new X509_STORE_CTX contains it.
   KnownChains() {
     X509_STORE_CTX* const defaults = X509_STORE_CTX_new();
     X509_STORE_CTX_init(defaults, nullptr, nullptr, nullptr);
@@ -48,8 +48,8 @@ class KnownChains {
     const bool is_known = chains_.contains(id);
     lock.unlock();
     if (is_known) {
-      // Calls the verify callback for the other side's own certificate, as OpenSSL does. The
-      // callback checks the revocation list and the allowed names.
+      // Calls the verify callback for the leaf certificate, as OpenSSL does. The callback checks
+      // the revocation list and the allowed names.
       X509_STORE_CTX_set_error_depth(search, 0);
       X509_STORE_CTX_set_current_cert(search, X509_STORE_CTX_get0_cert(search));
       return X509_STORE_CTX_get_verify_cb(search)(1, search);

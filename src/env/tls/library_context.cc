@@ -41,8 +41,7 @@ bool is_decoder_for_tls(const OSSL_ALGORITHM& decoder) {
          contains_any(decoder.property_definition, {"SubjectPublicKeyInfo"});
 }
 
-// Returns whether TLS may need a cipher. No cipher suite uses the key lengths, modes and ciphers in
-// this list.
+// Returns whether TLS may need a cipher. The function lists names that occur in no cipher suite.
 bool is_cipher_for_tls(const OSSL_ALGORITHM& cipher) {
   return !contains_any(cipher.algorithm_names,
                        {"-192-", "WRAP", "CFB", "OFB", "OCB", "SIV", "XTS", "CTS", "SM4", "DES"});

@@ -5,10 +5,9 @@
 
 namespace quorate::tls {
 
-// Returns a context with those algorithms of OpenSSL's default provider that TLS needs. It cannot
-// decode private keys, so the caller must read them in OpenSSL's default context. Returns null if
-// another provider is active, such as FIPS, and with OpenSSL 3.2 or later. OpenSSL then uses its
-// default context.
+// Returns a context with only the algorithms that TLS needs. It cannot decode private keys, so the
+// caller must load them in OpenSSL's default context. Returns null (the default context) if OpenSSL
+// has version 3.2 or later, or if another provider, such as FIPS, is active.
 OSSL_LIB_CTX* library_context();
 
 }  // namespace quorate::tls

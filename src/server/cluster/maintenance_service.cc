@@ -128,8 +128,8 @@ std::uint32_t folded(std::uint64_t hash) {
   return static_cast<std::uint32_t>(hash ^ (hash >> 32U));
 }
 
-// Computes a hash on the worker, and answers the call. `hash_of` receives a view of the store, and
-// the response, in which it may set further fields.
+// Computes a hash on the worker, and answers the RPC. `hash_of` receives a view of the store and
+// the response, and may set further fields of the response.
 template <class Response>
 void send_hash(ServiceContext& context, env::Worker& worker, kv::Store& store,
                const rpc::TypedReply<Response>& answer, auto hash_of) {

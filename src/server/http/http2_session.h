@@ -42,7 +42,7 @@ class PingPolicy {
  public:
   explicit PingPolicy(Duration min_interval) : min_interval_(min_interval) {}
 
-  // Called when the server sends headers or data. This allows the next ping and clears the strikes.
+  // The server calls this when it sends headers or data. It resets the limit on the client's pings.
   void served() { forgiven_ = true; }
   // Counts a ping. Returns false if the client has sent too many.
   bool ping(Instant now, bool has_streams) {
