@@ -395,6 +395,12 @@ void Replica::prefer_better_leader(DriverTurn& turn) {
   if (at.role != Role::kLeader || turn.now < handover_->next) {
     return;
   }
+  // A leader first commits an entry of its own term. On slow links, leaders could otherwise
+  // transfer the leadership again and again, and never commit anything.
+  if (raft().term_at(at.committed) != at.term) {
+    handover_->next = turn.now + kFirstHandoverPause;
+    return;
+  }
   const Members members = this->members();
   const Location* best = members.find(at.id);
   if (best == nullptr) {
