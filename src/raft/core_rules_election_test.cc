@@ -255,25 +255,41 @@ TEST(SlowElections, AVoterGivesTheOtherVotersTimeToWriteTheirVotes) {
   EXPECT_GT(member.wake_at() - member.now(), seconds{2});
 }
 
-// Each of two candidates has voted for itself. If neither yielded, they would split the votes of
-// the next term, too.
-TEST(SlowElections, ACandidateWithoutTheVoteOfAnotherOneYieldsToIt) {
-  Member member = late_candidate();
-  member.hear(3, 1, PreVote{Term{2}, {}, 1});
-  EXPECT_TRUE(member.follows());
+// Lets `voter` grant the last PreVote request of `member`, which completes a majority. Returns
+// whether `member` has yielded instead of becoming a candidate.
+bool yields(Member& member, std::uint64_t voter = 2) {
+  const PreVote asked = member.sent<PreVote>(voter).back();
+  member.hear(voter, member.term(), PreVoteAnswer{asked.candidate_term, asked.attempt, true});
+  return member.basic_status().role == Role::kPreCandidate;
 }
 
-// On slow links, the vote request of the other member would otherwise arrive too late.
-TEST(SlowElections, AMemberThatYieldsWaitsAsLongAsItHasAskedItself) {
+// Each of two candidates has voted for itself. If neither yielded, they would split the votes of
+// the next term, too.
+TEST(SlowElections, ACandidateWhoseElectionHasTimedOutYields) {
+  Member member = late_candidate();
+  member.hear(3, 1, PreVote{Term{2}, {}, 1});
+  EXPECT_TRUE(yields(member));
+}
+
+TEST(SlowElections, ALateVoteElectsAMemberThatHasYielded) {
+  Member member = late_candidate();
+  member.hear(3, 1, PreVote{Term{2}, {}, 1});
+  ASSERT_TRUE(yields(member, 3));
+  member.grant(2);
+  EXPECT_TRUE(member.leads());
+}
+
+// On slow links, the vote request of the rival would otherwise arrive too late.
+TEST(SlowElections, AMemberThatHasYieldedNeedsNewPreVotes) {
   Member member{with_pre_vote()};
   member.campaign();
-  const Instant begun = member.now();
-  for (int i = 0; i < 4; ++i) {
-    member.tick_at_deadline();
-  }
+  const PreVote early = member.sent<PreVote>(3).front();
   member.hear(3, 0, PreVote{Term{1}, {}, 1});
-  ASSERT_TRUE(member.follows());
-  EXPECT_GT(member.wake_at() - member.now(), member.now() - begun);
+  ASSERT_TRUE(yields(member));
+  member.hear(3, 0, PreVoteAnswer{early.candidate_term, early.attempt, true});
+  member.tick_at_deadline();
+  EXPECT_EQ(member.basic_status().role, Role::kPreCandidate);
+  EXPECT_FALSE(yields(member)) << "the rival has not asked again";
 }
 
 // Returns the state of a member whose last entry turns the voter n3 into a learner.
@@ -283,7 +299,7 @@ InitialState while_n3_is_demoted(std::uint64_t applied) {
   return with_log({entry(1, 1), entry(2, 1, configuration)}, applied);
 }
 
-// Returns whether the PreVote that n3 sends after its timeout ends the PreVote attempt of n1.
+// Returns whether n1 yields because of the PreVote that n3 sends after its timeout.
 bool n1_yields_to_n3(std::uint64_t applied_by_n3) {
   TestOptions options = with_pre_vote();
   options.id = n(3);
@@ -292,7 +308,7 @@ bool n1_yields_to_n3(std::uint64_t applied_by_n3) {
   Member member{with_pre_vote(), while_n3_is_demoted(2)};
   member.campaign();
   member.hear(3, 1, demoted.sent<PreVote>(1).at(0));
-  return member.follows();
+  return yields(member);
 }
 
 TEST(SlowElections, ACandidateDoesNotYieldToALearner) {
@@ -303,14 +319,14 @@ TEST(SlowElections, ACandidateDoesNotYieldToALearner) {
   Member with_empty_log{with_pre_vote(), InitialState::new_group(configuration)};
   with_empty_log.campaign();
   with_empty_log.hear(3, 0, PreVote{Term{1}, {}, 1});
-  EXPECT_EQ(with_empty_log.basic_status().role, Role::kPreCandidate);
+  EXPECT_FALSE(yields(with_empty_log));
 }
 
 TEST(SlowElections, ACandidateDoesNotYieldToARemovedMember) {
   Member member{with_pre_vote(), with_log({entry(1, 1), entry(2, 1, voters({1, 2}))}, 2)};
   member.campaign();
   member.hear(3, 1, PreVote{Term{2}, at(2, 1), 1});
-  EXPECT_EQ(member.basic_status().role, Role::kPreCandidate);
+  EXPECT_FALSE(yields(member));
 }
 
 // Such a member campaigns, so it would otherwise split the votes in every term.
@@ -326,44 +342,50 @@ TEST(SlowElections, ACandidateYieldsToAFormerVoterWithALowerId) {
   Member member{options, with_log({entry(1, 1), entry(2, 1, configuration)}, 1)};
   member.campaign();
   member.hear(1, 1, PreVote{Term{2}, at(2, 1), 1});
-  EXPECT_TRUE(member.follows());
+  EXPECT_TRUE(yields(member));
 }
 
-TEST(SlowElections, ACandidateDoesNotYieldToItsOwnVoter) {
-  Member member{with_pre_vote(), fresh({1, 2, 3, 4, 5})};
-  member.campaign();
-  const PreVote asked = member.sent<PreVote>(2).front();
-  for (const std::uint64_t voter : {2, 3}) {
-    member.hear(voter, 0, PreVoteAnswer{asked.candidate_term, asked.attempt, true});
-  }
-  member.write();
-  member.grant(2);
-  member.tick_at_deadline();
-  member.hear(2, 1, PreVote{Term{2}, {}, 1});
-  EXPECT_EQ(member.basic_status().role, Role::kPreCandidate);
-  member.grant(3);
-  EXPECT_TRUE(member.leads());
-}
-
-TEST(SlowElections, OneOfTwoMembersThatAskAtTheSameTimeYieldsOncePerElection) {
-  Member member{with_pre_vote()};
-  for (const bool yields : {true, false}) {
+TEST(SlowElections, AMemberYieldsToALowerIdOnlyIfItsOwnLogIsOlder) {
+  TestOptions options = with_pre_vote();
+  options.id = n(3);
+  for (const bool older : {false, true}) {
+    Member member{options, with_terms({1})};
     member.campaign();
-    member.hear(2, 0, PreVote{Term{1}, {}, 1});
-    EXPECT_EQ(member.follows(), yields);
+    member.hear(1, 1, PreVote{Term{2}, at(older ? 2 : 1, 1), 1});
+    EXPECT_EQ(yields(member), older);
   }
 }
 
-// On slow links, a voter often yields to a repeated PreVote of the member that has just been
-// elected.
+// The rival may be unable to reach a majority.
+TEST(SlowElections, OneOfTwoMembersThatAskAtTheSameTimeYieldsTwicePerElection) {
+  Member member{with_pre_vote()};
+  for (const bool expected : {true, true, false}) {
+    member.tick_at_deadline();
+    member.hear(3, 0, PreVote{Term{1}, {}, 1});
+    EXPECT_EQ(yields(member), expected);
+  }
+}
+
+TEST(SlowElections, AMemberRemembersItsYieldsWhenItBeginsANewAttempt) {
+  Member member{with_pre_vote()};
+  for (const bool expected : {true, true, false}) {
+    for (int i = 0; i < 10; ++i) {
+      member.tick_at_deadline();
+    }
+    member.hear(3, 0, PreVote{Term{1}, {}, 1});
+    EXPECT_EQ(yields(member), expected);
+  }
+}
+
+// On slow links, a voter often grants a repeated PreVote of the member that has just been elected.
 TEST(SlowElections, AMemberYieldsAgainAfterItHasHeardALeader) {
   Member member{with_pre_vote()};
   member.hear(2, 1, RequestVote{});
   member.write();
-  for (int election = 0; election < 2; ++election) {
-    member.campaign();
+  for (int election = 0; election < 3; ++election) {
+    member.tick_at_deadline();
     member.hear(3, 1, PreVote{Term{2}, {}, 1});
-    EXPECT_TRUE(member.follows()) << election;
+    EXPECT_TRUE(yields(member)) << election;
     member.hear(2, 1, Append{});
   }
 }

@@ -30,6 +30,7 @@ struct AddRole {
     into.add_age(std::max(f.heard, core.now - core.options.election_timeout), core.now,
                  core.options.election_timeout);
     into.add(f.asleep);
+    into.add(f.has_waited);
     for (const ForwardedRead& each : f.reads) {
       into.add(each.id);
       into.add(each.removed_node);
@@ -41,6 +42,9 @@ struct AddRole {
   void operator()(const Candidate& c) const {
     into.add(c.pre);
     into.add(c.handover);
+    into.add(static_cast<std::uint64_t>(c.election.timeout.count()));
+    into.add(c.has_rival);
+    into.add(static_cast<std::uint64_t>(c.yields));
     into.add_deadline(c.election.deadline, core.now);
     // A PreVote attempt without earlier votes cannot make this member the leader, so it does not
     // matter when the attempt began.
@@ -178,7 +182,6 @@ void Raft::fingerprint(Fingerprint& into, Instant /*now*/) const {
     into.add_deadline(core.transfer->deadline, core.now);
   }
   into.add(core.attempts);
-  into.add(core.yielded_in == core.term());
   into.add(core.member_at);
   into.add(core.removed_at);
   into.add_deadline(core.no_votes_before, core.now);
