@@ -35,6 +35,12 @@ class QuiescentGroups : public quorate::testing::SimulatedNodes {
   QuiescentGroups() : SimulatedNodes(quorate::testing::with_quiescence()) {}
 };
 
+// A new leader of these nodes commits nothing until it receives a command.
+class NodesWithoutEmptyEntries : public quorate::testing::SimulatedNodes {
+ protected:
+  NodesWithoutEmptyEntries() : SimulatedNodes(Options{.id = kNoNode, .empty_entry = false}) {}
+};
+
 class NodesWithLeases : public quorate::testing::SimulatedNodes {
  protected:
   NodesWithLeases() : SimulatedNodes(quorate::testing::with_leases()) {}
@@ -384,6 +390,34 @@ TEST_F(NodeRules, RepeatedConnectionResetsDoNotCauseAnElection) {
 }
 
 // The quiescent followers wake up when the node of their leader is lost.
+// On very slow links, the leaders would otherwise replace each other without committing anything.
+TEST_F(NodesWithoutEmptyEntries, ALeaderTransfersByPriorityOnlyAfterItsFirstCommit) {
+  put_until_done("a", "1");
+  const std::size_t preferred = leader();
+  Members changed = members();
+  Location with_priority = location(preferred);
+  with_priority.priority = 1;
+  changed.set(with_priority);
+  const auto answer = std::make_shared<std::optional<Outcome>>();
+  node(preferred).change(
+      kGroup,
+      [changed](Configuration now) {
+        now.context = changed.encode();
+        return now;
+      },
+      [answer](const Outcome& outcome) { *answer = outcome; });
+  ASSERT_EQ(fate_of(answer), Fate::kDone);
+  wait_for_idle_disks();
+
+  world.network().isolate(machine(preferred));
+  ASSERT_TRUE(world.run_until([&] { return leader() != preferred; }, kPatience));
+  world.network().heal();
+  world.run_for(10s);
+  EXPECT_NE(leader(), preferred);
+  put_until_done("a", "2");
+  EXPECT_TRUE(world.run_until([&] { return leader() == preferred; }, kPatience));
+}
+
 TEST_F(QuiescentGroups, Rule14AQuiescentGroupWakesUpWhenItsLeaderIsLost) {
   put_until_done("a", "1");
   const std::size_t first = leader();
