@@ -113,7 +113,10 @@ class Run {
     Machine& machine = world_.add(name_of_node(id));
     setup_.delays.apply_to(world_, machine);
     machine.disk().behavior().ignores_syncs = setup_.ignores_syncs;
-    machine.run([this, id](env::Env& env) {
+    machine.run([this, id](env::Env& env) -> std::unique_ptr<Program> {
+      if (retired_.contains(id)) {
+        return nullptr;
+      }
       RuntimeOptions options;
       options.cluster = ClusterId{1};
       options.id = id;
@@ -374,6 +377,7 @@ class Run {
 
   void add_faults() {
     faults_.add("change of voters", 2, [this](Faults::Fault& fault) { change_voters(fault); });
+    count("retired node", 0);
     faults_.add("leadership transfer", 1, [this](Faults::Fault& fault) {
       const NodeId target{fault.random.below(setup_.nodes) + 1};
       for_each_node(
@@ -424,7 +428,7 @@ class Run {
   void change_voters(Faults::Fault& fault) {
     Configuration target;
     for (const Location& member : members_.all()) {
-      if (!fault.random.one_in(6)) {
+      if (!fault.random.one_in(6) && !retired_.contains(member.id)) {
         (fault.random.one_in(3) ? target.learners : target.voters).push_back(member.id);
       }
     }
@@ -436,20 +440,47 @@ class Run {
     if (!fault.happened) {
       return;
     }
-    const auto revise = [target](const Configuration& now) -> Result<Configuration> {
+    const auto revise = [this, target,
+                         number = fault.number](const Configuration& now) -> Result<Configuration> {
+      if (std::ranges::any_of(retired_, [&target](NodeId id) { return target.contains(id); })) {
+        return invalid("a member has been retired in the meantime");
+      }
+      changes_.push_back(number);
       Configuration next = target;
       next.context = now.context;
       return next;
     };
-    for_each_node([&](Runtime& node) { node.change(kGroup, revise, [](const Outcome&) {}); });
+    const auto done = [this, target, number = fault.number,
+                       retires = fault.random.one_in(3)](const Outcome& outcome) {
+      if (outcome.done() && retires) {
+        world_.after(Duration{1}, [this, target, number] { retire_removed_nodes(target, number); });
+      }
+    };
+    for_each_node([&](Runtime& node) { node.change(kGroup, revise, done); });
   }
 
-  // Adds the removed nodes again as learners, so that all nodes can reach the same state.
+  // Ends the nodes that the fault `number` has removed, and never starts them again. Later repairs
+  // must succeed without them. Does nothing if another change may have added them again.
+  void retire_removed_nodes(const Configuration& members, std::uint64_t number) {
+    const auto is_other = [number](std::uint64_t change) { return change != number; };
+    if (world_.now() >= asking_until_ ||
+        std::any_of(std::ranges::find(changes_, number), changes_.end(), is_other)) {
+      return;
+    }
+    for (const Location& member : members_.all()) {
+      if (!members.contains(member.id) && retired_.insert(member.id).second) {
+        machine(member.id.value() - 1).kill();
+        count("retired node", 1);
+      }
+    }
+  }
+
+  // Adds the removed nodes that still run as learners, so that they can reach the same state.
   void add_removed_nodes() {
     const auto revise = [this](const Configuration& now) -> Result<Configuration> {
       Configuration next = now;
       for (const Location& member : members_.all()) {
-        if (!now.contains(member.id)) {
+        if (!now.contains(member.id) && !retired_.contains(member.id)) {
           next.learners.push_back(member.id);
         }
       }
@@ -579,7 +610,7 @@ class Run {
     const auto agreed = [&] {
       std::set<std::uint64_t> different;
       for (std::size_t i = 0; i < setup_.nodes; ++i) {
-        if (!may_stay_down(i) && !is_witness(i)) {
+        if (!may_stay_down(i) && !is_witness(i) && !retired_.contains(NodeId{i + 1})) {
           different.insert((*hashes)[i]);
         }
       }
@@ -662,7 +693,7 @@ class Run {
   }
 
   // Kills the leader or cuts its links, unless the group needs it for a majority. The other nodes
-  // must elect a new one.
+  // must elect a new one. If the majority can spare another voter, this voter may fail, too.
   void lose_leader() {
     const std::optional<Status> status = wait_for_membership();
     if (!status) {
@@ -687,6 +718,11 @@ class Run {
       return;
     }
     faults_.take_out(machine(leader.value() - 1), random_.below(4));
+    const NodeId second = voters[random_.below(voters.size())];
+    if (second != leader && !setup_.witness &&
+        2 * static_cast<std::size_t>(others - 1) > voters.size()) {
+      faults_.take_out(machine(second.value() - 1), random_.below(4));
+    }
     expect_write("the loss of the leader");
     heal();
     if (report_.wrong.empty()) {
@@ -789,6 +825,8 @@ class Run {
   GroupFaults groups_{world_, members_, report_, [this](std::size_t i) { return node(i); }};
   Faults faults_;
   std::vector<Client> clients_;
+  std::vector<std::uint64_t> changes_;  // the number of the fault, each time a node begins a change
+  std::set<NodeId> retired_;            // removed nodes that never run again
   std::vector<SessionClient> persistent_;  // one for each client; empty without sessions
 };
 
