@@ -55,7 +55,10 @@ void ClusterBackend::on_proposal_outcome(const std::shared_ptr<WaitingRequest>& 
       answer(*request, status, std::move(result));
     });
   }
-  const rpc::Status status = status_of(outcome);
+  // A node with a full disk refuses commands as busy, but the client should learn the real reason.
+  const bool is_full =
+      outcome.fate == Fate::kRefused && outcome.why == Refusal::kBusy && stats_.disk_is_full();
+  const rpc::Status status = is_full ? status_of(fault::kDiskFull) : status_of(outcome);
   const bool is_elsewhere =
       route == RequestRoute::kThisMember && status == status_of(fault::kNoLeader);
   loop_.run([this, request, status = is_elsewhere ? status_of(fault::kNotLeader) : status] {

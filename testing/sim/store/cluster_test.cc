@@ -3,10 +3,14 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <chrono>
+#include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "testing/sim/store/clients.h"
 #include "testing/sim/store/etcd_messages.h"
@@ -91,47 +95,94 @@ TEST(StoreClients, AnUnansweredRequestEndsAsUnknownBeforeTheChecks) {
   EXPECT_EQ(fate, Fate::kUnknown);
 }
 
-// The entries fill the slow link. The answer must overtake them, or else the request times out.
-TEST(StoreCluster, RequestsToTheLeaderDoNotWaitForMissingEntries) {
-  Shared shared;
-  Members members;
-  for (std::uint64_t id = 1; id <= 3; ++id) {
-    members.set({NodeId{id}, {"n" + std::to_string(id), kPeerPort}, false});
+// Three members without clients. The tests call their backends directly.
+class StoreMembers : public testing::Test {
+ protected:
+  void SetUp() override {
+    Members members;
+    for (std::uint64_t id = 1; id <= 3; ++id) {
+      members.set({NodeId{id}, {"n" + std::to_string(id), kPeerPort}, false});
+    }
+    for (const Location& each : members.all()) {
+      MemberSetup setup{each.id, each.address.host, false, members};
+      setup.snapshot_after_bytes = 1U << 30U;
+      simenv::Machine& added = world.add(setup.machine);
+      added.run([this, setup](env::Env& env) { return Member::start(env, world, setup, shared); });
+      added.start();
+    }
+    ASSERT_TRUE(until([&] { return member(0) && member(0)->backend().leader() != kNoNode; }));
+    leader = member(0)->backend().leader().value() - 1;
+    follower = (leader + 1) % 3;
   }
-  simenv::World world{1};
-  for (const Location& each : members.all()) {
-    const MemberSetup setup{each.id, each.address.host, false, members};
-    simenv::Machine& machine = world.add(setup.machine);
-    machine.run([&, setup](env::Env& env) { return Member::start(env, world, setup, shared); });
-    machine.start();
-  }
-  const auto until = [&](const auto& holds) {
-    return world.run_until(holds, std::chrono::seconds{10});
-  };
-  const auto& machines = world.machines();
-  const auto member = [&](std::size_t i) { return SimulatedEnvironment::member(*machines[i]); };
-  ASSERT_TRUE(until([&] { return member(0) && member(0)->backend().leader() != kNoNode; }));
-  const std::size_t leader = member(0)->backend().leader().value() - 1;
-  const std::size_t behind = (leader + 1) % 3;
-  world.network().link(*machines[leader], *machines[behind]).bytes_per_us = 2;
+  void TearDown() override { EXPECT_EQ(shared.wrong, ""); }
 
-  constexpr int kPuts = 8;
-  int done = 0;
-  for (int i = 0; i < kPuts; ++i) {
-    const std::string value(std::size_t{1} << 20U, 'x');
-    member(leader)->backend().propose(
-        {server::server_itself(), kv::PutRequest{.key = "k", .value = value}},
-        [&](const rpc::Status& status, const kv::StoreOutcome&) { done += status.ok() ? 1 : 0; });
+  bool until(const std::function<bool()>& holds) {
+    return world.run_until(holds, std::chrono::seconds{10});
   }
-  ASSERT_TRUE(until([&] { return done == kPuts; }));
+  simenv::Machine& machine(std::size_t i) { return *world.machines()[i]; }
+  Member* member(std::size_t i) { return SimulatedEnvironment::member(machine(i)); }
+
+  // Sends `count` puts to a member at once. Waits for the answers, and returns the first error.
+  rpc::Status put(std::size_t i, int count, std::size_t value_bytes = 1) {
+    const auto answers = std::make_shared<std::vector<rpc::Status>>();
+    const std::string value(value_bytes, 'x');
+    for (int sent = 0; sent < count; ++sent) {
+      member(i)->backend().propose(
+          {server::server_itself(), kv::PutRequest{.key = "k", .value = value}},
+          [answers](const rpc::Status& status, const kv::StoreOutcome&) {
+            answers->push_back(status);
+          });
+    }
+    EXPECT_TRUE(until([&] { return std::ssize(*answers) == count; }));
+    const auto error = std::ranges::find_if_not(*answers, &rpc::Status::ok);
+    return error == answers->end() ? rpc::Status{} : *error;
+  }
+
+  Shared shared;
+  simenv::World world{1};
+  std::size_t leader = 0;
+  std::size_t follower = 0;
+};
+
+// The entries fill the slow link. The answer must overtake them, or else the request times out.
+TEST_F(StoreMembers, RequestsToTheLeaderDoNotWaitForMissingEntries) {
+  world.network().link(machine(leader), machine(follower)).bytes_per_us = 2;
+  ASSERT_TRUE(put(leader, 8, std::size_t{1} << 20U).ok());
   std::optional<rpc::Status> answered;
-  member(behind)->backend().peers().ask_leader(server::kStoreGroup, server::KeyHashRequest{1},
-                                               [&](const Outcome& outcome, const server::KeyHash&) {
-                                                 answered = server::status_of(outcome);
-                                               });
+  member(follower)->backend().peers().ask_leader(
+      server::kStoreGroup, server::KeyHashRequest{1},
+      [&](const Outcome& outcome, const server::KeyHash&) {
+        answered = server::status_of(outcome);
+      });
   ASSERT_TRUE(until([&] { return answered.has_value(); }));
   EXPECT_TRUE(answered->ok()) << answered->message;
-  EXPECT_EQ(shared.wrong, "");
+}
+
+TEST_F(StoreMembers, OnlyTheLeaderWithTheFullDiskRefusesWritesAndItNamesTheDisk) {
+  machine(leader).disk().set_quota(machine(leader).disk().used_bytes());
+  while (!member(leader)->backend().stats().disk_is_full()) {
+    ASSERT_TRUE(put(follower, 1, 10'000).ok());
+  }
+  EXPECT_EQ(put(leader, 1), server::status_of(server::fault::kDiskFull));
+  EXPECT_TRUE(put(follower, 1).ok());
+}
+
+TEST_F(StoreMembers, WritesWaitWhileARestartedMemberAppliesALongLog) {
+  machine(follower).kill();
+  for (int i = 0; i < 7; ++i) {
+    ASSERT_TRUE(put(leader, 1000).ok());
+  }
+  machine(follower).start();
+  ASSERT_TRUE(until([&] { return member(follower) != nullptr; }));
+  std::vector<rpc::Status> answers;
+  for (int i = 0; i < 200; ++i) {
+    member(follower)->backend().propose(
+        {server::server_itself(), kv::PutRequest{.key = "k", .value = "v"}},
+        [&](const rpc::Status& status, const kv::StoreOutcome&) { answers.push_back(status); });
+    world.run_for(std::chrono::milliseconds{1});
+  }
+  ASSERT_TRUE(until([&] { return answers.size() == 200; }));
+  EXPECT_TRUE(std::ranges::all_of(answers, &rpc::Status::ok));
 }
 
 }  // namespace

@@ -103,7 +103,11 @@ Member::Member(env::Env& env, simenv::World& world, const MemberSetup& setup, Sh
   services_ = std::make_unique<server::Services>(env_, loop_, *backend_, services);
   services_->add_to(router_);
   recorder_ = std::make_unique<Recorder>(world, setup.machine, shared, *services_);
-  connection_ = std::make_unique<SimulatedConnection>(world, router_);
+  connection_ =
+      std::make_unique<SimulatedConnection>(world, router_, [&shared](std::string_view path) {
+        // The simulated clients are too few to overload a member.
+        shared.note("a member answers " + std::string{path} + " with `too many requests`");
+      });
   if (world.machine(setup.machine).life() > 1) {
     trace_note("restarted");
   }

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "server/grpc/typed_handlers.h"
+#include "server/kv/client_errors.h"
 
 namespace quorate::storesim {
 namespace {
@@ -93,6 +94,13 @@ std::shared_ptr<Exchange> SimulatedConnection::call(std::string_view path, const
   }
   const rpc::Method* method = router_.find(path);
   QUORATE_ASSERT(method != nullptr);
+  callbacks.finished = [on_overload = on_overload_, path = std::string{path},
+                        finished = std::move(callbacks.finished)](const rpc::Status& status) {
+    if (status == server::status_of(server::fault::kTooManyRequests)) {
+      on_overload(path);
+    }
+    finished(status);
+  };
   auto exchange = std::make_shared<SimulatedExchange>(world_, token, std::move(callbacks));
   open_.push_back(exchange);
   exchange->begin(*method);

@@ -57,8 +57,10 @@ class SimulatedExchange final : public Exchange, public rpc::Call, private rpc::
 
 class SimulatedConnection final : public MemberConnection {
  public:
-  SimulatedConnection(simenv::World& world, const rpc::Router& router)
-      : world_(world), router_(router) {}
+  // Calls `on_overload` with the path of each call that the member refuses as overloaded.
+  SimulatedConnection(simenv::World& world, const rpc::Router& router,
+                      std::function<void(std::string_view path)> on_overload)
+      : world_(world), router_(router), on_overload_(std::move(on_overload)) {}
   // The process of the member has ended. Its clients receive nothing more.
   ~SimulatedConnection() override;
 
@@ -68,6 +70,7 @@ class SimulatedConnection final : public MemberConnection {
  private:
   simenv::World& world_;
   const rpc::Router& router_;
+  std::function<void(std::string_view path)> on_overload_;
   std::deque<std::weak_ptr<SimulatedExchange>> open_;
 };
 
