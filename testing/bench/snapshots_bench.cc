@@ -1,5 +1,4 @@
 #include <algorithm>
-#include <cstring>
 #include <deque>
 #include <future>
 #include <map>
@@ -7,8 +6,7 @@
 
 #include "base/random.h"
 #include "env/posix/system.h"
-#include "quorate/memory_machine.h"
-#include "quorate/node.h"
+#include "quorate/typed.h"
 #include "testing/bench/bench.h"
 #include "testing/bench/local_cluster.h"
 
@@ -21,60 +19,37 @@ constexpr std::uint64_t kValuesPerMegabyte = (1U << 20U) / kValueBytes;
 constexpr std::size_t kValuesToFill = 256;  // in one command
 constexpr std::size_t kOutstanding = 100;
 
-// Maps numbers to values. A command consists of a key, and of values for this key and the next
-// ones.
-class MapMachine final : public MemoryMachine {
- public:
-  std::string execute(std::string_view command) override {
-    Key key = take_key(command);
-    for (; !command.empty(); command.remove_prefix(kValueBytes)) {
-      values_[key++] = command.substr(0, kValueBytes);
-    }
-    return {};
-  }
-  [[nodiscard]] std::string save() const override {
-    std::string saved;
-    for (const auto& [key, value] : values_) {
-      saved.append(reinterpret_cast<const char*>(&key), sizeof key).append(value);
-    }
-    return saved;
-  }
-  Result<void> load(std::string_view saved) override {
-    values_.clear();
-    while (!saved.empty()) {
-      const Key key = take_key(saved);
-      values_[key] = saved.substr(0, kValueBytes);
-      saved.remove_prefix(kValueBytes);
-    }
-    return {};
-  }
+// Sets `count` consecutive keys to the same value.
+struct Put {
+  Key key = 0;
+  std::uint64_t count = 0;
+  std::string value;
+};
 
-  static std::string command(Key key, std::size_t values) {
-    std::string command(sizeof key + values * kValueBytes, 'v');
-    std::memcpy(command.data(), &key, sizeof key);
-    return command;
-  }
+struct Map {
+  using Commands = quorate::Commands<Put>;
+  std::map<Key, std::string> values;
 
- private:
-  static Key take_key(std::string_view& bytes) {
-    Key key = 0;
-    std::memcpy(&key, bytes.data(), sizeof key);
-    bytes.remove_prefix(sizeof key);
-    return key;
+  std::uint64_t apply(const Put& put) {
+    for (Key key = put.key; key < put.key + put.count; ++key) {
+      values[key] = put.value;
+    }
+    return values.size();
   }
-
-  std::map<Key, std::string> values_;
 };
 
 class LargeState {
  public:
-  LargeState(const Setting& setting, const SnapshotsWork& work, const Group& group)
-      : setting_(setting), work_(work), group_(group), keys_(work.megabytes * kValuesPerMegabyte) {}
+  LargeState(const Setting& setting, const SnapshotsWork& work, Replicated<Map> map)
+      : setting_(setting),
+        work_(work),
+        map_(std::move(map)),
+        keys_(work.megabytes * kValuesPerMegabyte) {}
 
   Result<void> fill() {
     for (Key key = 0; key < keys_; key += kValuesToFill) {
       setting_.progress("filling the state", key, keys_);
-      if (auto done = propose(MapMachine::command(key, kValuesToFill)); !done) {
+      if (auto done = propose(key, kValuesToFill); !done) {
         return done;
       }
     }
@@ -96,9 +71,9 @@ class LargeState {
         ++snapshots;
       }
       if (with_snapshots && !snapshot.valid() && env::read_clock() < begun + work_.length) {
-        snapshot = group_.snapshot();
+        snapshot = map_.group().snapshot();
       }
-      if (const auto done = propose(MapMachine::command(random_.below(keys_), 1)); !done) {
+      if (const auto done = propose(random_.below(keys_), 1); !done) {
         return done.error();
       }
     }
@@ -111,19 +86,20 @@ class LargeState {
  private:
   struct Pending {
     Instant begun;
-    std::future<Outcome> outcome;
+    Future<Response<std::uint64_t>> response;
   };
 
   // Proposes a command. Waits for the oldest one if too many are outstanding.
-  Result<void> propose(const std::string& command) {
-    pending_.push_back({env::read_clock(), group_.propose(command)});
+  Result<void> propose(Key key, std::uint64_t count) {
+    const Put put{key, count, std::string(kValueBytes, 'v')};
+    pending_.push_back({env::read_clock(), map_.propose(put)});
     return settle(kOutstanding);
   }
 
   // Waits until at most `left` commands are outstanding.
   Result<void> settle(std::size_t left) {
     for (; pending_.size() > left; pending_.pop_front()) {
-      const Outcome outcome = pending_.front().outcome.get();
+      const Outcome outcome = pending_.front().response.get().outcome;
       if (!outcome.done() || setting_.interrupted->load()) {
         return Error{ErrorCode::kIo, outcome.done() ? "interrupted" : describe(outcome)};
       }
@@ -153,7 +129,7 @@ class LargeState {
 
   const Setting& setting_;
   const SnapshotsWork& work_;
-  Group group_;
+  Replicated<Map> map_;
   Key keys_;
   Random random_{1};
   std::deque<Pending> pending_;
@@ -176,11 +152,11 @@ Result<void> bench_snapshots(const Setting& setting, const SnapshotsWork& work, 
   options.start = Start::kNewCluster;
   options.snapshot_after_bytes = 0;  // the benchmark requests all snapshots
   options.forward = true;            // so that commands wait until the node leads
-  auto node = Node::open(options, [](GroupId) { return std::make_unique<MapMachine>(); });
-  if (!node) {
-    return node.error();
+  const auto map = open<Map>(options);
+  if (!map) {
+    return map.error();
   }
-  LargeState state{setting, work, node.value().group()};
+  LargeState state{setting, work, map.value()};
   if (auto filled = state.fill(); !filled) {
     return filled;
   }
