@@ -9,6 +9,7 @@
 
 #include <csignal>
 #include <future>
+#include <stdexcept>
 #include <string>
 
 #include "env/posix/files.h"
@@ -136,15 +137,46 @@ TEST_F(MemoryMachineTest, AChildProcessDoesNotKeepTheLockOfAKilledNode) {
   EXPECT_TRUE(files.lock(lock).ok());
 }
 
+void make_large(MemoryMachine& machine) {
+  std::vector<Result<std::string>> results;
+  const std::string payload = large_command();
+  const Command command{Index{1}, Term{1}, payload};
+  ASSERT_TRUE(machine.apply({&command, 1}, {}, results).ok());
+}
+
+// Its save() fails in a child process.
+struct SavesOnlyInItsOwnProcess : testing::Tally {
+  [[nodiscard]] std::string save() const override {
+    return ::getpid() == process ? Tally::save() : throw std::runtime_error{"another process"};
+  }
+  [[nodiscard]] bool may_fork() const override { return allows_forks; }
+
+  pid_t process = ::getpid();
+  bool allows_forks = true;
+};
+
+TEST_F(MemoryMachineTest, AMachineThatForbidsForksIsSavedAndHashedInItsOwnProcess) {
+  SavesOnlyInItsOwnProcess machine;
+  machine.allows_forks = false;
+  make_large(machine);
+  EXPECT_FALSE(machine.begin_hash());
+  EXPECT_TRUE(machine.snapshot(directory_).value()().ok());
+}
+
+TEST_F(MemoryMachineTest, AfterThreeFailedChildrenTheStateIsSavedInItsOwnProcess) {
+  SavesOnlyInItsOwnProcess machine;
+  make_large(machine);
+  for (const bool succeeds : {false, false, false, true}) {
+    EXPECT_EQ(machine.snapshot(directory_).value()().ok(), succeeds);
+  }
+}
+
 TEST_F(MemoryMachineTest, AHashThatDoesNotCallSaveIsComputedWithoutAFork) {
   struct Hashed : testing::Tally {
     std::uint64_t hash() override { return static_cast<std::uint64_t>(total()) + 1; }
   };
   Hashed machine;
-  std::vector<Result<std::string>> results;
-  const std::string payload = large_command();
-  const Command command{Index{1}, Term{1}, payload};
-  ASSERT_TRUE(machine.apply({&command, 1}, {}, results).ok());
+  make_large(machine);
   const auto first = machine.begin_hash();
   ASSERT_TRUE(first);
   EXPECT_EQ(first(), machine.hash());
