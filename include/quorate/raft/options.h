@@ -27,8 +27,8 @@ struct QUORATE_API Options {
   // steps down.
   Duration election_timeout = std::chrono::milliseconds{250};
   Duration election_jitter = std::chrono::milliseconds{250};
-  // A message to a peer counts as lost when it is not answered within this time. Snapshots may take
-  // `snapshot_timeout`.
+  // A message to a peer counts as lost when it is not answered within this time, or within twice
+  // the peer's last answer time if that is longer. Snapshots may take `snapshot_timeout`.
   Duration resend_timeout = std::chrono::milliseconds{250};
   Duration snapshot_timeout = std::chrono::seconds{60};
   // A leader steps down if a write to its disk takes longer than this time. On a slow disk, the
