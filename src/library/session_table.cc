@@ -1,6 +1,7 @@
 #include "library/session_table.h"
 
 #include <limits>
+#include <utility>
 #include <variant>
 
 #include "base/assert.h"
@@ -143,57 +144,43 @@ std::string SessionTable::encode() const {
   return out;
 }
 
-std::optional<SessionTable::SessionState> SessionTable::take_session(std::string_view& in) {
-  const auto lifetime = take_varint(in);
-  const auto last_used = lifetime ? take_varint(in) : std::nullopt;
-  const auto settled = last_used ? take_varint(in) : std::nullopt;
-  const auto count = settled ? take_varint(in) : std::nullopt;
-  if (!count) {
-    return std::nullopt;
-  }
-  SessionState session{*lifetime, *last_used, *settled, {}};
-  std::uint64_t before = *settled;
-  for (std::uint64_t i = 0; i < *count; ++i) {
-    const auto sequence = take_varint(in);
-    const auto payload = sequence ? take_varint(in) : std::nullopt;
-    const auto size = payload ? take_varint(in) : std::nullopt;
-    if (!size || *size > in.size() + 1 || *sequence <= before) {
-      return std::nullopt;
+SessionTable::SessionState SessionTable::take_session(wire::Decoder& in) {
+  SessionState session{in.number(), in.number(), in.number(), {}};
+  std::uint64_t before = session.settled;
+  for (std::uint64_t left = in.number(); left > 0 && !in.failed(); --left) {
+    const std::uint64_t sequence = in.number();
+    if (sequence <= std::exchange(before, sequence)) {
+      in.fail("its commands are not in order");
     }
-    RememberedCommand& taken = session.results[*sequence];
-    taken.payload = *payload;
-    if (*size > 0) {
-      taken.result = in.substr(0, *size - 1);
-      in.remove_prefix(*size - 1);
+    RememberedCommand& taken = session.results[sequence];
+    taken.payload = in.number();
+    if (const std::uint64_t size = in.number(); size > 0) {
+      taken.result = in.text(size - 1);
     }
-    before = *sequence;
   }
   return session;
 }
 
-Result<SessionTable> SessionTable::decode(std::string_view in) {
-  if (in.empty() || in.front() != kTableVersion) {
+Result<SessionTable> SessionTable::decode(std::string_view bytes) {
+  wire::Decoder in{bytes, "session table"};
+  if (in.byte() != kTableVersion) {
     return corrupt("session table: this version of Quorate cannot read its format");
   }
-  in.remove_prefix(1);
-  const auto count = take_varint(in);
+  const std::uint64_t count = in.number();
   SessionTable table;
   SessionId before;
-  for (std::uint64_t i = 0; count && i < *count; ++i) {
-    const auto id = take_varint(in);
-    auto session = id ? take_session(in) : std::nullopt;
-    if (!session || SessionId{*id} <= before) {
+  for (std::uint64_t i = 0; i < count; ++i) {
+    const SessionId id{in.number()};
+    SessionState session = take_session(in);
+    if (in.failed() || id <= std::exchange(before, id)) {
       return corrupt("session table: session " + std::to_string(i + 1) + " of " +
-                     std::to_string(*count) + " cannot be read");
+                     std::to_string(count) + " cannot be read");
     }
-    before = SessionId{*id};
-    table.ends_.emplace(end_of(*session), before);
-    table.sessions_.emplace(before, std::move(*session));
+    table.ends_.emplace(end_of(session), id);
+    table.sessions_.emplace(id, std::move(session));
   }
-  if (!count || !in.empty()) {
-    return corrupt("session table: " + std::to_string(in.size()) + " bytes too many");
-  }
-  return table;
+  in.expect_end();
+  return in.failed() ? corrupt(in.error().message) : Result<SessionTable>{std::move(table)};
 }
 
 }  // namespace quorate::session

@@ -23,6 +23,7 @@
 #include "base/result.h"
 #include "library/session_codec.h"
 #include "quorate/types.h"
+#include "wire/decoder.h"
 
 namespace quorate::session {
 
@@ -50,7 +51,7 @@ class SessionTable {
   // Convert the table to bytes for a snapshot, and back. decode() returns an error if the bytes are
   // invalid.
   [[nodiscard]] std::string encode() const;
-  static Result<SessionTable> decode(std::string_view in);
+  static Result<SessionTable> decode(std::string_view bytes);
 
   friend bool operator==(const SessionTable&, const SessionTable&) = default;
 
@@ -76,7 +77,7 @@ class SessionTable {
   std::string close(const CloseSession& command);
   void forget(SessionMap::iterator session);
   [[nodiscard]] static std::uint64_t end_of(const SessionState& session);
-  static std::optional<SessionState> take_session(std::string_view& in);
+  static SessionState take_session(wire::Decoder& in);
 
   SessionMap sessions_;
   // The last index of each session's lifetime, in ascending order.
