@@ -395,9 +395,9 @@ void Replica::prefer_better_leader(DriverTurn& turn) {
   if (at.role != Role::kLeader || turn.now < handover_->next) {
     return;
   }
-  // A leader first commits an entry of its own term. On slow links, leaders could otherwise
+  // A leader that has appended an entry first commits one. On slow links, leaders could otherwise
   // transfer the leadership again and again, and never commit anything.
-  if (raft().term_at(at.committed) != at.term) {
+  if (at.last.term == at.term && raft().term_at(at.committed) != at.term) {
     handover_->next = turn.now + kFirstHandoverPause;
     return;
   }

@@ -20,6 +20,27 @@ using namespace std::chrono_literals;
 
 class NodeRules : public quorate::testing::SimulatedNodes {
  protected:
+  explicit NodeRules(const Options& core = {}) : SimulatedNodes(core) {}
+
+  // Gives the leader a higher priority than the other nodes, and returns its number.
+  std::size_t prefer_leader() {
+    put_until_done("a", "1");
+    const std::size_t preferred = leader();
+    Location with_priority = location(preferred);
+    with_priority.priority = 1;
+    Members changed = members();
+    changed.set(with_priority);
+    const auto revise = [changed](Configuration now) {
+      now.context = changed.encode();
+      return now;
+    };
+    const auto answer = std::make_shared<std::optional<Outcome>>();
+    node(preferred).change(kGroup, revise, [answer](const Outcome& outcome) { *answer = outcome; });
+    EXPECT_EQ(fate_of(answer), Fate::kDone);
+    wait_for_idle_disks();
+    return preferred;
+  }
+
   // Lets the disk of a node hang, and its state machine wait for the disk.
   void hang_machine(std::size_t i) {
     machine(i).hang_disk(true);
@@ -36,9 +57,9 @@ class QuiescentGroups : public quorate::testing::SimulatedNodes {
 };
 
 // A new leader of these nodes commits nothing until it receives a command.
-class NodesWithoutEmptyEntries : public quorate::testing::SimulatedNodes {
+class NodesWithoutEmptyEntries : public NodeRules {
  protected:
-  NodesWithoutEmptyEntries() : SimulatedNodes(Options{.id = kNoNode, .empty_entry = false}) {}
+  NodesWithoutEmptyEntries() : NodeRules(Options{.id = kNoNode, .empty_entry = false}) {}
 };
 
 class NodesWithLeases : public quorate::testing::SimulatedNodes {
@@ -391,30 +412,29 @@ TEST_F(NodeRules, RepeatedConnectionResetsDoNotCauseAnElection) {
 
 // The quiescent followers wake up when the node of their leader is lost.
 // On very slow links, the leaders would otherwise replace each other without committing anything.
-TEST_F(NodesWithoutEmptyEntries, ALeaderTransfersByPriorityOnlyAfterItsFirstCommit) {
-  put_until_done("a", "1");
-  const std::size_t preferred = leader();
-  Members changed = members();
-  Location with_priority = location(preferred);
-  with_priority.priority = 1;
-  changed.set(with_priority);
-  const auto answer = std::make_shared<std::optional<Outcome>>();
-  node(preferred).change(
-      kGroup,
-      [changed](Configuration now) {
-        now.context = changed.encode();
-        return now;
-      },
-      [answer](const Outcome& outcome) { *answer = outcome; });
-  ASSERT_EQ(fate_of(answer), Fate::kDone);
-  wait_for_idle_disks();
+TEST_F(NodeRules, ALeaderTransfersByPriorityOnlyAfterItsFirstCommit) {
+  const std::size_t preferred = prefer_leader();
+  world.network().isolate(machine(preferred));
+  ASSERT_TRUE(world.run_until([&] { return leader() != preferred; }, kPatience));
+  put_until_done("a", "2");
 
+  // Only node `slow` can win the next election, and it needs its own disk for a commit.
+  const std::size_t slow = leader();
+  machine(third(preferred, slow)).crash(Survival::kNone);
+  ASSERT_TRUE(world.run_until([&] { return !is_leader(slow); }, kPatience));
+  machine(slow).disk().behavior().sync = {2s, 2s};
+  world.network().heal();
+  ASSERT_TRUE(world.run_until([&] { return is_leader(slow); }, kPatience));
+  world.run_for(1500ms);
+  EXPECT_TRUE(is_leader(slow));
+  EXPECT_TRUE(world.run_until([&] { return leader() == preferred; }, kPatience));
+}
+
+TEST_F(NodesWithoutEmptyEntries, ALeaderThatHasAppendedNothingTransfersByPriority) {
+  const std::size_t preferred = prefer_leader();
   world.network().isolate(machine(preferred));
   ASSERT_TRUE(world.run_until([&] { return leader() != preferred; }, kPatience));
   world.network().heal();
-  world.run_for(10s);
-  EXPECT_NE(leader(), preferred);
-  put_until_done("a", "2");
   EXPECT_TRUE(world.run_until([&] { return leader() == preferred; }, kPatience));
 }
 
