@@ -450,9 +450,10 @@ class Run {
       next.context = now.context;
       return next;
     };
-    const auto done = [this, target, number = fault.number,
-                       retires = fault.random.one_in(3)](const Outcome& outcome) {
-      if (outcome.done() && retires) {
+    const auto done = [this, target, number = fault.number](const Outcome& outcome) {
+      // Most runs keep all nodes, so that the group can spare its leader at the end. GroupFaults
+      // adds nodes again by itself, so it must not meet a retired one.
+      if (outcome.done() && setup_.seed % 4 == 1 && !setup_.group_faults) {
         world_.after(Duration{1}, [this, target, number] { retire_removed_nodes(target, number); });
       }
     };
@@ -460,7 +461,8 @@ class Run {
   }
 
   // Ends the nodes that the fault `number` has removed, and never starts them again. Later repairs
-  // must succeed without them. Does nothing if another change may have added them again.
+  // must succeed without these nodes. At least two nodes keep running, so that their states can be
+  // compared. Does nothing if a later change has begun, because it may add the nodes again.
   void retire_removed_nodes(const Configuration& members, std::uint64_t number) {
     const auto is_other = [number](std::uint64_t change) { return change != number; };
     if (world_.now() >= asking_until_ ||
@@ -468,14 +470,15 @@ class Run {
       return;
     }
     for (const Location& member : members_.all()) {
-      if (!members.contains(member.id) && retired_.insert(member.id).second) {
+      if (!members.contains(member.id) && retired_.size() + 2 < setup_.nodes &&
+          retired_.insert(member.id).second) {
         machine(member.id.value() - 1).kill();
         count("retired node", 1);
       }
     }
   }
 
-  // Adds the removed nodes that still run as learners, so that they can reach the same state.
+  // Adds the removed nodes again as learners, unless they are retired.
   void add_removed_nodes() {
     const auto revise = [this](const Configuration& now) -> Result<Configuration> {
       Configuration next = now;
@@ -519,7 +522,7 @@ class Run {
     run_clients(std::chrono::seconds{5});
     world_.run_for(2 * patience_);
     for (std::size_t i = 0; i < setup_.nodes; ++i) {
-      count("halted node", status_of(i) ? 0 : 1);
+      count("halted node", status_of(i) || retired_.contains(NodeId{i + 1}) ? 0 : 1);
     }
   }
 
@@ -693,7 +696,7 @@ class Run {
   }
 
   // Kills the leader or cuts its links, unless the group needs it for a majority. The other nodes
-  // must elect a new one. If the majority can spare another voter, this voter may fail, too.
+  // must elect a new one. If the majority can spare another voter, usually takes it out, too.
   void lose_leader() {
     const std::optional<Status> status = wait_for_membership();
     if (!status) {
@@ -825,8 +828,8 @@ class Run {
   GroupFaults groups_{world_, members_, report_, [this](std::size_t i) { return node(i); }};
   Faults faults_;
   std::vector<Client> clients_;
-  std::vector<std::uint64_t> changes_;  // the number of the fault, each time a node begins a change
-  std::set<NodeId> retired_;            // removed nodes that never run again
+  std::vector<std::uint64_t> changes_;     // the fault number of each change that a node has begun
+  std::set<NodeId> retired_;               // removed nodes that never run again
   std::vector<SessionClient> persistent_;  // one for each client; empty without sessions
 };
 
