@@ -265,7 +265,7 @@ bool yields(Member& member, std::uint64_t voter = 2) {
 
 // Each of two candidates has voted for itself. If neither yielded, they would split the votes of
 // the next term, too.
-TEST(SlowElections, ACandidateWhoseElectionHasTimedOutYields) {
+TEST(SlowElections, ACandidateWhoseElectionHasTimedOutYieldsToARival) {
   Member member = late_candidate();
   member.hear(3, 1, PreVote{Term{2}, {}, 1});
   EXPECT_TRUE(yields(member));

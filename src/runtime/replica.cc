@@ -395,8 +395,8 @@ void Replica::prefer_better_leader(DriverTurn& turn) {
   if (at.role != Role::kLeader || turn.now < handover_->next) {
     return;
   }
-  // A leader that has appended an entry first commits one. On slow links, leaders could otherwise
-  // transfer the leadership again and again, and never commit anything.
+  // If the leader has appended an entry in this term, it waits until such an entry is committed. On
+  // slow links, leaders could otherwise replace each other for ever without committing anything.
   if (at.last.term == at.term && raft().term_at(at.committed) != at.term) {
     handover_->next = turn.now + kFirstHandoverPause;
     return;

@@ -23,7 +23,7 @@ void ClusterBackend::submit(const kv::StoreCommand& command, RequestRoute route,
                             CommandCallback callback) {
   loop_.run([this, route, by_server = command.caller.server, encoded = kv::encode(command),
              callback = std::move(callback)]() mutable {
-    // The server's own commands are always accepted. They are few, and some of them remove clients
+    // These checks skip the server's own commands. They are few, and some of them remove clients
     // that have left from the queue of a lock.
     if (!by_server && stats_.disk_is_full()) {
       return callback(status_of(fault::kDiskFull), {});

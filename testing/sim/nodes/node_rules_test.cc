@@ -410,7 +410,6 @@ TEST_F(NodeRules, RepeatedConnectionResetsDoNotCauseAnElection) {
   }
 }
 
-// The quiescent followers wake up when the node of their leader is lost.
 // On very slow links, the leaders would otherwise replace each other without committing anything.
 TEST_F(NodeRules, ALeaderTransfersByPriorityOnlyAfterItsFirstCommit) {
   const std::size_t preferred = prefer_leader();
@@ -438,6 +437,7 @@ TEST_F(NodesWithoutEmptyEntries, ALeaderThatHasAppendedNothingTransfersByPriorit
   EXPECT_TRUE(world.run_until([&] { return leader() == preferred; }, kPatience));
 }
 
+// The quiescent followers wake up when the node of their leader is lost.
 TEST_F(QuiescentGroups, Rule14AQuiescentGroupWakesUpWhenItsLeaderIsLost) {
   put_until_done("a", "1");
   const std::size_t first = leader();

@@ -122,16 +122,20 @@ class StoreMembers : public testing::Test {
   simenv::Machine& machine(std::size_t i) { return *world.machines()[i]; }
   Member* member(std::size_t i) { return SimulatedEnvironment::member(machine(i)); }
 
+  // Sends a put to a member. Appends its answer to `answers` when it arrives.
+  void send_put(std::size_t i, const std::string& value,
+                const std::shared_ptr<std::vector<rpc::Status>>& answers) {
+    member(i)->backend().propose(
+        {server::server_itself(), kv::PutRequest{.key = "k", .value = value}},
+        [answers](const rpc::Status& status, const kv::StoreOutcome&) {
+          answers->push_back(status);
+        });
+  }
   // Sends `count` puts to a member at once. Waits for the answers, and returns the first error.
   rpc::Status put(std::size_t i, int count, std::size_t value_bytes = 1) {
     const auto answers = std::make_shared<std::vector<rpc::Status>>();
-    const std::string value(value_bytes, 'x');
     for (int sent = 0; sent < count; ++sent) {
-      member(i)->backend().propose(
-          {server::server_itself(), kv::PutRequest{.key = "k", .value = value}},
-          [answers](const rpc::Status& status, const kv::StoreOutcome&) {
-            answers->push_back(status);
-          });
+      send_put(i, std::string(value_bytes, 'x'), answers);
     }
     EXPECT_TRUE(until([&] { return std::ssize(*answers) == count; }));
     const auto error = std::ranges::find_if_not(*answers, &rpc::Status::ok);
@@ -158,9 +162,10 @@ TEST_F(StoreMembers, RequestsToTheLeaderDoNotWaitForMissingEntries) {
   EXPECT_TRUE(answered->ok()) << answered->message;
 }
 
-TEST_F(StoreMembers, OnlyTheLeaderWithTheFullDiskRefusesWritesAndItNamesTheDisk) {
+TEST_F(StoreMembers, ALeaderWithAFullDiskRefusesItsOwnWritesButAcceptsForwardedOnes) {
   machine(leader).disk().set_quota(machine(leader).disk().used_bytes());
-  while (!member(leader)->backend().stats().disk_is_full()) {
+  for (int left = 1000; !member(leader)->backend().stats().disk_is_full(); --left) {
+    ASSERT_GT(left, 0);
     ASSERT_TRUE(put(follower, 1, 10'000).ok());
   }
   EXPECT_EQ(put(leader, 1), server::status_of(server::fault::kDiskFull));
@@ -174,15 +179,13 @@ TEST_F(StoreMembers, WritesWaitWhileARestartedMemberAppliesALongLog) {
   }
   machine(follower).start();
   ASSERT_TRUE(until([&] { return member(follower) != nullptr; }));
-  std::vector<rpc::Status> answers;
+  const auto answers = std::make_shared<std::vector<rpc::Status>>();
   for (int i = 0; i < 200; ++i) {
-    member(follower)->backend().propose(
-        {server::server_itself(), kv::PutRequest{.key = "k", .value = "v"}},
-        [&](const rpc::Status& status, const kv::StoreOutcome&) { answers.push_back(status); });
+    send_put(follower, "v", answers);
     world.run_for(std::chrono::milliseconds{1});
   }
-  ASSERT_TRUE(until([&] { return answers.size() == 200; }));
-  EXPECT_TRUE(std::ranges::all_of(answers, &rpc::Status::ok));
+  ASSERT_TRUE(until([&] { return answers->size() == 200; }));
+  EXPECT_TRUE(std::ranges::all_of(*answers, &rpc::Status::ok));
 }
 
 }  // namespace
