@@ -486,6 +486,25 @@ def check_key_types(trial, setup):
             trial.check(f"the cipher {cipher} works", negotiate(member, context))
 
 
+def check_openssl_configuration(trial, setup):
+    """If openssl.cnf activates other providers than the default one, the server uses them (ADR 26)."""
+
+    def configuration(*providers):
+        file = setup.folder / f"{'-'.join(providers)}.cnf"
+        file.write_text("openssl_conf = init\n[init]\nproviders = list\n[active]\nactivate = 1\n[list]\n" +
+                        "".join(f"{name} = active\n" for name in providers))
+        return file
+
+    member, = setup.members(*setup.own.flags(setup.ca))
+    member.command[:0] = ["env", f"OPENSSL_CONF={configuration('default', 'base')}"]
+    try:
+        trial.check("TLS works with two providers", until(member.start()) and negotiate(member, client_context(setup.alice)))
+        error = setup.ctl(f"https://127.0.0.1:{member.client}", "get", "a", OPENSSL_CONF=configuration("base"))
+        trial.check("the error for a provider without ciphers names openssl.cnf", "check openssl.cnf" in error, error)
+    finally:
+        kill([member])
+
+
 def check_versions_and_suites(trial, setup):
     old, new = "ECDHE-ECDSA-AES128-GCM-SHA256", "TLS_CHACHA20_POLY1305_SHA256"
     # flag: what is negotiated with clients whose highest versions are TLS 1.2 and TLS 1.3
@@ -694,7 +713,7 @@ def check_refused_flags(trial, setup):
 WITH_SETUP = (check_printed_flags, check_warnings, check_auto_tls, check_unix_sockets, check_unix_sockets_between_members,
               check_host_whitelist, check_peer_addresses, check_intermediate_ca, check_revocation,
               check_reload_with_a_bad_file, check_resumption, check_known_chains, check_key_types,
-              check_versions_and_suites, check_config_file_and_variables,
+              check_openssl_configuration, check_versions_and_suites, check_config_file_and_variables,
               check_audit_and_secrets, check_audit_of_alarms, check_bad_input, check_refused_flags)
 
 
