@@ -15,6 +15,7 @@
 #include "testing/sim/runtime/cluster_observer.h"
 #include "testing/sim/runtime/disk_faults.h"
 #include "testing/sim/runtime/group_faults.h"
+#include "testing/sim/runtime/membership_faults.h"
 #include "testing/sim/runtime/registers.h"
 #include "testing/sim/runtime/session_client.h"
 
@@ -114,7 +115,7 @@ class Run {
     setup_.delays.apply_to(world_, machine);
     machine.disk().behavior().ignores_syncs = setup_.ignores_syncs;
     machine.run([this, id](env::Env& env) -> std::unique_ptr<Program> {
-      if (retired_.contains(id)) {
+      if (membership_.is_retired(id)) {
         return nullptr;
       }
       RuntimeOptions options;
@@ -376,8 +377,11 @@ class Run {
   }
 
   void add_faults() {
-    faults_.add("change of voters", 2, [this](Faults::Fault& fault) { change_voters(fault); });
-    count("retired node", 0);
+    const bool has_weak_node = setup_.corrupt_one_log || setup_.disk_faults || setup_.witness;
+    // Most runs retire no node, so that the group can spare its leader at the end. GroupFaults adds
+    // nodes again by itself, so it must not meet a retired one.
+    membership_.add_to(faults_, {.unreliable = has_weak_node ? NodeId{damaged() + 1} : kNoNode,
+                                 .retires_nodes = setup_.seed % 4 == 1 && !setup_.group_faults});
     faults_.add("leadership transfer", 1, [this](Faults::Fault& fault) {
       const NodeId target{fault.random.below(setup_.nodes) + 1};
       for_each_node(
@@ -423,76 +427,6 @@ class Run {
     });
   }
 
-  // Changes the configuration: each node becomes a voter, becomes a learner or is removed at
-  // random.
-  void change_voters(Faults::Fault& fault) {
-    Configuration target;
-    for (const Location& member : members_.all()) {
-      if (!fault.random.one_in(6) && !retired_.contains(member.id)) {
-        (fault.random.one_in(3) ? target.learners : target.voters).push_back(member.id);
-      }
-    }
-    // The voters must form a majority without node damaged(), which can fail or is a witness.
-    const bool damage = setup_.corrupt_one_log || setup_.disk_faults || setup_.witness;
-    const auto others = target.voters.size() -
-                        (damage ? std::ranges::count(target.voters, NodeId{damaged() + 1}) : 0);
-    fault.happened = 2 * others > target.voters.size();
-    if (!fault.happened) {
-      return;
-    }
-    const auto revise = [this, target,
-                         number = fault.number](const Configuration& now) -> Result<Configuration> {
-      if (std::ranges::any_of(retired_, [&target](NodeId id) { return target.contains(id); })) {
-        return invalid("a member has been retired in the meantime");
-      }
-      changes_.push_back(number);
-      Configuration next = target;
-      next.context = now.context;
-      return next;
-    };
-    const auto done = [this, target, number = fault.number](const Outcome& outcome) {
-      // Most runs keep all nodes, so that the group can spare its leader at the end. GroupFaults
-      // adds nodes again by itself, so it must not meet a retired one.
-      if (outcome.done() && setup_.seed % 4 == 1 && !setup_.group_faults) {
-        world_.after(Duration{1}, [this, target, number] { retire_removed_nodes(target, number); });
-      }
-    };
-    for_each_node([&](Runtime& node) { node.change(kGroup, revise, done); });
-  }
-
-  // Ends the nodes that the fault `number` has removed, and never starts them again. Later repairs
-  // must succeed without these nodes. At least two nodes keep running, so that their states can be
-  // compared. Does nothing if a later change has begun, because it may add the nodes again.
-  void retire_removed_nodes(const Configuration& members, std::uint64_t number) {
-    const auto is_other = [number](std::uint64_t change) { return change != number; };
-    if (world_.now() >= asking_until_ ||
-        std::any_of(std::ranges::find(changes_, number), changes_.end(), is_other)) {
-      return;
-    }
-    for (const Location& member : members_.all()) {
-      if (!members.contains(member.id) && retired_.size() + 2 < setup_.nodes &&
-          retired_.insert(member.id).second) {
-        machine(member.id.value() - 1).kill();
-        count("retired node", 1);
-      }
-    }
-  }
-
-  // Adds the removed nodes again as learners, unless they are retired.
-  void add_removed_nodes() {
-    const auto revise = [this](const Configuration& now) -> Result<Configuration> {
-      Configuration next = now;
-      for (const Location& member : members_.all()) {
-        if (!now.contains(member.id) && !retired_.contains(member.id)) {
-          next.learners.push_back(member.id);
-        }
-      }
-      std::ranges::sort(next.learners);
-      return next == now ? invalid("no node is removed") : Result<Configuration>{next};
-    };
-    for_each_node([&](Runtime& node) { node.change(kGroup, revise, [](const Outcome&) {}); });
-  }
-
   // Passes a request to all running nodes. Only the leader accepts it.
   void for_each_node(const std::function<void(Runtime&)>& ask) {
     for (std::size_t i = 0; i < setup_.nodes; ++i) {
@@ -507,6 +441,7 @@ class Run {
     std::ranges::fill(apply_delays_, Duration{0});
     disks_.heal();
     groups_.stop();
+    membership_.stop();
     world_.heal();
   }
 
@@ -522,7 +457,7 @@ class Run {
     run_clients(std::chrono::seconds{5});
     world_.run_for(2 * patience_);
     for (std::size_t i = 0; i < setup_.nodes; ++i) {
-      count("halted node", status_of(i) || retired_.contains(NodeId{i + 1}) ? 0 : 1);
+      count("halted node", status_of(i) || membership_.is_retired(NodeId{i + 1}) ? 0 : 1);
     }
   }
 
@@ -613,7 +548,7 @@ class Run {
     const auto agreed = [&] {
       std::set<std::uint64_t> different;
       for (std::size_t i = 0; i < setup_.nodes; ++i) {
-        if (!may_stay_down(i) && !is_witness(i) && !retired_.contains(NodeId{i + 1})) {
+        if (!may_stay_down(i) && !is_witness(i) && !membership_.is_retired(NodeId{i + 1})) {
           different.insert((*hashes)[i]);
         }
       }
@@ -621,7 +556,7 @@ class Run {
     };
     const Instant end = world_.now() + kConvergence + 10 * setup_.delays.round_trip();
     while (!agreed() && world_.now() < end && world_.violations().empty()) {
-      add_removed_nodes();
+      membership_.add_removed_nodes();
       // A new leader commits entries of earlier terms only together with one of its own. So this
       // loop proposes until one write succeeds after each election. With continuous writes, slow
       // nodes would always lag.
@@ -826,10 +761,10 @@ class Run {
   World world_;
   DiskFaults disks_;
   GroupFaults groups_{world_, members_, report_, [this](std::size_t i) { return node(i); }};
+  MembershipFaults membership_{world_, members_, report_,
+                               [this](const auto& ask) { for_each_node(ask); }};
   Faults faults_;
   std::vector<Client> clients_;
-  std::vector<std::uint64_t> changes_;     // the fault number of each change that a node has begun
-  std::set<NodeId> retired_;               // removed nodes that never run again
   std::vector<SessionClient> persistent_;  // one for each client; empty without sessions
 };
 
