@@ -642,17 +642,8 @@ class Run {
     const std::vector<NodeId>& voters = status->configuration.voters;
     const auto others = std::ranges::count_if(
         voters, [&](NodeId id) { return id != leader && status_of(id.value() - 1); });
-    // While a voter lags, only the leader and the witness may have the newest entries. Then no
-    // other node can win an election.
-    Index needed = status->at.committed;
-    for (const PeerStatus& peer : status->peers) {
-      needed = is_witness(peer.id.value() - 1) ? std::max(needed, peer.next.previous()) : needed;
-    }
-    const auto lags = [&](const PeerStatus& peer) {
-      return peer.pace != ProgressState::kReplicate || peer.match < needed;
-    };
     if (2 * static_cast<std::size_t>(others) <= voters.size() ||
-        (setup_.witness && std::ranges::any_of(status->peers, lags))) {
+        (setup_.witness && voter_may_lag(leader))) {
       return;
     }
     faults_.take_out(machine(leader.value() - 1), random_.below(4));
@@ -666,6 +657,30 @@ class Run {
     if (report_.wrong.empty()) {
       converge();
     }
+  }
+
+  // While a voter lags, only the leader and the witness may have the newest entries. Then no other
+  // node can win an election. A voter can begin to lag at any time, so this function stops the
+  // simulation as soon as the leader has answered.
+  bool voter_may_lag(NodeId leader) {
+    const auto lags = std::make_shared<std::optional<bool>>();
+    if (Runtime* leads = node(leader.value() - 1)) {
+      leads->status(kGroup, [this, lags](const Result<Status>& status) {
+        *lags = !status || has_lagging_peer(status.value());
+      });
+    }
+    world_.run_until([&] { return lags->has_value(); }, std::chrono::milliseconds{10});
+    return lags->value_or(true);
+  }
+
+  bool has_lagging_peer(const Status& status) {
+    Index needed = status.at.committed;
+    for (const PeerStatus& peer : status.peers) {
+      needed = is_witness(peer.id.value() - 1) ? std::max(needed, peer.next.previous()) : needed;
+    }
+    return std::ranges::any_of(status.peers, [&](const PeerStatus& peer) {
+      return peer.pace != ProgressState::kReplicate || peer.match < needed;
+    });
   }
 
   // Returns whether the node may stay down. This is permitted only for the node with the damaged
