@@ -93,10 +93,12 @@ struct SetCommandTimer {
   GroupId group;
   std::optional<Timestamp> due;
 };
-// Requests a snapshot of the current state.
+// Requests a snapshot of the current state. The applier refuses the request if the state machine
+// has not applied the entry at `reaching` yet.
 struct RequestSnapshotTask {
   GroupId group;
   Done done;
+  Index reaching{};
 };
 // How long a response waits for a connection to the member that has sent the request.
 inline constexpr Duration kResponseLifetime = std::chrono::seconds{5};
@@ -246,6 +248,7 @@ struct HashEnded {
 struct TakeSnapshot {
   LogPosition newest;
   Done done;
+  Index reaching;  // see RequestSnapshotTask
 };
 // Takes a new snapshot in place of one that is corrupt or was deleted.
 struct RemakeSnapshot {

@@ -368,6 +368,11 @@ void Applier::on_take_snapshot(GroupId group, GroupState& state, TakeSnapshot& t
   if (state.snapshotting) {
     return take.done(refused(Refusal::kBusy, "another snapshot is being written"));
   }
+  // A snapshot without the requested entry is useless to a replica under repair. It would also
+  // delay the transfers of other snapshots, which the group may need for a majority.
+  if (state.open_machine.at.last.index < take.reaching) {
+    return take.done(refused(Refusal::kBusy, "the requested entry is not applied yet"));
+  }
   if (state.snapshot == state.open_machine.at.last) {
     return take.done(done_at(*state.snapshot));
   }

@@ -255,7 +255,7 @@ void DiskReader::on_offer_newest_snapshot(const DiskReaderTask& task, OfferNewes
     return;
   }
   if (there.value().empty() || there.value().back().index < offer.reaching) {
-    driver_.post(RequestSnapshotTask{task.group, [](const Outcome&) {}});
+    driver_.post(RequestSnapshotTask{task.group, [](const Outcome&) {}, offer.reaching});
     return;
   }
   auto files = open({task.group, there.value().back()});

@@ -579,7 +579,7 @@ Instant RaftDriver::repair() {
   for (const auto& [group, reaching] : actions_.snapshot) {
     if (const Replica* here = find(group);
         here && here->raft().basic_status().snapshot < reaching) {
-      RequestSnapshotTask wanted{group, [](const Outcome&) {}};
+      RequestSnapshotTask wanted{group, [](const Outcome&) {}, reaching};
       on_request_snapshot(wanted);
     }
   }

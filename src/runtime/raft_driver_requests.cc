@@ -408,7 +408,8 @@ void RaftDriver::on_request_snapshot(RequestSnapshotTask& ask) {
   const Raft& raft = find(ask.group)->raft();
   const Index newest = raft.basic_status().snapshot;
   turn_.machine.push_back({ask.group, TakeSnapshot{{newest, raft.term_at(newest).value_or(Term{})},
-                                                   std::move(ask.done)}});
+                                                   std::move(ask.done),
+                                                   ask.reaching}});
 }
 
 void RaftDriver::handle_kind(std::uint64_t kind, PeerRequests::RequestHandler handler) {

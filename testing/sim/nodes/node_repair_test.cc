@@ -681,6 +681,23 @@ TEST_F(NodeRepairOfUncommittedEntries, AReplicaDoesNotWaitForEntriesThatALeaderH
   expect_repaired();
 }
 
+// The replica needs a snapshot up to the end of the leader's log, which is not committed yet.
+TEST_F(NodeRepairOfUncommittedEntries, NoMemberTakesASnapshotThatCannotRepairTheReplica) {
+  write_some();
+  const std::size_t first = leader();
+  const std::size_t other = other_than(first);
+  const std::size_t hurt = third(first, other);
+  machine(hurt).crash(Survival::kNone);
+  lose_what_nobody_can_name(hurt);
+  machine(other).hang_disk(true);
+  append_three(first);
+  start(hurt);
+  world.run_for(1s);
+  EXPECT_FALSE(noted("was taken"));
+  machine(other).hang_disk(false);
+  expect_repaired();
+}
+
 // Returns options with which followers keep their leader although entries arrive late.
 Options with_a_long_election_timeout() {
   Options core;
