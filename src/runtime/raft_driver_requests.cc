@@ -192,7 +192,7 @@ void RaftDriver::forward(NodeId leader, ProposeTask ask) {
   const Instant deadline = ask.deadline;
   queued_command_bytes_ += ask.payload.size();
   send_request(leader, std::move(request), deadline, false,
-               [this, ask = std::move(ask)](Outcome outcome) mutable {
+               [this, ask = std::move(ask)](const Outcome& outcome) mutable {
                  queued_command_bytes_ -= ask.payload.size();
                  if (is_temporary_there(outcome)) {
                    return retry_later(std::move(ask));
@@ -237,7 +237,8 @@ void RaftDriver::retry_later(DriverTask request) {
 void RaftDriver::retry_waiting() {
   std::vector<DriverTask> requests = std::exchange(waiting_requests_, {});
   const std::size_t count = std::min(requests.size(), kRepeatsPerTurn);
-  waiting_requests_.assign(std::make_move_iterator(requests.begin() + count),
+  const auto postponed = requests.begin() + static_cast<std::ptrdiff_t>(count);
+  waiting_requests_.assign(std::make_move_iterator(postponed),
                            std::make_move_iterator(requests.end()));
   retry_at_ = now_ + (waiting_requests_.empty() ? kBetweenRepeats : kBetweenTurns);
   for (std::size_t i = 0; i < count; ++i) {
