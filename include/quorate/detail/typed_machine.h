@@ -257,7 +257,7 @@ class TypedMachine final : public TypedMachineBase {
 
   [[nodiscard]] std::string query(std::string_view command) const override {
     std::string result;
-    // NOLINTNEXTLINE(performance-unnecessary-value-param): the function moves it if it is a query
+    // NOLINTNEXTLINE(performance-unnecessary-value-param): a query is moved into apply()
     take_command<Machine>(command, [&]<class Command>(Command decoded) {
       if constexpr (IsQuery<Machine, Command>) {
         Timestamp time = now();

@@ -659,9 +659,9 @@ class Run {
     }
   }
 
-  // While a voter lags, only the leader and the witness may have the newest entries. Then no other
-  // node can win an election. A voter can begin to lag at any time, so this function stops the
-  // simulation as soon as the leader has answered.
+  // Returns whether a voter lags, or the leader does not report its status. Only the leader and the
+  // witness may then have the newest entries, so that no other node can win an election. Returns
+  // immediately after the leader's answer, because a voter can begin to lag at any time.
   bool voter_may_lag(NodeId leader) {
     const auto lags = std::make_shared<std::optional<bool>>();
     if (Runtime* leads = node(leader.value() - 1)) {
