@@ -74,7 +74,7 @@ quorate_module(testing/playground DEPS testing/explorer raft base)
 quorate_module(testing/sim/env DEPS env/tls env base)
 quorate_module(testing/sim/runtime
   LONG Cluster.Under*:Cluster.Corrupt*:Cluster.After*:Cluster.Nodes*:Cluster.Failing*:Cluster.ADisk*
-  DEPS testing/sim/env testing/explorer runtime library wal raft wire env base
+  DEPS testing/sim/env testing/explorer runtime library transport wal raft wire env base
   LINK Threads::Threads)
 quorate_module(testing/sim/store
   LONG StoreCluster.Under*

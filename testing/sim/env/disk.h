@@ -145,6 +145,10 @@ class SimulatedDisk {
   // Limits the disk space. Files use whole blocks of 4 KiB. A call that needs too much space
   // returns kExhausted. 0 removes the limit.
   void set_quota(std::uint64_t bytes) { quota_ = bytes; }
+  // Returns whether calls may fail or are slow, because of inject(), set_quota() or `slowness`.
+  [[nodiscard]] bool has_faults() const {
+    return !faults_.empty() || quota_ != 0 || behavior_.slowness > 1;
+  }
   [[nodiscard]] std::uint64_t used_bytes() const { return tree_.used_bytes(); }
   // Writes the data of the next write to a wrong place. This affects a file whose path contains
   // `path`. The data goes to the file `to` (empty: the same file), `by` bytes behind the correct

@@ -76,6 +76,10 @@ class Machine final : public DiskHost {
   [[nodiscard]] bool paused() const { return paused_; }
   // Returns whether the process has started completely and is not stopping.
   [[nodiscard]] bool up() const { return state_ == State::kUp; }
+  // Returns whether the process is up and not paused, and no fault affects its disk.
+  [[nodiscard]] bool is_healthy() const {
+    return up() && !paused_ && !disk_hung_ && !disk_.has_faults();
+  }
   // Returns whether there is no process.
   [[nodiscard]] bool down() const { return state_ == State::kDown; }
   // Returns whether the machine has power. Without power, it does not answer connection attempts.

@@ -1,7 +1,6 @@
 #include "testing/sim/runtime/cluster.h"
 
 #include <algorithm>
-#include <cstdio>
 #include <functional>
 #include <memory>
 #include <numeric>
@@ -15,6 +14,7 @@
 #include "testing/sim/runtime/cluster_observer.h"
 #include "testing/sim/runtime/disk_faults.h"
 #include "testing/sim/runtime/group_faults.h"
+#include "testing/sim/runtime/liveness.h"
 #include "testing/sim/runtime/membership_faults.h"
 #include "testing/sim/runtime/registers.h"
 #include "testing/sim/runtime/session_client.h"
@@ -66,6 +66,7 @@ class Run {
     if (setup_.faults) {
       faults_.start();
     }
+    liveness_.start(setup_.length);
     run_clients(setup_.length);
     heal();
     if (!world_.run_until([this] { return are_all_answered(); }, std::chrono::minutes{1})) {
@@ -203,6 +204,9 @@ class Run {
   }
 
   [[nodiscard]] bool is_witness(std::size_t i) const { return setup_.witness && i == damaged(); }
+  [[nodiscard]] bool has_weak_node() const {
+    return setup_.corrupt_one_log || setup_.disk_faults || setup_.witness;
+  }
   // Returns the index of the node with the damaged disk.
   [[nodiscard]] std::size_t damaged() const { return setup_.seed % setup_.nodes; }
   Machine& machine(std::size_t i) { return *world_.machines()[i]; }
@@ -370,6 +374,7 @@ class Run {
   Faults::Setup fault_setup() {
     return {.seed = setup_.seed,
             .longest_gap = Faults::Setup{}.longest_gap + 3 * setup_.delays.round_trip(),
+            .lasting = setup_.lasting_faults ? recovery_time_ * 5 / 4 : Duration{0},
             .clock_jumps = !setup_.core.lease_reads,  // lease reads are not safe if clocks jump
             .only = setup_.only_faults,
             .trace = setup_.trace,
@@ -377,10 +382,9 @@ class Run {
   }
 
   void add_faults() {
-    const bool has_weak_node = setup_.corrupt_one_log || setup_.disk_faults || setup_.witness;
     // Most runs retire no node, so that the group can spare its leader at the end. GroupFaults adds
     // nodes again by itself, so it must not meet a retired one.
-    membership_.add_to(faults_, {.unreliable = has_weak_node ? NodeId{damaged() + 1} : kNoNode,
+    membership_.add_to(faults_, {.unreliable = has_weak_node() ? NodeId{damaged() + 1} : kNoNode,
                                  .retires_nodes = setup_.seed % 4 == 1 && !setup_.group_faults});
     faults_.add("leadership transfer", 1, [this](Faults::Fault& fault) {
       const NodeId target{fault.random.below(setup_.nodes) + 1};
@@ -472,6 +476,10 @@ class Run {
     return waiting_ == 0 && open_requests_.empty();
   }
 
+  // Returns a command with a new value, for a key that the clients do not use.
+  [[nodiscard]] Bytes last_write() const {
+    return Registers::command(sim::Act::kPut, "last", std::to_string(micros(world_.now())));
+  }
   struct LastWrite {
     bool done = false;            // a command has been applied
     std::set<Runtime*> proposed;  // nodes that have not answered yet
@@ -488,8 +496,7 @@ class Run {
       if (!write->proposed.insert(&node).second) {
         return;
       }
-      const std::string unique = std::to_string(world_.now().time_since_epoch().count());
-      propose(node, Registers::command(sim::Act::kPut, "last", unique), RequestRoute::kThisMember,
+      propose(node, last_write(), RequestRoute::kThisMember,
               [write, &node](const Outcome& outcome) {
                 write->proposed.erase(&node);
                 write->done |= outcome.fate == quorate::Fate::kDone;
@@ -497,11 +504,21 @@ class Run {
     });
   }
 
-  // Checks that a majority elects a leader and applies a write within ten election timeouts, round
-  // trips and disk syncs.
+  LivenessCheck::Cluster for_liveness_check() {
+    const auto write = [this](Machine& machine, const std::function<void()>& succeeded) {
+      propose(*node(machine.index()), last_write(), RequestRoute::kThisMember,
+              [succeeded](const Outcome& outcome) { outcome.done() ? succeeded() : void(); });
+    };
+    const auto ask_status = [this](Machine& machine, const LivenessCheck::OnStatus& answered) {
+      node(machine.index())->status(kGroup, answered);
+    };
+    return {[this] { return machines(); }, write, ask_status,
+            has_weak_node() ? std::optional{damaged()} : std::nullopt};
+  }
+
+  // Checks that a majority elects a leader and applies a write in time.
   void expect_write(const std::string& event) {
-    const Duration bound = 10 * (setup_.core.election_timeout + setup_.core.election_jitter +
-                                 setup_.delays.round_trip());
+    const Duration bound = time_to_elect(setup_.core, setup_.delays);
     const auto write = std::make_shared<LastWrite>();
     const Instant begun = world_.now();
     while (!write->done && world_.now() < begun + bound && world_.violations().empty()) {
@@ -666,21 +683,11 @@ class Run {
     const auto lags = std::make_shared<std::optional<bool>>();
     if (Runtime* leads = node(leader.value() - 1)) {
       leads->status(kGroup, [this, lags](const Result<Status>& status) {
-        *lags = !status || has_lagging_peer(status.value());
+        *lags = !status || has_lagging_peer(status.value(), NodeId{damaged() + 1});
       });
     }
     world_.run_until([&] { return lags->has_value(); }, std::chrono::milliseconds{10});
     return lags->value_or(true);
-  }
-
-  bool has_lagging_peer(const Status& status) {
-    Index needed = status.at.committed;
-    for (const PeerStatus& peer : status.peers) {
-      needed = is_witness(peer.id.value() - 1) ? std::max(needed, peer.next.previous()) : needed;
-    }
-    return std::ranges::any_of(status.peers, [&](const PeerStatus& peer) {
-      return peer.pace != ProgressState::kReplicate || peer.match < needed;
-    });
   }
 
   // Returns whether the node may stay down. This is permitted only for the node with the damaged
@@ -760,6 +767,7 @@ class Run {
       setup_.through_leader ? RequestRoute::kThroughLeader : RequestRoute::kThisMember;
   // After this time, a client gives up. The outcome of its request is then unknown.
   const Duration patience_ = std::chrono::seconds{3} + 5 * setup_.delays.round_trip();
+  const Duration recovery_time_ = time_to_recover(setup_.core, setup_.delays);
   RunReport report_;
   Random random_;
   Members members_;
@@ -779,6 +787,7 @@ class Run {
   MembershipFaults membership_{world_, members_, report_,
                                [this](const auto& ask) { for_each_node(ask); }};
   Faults faults_;
+  LivenessCheck liveness_{world_, recovery_time_, for_liveness_check(), report_};
   std::vector<Client> clients_;
   std::vector<SessionClient> persistent_;  // one for each client; empty without sessions
 };

@@ -32,6 +32,14 @@ ClusterSetup setup_with_old_segments(std::uint64_t seed) {
   return setup;
 }
 
+ClusterSetup setup_with_lasting_faults(std::uint64_t seed) {
+  ClusterSetup setup = setup_of(seed);
+  setup.lasting_faults = true;
+  setup.length = std::chrono::minutes{2};
+  setup.pause = std::chrono::seconds{2};
+  return setup;
+}
+
 using Counts = std::map<std::string, std::size_t>;
 
 // Simulates the seeds from 1 to `last`. Returns how often each fault and event happened.
@@ -82,6 +90,10 @@ TEST(Cluster, UnderFaultsAllResultsAreLinearizable) {
   for (const auto& [name, count] : counts) {
     EXPECT_GT(count, 0U) << name;
   }
+}
+
+TEST(Cluster, UnderLastingFaultsAHealthyMajorityKeepsWriting) {
+  run_seeds(20, setup_with_lasting_faults);
 }
 
 // Clients often repeat commands. If an append took effect twice, a later read would show it.
@@ -184,6 +196,16 @@ TEST(Cluster, StaleReadsAreFound) {
   setup.reads_are_local = true;
   const std::string wrong = run_cluster(setup).wrong;
   EXPECT_TRUE(wrong.starts_with("not linearizable")) << wrong;
+}
+
+TEST(Cluster, ALeaderThatStaysWhileItsDiskHangsIsFound) {
+  std::string wrong;
+  for (std::uint64_t seed = 1; seed <= 20 && wrong.empty(); ++seed) {
+    ClusterSetup setup = setup_with_lasting_faults(seed);
+    setup.core.persist_timeout = std::chrono::hours{1};
+    wrong = run_cluster(setup).wrong;
+  }
+  EXPECT_NE(wrong.find("although a majority is healthy"), std::string::npos) << wrong;
 }
 
 TEST(Cluster, ADiskWithoutRealSyncsIsFoundAndTheRunIsShrunk) {

@@ -33,11 +33,10 @@ class Clients {
   void begin();
   // Ends the run: one client writes a last value, and all others only receive events.
   void wind_down();
-  // Lets one client repeat a write until it succeeds.
-  void write_last_value() { keys_.write_last_value(); }
   // Checks all results. Requires: all leases have expired, and all watches have all events.
   Verdict judge(const Ledger& ledger, const LeaseRules& rules = {});
 
+  [[nodiscard]] KeyClients& keys() { return keys_; }
   [[nodiscard]] const KeyClients& keys() const { return keys_; }
   [[nodiscard]] WatchClients& watches() { return watches_; }
   [[nodiscard]] const LockClients& locks() const { return locks_; }

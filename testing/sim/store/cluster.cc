@@ -8,6 +8,7 @@
 #include "kv/store_hash.h"
 #include "testing/explorer/step.h"
 #include "testing/sim/runtime/disk_faults.h"
+#include "testing/sim/runtime/liveness.h"
 #include "testing/sim/store/clients.h"
 #include "testing/sim/store/member.h"
 #include "testing/sim/store/member_replacements.h"
@@ -73,6 +74,7 @@ class StoreRun {
     if (setup_.faults) {
       faults_.start();
     }
+    liveness_.start(setup_.length);
     world_.run_for(setup_.length);
     heal();
     replacements_.wind_down();
@@ -179,6 +181,7 @@ class StoreRun {
     }
     setup.longest_gap += 3 * setup_.delays.round_trip();
     setup.longest = std::chrono::seconds{3};
+    setup.lasting = setup_.lasting_faults ? recovery_time_ * 5 / 4 : Duration{0};
     setup.clock_jumps = false;  // a lease can tolerate clocks that drift, but not clocks that jump
     setup.only = setup_.only_faults;
     setup.trace = setup_.trace;
@@ -235,14 +238,25 @@ class StoreRun {
 
   // ---- Checks
 
-  // Checks that a majority elects a leader and applies a write within ten election timeouts, round
-  // trips and disk syncs, and one request deadline. The deadline counts because a client repeats
-  // its write only after the answer to the previous one.
+  simenv::LivenessCheck::Cluster for_liveness_check() {
+    const auto write = [this](Machine& machine, const std::function<void()>& succeeded) {
+      if (Member* member = SimulatedEnvironment::member(machine)) {
+        clients_.keys().write_at(member->connection(),
+                                 [succeeded](bool done) { done ? succeeded() : void(); });
+      }
+    };
+    const auto ask_status = [](Machine& machine, const simenv::LivenessCheck::OnStatus& answered) {
+      dynamic_cast<Member&>(*machine.program()).backend().raft_status(answered);
+    };
+    return {[this] { return machines(); }, write, ask_status,
+            setup_.disk_faults ? std::optional{damaged()} : std::nullopt};
+  }
+
+  // Checks that a majority elects a leader and applies a write in time. The limit includes one
+  // request deadline, because a client repeats its write only after the answer to the previous one.
   void expect_write(const std::string& event) {
-    const raft::Options options;
-    const Duration bound =
-        10 * (options.election_timeout + options.election_jitter + setup_.delays.round_trip()) +
-        MemberSetup{}.request_deadline + 4 * setup_.delays.round_trip();
+    const Duration bound = simenv::time_to_elect({}, setup_.delays) +
+                           MemberSetup{}.request_deadline + 4 * setup_.delays.round_trip();
     if (!world_.run_until([this] { return clients_.keys().has_written_last_value(); }, bound)) {
       report_.note("no write succeeds within " + sim::to_text(bound) + " after " + event);
     }
@@ -280,7 +294,7 @@ class StoreRun {
     Machine& lost = *leader();
     faults_.take_out(lost, world_.random().below(4));
     environment_.remove(lost);  // the clients use only the majority
-    clients_.write_last_value();
+    clients_.keys().write_last_value();
     expect_write("the loss of the leader");
     environment_.add(lost);
     heal();
@@ -361,6 +375,7 @@ class StoreRun {
   }
 
   StoreSetup setup_;
+  const Duration recovery_time_ = simenv::time_to_recover({}, setup_.delays);
   Random random_;
   Shared shared_;
   simenv::RunReport report_;
@@ -371,6 +386,7 @@ class StoreRun {
   MemberReplacements replacements_;
   simenv::DiskFaults disks_;
   simenv::Faults faults_;
+  simenv::LivenessCheck liveness_{world_, recovery_time_, for_liveness_check(), report_};
 };
 
 }  // namespace

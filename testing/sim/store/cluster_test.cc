@@ -57,6 +57,16 @@ TEST(StoreCluster, UnderFaultsAllResultsAreCorrect) {
   }
 }
 
+TEST(StoreCluster, UnderLastingFaultsAHealthyMajorityKeepsWriting) {
+  for (std::uint64_t seed = 1; seed <= 6; ++seed) {
+    const StoreSetup setup{.seed = seed,
+                           .length = std::chrono::minutes{2},
+                           .pause = std::chrono::seconds{2},
+                           .lasting_faults = true};
+    EXPECT_EQ(run_store(setup).wrong, "") << "seed " << seed;
+  }
+}
+
 // An environment whose time stands still, and whose only member never answers.
 class SilentMember final : public ClientEnvironment, MemberConnection {
  public:

@@ -132,14 +132,20 @@ void KeyClients::write_last_value() {
   if (connection == nullptr) {
     return again();
   }
+  write_at(*connection, [this, again](bool done) {
+    has_written_last_value_ = done;
+    if (!done) {
+      again();
+    }
+  });
+}
+
+void KeyClients::write_at(MemberConnection& connection, const std::function<void(bool)>& answered) {
   OperationRequest asked;
   asked.then.push_back(put());
   asked.then[0].key = "last";
-  ask(0, *connection, asked, [this, again](Fate fate, const rpc::Status&, const std::string&) {
-    has_written_last_value_ = fate == Fate::kDone;
-    if (!has_written_last_value_) {
-      again();
-    }
+  ask(0, connection, asked, [answered](Fate fate, const rpc::Status&, const std::string&) {
+    answered(fate == Fate::kDone);
   });
 }
 

@@ -1,0 +1,78 @@
+// LivenessCheck: checks while faults disturb a cluster that a write succeeds whenever a majority
+// has been healthy for a given time. The faults on all other machines and links continue meanwhile.
+//
+// A majority is healthy if its nodes run, and no fault affects their disks or the links between
+// them.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "quorate/raft/options.h"
+#include "quorate/raft/status.h"
+#include "raft/using_raft.h"
+#include "testing/sim/env/delays.h"
+#include "testing/sim/env/faults.h"
+
+namespace quorate::simenv {
+
+// Returns the time in which connected nodes must elect a leader and apply a write: ten times the
+// sum of the longest election timeout, a round trip and a disk sync.
+Duration time_to_elect(const raft::Options& options, const Delays& delays);
+// Returns the time limit of LivenessCheck. It also lets the nodes replace broken connections.
+Duration time_to_recover(const raft::Options& options, const Delays& delays);
+// Returns whether a peer of this leader lacks entries that are committed, or that the leader has
+// sent to the witness.
+bool has_lagging_peer(const Status& leader, NodeId witness);
+
+class LivenessCheck {
+ public:
+  using OnStatus = std::function<void(const Result<Status>&)>;
+  struct Cluster {
+    std::function<std::vector<Machine*>()> machines;
+    // Sends a write to the node on a running machine, and calls the function if it succeeds.
+    std::function<void(Machine&, const std::function<void()>&)> write;
+    // Asks the node on a running machine for the status of its replica.
+    std::function<void(Machine&, const OnStatus&)> ask_status;
+    // The index of a machine that never counts as healthy, because it may lack committed entries.
+    std::optional<std::size_t> unreliable;
+  };
+
+  // Records a violation in `report` if no write succeeds within `limit`.
+  LivenessCheck(World& world, Duration limit, Cluster cluster, RunReport& report)
+      : world_(world), limit_(limit), cluster_(std::move(cluster)), report_(report) {}
+
+  // Starts the check in the background. It ends after this time.
+  void start(Duration length);
+
+ private:
+  // The last known state of the node on one machine.
+  struct Node {
+    std::uint64_t life = 0;
+    NodeId id;
+    Configuration configuration;  // without voters if the node has no working replica
+  };
+
+  void tick();
+  void record_faults(const std::vector<Machine*>& machines);
+  void probe(Machine& machine);
+  [[nodiscard]] bool is_healthy_majority(const std::vector<Machine*>& machines) const;
+  void check(const std::vector<Machine*>& machines);
+
+  World& world_;
+  Duration limit_;
+  Cluster cluster_;
+  RunReport& report_;
+  Instant end_;
+  Instant written_at_;  // when the last write succeeded
+  Instant probed_at_;
+  std::map<const Machine*, Node> nodes_;
+  // When a fault last affected each link. The link from a machine to itself stands for the machine.
+  std::map<std::pair<const Machine*, const Machine*>, Instant> disturbed_at_;
+};
+
+}  // namespace quorate::simenv
