@@ -12,6 +12,14 @@ std::string join(std::string_view directory, std::string_view name) {
   return path += name;
 }
 
+std::string parent_of(const std::string& path) {
+  const std::size_t slash = path.find_last_of('/', path.size() < 2 ? 0 : path.size() - 2);
+  if (slash == std::string::npos) {
+    return ".";
+  }
+  return slash == 0 ? "/" : path.substr(0, slash);
+}
+
 Result<void> remove_all(Files& files, const std::string& path) {
   const auto inside = files.list(path);
   if (!inside) {

@@ -108,6 +108,8 @@ class Files {
 
 // Returns `directory/name`.
 std::string join(std::string_view directory, std::string_view name);
+// Returns the directory that contains `path`, or "." if `path` is only a name.
+std::string parent_of(const std::string& path);
 // Deletes a directory with its content. Succeeds if it does not exist.
 Result<void> remove_all(Files& files, const std::string& path);
 // Returns the content of a file. Fails if the file is larger than `limit`.

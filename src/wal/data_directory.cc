@@ -63,15 +63,6 @@ Result<void> write_unfinished_identity(env::Files& files, const std::string& pat
   return done ? files.sync_directory(path) : done;
 }
 
-// Returns the parent of a path. A sync of the parent makes the name of the path durable.
-std::string parent_of(const std::string& path) {
-  const std::size_t slash = path.find_last_of('/', path.size() < 2 ? 0 : path.size() - 2);
-  if (slash == std::string::npos) {
-    return ".";
-  }
-  return slash == 0 ? "/" : path.substr(0, slash);
-}
-
 // Returns the name of a file that create() must not delete, or an empty string. `identity.new`
 // shows that a creation was interrupted, so `log` and `snapshots` contain no data yet. Without it,
 // they belong to a node, even if the identity is missing.
@@ -204,7 +195,7 @@ Result<DataDirectory> DataDirectory::create(env::Files& files, const std::string
     done = files.sync_directory(path);
   }
   if (done) {
-    done = files.sync_directory(parent_of(path));
+    done = files.sync_directory(env::parent_of(path));
   }
   if (!done) {
     return done.error();
@@ -243,7 +234,7 @@ Result<DataDirectory> DataDirectory::open(env::Files& files, const std::string& 
 }
 
 Result<void> DataDirectory::sync_names(env::Files& files) const {
-  for (const std::string& directory : {parent_of(path_), path_, log()}) {
+  for (const std::string& directory : {env::parent_of(path_), path_, log()}) {
     if (auto synced = files.sync_directory(directory); !synced) {
       return synced;
     }

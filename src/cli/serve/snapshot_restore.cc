@@ -336,11 +336,6 @@ Result<std::int64_t> make_directory(env::Env& env, const RestoreOptions& options
   return done ? Result<std::int64_t>{head.revision} : done.error();
 }
 
-std::string parent_of(const std::string& path) {
-  const std::size_t slash = path.find_last_of('/');
-  return slash == std::string::npos ? "." : slash == 0 ? "/" : path.substr(0, slash);
-}
-
 Result<void> check_options(env::Env& env, const RestoreOptions& options,
                            const std::string& data_dir) {
   if (options.bump_revision < 0) {
@@ -384,7 +379,7 @@ Result<RestoredMember> restore_snapshot(env::Env& env, const RestoreOptions& opt
     return revision.error();
   }
   auto done = env.files().rename(staged, data_dir);
-  done = done ? env.files().sync_directory(parent_of(data_dir)) : done;
+  done = done ? env.files().sync_directory(env::parent_of(data_dir)) : done;
   if (!done) {
     return done.error();
   }
