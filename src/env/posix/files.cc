@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <csignal>
 #include <cstdio>
 #include <utility>
 
@@ -20,6 +21,9 @@ namespace {
 
 // The maximum number of buffers for one system call.
 constexpr std::size_t kMaxParts = 256;
+// A large file is deleted in steps of this size. A file system may delay all syncs while it frees
+// blocks, which takes half a second for one gigabyte.
+constexpr off_t kBytesFreedAtOnce = off_t{16} << 20U;
 
 // Converts the parts that are not written yet to buffers for pwritev().
 class Gathered {
@@ -69,6 +73,34 @@ int uninterrupted(Call call) {
     result = call();
   } while (result != 0 && errno == EINTR);
   return result;
+}
+
+// Opens a regular file for writing if it is too large to be deleted in one step.
+Descriptor open_if_large(const std::string& path) {
+  struct stat status{};
+  const bool is_large = ::lstat(path.c_str(), &status) == 0 && S_ISREG(status.st_mode) &&
+                        status.st_size > kBytesFreedAtOnce;
+  return is_large ? Descriptor{::open(path.c_str(), O_WRONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK)}
+                  : Descriptor{};
+}
+
+// Returns whether the file has no name any more, and is open only through this descriptor. The
+// kernel grants a write lease only if no other descriptor or mapping uses the file.
+bool has_no_other_user(const Descriptor& file) {
+  struct stat status{};
+  return ::fstat(file.number(), &status) == 0 && status.st_nlink == 0 &&
+         ::fcntl(file.number(), F_SETSIG, SIGURG) == 0 &&  // SIGIO would end the process
+         ::fcntl(file.number(), F_SETLEASE, F_WRLCK) == 0 &&
+         ::fcntl(file.number(), F_SETLEASE, F_UNLCK) == 0;
+}
+
+// Shortens a deleted file step by step. Errors are ignored, because closing the file frees the
+// rest.
+void free_in_steps(const Descriptor& file) {
+  off_t size = ::lseek(file.number(), 0, SEEK_END);
+  do {
+    size -= kBytesFreedAtOnce;
+  } while (size > 0 && ::ftruncate(file.number(), size) == 0 && ::fdatasync(file.number()) == 0);
 }
 
 class PosixFile final : public File {
@@ -261,7 +293,13 @@ Result<void> PosixFiles::rename(const std::string& from, const std::string& to) 
 }
 
 Result<void> PosixFiles::remove(const std::string& path) {
-  return done_or_refused(std::remove(path.c_str()), "remove", path);
+  const Descriptor large = open_if_large(path);
+  auto removed = done_or_refused(std::remove(path.c_str()), "remove", path);
+  // Syncs the directory first, so that a shortened file cannot return after a power failure.
+  if (removed && large.valid() && has_no_other_user(large) && sync_directory(parent_of(path))) {
+    free_in_steps(large);
+  }
+  return removed;
 }
 
 Result<void> PosixFiles::link(const std::string& from, const std::string& to) {

@@ -1,5 +1,6 @@
 #include "env/posix/files.h"
 
+#include <fcntl.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <sys/stat.h>
@@ -13,6 +14,8 @@
 #include <vector>
 
 #include "env/posix/child_process_test.h"
+
+#include "env/posix/descriptor.h"
 
 namespace quorate::env {
 namespace {
@@ -213,6 +216,29 @@ TEST_F(Files, RemoveDeletesFilesAndEmptyDirectories) {
   EXPECT_TRUE(files_.remove(path("d/a")).ok());
   EXPECT_TRUE(files_.remove(path("d")).ok());
   EXPECT_EQ(code_of(files_.remove(path("d"))), ErrorCode::kNotFound);
+}
+
+// remove() shortens a large file step by step, which must not affect other users of the file.
+TEST_F(Files, RemovingALargeFileKeepsItsDataForOpenDescriptorsAndOtherNames) {
+  constexpr std::uint64_t kLarge = 100U << 20U;
+  const auto open = make("open");
+  ASSERT_TRUE(open->resize(kLarge).ok());
+  ASSERT_TRUE(make("linked")->resize(kLarge).ok());
+  ASSERT_TRUE(files_.link(path("linked"), path("other")).ok());
+  ASSERT_TRUE(files_.remove(path("open")).ok());
+  ASSERT_TRUE(files_.remove(path("linked")).ok());
+  EXPECT_EQ(open->size().value(), kLarge);
+  EXPECT_EQ(std::filesystem::file_size(path("other")), kLarge);
+}
+
+TEST_F(Files, ALargeFileIsRemovedInSteps) {
+  ASSERT_TRUE(make("a")->resize(100U << 20U).ok());
+  // A descriptor with O_PATH can report the size of the deleted file, but does not open the file.
+  const Descriptor deleted{::open(path("a").c_str(), O_PATH | O_CLOEXEC)};
+  ASSERT_TRUE(files_.remove(path("a")).ok());
+  struct stat status{};
+  ASSERT_EQ(::fstat(deleted.number(), &status), 0);
+  EXPECT_LE(status.st_size, 16 << 20);
 }
 
 TEST_F(Files, RemoveAllDoesNotFollowSymbolicLinks) {
