@@ -119,9 +119,8 @@ void make_huge_page(std::uintptr_t address) {
   }
 }
 
-// Moves the heap of this process into huge pages. A fork copies the page tables, which takes about
-// 40 ms for each gigabyte of normal pages, and a tenth of this for huge pages. While a child
-// exists, each write splits a huge page, so this must be repeated after each child.
+}  // namespace
+
 void use_huge_pages() {
   std::ifstream maps{"/proc/self/maps"};
   for (std::string line; ::getpagesize() == kPage && std::getline(maps, line);) {
@@ -140,8 +139,6 @@ void use_huge_pages() {
     }
   }
 }
-
-}  // namespace
 
 Result<std::shared_ptr<ForkedCall>> ForkedCall::begin(const Function& function,
                                                       std::chrono::seconds limit) {
@@ -191,7 +188,7 @@ Result<void> ForkedCall::finish(const Receive& receive) {
   // Waits until the child has ended, so that it shares no pages with this process any more.
   socket_ = env::Descriptor{};
   ::waitpid(std::exchange(child_, 0), nullptr, 0);
-  use_huge_pages();
+  use_huge_pages();  // each write has split a huge page while the child existed
   return header.threw == 0 ? Result<void>{} : invalid("the forked child process threw: " + piece);
 }
 

@@ -15,6 +15,11 @@
 
 namespace quorate {
 
+// Moves the heap of this process into huge pages, which makes the next fork faster. A fork copies
+// the page tables, which takes about 40 ms for each gigabyte of normal pages, and a tenth of this
+// for huge pages.
+void use_huge_pages();
+
 class ForkedCall {
  public:
   using Function = std::function<std::string()>;

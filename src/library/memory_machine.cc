@@ -137,12 +137,16 @@ Result<StateMachine::FinishSnapshot> MemoryMachine::snapshot(const std::string& 
 
 Result<void> MemoryMachine::restore(const std::string& folder, std::string_view /*position*/) {
   env::PosixFiles files;
-  const auto state = read_state(files, folder);
+  auto state = read_state(files, folder);
   if (!state) {
     return state.error();
   }
   history_->size = state.value().size();
-  return load(state.value());
+  auto loaded = load(std::exchange(state.value(), {}));  // frees the saved bytes afterwards
+  if (loaded && history_->size > kSmallState && may_fork()) {
+    use_huge_pages();
+  }
+  return loaded;
 }
 
 std::uint64_t MemoryMachine::hash() {
