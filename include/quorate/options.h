@@ -182,7 +182,8 @@ struct NodeOptions {
   // their hashes differed, and the last one after which they were equal (NodeEvent::kDiverged,
   // GroupStatus::diverged_at). With N = 1, this identifies the command that caused the difference.
   // With a larger N, the cause is one of the commands between the two entries. A comparison is
-  // skipped if a connection breaks, or if a member lags by more than 256 comparisons.
+  // skipped if a connection breaks, or if a member lags by more than 256 comparisons. A member that
+  // computes its hash in the background also skips comparisons while it writes a snapshot.
   //
   // Each comparison calls hash() once. A MemoryMachine copies its whole state for this. Use N = 1
   // only if the state machine updates its hash with each command. If a large MemoryMachine computes

@@ -55,6 +55,7 @@ class MemoryMachineTest : public testing::ApiTest {
     members_ = members_.empty() ? std::vector{new_member(1)} : members_;
     NodeOptions options = options_of(members_[0], how);
     options.compare_every = compare_every;
+    options.snapshot_after_bytes = snapshot_after_bytes_;
     auto opened = Node::open(options, [this](GroupId) { return std::make_unique<Gated>(gate_); });
     ASSERT_TRUE(opened.ok()) << opened.error().message;
     nodes_.insert_or_assign(NodeId{1}, std::move(opened.value()));
@@ -70,8 +71,21 @@ class MemoryMachineTest : public testing::ApiTest {
     const auto outcome = node(1).group().propose("1");
     EXPECT_EQ(outcome.wait_for(30s), std::future_status::ready) << "it waits for save()";
   }
+  // Returns how often the node has done this work: `pause`, `snapshot` or `hash`.
+  double count_of(const std::string& work) {
+    const auto samples = node(1).metric_values().get();
+    const std::string name = "quorate_" + work + "_duration_seconds_count";
+    return std::ranges::find(samples.value(), name, &MetricValue::name)->value;
+  }
+  bool wait_for_first(const std::string& work) {
+    const auto end = env::read_clock() + 30s;
+    while (count_of(work) == 0 && env::read_clock() < end) {
+    }
+    return count_of(work) > 0;
+  }
 
   std::string gate_;
+  std::uint64_t snapshot_after_bytes_ = 0;
 };
 
 TEST_F(MemoryMachineTest, CommandsAreExecutedWhileASnapshotIsTaken) {
@@ -107,12 +121,40 @@ TEST_F(MemoryMachineTest, CommandsAreExecutedWhileTheStateIsCompared) {
   ASSERT_TRUE(at_the_leader([](Group group) { return group.propose(large_command()); }).done());
   expect_command_during_save();
   EXPECT_EQ(total(1), kWaits + 1);
-  const std::string no_hash = "quorate_hash_duration_seconds_count{node=\"1\"} 0\n";
-  const auto end = env::read_clock() + 30s;
-  while (node(1).metrics().get().value().find(no_hash) != std::string::npos) {
-    ASSERT_LT(env::read_clock(), end) << "the time of the hash is not measured";
+  EXPECT_TRUE(wait_for_first("hash"));
+}
+
+// The next two tests check that a node does not fork while its previous child process exists.
+TEST_F(MemoryMachineTest, AComparisonIsSkippedWhileASnapshotIsTaken) {
+  constexpr int kCompareEvery = 16;
+  start(Start::kNewCluster, kCompareEvery);
+  ASSERT_TRUE(at_the_leader([](Group group) { return group.propose(large_command()); }).done());
+  auto snapshot = node(1).group().snapshot();
+  const env::Descriptor gate = hold_save();
+  for (int i = 0; i < kCompareEvery; ++i) {
+    ASSERT_TRUE(node(1).group().propose("1").get().done());
   }
-  EXPECT_THAT(node(1).metrics().get().value(), HasSubstr("quorate_hash_duration_seconds_count"));
+  EXPECT_EQ(count_of("pause"), 1);
+}
+
+TEST_F(MemoryMachineTest, ARequestedSnapshotWaitsUntilTheComparisonHasEnded) {
+  start(Start::kNewCluster, 1);
+  ASSERT_TRUE(at_the_leader([](Group group) { return group.propose(large_command()); }).done());
+  env::Descriptor gate = hold_save();
+  const double pauses = count_of("pause");
+  auto snapshot = node(1).group().snapshot();
+  ASSERT_TRUE(node(1).group().propose("1").get().done());
+  EXPECT_EQ(count_of("pause"), pauses);
+  gate = env::Descriptor{};
+  EXPECT_TRUE(snapshot.get().done());
+}
+
+TEST_F(MemoryMachineTest, AComparisonAfterEachCommandDoesNotPreventSnapshots) {
+  snapshot_after_bytes_ = 1U << 20U;
+  start(Start::kNewCluster, 1);
+  ASSERT_TRUE(at_the_leader([](Group group) { return group.propose(large_command()); }).done());
+  hold_save();
+  EXPECT_TRUE(wait_for_first("snapshot"));
 }
 
 // Otherwise, a node could not restart until the child process of its predecessor has ended.

@@ -242,9 +242,16 @@ bool Applier::apply_commands(GroupId group, GroupState& state, DueProposals& due
 
 // Computes the hash of the state machine. All members do this after the same entries, so that they
 // can compare the hashes.
+//
+// A group does not compute a hash in the background while it writes a snapshot, or the reverse. A
+// MemoryMachine forks for both, and a fork pauses the group several times as long while another
+// child process exists.
 void Applier::begin_hash(GroupId group, GroupState& state) {
   if (state.hashing) {
     return state.hashes.skip();
+  }
+  if (state.snapshotting && state.hashes_in_background) {
+    return;
   }
   StateMachine& machine = *state.open_machine.machine;
   const LogPosition at = state.open_machine.at.last;
@@ -252,7 +259,7 @@ void Applier::begin_hash(GroupId group, GroupState& state) {
   auto finish = call_user_code(
       "begin_hash()", [&] { return Result<StateMachine::FinishHash>{machine.begin_hash()}; });
   HashEnded ended{at, since, finish ? Result<std::uint64_t>{0} : finish.error()};
-  state.hashing = finish && finish.value();
+  state.hashing = state.hashes_in_background = finish && finish.value();
   if (finish && !state.hashing) {
     ended.hash = call_user_code("hash()", [&] { return Result<std::uint64_t>{machine.hash()}; });
   }
@@ -260,12 +267,23 @@ void Applier::begin_hash(GroupId group, GroupState& state) {
   if (state.hashing) {
     return finish_({group, CompleteHash{at, since, std::move(finish.value())}});
   }
-  on_hash_ended(group, state, ended);
+  report_hash(group, state, ended);
 }
 
-// Reports the hash. After an error, no more hashes are computed.
+// Reports a hash from the background, and begins a snapshot that has waited for it.
 void Applier::on_hash_ended(GroupId group, GroupState& state, HashEnded& ended) {
   state.hashing = false;
+  report_hash(group, state, ended);
+  for (TakeSnapshot& take : std::exchange(state.waiting_snapshots, {})) {
+    on_take_snapshot(group, state, take);
+  }
+  if (state.failure.empty() && !state.removal) {
+    snapshot_if_due(group, state);
+  }
+}
+
+// Passes the hash to the observer. After an error, no more hashes are computed.
+void Applier::report_hash(GroupId group, GroupState& state, const HashEnded& ended) {
   state.hashes.record_duration(ended.applied.index, ended.begun, env_.now());
   report_work(MachineWork::kHash, ended.begun);
   if (!ended.hash) {
@@ -368,6 +386,9 @@ void Applier::on_take_snapshot(GroupId group, GroupState& state, TakeSnapshot& t
   if (state.snapshotting) {
     return take.done(refused(Refusal::kBusy, "another snapshot is being written"));
   }
+  if (state.hashing) {
+    return state.waiting_snapshots.push_back(std::move(take));
+  }
   // A snapshot without the requested entry is useless to a replica under repair. It would also
   // delay the transfers of other snapshots, which the group may need for a majority.
   if (state.open_machine.at.last.index < take.reaching) {
@@ -426,7 +447,8 @@ void Applier::snapshot_if_due(GroupId group, GroupState& state) {
   if (state.after_bytes == 0) {
     return flush_if_due(group, state);
   }
-  if (state.snapshotting || state.open_machine.bytes_since_snapshot < state.snapshot_after) {
+  if (state.snapshotting || state.hashing ||
+      state.open_machine.bytes_since_snapshot < state.snapshot_after) {
     return;
   }
   static_cast<void>(begin_snapshot(group, state));

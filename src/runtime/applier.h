@@ -76,6 +76,9 @@ class Applier {
     bool snapshotting = false;
     Instant snapshot_begun;
     bool hashing = false;  // the snapshotter is computing a hash
+    // Whether the snapshotter computed the last hash. This is assumed before the first hash.
+    bool hashes_in_background = true;
+    std::vector<TakeSnapshot> waiting_snapshots;  // requests that wait until `hashing` ends
     // Whether the next snapshot must not contain links to files of the newest one, which may be
     // missing or corrupt.
     bool without_links = true;
@@ -108,6 +111,7 @@ class Applier {
   void apply(GroupId group, GroupState& state, const ApplyBatch& batch, DueProposals& due);
   bool apply_commands(GroupId group, GroupState& state, DueProposals& due);
   void begin_hash(GroupId group, GroupState& state);
+  void report_hash(GroupId group, GroupState& state, const HashEnded& ended);
   void complete_proposals(const GroupState& state, DueProposals& due);
   void set_snapshot_interval(GroupState& state, std::uint64_t bytes);
   void snapshot_if_due(GroupId group, GroupState& state);
