@@ -78,7 +78,7 @@ Result<void> bench_groups(const Setting& setting, const GroupsWork& work, const 
 
 struct SnapshotsWork {
   std::uint32_t megabytes = 1000;
-  Duration length = std::chrono::seconds{10};  // of each measurement
+  Duration length = std::chrono::seconds{30};  // of each measurement
 };
 Result<void> bench_snapshots(const Setting& setting, const SnapshotsWork& work, const Find& find);
 

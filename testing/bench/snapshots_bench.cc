@@ -1,6 +1,8 @@
 #include <algorithm>
+#include <array>
 #include <deque>
 #include <future>
+#include <limits>
 #include <map>
 #include <utility>
 
@@ -18,6 +20,50 @@ constexpr std::size_t kValueBytes = 256;
 constexpr std::uint64_t kValuesPerMegabyte = (1U << 20U) / kValueBytes;
 constexpr std::size_t kValuesToFill = 256;  // in one command
 constexpr std::size_t kOutstanding = 100;
+constexpr Duration kBetweenSnapshots = std::chrono::seconds{3};  // leaves time for comparisons
+
+// What the node does in the background during one measurement.
+struct Background {
+  const char* name;
+  std::uint64_t compare_every = 0;  // NodeOptions::compare_every
+  bool takes_snapshots = false;     // with kBetweenSnapshots between them
+};
+// The second measurement shows which waits the disk and the machine cause by themselves.
+constexpr std::array kBackgrounds{Background{"with snapshots and comparisons", 50'000, true},
+                                  Background{"without snapshots and comparisons"}};
+
+// The number of samples of each histogram of a node, by name and upper bound in seconds.
+using Histograms = std::map<std::string, std::map<double, double>>;
+
+Histograms histograms_of(const Node& node) {
+  Histograms histograms;
+  const auto samples = node.metric_values().get();
+  for (const MetricValue& sample : samples ? samples.value() : std::vector<MetricValue>{}) {
+    if (const auto bound = sample.labels.find("le"); bound != sample.labels.end()) {
+      histograms[sample.name.substr(0, sample.name.rfind("_bucket"))][std::stod(bound->second)] =
+          sample.value;
+    }
+  }
+  return histograms;
+}
+
+// Returns how many durations a histogram has counted between two readings.
+std::uint64_t count_between(Histograms& before, Histograms& after, const std::string& name) {
+  constexpr double kAll = std::numeric_limits<double>::infinity();
+  return static_cast<std::uint64_t>(after[name][kAll] - before[name][kAll]);
+}
+
+// Returns the upper bound in microseconds of the longest duration that a histogram has counted
+// between two readings, or 0 if it has counted none.
+double longest_between(Histograms& before, Histograms& after, const std::string& name) {
+  double counted = 0;
+  double longest = 0;
+  for (const auto& [bound, count] : after[name]) {
+    const double more = count - before[name][bound];  // includes all lower buckets
+    longest = std::exchange(counted, more) < more ? bound * 1e6 : longest;
+  }
+  return longest;
+}
 
 // Sets `count` consecutive keys to the same value.
 struct Put {
@@ -46,6 +92,7 @@ class LargeState {
         map_(std::move(map)),
         keys_(work.megabytes * kValuesPerMegabyte) {}
 
+  // Fills the state, and takes a snapshot of it.
   Result<void> fill() {
     for (Key key = 0; key < keys_; key += kValuesToFill) {
       setting_.progress("filling the state", key, keys_);
@@ -53,24 +100,35 @@ class LargeState {
         return done;
       }
     }
-    return settle(0);
+    if (auto done = settle(0); !done) {
+      return done;
+    }
+    const Outcome saved = map_.group().snapshot().get();
+    return saved.done() ? Result<void>{} : Error{ErrorCode::kIo, "no snapshot: " + describe(saved)};
   }
 
-  // Measures how long commands take, optionally while the node takes one snapshot after the other.
-  Result<Finding> measure(bool with_snapshots) {
-    setting_.progress(with_snapshots ? "taking snapshots" : "no snapshots", 0, 1);
-    latencies_ = {};
-    std::uint64_t snapshots = 0;
+  // Measures how long commands take while the node does this work in the background.
+  Result<Finding> measure(const Background& background) {
+    setting_.progress(std::string{"measuring "} + background.name, 0, 1);
+    // Waits until the node has restored its state, which can take longer than a command may wait.
+    while (!map_.propose(Put{}).get().outcome.done()) {
+      if (auto waited = pause(setting_, std::chrono::milliseconds{100}); !waited) {
+        return waited.error();
+      }
+    }
+    Histograms before = histograms_of(*map_.node());
     std::future<Outcome> snapshot;
     const Instant begun = env::read_clock();
+    Instant next_snapshot = background.takes_snapshots ? begun : kNever;
     while (env::read_clock() < begun + work_.length || snapshot.valid()) {
       if (snapshot.valid() && snapshot.wait_for(Duration{0}) == std::future_status::ready) {
         if (const Outcome made = snapshot.get(); !made.done()) {
           return Error{ErrorCode::kIo, "no snapshot: " + describe(made)};
         }
-        ++snapshots;
+        next_snapshot = env::read_clock() + kBetweenSnapshots;
       }
-      if (with_snapshots && !snapshot.valid() && env::read_clock() < begun + work_.length) {
+      if (env::read_clock() >= next_snapshot && next_snapshot < begun + work_.length) {
+        next_snapshot = kNever;
         snapshot = map_.group().snapshot();
       }
       if (const auto done = propose(random_.below(keys_), 1); !done) {
@@ -80,7 +138,7 @@ class LargeState {
     if (const auto done = settle(0); !done) {
       return done.error();
     }
-    return finding(snapshots, env::read_clock() - begun);
+    return finding(env::read_clock() - begun, before);
   }
 
  private:
@@ -108,22 +166,32 @@ class LargeState {
     return {};
   }
 
-  Finding finding(std::uint64_t snapshots, Duration elapsed) {
+  Finding finding(Duration elapsed, Histograms& before) {
     const Figures figures = figures_of(latencies_, static_cast<double>(elapsed.count()), 0, 0);
     const double longest_us = latencies_.permille(1000);
+    Histograms after = histograms_of(*map_.node());
+    const double pause_us = longest_between(before, after, "quorate_pause_duration_seconds");
+    const double sync_us = longest_between(before, after, "quorate_log_sync_duration_seconds");
+    const std::uint64_t snapshots =
+        count_between(before, after, "quorate_snapshot_duration_seconds");
+    const std::uint64_t comparisons = count_between(before, after, "quorate_hash_duration_seconds");
     Finding found;
     found.json.add("work", "snapshots")
         .add("megabytes", std::uint64_t{work_.megabytes})
         .add("snapshots", snapshots)
+        .add("comparisons", comparisons)
         .add("rate", figures.rate)
         .add("p50_us", figures.p50_us)
         .add("p99_us", figures.p99_us)
-        .add("longest_us", longest_us);
+        .add("longest_us", longest_us)
+        .add("longest_pause_at_most_us", pause_us)
+        .add("longest_sync_at_most_us", sync_us);
+    const auto ms = [](double us) { return short_number(us / 1000) + " ms"; };
     found.text = std::to_string(work_.megabytes) + " MB, " + std::to_string(snapshots) +
-                 " snapshots: " + short_number(figures.rate) + "/s, p50 " +
-                 short_number(figures.p50_us / 1000) + " ms, p99 " +
-                 short_number(figures.p99_us / 1000) + " ms, longest wait " +
-                 short_number(longest_us / 1000) + " ms";
+                 " snapshots, " + std::to_string(comparisons) +
+                 " comparisons: " + short_number(figures.rate) + "/s, p99 " + ms(figures.p99_us) +
+                 ", longest wait " + ms(longest_us) + " (pauses <= " + ms(pause_us) +
+                 ", log syncs <= " + ms(sync_us) + ")";
     return found;
   }
 
@@ -135,6 +203,12 @@ class LargeState {
   std::deque<Pending> pending_;
   Latencies latencies_;
 };
+
+Result<void> create_state(const Setting& setting, const SnapshotsWork& work,
+                          const NodeOptions& options) {
+  const auto map = open<Map>(options);
+  return map ? LargeState{setting, work, map.value()}.fill() : map.error();
+}
 
 }  // namespace
 
@@ -152,16 +226,17 @@ Result<void> bench_snapshots(const Setting& setting, const SnapshotsWork& work, 
   options.start = Start::kNewCluster;
   options.snapshot_after_bytes = 0;  // the benchmark requests all snapshots
   options.forward = true;            // so that commands wait until the node leads
-  const auto map = open<Map>(options);
-  if (!map) {
-    return map.error();
-  }
-  LargeState state{setting, work, map.value()};
-  if (auto filled = state.fill(); !filled) {
+  if (auto filled = create_state(setting, work, options); !filled) {
     return filled;
   }
-  for (const bool with_snapshots : {false, true}) {
-    const auto found = state.measure(with_snapshots);
+  // Restarts the node for each measurement, so that the first fork after a restart is measured,
+  // too.
+  options.start = Start::kAgain;
+  for (const Background& background : kBackgrounds) {
+    options.compare_every = background.compare_every;
+    const auto map = open<Map>(options);
+    const auto found =
+        map ? LargeState{setting, work, map.value()}.measure(background) : map.error();
     if (!found) {
       return found.error();
     }

@@ -260,7 +260,7 @@ void add_groups(CLI::App& bench, int& exit_code) {
 struct SnapshotsArguments {
   Common common;
   bench::SnapshotsWork work;
-  double seconds = 10;
+  double seconds = 30;
 };
 
 void add_snapshots(CLI::App& bench, int& exit_code) {
