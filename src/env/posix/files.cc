@@ -2,7 +2,9 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -75,21 +77,27 @@ int uninterrupted(Call call) {
   return result;
 }
 
-// Opens a regular file for writing if it is too large to be deleted in one step.
+// Opens a file for writing if it should be deleted in steps. This is safe only on file systems
+// whose leases detect all other users of a file. On overlayfs, they miss memory mappings.
 Descriptor open_if_large(const std::string& path) {
   struct stat status{};
+  struct statfs system{};
   const bool is_large = ::lstat(path.c_str(), &status) == 0 && S_ISREG(status.st_mode) &&
-                        status.st_size > kBytesFreedAtOnce;
-  return is_large ? Descriptor{::open(path.c_str(), O_WRONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK)}
-                  : Descriptor{};
+                        status.st_nlink == 1 && status.st_size > kBytesFreedAtOnce;
+  const bool is_safe = is_large && ::statfs(path.c_str(), &system) == 0 &&
+                       (system.f_type == EXT4_SUPER_MAGIC || system.f_type == XFS_SUPER_MAGIC);
+  return is_safe ? Descriptor{::open(path.c_str(), O_WRONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK)}
+                 : Descriptor{};
 }
 
 // Returns whether the file has no name any more, and is open only through this descriptor. The
 // kernel grants a write lease only if no other descriptor or mapping uses the file.
 bool has_no_other_user(const Descriptor& file) {
+  // If another process opens the file during the lease, the kernel sends a signal. The default,
+  // SIGIO, would end this process, whereas SIGURG is ignored.
   struct stat status{};
   return ::fstat(file.number(), &status) == 0 && status.st_nlink == 0 &&
-         ::fcntl(file.number(), F_SETSIG, SIGURG) == 0 &&  // SIGIO would end the process
+         ::fcntl(file.number(), F_SETSIG, SIGURG) == 0 &&
          ::fcntl(file.number(), F_SETLEASE, F_WRLCK) == 0 &&
          ::fcntl(file.number(), F_SETLEASE, F_UNLCK) == 0;
 }
@@ -295,7 +303,8 @@ Result<void> PosixFiles::rename(const std::string& from, const std::string& to) 
 Result<void> PosixFiles::remove(const std::string& path) {
   const Descriptor large = open_if_large(path);
   auto removed = done_or_refused(std::remove(path.c_str()), "remove", path);
-  // Syncs the directory first, so that a shortened file cannot return after a power failure.
+  // Syncs the directory first. Otherwise, a power failure could undo the deletion and leave a
+  // truncated file.
   if (removed && large.valid() && has_no_other_user(large) && sync_directory(parent_of(path))) {
     free_in_steps(large);
   }

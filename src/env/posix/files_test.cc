@@ -3,7 +3,9 @@
 #include <fcntl.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <linux/magic.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -232,6 +234,10 @@ TEST_F(Files, RemovingALargeFileKeepsItsDataForOpenDescriptorsAndOtherNames) {
 }
 
 TEST_F(Files, ALargeFileIsRemovedInSteps) {
+  struct statfs system{};
+  if (::statfs(root_.c_str(), &system) != 0 || system.f_type != EXT4_SUPER_MAGIC) {
+    GTEST_SKIP() << root_ << " is not on ext4";
+  }
   ASSERT_TRUE(make("a")->resize(100U << 20U).ok());
   // A descriptor with O_PATH can report the size of the deleted file, but does not open the file.
   const Descriptor deleted{::open(path("a").c_str(), O_PATH | O_CLOEXEC)};
