@@ -16,8 +16,8 @@
 namespace quorate {
 
 // Moves the heap of this process into huge pages, which makes the next fork faster. A fork copies
-// the page tables, which takes about 40 ms for each gigabyte of normal pages, and a tenth of this
-// for huge pages.
+// the page tables, which takes about 40 ms for each gigabyte of normal pages, and 5 to 10 ms for
+// huge pages.
 void use_huge_pages();
 
 class ForkedCall {

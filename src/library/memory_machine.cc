@@ -142,8 +142,9 @@ Result<void> MemoryMachine::restore(const std::string& folder, std::string_view 
     return state.error();
   }
   history_->size = state.value().size();
-  auto loaded = load(std::exchange(state.value(), {}));  // frees the saved bytes afterwards
-  if (loaded && history_->size > kSmallState && may_fork()) {
+  // std::exchange frees the saved bytes before use_huge_pages() would copy them.
+  auto loaded = load(std::exchange(state.value(), {}));
+  if (loaded && history_->size > kLargeGrowth && may_fork()) {
     use_huge_pages();
   }
   return loaded;

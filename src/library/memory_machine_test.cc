@@ -25,8 +25,10 @@ using ::testing::HasSubstr;
 
 constexpr int kWaits = 1000;
 
-// A command that adds kWaits. It is so long that the state counts as a large one.
-std::string large_command() { return std::to_string(kWaits) + std::string(2U << 20U, ' '); }
+// A command that adds `amount`. It is so long that the state counts as a large one.
+std::string large_command(int amount = kWaits) {
+  return std::to_string(amount) + std::string(2U << 20U, ' ');
+}
 
 // A counter. From the sum kWaits on, save() waits until the test opens the gate for writing and
 // closes it again. The gate is a FIFO. If it does not exist, save() does not wait.
@@ -72,16 +74,17 @@ class MemoryMachineTest : public testing::ApiTest {
     EXPECT_EQ(outcome.wait_for(30s), std::future_status::ready) << "it waits for save()";
   }
   // Returns how often the node has done this work: `pause`, `snapshot` or `hash`.
-  double count_of(const std::string& work) {
+  double times_done(const std::string& work) {
     const auto samples = node(1).metric_values().get();
     const std::string name = "quorate_" + work + "_duration_seconds_count";
-    return std::ranges::find(samples.value(), name, &MetricValue::name)->value;
+    const auto found = std::ranges::find(samples.value(), name, &MetricValue::name);
+    return found != samples.value().end() ? found->value : 0;
   }
-  bool wait_for_first(const std::string& work) {
+  bool wait_until_done_once(const std::string& work) {
     const auto end = env::read_clock() + 30s;
-    while (count_of(work) == 0 && env::read_clock() < end) {
+    while (times_done(work) == 0 && env::read_clock() < end) {
     }
-    return count_of(work) > 0;
+    return times_done(work) > 0;
   }
 
   std::string gate_;
@@ -121,30 +124,36 @@ TEST_F(MemoryMachineTest, CommandsAreExecutedWhileTheStateIsCompared) {
   ASSERT_TRUE(at_the_leader([](Group group) { return group.propose(large_command()); }).done());
   expect_command_during_save();
   EXPECT_EQ(total(1), kWaits + 1);
-  EXPECT_TRUE(wait_for_first("hash"));
+  EXPECT_TRUE(wait_until_done_once("hash"));
 }
 
 // The next two tests check that a node does not fork while its previous child process exists.
 TEST_F(MemoryMachineTest, AComparisonIsSkippedWhileASnapshotIsTaken) {
   constexpr int kCompareEvery = 16;
   start(Start::kNewCluster, kCompareEvery);
-  ASSERT_TRUE(at_the_leader([](Group group) { return group.propose(large_command()); }).done());
+  const auto pass_a_comparison = [this] {
+    for (int i = 0; i < kCompareEvery; ++i) {
+      ASSERT_TRUE(node(1).group().propose("1").get().done());
+    }
+  };
+  ASSERT_TRUE(at_the_leader([](Group group) { return group.propose(large_command(1)); }).done());
+  pass_a_comparison();
+  ASSERT_TRUE(wait_until_done_once("hash"));
+  ASSERT_TRUE(node(1).group().propose(large_command()).get().done());
   auto snapshot = node(1).group().snapshot();
   const env::Descriptor gate = hold_save();
-  for (int i = 0; i < kCompareEvery; ++i) {
-    ASSERT_TRUE(node(1).group().propose("1").get().done());
-  }
-  EXPECT_EQ(count_of("pause"), 1);
+  pass_a_comparison();
+  EXPECT_EQ(times_done("pause"), 2);  // the first comparison and the snapshot
 }
 
 TEST_F(MemoryMachineTest, ARequestedSnapshotWaitsUntilTheComparisonHasEnded) {
   start(Start::kNewCluster, 1);
   ASSERT_TRUE(at_the_leader([](Group group) { return group.propose(large_command()); }).done());
   env::Descriptor gate = hold_save();
-  const double pauses = count_of("pause");
+  const double pauses = times_done("pause");
   auto snapshot = node(1).group().snapshot();
   ASSERT_TRUE(node(1).group().propose("1").get().done());
-  EXPECT_EQ(count_of("pause"), pauses);
+  EXPECT_EQ(times_done("pause"), pauses);
   gate = env::Descriptor{};
   EXPECT_TRUE(snapshot.get().done());
 }
@@ -153,8 +162,8 @@ TEST_F(MemoryMachineTest, AComparisonAfterEachCommandDoesNotPreventSnapshots) {
   snapshot_after_bytes_ = 1U << 20U;
   start(Start::kNewCluster, 1);
   ASSERT_TRUE(at_the_leader([](Group group) { return group.propose(large_command()); }).done());
-  hold_save();
-  EXPECT_TRUE(wait_for_first("snapshot"));
+  hold_save();  // lets the comparison finish
+  EXPECT_TRUE(wait_until_done_once("snapshot"));
 }
 
 // Otherwise, a node could not restart until the child process of its predecessor has ended.

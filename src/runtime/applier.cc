@@ -243,9 +243,8 @@ bool Applier::apply_commands(GroupId group, GroupState& state, DueProposals& due
 // Computes the hash of the state machine. All members do this after the same entries, so that they
 // can compare the hashes.
 //
-// A group does not compute a hash in the background while it writes a snapshot, or the reverse. A
-// MemoryMachine forks for both, and a fork pauses the group several times as long while another
-// child process exists.
+// A background hash is skipped during a snapshot, and a snapshot waits for a background hash. A
+// MemoryMachine forks for both, and a fork takes several times as long while another child exists.
 void Applier::begin_hash(GroupId group, GroupState& state) {
   if (state.hashing) {
     return state.hashes.skip();
@@ -270,7 +269,8 @@ void Applier::begin_hash(GroupId group, GroupState& state) {
   report_hash(group, state, ended);
 }
 
-// Reports a hash from the background, and begins a snapshot that has waited for it.
+// Reports a hash that the snapshotter has computed. Then begins a snapshot if one is requested or
+// due.
 void Applier::on_hash_ended(GroupId group, GroupState& state, HashEnded& ended) {
   state.hashing = false;
   report_hash(group, state, ended);
@@ -386,9 +386,6 @@ void Applier::on_take_snapshot(GroupId group, GroupState& state, TakeSnapshot& t
   if (state.snapshotting) {
     return take.done(refused(Refusal::kBusy, "another snapshot is being written"));
   }
-  if (state.hashing) {
-    return state.waiting_snapshots.push_back(std::move(take));
-  }
   // A snapshot without the requested entry is useless to a replica under repair. It would also
   // delay the transfers of other snapshots, which the group may need for a majority.
   if (state.open_machine.at.last.index < take.reaching) {
@@ -406,6 +403,9 @@ void Applier::on_take_snapshot(GroupId group, GroupState& state, TakeSnapshot& t
   // refused request. The pause after a failure prevents an attempt for each of these requests.
   if (state.after_bytes == 0 && env_.now() < state.next_snapshot) {
     return take.done(refused(Refusal::kBusy, "the last snapshot has failed; try again later"));
+  }
+  if (state.hashing) {
+    return state.waiting_snapshots.push_back(std::move(take));
   }
   if (const auto begun = begin_snapshot(group, state); !begun) {
     return take.done(refused(Refusal::kInvalid, begun.error().message));

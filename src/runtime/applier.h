@@ -76,8 +76,8 @@ class Applier {
     bool snapshotting = false;
     Instant snapshot_begun;
     bool hashing = false;  // the snapshotter is computing a hash
-    // Whether the snapshotter computed the last hash. This is assumed before the first hash.
-    bool hashes_in_background = true;
+    // Whether the last hash was computed in the background, which predicts the next one.
+    bool hashes_in_background = false;
     std::vector<TakeSnapshot> waiting_snapshots;  // requests that wait until `hashing` ends
     // Whether the next snapshot must not contain links to files of the newest one, which may be
     // missing or corrupt.

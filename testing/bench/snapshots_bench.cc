@@ -28,7 +28,7 @@ struct Background {
   std::uint64_t compare_every = 0;  // NodeOptions::compare_every
   bool takes_snapshots = false;     // with kBetweenSnapshots between them
 };
-// The second measurement shows which waits the disk and the machine cause by themselves.
+// The second measurement is the baseline: it shows the waits that the disk and the machine cause.
 constexpr std::array kBackgrounds{Background{"with snapshots and comparisons", 50'000, true},
                                   Background{"without snapshots and comparisons"}};
 
@@ -53,8 +53,8 @@ std::uint64_t count_between(Histograms& before, Histograms& after, const std::st
   return static_cast<std::uint64_t>(after[name][kAll] - before[name][kAll]);
 }
 
-// Returns the upper bound in microseconds of the longest duration that a histogram has counted
-// between two readings, or 0 if it has counted none.
+// Returns the upper bound, in microseconds, of the highest bucket that has grown between two
+// readings of a histogram, or 0 if none has grown.
 double longest_between(Histograms& before, Histograms& after, const std::string& name) {
   double counted = 0;
   double longest = 0;
@@ -111,7 +111,11 @@ class LargeState {
   Result<Finding> measure(const Background& background) {
     setting_.progress(std::string{"measuring "} + background.name, 0, 1);
     // Waits until the node has restored its state, which can take longer than a command may wait.
-    while (!map_.propose(Put{}).get().outcome.done()) {
+    const Instant give_up = env::read_clock() + std::chrono::minutes{10};
+    for (Outcome first; !(first = map_.propose(Put{}).get().outcome).done();) {
+      if (env::read_clock() > give_up) {
+        return Error{ErrorCode::kIo, "the restarted node executes no command: " + describe(first)};
+      }
       if (auto waited = pause(setting_, std::chrono::milliseconds{100}); !waited) {
         return waited.error();
       }
@@ -119,7 +123,7 @@ class LargeState {
     Histograms before = histograms_of(*map_.node());
     std::future<Outcome> snapshot;
     const Instant begun = env::read_clock();
-    Instant next_snapshot = background.takes_snapshots ? begun : kNever;
+    Instant next_snapshot = background.takes_snapshots ? begun + kBetweenSnapshots : kNever;
     while (env::read_clock() < begun + work_.length || snapshot.valid()) {
       if (snapshot.valid() && snapshot.wait_for(Duration{0}) == std::future_status::ready) {
         if (const Outcome made = snapshot.get(); !made.done()) {
