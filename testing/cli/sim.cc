@@ -92,7 +92,7 @@ simenv::RunReport run_server(const Arguments& arguments, std::uint64_t seed) {
   Random random{seed};
   setup.delays = simenv::Delays::draw(random, std::chrono::seconds{1}, std::chrono::seconds{1});
   setup.disk_faults = setup.replaces_members || random.one_in(2);
-  setup.lasting_faults = random.one_in(2);
+  setup.long_faults = random.one_in(2);
   setup.only_faults = all_or(arguments.faults);
   setup.trace = arguments.sink;
   setup.trace_format = arguments.json ? TraceFormat::kJson : TraceFormat::kText;

@@ -10,7 +10,7 @@ namespace {
 
 constexpr Duration kShortestGap = std::chrono::milliseconds{200};
 constexpr Duration kShortest = std::chrono::milliseconds{100};
-constexpr std::uint64_t kFaultsInRound = 8;
+constexpr std::uint64_t kLongFaultEvery = 8;
 
 }  // namespace
 
@@ -96,15 +96,16 @@ void Faults::add_network_faults() {
 
 void Faults::start() { schedule(1); }
 
-// Returns whether this fault is the last one before a pause of Setup::lasting.
-bool Faults::ends_round(std::uint64_t number) const {
-  return number > 0 && (setup_.seed + number) % kFaultsInRound == 0;
+// Returns whether this fault lasts Setup::extension longer. The next fault is delayed by the same
+// time.
+bool Faults::is_long(std::uint64_t number) const {
+  return number > 0 && (setup_.seed + number) % kLongFaultEvery == 0;
 }
 
 void Faults::schedule(std::uint64_t number) {
   Fault fault{.number = number, .random = Random{setup_.seed * 0x9e3779b97f4a7c15U + number}};
   Duration gap = fault.random.between(kShortestGap, kShortestGap + setup_.longest_gap);
-  gap += ends_round(number - 1) ? setup_.lasting : Duration{0};
+  gap += is_long(number - 1) ? setup_.extension : Duration{0};
   world_.after(gap, [this, fault = std::move(fault)] {
     if (stopped_) {
       return;
@@ -137,10 +138,9 @@ void Faults::strike(Fault fault) {
     fault.victim = leader;
   }
   fault.length = fault.random.between(kShortest, kShortest + setup_.longest);
-  // The last fault of a round lasts through the pause. In half of the rounds, so does the fault
-  // before it.
-  if (ends_round(fault.number) || (ends_round(fault.number + 1) && fault.length.count() % 2 == 0)) {
-    fault.length += setup_.lasting;
+  // In half of the cases, the fault before a long one is extended, too.
+  if (is_long(fault.number) || (is_long(fault.number + 1) && fault.length.count() % 2 == 0)) {
+    fault.length += setup_.extension;
   }
   const Kind& kind = draw_kind(fault.random);
   const auto now = static_cast<double>(micros(world_.now())) / 1'000'000;

@@ -27,8 +27,8 @@ class Faults {
     std::uint64_t seed = 1;
     Duration longest_gap = std::chrono::milliseconds{1500};  // between two faults
     Duration longest = std::chrono::seconds{2};              // the maximum duration of a fault
-    // If this is not 0, some faults last this much longer, and no other fault begins meanwhile.
-    Duration lasting{0};
+    // Every eighth fault lasts this much longer, and the next fault is delayed by the same time.
+    Duration extension{0};
     bool clock_jumps = true;
     std::optional<std::vector<std::uint64_t>> only = {};  // if set, only these faults happen
     std::function<void(const std::string&)> trace = {};   // receives a line for each fault
@@ -83,7 +83,7 @@ class Faults {
   void add_crashes();
   void add_network_faults();
   [[nodiscard]] const Kind& draw_kind(Random& random) const;
-  [[nodiscard]] bool ends_round(std::uint64_t number) const;
+  [[nodiscard]] bool is_long(std::uint64_t number) const;
   void schedule(std::uint64_t number);
   void strike(Fault fault);
   bool crash(Machine& machine, Duration length);

@@ -204,7 +204,7 @@ class Run {
   }
 
   [[nodiscard]] bool is_witness(std::size_t i) const { return setup_.witness && i == damaged(); }
-  [[nodiscard]] bool has_weak_node() const {
+  [[nodiscard]] bool has_unreliable_node() const {
     return setup_.corrupt_one_log || setup_.disk_faults || setup_.witness;
   }
   // Returns the index of the node with the damaged disk.
@@ -374,7 +374,8 @@ class Run {
   Faults::Setup fault_setup() {
     return {.seed = setup_.seed,
             .longest_gap = Faults::Setup{}.longest_gap + 3 * setup_.delays.round_trip(),
-            .lasting = setup_.lasting_faults ? recovery_time_ * 5 / 4 : Duration{0},
+            .extension =
+                setup_.long_faults ? fault_extension(recovery_time_, setup_.length) : Duration{0},
             .clock_jumps = !setup_.core.lease_reads,  // lease reads are not safe if clocks jump
             .only = setup_.only_faults,
             .trace = setup_.trace,
@@ -384,8 +385,9 @@ class Run {
   void add_faults() {
     // Most runs retire no node, so that the group can spare its leader at the end. GroupFaults adds
     // nodes again by itself, so it must not meet a retired one.
-    membership_.add_to(faults_, {.unreliable = has_weak_node() ? NodeId{damaged() + 1} : kNoNode,
-                                 .retires_nodes = setup_.seed % 4 == 1 && !setup_.group_faults});
+    membership_.add_to(faults_,
+                       {.unreliable = has_unreliable_node() ? NodeId{damaged() + 1} : kNoNode,
+                        .retires_nodes = setup_.seed % 4 == 1 && !setup_.group_faults});
     faults_.add("leadership transfer", 1, [this](Faults::Fault& fault) {
       const NodeId target{fault.random.below(setup_.nodes) + 1};
       for_each_node(
@@ -504,7 +506,7 @@ class Run {
     });
   }
 
-  LivenessCheck::Cluster for_liveness_check() {
+  LivenessCheck::Cluster liveness_callbacks() {
     const auto write = [this](Machine& machine, const std::function<void()>& succeeded) {
       propose(*node(machine.index()), last_write(), RequestRoute::kThisMember,
               [succeeded](const Outcome& outcome) { outcome.done() ? succeeded() : void(); });
@@ -513,7 +515,7 @@ class Run {
       node(machine.index())->status(kGroup, answered);
     };
     return {[this] { return machines(); }, write, ask_status,
-            has_weak_node() ? std::optional{damaged()} : std::nullopt};
+            has_unreliable_node() ? std::optional{damaged()} : std::nullopt};
   }
 
   // Checks that a majority elects a leader and applies a write in time.
@@ -602,9 +604,8 @@ class Run {
     const Instant end = world_.now() + kConvergence + 10 * setup_.delays.round_trip();
     while (world_.now() < end) {
       propose_last_write(write);  // as in converge()
-      const NodeId leader = observer_.leader();
       const auto found = std::make_shared<std::optional<Status>>();
-      if (Runtime* leads = leader != kNoNode ? node(leader.value() - 1) : nullptr) {
+      if (Runtime* leads = leader() != nullptr ? node(leader()->index()) : nullptr) {
         leads->status(kGroup, [found](const Result<Status>& status) {
           *found = status ? std::optional{status.value()} : std::nullopt;
         });
@@ -787,7 +788,7 @@ class Run {
   MembershipFaults membership_{world_, members_, report_,
                                [this](const auto& ask) { for_each_node(ask); }};
   Faults faults_;
-  LivenessCheck liveness_{world_, recovery_time_, for_liveness_check(), report_};
+  LivenessCheck liveness_{world_, recovery_time_, liveness_callbacks(), report_};
   std::vector<Client> clients_;
   std::vector<SessionClient> persistent_;  // one for each client; empty without sessions
 };

@@ -26,8 +26,8 @@ struct ClusterSetup {
   Duration pause = std::chrono::milliseconds{100};
   Options core = core_options();
   bool faults = true;
-  // Some faults last longer than the time in which the other machines must recover (liveness.h).
-  bool lasting_faults = false;
+  // Some faults outlast the time limit of LivenessCheck.
+  bool long_faults = false;
   // The state machine writes its state to a file, which is older than the log after a restart.
   bool durable_machine = false;
   // Clients use sessions, and repeat each command until they receive the result (session_client.h).

@@ -32,9 +32,9 @@ ClusterSetup setup_with_old_segments(std::uint64_t seed) {
   return setup;
 }
 
-ClusterSetup setup_with_lasting_faults(std::uint64_t seed) {
+ClusterSetup setup_with_long_faults(std::uint64_t seed) {
   ClusterSetup setup = setup_of(seed);
-  setup.lasting_faults = true;
+  setup.long_faults = true;
   setup.length = std::chrono::minutes{2};
   setup.pause = std::chrono::seconds{2};
   return setup;
@@ -92,8 +92,8 @@ TEST(Cluster, UnderFaultsAllResultsAreLinearizable) {
   }
 }
 
-TEST(Cluster, UnderLastingFaultsAHealthyMajorityKeepsWriting) {
-  run_seeds(20, setup_with_lasting_faults);
+TEST(Cluster, UnderLongFaultsAHealthyMajorityKeepsWriting) {
+  run_seeds(20, setup_with_long_faults);
 }
 
 // Clients often repeat commands. If an append took effect twice, a later read would show it.
@@ -201,7 +201,7 @@ TEST(Cluster, StaleReadsAreFound) {
 TEST(Cluster, ALeaderThatStaysWhileItsDiskHangsIsFound) {
   std::string wrong;
   for (std::uint64_t seed = 1; seed <= 20 && wrong.empty(); ++seed) {
-    ClusterSetup setup = setup_with_lasting_faults(seed);
+    ClusterSetup setup = setup_with_long_faults(seed);
     setup.core.persist_timeout = std::chrono::hours{1};
     wrong = run_cluster(setup).wrong;
   }

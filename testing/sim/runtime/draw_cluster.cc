@@ -53,7 +53,7 @@ ClusterSetup draw_cluster(std::uint64_t seed, bool needs_disk_faults) {
   // Group faults are not combined with disk faults, because a temporary group has no second member
   // from which to repair its log.
   setup.group_faults = feature == 3 && trouble > 4;
-  setup.lasting_faults = random.one_in(2);
+  setup.long_faults = random.one_in(2);
   return setup;
 }
 

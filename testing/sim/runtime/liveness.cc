@@ -12,7 +12,7 @@ namespace {
 constexpr Duration kTick = std::chrono::milliseconds{50};  // shorter than any fault of a link
 constexpr int kProbesWithinLimit = 20;
 
-bool contain_majority(const std::vector<NodeId>& nodes, const std::vector<NodeId>& voters) {
+bool is_majority_of(const std::vector<NodeId>& nodes, const std::vector<NodeId>& voters) {
   const auto is_voter = [&voters](NodeId id) { return std::ranges::count(voters, id) > 0; };
   return 2 * std::ranges::count_if(nodes, is_voter) > std::ssize(voters);
 }
@@ -80,8 +80,9 @@ void LivenessCheck::record_faults(const std::vector<Machine*>& machines) {
   }
 }
 
-// Sends a write to the node, and updates its configuration. The time limit begins again for this
-// node if its configuration has changed, because other nodes may then be needed for a majority.
+// Sends a write to the node, and records the configuration that the node reports. The time limit
+// begins again for this node if its configuration has changed, because other nodes may then be
+// needed for a majority.
 void LivenessCheck::probe(Machine& machine) {
   cluster_.write(machine, [this] { written_at_ = world_.now(); });
   cluster_.ask_status(machine, [this, &machine](const Result<Status>& status) {
@@ -110,8 +111,8 @@ bool LivenessCheck::is_healthy_majority(const std::vector<Machine*>& machines) c
   }
   return std::ranges::all_of(machines, [&](const Machine* machine) {
     const Configuration& configuration = nodes_.at(machine).configuration;
-    return contain_majority(ids, configuration.voters) &&
-           (!configuration.joint() || contain_majority(ids, configuration.old_voters));
+    return is_majority_of(ids, configuration.voters) &&
+           (!configuration.joint() || is_majority_of(ids, configuration.old_voters));
   });
 }
 

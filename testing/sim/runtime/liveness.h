@@ -1,8 +1,8 @@
-// LivenessCheck: checks while faults disturb a cluster that a write succeeds whenever a majority
-// has been healthy for a given time. The faults on all other machines and links continue meanwhile.
+// LivenessCheck: checks that a write succeeds whenever a majority has been healthy for a given
+// time, even while faults affect the other machines.
 //
-// A majority is healthy if its nodes run, and no fault affects their disks or the links between
-// them.
+// A majority is healthy if its nodes run, their disks work, and the links between them are
+// neither cut nor slowed down.
 #pragma once
 
 #include <cstdint>
@@ -23,8 +23,14 @@ namespace quorate::simenv {
 // Returns the time in which connected nodes must elect a leader and apply a write: ten times the
 // sum of the longest election timeout, a round trip and a disk sync.
 Duration time_to_elect(const raft::Options& options, const Delays& delays);
-// Returns the time limit of LivenessCheck. It also lets the nodes replace broken connections.
+// Returns the time limit of LivenessCheck: time_to_elect(), plus the time to detect and replace a
+// broken connection.
 Duration time_to_recover(const raft::Options& options, const Delays& delays);
+// Returns how much longer a long fault lasts, so that it outlasts this time limit. Returns 0 if the
+// run is so short that few other faults would remain.
+inline Duration fault_extension(Duration limit, Duration run) {
+  return run >= 2 * limit ? limit * 5 / 4 : Duration{0};
+}
 // Returns whether a peer of this leader lacks entries that are committed, or that the leader has
 // sent to the witness.
 bool has_lagging_peer(const Status& leader, NodeId witness);
@@ -46,7 +52,7 @@ class LivenessCheck {
   LivenessCheck(World& world, Duration limit, Cluster cluster, RunReport& report)
       : world_(world), limit_(limit), cluster_(std::move(cluster)), report_(report) {}
 
-  // Starts the check in the background. It ends after this time.
+  // Runs the check in the background for `length`.
   void start(Duration length);
 
  private:

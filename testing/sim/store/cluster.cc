@@ -181,7 +181,8 @@ class StoreRun {
     }
     setup.longest_gap += 3 * setup_.delays.round_trip();
     setup.longest = std::chrono::seconds{3};
-    setup.lasting = setup_.lasting_faults ? recovery_time_ * 5 / 4 : Duration{0};
+    setup.extension =
+        setup_.long_faults ? simenv::fault_extension(recovery_time_, setup_.length) : Duration{0};
     setup.clock_jumps = false;  // a lease can tolerate clocks that drift, but not clocks that jump
     setup.only = setup_.only_faults;
     setup.trace = setup_.trace;
@@ -238,11 +239,11 @@ class StoreRun {
 
   // ---- Checks
 
-  simenv::LivenessCheck::Cluster for_liveness_check() {
+  simenv::LivenessCheck::Cluster liveness_callbacks() {
     const auto write = [this](Machine& machine, const std::function<void()>& succeeded) {
       if (Member* member = SimulatedEnvironment::member(machine)) {
-        clients_.keys().write_at(member->connection(),
-                                 [succeeded](bool done) { done ? succeeded() : void(); });
+        clients_.keys().write_once(member->connection(),
+                                   [succeeded](bool done) { done ? succeeded() : void(); });
       }
     };
     const auto ask_status = [](Machine& machine, const simenv::LivenessCheck::OnStatus& answered) {
@@ -386,7 +387,7 @@ class StoreRun {
   MemberReplacements replacements_;
   simenv::DiskFaults disks_;
   simenv::Faults faults_;
-  simenv::LivenessCheck liveness_{world_, recovery_time_, for_liveness_check(), report_};
+  simenv::LivenessCheck liveness_{world_, recovery_time_, liveness_callbacks(), report_};
 };
 
 }  // namespace

@@ -28,8 +28,8 @@ struct StoreSetup {
   std::size_t users = 0;
   bool replaces_members = false;
   bool faults = true;
-  // Some faults last longer than the time in which the other machines must recover (liveness.h).
-  bool lasting_faults = false;
+  // Some faults outlast the time limit of LivenessCheck.
+  bool long_faults = false;
   // Disks fail, fill up and are slow, and bits in the log of one member are flipped.
   bool disk_faults = false;
   bool uses_tls = false;  // between the members

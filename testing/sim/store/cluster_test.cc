@@ -57,12 +57,12 @@ TEST(StoreCluster, UnderFaultsAllResultsAreCorrect) {
   }
 }
 
-TEST(StoreCluster, UnderLastingFaultsAHealthyMajorityKeepsWriting) {
+TEST(StoreCluster, UnderLongFaultsAHealthyMajorityKeepsWriting) {
   for (std::uint64_t seed = 1; seed <= 6; ++seed) {
     const StoreSetup setup{.seed = seed,
                            .length = std::chrono::minutes{2},
                            .pause = std::chrono::seconds{2},
-                           .lasting_faults = true};
+                           .long_faults = true};
     EXPECT_EQ(run_store(setup).wrong, "") << "seed " << seed;
   }
 }

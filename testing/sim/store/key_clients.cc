@@ -132,7 +132,7 @@ void KeyClients::write_last_value() {
   if (connection == nullptr) {
     return again();
   }
-  write_at(*connection, [this, again](bool done) {
+  write_once(*connection, [this, again](bool done) {
     has_written_last_value_ = done;
     if (!done) {
       again();
@@ -140,7 +140,8 @@ void KeyClients::write_last_value() {
   });
 }
 
-void KeyClients::write_at(MemberConnection& connection, const std::function<void(bool)>& answered) {
+void KeyClients::write_once(MemberConnection& connection,
+                            const std::function<void(bool)>& answered) {
   OperationRequest asked;
   asked.then.push_back(put());
   asked.then[0].key = "last";

@@ -48,7 +48,7 @@ class KeyClients {
   // One client repeats a write until it succeeds.
   void write_last_value();
   // Sends one write, and tells `answered` whether it has succeeded.
-  void write_at(MemberConnection& connection, const std::function<void(bool)>& answered);
+  void write_once(MemberConnection& connection, const std::function<void(bool)>& answered);
   // Returns whether all requests have been answered after wind_down().
   [[nodiscard]] bool ended() const { return winding_down_ && waiting_ == 0; }
   [[nodiscard]] bool has_written_last_value() const { return has_written_last_value_; }
