@@ -193,6 +193,21 @@ TEST(SlowElections, ANewLeaderWaitsForItsFirstAnswersAsLongAsItsElectionTook) {
   EXPECT_TRUE(member.follows());
 }
 
+TEST(SlowElections, ALeaderWaitsLongerForAMajorityUntilItHasCommittedAnEntry) {
+  for (const bool commits : {false, true}) {
+    Member member;
+    member.campaign();
+    member.write();
+    member.pass_unseen(seconds{2});
+    member.grant(2);
+    member.write();
+    member.pass_unseen(seconds{2});
+    commits ? member.accept(2, 1) : member.beat(2);
+    member.pass(seconds{1});
+    EXPECT_EQ(member.leads(), !commits);
+  }
+}
+
 TEST(SlowElections, ALeaderThatHasSteppedDownIsNotElectedAgainInTheSameTerm) {
   Member member = late_candidate();
   member.grant(2);
@@ -225,6 +240,17 @@ TEST(SlowElections, ACandidateWaitsForVotesAsLongAsItsOwnVoteTook) {
   EXPECT_EQ(member.term(), 1U);
   member.grant(2);
   EXPECT_TRUE(member.leads());
+}
+
+TEST(SlowElections, ACandidateThatWasSuspendedForAnHourSoonCampaignsAgain) {
+  Member member;
+  member.campaign();
+  member.pass_unseen(std::chrono::hours{1});
+  member.write();
+  EXPECT_LT(member.wake_at() - member.now(), 3 * plain().persist_timeout);
+  member.hear(2, 1, VoteAnswer{false});
+  member.hear(3, 1, VoteAnswer{false});
+  EXPECT_LT(member.wake_at() - member.now(), seconds{10});
 }
 
 // If two disks need a second for each vote, two members with similar timers split every vote.

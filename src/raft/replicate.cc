@@ -171,11 +171,10 @@ void check_quorum(Core& core, Leader& leader, Output& output) {
   const Instant heard =
       reached(core, leader, core.now, [](const Progress& peer) { return peer.heard(); });
   // Dissertation 6.2: a leader that has not heard a majority for an election timeout steps down.
-  if (heard + core.options.election_timeout <= core.now) {
+  leader.quorum_deadline = heard + quorum_timeout(core, leader);
+  if (leader.quorum_deadline <= core.now) {
     step_down(core, output, StateChange::kSteppedDownNoQuorum);
-    return;
   }
-  leader.quorum_deadline = heard + core.options.election_timeout;
 }
 
 bool check_disk(Core& core, Leader& leader, Output& output) {

@@ -64,6 +64,7 @@ struct AddRole {
     into.add(l.term_start);
     into.add(l.round);
     into.add_deadline(l.quorum_deadline, core.now);
+    into.add(static_cast<std::uint64_t>(quorum_timeout(core, l).count()));
     into.add(l.lease_ended);
     into.add(l.asleep);
     into.add_deadline(
