@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "raft/quorum.h"
 #include "testing/explorer/step.h"
 #include "transport/transport.h"
 
@@ -14,7 +15,8 @@ constexpr int kProbesWithinLimit = 20;
 
 bool is_majority_of(const std::vector<NodeId>& nodes, const std::vector<NodeId>& voters) {
   const auto is_voter = [&voters](NodeId id) { return std::ranges::count(voters, id) > 0; };
-  return 2 * std::ranges::count_if(nodes, is_voter) > std::ssize(voters);
+  return std::cmp_greater_equal(std::ranges::count_if(nodes, is_voter),
+                                quorum::majority(voters.size()));
 }
 
 }  // namespace
