@@ -76,9 +76,10 @@ class Applier {
     bool snapshotting = false;
     Instant snapshot_begun;
     bool hashing = false;  // the snapshotter is computing a hash
-    // Whether the last hash was computed in the background, which predicts the next one.
+    // True if the snapshotter has computed the last hash. The applier then expects the same for the
+    // next hash, and skips it during a snapshot.
     bool hashes_in_background = false;
-    std::vector<TakeSnapshot> waiting_snapshots;  // requests that wait until `hashing` ends
+    std::vector<TakeSnapshot> waiting_snapshots;  // requests that arrived during `hashing`
     // Whether the next snapshot must not contain links to files of the newest one, which may be
     // missing or corrupt.
     bool without_links = true;

@@ -22,7 +22,7 @@ constexpr std::size_t kValuesToFill = 256;  // in one command
 constexpr std::size_t kOutstanding = 100;
 constexpr Duration kBetweenSnapshots = std::chrono::seconds{3};  // leaves time for comparisons
 
-// What the node does in the background during one measurement.
+// Selects whether the node takes snapshots and computes hashes during one measurement.
 struct Background {
   const char* name;
   std::uint64_t compare_every = 0;  // NodeOptions::compare_every
@@ -107,7 +107,7 @@ class LargeState {
     return saved.done() ? Result<void>{} : Error{ErrorCode::kIo, "no snapshot: " + describe(saved)};
   }
 
-  // Measures how long commands take while the node does this work in the background.
+  // Measures how long commands take with the snapshots and hashes that `background` selects.
   Result<Finding> measure(const Background& background) {
     setting_.progress(std::string{"measuring "} + background.name, 0, 1);
     // Waits until the node has restored its state, which can take longer than a command may wait.

@@ -28,6 +28,7 @@ class Faults {
     Duration longest_gap = std::chrono::milliseconds{1500};  // between two faults
     Duration longest = std::chrono::seconds{2};              // the maximum duration of a fault
     // Every eighth fault lasts this much longer, and the next fault is delayed by the same time.
+    // 0 disables long faults.
     Duration extension{0};
     bool clock_jumps = true;
     std::optional<std::vector<std::uint64_t>> only = {};  // if set, only these faults happen

@@ -26,8 +26,8 @@ Duration time_to_elect(const raft::Options& options, const Delays& delays);
 // Returns the time limit of LivenessCheck: time_to_elect(), plus the time to detect and replace a
 // broken connection.
 Duration time_to_recover(const raft::Options& options, const Delays& delays);
-// Returns how much longer a long fault lasts, so that it outlasts this time limit. Returns 0 if the
-// run is so short that few other faults would remain.
+// Returns the time to add to a long fault, so that the fault lasts longer than `limit`. Returns 0
+// for a short run, in which a long fault would leave no time for other faults.
 inline Duration fault_extension(Duration limit, Duration run) {
   return run >= 2 * limit ? limit * 5 / 4 : Duration{0};
 }
@@ -77,7 +77,7 @@ class LivenessCheck {
   Instant written_at_;  // when the last write succeeded
   Instant probed_at_;
   std::map<const Machine*, Node> nodes_;
-  // When a fault last affected each link. The link from a machine to itself stands for the machine.
+  // When a fault last affected each link. For a fault of a machine, the key has this machine twice.
   std::map<std::pair<const Machine*, const Machine*>, Instant> disturbed_at_;
 };
 
