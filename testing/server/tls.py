@@ -501,6 +501,9 @@ def check_openssl_configuration(trial, setup):
         trial.check("TLS works with two providers", until(member.start()) and negotiate(member, client_context(setup.alice)))
         error = setup.ctl(f"https://127.0.0.1:{member.client}", "get", "a", OPENSSL_CONF=configuration("base"))
         trial.check("the error for a provider without ciphers names openssl.cnf", "check openssl.cnf" in error, error)
+        for words in (["serve", "--data-dir"], ["snapshot", "status"], ["cert", "create", "bob", "--dir"]):
+            error = run(setup.server, *words, setup.folder / "unused", OPENSSL_CONF=configuration("base"))
+            trial.check(f"`{words[0]}` names openssl.cnf if no provider has algorithms", "openssl.cnf" in error, error)
     finally:
         kill([member])
 

@@ -8,6 +8,7 @@
 
 #include "base/text.h"
 #include "cli/serve/flag_readers.h"
+#include "server/auth/sha256.h"
 #include "server/cluster/member_id.h"
 #include "server/cluster/membership_rules.h"
 #include "server/services.h"
@@ -515,6 +516,9 @@ Result<void> store_member_name(const std::string& folder, const std::string& nam
 
 Result<ServerConfig> make_server_config(const ServeOptions& options, env::Env& env) {
   ServerConfig config;
+  if (auto checked = server::check_hash_functions(); !checked) {
+    return checked.error();
+  }
   if (auto checked = refuse_etcd_directory(options, env.files()); !checked) {
     return checked.error();
   }

@@ -109,6 +109,9 @@ Result<void> check_content(SnapshotFile& snapshot, bool check_digest) {
 }  // namespace
 
 Result<SnapshotFile> open_snapshot(env::Files& files, const std::string& path, bool check_digest) {
+  if (auto offered = server::check_hash_functions(); !offered) {
+    return offered.error();
+  }
   SnapshotFile snapshot;
   snapshot.path = path;
   auto file = files.open(path, env::OpenMode::kRead);

@@ -96,6 +96,9 @@ void add_uses(X509* to, const std::vector<std::string>& hosts) {
 }
 
 Result<KeyPair> finish(const Owned<X509>& made, const Owned<EVP_PKEY>& key, EVP_PKEY* signer) {
+  if (!key) {
+    return invalid("OpenSSL cannot create a key (" + take_openssl_error() + "); check openssl.cnf");
+  }
   const bool has_own_digest = EVP_PKEY_get_id(signer) == EVP_PKEY_ED25519;
   if (X509_sign(made.get(), signer, has_own_digest ? nullptr : EVP_sha256()) == 0) {
     return invalid("cannot sign the certificate: " + take_openssl_error());

@@ -6,6 +6,18 @@
 
 namespace quorate::server {
 
+Result<void> check_hash_functions() {
+  for (const char* name : {"SHA-1", "SHA-256"}) {
+    EVP_MD* const function = EVP_MD_fetch(nullptr, name, nullptr);
+    if (function == nullptr) {
+      return invalid(std::string{"OpenSSL does not offer "} + name +
+                     "; check that openssl.cnf activates the provider `default` or `fips`");
+    }
+    EVP_MD_free(function);
+  }
+  return {};
+}
+
 void Sha256::ContextDeleter::operator()(evp_md_ctx_st* context) const { EVP_MD_CTX_free(context); }
 
 Sha256::Sha256() : context_(EVP_MD_CTX_new()) {

@@ -7,12 +7,18 @@
 #include <string>
 #include <string_view>
 
+#include "base/result.h"
+
 struct evp_md_ctx_st;
 
 namespace quorate::server {
 
 inline constexpr std::size_t kDigestBytes = 32;
 
+// Returns an error if OpenSSL lacks SHA-256, or SHA-1, which the ids of members need.
+Result<void> check_hash_functions();
+
+// Requires: check_hash_functions() succeeds.
 class Sha256 {
  public:
   Sha256();
