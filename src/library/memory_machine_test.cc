@@ -49,16 +49,24 @@ class Gated : public testing::Tally {
   std::string gate_;
 };
 
+// A counter that knows its hash without save().
+class GatedWithHash : public Gated {
+ public:
+  using Gated::Gated;
+  std::uint64_t hash() override { return static_cast<std::uint64_t>(total()); }
+};
+
 class MemoryMachineTest : public testing::ApiTest {
  protected:
   MemoryMachineTest() : gate_(directory_ / "gate") { EXPECT_EQ(::mkfifo(gate_.c_str(), 0600), 0); }
 
+  template <typename Machine = Gated>
   void start(Start how, std::uint64_t compare_every) {
     members_ = members_.empty() ? std::vector{new_member(1)} : members_;
     NodeOptions options = options_of(members_[0], how);
     options.compare_every = compare_every;
     options.snapshot_after_bytes = snapshot_after_bytes_;
-    auto opened = Node::open(options, [this](GroupId) { return std::make_unique<Gated>(gate_); });
+    auto opened = Node::open(options, [this](GroupId) { return std::make_unique<Machine>(gate_); });
     ASSERT_TRUE(opened.ok()) << opened.error().message;
     nodes_.insert_or_assign(NodeId{1}, std::move(opened.value()));
   }
@@ -156,6 +164,23 @@ TEST_F(MemoryMachineTest, ARequestedSnapshotWaitsUntilTheComparisonHasEnded) {
   EXPECT_EQ(times_done("pause"), pauses);
   gate = env::Descriptor{};
   EXPECT_TRUE(snapshot.get().done());
+}
+
+TEST_F(MemoryMachineTest, AHashThatNeedsNoChildProcessIsAlsoComputedDuringASnapshot) {
+  start<GatedWithHash>(Start::kNewCluster, 1);
+  ASSERT_TRUE(at_the_leader([](Group group) { return group.propose(large_command()); }).done());
+  const auto compare_five_times = [this] {
+    const double wanted = times_done("hash") + 5;
+    const auto end = env::read_clock() + 30s;
+    while (times_done("hash") < wanted && env::read_clock() < end) {
+      ASSERT_TRUE(node(1).group().propose("1").get().done());
+    }
+    EXPECT_GE(times_done("hash"), wanted);
+  };
+  compare_five_times();  // the first child process finds out that hash() does not call save()
+  auto snapshot = node(1).group().snapshot();
+  const env::Descriptor gate = hold_save();
+  compare_five_times();
 }
 
 TEST_F(MemoryMachineTest, AComparisonAfterEachCommandDoesNotPreventSnapshots) {
