@@ -513,14 +513,30 @@ class FullDisks(Folder):
             _, answer = put(port, "large", "v" * 1_000_000)
         return answer["error"]
 
-    def test_unused_files_of_the_log_make_room_for_the_store(self):
-        data = self.folder / "a"
-        self.small_disk(data, "220m")
+    def member_with_spare_segments(self):
+        self.small_disk(self.folder / "a", "220m")
         member = self.alone()
-        self.assertTrue(until(lambda: list((data / "node" / "log").glob("spare-*"))))
-        with (data / "ballast").open("wb") as ballast:
-            room = os.statvfs(data)
+        self.assertTrue(until(lambda: list((self.folder / "a" / "node" / "log").glob("spare-*"))))
+        return member
+
+    def fill_disk(self):
+        with (self.folder / "a" / "ballast").open("wb") as ballast:
+            room = os.statvfs(self.folder / "a")
             os.posix_fallocate(ballast.fileno(), 0, room.f_bavail * room.f_bsize)
+
+    def test_unused_files_of_the_log_make_room_for_a_start(self):
+        member = self.member_with_spare_segments()
+        self.assertEqual(put(member.client, "k", "v")[0], 200)
+        member.end(signal.SIGKILL)
+        self.fill_disk()
+        ready = member.start()
+        self.run_until_end(member.process)
+        self.assertTrue(until(ready), member.log.read_text()[-2000:])
+        self.assertEqual(put(member.client, "k", "w")[0], 200)
+
+    def test_unused_files_of_the_log_make_room_for_the_store(self):
+        member = self.member_with_spare_segments()
+        self.fill_disk()
         self.put_until_refused(member.client)
         self.assertIn("the disk of the store is full", member.log.read_text())
         self.assertTrue(until(lambda: "the disk of the store has room again" in member.log.read_text()))

@@ -341,6 +341,12 @@ RuntimeOptions ServeMember::runtime_options() {
   }
   runtime.core.set_timeouts(options_.heartbeat_interval, options_.election_timeout);
   runtime.deadline = request_deadline(options_);
+  // The store cannot be opened on a full disk. So if the disk is almost full, the log deletes its
+  // unused segments first.
+  const auto free = env_.files().free_bytes(config_.node_directory);
+  if (free && free.value() < runtime.log.segment_bytes) {
+    runtime.log.spare_segments = 0;
+  }
   if (!keeps_snapshots(options_)) {
     runtime.snapshots.after_bytes = 0;
   }
