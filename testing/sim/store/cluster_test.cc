@@ -133,19 +133,18 @@ class StoreMembers : public testing::Test {
   Member* member(std::size_t i) { return SimulatedEnvironment::member(machine(i)); }
 
   // Sends a put to a member. Appends its answer to `answers` when it arrives.
-  void send_put(std::size_t i, const std::string& value,
+  void send_put(std::size_t i, const kv::Caller& caller, const std::string& value,
                 const std::shared_ptr<std::vector<rpc::Status>>& answers) {
-    member(i)->backend().propose(
-        {server::server_itself(), kv::PutRequest{.key = "k", .value = value}},
-        [answers](const rpc::Status& status, const kv::StoreOutcome&) {
-          answers->push_back(status);
-        });
+    member(i)->backend().propose({caller, kv::PutRequest{.key = "k", .value = value}},
+                                 [answers](const rpc::Status& status, const kv::StoreOutcome&) {
+                                   answers->push_back(status);
+                                 });
   }
   // Sends `count` puts to a member at once. Waits for the answers, and returns the first error.
   rpc::Status put(std::size_t i, int count, std::size_t value_bytes = 1) {
     const auto answers = std::make_shared<std::vector<rpc::Status>>();
     for (int sent = 0; sent < count; ++sent) {
-      send_put(i, std::string(value_bytes, 'x'), answers);
+      send_put(i, server::server_itself(), std::string(value_bytes, 'x'), answers);
     }
     EXPECT_TRUE(until([&] { return std::ssize(*answers) == count; }));
     const auto error = std::ranges::find_if_not(*answers, &rpc::Status::ok);
@@ -191,7 +190,7 @@ TEST_F(StoreMembers, WritesWaitWhileARestartedMemberAppliesALongLog) {
   ASSERT_TRUE(until([&] { return member(follower) != nullptr; }));
   const auto answers = std::make_shared<std::vector<rpc::Status>>();
   for (int i = 0; i < 200; ++i) {
-    send_put(follower, "v", answers);
+    send_put(follower, kv::Caller{}, "v", answers);  // from a client
     world.run_for(std::chrono::milliseconds{1});
   }
   ASSERT_TRUE(until([&] { return answers->size() == 200; }));
