@@ -383,11 +383,7 @@ class Run {
   }
 
   void add_faults() {
-    // Most runs retire no node, so that the group can spare its leader at the end. GroupFaults adds
-    // nodes again by itself, so it must not meet a retired one.
-    membership_.add_to(faults_,
-                       {.unreliable = has_unreliable_node() ? NodeId{damaged() + 1} : kNoNode,
-                        .retires_nodes = setup_.seed % 4 == 1 && !setup_.group_faults});
+    membership_.add_to(faults_, setup_, has_unreliable_node() ? NodeId{damaged() + 1} : kNoNode);
     faults_.add("leadership transfer", 1, [this](Faults::Fault& fault) {
       const NodeId target{fault.random.below(setup_.nodes) + 1};
       for_each_node(
@@ -398,8 +394,11 @@ class Run {
       delay = fault.random.between(Duration{1000}, Duration{50'000});
       world_.after(fault.length, [&delay] { delay = Duration{0}; });
     });
-    if (setup_.corrupt_one_log) {
+    // With two voters, no leader can help a node that does not know which entries it has lost.
+    if (setup_.corrupt_one_log && !setup_.two_voters) {
       disks_.add_log_corruption_to(faults_, setup_.segment_bytes);
+    }
+    if (setup_.corrupt_one_log) {
       faults_.add("corrupt recent log entry", 4,
                   [this](Faults::Fault& fault) { corrupt_recent_entry(fault); });
     }

@@ -45,6 +45,9 @@ struct ClusterSetup {
   // Bits in the log of one node are flipped during the run, except in the last write, because
   // damage to it looks like a torn write. The other nodes keep a copy of all committed entries.
   bool corrupt_one_log = false;
+  // The group shrinks to two voters, and the other nodes never run again. One voter is the node
+  // with the flipped bits, so it must repair its log without a leader. Requires: `corrupt_one_log`.
+  bool two_voters = false;
   // At the end, all nodes are stopped, and bits in each segment of each node are flipped. All nodes
   // must recover.
   bool corrupt_all_logs_at_end = false;

@@ -96,6 +96,19 @@ TEST(Cluster, UnderLongFaultsAHealthyMajorityKeepsWriting) {
   run_seeds(20, setup_with_long_faults);
 }
 
+TEST(Cluster, UnderFaultsTwoVotersRepairALogWithoutTheRemovedMember) {
+  const Counts counts = run_seeds(60, [](std::uint64_t seed) {
+    ClusterSetup setup = setup_of(seed);
+    setup.corrupt_one_log = true;
+    setup.two_voters = true;
+    setup.length = std::chrono::seconds{40};
+    setup.pause = std::chrono::milliseconds{500};
+    return setup;
+  });
+  EXPECT_GT(counts.at("retired node"), 0U);
+  EXPECT_GT(counts.at("repaired log"), 0U);
+}
+
 // Clients often repeat commands. If an append took effect twice, a later read would show it.
 TEST(Cluster, UnderFaultsCommandsInSessionsTakeEffectOnce) {
   const Counts counts = run_seeds(40, [](std::uint64_t seed) {

@@ -6,26 +6,42 @@
 
 namespace quorate::simenv {
 
-void MembershipFaults::add_to(Faults& faults, const Setup& setup) {
-  setup_ = setup;
+void MembershipFaults::add_to(Faults& faults, const ClusterSetup& setup, NodeId unreliable) {
+  unreliable_ = unreliable;
+  // Most runs retire no node, so that the group can spare its leader at the end. GroupFaults adds
+  // nodes again by itself, so it must not meet a retired one.
+  retires_nodes_ = setup.two_voters || (setup.seed % 4 == 1 && !setup.group_faults);
+  leaves_two_voters_ = setup.two_voters;
   report_.counts["retired node"] = 0;
   faults.add("change of voters", 2, [this](Faults::Fault& fault) { change_voters(fault); });
 }
 
-// Changes the configuration: each node becomes a voter, becomes a learner or is removed at random.
-void MembershipFaults::change_voters(Faults::Fault& fault) {
+// Returns a configuration in which each node is a voter, a learner or no member at random, or
+// nothing if its majority would need the unreliable node. ClusterSetup::two_voters replaces this
+// rule with a fixed configuration.
+std::optional<Configuration> MembershipFaults::draw_configuration(Random& random) const {
   Configuration target;
+  if (leaves_two_voters_) {
+    const NodeId other{unreliable_.value() % members_.all().size() + 1};
+    target.voters = {std::min(unreliable_, other), std::max(unreliable_, other)};
+    return target;
+  }
   for (const Location& member : members_.all()) {
-    if (!fault.random.one_in(6) && !is_retired(member.id)) {
-      (fault.random.one_in(3) ? target.learners : target.voters).push_back(member.id);
+    if (!random.one_in(6) && !is_retired(member.id)) {
+      (random.one_in(3) ? target.learners : target.voters).push_back(member.id);
     }
   }
-  const auto reliable =
-      std::ssize(target.voters) - std::ranges::count(target.voters, setup_.unreliable);
-  fault.happened = 2 * reliable > std::ssize(target.voters);
-  if (!fault.happened) {
+  const auto reliable = std::ssize(target.voters) - std::ranges::count(target.voters, unreliable_);
+  return 2 * reliable > std::ssize(target.voters) ? std::optional{target} : std::nullopt;
+}
+
+void MembershipFaults::change_voters(Faults::Fault& fault) {
+  const std::optional<Configuration> drawn = draw_configuration(fault.random);
+  fault.happened = drawn.has_value();
+  if (!drawn) {
     return;
   }
+  const Configuration& target = *drawn;
   const std::uint64_t number = fault.number;
   const auto revise = [this, target, number](const Configuration& now) -> Result<Configuration> {
     if (std::ranges::any_of(retired_, [&target](NodeId id) { return target.contains(id); })) {
@@ -37,7 +53,7 @@ void MembershipFaults::change_voters(Faults::Fault& fault) {
     return next;
   };
   const auto done = [this, target, number](const Outcome& outcome) {
-    if (outcome.done() && setup_.retires_nodes) {
+    if (outcome.done() && retires_nodes_) {
       world_.after(Duration{1}, [this, target, number] { retire_removed_nodes(target, number); });
     }
   };
@@ -50,7 +66,7 @@ void MembershipFaults::change_voters(Faults::Fault& fault) {
 void MembershipFaults::retire_removed_nodes(const Configuration& configuration,
                                             std::uint64_t number) {
   const auto is_other = [number](std::uint64_t change) { return change != number; };
-  if (!setup_.retires_nodes ||
+  if (!retires_nodes_ ||
       std::any_of(std::ranges::find(changes_, number), changes_.end(), is_other)) {
     return;
   }

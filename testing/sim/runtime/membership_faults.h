@@ -4,36 +4,36 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
 
 #include "runtime/runtime.h"
 #include "testing/sim/env/faults.h"
+#include "testing/sim/runtime/cluster.h"
 
 namespace quorate::simenv {
 
 class MembershipFaults {
  public:
-  struct Setup {
-    NodeId unreliable;  // the voters must form a majority without this node; may be kNoNode
-    bool retires_nodes = false;
-  };
   // Calls a function with each running node.
   using ForEachNode = std::function<void(const std::function<void(Runtime&)>&)>;
 
   MembershipFaults(World& world, const Members& members, RunReport& report, ForEachNode for_each)
       : world_(world), members_(members), report_(report), for_each_node_(std::move(for_each)) {}
 
-  void add_to(Faults& faults, const Setup& setup);
+  // `unreliable` is the node that may lose data, or kNoNode.
+  void add_to(Faults& faults, const ClusterSetup& setup, NodeId unreliable);
   // Retires no further nodes.
-  void stop() { setup_.retires_nodes = false; }
+  void stop() { retires_nodes_ = false; }
   // Adds the removed nodes again as learners, unless they are retired.
   void add_removed_nodes();
   // Returns whether the node must not be started again.
   [[nodiscard]] bool is_retired(NodeId id) const { return retired_.contains(id); }
 
  private:
+  [[nodiscard]] std::optional<Configuration> draw_configuration(Random& random) const;
   void change_voters(Faults::Fault& fault);
   void retire_removed_nodes(const Configuration& configuration, std::uint64_t number);
 
@@ -41,7 +41,9 @@ class MembershipFaults {
   const Members& members_;
   RunReport& report_;
   ForEachNode for_each_node_;
-  Setup setup_;
+  NodeId unreliable_;
+  bool retires_nodes_ = false;
+  bool leaves_two_voters_ = false;
   std::vector<std::uint64_t> changes_;  // the fault number of each change that a node has begun
   std::set<NodeId> retired_;
 };
