@@ -540,20 +540,21 @@ class Run {
     }
   }
 
-  // A replica stops if it needs a destroyed part of its log, or cannot restore a snapshot that it
-  // has received from the damaged node. Its error message tells the operator to restart the node.
-  // Returns whether a node was restarted.
+  // Restarts the nodes whose error messages tell the operator to do so, and returns whether there
+  // were any. A replica stops if it needs a destroyed part of its log, or cannot restore a snapshot
+  // from the damaged node. A node that was starting during the last fault can have a read error.
   bool restart_stopped_replicas() {
     world_.run_for(std::chrono::seconds{15});  // a replica retries a failed read for this long
     bool restarted = false;
     for (std::size_t i = 0; i < setup_.nodes; ++i) {
       const std::optional<Status> status = status_of(i);
       const bool lost_entries = i == damaged() && (setup_.disk_faults || setup_.corrupt_one_log);
-      if (status && status->at.stopped &&
-          (lost_entries || (setup_.disk_faults && status->at.restoring))) {
+      const bool must_restart = status && status->at.stopped &&
+                                (lost_entries || (setup_.disk_faults && status->at.restoring));
+      if (must_restart) {
         machine(i).kill();
-        restarted = true;
       }
+      restarted |= must_restart || refusals_[i].find("temporary read error") != std::string::npos;
     }
     heal();
     return restarted;
