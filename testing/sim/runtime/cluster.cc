@@ -46,7 +46,6 @@ class Run {
                     .address = {name_of_node(id), kPort},
                     .priority = setup.priorities ? static_cast<std::int32_t>(i) : 0,
                     .is_witness = is_witness(i - 1)});
-      refusals_.emplace_back();
       apply_delays_.emplace_back();
     }
     for (const Location& member : members_.all()) {
@@ -153,6 +152,9 @@ class Run {
     refusals_[i] = node ? "" : node.error().message;
     if (!node) {
       observer_.trace_note(options.id, "crashed: refuses to start: " + refusals_[i]);
+      if (refusals_[i].find("temporary read error") != std::string::npos) {
+        world_.start_after(std::chrono::seconds{1}, machine(i));  // as the error message advises
+      }
       return nullptr;
     }
     const std::vector<GroupId>& groups = node.value()->groups();
@@ -394,11 +396,10 @@ class Run {
       delay = fault.random.between(Duration{1000}, Duration{50'000});
       world_.after(fault.length, [&delay] { delay = Duration{0}; });
     });
-    // With two voters, no leader can help a node that does not know which entries it has lost.
-    if (setup_.corrupt_one_log && !setup_.two_voters) {
-      disks_.add_log_corruption_to(faults_, setup_.segment_bytes);
-    }
     if (setup_.corrupt_one_log) {
+      if (!setup_.two_voters) {  // some of these repairs need a leader
+        disks_.add_log_corruption_to(faults_, setup_.segment_bytes);
+      }
       faults_.add("corrupt recent log entry", 4,
                   [this](Faults::Fault& fault) { corrupt_recent_entry(fault); });
     }
@@ -540,21 +541,20 @@ class Run {
     }
   }
 
-  // Restarts the nodes whose error messages tell the operator to do so, and returns whether there
-  // were any. A replica stops if it needs a destroyed part of its log, or cannot restore a snapshot
-  // from the damaged node. A node that was starting during the last fault can have a read error.
+  // A replica stops if it needs a destroyed part of its log, or cannot restore a snapshot that it
+  // has received from the damaged node. Its error message tells the operator to restart the node.
+  // Returns whether a node was restarted.
   bool restart_stopped_replicas() {
     world_.run_for(std::chrono::seconds{15});  // a replica retries a failed read for this long
     bool restarted = false;
     for (std::size_t i = 0; i < setup_.nodes; ++i) {
       const std::optional<Status> status = status_of(i);
       const bool lost_entries = i == damaged() && (setup_.disk_faults || setup_.corrupt_one_log);
-      const bool must_restart = status && status->at.stopped &&
-                                (lost_entries || (setup_.disk_faults && status->at.restoring));
-      if (must_restart) {
+      if (status && status->at.stopped &&
+          (lost_entries || (setup_.disk_faults && status->at.restoring))) {
         machine(i).kill();
+        restarted = true;
       }
-      restarted |= must_restart || refusals_[i].find("temporary read error") != std::string::npos;
     }
     heal();
     return restarted;
@@ -773,8 +773,8 @@ class Run {
   Random random_;
   Members members_;
   ClusterObserver observer_;
-  std::vector<std::string> refusals_;   // by node: why it has refused to start
-  std::vector<Duration> apply_delays_;  // by node: how long it takes to apply a batch
+  std::map<std::size_t, std::string> refusals_;  // by node: why it has refused to start
+  std::vector<Duration> apply_delays_;           // by node: how long it takes to apply a batch
   std::vector<sim::Operation> history_;
   std::vector<bool> kept_;  // by operation; false: it had no effect, so it is not checked
   Instant asking_until_;
