@@ -397,7 +397,7 @@ class Run {
       world_.after(fault.length, [&delay] { delay = Duration{0}; });
     });
     if (setup_.corrupt_one_log) {
-      if (!setup_.two_voters) {  // some of these repairs need a leader
+      if (!setup_.two_voters) {  // only a leader can repair some of this damage
         disks_.add_log_corruption_to(faults_, setup_.segment_bytes);
       }
       faults_.add("corrupt recent log entry", 4,

@@ -16,9 +16,9 @@ void MembershipFaults::add_to(Faults& faults, const ClusterSetup& setup, NodeId 
   faults.add("change of voters", 2, [this](Faults::Fault& fault) { change_voters(fault); });
 }
 
-// Returns a configuration in which each node is a voter, a learner or no member at random, or
-// nothing if its majority would need the unreliable node. ClusterSetup::two_voters replaces this
-// rule with a fixed configuration.
+// Returns the next configuration. With ClusterSetup::two_voters, its voters are the unreliable node
+// and one other node. Otherwise, each node is a voter, a learner or no member at random. The result
+// is then empty if the reliable voters alone would not be a majority.
 std::optional<Configuration> MembershipFaults::draw_configuration(Random& random) const {
   Configuration target;
   if (leaves_two_voters_) {
