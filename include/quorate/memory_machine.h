@@ -12,12 +12,13 @@
 //
 // Snapshots and comparisons of a state above 1 MB call save() in a forked child process, while this
 // process executes further commands. Commands only wait for the fork, which takes about 40 ms for
-// each gigabyte of memory that the process uses. The process can need twice its memory meanwhile.
-// A smaller state is also saved in a child if the process has grown much since the last save().
-// For a state that does not fit in memory twice, or a state on disk, use StateMachine.
+// each gigabyte of memory that the process uses. The two processes can need twice that memory, plus
+// the result of save(). A smaller state is also saved in a child if the process has grown much
+// since the last save(). For a state that is too large for this, or on disk, use StateMachine.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <span>
 #include <string>
@@ -62,6 +63,10 @@ class QUORATE_API MemoryMachine : public StateMachine {
   FinishHash begin_hash() final;
 
  private:
+  // Passes the bytes of save() to `write`. A typed state machine passes them in small pieces, so
+  // that a snapshot or a hash needs no memory for a copy of the state.
+  virtual void save_in_pieces(const std::function<void(std::string_view piece)>& write) const;
+
   struct SaveHistory;
   std::shared_ptr<SaveHistory> history_;
 };

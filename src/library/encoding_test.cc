@@ -10,6 +10,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <variant>
 #include <vector>
 
 #include "quorate/time.h"
@@ -157,6 +158,23 @@ struct Outer {
 
 TEST(TypedEncoding, AnOmittedFieldGetsTheDefaultOfItsOwnStruct) {
   EXPECT_EQ(decoded<Outer>(encoded(Outer{{0}})).inner.amount, 0);
+}
+
+struct Shelf {
+  std::optional<std::variant<int, std::vector<std::string>>> lines;
+};
+
+TEST(TypedEncoding, ALargeValueIsWrittenInPiecesHoweverDeepItsContainerIsNested) {
+  const std::map<int, Shelf> value{{1, {std::vector(3500, std::string(1000, 'x'))}}};
+  std::string pieces;
+  const WritePiece write = [&pieces](std::string_view piece) {
+    EXPECT_LT(piece.size(), kPieceBytes + 1002);
+    pieces += piece;
+  };
+  std::string rest;
+  put_value(rest, value, &write);
+  EXPECT_LT(rest.size(), kPieceBytes);
+  EXPECT_TRUE(pieces + rest == encoded(value));
 }
 
 struct Tree {

@@ -27,9 +27,11 @@ constexpr std::size_t kHugePage = std::size_t{2} << 20U;
 // Larger mappings only reserve addresses, for example for a sanitizer.
 constexpr std::size_t kLargestHeap = std::size_t{64} << 30U;
 
-// The child sends this header, and then the result of the function or the text of its exception.
+// The child sends this header before each piece of the result. Its last header either marks the end
+// of the result, or precedes the text of an exception.
 struct Header {
-  std::uint64_t threw = 0;
+  enum class Kind : std::uint64_t { kPiece, kEnd, kException };
+  Kind kind = Kind::kPiece;
   std::uint64_t size = 0;
 };
 
@@ -89,22 +91,23 @@ int isolate(int socket) {
   if (!receive_all(socket, {&begin, 1})) {
     end_process();
   }
-  ::alarm(static_cast<unsigned>(limit.count()));
-  Header header;
-  std::string result;
+  const auto seconds = static_cast<unsigned>(limit.count());
+  const auto send = [&](Header::Kind kind, std::string_view bytes) {
+    ::alarm(0);  // the limit does not apply while the child waits for the parent's disk
+    const Header header{kind, bytes.size()};
+    send_all(socket, {reinterpret_cast<const char*>(&header), sizeof header});
+    send_all(socket, bytes);
+    ::alarm(seconds);
+  };
+  ::alarm(seconds);
   try {
-    result = function();
+    function([&send](std::string_view piece) { send(Header::Kind::kPiece, piece); });
+    send(Header::Kind::kEnd, {});
   } catch (const std::exception& thrown) {
-    header.threw = 1;
-    result = thrown.what();
+    send(Header::Kind::kException, thrown.what());
   } catch (...) {
-    header.threw = 1;
-    result = "an exception that is not a std::exception";
+    send(Header::Kind::kException, "an exception that is not a std::exception");
   }
-  ::alarm(0);
-  header.size = result.size();
-  send_all(socket, {reinterpret_cast<const char*>(&header), sizeof header});
-  send_all(socket, result);
   end_process();
 }
 
@@ -167,29 +170,33 @@ ForkedCall::~ForkedCall() {
 }
 
 Result<void> ForkedCall::finish(const Receive& receive) {
-  Header header;
-  if (::send(socket_.number(), "", 1, MSG_NOSIGNAL) != 1 ||
-      !receive_all(socket_.number(), {reinterpret_cast<char*>(&header), sizeof header})) {
+  if (::send(socket_.number(), "", 1, MSG_NOSIGNAL) != 1) {
     return reason_of_end();
   }
+  Header header;
   std::string piece;
-  for (std::uint64_t left = header.size; left > 0; left -= piece.size()) {
-    piece.resize(std::min<std::uint64_t>(left, kPieceBytes));
+  while (header.kind == Header::Kind::kPiece) {
+    if (header.size == 0 &&
+        !receive_all(socket_.number(), {reinterpret_cast<char*>(&header), sizeof header})) {
+      return reason_of_end();
+    }
+    piece.resize(std::min<std::uint64_t>(header.size, kPieceBytes));
+    header.size -= piece.size();
     if (!receive_all(socket_.number(), piece)) {
       return reason_of_end();
     }
-    if (header.threw != 0) {
-      break;
-    }
-    if (auto received = receive(piece); !received) {
-      return received;
+    if (header.kind == Header::Kind::kPiece) {
+      if (auto received = receive(piece); !received) {
+        return received;
+      }
     }
   }
   // Waits until the child has ended, so that it shares no pages with this process any more.
   socket_ = env::Descriptor{};
   ::waitpid(std::exchange(child_, 0), nullptr, 0);
   use_huge_pages();  // restores the huge pages that writes have split while the child existed
-  return header.threw == 0 ? Result<void>{} : invalid("the forked child process threw: " + piece);
+  return header.kind == Header::Kind::kEnd ? Result<void>{}
+                                           : invalid("the forked child process threw: " + piece);
 }
 
 // Returns why the child has ended too early. The program may have collected the child's status

@@ -22,10 +22,12 @@ void use_huge_pages();
 
 class ForkedCall {
  public:
-  using Function = std::function<std::string()>;
+  // The function passes its result to `send`, in one or more pieces.
+  using Send = std::function<void(std::string_view piece)>;
+  using Function = std::function<void(const Send& send)>;
   using Receive = std::function<Result<void>(std::string_view piece)>;
 
-  // Forks the child. It has no other threads, and ends if the call takes longer than `limit`.
+  // Forks the child. It has no other threads, and ends if the function sends nothing for `limit`.
   static Result<std::shared_ptr<ForkedCall>> begin(const Function& function,
                                                    std::chrono::seconds limit);
   ForkedCall(const ForkedCall&) = delete;

@@ -109,7 +109,8 @@ Result<StateMachine::FinishSnapshot> MemoryMachine::snapshot(const std::string& 
       return write_state(files, folder, state);
     }};
   }
-  const auto child = ForkedCall::begin([this] { return save(); }, time_to_save(estimate));
+  const auto child = ForkedCall::begin(
+      [this](const ForkedCall::Send& send) { save_in_pieces(send); }, time_to_save(estimate));
   if (!child) {
     ++history_->failures;
     return child.error();
@@ -150,11 +151,20 @@ Result<void> MemoryMachine::restore(const std::string& folder, std::string_view 
   return loaded;
 }
 
+void MemoryMachine::save_in_pieces(const std::function<void(std::string_view)>& write) const {
+  write(save());
+}
+
 std::uint64_t MemoryMachine::hash() {
-  const std::string state = save();
-  history_->size = state.size();
-  saved_for_hash = state.size();
-  return wire::checksum_of(state);
+  std::uint64_t size = 0;
+  wire::RunningChecksum checksum;
+  save_in_pieces([&](std::string_view piece) {
+    size += piece.size();
+    checksum.add(piece);
+  });
+  history_->size = size;
+  saved_for_hash = size;
+  return checksum.value();
 }
 
 StateMachine::FinishHash MemoryMachine::begin_hash() {
@@ -163,11 +173,11 @@ StateMachine::FinishHash MemoryMachine::begin_hash() {
     return {};
   }
   const auto child = ForkedCall::begin(
-      [this] {
+      [this](const ForkedCall::Send& send) {
         saved_for_hash.reset();
         const std::uint64_t hashed = hash();
         const ComputedHash computed{hashed, saved_for_hash};
-        return std::string{reinterpret_cast<const char*>(&computed), sizeof computed};
+        send({reinterpret_cast<const char*>(&computed), sizeof computed});
       },
       time_to_save(estimate));
   if (!child) {

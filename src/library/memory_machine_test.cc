@@ -11,11 +11,14 @@
 #include <future>
 #include <stdexcept>
 #include <string>
+#include <vector>
 
 #include "env/posix/files.h"
 #include "env/posix/system.h"
 #include "library/api_fixture_test.h"
 #include "library/forked_call.h"
+#include "quorate/typed.h"
+#include "wire/checksum.h"
 
 namespace quorate {
 namespace {
@@ -274,13 +277,63 @@ TEST_F(MemoryMachineTest, ADamagedStateIsNotRestored) {
   }
 }
 
+struct AddLines {
+  std::size_t count = 0;
+};
+struct Lines {
+  using Commands = quorate::Commands<AddLines>;
+  void apply(AddLines add) {
+    while (add.count-- > 0) {
+      lines.push_back(std::to_string(lines.size()) + std::string(1000, ' '));
+    }
+  }
+  std::vector<std::string> lines;
+};
+
+TEST_F(MemoryMachineTest, ATypedStateOfSeveralPiecesIsSavedAndHashedCompletely) {
+  const auto machine = typed_machine<Lines>();
+  std::vector<Result<std::string>> results;
+  const std::string payload = encode_command<Lines>(AddLines{3500});
+  const Command command{Index{1}, Term{1}, payload};
+  ASSERT_TRUE(machine->apply({&command, 1}, {}, results).ok());
+  const std::string saved = machine->save();
+  EXPECT_GT(saved.size(), 3500U * 1000);
+  // After this hash, the state counts as large. So child processes do the remaining work.
+  EXPECT_EQ(machine->hash(), wire::checksum_of(saved));
+  EXPECT_EQ(machine->begin_hash()(), wire::checksum_of(saved));
+  ASSERT_TRUE(machine->snapshot(directory_).value()().ok());
+  const auto restored = typed_machine<Lines>();
+  ASSERT_TRUE(restored->restore(directory_, {}).ok());
+  EXPECT_TRUE(restored->save() == saved);
+}
+
+TEST(ForkedCallTest, ACallThatThrowsAfterItsFirstPiecesFails) {
+  const std::string large(5U << 19U, 'x');
+  const auto call = ForkedCall::begin(
+      [&large](const ForkedCall::Send& send) {
+        send(large);
+        send("");
+        send("end");
+        throw std::runtime_error{"no paper"};
+      },
+      60s);
+  ASSERT_TRUE(call.ok()) << call.error().message;
+  std::string received;
+  const auto done = call.value()->finish([&received](std::string_view piece) {
+    received += piece;
+    return Result<void>{};
+  });
+  EXPECT_TRUE(received == large + "end");
+  ASSERT_FALSE(done.ok());
+  EXPECT_THAT(done.error().message, HasSubstr("no paper"));
+}
+
 TEST(ForkedCallTest, ACallThatDoesNotReturnFails) {
   const auto call = ForkedCall::begin(
-      [] {
+      [](const ForkedCall::Send& /*send*/) {
         for (;;) {
           ::pause();
         }
-        return std::string{};
       },
       1s);
   ASSERT_TRUE(call.ok()) << call.error().message;

@@ -171,12 +171,18 @@ std::optional<Timestamp> TypedMachineBase::next_timer() const {
 // ---- Snapshots
 
 std::string TypedMachineBase::save() const {
+  std::string saved;
+  save_in_pieces([&saved](std::string_view piece) { saved += piece; });
+  return saved;
+}
+
+void TypedMachineBase::save_in_pieces(const WritePiece& write) const {
   std::string out;
   put_value(out, std::tie(kSnapshotFormat, newest_version_, now_, term_, ahead_of_leader_,
                           started_timers_, tables_->timers));
   put_value(out, tables_->sessions.save());
-  save_state(out);
-  return out;
+  save_state(out, write);
+  write(out);
 }
 
 Result<void> TypedMachineBase::load(std::string_view saved) {

@@ -14,6 +14,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+#include <functional>
 #include <stdexcept>
 #include <string>
 #include <string_view>
@@ -118,9 +119,15 @@ inline void put_number(std::string& out, std::uint64_t number) {
   out.push_back(static_cast<char>(number));
 }
 
-// Appends the encoding of a value.
+// Receives the next piece of a long encoding.
+using WritePiece = std::function<void(std::string_view piece)>;
+// The size of a piece. It is slightly below the 1 MiB that the node writes and syncs at once.
+inline constexpr std::size_t kPieceBytes = 1'000'000;
+
+// Appends the encoding of a value. If `write` is not null, the function passes `out` to `write`
+// whenever it has reached kPieceBytes, and then clears `out`. The last bytes remain in `out`.
 template <class T>
-void put_value(std::string& out, const T& value) {
+void put_value(std::string& out, const T& value, const WritePiece* write = nullptr) {
   if constexpr (std::is_enum_v<T>) {
     put_value(out, static_cast<std::underlying_type_t<T>>(value));
   } else if constexpr (std::is_same_v<T, char>) {  // char is signed only on some processors
@@ -144,16 +151,20 @@ void put_value(std::string& out, const T& value) {
   } else if constexpr (IsContainer<T>) {
     put_number(out, value.size());
     for (const auto& element : value) {
-      put_value<typename T::value_type>(out, element);
+      put_value<typename T::value_type>(out, element, write);
+      if (write != nullptr && out.size() >= kPieceBytes) {
+        (*write)(out);
+        out.clear();
+      }
     }
   } else if constexpr (IsOptional<T>) {
     put_value(out, value.has_value());
-    value ? put_value(out, *value) : void();
+    value ? put_value(out, *value, write) : void();
   } else if constexpr (IsVariant<T>) {
     put_number(out, value.index());
-    std::visit([&out](const auto& alternative) { put_value(out, alternative); }, value);
+    std::visit([&](const auto& alternative) { put_value(out, alternative, write); }, value);
   } else if constexpr (IsTuple<T>) {
-    std::apply([&out](const auto&... each) { (put_value(out, each), ...); }, value);
+    std::apply([&](const auto&... each) { (put_value(out, each, write), ...); }, value);
   } else {
     static const T kDefault{};
     const auto fields = fields_to_read(value);
@@ -164,7 +175,7 @@ void put_value(std::string& out, const T& value) {
                   });
     out.push_back(static_cast<char>(kFirstBytes<T>[count]));
     for_each_pair(fields, fields, [&](std::size_t i, const auto& field, const auto& /*same*/) {
-      i < count ? put_value(out, field) : void();
+      i < count ? put_value(out, field, write) : void();
     });
   }
 }

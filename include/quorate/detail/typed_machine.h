@@ -81,9 +81,10 @@ class QUORATE_API TypedMachineBase : public MemoryMachine {
 
  private:
   virtual std::string run(std::string_view command) = 0;
-  virtual void save_state(std::string& out) const = 0;
+  virtual void save_state(std::string& out, const WritePiece& write) const = 0;
   virtual void load_state(ValueReader& in) = 0;
 
+  void save_in_pieces(const WritePiece& write) const final;
   void advance_time(Timestamp leader_time);
   void run_expired_timers();
   [[noreturn]] void fail_command(const DecodingError& error, std::string_view command) const;
@@ -283,7 +284,9 @@ class TypedMachine final : public TypedMachineBase {
     });
     return result;
   }
-  void save_state(std::string& out) const override { put_value(out, state_); }
+  void save_state(std::string& out, const WritePiece& write) const override {
+    put_value(out, state_, &write);
+  }
   void load_state(ValueReader& in) override { in.take(state_); }
 
   Machine state_{};
