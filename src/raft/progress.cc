@@ -6,6 +6,17 @@
 #include "base/assert.h"
 
 namespace quorate::raft {
+namespace {
+
+// Limits a measured answer time. The measurement is too long if an append was lost, or if the
+// leader's process was paused. Without the limit, the leader would wait equally long before it
+// repeats the next lost message.
+Duration limit_answer_time(Duration measured, Duration timeout) {
+  constexpr int kMostTimeouts = 8;
+  return std::min(measured, kMostTimeouts * timeout);
+}
+
+}  // namespace
 
 void Progress::snapshot_sent(Index snapshot, Instant now, Duration timeout) {
   drop_inflight();
@@ -34,7 +45,7 @@ bool Progress::accepted(Index match, Instant now, Duration timeout) {
       inflight_.pop_front();
     } while (!inflight_.empty() && inflight_.front().last <= match_);
     if (inflight_.empty()) {
-      answer_time_ = now - sent_;
+      answer_time_ = limit_answer_time(now - sent_, timeout);
       deadline_ = kNever;
     } else {
       deadline_ = now + patience(timeout);
@@ -45,9 +56,7 @@ bool Progress::accepted(Index match, Instant now, Duration timeout) {
     }
   } else if (match_ >= next_.previous()) {
     if (unanswered_since_ != kNever) {
-      // Limits the measured time, which is too long if the first append was lost.
-      constexpr int kMostTimeouts = 8;
-      answer_time_ = std::min(now - unanswered_since_, kMostTimeouts * timeout);
+      answer_time_ = limit_answer_time(now - unanswered_since_, timeout);
     }
     replicate_from_match();  // the logs agree up to `match`
     deadline_ = kNever;

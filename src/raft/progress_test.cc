@@ -107,6 +107,18 @@ TEST(Progress, AnAppendIsLateAfterTwiceTheLastAnswerTime) {
   EXPECT_EQ(progress.deadline(), at(1750));
 }
 
+TEST(Progress, ALostProbeIsRepeatedSoonAfterALongPauseOfTheLeader) {
+  constexpr int kHour = 3'600'000;
+  Progress progress = replicating();
+  progress.append_sent(i(10), 1, at(0), kTimeout);
+  // The leader reads the answer only after its pause. The peer has closed the connection meanwhile.
+  EXPECT_TRUE(progress.accepted(i(10), at(kHour), kTimeout));
+  progress.lost();
+  progress.append_sent(i(10), 0, at(kHour), kTimeout);
+  progress.heartbeat_answered(at(kHour) + 8 * kTimeout + kInterval, kInterval);
+  EXPECT_TRUE(progress.may_append(kOpen));
+}
+
 TEST(Progress, ALateAnswerChangesNothing) {
   Progress progress = replicating();
   progress.append_sent(i(10), 1, at(2), kTimeout);
