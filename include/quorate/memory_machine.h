@@ -12,9 +12,10 @@
 //
 // Snapshots and comparisons of a state above 1 MB call save() in a forked child process, while this
 // process executes further commands. Commands only wait for the fork, which takes about 40 ms for
-// each gigabyte of memory that the process uses. The two processes can need twice that memory, plus
-// the result of save(). A smaller state is also saved in a child if the process has grown much
-// since the last save(). For a state that is too large for this, or on disk, use StateMachine.
+// each gigabyte of memory that the process uses. A smaller state is also saved in a child if the
+// process has grown much since the last save(). Parent and child together can need twice the memory
+// of the process, plus the string that save() returns. If the machine has less memory, or if the
+// state is on disk, use StateMachine.
 #pragma once
 
 #include <cstdint>

@@ -164,6 +164,20 @@ struct Shelf {
   std::optional<std::variant<int, std::vector<std::string>>> lines;
 };
 
+TEST(TypedEncoding, ALargeStringIsWrittenWithoutACopy) {
+  const std::pair value{7, std::string(kPieceBytes, 'x')};
+  std::string pieces;
+  const char* last_piece = nullptr;
+  const WritePiece write = [&](std::string_view piece) {
+    pieces += piece;
+    last_piece = piece.data();
+  };
+  std::string rest;
+  put_value(rest, value, &write);
+  EXPECT_TRUE(last_piece == value.second.data());
+  EXPECT_TRUE(pieces + rest == encoded(value));
+}
+
 TEST(TypedEncoding, ALargeValueIsWrittenInPiecesHoweverDeepItsContainerIsNested) {
   const std::map<int, Shelf> value{{1, {std::vector(3500, std::string(1000, 'x'))}}};
   std::string pieces;

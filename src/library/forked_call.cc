@@ -27,8 +27,8 @@ constexpr std::size_t kHugePage = std::size_t{2} << 20U;
 // Larger mappings only reserve addresses, for example for a sanitizer.
 constexpr std::size_t kLargestHeap = std::size_t{64} << 30U;
 
-// The child sends this header before each piece of the result. Its last header either marks the end
-// of the result, or precedes the text of an exception.
+// Precedes each message from the child. The child sends any number of pieces, and then either kEnd,
+// or kException with the text of the exception.
 struct Header {
   enum class Kind : std::uint64_t { kPiece, kEnd, kException };
   Kind kind = Kind::kPiece;
@@ -93,7 +93,7 @@ int isolate(int socket) {
   }
   const auto seconds = static_cast<unsigned>(limit.count());
   const auto send = [&](Header::Kind kind, std::string_view bytes) {
-    ::alarm(0);  // the limit does not apply while the child waits for the parent's disk
+    ::alarm(0);  // the time limit does not apply while the parent is slow to read
     const Header header{kind, bytes.size()};
     send_all(socket, {reinterpret_cast<const char*>(&header), sizeof header});
     send_all(socket, bytes);
@@ -205,7 +205,7 @@ Error ForkedCall::reason_of_end() {
   int status = 0;
   const bool known = ::waitpid(std::exchange(child_, 0), &status, 0) > 0 && WIFSIGNALED(status);
   if (known && WTERMSIG(status) == SIGALRM) {
-    return invalid("the forked child process took longer than " + std::to_string(limit_.count()) +
+    return invalid("the forked child process sent nothing for " + std::to_string(limit_.count()) +
                    " s. If it waits for a lock that another thread held, let may_fork() return "
                    "false");
   }

@@ -22,12 +22,13 @@ void use_huge_pages();
 
 class ForkedCall {
  public:
-  // The function passes its result to `send`, in one or more pieces.
+  // A Function runs in the child, and passes its result to `send` in any number of pieces.
   using Send = std::function<void(std::string_view piece)>;
   using Function = std::function<void(const Send& send)>;
   using Receive = std::function<Result<void>(std::string_view piece)>;
 
-  // Forks the child. It has no other threads, and ends if the function sends nothing for `limit`.
+  // Forks the child, which has only one thread. The child is killed if the function runs longer
+  // than `limit` without sending a piece.
   static Result<std::shared_ptr<ForkedCall>> begin(const Function& function,
                                                    std::chrono::seconds limit);
   ForkedCall(const ForkedCall&) = delete;

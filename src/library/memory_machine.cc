@@ -24,6 +24,9 @@ constexpr std::uint64_t kSmallState = std::uint64_t{1} << 20U;
 // All states count as large when the process has grown by this amount times the number of state
 // machines.
 constexpr std::uint64_t kLargeGrowth = std::uint64_t{64} << 20U;
+// A large state is synced in steps of this size, because one large sync would delay the syncs of
+// the log for a second.
+constexpr std::uint64_t kBytesPerSync = std::uint64_t{1} << 20U;
 // After so many failed snapshots in a row, the state is saved in this process.
 constexpr int kMostFailures = 3;
 
@@ -124,12 +127,13 @@ Result<StateMachine::FinishSnapshot> MemoryMachine::snapshot(const std::string& 
     std::uint64_t size = 0;
     wire::RunningChecksum checksum;
     auto saved = child->finish([&](std::string_view piece) {
-      size += piece.size();
+      const std::uint64_t offset = std::exchange(size, size + piece.size());
       checksum.add(piece);
-      // Syncs each piece, because one large sync would delay the syncs of the log for a second.
-      const Result<void> appended = file.value()->write(size - piece.size(), piece);
-      return appended ? file.value()->sync() : appended;
+      const Result<void> appended = file.value()->write(offset, piece);
+      const bool is_sync_due = size / kBytesPerSync > offset / kBytesPerSync;
+      return appended && is_sync_due ? file.value()->sync() : appended;
     });
+    saved = saved ? file.value()->sync() : saved;
     history->failures = saved ? 0 : history->failures + 1;
     history->size = saved ? size : history->size.load();
     return saved ? write_state_checksum(files, folder, checksum.value()) : saved;

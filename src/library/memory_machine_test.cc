@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include <csignal>
+#include <filesystem>
 #include <future>
 #include <stdexcept>
 #include <string>
@@ -277,34 +278,56 @@ TEST_F(MemoryMachineTest, ADamagedStateIsNotRestored) {
   }
 }
 
+// A line of a typed state. The encoder fails at a line with the text "unsavable".
+struct Line {
+  auto fields() {
+    return text != "unsavable" ? std::tie(text) : throw std::runtime_error{"an unsavable line"};
+  }
+  std::string text;
+};
 struct AddLines {
   std::size_t count = 0;
+  std::string text;
 };
 struct Lines {
   using Commands = quorate::Commands<AddLines>;
-  void apply(AddLines add) {
-    while (add.count-- > 0) {
-      lines.push_back(std::to_string(lines.size()) + std::string(1000, ' '));
-    }
-  }
-  std::vector<std::string> lines;
+  void apply(const AddLines& add) { lines.insert(lines.end(), add.count, Line{add.text}); }
+  std::vector<Line> lines;
 };
 
-TEST_F(MemoryMachineTest, ATypedStateOfSeveralPiecesIsSavedAndHashedCompletely) {
-  const auto machine = typed_machine<Lines>();
+void add_lines(MemoryMachine& machine, std::size_t count, const std::string& text) {
   std::vector<Result<std::string>> results;
-  const std::string payload = encode_command<Lines>(AddLines{3500});
+  const std::string payload = encode_command<Lines>(AddLines{count, text});
   const Command command{Index{1}, Term{1}, payload};
-  ASSERT_TRUE(machine->apply({&command, 1}, {}, results).ok());
+  ASSERT_TRUE(machine.apply({&command, 1}, {}, results).ok());
+}
+
+// Returns a typed state machine with 3.5 MB, which forks for its snapshots and hashes.
+std::unique_ptr<MemoryMachine> large_typed_machine() {
+  auto machine = typed_machine<Lines>();
+  add_lines(*machine, 3500, std::string(1000, 'x'));
+  machine->hash();  // records the size of the state
+  return machine;
+}
+
+TEST_F(MemoryMachineTest, ATypedStateOfManyPiecesIsSavedAndHashedCompletely) {
+  const auto machine = large_typed_machine();
   const std::string saved = machine->save();
-  EXPECT_GT(saved.size(), 3500U * 1000);
-  // After this hash, the state counts as large. So child processes do the remaining work.
+  EXPECT_GT(saved.size(), 3'500'000U);
   EXPECT_EQ(machine->hash(), wire::checksum_of(saved));
   EXPECT_EQ(machine->begin_hash()(), wire::checksum_of(saved));
   ASSERT_TRUE(machine->snapshot(directory_).value()().ok());
   const auto restored = typed_machine<Lines>();
   ASSERT_TRUE(restored->restore(directory_, {}).ok());
   EXPECT_TRUE(restored->save() == saved);
+}
+
+// The encoding fails at the last line. By then, the earlier lines must be in the file.
+TEST_F(MemoryMachineTest, ATypedStateIsWrittenWhileItIsEncoded) {
+  const auto machine = large_typed_machine();
+  add_lines(*machine, 1, "unsavable");
+  EXPECT_FALSE(machine->snapshot(directory_).value()().ok());
+  EXPECT_GT(std::filesystem::file_size(std::string{directory_ / "state"}), 3'000'000U);
 }
 
 TEST(ForkedCallTest, ACallThatThrowsAfterItsFirstPiecesFails) {
@@ -329,17 +352,22 @@ TEST(ForkedCallTest, ACallThatThrowsAfterItsFirstPiecesFails) {
 }
 
 TEST(ForkedCallTest, ACallThatDoesNotReturnFails) {
-  const auto call = ForkedCall::begin(
-      [](const ForkedCall::Send& /*send*/) {
-        for (;;) {
-          ::pause();
-        }
-      },
-      1s);
-  ASSERT_TRUE(call.ok()) << call.error().message;
-  const auto done = call.value()->finish([](std::string_view) { return Result<void>{}; });
-  ASSERT_FALSE(done.ok());
-  EXPECT_THAT(done.error().message, HasSubstr("took longer than 1 s"));
+  for (const bool sends_a_piece : {false, true}) {
+    const auto call = ForkedCall::begin(
+        [sends_a_piece](const ForkedCall::Send& send) {
+          if (sends_a_piece) {
+            send("piece");
+          }
+          for (;;) {
+            ::pause();
+          }
+        },
+        1s);
+    ASSERT_TRUE(call.ok()) << call.error().message;
+    const auto done = call.value()->finish([](std::string_view) { return Result<void>{}; });
+    ASSERT_FALSE(done.ok());
+    EXPECT_THAT(done.error().message, HasSubstr("sent nothing for 1 s"));
+  }
 }
 
 }  // namespace

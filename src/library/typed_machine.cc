@@ -178,9 +178,11 @@ std::string TypedMachineBase::save() const {
 
 void TypedMachineBase::save_in_pieces(const WritePiece& write) const {
   std::string out;
-  put_value(out, std::tie(kSnapshotFormat, newest_version_, now_, term_, ahead_of_leader_,
-                          started_timers_, tables_->timers));
-  put_value(out, tables_->sessions.save());
+  put_value(out,
+            std::tie(kSnapshotFormat, newest_version_, now_, term_, ahead_of_leader_,
+                     started_timers_, tables_->timers),
+            &write);
+  put_value(out, tables_->sessions.save(), &write);
   save_state(out, write);
   write(out);
 }

@@ -111,7 +111,7 @@ TEST(Progress, ALostProbeIsRepeatedSoonAfterALongPauseOfTheLeader) {
   constexpr int kHour = 3'600'000;
   Progress progress = replicating();
   progress.append_sent(i(10), 1, at(0), kTimeout);
-  // The leader reads the answer only after its pause. The peer has closed the connection meanwhile.
+  // The leader pauses for an hour, and then reads the answer. The connection has broken meanwhile.
   EXPECT_TRUE(progress.accepted(i(10), at(kHour), kTimeout));
   progress.lost();
   progress.append_sent(i(10), 0, at(kHour), kTimeout);

@@ -121,11 +121,10 @@ inline void put_number(std::string& out, std::uint64_t number) {
 
 // Receives the next piece of a long encoding.
 using WritePiece = std::function<void(std::string_view piece)>;
-// The size of a piece. It is slightly below the 1 MiB that the node writes and syncs at once.
-inline constexpr std::size_t kPieceBytes = 1'000'000;
+inline constexpr std::size_t kPieceBytes = std::size_t{64} << 10U;
 
-// Appends the encoding of a value. If `write` is not null, the function passes `out` to `write`
-// whenever it has reached kPieceBytes, and then clears `out`. The last bytes remain in `out`.
+// Appends the encoding of a value to `out`. If the caller passes `write`, `out` is only a buffer:
+// the function flushes it to `write` in pieces of about kPieceBytes. The caller writes the rest.
 template <class T>
 void put_value(std::string& out, const T& value, const WritePiece* write = nullptr) {
   if constexpr (std::is_enum_v<T>) {
@@ -147,7 +146,12 @@ void put_value(std::string& out, const T& value, const WritePiece* write = nullp
     put_value(out, value.time_since_epoch());
   } else if constexpr (std::is_same_v<T, std::string>) {
     put_number(out, value.size());
-    out.append(value);
+    if (write != nullptr && value.size() >= kPieceBytes) {
+      (*write)(std::exchange(out, {}));
+      (*write)(value);
+    } else {
+      out.append(value);
+    }
   } else if constexpr (IsContainer<T>) {
     put_number(out, value.size());
     for (const auto& element : value) {
