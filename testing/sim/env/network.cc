@@ -130,6 +130,7 @@ void Network::reset(const Machine& a, const Machine& b) {
 }
 
 void Network::black_hole(const Machine& a, const Machine& b) {
+  link(a, b).black_hole_at = link(b, a).black_hole_at = event_queue_.now();
   for (const auto& end : ends()) {
     if ((&end->machine() == &a && end->other() == &b) ||
         (&end->machine() == &b && end->other() == &a)) {

@@ -33,6 +33,7 @@ struct Link {
   std::uint64_t bytes_per_us = 1000;  // 0: unlimited
   std::uint32_t cuts = 0;             // the number of active faults that cut the link
   Instant free_at;                    // the time at which all previous data has been sent
+  Instant black_hole_at = Instant::min();  // when a black hole last broke the link's streams
 
   Duration draw_latency(Random& random) const {
     const Duration usual = latency.draw(random);

@@ -75,7 +75,9 @@ void LivenessCheck::record_faults(const std::vector<Machine*>& machines) {
     }
     for (const Machine* to : machines) {
       const Link& link = world_.network().link(*from, *to);
-      if (link.cuts > 0 || link.delay > Duration{0}) {
+      // The limit allows for one broken connection, so each black hole restarts the limit.
+      const bool has_new_black_hole = link.black_hole_at + kTick >= world_.now();
+      if (link.cuts > 0 || link.delay > Duration{0} || has_new_black_hole) {
         disturbed_at_[{from, to}] = world_.now();
       }
     }

@@ -2,7 +2,7 @@
 // time, even while faults affect the other machines.
 //
 // A majority is healthy if its nodes run, their disks work, and the links between them are
-// neither cut nor slowed down.
+// neither cut nor slowed down. A black hole counts as a cut that ends at once.
 #pragma once
 
 #include <cstdint>
