@@ -71,6 +71,11 @@ void OutboundConnection::connect_now() {
   if (state_ == OutboundState::kWaiting) {
     set_state(OutboundState::kWaiting, context_.env.now());
   }
+  // A slow dial extends the timeout of the handshake. The peer may have restarted since the dial,
+  // and would then never answer, so this node cancels the extension.
+  if (state_ == OutboundState::kGreeting) {
+    set_state(state_, std::min(due_, context_.env.now() + context_.options.greeting_timeout));
+  }
 }
 
 void OutboundConnection::dial() {

@@ -577,6 +577,25 @@ TEST_F(Net, AnAttemptFromBeforeTheLinkWorkedIsRepeatedWhenThePeerConnects) {
   EXPECT_LT(world_.now() - works_since, 10ms);
 }
 
+TEST_F(Net, ASlowDialDoesNotDelayTheConnectionToARestartedPeer) {
+  Node a{world_, 1};
+  auto b = std::make_unique<Node>(world_, 2);
+  const Duration usual_latency = std::exchange(world_.latency, 900ms);
+  a.knows(*b);
+  ASSERT_TRUE(world_.run_until([&] { return world_.connects == kChannels; }));
+  world_.latency = usual_latency;
+  world_.run_for(900ms);  // the dial succeeds
+  world_.swallows = true;
+  b = nullptr;  // the peer loses power before it has answered the handshake
+  world_.run_for(10ms);
+  world_.swallows = false;
+  b = std::make_unique<Node>(world_, 2);
+  b->knows(a);
+  const Instant back = world_.now();
+  ASSERT_TRUE(world_.run_until([&] { return a.reaches(*b); }));
+  EXPECT_LT(world_.now() - back, TransportOptions{}.greeting_timeout + 100ms);
+}
+
 TEST_F(Net, UnansweredPingsCloseAHalfOpenConnection) {
   Node a{world_, 1};
   Node b{world_, 2};
