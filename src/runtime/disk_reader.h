@@ -40,8 +40,8 @@ class DiskReader {
   }
   void put(DiskReaderTask task) { mailbox_.put(std::move(task), *actor_); }
   void put_all(std::vector<DiskReaderTask>& tasks) { mailbox_.put_all(tasks, *actor_); }
-  // Notifies the disk reader that the connection to a peer was lost. The peer may have restarted,
-  // and forgotten the offer of a snapshot. Thread-safe.
+  // Notifies the disk reader that a peer may lack the latest offer of a snapshot, for example
+  // because the connection was lost. Thread-safe.
   void interrupted(NodeId peer) { interrupted_.put(peer, *actor_); }
   void end() { actor_->end(); }
 

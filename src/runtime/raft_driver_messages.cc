@@ -63,6 +63,11 @@ void RaftDriver::on_group_message(NodeId from, GroupMessage& received) {
     // messages of its term. This saves a sync and a round trip.
     retry_at_ = Instant::min();
   }
+  if (std::holds_alternative<StaleTerm>(received.message.body)) {
+    // The peer may have rejected a snapshot that this node offered in an earlier term. The disk
+    // reader must not wait until the peer has installed that snapshot.
+    actors_.reader->interrupted(from);
+  }
   if (!stopped_) {
     group->add_event(Received{std::move(received.message)}, {}, {}, std::move(received.entries));
     schedule(*group);

@@ -507,6 +507,30 @@ TEST_F(NodeSnapshots, Scenario15ATransferContinuesAfterABrokenConnection) {
   EXPECT_EQ(get(behind, "again"), "2");
 }
 
+// The leader is elected again during a transfer. In some rounds, its new offer is lost, because the
+// connection for snapshots works later than the connection for votes. The follower then completes
+// the transfer of the earlier term, and its core rejects that snapshot.
+TEST_F(NodeSnapshots, ASnapshotOfAnEarlierTermIsSoonOfferedAgain) {
+  put_until_done("large", std::string(300U << 10U, 'x'));  // the snapshot has two pieces
+  for (int round = 0; round < 100; ++round) {
+    world.run_for(5s);  // until all nodes are connected, and have the same log
+    const auto [first, behind] = leave_somebody_behind();
+    // The first compaction keeps the entries for a follower that has recently installed a snapshot.
+    write_some('c');
+    take_snapshot(first);
+    start(behind);
+    ASSERT_TRUE(world.run_until([&] { return !arriving(behind).empty(); }, kPatience));
+    machine(third(first, behind)).crash(Survival::kNone);  // the next write needs `behind`
+    world.network().isolate(machine(first));
+    world.run_for(30s + round * 100ms);
+    world.network().heal();
+    const Instant healed = world.now();
+    put_until_done("round", std::to_string(round));
+    EXPECT_LT(world.now() - healed, 6s) << "round " << round;
+    start(third(first, behind));
+  }
+}
+
 // The follower verifies the large snapshot before it answers. The leader must wait for this.
 TEST_F(NodeSnapshots, Scenario15ASnapshotIsNotSentAgainWhileItIsVerified) {
   for (int i = 0; i < 3; ++i) {
