@@ -14,6 +14,7 @@ ClusterSetup draw_cluster(std::uint64_t seed, bool needs_disk_faults) {
   if (random.one_in(2)) {
     setup.core = sim::draw_options(random);
     setup.core.snapshot_timeout = core_options().snapshot_timeout;
+    setup.core.check_quorum = true;  // only users of the bare core can disable it
   } else {
     setup.core.set_timeouts(setup.core.heartbeat_interval, setup.core.election_timeout);
   }
