@@ -185,7 +185,7 @@ struct NodeOptions {
   // skipped if a connection breaks, or if a member lags by more than 256 comparisons. A member that
   // computes its hash in the background also skips comparisons while it writes a snapshot.
   //
-  // Each comparison calls hash() once. A MemoryMachine copies its whole state for this. Use N = 1
+  // Each comparison calls hash() once. A MemoryMachine reads its whole state for this. Use N = 1
   // only if the state machine updates its hash with each command. If a large MemoryMachine computes
   // its hash in a child process, and the next comparison is due before it has finished, the node
   // doubles N. State machines without a hash are not compared. If N was set for such a state
