@@ -481,6 +481,7 @@ TEST(ElectionRules, TheTimerOfACandidateHasNoEffectInItsNextRole) {
   const Instant deadline = member.wake_at();
   member.pass_unseen(deadline - member.now() - milliseconds{1});
   member.hear(2, 9, VoteAnswer{false});
+  member.write();  // a member does not campaign before its term is durable
   ASSERT_TRUE(member.follows());
   member.pass(milliseconds{1});
   EXPECT_TRUE(member.follows());
