@@ -195,7 +195,8 @@ TEST(WalCrash, ASecondCrashDuringTheRecoveryLosesNoSyncedData) {
 }
 
 TEST(WalCrash, ACrashDuringTheCreationLeavesACompleteDirectoryOrNone) {
-  constexpr std::uint64_t kSeeds = 10;
+  // Only a few crashes keep a later change of the directory and lose an earlier one.
+  constexpr std::uint64_t kSeeds = 200;
   for (std::uint64_t run = kSeeds;; ++run) {
     LogOnDisk log{run};
     log.options.segment_bytes = kSmallest;
