@@ -9,6 +9,7 @@
 #include <atomic>
 #include <csignal>
 #include <future>
+#include <latch>
 #include <memory>
 #include <optional>
 #include <thread>
@@ -152,27 +153,32 @@ TEST_F(EventLoopTest, AnActorMayBlockRepeatedly) {
 }
 
 // The actor `first` runs on the thread that has taken the loop over. Meanwhile, the previous owner
-// of the loop returns from the actor `log`. The previous owner must not run `second`.
+// of the loop returns from the actor `log`. The previous owner must not run the other two actors.
 TEST_F(EventLoopTest, AThreadThatHasLostTheLoopLeavesItAlone) {
   Event inside;
   Event go_on;
-  Event done;
+  std::latch done{2};
   std::atomic<bool> has_left{false};
   const auto log = env_.start_blocking_actor("log", [&] {
     inside.set();
     go_on.wait();
     has_left = true;
   });
-  bool has_first_ended = false;
-  bool was_alone = false;
-  const auto second = env_.start_actor("second", [&] {
-    was_alone = has_first_ended;
-    done.set();
-  });
+  std::atomic<bool> has_first_ended{false};
+  const auto run_after_first = [&] {
+    EXPECT_TRUE(has_first_ended);
+    done.count_down();
+  };
+  const auto prompt = env_.start_actor("prompt", run_after_first);
+  const auto blocking = env_.start_blocking_actor("blocking", run_after_first);
   const auto first = env_.start_actor("first", [&] {
-    second->wake();
+    prompt->wake();
+    blocking->wake();
     go_on.set();
-    for (int yields = 0; yields < 200 || !has_left; ++yields) {
+    while (!has_left) {
+      std::this_thread::yield();
+    }
+    for (int yields = 0; yields < 200; ++yields) {
       std::this_thread::yield();
     }
     has_first_ended = true;
@@ -181,7 +187,6 @@ TEST_F(EventLoopTest, AThreadThatHasLostTheLoopLeavesItAlone) {
   inside.wait();
   first->wake();
   done.wait();
-  EXPECT_TRUE(was_alone);
 }
 
 // Both actors write `shared` without a lock. If two threads ran the loop at the same time,
