@@ -200,6 +200,8 @@ TEST_F(MemoryMachineTest, AChildProcessDoesNotKeepTheLockOfAKilledNode) {
   const std::string lock = directory_ / "lock";
   const pid_t node = ::fork();
   if (node == 0) {
+    // The lock must not get descriptor 3, because the child replaces this one with its socket.
+    const env::Descriptor first{::dup(STDERR_FILENO)};
     env::PosixFiles files;
     const auto held = files.lock(lock);
     Gated machine{gate_};
