@@ -660,27 +660,6 @@ TEST_F(NodeRepairOfAQuiescentGroup, WakesUpForAnEntryThatItLacks) {
   expect_takes_part(hurt);
 }
 
-// A leader reports where its log ends, and then loses its last entries. The replica must not wait
-// for them, because no client writes new ones.
-TEST_F(NodeRepairOfUncommittedEntries, AReplicaDoesNotWaitForEntriesThatALeaderHasLost) {
-  write_some();
-  const std::size_t first = leader();
-  const std::size_t other = other_than(first);
-  const std::size_t hurt = third(first, other);
-  machine(hurt).crash(Survival::kNone);
-  lose_what_nobody_can_name(hurt);
-  disconnect(first, other);
-  machine(first).hang_disk(true);
-  append_three(first);
-  start(hurt);
-  world.run_for(500ms);
-  machine(first).crash(Survival::kNone);
-  machine(first).hang_disk(false);
-  reconnect(first, other);
-  start(first);
-  expect_repaired();
-}
-
 // The replica needs a snapshot up to the end of the leader's log, which is not committed yet.
 TEST_F(NodeRepairOfUncommittedEntries, NoMemberTakesASnapshotThatCannotRepairTheReplica) {
   write_some();
@@ -698,22 +677,44 @@ TEST_F(NodeRepairOfUncommittedEntries, NoMemberTakesASnapshotThatCannotRepairThe
   expect_repaired();
 }
 
-// Returns options with which followers keep their leader although entries arrive late.
+// Returns options with which a leader keeps its role although messages arrive late or are lost.
 Options with_a_long_election_timeout() {
   Options core;
   core.set_timeouts(200ms, 2s);
   return core;
 }
 
-class NodeRepairOnASlowLink : public NodeRepairOfUncommittedEntries {
+class NodeRepairWithLongTimeouts : public NodeRepairOfUncommittedEntries {
  protected:
-  NodeRepairOnASlowLink() : NodeRepairOfUncommittedEntries(with_a_long_election_timeout()) {}
+  NodeRepairWithLongTimeouts() : NodeRepairOfUncommittedEntries(with_a_long_election_timeout()) {}
 };
+
+// A leader reports where its log ends, and then loses its last entries. The replica must not wait
+// for them, because no client writes new ones.
+TEST_F(NodeRepairWithLongTimeouts, AReplicaDoesNotWaitForEntriesThatALeaderHasLost) {
+  write_some();
+  const std::size_t first = leader();
+  const std::size_t other = other_than(first);
+  const std::size_t hurt = third(first, other);
+  machine(hurt).crash(Survival::kNone);
+  lose_what_nobody_can_name(hurt);
+  disconnect(first, other);
+  machine(first).hang_disk(true);
+  append_three(first);
+  start(hurt);
+  world.run_for(500ms);
+  ASSERT_EQ(leader(), first) << "only a leader reports where its log ends";
+  machine(first).crash(Survival::kNone);
+  machine(first).hang_disk(false);
+  reconnect(first, other);
+  start(first);
+  expect_repaired();
+}
 
 // X is committed, because both followers have acknowledged it. The leader never syncs its own copy.
 // One follower's copy becomes corrupt. When this follower asks the other one for X, the new copy
 // has not arrived there yet. When it asks the leader, the leader has restarted without X.
-TEST_F(NodeRepairOnASlowLink, ACommittedEntryIsKeptThoughAllOthersHaveLackedItAtSomeTime) {
+TEST_F(NodeRepairWithLongTimeouts, ACommittedEntryIsKeptThoughAllOthersHaveLackedItAtSomeTime) {
   put_until_done("base", "0");
   world.run_for(1s);
   const std::size_t old_leader = leader();

@@ -329,8 +329,10 @@ TEST_F(NodesWithAFailingCommand, TheGroupKeepsALeaderWhoseErrorsNameTheCommandAn
     EXPECT_THAT((*later)->detail, ::testing::HasSubstr(part));
   }
   EXPECT_EQ(skip(failed.position.index.next()), Fate::kRefused) << "this command has not failed";
-  world.run_for(10s);
-  EXPECT_EQ(leader(), first);
+  for (int checks = 0; checks < 100; ++checks) {
+    world.run_for(100ms);
+    ASSERT_EQ(leader(), first);
+  }
 }
 
 TEST_F(NodesWithAFailingCommand, AfterItsSkipAllMembersContinueWithoutIt) {
