@@ -545,11 +545,14 @@ class FullDisks(Folder):
     def test_a_member_names_its_full_disk_as_the_cause(self):
         self.small_disk(self.folder / "a", "10m")
         member = self.alone("--wal-dir", str(self.folder / "log"))
-        with concurrent.futures.ThreadPoolExecutor(4) as pool:  # some commands are committed, but cannot be applied
-            list(pool.map(self.put_until_refused, [member.client] * 4))
+        # When a lease expires on the full disk, the member commits a command that it cannot apply.
+        for seconds in range(2, 120, 2):
+            ask(member.client, "/v3/lease/grant", {"TTL": seconds})
+        self.put_until_refused(member.client)
         self.assertEqual(put(member.client, "k", "v"), (503, {
             "error": "the disk of this member is full", "code": 14, "message": "the disk of this member is full"}))
-        ask(member.client, "/v3/kv/range", {"key": encoded("k")})  # times out, so the member had time for other complaints
+        for _ in range(2):  # a member suspects its disk after about 7 s, and each read times out after 6 s
+            self.assertTrue(until(lambda: ask(member.client, "/v3/kv/range", {"key": encoded("k")})[0] == 503))
         self.assertNotIn("does its disk hang?", member.log.read_text())
         subprocess.run(["mount", "-o", "remount,size=200m", self.folder / "a"], check=True)
         self.assertTrue(until(lambda: put(member.client, "k", "v")[0] == 200))
