@@ -152,8 +152,9 @@ TEST_F(EventLoopTest, AnActorMayBlockRepeatedly) {
   EXPECT_EQ(inside, kTimes);
 }
 
-// The actor `first` runs on the thread that has taken the loop over. Meanwhile, the previous owner
-// of the loop returns from the actor `log`. The previous owner must not run the other two actors.
+// The actor `log` blocks the loop's thread, so a helper thread takes the loop over and runs the
+// actor `first`. While `first` runs, `log` returns. The thread that ran `log` must then run neither
+// the actor `prompt` nor the actor `blocking`.
 TEST_F(EventLoopTest, AThreadThatHasLostTheLoopLeavesItAlone) {
   Event inside;
   Event go_on;
