@@ -72,6 +72,9 @@ quorate_module(testing/sim DEPS base)
 quorate_module(testing/explorer LONG Shrink.* DEPS raft wire base testing/sim LINK Threads::Threads)
 quorate_module(testing/playground DEPS testing/explorer raft base)
 quorate_module(testing/sim/env DEPS env/tls env base)
+# Fibers jump to other stacks, which the hardened longjmp() and shadow stacks forbid.
+set_source_files_properties(testing/sim/env/fiber.cc PROPERTIES
+  COMPILE_OPTIONS "-U_FORTIFY_SOURCE;-fcf-protection=none" SKIP_UNITY_BUILD_INCLUSION ON)
 quorate_module(testing/sim/runtime
   LONG Cluster.Under*:Cluster.Corrupt*:Cluster.After*:Cluster.Nodes*:Cluster.Failing*:Cluster.ADisk*
   DEPS testing/sim/env testing/explorer runtime library transport wal raft wire env base

@@ -63,6 +63,22 @@ if(QUORATE_SANITIZE)
   endif()
 endif()
 
+# Hardening makes a memory error end the process instead of giving control to an attacker. Sanitizers have their own
+# checks, and an including project chooses its own flags.
+option(QUORATE_HARDEN "Check stacks, buffers and indexes at run time" ${PROJECT_IS_TOP_LEVEL})
+if(QUORATE_HARDEN AND NOT QUORATE_SANITIZE)
+  add_compile_options(-fstack-protector-strong -fstack-clash-protection -D_GLIBCXX_ASSERTIONS)
+  if(NOT CMAKE_CXX_FLAGS MATCHES "_FORTIFY_SOURCE")
+    add_compile_options("$<$<NOT:$<CONFIG:Debug>>:-U_FORTIFY_SOURCE;-D_FORTIFY_SOURCE=2>")  # needs optimization
+  endif()
+  if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
+    add_compile_options(-fcf-protection)
+  elseif(CMAKE_SYSTEM_PROCESSOR MATCHES "aarch64|arm64")
+    add_compile_options(-mbranch-protection=standard)
+  endif()
+  add_link_options(LINKER:-z,relro,-z,now)
+endif()
+
 option(QUORATE_COVERAGE "Count executed lines with gcov" OFF)
 if(QUORATE_COVERAGE)
   add_compile_options(--coverage -fprofile-update=atomic)
