@@ -447,8 +447,7 @@ def check_resumption(trial, setup):
         trial.check("a revoked client cannot resume a session", not any(negotiate(member, *each) for each in sessions.items()))
 
 
-def check_known_chains(trial, setup):
-    """The server checks the signatures of a chain only once (ADR 26). All other checks must still happen."""
+def check_returning_clients(trial, setup):
     with setup.running(*setup.own.flags(setup.ca)) as member:
         trial.check("a client connects twice", all(negotiate(member, client_context(setup.alice)) for _ in range(2)))
         der = ssl.PEM_cert_to_DER_cert(setup.alice.pem.read_text())
@@ -465,7 +464,6 @@ def check_known_chains(trial, setup):
 
 
 def check_key_types(trial, setup):
-    """The server has only a part of OpenSSL's algorithms (ADR 26). No kind of key, curve or suite may be missing."""
     keys = {"RSA": rsa.generate_private_key(65537, 2048), "P-384": ec.generate_private_key(ec.SECP384R1()),
             "Ed25519": ed25519.Ed25519PrivateKey.generate()}
     for name, key in keys.items():
@@ -487,7 +485,7 @@ def check_key_types(trial, setup):
 
 
 def check_openssl_configuration(trial, setup):
-    """If openssl.cnf activates other providers than the default one, the server uses them (ADR 26)."""
+    """If openssl.cnf activates other providers than the default one, the server uses them."""
 
     def configuration(*providers):
         file = setup.folder / f"{'-'.join(providers)}.cnf"
@@ -715,7 +713,7 @@ def check_refused_flags(trial, setup):
 # Each of these checks gets its own Setup.
 WITH_SETUP = (check_printed_flags, check_warnings, check_auto_tls, check_unix_sockets, check_unix_sockets_between_members,
               check_host_whitelist, check_peer_addresses, check_intermediate_ca, check_revocation,
-              check_reload_with_a_bad_file, check_resumption, check_known_chains, check_key_types,
+              check_reload_with_a_bad_file, check_resumption, check_returning_clients, check_key_types,
               check_openssl_configuration, check_versions_and_suites, check_config_file_and_variables,
               check_audit_and_secrets, check_audit_of_alarms, check_bad_input, check_refused_flags)
 

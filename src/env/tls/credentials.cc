@@ -18,8 +18,6 @@
 #include <utility>
 
 #include "env/address.h"
-#include "env/tls/known_chains.h"
-#include "env/tls/library_context.h"
 
 namespace quorate::tls {
 namespace {
@@ -424,7 +422,7 @@ Result<std::shared_ptr<const Credentials>> Credentials::load(TlsOptions options)
 Result<Credentials::Context> Credentials::create_context(const std::string& certificate,
                                                          const std::string& key,
                                                          SSL_CTX* previous) const {
-  Context context{SSL_CTX_new_ex(library_context(), nullptr, TLS_method())};
+  Context context{SSL_CTX_new(TLS_method())};
   if (!context) {
     return invalid("OpenSSL cannot set up TLS (" + take_openssl_error() + "); check openssl.cnf");
   }
@@ -462,7 +460,6 @@ Result<Credentials::Context> Credentials::create_context(const std::string& cert
   if (!used) {
     return used.error();
   }
-  skip_known_signatures(made);
   // Like etcd, accepts a chain that ends at a trusted intermediate CA instead of a root CA.
   X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(made), X509_V_FLAG_PARTIAL_CHAIN);
   if (options_.trusted_ca.empty()) {
