@@ -462,6 +462,32 @@ def check_returning_clients(trial, setup):
         brief = until(accepted_client)
         trial.check("a known certificate is refused when it expires", brief and until(lambda: not negotiate(member, brief)))
 
+        def client_with_session():
+            context = client_context(setup.ca.issue("brief-ca", is_ca=True, days=(-1, 2 / 86400)).issue("bob"))
+            first = negotiate(member, context)
+            return first and (context, first[2])
+
+        context, session = until(client_with_session)
+        until(lambda: not negotiate(member, context))
+        trial.check("a session is not resumed after its intermediate CA has expired", not negotiate(member, context, session))
+
+
+def check_safe_defaults(trial, setup):
+    """The defaults must not depend on the openssl.cnf of the machine."""
+    member, = setup.members(*setup.ca.issue("rsa", hosts=LOCAL, key=rsa.generate_private_key(65537, 2048)).flags())
+    member.command[:0] = ["env", "OPENSSL_CONF=/dev/null"]
+    try:
+        until(member.start())
+        for flags, is_accepted in (("--tlsv1.3 --curves X25519", True), ("--tlsv1.3 --curves ffdhe8192", False),
+                                   ("--tls-max 1.2 --ciphers ECDHE-RSA-AES128-GCM-SHA256", True),
+                                   ("--tls-max 1.2 --ciphers ECDHE-RSA-AES128-SHA", False),
+                                   ("--tls-max 1.2 --ciphers AES128-GCM-SHA256", False)):
+            answer = run("curl", "-sSk", *flags.split(), f"https://127.0.0.1:{member.client}/version", OPENSSL_CONF="/dev/null")
+            trial.check(f"a client with {flags} is {'accepted' if is_accepted else 'refused'}",
+                        ("etcdserver" if is_accepted else "handshake failure") in answer, answer)
+    finally:
+        kill([member])
+
 
 def check_key_types(trial, setup):
     keys = {"RSA": rsa.generate_private_key(65537, 2048), "P-384": ec.generate_private_key(ec.SECP384R1()),
@@ -477,7 +503,7 @@ def check_key_types(trial, setup):
         for curve in ("X25519", "P-256", "P-384", "P-521"):
             trial.check(f"the curve {curve} works", "etcdserver" in run(
                 "curl", "-sSk", "--curves", curve, f"https://127.0.0.1:{member.client}/version"))
-        for cipher in ("AES128-GCM-SHA256", "AES256-GCM-SHA384", "CHACHA20-POLY1305", "AES128-SHA256", "AES256-SHA"):
+        for cipher in ("AES128-GCM-SHA256", "AES256-GCM-SHA384", "CHACHA20-POLY1305"):
             context = client_context()
             context.maximum_version = TLS12
             context.set_ciphers(f"ECDHE-ECDSA-{cipher}")
@@ -713,7 +739,7 @@ def check_refused_flags(trial, setup):
 # Each of these checks gets its own Setup.
 WITH_SETUP = (check_printed_flags, check_warnings, check_auto_tls, check_unix_sockets, check_unix_sockets_between_members,
               check_host_whitelist, check_peer_addresses, check_intermediate_ca, check_revocation,
-              check_reload_with_a_bad_file, check_resumption, check_returning_clients, check_key_types,
+              check_reload_with_a_bad_file, check_resumption, check_returning_clients, check_safe_defaults, check_key_types,
               check_openssl_configuration, check_versions_and_suites, check_config_file_and_variables,
               check_audit_and_secrets, check_audit_of_alarms, check_bad_input, check_refused_flags)
 

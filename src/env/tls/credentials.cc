@@ -102,8 +102,27 @@ Result<std::string> cipher_list(const std::vector<std::string>& suites, bool for
   return list;
 }
 
+// Permits only cheap key exchanges. OpenSSL's defaults include finite-field groups, with which a
+// client without a certificate can make the server compute for 0.3 s.
+Result<void> set_key_exchange_groups(SSL_CTX* context) {
+  std::string groups;
+  for (const std::string group : {"X25519MLKEM768", "X25519", "P-256", "P-384", "P-521"}) {
+    // Older versions of OpenSSL and the FIPS provider lack some groups.
+    if (SSL_CTX_set1_groups_list(context, group.c_str()) == 1) {
+      groups += groups.empty() ? group : ":" + group;
+    }
+  }
+  ERR_clear_error();
+  if (SSL_CTX_set1_groups_list(context, groups.c_str()) != 1) {
+    return invalid("OpenSSL offers no elliptic curve for the key exchange; check openssl.cnf");
+  }
+  return {};
+}
+
 Result<void> set_cipher_suites(SSL_CTX* context, const TlsOptions& options) {
   if (options.cipher_suites.empty()) {
+    // Like all suites of TLS 1.3, these have forward secrecy and authenticated encryption.
+    SSL_CTX_set_cipher_list(context, "ECDHE+AESGCM:ECDHE+CHACHA20");
     return {};
   }
   const auto old = cipher_list(options.cipher_suites, false);
@@ -449,6 +468,9 @@ Result<Credentials::Context> Credentials::create_context(const std::string& cert
     const auto* list = reinterpret_cast<const unsigned char*>(protocols_.data());
     SSL_CTX_set_alpn_protos(made, list, static_cast<unsigned>(protocols_.size()));
     SSL_CTX_set_alpn_select_cb(made, choose_protocol, const_cast<Credentials*>(this));
+  }
+  if (auto set = set_key_exchange_groups(made); !set) {
+    return set.error();
   }
   if (auto set = set_cipher_suites(made, options_); !set) {
     return set.error();

@@ -71,6 +71,28 @@ void forget_large_session(SSL& connection) {
   }
 }
 
+// Verifies the client's certificate again if the client has resumed a session. OpenSSL does not do
+// this, although the certificate or one of its CAs may have expired since the first handshake.
+Result<void> verify_resumed_session(SSL& connection) {
+  X509* const certificate = SSL_get0_peer_certificate(&connection);
+  if (SSL_session_reused(&connection) == 0 || certificate == nullptr) {
+    return {};
+  }
+  const std::unique_ptr<X509_STORE_CTX, decltype(&X509_STORE_CTX_free)> chain{X509_STORE_CTX_new(),
+                                                                              X509_STORE_CTX_free};
+  X509_STORE* const trusted = SSL_CTX_get_cert_store(SSL_get_SSL_CTX(&connection));
+  if (!chain || X509_STORE_CTX_init(chain.get(), trusted, certificate,
+                                    SSL_get_peer_cert_chain(&connection)) != 1) {
+    return invalid("cannot verify its certificate: " + take_openssl_error());
+  }
+  X509_VERIFY_PARAM_set1(X509_STORE_CTX_get0_param(chain.get()), SSL_get0_param(&connection));
+  if (X509_verify_cert(chain.get()) != 1) {
+    return invalid(std::string{"its certificate is invalid: "} +
+                   X509_verify_cert_error_string(X509_STORE_CTX_get_error(chain.get())));
+  }
+  return {};
+}
+
 // Returns the name that the certificate of a server must contain. For a UNIX socket, this is the
 // name of its file without a port, as in etcd: `localhost` for `/run/localhost:2379`.
 std::string server_name(const env::Address& server) {
@@ -368,7 +390,10 @@ struct TlsStream::HandshakeStep {
       ERR_clear_error();
     } else if (done && !client.empty()) {
       forget_large_session(*session.ssl);
-      const auto allowed = session.credentials->check_client_address(*session.ssl, client);
+      auto allowed = verify_resumed_session(*session.ssl);
+      if (allowed) {
+        allowed = session.credentials->check_client_address(*session.ssl, client);
+      }
       error = allowed ? "" : allowed.error().message;
     }
     rest = std::exchange(session.received, {});
@@ -434,13 +459,6 @@ void TlsStream::on_established() {
   // resumed session checks no certificate.
   if (const auto allowed = session_->check(*port_->credentials_); !allowed) {
     return reject(allowed.error().message);
-  }
-  // OpenSSL does not check the dates again if the client has resumed an earlier session.
-  SSL* const ssl = session_->ssl.get();
-  if (SSL_session_reused(ssl) != 0 && SSL_get0_peer_certificate(ssl) != nullptr) {
-    if (const auto valid = check_dates(SSL_get0_peer_certificate(ssl)); !valid) {
-      return reject(valid.error().message);
-    }
   }
   state_ = TlsState::kOpen;
   port_->remove_handshake(*this);
