@@ -68,8 +68,6 @@ class Stream {
   [[nodiscard]] virtual std::string peer() const = 0;
   // Returns the user that the client's certificate names, or an empty string.
   [[nodiscard]] virtual std::string user() const { return {}; }
-  // Returns the number of TLS records that the stream has decrypted so far.
-  [[nodiscard]] virtual std::uint64_t records() const { return 0; }
   // Resumes reading if `more` is true. Otherwise stops reading, and flow control stops the peer.
   virtual void want(bool more) = 0;
 };

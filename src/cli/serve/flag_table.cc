@@ -310,8 +310,6 @@ const ServeFlag kFlags[] = {
     {"max-handshakes", kSupported, kValue,
      "maximum number of TLS handshakes of one IP address per second",
      reader::number<&O::handshakes_a_second, 1, 1'000'000>},
-    {"fair-shares", kSupported, kSwitch, "slow down a client that would delay the other clients",
-     reader::truth<&O::fair_shares>},
     {"max-concurrent-streams", kSupported, kValue,
      "maximum number of simultaneous calls of a connection",
      reader::number<&O::max_streams, 1, kMost32>},

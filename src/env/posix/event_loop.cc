@@ -108,7 +108,7 @@ void EventLoop::turn() {
   for (int round = 0; round < kMostRounds; ++round) {
     woken_ = false;  // reset before the actors are checked, so that no wake-up is lost
     add_and_remove_actors();
-    run_prompt_actors();
+    run_prompt_actors(until);
     reactor_->end_turn();
     if (!run_blocking_actors() || !woken_ || read_clock() >= until) {
       return;
@@ -154,7 +154,7 @@ void EventLoop::add_and_remove_actors() {
   std::erase_if(actors_, [](const auto& actor) { return actor->ended_; });
 }
 
-void EventLoop::run_prompt_actors() {
+void EventLoop::run_prompt_actors(Instant until) {
   bool again = true;
   for (int round = 0; round < kMostRounds && again; ++round) {
     again = false;
@@ -162,7 +162,7 @@ void EventLoop::run_prompt_actors() {
     for (const auto& actor : actors_) {
       if (actor->kind_ == ActorKind::kPrompt && !actor->ended_ && actor->wants_call(now)) {
         actor->call(now);
-        again = true;
+        again = now < until;
       }
     }
   }

@@ -113,7 +113,7 @@ class EventLoop {
   void turn();
   void wait_for_events();
   void add_and_remove_actors();
-  void run_prompt_actors();
+  void run_prompt_actors(Instant until);
   bool run_blocking_actors();
   bool run(std::shared_ptr<ActorState> actor);
 

@@ -247,20 +247,17 @@ struct TlsStream::Session {
   std::vector<Bytes> encrypted;  // output of OpenSSL
   std::string refusal;           // why check_certificate() has refused the other side
   // These counters include only received data.
-  std::uint64_t records = 0;
   std::uint64_t key_updates = 0;
   std::uint64_t decrypted_bytes = 0;
 };
 
-// Counts the received records and key updates. OpenSSL calls this function for each record and each
+// Counts the received key updates. OpenSSL calls this function for each record and each
 // message of the TLS protocol.
 void TlsStream::Session::count_message(int is_sent, int /*version*/, int type, const void* bytes,
                                        std::size_t size, SSL* connection, void* /*unused*/) {
   auto& session = *static_cast<Session*>(SSL_get_app_data(connection));
-  if (is_sent == 0 && type == SSL3_RT_HEADER) {
-    ++session.records;
-  } else if (is_sent == 0 && type == SSL3_RT_HANDSHAKE && size > 0 &&
-             *static_cast<const unsigned char*>(bytes) == SSL3_MT_KEY_UPDATE) {
+  if (is_sent == 0 && type == SSL3_RT_HANDSHAKE && size > 0 &&
+      *static_cast<const unsigned char*>(bytes) == SSL3_MT_KEY_UPDATE) {
     ++session.key_updates;
   }
 }
@@ -349,10 +346,6 @@ TlsStream::~TlsStream() {
 
 std::string TlsStream::user() const {
   return state_ == TlsState::kOpen ? session_->credentials->user_of(*session_->ssl) : std::string{};
-}
-
-std::uint64_t TlsStream::records() const {
-  return state_ == TlsState::kOpen ? session_->records : 0;
 }
 
 void TlsStream::want(bool more) {

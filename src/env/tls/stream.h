@@ -109,7 +109,6 @@ class TlsStream final : public env::Stream, private env::StreamEvents {
   [[nodiscard]] std::size_t unsent() const override;
   [[nodiscard]] std::string peer() const override { return below_->peer(); }
   [[nodiscard]] std::string user() const override;
-  [[nodiscard]] std::uint64_t records() const override;
   void want(bool more) override;
 
   // Closes the connection if the port's current credentials refuse the certificate.

@@ -137,11 +137,16 @@ class ReplyMailbox {
 // Passes one part of an answer to its call. Requires: runs on the actor that owns the call.
 void deliver(ReplyTask task);
 
+// A request counts as pending while a copy of its ticket exists. Each Reply contains one. So a
+// request counts as long as it waits in any queue, even if the client has cancelled it.
+using RequestTicket = std::shared_ptr<const void>;
+
 class Reply {
  public:
   Reply() = default;
-  Reply(std::shared_ptr<ReplyChannel> channel, std::shared_ptr<ReplyMailbox> mailbox)
-      : channel_(std::move(channel)), mailbox_(std::move(mailbox)) {}
+  Reply(std::shared_ptr<ReplyChannel> channel, std::shared_ptr<ReplyMailbox> mailbox,
+        RequestTicket ticket = {})
+      : channel_(std::move(channel)), mailbox_(std::move(mailbox)), ticket_(std::move(ticket)) {}
 
   // Sends the next message. Has no effect after finish().
   void send(Bytes message) const;
@@ -154,7 +159,7 @@ class Reply {
   // Returns a reply to another receiver on the same actor. Requires: the call outlives that
   // receiver.
   [[nodiscard]] Reply with_channel(std::shared_ptr<ReplyChannel> channel) const {
-    return {std::move(channel), mailbox_};
+    return {std::move(channel), mailbox_, ticket_};
   }
 
   // Returns whether the call is over, so that an answer is useless. It can become true at any time.
@@ -181,6 +186,7 @@ class Reply {
 
   std::shared_ptr<ReplyChannel> channel_;
   std::shared_ptr<ReplyMailbox> mailbox_;
+  RequestTicket ticket_;
 };
 
 }  // namespace quorate::rpc

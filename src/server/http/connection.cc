@@ -15,26 +15,22 @@ constexpr std::string_view kPreface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 constexpr Duration kLeavingTime = std::chrono::seconds{2};
 // How much longer a closing connection stays open while the client still reads the last output.
 constexpr Duration kReadingTime = std::chrono::seconds{30};
-// Input is processed in parts of this size. After each part, the connection may have to wait.
-constexpr std::size_t kInputPart = 1024;
-// The client is charged this time for the decryption of each TLS record. Otherwise, it could occupy
-// the event loop with records that contain almost no input.
-constexpr Duration kRecordTime{1};
+// The number of received bytes that a connection processes in one turn.
+constexpr std::size_t kBytesPerTurn = 4096;
 
 }  // namespace
 
 Connection::Connection(SessionContext& context, ConnectionOwner& owner, FairShares& shares,
-                       std::unique_ptr<env::Stream> stream, bool uses_tls)
-    : context_(context),
-      owner_(owner),
-      shares_(shares),
-      stream_(std::move(stream)),
-      alarm_([this](Instant) { on_timeout(); }) {
+                       std::unique_ptr<env::Stream> socket, const env::StreamLayer& layer)
+    : context_(context), owner_(owner), shares_(shares), alarm_([this](Instant) { on_timeout(); }) {
+  auto input = std::make_unique<BufferedStream>(std::move(socket), [this] { on_input(); });
+  input_ = input.get();
+  stream_ = layer.accept(std::move(input));
   stream_->listen(*this);
   context_.wheel.set(alarm_, context_.now() + context_.options.header_deadline);
   shares_.add(*this, stream_->peer());
-  if (uses_tls && !shares_.admit_handshake(*this, context_.now())) {
-    update_reading();
+  if (layer.to_accepted) {
+    shares_.begin_handshake(*this, context_.now());
   }
 }
 
@@ -47,58 +43,31 @@ Connection::~Connection() {
 
 // ---- Input
 
+void Connection::on_input() {
+  shares_.request_turn(*this);
+  owner_.flush_later(*this);  // counts the memory, and makes the owner call FairShares::run()
+}
+
+void Connection::take_turn() {
+  input_->deliver(kBytesPerTurn);
+  count_memory();
+  if (input_->can_deliver()) {
+    shares_.request_turn(*this);
+  }
+}
+
 void Connection::received(std::string_view bytes) {
-  if (state_ == ConnectionState::kListening && begun_.empty() && delayed_.empty()) {
+  if (state_ == ConnectionState::kListening) {
     shares_.identify(*this, stream_->user());
+    detect_protocol(bytes);
+  } else if (state_ == ConnectionState::kSpeaking) {
+    session_->receive(bytes);
   }
-  if (const std::uint64_t records = stream_->records(); records > records_) {
-    const auto count = static_cast<Duration::rep>(records - std::exchange(records_, records));
-    shares_.charge(*this, context_.now(), count * kRecordTime, 0);
-  }
-  delayed_ += is_waiting() ? bytes : process(bytes, false);
-  if (is_waiting()) {
-    update_reading();
-    count_memory();
-    owner_.flush_later(*this);  // makes the owner call FairShares::run()
-  }
-}
-
-void Connection::resume() {
-  const std::string_view rest = process(std::string_view{delayed_}.substr(resumed_), true);
-  resumed_ = delayed_.size() - rest.size();
-  if (rest.empty()) {
-    std::string{}.swap(delayed_);  // frees the memory
-    resumed_ = 0;
-    count_memory();
-  }
-  update_reading();
-}
-
-// Passes input to the session until the client exceeds its fair share, and returns the rest. If
-// `is_admitted` is true, the first kInputPart bytes skip the check.
-std::string_view Connection::process(std::string_view bytes, bool is_admitted) {
-  Instant now = context_.now();
-  while (!bytes.empty() && state_ <= ConnectionState::kSpeaking) {
-    if (!std::exchange(is_admitted, false) && !shares_.admit_input(*this, now)) {
-      return bytes;
-    }
-    const std::string_view part = bytes.substr(0, kInputPart);
-    bytes.remove_prefix(part.size());
-    state_ == ConnectionState::kListening ? detect_protocol(part) : session_->receive(part);
-    const Instant began = std::exchange(now, context_.now());
-    shares_.charge(*this, now, now - began, part.size());
-    count_memory();
-  }
-  return {};
 }
 
 void Connection::count_memory() {
   shares_.set_memory(*this,
-                     delayed_.size() + stream_->unsent() + (session_ ? session_->memory() : 0));
-}
-
-void Connection::count_response(std::size_t bytes) {
-  shares_.charge(*this, context_.now(), Duration{0}, bytes);
+                     input_->buffered() + stream_->unsent() + (session_ ? session_->memory() : 0));
 }
 
 void Connection::detect_protocol(std::string_view bytes) {
@@ -143,7 +112,7 @@ void Connection::want(bool more) {
 
 void Connection::update_reading() {
   if (state_ != ConnectionState::kClosed) {
-    stream_->want(session_wants_ && reads_ && !is_waiting());
+    stream_->want(session_wants_ && reads_);
   }
 }
 
@@ -151,7 +120,7 @@ void Connection::update_reading() {
 
 void Connection::flush() {
   if (state_ != ConnectionState::kSpeaking) {
-    return;
+    return count_memory();
   }
   const std::size_t bound = context_.options.max_unsent;
   std::size_t unsent = stream_->unsent();
@@ -209,9 +178,6 @@ void Connection::drained() {
 }
 
 bool Connection::half_closed() {
-  if (is_waiting()) {
-    return true;  // the event occurs again when the connection continues to read
-  }
   return state_ == ConnectionState::kSpeaking
              ? session_->on_half_close()
              : state_ == ConnectionState::kLeaving && closes_when_sent_;

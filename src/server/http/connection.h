@@ -18,6 +18,7 @@
 
 #include "env/actor.h"
 #include "quorate/bytes.h"
+#include "server/http/buffered_stream.h"
 #include "server/http/fair_shares.h"
 #include "server/http/session.h"
 
@@ -44,7 +45,7 @@ class ConnectionOwner {
 class Connection final : public MeteredConnection, private env::StreamEvents, private SessionOwner {
  public:
   Connection(SessionContext& context, ConnectionOwner& owner, FairShares& shares,
-             std::unique_ptr<env::Stream> stream, bool uses_tls);
+             std::unique_ptr<env::Stream> socket, const env::StreamLayer& layer);
   ~Connection() override;
 
   // Passes output of the session to the stream, until the stream has too many unsent bytes.
@@ -66,18 +67,20 @@ class Connection final : public MeteredConnection, private env::StreamEvents, pr
   bool half_closed() override;
   void closed(const Error& /*why*/) override { close(); }
 
-  void resume() override;
+  void take_turn() override;
 
   void has_output() override { owner_.flush_later(*this); }
   void confirm_protocol() override;
   void on_timeout() override;
   bool client_is_reading() override;
   void want(bool more) override;
-  void count_response(std::size_t bytes) override;
+  rpc::RequestTicket admit_request(std::size_t bytes) override {
+    return shares_.admit_request(*this, bytes);
+  }
   [[nodiscard]] std::string peer() const override { return stream_->peer(); }
   [[nodiscard]] std::string user() const override { return stream_->user(); }
 
-  std::string_view process(std::string_view bytes, bool is_admitted);
+  void on_input();
   void count_memory();
   void detect_protocol(std::string_view bytes);
   void append(std::string_view piece);
@@ -89,12 +92,10 @@ class Connection final : public MeteredConnection, private env::StreamEvents, pr
   ConnectionOwner& owner_;
   FairShares& shares_;
   std::unique_ptr<env::Stream> stream_;
+  BufferedStream* input_ = nullptr;  // `stream_` itself, or the stream below its TLS
   std::unique_ptr<Session> session_;
   ConnectionState state_ = ConnectionState::kListening;
-  std::string begun_;          // received bytes, while the protocol is unknown
-  std::string delayed_;        // received bytes that wait for the client's share of time
-  std::size_t resumed_ = 0;    // the part of `delayed_` that is processed
-  std::uint64_t records_ = 0;  // the TLS records for which the client has been charged
+  std::string begun_;  // received bytes, while the protocol is unknown
   bool session_wants_ = true;
   bool full_ = false;  // so much output is unsent that no more is produced
   bool reads_ = true;  // false: stops reading, because too much output is unsent

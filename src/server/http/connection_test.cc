@@ -27,6 +27,7 @@ class ConnectionTest : public ::testing::Test, private ConnectionOwner {
     }
   }
   void flush() {
+    shares.run(world.context().now);
     world.deliver();
     while (std::exchange(connection.flush_scheduled, false)) {
       connection.flush();
@@ -39,7 +40,7 @@ class ConnectionTest : public ::testing::Test, private ConnectionOwner {
   std::size_t unsent = 0;
   bool is_read = true;
   FairShares shares{world.options(), 1};
-  Connection connection{world.context(), *this, shares, std::make_unique<Wire>(*this), false};
+  Connection connection{world.context(), *this, shares, std::make_unique<Wire>(*this), {}};
 
  private:
   struct Wire final : env::Stream {
@@ -86,6 +87,8 @@ TEST_F(ConnectionTest, ReadsFromASlowClientUnlessTooManyFramesAreUnsent) {
 TEST_F(ConnectionTest, AClientThatHasClosedItsSendingSideStillGetsItsPage) {
   events->received("GET /health HTTP/1.1\r\nHost: a\r\n\r\n");
   EXPECT_TRUE(events->half_closed());
+  shares.run(world.context().now);
+  EXPECT_TRUE(events->half_closed()) << "the socket repeats the event after the turn";
   flush();
   EXPECT_TRUE(heard.ends_with("well ")) << heard;
   EXPECT_TRUE(events->half_closed()) << "not all of it has left";
@@ -98,6 +101,16 @@ TEST_F(ConnectionTest, AClientThatClosesItsSendingSideDuringACallIsDisconnected)
   say("POST /v3/kv/range HTTP/1.1\r\nHost: a\r\nContent-Length: 18\r\n\r\n{\"key\":\"aG9sZA==\"}");
   ASSERT_EQ(world.seen.held.size(), 1U);
   EXPECT_FALSE(events->half_closed());
+}
+
+TEST_F(ConnectionTest, TheSocketIsNotReadWhileEarlierInputWaitsForItsTurn) {
+  events->received("GET /health HTTP/1.1\r\n");
+  events->received("Host: a\r\n\r\n");
+  EXPECT_FALSE(is_read);
+  flush();
+  read_all();
+  EXPECT_TRUE(heard.ends_with("well ")) << heard;
+  EXPECT_TRUE(is_read);
 }
 
 }  // namespace

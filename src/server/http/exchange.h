@@ -49,6 +49,9 @@ class Exchange {
   [[nodiscard]] virtual std::string user() const = 0;
   // Returns whether the response can have trailers. gRPC needs them, so it requires HTTP/2.
   [[nodiscard]] virtual bool has_trailers() const = 0;
+  // Returns a ticket for a request message of this size, or null if the client has too many pending
+  // requests (fair_shares.h).
+  virtual rpc::RequestTicket admit_request(std::size_t bytes) = 0;
 
   // ---- The response: a head, any number of parts, and the end
 
@@ -59,9 +62,6 @@ class Exchange {
   // Sends a complete response without a body.
   virtual void respond_only(int status, const Headers& fields) = 0;
 
-  // Charges the client for a response of this size (fair_shares.h). The events of a watch are not
-  // charged, because other clients cause them.
-  virtual void count_response(std::size_t bytes) = 0;
   // Returns the number of response bytes that are not sent yet.
   [[nodiscard]] virtual std::size_t unsent() const = 0;
   // Returns the counter of unsent bytes that all exchanges of the connection share. Returns null if

@@ -2,28 +2,21 @@
 
 #include <algorithm>
 #include <chrono>
-#include <iterator>
 
 #include "env/address.h"
 
 namespace quorate::http {
 namespace {
 
-// A client is charged this multiple of the time spent on its input. This leaves time for the later
-// stages of its requests and for other clients.
-constexpr int kTimeFactor = 16;
-// Copying this many bytes to the disk or to the network counts as one microsecond.
-constexpr std::size_t kBytesPerMicrosecond = 2000;
-// The maximum time counted for one charge. A longer measurement usually means that the thread was
-// descheduled, which is not the client's fault.
-constexpr Duration kLongestCharge = std::chrono::milliseconds{5};
-// The burst size of a client's token bucket for input, in charged time (see kTimeFactor).
-constexpr Duration kInputBurst = std::chrono::milliseconds{80};
 // A client may start this duration's quota of handshakes in one burst.
 constexpr Duration kHandshakeBurst = std::chrono::milliseconds{200};
-// The maximum time that one call of run() spends on one client.
-constexpr Duration kLongestResume{200};
-// A client counts as connected for at least this time after its last connection was closed.
+// run() begins no further turn after this time, because Raft runs on the same thread.
+constexpr Duration kLongestRun{500};
+// A client with many pending requests pauses after each turn. It must not stop completely, because
+// its requests may wait for its further input, such as the release of a lock.
+constexpr Duration kPause = std::chrono::milliseconds{10};
+// The memory of a pending request without its message, roughly.
+constexpr std::size_t kRequestOverhead = 1024;
 constexpr Duration kForgetInterval = std::chrono::seconds{10};
 
 }  // namespace
@@ -55,9 +48,7 @@ void FairShares::add(MeteredConnection& connection, const std::string& peer) {
 }
 
 ClientShare& FairShares::client_of(const std::string& address, const std::string& user) {
-  return clients_
-      .try_emplace({address, user},
-                   ClientShare{address, {TokenBucket{kInputBurst}}, {TokenBucket{kHandshakeBurst}}})
+  return clients_.try_emplace({address, user}, ClientShare{address, TokenBucket{kHandshakeBurst}})
       .first->second;
 }
 
@@ -75,7 +66,6 @@ void FairShares::remove(MeteredConnection& connection) {
   dequeue(connection);
   client->connections.erase(connection.in_connections_);
   client->memory -= connection.memory_;
-  client->is_recent = true;
   memory_ -= std::exchange(connection.memory_, 0);
   --connections_;
 }
@@ -85,19 +75,31 @@ void FairShares::identify(MeteredConnection& connection, const std::string& user
   if (&client != connection.client_) {
     remove(connection);
     link(connection, client);
+    request_turn(connection);  // it may have waited for a turn of the previous client
   }
-  senders_ += std::exchange(client.has_sent_input, true) ? 0 : 1;
 }
 
-void FairShares::forget_clients() {
+// Removes the clients that have left. This needs no timer, because they have no effect on others.
+void FairShares::forget_clients(Instant now) {
+  if (now < next_forgetting_) {
+    return;
+  }
+  next_forgetting_ = now + kForgetInterval;
   std::erase_if(clients_, [this](const auto& entry) {
     const ClientShare& client = entry.second;
-    const bool is_gone = client.connections.empty() && !client.is_recent;
-    senders_ -= is_gone && client.has_sent_input ? 1 : 0;
-    return is_gone;
+    return client.connections.empty() && !client.is_scheduled && *client.pending_bytes == 0 &&
+           !with_waiting_handshakes_.contains(&client);
   });
-  for (auto& [key, client] : clients_) {
-    client.is_recent = false;
+}
+
+void FairShares::enqueue(MeteredConnection& connection, ClientShare::Connections& queue) {
+  connection.queue_ = &queue;
+  connection.in_queue_ = queue.insert(queue.end(), &connection);
+}
+
+void FairShares::dequeue(MeteredConnection& connection) {
+  if (ClientShare::Connections* const queue = std::exchange(connection.queue_, nullptr)) {
+    queue->erase(connection.in_queue_);
   }
 }
 
@@ -118,88 +120,111 @@ void FairShares::set_memory(MeteredConnection& connection, std::size_t bytes) {
   }
 }
 
-// ---- Time and handshakes
-
-bool FairShares::admit_handshake(MeteredConnection& connection, Instant now) {
-  ClientShare::Queue& queue = connection.client_->handshakes;
-  if (!queue.waiting.empty() || queue.limit.within_limit_at() > now) {
-    enqueue(connection, queue);
-    return false;
+rpc::RequestTicket FairShares::admit_request(const MeteredConnection& connection,
+                                             std::size_t bytes) const {
+  const ClientShare* const client = connection.client_;
+  if (client == nullptr || *client->pending_bytes >= options_.max_pending_bytes) {
+    return nullptr;
   }
-  charge_handshake(*connection.client_, now);
-  return true;
+  bytes += kRequestOverhead;
+  *client->pending_bytes += bytes;
+  return {client->pending_bytes.get(),
+          [pending = client->pending_bytes, bytes](const void* /*ticket*/) { *pending -= bytes; }};
 }
 
-void FairShares::charge_handshake(ClientShare& client, Instant now) const {
+// ---- Handshakes
+
+void FairShares::begin_handshake(MeteredConnection& connection, Instant now) {
+  ClientShare& client = *connection.client_;
+  if (!client.waiting_for_handshake.empty() || !admit_handshake(client, now)) {
+    enqueue(connection, client.waiting_for_handshake);
+    with_waiting_handshakes_.insert(&client);
+  }
+}
+
+bool FairShares::admit_handshake(ClientShare& client, Instant now) const {
+  if (client.handshake_limit.within_limit_at() > now) {
+    return false;
+  }
   const Duration second = std::chrono::seconds{1};
-  client.handshakes.limit.charge(now, second / options_.handshakes_a_second);
-}
-
-bool FairShares::admit_input(MeteredConnection& connection, Instant now) {
-  ClientShare::Queue& queue = connection.client_->input;
-  if (!queue.waiting.empty() || queue.limit.within_limit_at() > now) {
-    enqueue(connection, queue);
-    return false;
-  }
+  client.handshake_limit.charge(now, second / options_.handshakes_a_second);
   return true;
 }
 
-void FairShares::charge(MeteredConnection& connection, Instant now, Duration took,
-                        std::size_t bytes) {
-  if (connection.client_ != nullptr && divides_time()) {
-    const Duration cost = took + Duration{bytes / kBytesPerMicrosecond};
-    connection.client_->input.limit.charge(now, kTimeFactor * std::min(cost, kLongestCharge));
+// Returns the time at which the next handshake can begin, or kNever if none waits.
+Instant FairShares::admit_waiting_handshakes(Instant now) {
+  Instant next = kNever;
+  for (ClientShare* const client : std::exchange(with_waiting_handshakes_, {})) {
+    while (!client->waiting_for_handshake.empty() && admit_handshake(*client, now)) {
+      MeteredConnection& connection = *client->waiting_for_handshake.front();
+      dequeue(connection);
+      request_turn(connection);
+    }
+    if (!client->waiting_for_handshake.empty()) {
+      with_waiting_handshakes_.insert(client);
+      next = std::min(next, client->handshake_limit.within_limit_at());
+    }
+  }
+  return next;
+}
+
+// ---- Turns
+
+void FairShares::request_turn(MeteredConnection& connection) {
+  ClientShare* const client = connection.client_;
+  if (client == nullptr || connection.queue_ != nullptr) {
+    return;
+  }
+  enqueue(connection, client->waiting_for_turn);
+  if (!client->is_scheduled) {
+    schedule(*client);
   }
 }
 
-void FairShares::enqueue(MeteredConnection& connection, ClientShare::Queue& queue) {
-  connection.queue_ = &queue;
-  connection.in_queue_ = queue.waiting.insert(queue.waiting.end(), &connection);
-  throttled_.insert(connection.client_);
-}
-
-void FairShares::dequeue(MeteredConnection& connection) {
-  if (ClientShare::Queue* const queue = std::exchange(connection.queue_, nullptr)) {
-    queue->waiting.erase(connection.in_queue_);
+// Adds the client to `ready_` if it has input. A client cannot save up time while it is idle.
+void FairShares::schedule(ClientShare& client) {
+  client.is_scheduled = !client.waiting_for_turn.empty();
+  if (client.is_scheduled) {
+    client.used_time = std::max(client.used_time, least_used_time_);
+    ready_.emplace(client.used_time, &client);
   }
 }
 
 Instant FairShares::run(const std::function<Instant()>& clock) {
-  Instant next = kNever;
-  for (auto each = throttled_.begin(); each != throttled_.end();) {
-    const Instant due = resume_waiting(**each, clock);
-    each = due == kNever ? throttled_.erase(each) : std::next(each);
-    next = std::min(next, due);
+  Instant now = clock();
+  forget_clients(now);
+  const Instant next_handshake = admit_waiting_handshakes(now);
+  while (!paused_.empty() && paused_.front().first <= now) {
+    schedule(*paused_.front().second);
+    paused_.pop_front();
   }
-  // forget_clients() needs no timer: stale clients have no effect until the next connection event.
-  if (const Instant now = clock(); now >= next_forgetting_) {
-    next_forgetting_ = now + kForgetInterval;
-    forget_clients();
+  const Instant until = now + kLongestRun;
+  while (!ready_.empty() && now < until) {
+    now = give_turn(now, clock);
   }
-  return next;
+  if (!ready_.empty()) {
+    return now;
+  }
+  return std::min(next_handshake, paused_.empty() ? kNever : paused_.front().first);
 }
 
-// Returns the time at which the next connection of the client can continue, or kNever if none
-// waits.
-Instant FairShares::resume_waiting(ClientShare& client, const std::function<Instant()>& clock) {
-  Instant next = kNever;
-  Instant now = clock();
-  const Instant until = now + kLongestResume;
-  for (ClientShare::Queue* const queue : {&client.handshakes, &client.input}) {
-    while (!queue->waiting.empty() && queue->limit.within_limit_at() <= now && now <= until) {
-      MeteredConnection& connection = *queue->waiting.front();
-      dequeue(connection);
-      if (queue == &client.handshakes) {
-        charge_handshake(client, now);
-      }
-      connection.resume();
-      now = clock();
-    }
-    if (!queue->waiting.empty()) {
-      next = std::min(next, std::max(queue->limit.within_limit_at(), now));
-    }
+// Gives a turn to the client that has used the least time. Returns the time after the turn.
+Instant FairShares::give_turn(Instant began, const std::function<Instant()>& clock) {
+  ClientShare& client = *ready_.extract(ready_.begin()).mapped();
+  least_used_time_ = client.used_time;
+  if (!client.waiting_for_turn.empty()) {  // otherwise its connections were closed meanwhile
+    MeteredConnection& connection = *client.waiting_for_turn.front();
+    dequeue(connection);
+    connection.take_turn();
   }
-  return next;
+  const Instant now = clock();
+  client.used_time += now - began;
+  if (*client.pending_bytes >= options_.pause_at_pending_bytes) {
+    paused_.emplace_back(now + kPause, &client);
+  } else {
+    schedule(client);
+  }
+  return now;
 }
 
 }  // namespace quorate::http

@@ -2,23 +2,28 @@
 // harm the others, however many connections it opens. A client is an IP address, together with the
 // user that its certificate names, if it has one.
 //
-// - Time. While several clients are connected, the event loop spends at most a fixed part of its
-//   time on the input of one client. Further input waits, and TCP's flow control stops the client.
-//   This also limits the work that the client causes for the disks and the other members.
+// - Time. The clients that have input take turns, and the one that has used the least time is next.
+//   Idle clients get no turns, so a single busy client can use the whole server.
+// - Pending requests. A client may fill only a part of the queues behind the port, such as those of
+//   the log and the workers. Its further input waits, and TCP's flow control stops the client.
 // - Handshakes. An IP address may begin only a certain number of TLS handshakes per second.
 // - Connections and memory. If all clients together exceed a limit, the client with the largest
 //   part loses a connection.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
+#include <deque>
 #include <functional>
 #include <list>
 #include <map>
+#include <memory>
 #include <set>
 #include <string>
 #include <utility>
 
 #include "quorate/time.h"
+#include "server/grpc/async_reply.h"
 #include "server/http/options.h"
 #include "server/http/token_bucket.h"
 
@@ -28,19 +33,19 @@ class MeteredConnection;
 
 // The connections and the consumption of one client.
 struct ClientShare {
-  // Connections that wait for a resource, in the order in which they get it.
-  struct Queue {
-    TokenBucket limit;
-    std::list<MeteredConnection*> waiting = {};
-  };
+  using Connections = std::list<MeteredConnection*>;
 
   std::string address;
-  Queue input;
-  Queue handshakes;
-  std::list<MeteredConnection*> connections = {};
+  TokenBucket handshake_limit;
+  Connections connections = {};
+  Connections waiting_for_handshake = {};
+  Connections waiting_for_turn = {};
+  Duration used_time{0};
+  bool is_scheduled = false;  // the client has its turn, or is in `ready_` or `paused_`
   std::size_t memory = 0;
-  bool has_sent_input = false;  // false as long as the client has only begun TLS handshakes
-  bool is_recent = true;        // has had a connection since the last FairShares::forget_clients()
+  // The total size of the pending requests. They can end on any thread, also after the server.
+  std::shared_ptr<std::atomic<std::size_t>> pending_bytes =
+      std::make_shared<std::atomic<std::size_t>>(0);
 };
 
 // A connection whose consumption FairShares counts.
@@ -51,13 +56,10 @@ class MeteredConnection {
   MeteredConnection& operator=(const MeteredConnection&) = delete;
   virtual ~MeteredConnection() = default;
 
-  // Continues a connection that had to wait.
-  virtual void resume() = 0;
+  // Processes a small part of the input. If more remains, calls FairShares::request_turn().
+  virtual void take_turn() = 0;
   // Closes the connection, and calls FairShares::remove().
   virtual void close() = 0;
-
- protected:
-  [[nodiscard]] bool is_waiting() const { return queue_ != nullptr; }
 
  private:
   friend class FairShares;
@@ -65,7 +67,7 @@ class MeteredConnection {
 
   ClientShare* client_ = nullptr;
   Position in_connections_;
-  ClientShare::Queue* queue_ = nullptr;
+  ClientShare::Connections* queue_ = nullptr;
   Position in_queue_;
   std::size_t memory_ = 0;
 };
@@ -82,38 +84,42 @@ class FairShares {
   // Removes a connection. Further calls for this connection have no effect.
   void remove(MeteredConnection& connection);
 
-  // These functions return whether the connection may continue now. Otherwise, run() resumes it.
-  bool admit_handshake(MeteredConnection& connection, Instant now);
-  bool admit_input(MeteredConnection& connection, Instant now);
-
-  // Must be called before the first input of a connection. `user` is empty without a certificate.
+  // Counts the TLS handshake of a new connection. Above the limit, delays its first turn.
+  void begin_handshake(MeteredConnection& connection, Instant now);
+  // Moves a connection to the client with the user of its certificate.
   void identify(MeteredConnection& connection, const std::string& user);
-  // Charges the client for the time that its input took, and for the size of the input or of a
-  // response.
-  void charge(MeteredConnection& connection, Instant now, Duration took, std::size_t bytes);
+  // Makes run() give the connection a turn.
+  void request_turn(MeteredConnection& connection);
+  // Counts a request as pending until the last copy of the ticket is destroyed. Returns null if the
+  // client has too many pending requests.
+  [[nodiscard]] rpc::RequestTicket admit_request(const MeteredConnection& connection,
+                                                 std::size_t bytes) const;
   // Records the memory of a connection. If all connections together exceed the limit, closes some
   // of them, which may include this one.
   void set_memory(MeteredConnection& connection, std::size_t bytes);
 
-  // Resumes waiting connections. Returns the time at which it must be called again. `clock` returns
-  // the current time.
+  // Gives turns to the waiting connections for a short time. Returns the time at which it must be
+  // called again. `clock` returns the current time.
   Instant run(const std::function<Instant()>& clock);
 
  private:
   ClientShare& client_of(const std::string& address, const std::string& user);
   void link(MeteredConnection& connection, ClientShare& client);
-  void enqueue(MeteredConnection& connection, ClientShare::Queue& queue);
+  static void enqueue(MeteredConnection& connection, ClientShare::Connections& queue);
   static void dequeue(MeteredConnection& connection);
-  void charge_handshake(ClientShare& client, Instant now) const;
-  Instant resume_waiting(ClientShare& client, const std::function<Instant()>& clock);
-  void forget_clients();
-  [[nodiscard]] bool divides_time() const { return options_.fair_shares && senders_ > 1; }
+  bool admit_handshake(ClientShare& client, Instant now) const;
+  Instant admit_waiting_handshakes(Instant now);
+  void schedule(ClientShare& client);
+  Instant give_turn(Instant began, const std::function<Instant()>& clock);
+  void forget_clients(Instant now);
 
   const HttpOptions& options_;
   const std::size_t max_connections_;
   std::map<std::pair<std::string, std::string>, ClientShare> clients_;  // by address and user
-  std::set<ClientShare*> throttled_;  // the clients that may have waiting connections
-  std::size_t senders_ = 0;           // the number of clients with `has_sent_input`
+  std::set<ClientShare*, std::less<>> with_waiting_handshakes_;
+  std::multimap<Duration, ClientShare*> ready_;          // by used time
+  std::deque<std::pair<Instant, ClientShare*>> paused_;  // with the end of the pause
+  Duration least_used_time_{0};                          // of the client that had the last turn
   std::size_t connections_ = 0;
   std::size_t memory_ = 0;
   Instant next_forgetting_;

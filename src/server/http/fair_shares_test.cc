@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <chrono>
 #include <deque>
 #include <string>
@@ -14,32 +15,27 @@ using std::chrono::seconds;
 
 class FairSharesTest : public ::testing::Test {
  protected:
-  // A connection whose client always has more input. Each part of it takes 100 microseconds.
+  // A connection whose client always has more input, if `sends` is set.
   struct BusyConnection final : MeteredConnection {
     explicit BusyConnection(FairSharesTest& of) : test(of) {}
     ~BusyConnection() override { test.shares.remove(*this); }
-    void resume() override {
-      ++resumed;
+    void take_turn() override {
+      ++turns;
       if (sends) {
-        process();
+        test.now += turn_takes;
+        test.shares.request_turn(*this);
       }
     }
     void close() override {
       is_closed = true;
       test.shares.remove(*this);
     }
-    void process() {
-      test.now += Duration{100};
-      test.shares.charge(*this, test.now, Duration{100}, 0);
-      ++parts;
-    }
-    using MeteredConnection::is_waiting;
 
     FairSharesTest& test;
+    Duration turn_takes{100};
     bool sends = false;
     bool is_closed = false;
-    int resumed = 0;
-    int parts = 0;
+    int turns = 0;
   };
 
   BusyConnection& connect(const std::string& address) {
@@ -50,16 +46,13 @@ class FairSharesTest : public ::testing::Test {
     BusyConnection& connection = connect(address);
     shares.identify(connection, user);
     connection.sends = true;
+    shares.request_turn(connection);
     return connection;
   }
   void run_for(Duration time) {
-    for (const Instant end = now + time; now < end; now += Duration{10}) {
-      for (BusyConnection& each : connections) {
-        if (each.sends && !each.is_waiting() && shares.admit_input(each, now)) {
-          each.process();
-        }
-      }
-      shares.run([this] { return now; });
+    for (const Instant end = now + time; now < end;) {
+      const Instant next = shares.run([this] { return now; });
+      now = std::max(now, std::min(next, end));
     }
   }
 
@@ -69,63 +62,79 @@ class FairSharesTest : public ::testing::Test {
   std::deque<BusyConnection> connections;
 };
 
-TEST_F(FairSharesTest, TheOnlyClientNeverWaits) {
-  const BusyConnection& only = send_from("a");
-  send_from("a");
+TEST_F(FairSharesTest, ABusyClientGetsAllTheTimeBesideIdleClients) {
+  send_from("b").sends = false;
+  const BusyConnection& busy = send_from("a");
   run_for(seconds{1});
-  EXPECT_EQ(only.resumed, 0);
+  EXPECT_EQ(busy.turns, 10'000);
+}
+
+TEST_F(FairSharesTest, AFloodLetsOtherActorsRun) {
+  const BusyConnection& busy = send_from("a");
+  shares.run([this] { return now; });
+  EXPECT_EQ(busy.turns, 5);
 }
 
 TEST_F(FairSharesTest, AClientWithManyConnectionsGetsNoMoreTimeThanAClientWithOne) {
-  const BusyConnection& single = send_from("a");
+  const BusyConnection& single = send_from("a", "alice");
   for (int i = 0; i < 100; ++i) {
-    send_from("b");
+    send_from("a", "bob");
   }
-  run_for(seconds{2});
-  int parts = 0;
+  run_for(seconds{1});
   for (const BusyConnection& each : connections) {
-    parts += &each == &single ? 0 : each.parts;
-    EXPECT_GT(each.parts, 10) << "the connections of a client take turns";
+    EXPECT_EQ(each.turns, &each == &single ? 5000 : 50);
   }
-  EXPECT_NEAR(parts, single.parts, single.parts / 10);
-  EXPECT_LT(parts * Duration{100}, milliseconds{500});
 }
 
-TEST_F(FairSharesTest, UsersAtTheSameAddressAreDifferentClients) {
-  const BusyConnection& alice = send_from("a", "alice");
+TEST_F(FairSharesTest, AClientWithExpensiveInputGetsNoMoreTimeThanOthers) {
+  send_from("a").turn_takes = milliseconds{10};
+  const BusyConnection& cheap = send_from("b");
   run_for(seconds{1});
-  EXPECT_EQ(alice.resumed, 0);
-  send_from("a", "bob").sends = false;
-  run_for(seconds{1});
-  EXPECT_GT(alice.resumed, 0);
+  EXPECT_NEAR(cheap.turns, 5000, 100);
 }
 
-TEST_F(FairSharesTest, AClientGetsAllTheTimeSoonAfterTheOthersHaveLeft) {
-  BusyConnection& other = send_from("b");
-  other.sends = false;
-  other.close();
-  const BusyConnection& busy = send_from("a");
+TEST_F(FairSharesTest, AnIdleClientSavesUpNoTime) {
+  send_from("a");
+  send_from("b").sends = false;
   run_for(seconds{5});
-  EXPECT_GT(busy.resumed, 0) << "a client with short connections also has a share";
-  run_for(seconds{16});
-  const int resumed = busy.resumed;
+  const BusyConnection& late = send_from("b");
   run_for(seconds{1});
-  EXPECT_EQ(busy.resumed, resumed);
+  EXPECT_NEAR(late.turns, 5000, 2);
+}
+
+TEST_F(FairSharesTest, AClientWithManyPendingRequestsPausesUntilTheyEnd) {
+  const BusyConnection& busy = send_from("a");
+  auto ticket = shares.admit_request(busy, options.pause_at_pending_bytes);
+  run_for(seconds{1});
+  EXPECT_EQ(busy.turns, 100);
+  ticket.reset();
+  run_for(seconds{1});
+  EXPECT_GE(busy.turns, 10'000);
+}
+
+TEST_F(FairSharesTest, RequestsStayPendingAfterTheirConnectionIsClosed) {
+  BusyConnection& first = connect("a");
+  auto ticket = shares.admit_request(first, options.max_pending_bytes);
+  first.close();
+  run_for(seconds{60});
+  EXPECT_FALSE(shares.admit_request(connect("a"), 1));
+  EXPECT_TRUE(shares.admit_request(connect("b"), 1));
+  ticket.reset();
+  EXPECT_TRUE(shares.admit_request(connect("a"), 1));
 }
 
 TEST_F(FairSharesTest, AnAddressBeginsALimitedNumberOfHandshakesPerSecond) {
   options.handshakes_a_second = 100;
-  int begun = 0;
   for (int i = 0; i < 190; ++i) {
-    begun += shares.admit_handshake(connect("a"), now) ? 1 : 0;
+    BusyConnection& connection = connect(i < 189 ? "a" : "b");
+    shares.begin_handshake(connection, now);
+    shares.request_turn(connection);
   }
-  EXPECT_EQ(begun, 21);
-  EXPECT_TRUE(shares.admit_handshake(connect("b"), now));
-  run_for(milliseconds{1005});
-  for (const BusyConnection& each : connections) {
-    begun += each.resumed;
-  }
-  EXPECT_EQ(begun, 121);
+  run_for(milliseconds{1});
+  EXPECT_EQ(connections.back().turns, 1);
+  EXPECT_EQ(std::ranges::count(connections, 1, &BusyConnection::turns), 22);
+  run_for(seconds{1});
+  EXPECT_EQ(std::ranges::count(connections, 1, &BusyConnection::turns), 122);
 }
 
 TEST_F(FairSharesTest, AtTheLimitTheClientWithTheMostConnectionsLosesOne) {

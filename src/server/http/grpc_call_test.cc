@@ -346,5 +346,26 @@ TEST(GrpcCall, UnsupportedFormsOfGrpcAreRefused) {
   EXPECT_EQ(client.heard(get).fields[":status"], "405");
 }
 
+TEST(GrpcCall, AnAbandonedRequestIsPendingWhileTheServiceKeepsItsReply) {
+  World world;
+  Http2Client client{world};
+  client.call(kRange, {range_of("hold")});
+  client.exchange();
+  client.server().session().lost();
+  EXPECT_EQ(client.server().ticket.use_count(), 2);
+  world.seen.held.clear();
+  EXPECT_EQ(client.server().ticket.use_count(), 1);
+}
+
+TEST(GrpcCall, AClientWithTooManyPendingRequestsIsRefused) {
+  World world;
+  Http2Client client{world};
+  client.server().ticket = nullptr;
+  const auto id = client.call(kRange, {range_of("hold")});
+  client.exchange();
+  EXPECT_EQ(client.heard(id).fields["grpc-message"], "etcdserver: too many requests");
+  EXPECT_TRUE(world.seen.held.empty());
+}
+
 }  // namespace
 }  // namespace quorate::http::testing

@@ -48,7 +48,9 @@ class Http1Session final : public Session {
     void write(Bytes part) override;
     void finish(const Headers& trailers) override;
     void respond_only(int status, const Headers& fields) override;
-    void count_response(std::size_t bytes) override { session_.owner_.count_response(bytes); }
+    rpc::RequestTicket admit_request(std::size_t bytes) override {
+      return session_.owner_.admit_request(bytes);
+    }
     [[nodiscard]] std::size_t unsent() const override { return session_.out_.size(); }
 
     std::unique_ptr<Receiver> receiver;

@@ -198,7 +198,9 @@ std::string Http2Stream::user() const { return session_.user(); }
 
 std::shared_ptr<rpc::SendBacklog> Http2Stream::backlog() const { return session_.backlog(); }
 
-void Http2Stream::count_response(std::size_t bytes) { session_.count_response(bytes); }
+rpc::RequestTicket Http2Stream::admit_request(std::size_t bytes) {
+  return session_.admit_request(bytes);
+}
 
 void Http2Stream::count_unsent(std::size_t now) {
   rpc::SendBacklog& backlog = *session_.backlog();

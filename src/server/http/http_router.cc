@@ -42,8 +42,6 @@ void show_page(Exchange& exchange, const HttpOptions& options, const rpc::Page& 
   }
   add_cors(fields, options, exchange.request());
   fields.add("content-length", std::to_string(page.body.size()));
-  constexpr std::size_t kTextFactor = 10;  // formatting a page takes much longer than copying it
-  exchange.count_response(kTextFactor * page.body.size());
   exchange.respond(page.status, fields);
   if (exchange.request().get(":method") != "HEAD") {
     exchange.write(Bytes::copy_of(page.body));
@@ -64,7 +62,9 @@ class OpenPage final : public Receiver, private rpc::ReplyReceiver {
   }
   ~OpenPage() override { end(); }
 
-  [[nodiscard]] rpc::Reply reply() const { return {channel_, call_context_.mailbox}; }
+  [[nodiscard]] rpc::Reply reply(rpc::RequestTicket ticket) const {
+    return {channel_, call_context_.mailbox, std::move(ticket)};
+  }
   void received(std::string_view /*bytes*/) override {}
   void ended() override {}
   void lost() override { end(); }
@@ -167,8 +167,13 @@ std::unique_ptr<Receiver> HttpRouter::begin_page(Exchange& exchange, std::string
   }
   std::string_view query = request.get(":path").substr(path.size());
   query.remove_prefix(query.empty() ? 0 : 1);
+  rpc::RequestTicket ticket = exchange.admit_request(query.size());
+  if (!ticket) {
+    answer(exchange, short_page(429, "Too Many Requests\n"));
+    return nullptr;
+  }
   auto page = std::make_unique<OpenPage>(call_context_, exchange);
-  (*handler)({std::string{path}, std::string{query}}, page->reply());
+  (*handler)({std::string{path}, std::string{query}}, page->reply(std::move(ticket)));
   return page;
 }
 

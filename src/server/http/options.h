@@ -23,8 +23,6 @@ struct HttpOptions {
   std::size_t max_connection_memory = std::size_t{1} << 30U;
   // The number of TLS handshakes that one IP address may begin per second.
   std::uint64_t handshakes_a_second = 500;
-  // If true, the server limits the time that each client may use (fair_shares.h).
-  bool fair_shares = true;
   // Time within which a request head must be complete. For the first head, this time starts with
   // the connection. For later heads, it starts with their first byte.
   Duration header_deadline = std::chrono::seconds{10};
@@ -42,6 +40,10 @@ struct HttpOptions {
   // The largest request message, also if it arrives as JSON. As in etcd, this is the request limit
   // of 1.5 MiB plus 512 KiB for overhead.
   std::size_t max_message_bytes = std::size_t{2} << 20U;
+  // If the pending requests of a client reach the first size, its input waits. At the second size,
+  // its requests are refused. Both leave room for other clients in the queues of the runtime.
+  std::size_t pause_at_pending_bytes = std::size_t{16} << 20U;
+  std::size_t max_pending_bytes = std::size_t{48} << 20U;
 
   // ---- HTTP/2 streams
   //

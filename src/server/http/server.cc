@@ -7,7 +7,7 @@
 namespace quorate::http {
 namespace {
 
-constexpr Duration kLongestFlush{200};
+constexpr Duration kLongestFlush{500};
 
 constexpr std::size_t kBuilderSize = std::size_t{64} << 10U;
 constexpr std::size_t kLeastRoom = 1024;
@@ -80,14 +80,14 @@ void Server::work() {
     start_listening();
   }
   begin_to_drain();
+  const Instant resumes_at =
+      std::min(shares_.run(call_context_.now), page_shares_.run(call_context_.now));
   mailbox_->take(tasks_);
   for (rpc::ReplyTask& task : tasks_) {
     rpc::deliver(std::move(task));
   }
   tasks_.clear();
   wheel_.run(env_.now());
-  const Instant resumes_at =
-      std::min(shares_.run(call_context_.now), page_shares_.run(call_context_.now));
   flush();
   if (to_flush_.empty()) {
     closed_.clear();
@@ -117,13 +117,10 @@ void Server::flush() {
 }
 
 void Server::flush_later(Connection& connection) {
-  if (std::exchange(connection.flush_scheduled, true)) {
-    return;
+  actor_->wake();
+  if (!std::exchange(connection.flush_scheduled, true)) {
+    to_flush_.push_back(&connection);
   }
-  if (to_flush_.empty()) {
-    actor_->wake();
-  }
-  to_flush_.push_back(&connection);
 }
 
 BytesBuilder& Server::output_buffer() {
@@ -162,9 +159,8 @@ void Server::accept(SessionContext& context, const ListenAddress& listen_address
     return;
   }
   ConnectionOwner& owner = *this;
-  auto connection = std::make_unique<Connection>(context, owner, shares,
-                                                 listen_address.layer.accept(std::move(stream)),
-                                                 listen_address.uses_tls());
+  auto connection =
+      std::make_unique<Connection>(context, owner, shares, std::move(stream), listen_address.layer);
   Connection* key = connection.get();
   connections_.emplace(key, std::move(connection));
   // Wakes the actor, so that it sets its timer again: the new connection may have the earliest

@@ -45,10 +45,18 @@ bool ServerCall::pass_message(std::string_view message) {
     fail({rpc::Code::kInternal, method_.path + " accepts one message, but the client sent more"});
     return false;
   }
+  ticket_ = exchange_.admit_request(message.size());
+  if (!ticket_) {
+    fail({rpc::Code::kResourceExhausted, "etcdserver: too many requests"});
+    return false;
+  }
   ++given_;
   rpc::MethodCounts::add(method_.counts->messages_received, 1);
   rpc::MethodCounts::add(method_.counts->bytes_received, message.size());
   handler_->on_message(message);
+  if (method_.client_streams) {
+    ticket_.reset();  // an idle stream has no pending request
+  }
   return !over_;
 }
 
@@ -110,7 +118,6 @@ void ServerCall::send(const Bytes& message) {
   QUORATE_ASSERT(method_.server_streams || sent_ == 0,
                  method_.path + " must send only one response");
   if (!method_.server_streams) {
-    exchange_.count_response(message.size());
     return send_exempt(message);
   }
   if (const auto bound = exceeded_limit()) {
@@ -195,6 +202,7 @@ void ServerCall::end(rpc::Code code) {
   }
   channel_->receiver = nullptr;
   channel_->over.store(true, std::memory_order_relaxed);
+  ticket_.reset();
   deadline_alarm_.cancel();
   request_timer_.cancel();
 }

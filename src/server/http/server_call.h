@@ -36,7 +36,7 @@ class ServerCall : public Receiver, public rpc::Call, private rpc::ReplyReceiver
 
   [[nodiscard]] const rpc::Metadata& metadata() const override { return metadata_; }
   [[nodiscard]] std::string peer() const override { return exchange_.peer(); }
-  [[nodiscard]] rpc::Reply reply() override { return {channel_, call_context_.mailbox}; }
+  [[nodiscard]] rpc::Reply reply() override { return {channel_, call_context_.mailbox, ticket_}; }
   void send(const Bytes& message) final;
   void finish(const rpc::Status& status) final;
   void on_end(std::function<void(rpc::Code)> callback) final;
@@ -86,6 +86,7 @@ class ServerCall : public Receiver, public rpc::Call, private rpc::ReplyReceiver
   rpc::Metadata metadata_;
   Instant began_ = kNever;  // kNever if durations are not measured
   std::shared_ptr<rpc::ReplyChannel> channel_ = std::make_shared<rpc::ReplyChannel>();
+  rpc::RequestTicket ticket_;  // of the current message
   std::unique_ptr<rpc::Handler> handler_;
   env::CallbackTimer deadline_alarm_;
   env::CallbackTimer request_timer_;

@@ -46,8 +46,8 @@ class SessionOwner {
   virtual bool client_is_reading() = 0;
   // Resumes (true) or pauses (false) reading from the socket.
   virtual void want(bool more) = 0;
-  // Charges the client for a response of this size (fair_shares.h).
-  virtual void count_response(std::size_t bytes) = 0;
+  // See Exchange::admit_request().
+  virtual rpc::RequestTicket admit_request(std::size_t bytes) = 0;
   [[nodiscard]] virtual std::string peer() const = 0;
   // Returns the user that the client's certificate names, or an empty string.
   [[nodiscard]] virtual std::string user() const = 0;

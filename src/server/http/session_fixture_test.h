@@ -197,13 +197,14 @@ class Client : public SessionOwner {
     }
   }
   [[nodiscard]] Spoken& session() { return session_; }
+  rpc::RequestTicket ticket = std::make_shared<int>();  // each request receives a copy
   bool is_cut = false;
   bool reads_slowly = false;
   bool is_greeted = false;
   bool is_wanted = true;
 
  private:
-  void count_response(std::size_t /*bytes*/) override {}
+  rpc::RequestTicket admit_request(std::size_t /*bytes*/) override { return ticket; }
   void has_output() override {}
   void confirm_protocol() override { is_greeted = true; }
   void on_timeout() override { is_cut = true; }

@@ -1,0 +1,52 @@
+// BufferedStream: keeps the input of a socket until it is the turn of its client (fair_shares.h).
+// It lies below TLS, so that the decryption also happens in this turn.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "env/stream.h"
+
+namespace quorate::http {
+
+class BufferedStream final : public env::Stream, private env::StreamEvents {
+ public:
+  // `on_input` is called whenever the buffer has grown, or the listener wants input again.
+  BufferedStream(std::unique_ptr<env::Stream> socket, std::function<void()> on_input);
+
+  // Returns whether there is buffered input, and the listener wants it.
+  [[nodiscard]] bool can_deliver() const { return is_wanted_ && buffered() > 0; }
+  // Passes at most `limit` buffered bytes to the listener. Requires: the listener does not destroy
+  // the stream during this call.
+  void deliver(std::size_t limit);
+  [[nodiscard]] std::size_t buffered() const { return input_.size() - delivered_; }
+
+  void listen(env::StreamEvents& events) override { events_ = &events; }
+  void send(std::span<const Bytes> parts) override { socket_->send(parts); }
+  [[nodiscard]] std::size_t unsent() const override { return socket_->unsent(); }
+  [[nodiscard]] std::string peer() const override { return socket_->peer(); }
+  void want(bool more) override;
+
+ private:
+  void opened() override { events_->opened(); }
+  void received(std::string_view bytes) override;
+  void drained() override { events_->drained(); }
+  bool half_closed() override;
+  void closed(const Error& why) override { events_->closed(why); }
+
+  void set_paused(bool is_paused);
+
+  const std::unique_ptr<env::Stream> socket_;
+  const std::function<void()> on_input_;
+  env::StreamEvents* events_ = nullptr;
+  std::string input_;
+  std::size_t delivered_ = 0;  // the part of `input_` that the listener has received
+  bool is_wanted_ = true;      // the last value of want()
+  bool is_paused_ = false;     // the socket is not read until the buffer is empty
+};
+
+}  // namespace quorate::http
