@@ -237,10 +237,12 @@ const ServeFlag kFlags[] = {
      reader::truth<&O::json>},
     {"console", kSupported, kSwitch, "serve /console and `quorate top`; default: true",
      reader::truth<&O::console>},
-    {"cors", kSupported, kValue, "origins from which browsers may send requests, with commas",
+    {"cors", kSupported, kValue,
+     "other origins from which browsers may send requests, with commas; default: none",
      reader::list<&O::allow_origins>},
     {"host-whitelist", kSupported, kValue,
-     "host names that requests without TLS may use, with commas; default: all",
+     "host names that requests without TLS may use, with commas; default: all, but browsers only "
+     "IP addresses, localhost and the advertised names",
      reader::list<&O::allowed_hosts>},
 
     // ---- TLS

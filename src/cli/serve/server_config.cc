@@ -571,6 +571,11 @@ constexpr std::uint64_t kResetBurst = 5;
 http::HttpOptions http_options_of(const ServeOptions& options) {
   http::HttpOptions served = static_cast<const http::HttpOptions&>(options);
   served.max_message_bytes = options.max_request_bytes + (std::size_t{512} << 10U);
+  for (const std::string& text : options.advertise_client_urls) {
+    if (const auto url = env::Url::parse(text)) {
+      served.advertised_hosts.push_back(url.value().at.host);
+    }
+  }
   served.reset_burst =
       std::max<std::uint64_t>(kResetBurst * options.resets_a_second, options.max_streams);
   return served;

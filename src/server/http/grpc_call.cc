@@ -71,6 +71,10 @@ std::unique_ptr<Receiver> begin_grpc(const CallContext& call_context, Exchange& 
     exchange.respond_only(405, {{"allow", "POST"}});
   } else if (!is_known_form(request.get("content-type"))) {
     exchange.respond_only(415, {});
+  } else if (request.find("origin")) {
+    // A browser presents its client certificate for any page, which would then act as this user.
+    answer_with(exchange, {rpc::Code::kPermissionDenied,
+                           "gRPC calls must not have the header Origin; web pages must use JSON"});
   } else if (method == nullptr) {
     answer_with(exchange, no_such_method(request.get(":path")));
   } else if (encoding != "identity") {

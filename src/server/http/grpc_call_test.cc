@@ -367,5 +367,16 @@ TEST(GrpcCall, AClientWithTooManyPendingRequestsIsRefused) {
   EXPECT_TRUE(world.seen.held.empty());
 }
 
+TEST(GrpcCall, AWebPageCannotUseTheCertificateOfTheBrowser) {
+  HttpOptions options;
+  options.allow_origins = {"*"};
+  World world{options};
+  Http2Client client{world};
+  const auto id = client.call(kRange, {range_of("hold")}, {{"origin", "https://evil.test"}});
+  client.exchange();
+  EXPECT_EQ(client.heard(id).status(), "7");
+  EXPECT_TRUE(world.seen.held.empty());
+}
+
 }  // namespace
 }  // namespace quorate::http::testing

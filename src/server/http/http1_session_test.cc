@@ -53,6 +53,28 @@ TEST(Http1Session, TheResponseNamesTheOriginOfABrowserIfItIsAllowed) {
   EXPECT_EQ(allowed("http://c").front(), '*');
 }
 
+TEST(Http1Session, ByDefaultOnlyBrowsersAreRestrictedToTheNamesAndPagesOfTheServer) {
+  HttpOptions options;
+  options.advertised_hosts = {"Own.test"};
+  const auto status_of = [&](const std::string& request, const std::string& host,
+                             const std::string& origin = {}) {
+    World world{options};
+    Client<Http1Session> client{world};
+    client.give(request + " HTTP/1.1\r\nContent-Length: 0\r\nHost: " + host + "\r\n");
+    client.give(origin.empty() ? "\r\n" : "Origin: http://" + origin + "\r\n\r\n");
+    return client.collect().substr(9, 3);
+  };
+  const std::string call = "POST /v3/kv/range";
+  for (const char* host : {"own.test:2379", "localhost", "10.0.0.1:2379", "[::1]:2379"}) {
+    EXPECT_EQ(status_of(call, host, host), "200") << host;
+    EXPECT_EQ(status_of(call, host, "evil.test"), "403") << host;
+  }
+  EXPECT_EQ(status_of(call, "evil.test", "evil.test"), "421");
+  EXPECT_EQ(status_of("GET /console", "evil.test"), "421");
+  EXPECT_EQ(status_of(call, "balancer.test"), "200");
+  EXPECT_EQ(status_of("GET /health", "balancer.test"), "200");
+}
+
 TEST(Http1Session, ARequestIsAnsweredForEveryPieceSize) {
   const std::string request = post("/v3/kv/range", R"({"key":"Zm91cg=="})");
   for (std::size_t piece = 1; piece <= request.size(); ++piece) {

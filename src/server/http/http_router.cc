@@ -1,5 +1,8 @@
 #include "server/http/http_router.h"
 
+#include <arpa/inet.h>
+#include <strings.h>
+
 #include <algorithm>
 #include <string>
 #include <string_view>
@@ -22,13 +25,35 @@ std::string_view host_of(const Headers& request) {
   return request.find("host") ? request.get("host") : request.get(":authority");
 }
 
+// Returns the host of the request without its port, and without the brackets of an IPv6 address.
+std::string host_name_of(const Headers& request) {
+  const std::string_view host = host_of(request);
+  if (host.starts_with('[') && host.ends_with(']')) {
+    return std::string{host.substr(1, host.size() - 2)};
+  }
+  const auto with_port = env::Address::parse(host);
+  return with_port ? with_port.value().host : std::string{host};
+}
+
+bool is_ip_address(const std::string& host) {
+  in6_addr address{};
+  return ::inet_pton(AF_INET, host.c_str(), &address) == 1 ||
+         ::inet_pton(AF_INET6, host.c_str(), &address) == 1;
+}
+
+// Returns whether the list contains this host name or origin, or `*`.
+bool list_permits(const std::vector<std::string>& list, const std::string& name) {
+  return std::ranges::any_of(list, [&name](const std::string& each) {
+    return each == "*" || ::strcasecmp(each.c_str(), name.c_str()) == 0;
+  });
+}
+
 // Returns whether the request comes from a web page that may not call this server. A browser would
 // hide the response from such a page, but the call would still take effect (cross-site request
 // forgery).
 bool has_forbidden_origin(const Headers& request, const HttpOptions& options) {
-  const std::string_view origin = request.get("origin");
-  const auto allows = [origin](const std::string& each) { return each == "*" || each == origin; };
-  return !origin.empty() && std::ranges::none_of(options.allow_origins, allows) &&
+  const std::string origin{request.get("origin")};
+  return !origin.empty() && !list_permits(options.allow_origins, origin) &&
          !origin.ends_with("://" + std::string{host_of(request)});
 }
 
@@ -94,13 +119,13 @@ std::unique_ptr<Receiver> HttpRouter::begin(Exchange& exchange) {
   if (serves_ == Serves::kEverything && exchange.has_trailers() && is_grpc(request)) {
     return begin_grpc(call_context_, exchange, router_.find(target));
   }
-  if (!permits_host(request)) {
+  const std::string_view path = target.substr(0, target.find('?'));
+  if (!permits_host(request, path)) {
     answer(exchange, short_page(421,
                                 "This server does not accept requests for this host name. Use "
                                 "https://, or add the name to --host-whitelist.\n"));
     return nullptr;
   }
-  const std::string_view path = target.substr(0, target.find('?'));
   if (request.get(":method") == "OPTIONS") {
     // Browsers send OPTIONS to find out what they may call (CORS).
     answer(exchange, short_page(200, ""));
@@ -112,22 +137,24 @@ std::unique_ptr<Receiver> HttpRouter::begin(Exchange& exchange) {
   return begin_page(exchange, path);
 }
 
-// Returns whether HttpOptions::allowed_hosts permits the host name of the request.
-bool HttpRouter::permits_host(const Headers& request) const {
-  const std::vector<std::string>& allowed = call_context_.options.allowed_hosts;
-  const auto permits = [&allowed](std::string_view host) {
-    return std::ranges::find(allowed, host) != allowed.end();
-  };
-  if (requires_tls_ || allowed.empty() || permits("*")) {
+// Returns whether the request may use its host name (HttpOptions::allowed_hosts). With TLS, the
+// browser has already compared this name with the certificate.
+bool HttpRouter::permits_host(const Headers& request, std::string_view path) const {
+  const HttpOptions& options = call_context_.options;
+  if (requires_tls_) {
     return true;
   }
-  const std::string_view name = host_of(request);
-  const bool is_ipv6_without_port = name.starts_with('[') && name.ends_with(']');
-  if (is_ipv6_without_port) {
-    return permits(name.substr(1, name.size() - 2));
+  if (!options.allowed_hosts.empty()) {
+    return list_permits(options.allowed_hosts, host_name_of(request));
   }
-  const auto with_port = env::Address::parse(name);
-  return permits(with_port ? std::string_view{with_port.value().host} : name);
+  const std::string origin{request.get("origin")};
+  const bool is_from_unlisted_page =
+      !origin.empty() && !list_permits(options.allow_origins, origin);
+  if (!is_from_unlisted_page && path != kConsole) {
+    return true;
+  }
+  const std::string host = host_name_of(request);
+  return host == "localhost" || is_ip_address(host) || list_permits(options.advertised_hosts, host);
 }
 
 std::unique_ptr<Receiver> HttpRouter::begin_json(Exchange& exchange, std::string_view path) {

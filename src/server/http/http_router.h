@@ -30,7 +30,7 @@ class HttpRouter {
  private:
   std::unique_ptr<Receiver> begin_json(Exchange& exchange, std::string_view path);
   std::unique_ptr<Receiver> begin_page(Exchange& exchange, std::string_view path);
-  [[nodiscard]] bool permits_host(const Headers& request) const;
+  [[nodiscard]] bool permits_host(const Headers& request, std::string_view path) const;
   void answer(Exchange& exchange, const rpc::Page& page, const Headers& more = {});
 
   const rpc::Router& router_;

@@ -86,12 +86,14 @@ struct HttpOptions {
   //
   // Whether the server accepts calls as JSON.
   bool json = true;
-  // Origins from which browsers may call the server (CORS). `*` allows all origins.
-  std::vector<std::string> allow_origins{"*"};
-  // Host names that requests without TLS may use; `*` or an empty list permits all. This protects a
-  // server in a private network from web pages whose host name points to it (DNS rebinding). It
-  // does not apply to gRPC, which web pages cannot use.
-  std::vector<std::string> allowed_hosts{"*"};
+  // Other origins from which browsers may call the server (CORS). `*` allows all origins.
+  std::vector<std::string> allow_origins;
+  // Host names that JSON calls and pages without TLS may use; `*` permits all. This protects a
+  // server in a private network from web pages whose host name points to it (DNS rebinding).
+  std::vector<std::string> allowed_hosts;
+  // Without `allowed_hosts`, only browsers are restricted: to these names, `localhost`, and IP
+  // addresses.
+  std::vector<std::string> advertised_hosts;
 };
 
 }  // namespace quorate::http
