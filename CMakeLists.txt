@@ -62,7 +62,9 @@ quorate_module(kv DEPS wire base LINK quorate_xxhash absl::btree absl::flat_hash
 quorate_module(kv/rocks LONG RocksCrash.* DEPS kv env/posix env base LINK RocksDB::rocksdb-shared)
 quorate_proto_library()
 quorate_module(server/grpc DEPS base LINK protobuf::libprotobuf)
-quorate_module(server/http DEPS server/grpc server/proto env base LINK quorate_nghttp2 protobuf::libprotobuf Threads::Threads)
+quorate_module(server/http
+  DEPS server/grpc server/proto env base
+  LINK quorate_nghttp2 nlohmann_json::nlohmann_json absl::strings protobuf::libprotobuf Threads::Threads)
 quorate_module(client DEPS server/http server/grpc server/proto env base LINK quorate_nghttp2 Threads::Threads)
 quorate_module(server
   PARTS cluster kv watch lease lock auth metrics console

@@ -77,6 +77,6 @@ function(quorate_fuzz_targets)
   list(TRANSFORM messages REPLACE "(.+)" "${CMAKE_BINARY_DIR}/generated/server/proto/\\1.pb.cc")
   set_source_files_properties(${messages} PROPERTIES COMPILE_OPTIONS -w)
   quorate_fuzz(json SOURCES src/server/http/json_codec.cc ${messages}
-    LINK protobuf::libprotobuf)
+    LINK protobuf::libprotobuf nlohmann_json::nlohmann_json absl::strings)
   target_include_directories(fuzz_json SYSTEM PRIVATE "${CMAKE_BINARY_DIR}/generated")
 endfunction()

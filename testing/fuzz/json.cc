@@ -13,6 +13,8 @@ using namespace quorate;
 
 namespace {
 
+constexpr std::size_t kMaxValues = 200;
+
 std::vector<std::string> split(std::string_view bytes, std::size_t piece) {
   http::JsonSplitter splitter{1000};
   std::vector<std::string> objects;
@@ -35,11 +37,12 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const auto objects = split(bytes, std::max<std::size_t>(bytes.size(), 1));
   fuzz::expect(objects == split(bytes, 1), "the objects do not depend on the pieces");
   etcdserverpb::TxnRequest request;
-  if (http::parse_json(bytes, request)) {
-    fuzz::expect(objects.size() == 2 && objects[1].empty(), "valid JSON is one object");
+  if (objects.size() > 1 && http::parse_json(objects[0], request, kMaxValues)) {
     const std::string printed = http::print_json(request);
+    fuzz::expect(printed.size() > 1000 || split(printed, 1)[0] == printed,
+                 "valid JSON is one object");
     etcdserverpb::TxnRequest again;
-    fuzz::expect(http::parse_json(printed, again).ok(), "printed JSON can be parsed");
+    fuzz::expect(http::parse_json(printed, again, kMaxValues).ok(), "printed JSON can be parsed");
     fuzz::expect(request.SerializeAsString() == again.SerializeAsString(),
                  "printing and parsing returns the same message");
   }

@@ -576,6 +576,9 @@ http::HttpOptions http_options_of(const ServeOptions& options) {
       served.advertised_hosts.push_back(url.value().at.host);
     }
   }
+  constexpr std::size_t kFieldsPerOperation = 64;  // in all three lists of a transaction
+  served.max_message_fields =
+      std::max<std::size_t>(served.max_message_fields, kFieldsPerOperation * options.max_txn_ops);
   served.reset_burst =
       std::max<std::uint64_t>(kResetBurst * options.resets_a_second, options.max_streams);
   return served;

@@ -3,6 +3,7 @@
 #include <optional>
 #include <string>
 
+#include "server/grpc/request_type.h"
 #include "server/http/grpc_headers.h"
 
 namespace quorate::http {
@@ -110,6 +111,12 @@ GrpcCall::GrpcCall(const CallContext& call_context, Exchange& exchange, const rp
 void GrpcCall::received(std::string_view bytes) {
   std::string_view message;
   while (!is_over() && reader_.next(bytes, message)) {
+    const std::size_t limit = call_context_.options.max_message_fields;
+    if (message.size() > limit &&
+        !rpc::has_at_most_fields(message, rpc::request_type_of(method_.path), limit)) {
+      return fail({rpc::Code::kInvalidArgument, "the request is malformed, or has more than " +
+                                                    std::to_string(limit) + " fields; split it"});
+    }
     pass_message(message);
   }
   if (reader_.failed()) {

@@ -1,207 +1,252 @@
 #include "server/http/json_codec.h"
 
+#include <absl/strings/ascii.h>
+#include <absl/strings/escaping.h>
 #include <google/protobuf/util/json_util.h>
 
 #include <algorithm>
-#include <charconv>
+#include <cmath>
+#include <cstdint>
+#include <nlohmann/json.hpp>
 #include <optional>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "base/assert.h"
+#include "base/text.h"
 
 namespace quorate::http {
 namespace {
 
 using google::protobuf::Descriptor;
 using google::protobuf::FieldDescriptor;
+using google::protobuf::Message;
+using google::protobuf::Reflection;
 
 // The maximum depth of nested objects. Transactions need far fewer, and protobuf allows 100.
-constexpr int kMaxDepth = 64;
+constexpr std::size_t kMaxDepth = 64;
+// An error repeats at most this many bytes of the client's text.
+constexpr std::size_t kLongestQuote = 200;
 
-const FieldDescriptor* field_of(const Descriptor& form, const std::string& name) {
-  if (const FieldDescriptor* field = form.FindFieldByName(name)) {
-    return field;
-  }
-  for (int i = 0; i < form.field_count(); ++i) {
-    if (form.field(i)->json_name() == name) {
-      return form.field(i);
+const FieldDescriptor* field_of(const Descriptor& type, const std::string& name) {
+  for (int i = 0; i < type.field_count(); ++i) {
+    if (type.field(i)->name() == name || type.field(i)->json_name() == name) {
+      return type.field(i);
     }
   }
   return nullptr;
 }
 
-// Checks a JSON text in one pass. `field` is the protobuf field of a value, or null if it is
-// unknown.
-class Walk {
- public:
-  explicit Walk(std::string_view text) : text_(text) {}
+// Returns the beginning of a text in ASCII, because the response must be valid UTF-8.
+std::string excerpt_of(std::string_view text) {
+  std::string excerpt{text.substr(0, kLongestQuote)};
+  std::ranges::replace_if(excerpt, [](char c) { return static_cast<unsigned char>(c) > '~'; }, '?');
+  return excerpt;
+}
 
-  bool object(const Descriptor* form) {
-    if (++depth_ > kMaxDepth) {
-      return fail("the objects are nested too deeply");
+// Fills a message from the events of the JSON parser. Each function returns false to stop the
+// parser.
+class MessageBuilder final : public nlohmann::json::json_sax_t {
+ public:
+  MessageBuilder(Message& root, std::size_t max_values) : root_(root), max_values_(max_values) {}
+
+  [[nodiscard]] const std::string& error() const { return error_; }
+
+  bool start_object(std::size_t /*size*/) override {
+    if (levels_.empty()) {
+      return enter({.message = &root_});
     }
-    if (!expect('{')) {
+    if (!begin_single_value()) {
       return false;
     }
-    skip_space();
-    if (!take('}')) {
-      do {
-        skip_space();
-        std::string name;
-        if (!string(name)) {
-          return false;
-        }
-        const FieldDescriptor* field = form == nullptr ? nullptr : field_of(*form, name);
-        skip_space();
-        if (!expect(':') || !value(field, true)) {
-          return false;
-        }
-        skip_space();
-      } while (take(','));
-      if (!expect('}')) {
-        return false;
-      }
+    if (field() == nullptr) {
+      return enter({});
     }
-    --depth_;
+    if (field()->message_type() == nullptr) {
+      return fail_at_field("must not be an object");
+    }
+    return enter({.message = field()->is_repeated()
+                                 ? reflection().AddMessage(message(), field())
+                                 : reflection().MutableMessage(message(), field())});
+  }
+  bool key(std::string& name) override {
+    if (message() != nullptr) {
+      levels_.back().field = field_of(*message()->GetDescriptor(), name);
+    }
     return true;
   }
-
-  bool end() {
-    skip_space();
-    return at_ == text_.size() || fail("there is text after the object");
-  }
-  void skip_space() {
-    while (at_ < text_.size() && std::string_view{" \t\r\n"}.find(text_[at_]) != text_.npos) {
-      ++at_;
+  bool start_array(std::size_t /*size*/) override {
+    if (!begin_value()) {
+      return false;
     }
+    if (field() != nullptr && (!field()->is_repeated() || levels_.back().is_list)) {
+      return fail_at_field("must not be a list");
+    }
+    return enter({.message = message(), .field = field(), .is_list = true});
   }
-  [[nodiscard]] std::string why() const {
-    return "the JSON text is invalid: at byte " + std::to_string(at_) + ", " + why_;
+  bool end_object() override { return leave(); }
+  bool end_array() override { return leave(); }
+
+  bool null() override { return begin_value(); }
+  bool boolean(bool value) override {
+    return begin_single_value() && (field() == nullptr || store_boolean(value));
+  }
+  bool string(std::string& text) override {
+    return begin_single_value() && (field() == nullptr || store_string(std::move(text)));
+  }
+  bool number_integer(std::int64_t value) override { return number(std::to_string(value)); }
+  bool number_unsigned(std::uint64_t value) override { return number(std::to_string(value)); }
+  // Accepts whole numbers such as 30.0, as far as a double represents them exactly.
+  bool number_float(double value, const std::string& text) override {
+    const bool is_whole = std::trunc(value) == value && std::abs(value) < 0x1p53;
+    return is_whole ? number_integer(static_cast<std::int64_t>(value)) : number(text);
+  }
+  bool binary(binary_t& /*value*/) override { return false; }  // occurs only in other formats
+  bool parse_error(std::size_t /*position*/, const std::string& /*token*/,
+                   const nlohmann::json::exception& why) override {
+    const std::string_view text = why.what();
+    return fail(excerpt_of(text.substr(text.find(' ') + 1)));  // omits the name of the exception
   }
 
  private:
+  // An open object or list. Its next value belongs to `field` of `message`. If the field is
+  // unknown, `field` is null, and the value is ignored.
+  struct Level {
+    Message* message = nullptr;
+    const FieldDescriptor* field = nullptr;
+    bool is_list = false;
+  };
+  template <class Value>
+  using Setter = void (Reflection::*)(Message*, const FieldDescriptor*, Value) const;
+
+  [[nodiscard]] Message* message() const { return levels_.back().message; }
+  [[nodiscard]] const FieldDescriptor* field() const { return levels_.back().field; }
+  [[nodiscard]] const Reflection& reflection() const { return *message()->GetReflection(); }
+
   bool fail(std::string why) {
-    if (why_.empty()) {
-      why_ = std::move(why);
-    }
+    error_ = std::move(why);
     return false;
   }
-  bool take(char c) {
-    if (at_ < text_.size() && text_[at_] == c) {
-      ++at_;
-      return true;
-    }
-    return false;
-  }
-  bool expect(char c) { return take(c) || fail(std::string{"expected `"} + c + "`"); }
-
-  bool value(const FieldDescriptor* field, bool may_be_list) {
-    skip_space();
-    const char first = at_ < text_.size() ? text_[at_] : '\0';
-    const bool takes_list = field != nullptr && field->is_repeated() && !field->is_map();
-    if (takes_list && may_be_list && first != '[' && first != 'n') {
-      return fail("`" + field->name() + "` must be a list");
-    }
-    switch (first) {
-      case '{':
-        return object(field == nullptr ? nullptr : field->message_type());
-      case '[':
-        return list(field, may_be_list);
-      case '"':
-        return text_value(field);
-      default:  // protobuf checks numbers and literals
-        at_ = std::min(text_.find_first_of(",]} \t\r\n", at_), text_.size());
-        return true;
-    }
+  bool fail_at_field(const std::string& why) { return fail("`" + field()->name() + "` " + why); }
+  bool fail_for_type() {
+    return fail_at_field(std::string{"must have the type "} + field()->type_name());
   }
 
-  bool list(const FieldDescriptor* field, bool may_be_list) {
-    if (field != nullptr && (!field->is_repeated() || !may_be_list)) {
-      return fail("`" + field->name() + "` must not be a list");
-    }
-    if (++depth_ > kMaxDepth) {
+  bool enter(const Level& level) {
+    if (levels_.size() == kMaxDepth) {
       return fail("the objects are nested too deeply");
     }
-    ++at_;
-    skip_space();
-    if (!take(']')) {
-      do {
-        if (!value(field, field == nullptr)) {
-          return false;
-        }
-        skip_space();
-      } while (take(','));
-      if (!expect(']')) {
-        return false;
-      }
-    }
-    --depth_;
+    levels_.push_back(level);
+    return true;
+  }
+  bool leave() {
+    levels_.pop_back();
     return true;
   }
 
-  bool text_value(const FieldDescriptor* field) {
-    std::string text;
-    if (!string(text)) {
+  bool begin_value() {
+    if (levels_.empty()) {
+      return fail("it is not an object");
+    }
+    if (++values_ > max_values_) {
+      return fail("it has more than " + std::to_string(max_values_) + " values; split the request");
+    }
+    return true;
+  }
+  // Begins a value that is neither a list nor null.
+  bool begin_single_value() {
+    if (!begin_value()) {
       return false;
     }
-    if (field == nullptr) {
+    if (field() == nullptr) {
       return true;
     }
-    if (field->type() == FieldDescriptor::TYPE_BYTES && !is_strict_base64(text)) {
-      return fail("`" + field->name() + "` is not base64 (the standard alphabet, with padding)");
+    if (field()->is_repeated() && !levels_.back().is_list) {
+      return fail_at_field("must be a list");
     }
-    if (field->type() == FieldDescriptor::TYPE_ENUM &&
-        field->enum_type()->FindValueByName(text) == nullptr) {
-      return fail("unknown value \"" + text + "\" for enum " + field->enum_type()->full_name());
+    const auto* const oneof = field()->real_containing_oneof();
+    if (oneof != nullptr && reflection().HasOneof(*message(), oneof)) {
+      return fail_at_field("must not follow `" +
+                           reflection().GetOneofFieldDescriptor(*message(), oneof)->name() + "`");
     }
     return true;
   }
 
-  // Reads a string. It resolves only the escapes that occur in base64 and in names, because
-  // protobuf checks all escapes later.
-  bool string(std::string& into) {
-    if (!expect('"')) {
-      return false;
-    }
-    while (at_ < text_.size() && text_[at_] != '"') {
-      char c = text_[at_++];
-      if (c == '\\' && at_ < text_.size()) {
-        c = text_[at_++];
-        if (c == 'u') {
-          unsigned unit = 0;
-          const std::string_view digits = text_.substr(at_, 4);
-          std::from_chars(digits.data(), digits.data() + digits.size(), unit, 16);
-          at_ += digits.size();
-          // Other characters become DEL, which occurs neither in names nor in base64.
-          c = unit < 0x80 ? static_cast<char>(unit) : '\x7f';
-        }
-      }
-      into += c;
-    }
-    return expect('"');
+  bool number(const std::string& digits) {
+    return begin_single_value() && (field() == nullptr || store_integer(digits));
   }
 
-  std::string_view text_;
-  std::size_t at_ = 0;
-  int depth_ = 0;
-  std::string why_;
+  // Sets the field, or appends to it if it is a list. Fails without a value.
+  template <class Value>
+  bool store(std::optional<Value> value, Setter<Value> set, Setter<Value> add) {
+    if (!value) {
+      return fail_for_type();
+    }
+    const Setter<Value> setter = field()->is_repeated() ? add : set;
+    (reflection().*setter)(message(), field(), std::move(*value));
+    return true;
+  }
+
+  bool store_boolean(bool value) {
+    if (field()->type() != FieldDescriptor::TYPE_BOOL) {
+      return fail_for_type();
+    }
+    return store<bool>(value, &Reflection::SetBool, &Reflection::AddBool);
+  }
+
+  // Requests have no other types of numbers than these.
+  bool store_integer(std::string_view digits) {
+    switch (field()->cpp_type()) {
+      case FieldDescriptor::CPPTYPE_INT64:
+        return store(parse_integer<std::int64_t>(digits), &Reflection::SetInt64,
+                     &Reflection::AddInt64);
+      case FieldDescriptor::CPPTYPE_UINT64:
+        return store(parse_integer<std::uint64_t>(digits), &Reflection::SetUInt64,
+                     &Reflection::AddUInt64);
+      case FieldDescriptor::CPPTYPE_UINT32:
+        return store(parse_integer<std::uint32_t>(digits), &Reflection::SetUInt32,
+                     &Reflection::AddUInt32);
+      case FieldDescriptor::CPPTYPE_ENUM:
+        return store(parse_integer<int>(digits), &Reflection::SetEnumValue,
+                     &Reflection::AddEnumValue);
+      default:
+        return fail_for_type();
+    }
+  }
+
+  bool store_string(std::string text) {
+    if (const auto* const type = field()->enum_type()) {
+      const auto* const value = type->FindValueByName(text);
+      if (value == nullptr) {
+        return fail("unknown value \"" + excerpt_of(text) + "\" for enum " + type->full_name());
+      }
+      return store<int>(value->number(), &Reflection::SetEnumValue, &Reflection::AddEnumValue);
+    }
+    if (field()->cpp_type() != FieldDescriptor::CPPTYPE_STRING) {
+      return store_integer(text);
+    }
+    if (field()->type() == FieldDescriptor::TYPE_BYTES) {
+      const std::string base64 = std::exchange(text, {});
+      if (!is_strict_base64(base64) || !absl::Base64Unescape(base64, &text)) {
+        return fail_at_field("is not base64 (the standard alphabet, with padding)");
+      }
+    }
+    return store<std::string>(std::move(text), &Reflection::SetString, &Reflection::AddString);
+  }
+
+  Message& root_;
+  const std::size_t max_values_;
+  std::size_t values_ = 0;
+  std::vector<Level> levels_;
+  std::string error_;
 };
 
 bool is_base64_char(char c) {
-  return (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '+' ||
-         c == '/';
+  return absl::ascii_isalnum(static_cast<unsigned char>(c)) || c == '+' || c == '/';
 }
 
 }  // namespace
-
-Result<void> check_json(std::string_view text, const Descriptor& form) {
-  Walk walk{text};
-  walk.skip_space();
-  if (!walk.object(&form) || !walk.end()) {
-    return invalid(walk.why());
-  }
-  return {};
-}
 
 bool is_strict_base64(std::string_view text) {
   if (text.size() % 4 != 0) {
@@ -211,30 +256,19 @@ bool is_strict_base64(std::string_view text) {
   return std::ranges::all_of(text.substr(0, text.size() - padding), is_base64_char);
 }
 
-namespace protobuf = google::protobuf;
-
-Result<void> parse_json(std::string_view text, protobuf::Message& into) {
-  if (auto checked = check_json(text, *into.GetDescriptor()); !checked) {
-    return checked;
+Result<void> parse_json(std::string_view text, Message& into, std::size_t max_values) {
+  MessageBuilder builder{into, max_values};
+  if (!nlohmann::json::sax_parse(text, &builder)) {
+    return invalid("the JSON text is invalid: " + builder.error());
   }
-  protobuf::util::JsonParseOptions options;
-  options.ignore_unknown_fields = true;
-  const auto status = protobuf::util::JsonStringToMessage(
-      protobuf::StringPiece{text.data(), text.size()}, &into, options);
-  if (!status.ok()) {
-    const auto why = status.message();
-    return invalid("the JSON text does not match the method's request: " +
-                   std::string{why.data(), why.size()});
-  }
-  into.DiscardUnknownFields();  // protobuf stores fields without a name as unknown
   return {};
 }
 
-std::string print_json(const protobuf::Message& message) {
-  protobuf::util::JsonPrintOptions options;
+std::string print_json(const Message& message) {
+  google::protobuf::util::JsonPrintOptions options;
   options.preserve_proto_field_names = true;
   std::string out;
-  const auto status = protobuf::util::MessageToJsonString(message, &out, options);
+  const auto status = google::protobuf::util::MessageToJsonString(message, &out, options);
   QUORATE_ASSERT(status.ok());
   return out;
 }
@@ -254,6 +288,8 @@ bool JsonSplitter::scan() {
       escaped_ = !escaped_ && c == '\\';
     } else if (c == '"') {
       in_string_ = true;
+    } else if (c == '\n' || c == '\r' || c == '\t') {
+      buffer_[scanned_] = ' ';  // after an error, the parser would slowly escape each of these
     } else if (c == '{' || c == '[') {
       ++depth_;
     } else if ((c == '}' || c == ']') && --depth_ == 0) {

@@ -10,24 +10,20 @@
 #include <string>
 #include <string_view>
 
-#include <google/protobuf/descriptor.h>
 #include <google/protobuf/message.h>
 
 #include "base/result.h"
 
 namespace quorate::http {
 
-// Checks that the text is one JSON object of the message type `form`, before protobuf parses it.
-//
-// Protobuf's parser silently accepts some mistakes of clients: base64 without padding or with the
-// URL alphabet, unknown enum names, and an object in place of a list. This function refuses them,
-// and objects that are nested too deeply.
-Result<void> check_json(std::string_view text, const google::protobuf::Descriptor& form);
-
 // Returns whether the text is base64 with the standard alphabet and with padding.
 bool is_strict_base64(std::string_view text);
 
-Result<void> parse_json(std::string_view text, google::protobuf::Message& into);
+// Reads one JSON object into a request, in linear time. Refuses a text with more than `max_values`
+// values. Protobuf's own JSON parser is not used, because it accepts invalid JSON, and needs
+// quadratic time for some texts.
+Result<void> parse_json(std::string_view text, google::protobuf::Message& into,
+                        std::size_t max_values);
 std::string print_json(const google::protobuf::Message& message);
 
 // Splits a stream of JSON objects, which may have white space between them.

@@ -18,7 +18,7 @@ namespace pb = etcdserverpb;
 template <class Message>
 std::string through(std::string_view text) {
   Message message;
-  return parse_json(text, message) ? print_json(message) : "refused";
+  return parse_json(text, message, 100) ? print_json(message) : "refused";
 }
 
 TEST(Json, OutputHasTheFormatOfEtcd) {
@@ -61,7 +61,7 @@ TEST(Json, UnknownFieldsAndNullsAreIgnored) {
 
 TEST(Json, AFieldWithAnEmptyNameIsIgnored) {
   pb::TxnRequest request;
-  ASSERT_TRUE(parse_json(R"({"compare":[{"":{"key":"aw=="}}]})", request));
+  ASSERT_TRUE(parse_json(R"({"compare":[{"":{"key":"aw=="}}]})", request, 100));
   // The encoding of one comparison without any fields.
   EXPECT_EQ(request.SerializeAsString(), std::string("\x0a\x00", 2));
 }
@@ -105,6 +105,29 @@ TEST(Json, DeeplyNestedObjectsAreRefused) {
   };
   EXPECT_EQ(through<pb::RangeRequest>(nested(60)), "{}");
   EXPECT_EQ(through<pb::RangeRequest>(nested(100'000)), "refused");
+}
+
+TEST(Json, SingleQuotesCannotHideAPartOfTheText) {
+  EXPECT_EQ(through<pb::TxnRequest>(R"({"a":',"b":"',compare:[],c:'","d":'})"), "refused");
+}
+
+TEST(Json, TooManyValuesAreRefused) {
+  std::string text = R"({"compare":[{})";
+  for (int i = 0; i < 98; ++i) {
+    text += ",{}";
+  }
+  EXPECT_NE(through<pb::TxnRequest>(text + "]}"), "refused");
+  EXPECT_EQ(through<pb::TxnRequest>(text + ",{}]}"), "refused");
+}
+
+TEST(Json, AValueMustFitItsField) {
+  EXPECT_EQ(through<pb::LeaseGrantRequest>(R"({"TTL":30.0})"), R"({"TTL":"30"})");
+  EXPECT_EQ(through<pb::LeaseGrantRequest>(R"({"ID":9223372036854775808})"), "refused");
+  EXPECT_EQ(through<pb::LeaseGrantRequest>(R"({"ID":true})"), "refused");
+  EXPECT_EQ(through<pb::MemberRemoveRequest>(R"({"ID":-1})"), "refused");
+  EXPECT_EQ(through<pb::MemberAddRequest>(R"({"peerURLs":"a"})"), "refused");
+  EXPECT_EQ(through<pb::MemberAddRequest>(R"({"peerURLs":[1]})"), "refused");
+  EXPECT_EQ(through<pb::RequestOp>(R"({"request_put":{},"request_range":{}})"), "refused");
 }
 
 TEST(JsonErrors, ContainTheMessageTwiceAndTheCode) {

@@ -151,7 +151,8 @@ void GatewayCall::take_objects() {
 
 bool GatewayCall::give_json(std::string_view text) {
   const std::unique_ptr<google::protobuf::Message> message{route_.request->New()};
-  if (const auto parsed = parse_json(text, *message); !parsed) {
+  if (const auto parsed = parse_json(text, *message, call_context_.options.max_message_fields);
+      !parsed) {
     refuse(400, {rpc::Code::kInvalidArgument, parsed.error().message});
     return false;
   }

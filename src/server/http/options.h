@@ -40,6 +40,9 @@ struct HttpOptions {
   // The largest request message, also if it arrives as JSON. As in etcd, this is the request limit
   // of 1.5 MiB plus 512 KiB for overhead.
   std::size_t max_message_bytes = std::size_t{2} << 20U;
+  // The most fields in a request message, including nested ones and the elements of lists. A field
+  // of two bytes can need a hundred times as much memory when it is parsed.
+  std::size_t max_message_fields = 65'536;
   // If the pending requests of a client reach the first size, its input waits. At the second size,
   // its requests are refused. Both leave room for other clients in the queues of the runtime.
   std::size_t pause_at_pending_bytes = std::size_t{16} << 20U;
