@@ -5,10 +5,9 @@
 #pragma once
 
 #include <string>
-#include <string_view>
-#include <vector>
 
 #include "kv/command.h"
+#include "kv/key_set.h"
 #include "kv/key_value.h"
 
 namespace quorate::kv {
@@ -19,23 +18,6 @@ struct Permission {
   std::string range_end;
 
   friend bool operator==(const Permission&, const Permission&) = default;
-};
-
-// A set of keys, stored as intervals that neither overlap nor touch.
-class KeySet {
- public:
-  // Adds a range, which may overlap with others.
-  void add(KeyRange range);
-  [[nodiscard]] bool covers(KeyRange range) const;
-
- private:
-  struct Interval {
-    std::string first;
-    std::string end;  // exclusive
-    bool unbounded = false;
-  };
-  static Interval interval_of(KeyRange range);
-  std::vector<Interval> intervals_;  // sorted
 };
 
 // The permissions of all roles of a user.

@@ -2,10 +2,11 @@
 
 #include <algorithm>
 #include <string_view>
+#include <utility>
 #include <variant>
 #include <vector>
 
-#include <absl/container/btree_set.h>
+#include "kv/key_set.h"
 #include "kv/key_value.h"
 
 namespace quorate::kv {
@@ -47,17 +48,35 @@ StoreRefusal check_size_and_fields(const TxnRequest& request, std::size_t max_op
   return refusal != StoreRefusal::kNone ? refusal : check_operations(request.failure, left);
 }
 
+// Counts the operations and comparisons that read values or ranges, including nested ones. Their
+// cost depends on the store, and not on their own size.
+std::size_t count_reads(const TxnRequest& request) {
+  std::size_t reads = 0;
+  for (const Compare& each : request.compare) {
+    reads += each.target == CompareTarget::kValue || !each.range_end.empty() ? 1 : 0;
+  }
+  for (const auto* operations : {&request.success, &request.failure}) {
+    for (const RequestOp& each : *operations) {
+      if (const auto* nested = std::get_if<TxnRequest>(&each.request)) {
+        reads += count_reads(*nested);
+      } else if (const auto* deletion = std::get_if<DeleteRangeRequest>(&each.request)) {
+        reads += deletion->range_end.empty() ? 0 : 1;
+      } else if (std::holds_alternative<RangeRequest>(each.request)) {
+        ++reads;
+      }
+    }
+  }
+  return reads;
+}
+
 // The keys that one branch puts and deletes, including its nested transactions.
 struct Touched {
-  absl::btree_set<std::string_view> puts;
-  std::vector<KeyRange> deletes;
+  KeySet puts;
+  KeySet deletes;  // as in etcd, omits deletions without an upper bound
 
-  // Returns true if a deletion covers the key. Ignores deletions without an upper bound, as etcd
-  // does.
-  [[nodiscard]] bool deletes_key(std::string_view key) const {
-    return std::any_of(deletes.begin(), deletes.end(), [&](const KeyRange& range) {
-      return !range.is_unbounded() && range.contains(key);
-    });
+  void merge(Touched other) {
+    puts.merge(std::move(other.puts));
+    deletes.merge(std::move(other.deletes));
   }
 };
 
@@ -71,20 +90,11 @@ bool touch_nested(const TxnRequest& request, Touched& touched) {
   if (!touch(request.success, then) || !touch(request.failure, otherwise)) {
     return false;
   }
-  for (const std::string_view key : then.puts) {
-    if (touched.deletes_key(key) || !touched.puts.insert(key).second) {
-      return false;
-    }
+  then.merge(std::move(otherwise));
+  if (touched.puts.intersects(then.puts) || touched.deletes.intersects(then.puts)) {
+    return false;
   }
-  for (const std::string_view key : otherwise.puts) {
-    const bool fresh = touched.puts.insert(key).second;
-    if (touched.deletes_key(key) || (!fresh && !then.puts.contains(key))) {
-      return false;
-    }
-  }
-  for (const Touched* branch : {&then, &otherwise}) {
-    touched.deletes.insert(touched.deletes.end(), branch->deletes.begin(), branch->deletes.end());
-  }
+  touched.merge(std::move(then));
   return true;
 }
 
@@ -93,7 +103,9 @@ bool touch_nested(const TxnRequest& request, Touched& touched) {
 bool touch(const std::vector<RequestOp>& operations, Touched& touched) {
   for (const RequestOp& each : operations) {
     if (const auto* request = std::get_if<DeleteRangeRequest>(&each.request)) {
-      touched.deletes.push_back({request->key, request->range_end});
+      if (const KeyRange range{request->key, request->range_end}; !range.is_unbounded()) {
+        touched.deletes.add(range);
+      }
     }
   }
   for (const RequestOp& each : operations) {
@@ -103,10 +115,12 @@ bool touch(const std::vector<RequestOp>& operations, Touched& touched) {
     }
   }
   for (const RequestOp& each : operations) {
-    const auto* request = std::get_if<PutRequest>(&each.request);
-    if (request != nullptr &&
-        (touched.deletes_key(request->key) || !touched.puts.insert(request->key).second)) {
-      return false;
+    if (const auto* request = std::get_if<PutRequest>(&each.request)) {
+      const KeyRange key{request->key, {}};
+      if (touched.puts.covers(key) || touched.deletes.covers(key)) {
+        return false;
+      }
+      touched.puts.add(key);
     }
   }
   return true;
@@ -145,6 +159,10 @@ StoreRefusal check(const TxnRequest& request, std::size_t max_operations) {
   const StoreRefusal refusal = check_size_and_fields(request, max_operations);
   if (refusal != StoreRefusal::kNone) {
     return refusal;
+  }
+  constexpr std::size_t kLists = 3;  // of a transaction without nesting
+  if ((count_reads(request) + kLists - 1) / kLists > max_operations) {
+    return StoreRefusal::kTooManyOperations;
   }
   Touched then;
   Touched otherwise;
@@ -257,12 +275,11 @@ struct CheckPut {
   const Keyspace& keys;
   const Leases& leases;
   // Ranges that earlier operations delete. A later put in them has no value or lease to keep.
-  std::vector<KeyRange> deleted;
+  KeySet deleted;
 
   StoreRefusal operator()(const PutRequest& request) const {
-    const auto is_deleted = [&](const KeyRange& range) { return range.contains(request.key); };
     if ((request.ignore_value || request.ignore_lease) &&
-        (!is_there(keys, request.key) || std::ranges::any_of(deleted, is_deleted))) {
+        (!is_there(keys, request.key) || deleted.covers({request.key, {}}))) {
       return StoreRefusal::kKeyNotFound;
     }
     return request.lease != 0 && leases.find(request.lease) == nullptr
@@ -270,7 +287,7 @@ struct CheckPut {
                : StoreRefusal::kNone;
   }
   StoreRefusal operator()(const DeleteRangeRequest& request) {
-    deleted.push_back({request.key, request.range_end});
+    deleted.add({request.key, request.range_end});
     return StoreRefusal::kNone;
   }
   StoreRefusal operator()(const auto& /*request*/) const { return StoreRefusal::kNone; }

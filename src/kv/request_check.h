@@ -19,7 +19,8 @@ StoreRefusal check(const PutRequest& request);
 StoreRefusal check(const DeleteRangeRequest& request);
 // Refuses a transaction with more than `max_operations` operations. Their number is the length of
 // the longest list (`compare`, `success` or `failure`), plus the number in the largest nested
-// transaction. Also refuses a transaction that could put a key twice, or both put and delete it.
+// transaction. With its nested transactions, it must not have more reads than three full lists.
+// Also refuses a transaction that could put a key twice, or both put and delete it.
 StoreRefusal check(const TxnRequest& request, std::size_t max_operations);
 
 // Returns true if no branch of the transaction can change a key.

@@ -183,6 +183,13 @@ TEST(Check, NestedTransactionsCountForTheLimitOfOperations) {
   EXPECT_EQ(check(txn_of({range_of("")}), 2), StoreRefusal::kEmptyKey);
 }
 
+TEST(RequestCheck, NestingDoesNotPermitMoreReads) {
+  const RequestOp nested{txn_of(std::vector<RequestOp>(64, range_of("k")))};
+  EXPECT_EQ(check(txn_of(std::vector<RequestOp>(6, nested)), 128), StoreRefusal::kNone);
+  EXPECT_EQ(check(txn_of(std::vector<RequestOp>(7, nested)), 128),
+            StoreRefusal::kTooManyOperations);
+}
+
 TEST(Compaction, TakesEffectAtOnceAndCleaningDoesNotChangeHashes) {
   StoreFixture fixture;
   for (int i = 0; i < 50; ++i) {
