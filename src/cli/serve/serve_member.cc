@@ -187,43 +187,28 @@ void ServeMember::log_event(const NodeEvent& event) {
 }
 
 // Collects the records of one turn of the event loop, so that they need only one system call.
-[[gnu::flatten]] void ServeMember::audit(const server::AuditRecord& record) {
-  const ServeLog& log = *callbacks_.audit_log;
-  if (audit_lines_.size() == 0) {
+void ServeMember::audit(const server::AuditRecord& record) {
+  if (audit_lines_.empty()) {
     loop_.post([this] { write_audit_lines(); });
   }
-  // The requests of a connection arrive together, so their lines often begin in the same way.
-  AuditLineStart& start = audit_line_start_;
-  if (audit_lines_.size() == 0 || start.method != record.method || start.user != record.user ||
-      start.peer != record.peer || start.result != record.result) {
-    start.method = record.method, start.user = record.user, start.peer = record.peer;
-    start.result = record.result;
-    start.text.clear();
-    log.begin_line(start.text, Severity::kInfo, "audit",
-                   {{"method", record.method},
-                    {"user", record.user},
-                    {"remote-addr", record.peer},
-                    {"result", record.result}});
-  }
-  audit_lines_.append(start.text);
-  log.end_line(audit_lines_, {{"request", record.request}});
+  audit_lines_ += callbacks_.audit_log->format(Severity::kInfo, "audit",
+                                               {{"method", record.method},
+                                                {"user", record.user},
+                                                {"remote-addr", record.peer},
+                                                {"result", record.result},
+                                                {"request", record.request}});
 }
 
 void ServeMember::write_audit_lines() {
-  if (audit_lines_.size() == 0) {
+  if (audit_lines_.empty()) {
     return;
   }
-  const bool had_failed =
-      std::exchange(audit_fails_, !callbacks_.audit_log->write_lines(audit_lines_));
+  const bool had_failed = std::exchange(
+      audit_fails_, !callbacks_.audit_log->write_lines(std::exchange(audit_lines_, {})));
   if (audit_fails_ && !had_failed) {
     log_.write(Severity::kError,
                "cannot write the audit log, so records are lost; make room on its disk",
                {{"audit-log", options_.audit_log}});
-  }
-  constexpr std::size_t kLargestKeptBuffer = 1U << 20U;
-  audit_lines_.clear();
-  if (audit_lines_.capacity() > kLargestKeptBuffer) {
-    audit_lines_ = ServeLog::Lines{};
   }
 }
 

@@ -143,16 +143,9 @@ class ServeMember {
   ServerConfig reloaded_ = config_;     // has the newest certificates; used only by the main thread
   Instant retries_reload_at_ = kNever;  // used only by the main thread
   std::string certificate_files_;       // used only by run_periodic_checks()
-  ServeLog::Lines audit_lines_;         // not written yet; used only by the event loop
-  struct AuditLineStart {
-    std::string method;
-    std::string user;
-    std::string peer;
-    std::string result;
-    ServeLog::Lines text;
-  } audit_line_start_;              // of the last line in audit_lines_
-  std::uint64_t traced_calls_ = 0;  // used only by the event loop
-  bool audit_fails_ = false;        // the latest write of audit_lines_ has failed
+  std::string audit_lines_;             // not written yet; used only by the event loop
+  std::uint64_t traced_calls_ = 0;      // used only by the event loop
+  bool audit_fails_ = false;            // the latest write of audit_lines_ has failed
   // Each of the following members uses those above it, so they must be destroyed in reverse order.
   env::Executor loop_;  // event loop of the services
   // These workers run the TLS handshakes. Members have their own, so clients cannot delay them.

@@ -1,6 +1,8 @@
 #include "cli/serve/server_log.h"
 
 #include <fcntl.h>
+#include <fmt/chrono.h>
+#include <fmt/format.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -17,24 +19,11 @@ namespace {
 constexpr std::array<const char*, 4> kNames{"debug", "info", "warn", "error"};
 constexpr std::array<std::string_view, 3> kFatal{"dpanic", "panic", "fatal"};
 
-// Returns the current time, such as 2026-11-21T21:37:54.123Z. The text is valid until the next
-// call.
-std::string_view text_of_now() {
-  constexpr std::size_t kFraction = 20;  // the position of the milliseconds
-  thread_local std::time_t second = 0;
-  thread_local std::array<char, 32> text{};
+// Returns the current time, such as 2026-11-21T21:37:54.123Z.
+std::string text_of_now() {
   timespec now{};
   ::clock_gettime(CLOCK_REALTIME, &now);
-  if (std::exchange(second, now.tv_sec) != now.tv_sec) {
-    std::tm parts{};
-    ::gmtime_r(&now.tv_sec, &parts);
-    std::strftime(text.data(), text.size(), "%FT%T.000Z", &parts);
-  }
-  const auto milliseconds = static_cast<unsigned>(now.tv_nsec) / 1'000'000;
-  text[kFraction] = static_cast<char>('0' + milliseconds / 100);
-  text[kFraction + 1] = static_cast<char>('0' + milliseconds / 10 % 10);
-  text[kFraction + 2] = static_cast<char>('0' + milliseconds % 10);
-  return {text.data(), kFraction + 4};
+  return fmt::format("{:%FT%T}.{:03}Z", fmt::gmtime(now.tv_sec), now.tv_nsec / 1'000'000);
 }
 
 }  // namespace
@@ -87,53 +76,31 @@ ServeLog::~ServeLog() {
 void ServeLog::write(Severity severity, std::string_view text,
                      std::initializer_list<Field> fields) const {
   if (severity >= least_.load(std::memory_order_relaxed)) {
-    Lines line;
-    begin_line(line, severity, text, fields);
-    end_line(line, {});
-    write_lines(line);
+    write_lines(format(severity, text, fields));
   }
 }
 
-void ServeLog::begin_line(Lines& lines, Severity severity, std::string_view text,
-                          std::initializer_list<Field> fields) const {
-  const auto add = [&lines](const auto&... parts) { (lines.append(std::string_view{parts}), ...); };
+std::string ServeLog::format(Severity severity, std::string_view text,
+                             std::initializer_list<Field> fields) const {
+  std::string line;
   if (as_json_) {
-    add(R"({"level":")", name_of(severity), R"(","ts":")", text_of_now(), R"(","msg":)",
-        json_quoted(text));
+    line = fmt::format(R"({{"level":"{}","ts":"{}","msg":{})", name_of(severity), text_of_now(),
+                       json_quoted(text));
+    for (const auto& [name, value] : fields) {
+      line += fmt::format(R"(,"{}":{})", name, json_quoted(value));
+    }
+    line += '}';
   } else {
-    add(text_of_now(), " ", name_of(severity), " ", text);
-  }
-  add_fields(lines, fields, "");
-}
-
-void ServeLog::end_line(Lines& lines, std::initializer_list<Field> fields) const {
-  add_fields(lines, fields, as_json_ ? std::string_view{"}\n"} : std::string_view{"\n"});
-}
-
-// Grows the buffer only once, because the audit log may write a line for each request.
-void ServeLog::add_fields(Lines& lines, std::initializer_list<Field> fields,
-                          std::string_view end) const {
-  std::size_t most = end.size();
-  for (const auto& [name, value] : fields) {
-    most += name.size() + std::string_view{R"(,"":)"}.size() + max_json_quoted_size(value);
-  }
-  const std::size_t begin = lines.size();
-  lines.resize(begin + most);
-  char* out = lines.data() + begin;
-  const auto put = [&out](std::string_view part) { out += part.copy(out, part.size()); };
-  for (const auto& [name, value] : fields) {
-    if (as_json_) {
-      put(",\""), put(name), put("\":");
-      out = write_json_quoted(out, value);
-    } else {
-      put(" "), put(name), put("="), put(value);
+    line = fmt::format("{} {} {}", text_of_now(), name_of(severity), text);
+    for (const auto& [name, value] : fields) {
+      line += fmt::format(" {}={}", name, value);
     }
   }
-  put(end);
-  lines.resize(static_cast<std::size_t>(out - lines.data()));
+  line += '\n';
+  return line;
 }
 
-bool ServeLog::write_lines(const Lines& lines) const {
+bool ServeLog::write_lines(std::string_view lines) const {
   bool is_complete = true;
   for (const int output : outputs_) {
     is_complete &= ::write(output, lines.data(), lines.size()) == std::ssize(lines);

@@ -2,8 +2,6 @@
 // standard error, standard output or files.
 #pragma once
 
-#include <fmt/format.h>
-
 #include <atomic>
 #include <initializer_list>
 #include <memory>
@@ -33,7 +31,6 @@ struct LogSettings {
 class ServeLog {
  public:
   using Field = std::pair<std::string_view, std::string_view>;
-  using Lines = fmt::memory_buffer;  // appends need fewer instructions than with std::string
 
   static Result<std::unique_ptr<ServeLog>> open(const LogSettings& settings);
   ServeLog(const ServeLog&) = delete;
@@ -44,14 +41,12 @@ class ServeLog {
 
   void write(Severity severity, std::string_view text,
              std::initializer_list<Field> fields = {}) const;
-  // These functions append the two parts of a line to `lines`, regardless of the log level. Several
-  // lines can share the first part.
-  void begin_line(Lines& lines, Severity severity, std::string_view text,
-                  std::initializer_list<Field> fields) const;
-  void end_line(Lines& lines, std::initializer_list<Field> fields) const;
+  // Returns a line, regardless of the log level.
+  [[nodiscard]] std::string format(Severity severity, std::string_view text,
+                                   std::initializer_list<Field> fields) const;
   // Writes the lines with one system call, so that they do not mix with lines of other threads and
   // processes. Returns false if a write has failed or was incomplete.
-  bool write_lines(const Lines& lines) const;
+  bool write_lines(std::string_view lines) const;
   // Changes the lowest logged severity by one level, and returns it. Errors are always logged.
   Severity increase_verbosity();
   Severity reduce_verbosity();
@@ -59,7 +54,6 @@ class ServeLog {
  private:
   ServeLog(Severity least, bool as_json) : least_(least), as_json_(as_json) {}
   Result<void> add_output(const std::string& name);
-  void add_fields(Lines& lines, std::initializer_list<Field> fields, std::string_view end) const;
 
   std::atomic<Severity> least_;
   const bool as_json_;

@@ -1,33 +1,30 @@
 #include "server/auth/audit_log.h"
 
-#include <absl/strings/escaping.h>
-#include <fmt/format.h>
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/message.h>
+#include <google/protobuf/text_format.h>
 
 #include <algorithm>
 #include <array>
-#include <cstring>
 #include <memory>
-#include <optional>
 #include <string_view>
 #include <utility>
 
-#include "base/assert.h"
-#include "base/varint.h"
+#include "server/grpc/request_type.h"
 #include "server/grpc/status.h"
+#include "server/grpc/typed_handlers.h"
 
 namespace quorate::server {
 namespace {
 
-using google::protobuf::Descriptor;
-using google::protobuf::DescriptorPool;
 using google::protobuf::FieldDescriptor;
 using google::protobuf::Message;
 using google::protobuf::MessageFactory;
 
-// The description of a request. Up to 128 bytes need no allocation.
-using RequestText = fmt::basic_memory_buffer<char, 128>;
+// These limits keep a client without permission from writing much to the log.
+constexpr std::size_t kLongestRefusedRequest = 1000;
+constexpr int kLongestUncheckedString = 200;
+constexpr int kLongestListOfNumbers = 16;
 
 // The records omit the fields with these names, because they can contain secrets or be large.
 constexpr std::array<std::string_view, 5> kHidden{"value", "password", "hashedPassword", "token",
@@ -59,36 +56,9 @@ bool accesses_keys(std::string_view path) {
 // Returns whether the method deletes keys that its request does not name.
 bool revokes_lease(std::string_view path) { return path.ends_with("/LeaseRevoke"); }
 
-// Returns the type of a method's requests. An example of a path is `/etcdserverpb.Auth/UserAdd`.
-const Descriptor& request_type(std::string path) {
-  path.erase(0, 1);
-  std::ranges::replace(path, '/', '.');
-  const auto* method = DescriptorPool::generated_pool()->FindMethodByName(path);
-  QUORATE_ASSERT(method != nullptr);
-  return *method->input_type();
-}
-
-// Appends strings to the text.
-template <class... Parts>
-void append(RequestText& text, const Parts&... parts) {
-  const std::size_t begin = text.size();
-  text.resize((begin + ... + std::string_view{parts}.size()));
-  char* out = text.data() + begin;
-  const auto put = [&out](std::string_view part) {
-    std::memcpy(out, part.data(), part.size());
-    out += part.size();
-  };
-  (put(parts), ...);
-}
-
-// Returns the beginning of a text, so that a client without permission cannot write much to the
-// log.
-[[gnu::noinline]] RequestText shortened(const RequestText& text) {
-  constexpr std::size_t kLongest = 1000;
-  RequestText beginning;
-  append(beginning, std::string_view{text.data(), std::min(text.size(), kLongest)},
-         text.size() > kLongest ? "..." : "");
-  return beginning;
+std::string shortened(const std::string& text) {
+  return text.size() > kLongestRefusedRequest ? text.substr(0, kLongestRefusedRequest) + "..."
+                                              : text;
 }
 
 // Returns whether the range from `key` to `end` contains a key with one of the prefixes.
@@ -101,33 +71,49 @@ bool overlaps(std::string_view key, std::string_view end,
   });
 }
 
-bool needs_escapes(std::string_view bytes) {
-  static constexpr auto kNeedsEscape = [] {
-    std::array<bool, 256> table{};
-    for (std::size_t c = 0; c < table.size(); ++c) {
-      table[c] = c < ' ' || c > '~' || c == '"' || c == '\\';
-    }
-    return table;
-  }();
-  bool found = false;
-#pragma GCC unroll 8
-  for (const char c : bytes) {
-    found |= kNeedsEscape[static_cast<unsigned char>(c)];
-  }
-  return found;
+// Returns the string field with this name, or an empty string if the message has none.
+std::string string_field(const Message& message, const std::string& name) {
+  const FieldDescriptor* const field = message.GetDescriptor()->FindFieldByName(name);
+  return field != nullptr ? message.GetReflection()->GetString(message, field) : std::string{};
 }
 
-std::string text_of_number(const FieldDescriptor& field, std::uint64_t number) {
-  if (field.type() == FieldDescriptor::TYPE_BOOL) {
-    return number != 0 ? "true" : "false";
+// Removes the fields that no record may contain. Appends the message and its nested messages to
+// `all`.
+void redact(Message& message, std::vector<const Message*>& all) {
+  all.push_back(&message);
+  const auto& reflection = *message.GetReflection();
+  std::vector<const FieldDescriptor*> fields;
+  reflection.ListFields(message, &fields);
+  for (const FieldDescriptor* field : fields) {
+    if (std::ranges::find(kHidden, field->name()) != kHidden.end()) {
+      reflection.ClearField(&message, field);
+    } else if (field->is_packable()) {
+      while (reflection.FieldSize(message, field) > kLongestListOfNumbers) {
+        reflection.RemoveLast(&message, field);
+      }
+    } else if (field->message_type() != nullptr && field->is_repeated()) {
+      for (int i = 0; i < reflection.FieldSize(message, field); ++i) {
+        redact(*reflection.MutableRepeatedMessage(&message, field, i), all);
+      }
+    } else if (field->message_type() != nullptr) {
+      redact(*reflection.MutableMessage(&message, field), all);
+    }
   }
-  if (field.type() == FieldDescriptor::TYPE_ENUM) {
-    const auto* value = field.enum_type()->FindValueByNumber(static_cast<int>(number));
-    return value != nullptr ? value->name() : std::to_string(static_cast<int>(number));
+}
+
+// Returns the request in protobuf's text format.
+std::string text_of_request(const Message& request, bool shortens_strings) {
+  google::protobuf::TextFormat::Printer printer;
+  printer.SetSingleLineMode(true);
+  printer.SetHideUnknownFields(true);
+  printer.SetTruncateStringFieldLongerThan(shortens_strings ? kLongestUncheckedString : 0);
+  std::string text;
+  printer.PrintToString(request, &text);
+  if (text.empty()) {
+    return "{}";
   }
-  return field.type() == FieldDescriptor::TYPE_UINT64
-             ? std::to_string(number)
-             : std::to_string(static_cast<std::int64_t>(number));
+  text.pop_back();  // removes the last space
+  return text;
 }
 
 }  // namespace
@@ -136,165 +122,9 @@ std::string text_of_number(const FieldDescriptor& field, std::uint64_t number) {
 struct AuditLog::RecordedMethod {
   rpc::Method method;
   std::string name;  // such as `Auth/UserAdd`
-  const Descriptor& request_type;
+  const Message& empty_request;
   bool records_all = false;  // if false, only requests for audited keys are recorded
   bool uses_lock = false;
-};
-
-// Describes a request in protobuf's text format, and checks whether it accesses an audited key. It
-// reads the encoded request, which is much faster than protobuf's parser and reflection.
-class AuditLog::RequestReader {
- public:
-  RequestReader(const RecordedMethod& method, const std::vector<std::string>& prefixes,
-                RequestText& text)
-      : method_(method), prefixes_(prefixes), text_(text) {}
-
-  // Sets the text, and returns whether the request accesses an audited key. Returns nullopt if the
-  // request is invalid.
-  std::optional<bool> read(std::string_view bytes) {
-    if (!read_message(bytes, method_.request_type, 0) && !parse_and_read(bytes)) {
-      return std::nullopt;
-    }
-    if (text_.size() == 0) {
-      append(text_, "{}");
-    } else {
-      text_.resize(text_.size() - 1);  // removes the last space
-    }
-    return has_audited_key_;
-  }
-
- private:
-  static constexpr int kMaxDepth = 100;         // the limit of protobuf's parser
-  static constexpr int kMaxListedNumbers = 16;  // the text omits further elements of lists
-  // A watch is recorded before its permission is checked, so the text has only the beginning of its
-  // keys.
-  static constexpr std::size_t kLongestKeyOfWatch = 200;
-  // Protobuf's wire types. Requests have no fields of other wire types.
-  static constexpr std::uint64_t kVarint = 0;
-  static constexpr std::uint64_t kLengthAndBytes = 2;
-
-  struct KeyFields {
-    std::string_view key;
-    std::string_view end;
-    std::string_view name;  // of a lock or an election
-  };
-
-  // Reads the request again after protobuf has parsed and serialized it, because a non-canonical
-  // encoding could hide a key. Returns false if the request is invalid.
-  [[gnu::noinline]] bool parse_and_read(std::string_view bytes) {
-    const Descriptor& type = method_.request_type;
-    const std::unique_ptr<Message> request{
-        MessageFactory::generated_factory()->GetPrototype(&type)->New()};
-    if (!request->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
-      return false;
-    }
-    request->DiscardUnknownFields();
-    is_parsed_ = true;
-    text_.clear();
-    has_audited_key_ = false;
-    listed_numbers_ = 0;
-    // A request that cannot be read completely counts as audited.
-    const bool is_complete = read_message(request->SerializeAsString(), type, 0);
-    has_audited_key_ = has_audited_key_ || !is_complete;
-    return true;
-  }
-
-  // Appends each field to the text, followed by a space. Returns false if the encoding is not
-  // canonical: it has an unknown field, fields out of order, a duplicate of a singular field, or
-  // two fields of a oneof.
-  bool read_message(std::string_view bytes, const Descriptor& type, int depth) {
-    KeyFields keys;
-    int lowest = 0;  // the lowest permitted number of the next field
-    bool has_oneof = false;
-    while (!bytes.empty()) {
-      const std::uint64_t tag = take_varint(bytes).value_or(0);
-      const std::optional<std::uint64_t> number = take_varint(bytes);  // a value or a length
-      const FieldDescriptor* const field =
-          tag <= INT32_MAX ? type.FindFieldByNumber(static_cast<int>(tag >> 3U)) : nullptr;
-      if (!number || field == nullptr || field->number() < lowest ||
-          (field->containing_oneof() != nullptr && std::exchange(has_oneof, true))) {
-        return false;
-      }
-      lowest = field->number() + (field->is_repeated() ? 0 : 1);
-      if (tag % 8 == kVarint && FieldDescriptor::IsTypePackable(field->type())) {
-        add_number(*field, *number);
-      } else if (tag % 8 == kLengthAndBytes && *number <= bytes.size() &&
-                 read_bytes(*field, bytes.substr(0, *number), keys, depth)) {
-        bytes.remove_prefix(*number);
-      } else {
-        return false;
-      }
-    }
-    has_audited_key_ = has_audited_key_ || overlaps(keys.key, keys.end, prefixes_);
-    if (method_.uses_lock && type.FindFieldByName("name") != nullptr) {
-      // A lock or an election reads all keys that begin with its name and a slash.
-      const std::string name{keys.name};
-      has_audited_key_ |= overlaps(name + '/', name + '0', prefixes_);
-    }
-    return true;
-  }
-
-  // Reads a field that contains a message, a string, or a list of numbers.
-  bool read_bytes(const FieldDescriptor& field, std::string_view bytes, KeyFields& keys,
-                  int depth) {
-    const FieldDescriptor::Type type = field.type();
-    if (type == FieldDescriptor::TYPE_MESSAGE) {
-      append(text_, field.name(), " { ");
-      const bool is_canonical =
-          depth < kMaxDepth && read_message(bytes, *field.message_type(), depth + 1);
-      append(text_, "} ");
-      return is_canonical;
-    }
-    if (type == FieldDescriptor::TYPE_BYTES || type == FieldDescriptor::TYPE_STRING) {
-      add_string(field.name(), bytes, keys);
-      // Only protobuf's parser checks whether a string is valid UTF-8.
-      return is_parsed_ || type == FieldDescriptor::TYPE_BYTES || !needs_escapes(bytes);
-    }
-    while (const auto number = field.is_repeated() ? take_varint(bytes) : std::nullopt) {
-      add_number(field, *number);
-    }
-    return field.is_repeated() && bytes.empty();
-  }
-
-  [[gnu::noinline]] void add_number(const FieldDescriptor& field, std::uint64_t number) {
-    // This flag of LeaseTimeToLive lists the keys of the lease, which may be audited ones.
-    has_audited_key_ = has_audited_key_ || (field.name() == "keys" && number != 0);
-    if (!field.is_repeated() || ++listed_numbers_ <= kMaxListedNumbers) {
-      append(text_, field.name(), ": ", text_of_number(field, number), " ");
-    } else if (listed_numbers_ == kMaxListedNumbers + 1) {
-      append(text_, "... ");
-    }
-  }
-
-  void add_string(std::string_view name, std::string_view bytes, KeyFields& keys) {
-    if (name == "key") {
-      keys.key = bytes;
-    } else if (name == "range_end") {
-      keys.end = bytes;
-    } else if (name == "name") {
-      keys.name = bytes;
-    } else if (std::ranges::find(kHidden, name) != kHidden.end()) {
-      return;
-    }
-    const bool is_cut = method_.method.client_streams && bytes.size() > kLongestKeyOfWatch;
-    bytes = is_cut ? bytes.substr(0, kLongestKeyOfWatch) : bytes;
-    if (needs_escapes(bytes)) {
-      append(text_, name, ": \"", absl::CEscape({bytes.data(), bytes.size()}), "\" ");
-    } else {
-      append(text_, name, ": \"", bytes, "\" ");
-    }
-    if (is_cut) {
-      text_.resize(text_.size() - 1);
-      append(text_, "... ");
-    }
-  }
-
-  const RecordedMethod& method_;
-  const std::vector<std::string>& prefixes_;
-  RequestText& text_;
-  bool is_parsed_ = false;  // protobuf has accepted the request
-  bool has_audited_key_ = false;
-  int listed_numbers_ = 0;
 };
 
 // Observes one call, and writes a record when the call ends. A stream also gets a record for each
@@ -308,76 +138,68 @@ class AuditLog::RecordedCall final : public rpc::Handler {
         inner_(method.method.begin(call)),
         peer_(call.peer()) {}
 
-  // The attribute `flatten` saves about 250 instructions for each request (`./dev bench audit`).
-  // Rarely used functions have `noinline`, so that they are not copied into this function.
-  [[gnu::flatten]] void on_message(std::string_view bytes) override {
-    const auto is_audited =
-        RequestReader{method_, log_.settings_.key_prefixes, request_}.read(bytes);
-    if (!is_audited || !(method_.records_all || *is_audited) || !record()) {
-      request_ = RequestText{};  // frees the memory
+  void on_message(std::string_view bytes) override {
+    const std::unique_ptr<Message> request{method_.empty_request.New()};
+    if (rpc::decode(bytes, *request)) {
+      std::vector<const Message*> parts;
+      redact(*request, parts);
+      const auto is_audited = [this](const Message* part) { return names_audited_key(*part); };
+      if (method_.records_all || std::ranges::any_of(parts, is_audited)) {
+        record(*request);
+      }
     }
     inner_->on_message(bytes);
   }
   void on_half_close() override { inner_->on_half_close(); }
 
-  // Reuses the memory of ended calls. With many concurrent calls, an allocation needs about 190
-  // instructions, which is a seventh of the cost of a record.
-  static void* operator new(std::size_t size) {
-    if (spare_.empty()) {
-      return ::operator new(size);
-    }
-    void* const memory = spare_.back().release();
-    spare_.pop_back();
-    return memory;
-  }
-  static void operator delete(void* memory) {
-    Memory owned{memory};
-    if (spare_.size() < kMaxSpare) {
-      spare_.push_back(std::move(owned));
-    }
-  }
-
  private:
-  struct Free {
-    void operator()(void* memory) const { ::operator delete(memory); }
-  };
-  using Memory = std::unique_ptr<void, Free>;
-  static constexpr std::size_t kMaxSpare = 256;
-  static inline thread_local std::vector<Memory> spare_;
+  // Returns whether the message accesses an audited key. Does not examine nested messages.
+  [[nodiscard]] bool names_audited_key(const Message& message) const {
+    const std::vector<std::string>& prefixes = log_.settings_.key_prefixes;
+    const auto& type = *message.GetDescriptor();
+    // This flag of LeaseTimeToLive lists the keys of the lease, which may be audited ones.
+    if (const FieldDescriptor* const keys = type.FindFieldByName("keys")) {
+      return message.GetReflection()->GetBool(message, keys);
+    }
+    // A lock or an election reads all keys that begin with its name and a slash.
+    if (method_.uses_lock && type.FindFieldByName("name") != nullptr) {
+      const std::string name = string_field(message, "name");
+      if (overlaps(name + '/', name + '0', prefixes)) {
+        return true;
+      }
+    }
+    return overlaps(string_field(message, "key"), string_field(message, "range_end"), prefixes);
+  }
 
-  // Returns whether a record will be written when the call ends.
-  bool record() {
+  void record(const Message& request) {
     // While authentication is disabled, only the client's certificate can name a user.
     const bool needs_user = log_.tokens_.enabled();
-    if (needs_user) {
-      user_ = log_.tokens_.identify(call_.metadata()).user;
-    } else if (user_ != call_.metadata().user) {
-      user_ = call_.metadata().user;
-    }
-    if (needs_user && user_.empty()) {
-      request_ = shortened(request_);
+    user_ = needs_user ? log_.tokens_.identify(call_.metadata()).user : call_.metadata().user;
+    const bool is_anonymous = needs_user && user_.empty();
+    // A stream is recorded before the server has checked the permission.
+    std::string text = text_of_request(request, is_anonymous || method_.method.client_streams);
+    if (is_anonymous) {
+      text = shortened(text);
     }
     if (method_.method.client_streams) {
-      write(request_, "Requested");
-      return false;
+      return write(text, "Requested");
     }
     if (method_.method.server_streams) {
-      write(shortened(request_), "Requested");  // the server has not checked the permission yet
+      write(shortened(text), "Requested");
     }
-    call_.on_end([this](rpc::Code code) {
+    call_.on_end([this, text = std::move(text)](rpc::Code code) {
       // Shortens the request only if the server has rejected it. Other failed calls, such as one
       // that the client has abandoned, may still take effect, so they are logged in full.
       if (code == rpc::Code::kUnauthenticated || code == rpc::Code::kPermissionDenied ||
           code == rpc::Code::kInvalidArgument) {
-        return write(shortened(request_), rpc::name_of(code));
+        return write(shortened(text), rpc::name_of(code));
       }
-      write(request_, rpc::name_of(code));
+      write(text, rpc::name_of(code));
     });
-    return true;
   }
 
-  void write(const RequestText& request, std::string_view result) const {
-    log_.settings_.write({method_.name, user_, peer_, {request.data(), request.size()}, result});
+  void write(std::string_view request, std::string_view result) const {
+    log_.settings_.write({method_.name, user_, peer_, request, result});
   }
 
   AuditLog& log_;
@@ -386,7 +208,6 @@ class AuditLog::RecordedCall final : public rpc::Handler {
   const std::unique_ptr<rpc::Handler> inner_;
   const std::string peer_;
   std::string user_;
-  RequestText request_;
 };
 
 void AuditLog::observe(rpc::Router& router) {
@@ -400,8 +221,10 @@ void AuditLog::observe(rpc::Router& router) {
     if (!records_all && !(has_prefixes && accesses_keys(method.path))) {
       return method.begin;
     }
+    const Message& empty_request =
+        *MessageFactory::generated_factory()->GetPrototype(&rpc::request_type_of(method.path));
     const RecordedMethod recorded{method, method.path.substr(method.path.find('.') + 1),
-                                  request_type(method.path), records_all, uses_lock(method.path)};
+                                  empty_request, records_all, uses_lock(method.path)};
     return [this, recorded](rpc::Call& call) {
       return std::make_unique<RecordedCall>(*this, recorded, call);
     };

@@ -42,7 +42,6 @@ class AuditLog {
 
  private:
   struct RecordedMethod;
-  class RequestReader;
   class RecordedCall;
 
   Tokens& tokens_;
