@@ -69,7 +69,7 @@ quorate_module(client DEPS server/http server/grpc server/proto env base LINK qu
 quorate_module(server
   PARTS cluster kv watch lease lock auth metrics console
   DEPS server/grpc server/proto runtime kv wire raft env base
-  LINK absl::strings fmt::fmt-header-only protobuf::libprotobuf crypto crypt Threads::Threads)
+  LINK absl::strings fmt::fmt-header-only nlohmann_json::nlohmann_json protobuf::libprotobuf crypto crypt Threads::Threads)
 quorate_module(testing/sim DEPS base)
 quorate_module(testing/explorer LONG Shrink.* DEPS raft wire base testing/sim LINK Threads::Threads)
 quorate_module(testing/playground DEPS testing/explorer raft base)

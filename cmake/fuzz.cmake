@@ -69,6 +69,7 @@ function(quorate_fuzz_targets)
   quorate_fuzz(wal_recovery SOURCES testing/fuzz/damaged_log.cc LINK quorate_wal fuzz_disk)
 
   quorate_fuzz(tls LINK quorate_env_tls)
+  quorate_fuzz(jwt SOURCES src/server/auth/json_web_tokens.cc LINK nlohmann_json::nlohmann_json absl::strings crypto)
   quorate_fuzz(typed)
   quorate_fuzz(kv_command SOURCES src/kv/command_codec.cc)
   quorate_fuzz(grpc_frame SOURCES src/server/http/grpc_frame.cc)

@@ -100,6 +100,8 @@ def check_users(trial, client, member):
     trial.check("the log names each change of a user", '"Auth/UserGrantRole"' in log and '"user":"root"' in log)
     trial.check("the log names the user of a certificate before authentication is enabled", '"user":"alice"' in
                 next(line for line in log.splitlines() if '"Auth/RoleAdd"' in line))
+    stored = run("grep", "-rlaF", encoded('{"alg":"ES256",'), member.log.with_suffix(""))
+    trial.check("the data directory contains no signed token", stored == "", stored)
     trial.check("the log contains no password", "secret" not in log)
 
 

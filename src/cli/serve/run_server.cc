@@ -1,5 +1,6 @@
 #include "cli/serve/run_server.h"
 
+#include <google/protobuf/stubs/logging.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -347,6 +348,9 @@ int run_server(const std::vector<std::string>& words) {
     std::fprintf(stderr, "quorate serve: %s\n", log.error().message.c_str());
     return 2;
   }
+  // Protobuf would print a line for each request with invalid UTF-8. The client gets an error
+  // instead.
+  const google::protobuf::LogSilencer silence_protobuf;
   return serve(options.value(), *log.value());
 }
 

@@ -164,8 +164,7 @@ void issue_token(const AuthContext& with, const Asked& asked, std::int64_t auth_
                  const AuthenticateAnswer& answer) {
   const auto created = with.context.tokens.create(
       asked->name(), auth_revision,
-      hex_of_number(with.context.random()) + hex_of_number(with.context.random()) + "." +
-          std::to_string(with.context.backend.applied_index().value()));
+      hex_of_number(with.context.random()) + hex_of_number(with.context.random()));
   if (!created) {
     return answer(status_of(fault::kCannotSign));
   }
@@ -175,7 +174,9 @@ void issue_token(const AuthContext& with, const Asked& asked, std::int64_t auth_
       [token](auto& response, const kv::StoreOutcome&) { response.set_token(token); });
   kv::Caller caller = server_itself();
   caller.auth_revision = auth_revision;
-  with.context.backend.propose({caller, kv::AuthenticateRequest{asked->name(), token}},
+  // The members need not know a signed token, so it stays out of their logs.
+  const std::string logged_token = with.context.tokens.are_signed() ? "" : token;
+  with.context.backend.propose({caller, kv::AuthenticateRequest{asked->name(), logged_token}},
                                [with, asked, auth_revision, answer, tell](
                                    const rpc::Status& status, const kv::StoreOutcome& outcome) {
                                  if (!status.ok()) {
@@ -216,8 +217,10 @@ void compare_password(const AuthContext& with, const Asked& asked,
 
 void authenticate(ServiceContext& context, env::Worker& worker, rpc::Call& call,
                   const pb::AuthenticateRequest& message, const AuthenticateAnswer& answer) {
-  compare_password(auth_context(context, worker, call),
-                   std::make_shared<const pb::AuthenticateRequest>(message), answer);
+  const auto login = std::make_shared<pb::AuthenticateRequest>();
+  login->set_name(message.name());
+  login->set_password(message.password().substr(0, kBcryptPasswordBytes));
+  compare_password(auth_context(context, worker, call), login, answer);
 }
 
 // ---- Queries

@@ -130,6 +130,25 @@ TEST_F(TokensTest, ANotificationWithoutATokenInvalidatesTheTokensOfItsUser) {
   EXPECT_EQ(tokens.identify({.token = "t3"}).user, "ann");
 }
 
+TEST_F(TokensTest, ARestartDoesNotRenewAnExpiredToken) {
+  std::int64_t date = 1'700'000'000;
+  const auto start = [&] {
+    return Tokens{[this] { return now; }, std::chrono::minutes{5}, {.date = [&] { return date; }}};
+  };
+  const std::string expired = start().create("ann", 5, "a").value();
+  date += 200;
+  const std::string recent = start().create("ann", 5, "b").value();
+  date += 200;
+
+  Tokens restarted = start();
+  kv::AppliedBatch replayed;
+  replayed.auth_enabled = true;
+  replayed.tokens = {{"ann", expired, 5}, {"ann", recent, 5}};
+  restarted.applied(replayed);
+  EXPECT_EQ(restarted.identify({.token = expired}).status, status_of(fault::kInvalidToken));
+  EXPECT_EQ(restarted.identify({.token = recent}).user, "ann");
+}
+
 TEST_F(TokensTest, ASnapshotInvalidatesAllTokens) {
   let_in("ann", "t1");
   kv::AppliedBatch replaced;

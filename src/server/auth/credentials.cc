@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "server/kv/client_errors.h"
 
 namespace quorate::server {
@@ -20,9 +21,8 @@ constexpr std::size_t kMostNeverValid = 4096;
 // crypt() refuses texts of several hundred bytes. crypt() also stops at the first NUL, so the bytes
 // 0 and 1 are each replaced by two other bytes.
 std::string encode_for_crypt(const std::string& password) {
-  constexpr std::size_t kMost = 72;
   std::string text;
-  for (std::size_t i = 0; i < password.size() && text.size() < kMost; ++i) {
+  for (std::size_t i = 0; i < password.size() && text.size() < kBcryptPasswordBytes; ++i) {
     switch (password[i]) {
       case '\0':
         text += "\x01\x01";
@@ -34,7 +34,7 @@ std::string encode_for_crypt(const std::string& password) {
         text += password[i];
     }
   }
-  text.resize(std::min(text.size(), kMost));
+  text.resize(std::min(text.size(), kBcryptPasswordBytes));
   return text;
 }
 
@@ -78,9 +78,9 @@ ClientIdentity Tokens::identify(const rpc::Metadata& proof) {
 }
 
 std::optional<std::string> Tokens::create(const std::string& user, std::int64_t revision,
-                                          std::string random) const {
+                                          const std::string& random) const {
   return signed_.keys ? signed_.keys->create(user, revision, signed_.date())
-                      : std::optional{std::move(random)};
+                      : std::optional{random + "." + std::to_string(signed_.date())};
 }
 
 void Tokens::on_caught_up(const std::string& token) {
@@ -112,10 +112,20 @@ void Tokens::applied(const kv::AppliedBatch& applied) {
     if (notice.token.empty()) {
       std::erase_if(tokens_, [&](const auto& each) { return each.second.user == notice.user; });
     } else {
-      tokens_[notice.token] = {notice.user, now};
+      tokens_[notice.token] = {notice.user, now - age_of_login(notice.token)};
     }
   }
   forget_old(now);
+}
+
+// Returns the age of a login from before the start of this member. Later logins count as new, so
+// that they do not depend on the clocks of other members.
+Duration Tokens::age_of_login(std::string_view token) const {
+  const auto date = parse_integer<std::int64_t>(token.substr(token.rfind('.') + 1));
+  if (!date || *date > start_date_) {
+    return Duration{0};
+  }
+  return std::chrono::seconds{std::max<std::int64_t>(signed_.date() - *date, 0)};
 }
 
 void Tokens::forget_old(Instant now) {

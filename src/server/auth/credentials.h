@@ -51,14 +51,16 @@ inline kv::Caller server_itself() {
 
 struct SignedTokens {
   std::shared_ptr<const JsonWebTokens> keys = {};  // null: tokens are random texts
-  std::function<std::int64_t()> date = {};         // returns the seconds since 1970
+  std::function<std::int64_t()> date = [] {
+    return std::int64_t{0};
+  };  // returns the seconds since 1970
 };
 
 // Tokens: maps the tokens of clients to users while authentication is enabled.
 //
 // A token is a random text that a user receives for a password. The login is a command in the log,
-// so every member knows the token. A member that restarts applies the logins again, and then treats
-// their tokens as if they had just been used.
+// so every member knows the token. A member that restarts applies old logins again. Each token ends
+// with the date of its login, so that an expired token does not become valid again.
 //
 // A token becomes invalid if it is not used for `lifetime`, or if its user is deleted or gets a new
 // password. Other changes of users and roles do not affect it, because the permissions of the user
@@ -69,17 +71,21 @@ struct SignedTokens {
 class Tokens {
  public:
   Tokens(std::function<Instant()> now, Duration lifetime, SignedTokens signed_tokens = {})
-      : now_(std::move(now)), lifetime_(lifetime), signed_(std::move(signed_tokens)) {}
+      : now_(std::move(now)),
+        lifetime_(lifetime),
+        signed_(std::move(signed_tokens)),
+        start_date_(signed_.date()) {}
 
   // Returns the client that `proof` identifies, by its token or by the user name in its
   // certificate. A later call can return another result, because the auth rules may have changed,
   // or the token may have expired.
   [[nodiscard]] ClientIdentity identify(const rpc::Metadata& proof);
   [[nodiscard]] bool enabled() const { return enabled_; }
+  [[nodiscard]] bool are_signed() const { return signed_.keys != nullptr; }
   // Returns a new token, or nullopt if this member cannot sign tokens. If tokens are not signed,
-  // the token is `random`. Thread-safe.
+  // the token begins with `random`. Thread-safe.
   [[nodiscard]] std::optional<std::string> create(const std::string& user, std::int64_t revision,
-                                                  std::string random) const;
+                                                  const std::string& random) const;
   // Called when this member has applied everything that was committed before a client presented
   // `token`. A client receives a token only after the login was committed. So a token that is still
   // unknown now will never become valid.
@@ -102,11 +108,13 @@ class Tokens {
     std::string user;
     Instant last_used;
   };
+  [[nodiscard]] Duration age_of_login(std::string_view token) const;
   void forget_old(Instant now);
 
   const std::function<Instant()> now_;
   const Duration lifetime_;
   const SignedTokens signed_;
+  const std::int64_t start_date_;  // in seconds since 1970
   bool enabled_ = false;
   std::int64_t revision_ = 0;
   std::map<std::string, Token, std::less<>> tokens_;
@@ -119,6 +127,7 @@ class Tokens {
 //
 // bcrypt is slow on purpose. Requires: these functions are not called on the event loop.
 
+inline constexpr std::size_t kBcryptPasswordBytes = 72;  // bcrypt ignores the rest of a password
 inline constexpr unsigned kLeastBcryptCost = 4;
 inline constexpr unsigned kMostBcryptCost = 31;
 

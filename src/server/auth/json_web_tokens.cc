@@ -1,8 +1,6 @@
 #include "server/auth/json_web_tokens.h"
 
 #include <absl/strings/escaping.h>
-#include <google/protobuf/struct.pb.h>
-#include <google/protobuf/util/json_util.h>
 #include <openssl/ec.h>
 #include <openssl/err.h>
 #include <openssl/hmac.h>
@@ -13,10 +11,11 @@
 #include <array>
 #include <cerrno>
 #include <cstdio>
+#include <nlohmann/json.hpp>
 #include <system_error>
 #include <utility>
 
-#include "base/assert.h"
+#include "base/text.h"
 
 namespace quorate::server {
 namespace {
@@ -30,7 +29,6 @@ struct Deleter {
 using File = std::unique_ptr<std::FILE, Deleter>;
 using DigestContext = std::unique_ptr<EVP_MD_CTX, Deleter>;
 using EcdsaSignature = std::unique_ptr<ECDSA_SIG, Deleter>;
-using Claims = google::protobuf::Struct;
 
 const unsigned char* bytes_of(std::string_view text) {
   return reinterpret_cast<const unsigned char*>(text.data());
@@ -50,12 +48,14 @@ std::optional<std::string> decode_base64(std::string_view text) {
   return is_valid ? std::optional{out} : std::nullopt;
 }
 
-std::optional<Claims> decode_json(std::string_view text) {
-  const auto json = decode_base64(text);
-  Claims claims;
-  return json && google::protobuf::util::JsonStringToMessage(*json, &claims).ok()
-             ? std::optional{claims}
-             : std::nullopt;
+// Returns the header or the claims of a token, or an empty object if they are malformed.
+nlohmann::json decode_json(std::string_view text) {
+  auto json =
+      nlohmann::json::parse(decode_base64(text).value_or(""), nullptr, /*allow_exceptions=*/false);
+  if (!json.is_object()) {
+    return nlohmann::json::object();
+  }
+  return json;
 }
 
 Result<File> open(const std::string& path) {
@@ -177,13 +177,9 @@ std::optional<std::string> JsonWebTokens::create(const std::string& user, std::i
   if (family_ != Family::kHmac && !private_key_) {
     return std::nullopt;
   }
-  Claims claims;
-  (*claims.mutable_fields())["username"].set_string_value(user);
-  (*claims.mutable_fields())["revision"].set_number_value(static_cast<double>(revision));
-  (*claims.mutable_fields())["exp"].set_number_value(static_cast<double>(now + options_.lifetime));
-  std::string json;
-  const auto encoded = google::protobuf::util::MessageToJsonString(claims, &json);
-  QUORATE_ASSERT(encoded.ok());
+  const std::string json = R"({"username":)" + json_quoted(user) + R"(,"revision":)" +
+                           std::to_string(revision) + R"(,"exp":)" +
+                           std::to_string(now + options_.lifetime) + "}";
   const std::string text = encode_base64(R"({"alg":")" + options_.method + R"(","typ":"JWT"})") +
                            "." + encode_base64(json);
   return text + "." + encode_base64(sign(text));
@@ -194,17 +190,17 @@ std::optional<std::string> JsonWebTokens::user_of(std::string_view token, std::i
   constexpr std::size_t kMostVerified = 4096;
   auto known = verified_.find(token);
   if (known == verified_.end()) {
-    std::optional<Verified> claims = verify(token);
-    if (!claims) {
-      return std::nullopt;
-    }
     if (verified_.size() == kMostVerified) {
       verified_.clear();
     }
-    known = verified_.emplace(token, std::move(*claims)).first;
+    known = verified_.emplace(token, verify(token)).first;
   }
-  const Verified& claims = known->second;
-  const bool is_current = claims.expires > static_cast<double>(now);
+  if (!known->second) {
+    return std::nullopt;
+  }
+  const Verified& claims = *known->second;
+  const bool is_current =
+      claims.not_before <= static_cast<double>(now) && static_cast<double>(now) < claims.expires;
   const bool knows_rules = claims.revision >= static_cast<double>(revision);
   return is_current && knows_rules ? std::optional{claims.user} : std::nullopt;
 }
@@ -215,25 +211,24 @@ std::optional<JsonWebTokens::Verified> JsonWebTokens::verify(std::string_view to
   if (first == std::string_view::npos || first == second) {
     return std::nullopt;
   }
-  // Checks the signature before anything else, because protobuf needs seconds to parse JSON text
-  // with thousands of nested lists, which anyone could send.
+  // Checks the signature first, so that the parser sees only texts of a trusted issuer.
   const auto signature = decode_base64(token.substr(second + 1));
   if (!signature || !verifies(token.substr(0, second), *signature)) {
     return std::nullopt;
   }
-  const auto header = decode_json(token.substr(0, first));
-  const auto claims = decode_json(token.substr(first + 1, second - first - 1));
+  nlohmann::json header = decode_json(token.substr(0, first));
+  nlohmann::json claims = decode_json(token.substr(first + 1, second - first - 1));
   // Accepts only the configured signing method, whichever method the token names.
-  if (!header || !claims || !header->fields().contains("alg") ||
-      header->fields().at("alg").string_value() != options_.method) {
+  if (header["alg"] != options_.method) {
     return std::nullopt;
   }
-  const auto& fields = claims->fields();
-  if (!fields.contains("username") || !fields.contains("exp") || !fields.contains("revision")) {
+  claims.emplace("nbf", 0);  // this claim is optional
+  if (!claims["username"].is_string() || !claims["nbf"].is_number() || !claims["exp"].is_number() ||
+      !claims["revision"].is_number()) {
     return std::nullopt;
   }
-  return Verified{fields.at("username").string_value(), fields.at("exp").number_value(),
-                  fields.at("revision").number_value()};
+  return Verified{claims["username"].get<std::string>(), claims["nbf"].get<double>(),
+                  claims["exp"].get<double>(), claims["revision"].get<double>()};
 }
 
 bool JsonWebTokens::set_padding(EVP_PKEY_CTX* context) const {

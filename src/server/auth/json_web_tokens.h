@@ -32,9 +32,9 @@ class JsonWebTokens {
   // Returns a token, or nullopt if there is no private key. `now` is in seconds since 1970.
   [[nodiscard]] std::optional<std::string> create(const std::string& user, std::int64_t revision,
                                                   std::int64_t now) const;
-  // Returns the user of the token, or nullopt if the token is invalid, has expired, or is from an
-  // older revision of the auth rules than `revision`. Requires: only one thread at a time calls
-  // this function, because it remembers the tokens that it has verified.
+  // Returns the user of the token, or nullopt if the token is invalid, is not valid at `now`, or is
+  // from an older revision of the auth rules than `revision`. Requires: only one thread at a time
+  // calls this function, because it remembers the tokens that it has verified.
   [[nodiscard]] std::optional<std::string> user_of(std::string_view token, std::int64_t now,
                                                    std::int64_t revision = 0) const;
 
@@ -47,8 +47,9 @@ class JsonWebTokens {
 
   struct Verified {
     std::string user;
-    double expires = 0;   // in seconds since 1970
-    double revision = 0;  // of the auth rules
+    double not_before = 0;  // in seconds since 1970
+    double expires = 0;     // in seconds since 1970
+    double revision = 0;    // of the auth rules
   };
 
   JsonWebTokens() = default;
@@ -65,8 +66,8 @@ class JsonWebTokens {
   Key public_key_;
   Key private_key_;
   // The server checks a token several times for each request, and a signature costs more than a
-  // put.
-  mutable std::map<std::string, Verified, std::less<>> verified_;
+  // put. An invalid token has no claims here.
+  mutable std::map<std::string, std::optional<Verified>, std::less<>> verified_;
 };
 
 }  // namespace quorate::server

@@ -96,6 +96,18 @@ TEST_F(JsonWebTokensTest, TokensOfOtherProgramsAreAccepted) {
   EXPECT_EQ(load("HS256")->user_of(token, kNow), "ann");
 }
 
+// The claim `nbf` of this token is kNow.
+TEST_F(JsonWebTokensTest, ATokenIsInvalidBeforeItsBeginning) {
+  std::ofstream{path("private")} << "secret";
+  const std::string token =
+      "eyJhbGciOiJIUzI1NiJ9."
+      "eyJ1c2VybmFtZSI6ImFubiIsInJldmlzaW9uIjoxLCJleHAiOjE4MDAwMDAwMDAsIm5iZiI6MTcwMDAwMDAwMH0."
+      "e9aLrcWglsuH89w99qkb3dvZL0z-0VQlo7tpe8tmJ_U";
+  const auto tokens = load("HS256");
+  EXPECT_EQ(tokens->user_of(token, kNow - 1), std::nullopt);
+  EXPECT_EQ(tokens->user_of(token, kNow), "ann");
+}
+
 TEST_F(JsonWebTokensTest, ATokenWithAnotherMethodIsInvalid) {
   std::ofstream{path("private")} << "a secret";
   const std::string token = load("HS512")->create("ann", 7, kNow).value();

@@ -11,6 +11,9 @@ namespace {
 constexpr std::size_t kMaxTimeoutDigits = 8;
 constexpr Duration kLongestTimeout = std::chrono::hours{24 * 365};
 constexpr std::size_t kLongestMessage = 4096;
+// Longer headers are cut off, because the services copy them for each message of a stream.
+constexpr std::size_t kLongestToken = 8192;
+constexpr std::size_t kLongestClientVersion = 64;
 constexpr std::string_view kHexDigits = "0123456789ABCDEF";
 
 std::optional<double> micros_of_unit(char unit) {
@@ -97,9 +100,13 @@ std::string percent_decode(std::string_view text) {
 
 rpc::Metadata metadata_of(const Headers& request) {
   rpc::Metadata metadata;
-  metadata.token = request.find("token").value_or(request.get("authorization"));
+  std::string_view token = request.find("token").value_or(request.get("authorization"));
+  if (constexpr std::string_view kBearer = "Bearer "; token.starts_with(kBearer)) {
+    token.remove_prefix(kBearer.size());
+  }
+  metadata.token = token.substr(0, kLongestToken);
   metadata.needs_leader = request.get("hasleader") == "true";
-  metadata.client_version = request.get("client-api-version");
+  metadata.client_version = request.get("client-api-version").substr(0, kLongestClientVersion);
   return metadata;
 }
 

@@ -91,5 +91,10 @@ TEST(GrpcTrailers, ContainTheCodeAndTheMessage) {
   EXPECT_EQ(lost.get("grpc-message"), "no%0Aleader");
 }
 
+TEST(GrpcHeaders, ATokenMayFollowTheWordBearer) {
+  EXPECT_EQ(metadata_of(Headers{{"authorization", "Bearer a.b"}}).token, "a.b");
+  EXPECT_EQ(metadata_of_json(Headers{{"authorization", "Bearer a.b"}}).token, "a.b");
+}
+
 }  // namespace
 }  // namespace quorate::http
