@@ -176,11 +176,17 @@ void WatchHub::add_part(const Watch& watch, std::span<const kv::ChangeEvent* con
 
 // ---- Progress
 
-// Answers a progress request when all watches of the stream are live. The stream has then received
-// all changes up to the revision in the response's header.
+// Returns whether the watch may receive a progress notification for `revision_`. A client resumes
+// its watch after the notified revision. So the watch must have received all changes up to this
+// revision, and the notification must not move it to a revision before its start.
+bool WatchHub::may_report_progress(const Watch& watch) const {
+  return watch.live && watch.next.main <= revision_ + 1;
+}
+
+// Answers a progress request as soon as the response is correct for all watches of the stream.
 void WatchHub::report_progress(OpenStream& open) {
   if (!open.progress_wanted || !std::ranges::all_of(open.watches, [this](const auto& each) {
-        return watches_.at(each.second).live;
+        return may_report_progress(watches_.at(each.second));
       })) {
     return;
   }
@@ -208,7 +214,8 @@ void WatchHub::notify_idle(Instant now) {
   }
   next_notice_ = now + settings_.between_notices / 10;
   for (auto& [key, watch] : watches_) {
-    if (watch.notify && watch.live && watch.last_sent + settings_.between_notices <= now) {
+    if (watch.notify && may_report_progress(watch) &&
+        watch.last_sent + settings_.between_notices <= now) {
       streams_.at(watch.stream).stream.reply.send(rpc::encode(response_of(watch.id)));
       watch.last_sent = now;
     }

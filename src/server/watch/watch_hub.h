@@ -241,6 +241,7 @@ class WatchHub {
   void fall_behind(WatchKey key, Watch& watch, std::int64_t has_all_to);
   void remember(Batch batch);
   void forget_recent();
+  [[nodiscard]] bool may_report_progress(const Watch& watch) const;
   void report_progress(OpenStream& open);
   static void finish_if_done(OpenStream& open);
   void notify_idle(Instant now);

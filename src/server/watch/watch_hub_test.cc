@@ -359,5 +359,28 @@ TEST_F(WatchHubTest, AFailedStoreEndsTheStreamsWithAnErrorThatSendsClientsToAnot
   EXPECT_EQ(late.call.answered<pb::WatchResponse>().status, status_of(fault::kStoreFailed));
 }
 
+TEST_F(WatchHubTest, AWatchReceivesNoProgressBeforeItsStart) {
+  backend.tell([this](kv::AppliedBatch& applied) { hub.applied(applied); });
+  Stream stream{router, {}};
+  pb::WatchRequest request;
+  request.mutable_create_request()->set_key("k");
+  request.mutable_create_request()->set_start_revision(3);
+  request.mutable_create_request()->set_progress_notify(true);
+  stream.handler->on_message(rpc::encode(request).text());
+  request.mutable_progress_request();
+  stream.handler->on_message(rpc::encode(request).text());
+  settle();
+  env.pass(std::chrono::hours{1});
+  settle();
+  ASSERT_EQ(stream.call.sent().size(), 1U);
+
+  propose(kv::PutRequest{"k", "v"});
+  env.pass(std::chrono::hours{1});
+  settle();
+  ASSERT_EQ(stream.call.sent().size(), 3U) << "the requested and the periodic notification";
+  EXPECT_EQ(stream.answer(1).header().revision(), 2);
+  EXPECT_EQ(stream.answer(2).header().revision(), 2);
+}
+
 }  // namespace
 }  // namespace quorate::server

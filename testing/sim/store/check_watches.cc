@@ -102,6 +102,11 @@ class WatchChecker {
       return wrong("revision " + std::to_string(answer.revision) + " was received after revision " +
                    std::to_string(told_));
     }
+    // A client resumes its watch after the revision of a progress notification.
+    if (answer.events.empty() && answer.revision + 1 < from_) {
+      return wrong("received progress to revision " + std::to_string(answer.revision) +
+                   ", but starts at revision " + std::to_string(from_));
+    }
     told_ = answer.revision;
     for (const WatchEvent& event : answer.events) {
       take(event, answer.newest_compaction);

@@ -99,6 +99,14 @@ TEST_F(WatchesTest, ProgressAheadOfTheEventsIsFound) {
   EXPECT_THAT(check(), testing::HasSubstr("progress to revision 3 before revision 3"));
 }
 
+TEST_F(WatchesTest, ProgressBeforeTheStartIsFound) {
+  send_message({5, false, false, 0, {}});
+  watch.start = 6;
+  EXPECT_EQ(check(), "");
+  watch.start = 7;
+  EXPECT_THAT(check(), testing::HasSubstr("progress to revision 5, but starts at revision 7"));
+}
+
 TEST_F(WatchesTest, ProgressThatGoesBackIsFound) {
   watch.answers[0].revision = 2;
   send({{2, kAll}, {3, kAll}, {4, kAll}});

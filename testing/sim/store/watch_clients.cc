@@ -155,6 +155,9 @@ void WatchClients::resume(std::size_t number) {
                          },
                          [](const rpc::Status&) {}});
   client.exchange->send_message(request);
+  if (watch.start > keys_.newest()) {
+    ask_for_progress(*client.exchange);  // the member may not have reached the start yet
+  }
 }
 
 void WatchClients::on_message(std::size_t number, std::size_t current, std::string_view message) {
