@@ -249,6 +249,9 @@ void WatchHub::on_store_ready(const rpc::Status& status) {
 // ---- Creating and ending watches
 
 void WatchHub::create(StreamId stream, OpenStream& open, const pb::WatchCreateRequest& request) {
+  if (request.start_revision() < 0) {
+    return refuse_in_turn(stream, status_of(kv::StoreRefusal::kCompacted).message);
+  }
   if (holds_nothing(request.key(), request.range_end())) {
     return refuse_in_turn(stream, status_of(fault::kWatchRangeEmpty).message);
   }
@@ -438,8 +441,6 @@ void WatchHub::start_watch(WatchKey key, const WaitingWatch& viewer, const kv::S
     watch.last_sent = env_.now();
     if (watch.next.main == 0) {
       watch.next = {revision_ + 1, 0};  // the first revision after the one in the response's header
-    } else if (watch.next.main == kv::kNeverCompacted && view.compacted == kv::kNeverCompacted) {
-      watch.next = {1, 0};  // all history; lower revisions count as compacted, as in etcd
     }
   }
   watch.next = std::max(watch.next, viewer.next);

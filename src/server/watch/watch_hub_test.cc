@@ -124,21 +124,24 @@ TEST_F(WatchHubTest, WatchesContinueAfterTheClientHasClosedItsSide) {
   EXPECT_FALSE(stream.call.is_finished());
 }
 
-TEST_F(WatchHubTest, RevisionMinusThreeCountsAsCompactedAndMinusOneDoesNot) {
+TEST_F(WatchHubTest, ANegativeRevisionIsRefused) {
   propose(kv::PutRequest{"k", "v"});
-  Stream stream{router, {}};
-  stream.create_from(-3);
+  for (const int revision : {-1, -3}) {
+    Stream stream{router, {}};
+    stream.create_from(revision);
+    settle();
+    ASSERT_EQ(stream.call.sent().size(), 1U);
+    expect_refused(stream.answer(0), "etcdserver: mvcc: required revision has been compacted");
+  }
+}
+
+// The range end "\0" means all keys from the first one on.
+TEST_F(WatchHubTest, PermissionForOneKeyDoesNotCoverTheKeysAfterIt) {
+  let_ann_read();
+  Stream stream{router, "t1"};
+  stream.create("k", std::string(1, '\0'));
   settle();
-  ASSERT_EQ(stream.call.sent().size(), 2U);
-  EXPECT_TRUE(stream.answer(0).created());
-  EXPECT_TRUE(stream.answer(1).canceled());
-  EXPECT_EQ(stream.answer(1).compact_revision(), kv::kNeverCompacted);
-  EXPECT_EQ(hub.sizes().events, 0U);
-  stream.create_from(kv::kNeverCompacted);
-  settle();
-  ASSERT_EQ(stream.call.sent().size(), 4U);
-  EXPECT_EQ(stream.answer(3).events_size(), 1);
-  EXPECT_EQ(hub.sizes().events, 1U);
+  expect_refused(stream.answer(0), reason_of(status_of(kv::StoreRefusal::kPermissionDenied)));
 }
 
 TEST_F(WatchHubTest, ALargeRevisionIsSentInFragments) {
