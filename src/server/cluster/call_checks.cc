@@ -36,6 +36,11 @@ bool serves_learners(const rpc::Method& method) {
                     "/etcdserverpb.KV/Range", "/quoratepb.Console/Overview"});
 }
 
+// Returns whether this member knows no leader, although it has known one since its start.
+bool has_lost_leader(const Backend& backend) {
+  return backend.leader() == kNoNode && backend.leader_changes() > 0;
+}
+
 // Ends a call with an error. A stream ends immediately, because its client may wait for the server
 // before it sends a message. Any other call ends when its message has arrived.
 class RefusedCall final : public rpc::Handler {
@@ -79,7 +84,8 @@ class DelayedCall final : public rpc::Handler, private rpc::ReplyReceiver {
     }
     bytes_ += bytes.size();
     if (bytes_ > context_.limits.max_request_bytes) {
-      return call_.finish(status_of(fault::kInvalidToken));
+      const bool has_token = !call_.metadata().token.empty();
+      return call_.finish(status_of(has_token ? fault::kInvalidToken : fault::kNoLeader));
     }
     messages_.emplace_back(bytes);
   }
@@ -136,7 +142,8 @@ void CallChecks::guard(rpc::Router& router) {
 std::unique_ptr<rpc::Handler> CallChecks::begin(const rpc::Method& method, rpc::Call& call) {
   const rpc::Metadata& metadata = call.metadata();
   count(method, metadata.client_version);
-  if (metadata.needs_leader && context_.backend.leader() == kNoNode) {
+  const bool lacks_leader = metadata.needs_leader && context_.backend.leader() == kNoNode;
+  if (lacks_leader && has_lost_leader(context_.backend)) {
     return std::make_unique<RefusedCall>(method, call, fault::kNoLeader);
   }
   if (may_run_long(method)) {
@@ -145,8 +152,10 @@ std::unique_ptr<rpc::Handler> CallChecks::begin(const rpc::Method& method, rpc::
   const bool is_known = metadata.token.empty() ||
                         !context_.tokens.identify(metadata).user.empty() ||
                         context_.tokens.is_never_valid(metadata.token);
-  return is_known ? begin_known(context_, method, call)
-                  : std::make_unique<DelayedCall>(context_, method, call);
+  if (lacks_leader || !is_known) {
+    return std::make_unique<DelayedCall>(context_, method, call);
+  }
+  return begin_known(context_, method, call);
 }
 
 void CallChecks::count(const rpc::Method& method, const std::string& version) {
@@ -176,9 +185,9 @@ void CallChecks::end_all(const rpc::Status& why) {
 }
 
 void CallChecks::check_leader(Instant now) {
-  const bool has_leader = context_.backend.leader() != kNoNode;
-  without_leader_ = has_leader ? kNever : std::min(without_leader_, now);
-  const bool too_long = !has_leader && now - without_leader_ >= leader_timeout_;
+  const bool is_lost = has_lost_leader(context_.backend);
+  without_leader_ = is_lost ? std::min(without_leader_, now) : kNever;
+  const bool too_long = is_lost && now - without_leader_ >= leader_timeout_;
   bool is_wanted = false;
   for (const LongCall& open : long_calls_) {
     const bool wants = open.needs_leader && !open.reply.over();

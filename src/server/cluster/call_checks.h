@@ -3,7 +3,8 @@
 //
 // The checks, in this order:
 //   1. A call with the header `hasleader: true` is refused while this member knows no leader, so
-//      that the client uses another member.
+//      that the client uses another member. But if this member has just started and has not known a
+//      leader yet, the call first waits for one, at most as long as a linearizable read.
 //   2. If the token is unknown, another member may have issued it a moment ago, because logins are
 //      replicated through the log. The call waits until this member has applied everything that was
 //      committed when the call arrived. A token that is still unknown then is invalid, and the

@@ -169,5 +169,19 @@ TEST_F(CallChecksTest, ALearnerServesOnlySerializableRanges) {
   EXPECT_EQ(status_of_call({router, "/unary", false}), status_of(fault::kNotForLearners));
 }
 
+TEST_F(CallChecksTest, AfterTheStartACallWaitsForTheFirstLeader) {
+  backend.start_without_leader();
+  backend.fail_with(fault::kNoLeader);
+  EXPECT_EQ(status_of_call({router, "/stream", true}), status_of(fault::kNoLeader))
+      << "no leader is elected while the call waits";
+  backend.before_looking([this] {
+    pass(5);
+    backend.recover();
+  });
+  const Open stream{router, "/stream", true};
+  EXPECT_FALSE(stream.call.is_finished());
+  EXPECT_EQ(messages, 1);
+}
+
 }  // namespace
 }  // namespace quorate::server

@@ -35,6 +35,10 @@ rpc::Status fill_status(const ServiceContext& context, const Status& standing,
   if (at.leader == kNoNode) {
     response.add_errors(status_of(fault::kNoLeader).message);
   }
+  if (!context.backend.has_caught_up()) {
+    response.add_errors(
+        "this member has not applied its log yet, so its revision and indexes may be too low");
+  }
   for (const kv::Alarm& alarm : store.settings().alarms()) {
     response.add_errors(text_of(alarm));
   }

@@ -22,6 +22,9 @@ class MaintenanceServiceTest : public ServiceTest {
     request.set_key(key);
     return call<pb::PutResponse>("/etcdserverpb.KV/Put", request).status;
   }
+  auto status(const std::string& token = {}) {
+    return call<pb::StatusResponse>("/etcdserverpb.Maintenance/Status", pb::StatusRequest{}, token);
+  }
   auto alarms() {
     return call<pb::AlarmResponse>("/etcdserverpb.Maintenance/Alarm", pb::AlarmRequest{}).response;
   }
@@ -157,6 +160,12 @@ TEST_F(MaintenanceServiceTest, AMemberIsListedWithItsAttributes) {
   propose(kv::FactRequest{fact, value});
   EXPECT_EQ(list().members(0).name(), "n");
   EXPECT_EQ(list().members(0).clienturls(0), "http://c");
+}
+
+TEST_F(MaintenanceServiceTest, AfterTheStartStatusSaysThatTheLogIsNotAppliedYet) {
+  backend.start_without_leader();
+  ASSERT_EQ(status().response.errors_size(), 1);
+  EXPECT_TRUE(status().response.errors(0).starts_with("this member has not applied its log yet"));
 }
 
 }  // namespace

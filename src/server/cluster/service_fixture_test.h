@@ -107,7 +107,8 @@ class MemoryBackend final : public Backend {
   [[nodiscard]] Term term() const override { return Term{3}; }
   [[nodiscard]] Index committed() const override { return Index{1}; }
   [[nodiscard]] Index applied_index() const override { return Index{1}; }
-  [[nodiscard]] std::uint64_t leader_changes() const override { return 1; }
+  [[nodiscard]] std::uint64_t leader_changes() const override { return has_caught_up_ ? 1 : 0; }
+  [[nodiscard]] bool has_caught_up() const override { return has_caught_up_; }
   [[nodiscard]] std::size_t pending() const override { return 0; }
   void raft_status(std::function<void(Result<Status>)> done) override {
     Status status;

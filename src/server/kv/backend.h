@@ -90,6 +90,8 @@ class Backend {
   // knows.
   [[nodiscard]] virtual Index committed() const = 0;
   [[nodiscard]] virtual Index applied_index() const = 0;
+  // Returns whether this member has applied all commands that were committed before its start.
+  [[nodiscard]] virtual bool has_caught_up() const = 0;
   // Returns how often this member has learned of a new leader.
   [[nodiscard]] virtual std::uint64_t leader_changes() const = 0;
   // Returns the number of commands without an answer.

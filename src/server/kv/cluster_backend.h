@@ -91,6 +91,7 @@ class ClusterBackend final : public Backend, public RuntimeObserver {
   void snapshot(Done done) override;
   [[nodiscard]] PeerRequests& peers() override { return runtime(); }
   [[nodiscard]] std::map<NodeId, Duration> reached_for() const override;
+  [[nodiscard]] bool has_caught_up() const override { return has_caught_up_.load(); }
   [[nodiscard]] bool is_learner() const override { return is_learner_.load(); }
   [[nodiscard]] ServerStats& stats() override { return stats_; }
   void audit(const std::string& method, const std::string& request) override {
