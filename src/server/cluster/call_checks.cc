@@ -4,6 +4,8 @@
 #include <string_view>
 #include <variant>
 
+#include "server/cluster/cluster_version.h"
+
 namespace quorate::server {
 namespace {
 
@@ -45,23 +47,24 @@ bool has_lost_leader(const Backend& backend) {
 // before it sends a message. Any other call ends when its message has arrived.
 class RefusedCall final : public rpc::Handler {
  public:
-  RefusedCall(const rpc::Method& method, rpc::Call& call, Fault why) : call_(call), why_(why) {
+  RefusedCall(const rpc::Method& method, rpc::Call& call, rpc::Status why)
+      : call_(call), why_(std::move(why)) {
     if (has_streams(method)) {
-      call.finish(status_of(why));
+      call.finish(why_);
     }
   }
-  void on_message(std::string_view /*bytes*/) override { call_.finish(status_of(why_)); }
-  void on_half_close() override { call_.finish(status_of(why_)); }
+  void on_message(std::string_view /*bytes*/) override { call_.finish(why_); }
+  void on_half_close() override { call_.finish(why_); }
 
  private:
   rpc::Call& call_;
-  Fault why_;
+  rpc::Status why_;
 };
 
 std::unique_ptr<rpc::Handler> begin_known(const ServiceContext& context, const rpc::Method& method,
                                           rpc::Call& call) {
   if (context.backend.is_learner() && !serves_learners(method)) {
-    return std::make_unique<RefusedCall>(method, call, fault::kNotForLearners);
+    return std::make_unique<RefusedCall>(method, call, learner_refusal(call.metadata()));
   }
   return method.begin(call);
 }
@@ -144,7 +147,7 @@ std::unique_ptr<rpc::Handler> CallChecks::begin(const rpc::Method& method, rpc::
   count(method, metadata.client_version);
   const bool lacks_leader = metadata.needs_leader && context_.backend.leader() == kNoNode;
   if (lacks_leader && has_lost_leader(context_.backend)) {
-    return std::make_unique<RefusedCall>(method, call, fault::kNoLeader);
+    return std::make_unique<RefusedCall>(method, call, status_of(fault::kNoLeader));
   }
   if (may_run_long(method)) {
     add_long_call({call.reply(), metadata.needs_leader});

@@ -183,5 +183,20 @@ TEST_F(CallChecksTest, AfterTheStartACallWaitsForTheFirstLeader) {
   EXPECT_EQ(messages, 1);
 }
 
+TEST_F(CallChecksTest, ALearnerRefusesWithTheCodeThatTheClientExpects) {
+  backend.be_learner();
+  for (const char* path : {"/unary", "/stream", "/etcdserverpb.KV/Range"}) {
+    const auto code_for = [&](const char* version) {
+      TestCall call{""};
+      call.set_client_version(version);
+      router.find(path)->begin(call)->on_message("");
+      return call.answered<pb::RangeResponse>().status.code;
+    };
+    EXPECT_EQ(code_for("3.5"), rpc::Code::kUnavailable);
+    EXPECT_EQ(code_for("3.6"), rpc::Code::kFailedPrecondition);
+    EXPECT_EQ(code_for("3.10"), rpc::Code::kFailedPrecondition);
+  }
+}
+
 }  // namespace
 }  // namespace quorate::server

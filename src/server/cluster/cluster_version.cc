@@ -55,6 +55,14 @@ std::string describe_version(const kv::ClusterSettings::MinorVersion& version) {
              : std::to_string(version.major) + "." + std::to_string(version.minor) + ".0";
 }
 
+rpc::Status learner_refusal(const rpc::Metadata& client) {
+  rpc::Status status = status_of(fault::kNotForLearners);
+  if (numbers_of(client.client_version) >= VersionNumbers{3, 6, 0}) {
+    status.code = rpc::Code::kFailedPrecondition;
+  }
+  return status;
+}
+
 std::optional<kv::ClusterSettings::MinorVersion> least_version(
     const Status& standing, const kv::ClusterSettings& settings) {
   std::optional<kv::ClusterSettings::MinorVersion> least;

@@ -24,6 +24,9 @@ std::optional<kv::ClusterSettings::MinorVersion> parse_version(std::string_view 
 bool always_requires_token(std::string_view version);
 // Returns the version as clients see it, such as `3.5.0`, or `not_decided` if there is none yet.
 std::string describe_version(const kv::ClusterSettings::MinorVersion& version);
+// Returns the error with which a learner refuses a call. etcd's clients try another member only if
+// the error has the code that they expect, and this code has changed in version 3.6.
+rpc::Status learner_refusal(const rpc::Metadata& client);
 
 // Returns the lowest version of all members, or nullopt if a member has not published its version.
 std::optional<kv::ClusterSettings::MinorVersion> least_version(const Status& standing,

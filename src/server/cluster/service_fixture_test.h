@@ -266,6 +266,7 @@ class TestCall final : public rpc::Call, private rpc::ReplyReceiver {
 
   [[nodiscard]] const std::vector<Bytes>& sent() const { return sent_; }
   void wants_leader(bool wanted) { metadata_.needs_leader = wanted; }
+  void set_client_version(std::string version) { metadata_.client_version = std::move(version); }
   // From now on, sent messages count as unsent until read_all().
   void read_slowly() { reads_slowly_ = true; }
   void read_all() { channel_->unsent.store(0); }

@@ -7,6 +7,7 @@
 #include <variant>
 
 #include "kv/request_check.h"
+#include "server/cluster/cluster_version.h"
 #include "server/cluster/request_description.h"
 #include "server/kv/etcd_conversion.h"
 #include "server/kv/range_encoding.h"
@@ -101,7 +102,7 @@ void read_range(ServiceContext& context, env::Worker* worker, const RangeCall& r
 void range(ServiceContext& context, env::Worker* worker, rpc::Call& call,
            const pb::RangeRequest& message, const AnswerRange& answer) {
   if (context.backend.is_learner() && !message.serializable()) {
-    return answer(status_of(fault::kNotForLearners));
+    return answer(learner_refusal(call.metadata()));
   }
   if (const auto refusal = kv::check(to_request(message)); refusal != kv::StoreRefusal::kNone) {
     return answer(status_of(refusal));

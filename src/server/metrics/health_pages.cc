@@ -87,15 +87,19 @@ void check_confirmed_read(ServiceContext& context, const CheckCallback& told) {
 void check_life(ServiceContext& context, const CheckCallback& told) {
   context.backend.stats().store_is_full() ? told({}) : check_local_read(context, told);
 }
+// Fails on a learner, so that a load balancer sends it no requests that it would refuse.
+void check_non_learner(ServiceContext& context, const CheckCallback& done) {
+  done(context.backend.is_learner() ? "this member is a learner" : "");
+}
 
 struct Check {
   const char* name;
   void (*examine)(ServiceContext&, const CheckCallback&);
 };
 constexpr std::array kLife{Check{"serializable_read", check_life}};
-constexpr std::array kReadiness{Check{"data_corruption", check_corruption},
-                                Check{"serializable_read", check_local_read},
-                                Check{"linearizable_read", check_confirmed_read}};
+constexpr std::array kReadiness{
+    Check{"data_corruption", check_corruption}, Check{"serializable_read", check_local_read},
+    Check{"linearizable_read", check_confirmed_read}, Check{"non_learner", check_non_learner}};
 
 // Runs the checks one after another, except those that the query excludes.
 class CheckRun : public std::enable_shared_from_this<CheckRun> {

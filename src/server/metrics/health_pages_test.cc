@@ -43,6 +43,7 @@ TEST_F(PagesTest, AMemberWithoutALeaderIsAliveButNotReady) {
             "[+]data_corruption ok\n"
             "[+]serializable_read ok\n"
             "[-]linearizable_read failed: RAFT NO LEADER\n"
+            "[+]non_learner ok\n"
             "/readyz check failed\n");
   EXPECT_EQ(show("/readyz", "exclude=linearizable_read").body, "ok");
   EXPECT_EQ(show("/livez").status, 200);
@@ -68,6 +69,13 @@ TEST_F(PagesTest, AMemberWhoseLogHasNoSpaceIsNotHealthy) {
   EXPECT_EQ(show("/health", "serializable=true").status, 200);
   backend.stats().log_full(false);
   EXPECT_EQ(show("/health").status, 200);
+}
+
+TEST_F(PagesTest, ALearnerIsAliveButNotReady) {
+  backend.be_learner();
+  EXPECT_EQ(show("/livez").status, 200);
+  EXPECT_EQ(show("/readyz").status, 503);
+  EXPECT_EQ(show("/readyz", "exclude=non_learner").status, 200);
 }
 
 }  // namespace
