@@ -69,9 +69,14 @@ std::optional<Fault> check_quorum_to_add(bool as_voter, const MembershipView& vi
   if (as_voter && !only_one && started < quorum_of(members)) {
     return fault::kNotEnoughStarted;
   }
-  const bool all_reached =
-      std::ranges::all_of(view.voters, [&](NodeId id) { return reached(with, id); });
-  return all_reached ? std::nullopt : std::optional{fault::kUnhealthy};
+  // The connected voters must be a majority of the enlarged cluster. A single member is exempt,
+  // because it could never grow otherwise.
+  const auto connected = static_cast<std::size_t>(
+      std::ranges::count_if(view.voters, [&](NodeId id) { return reached(with, id); }));
+  if (view.voters.size() > 1 && connected < quorum_of(members)) {
+    return fault::kUnhealthy;
+  }
+  return std::nullopt;
 }
 
 std::optional<Fault> check_quorum_to_remove(NodeId id, const MembershipView& view,

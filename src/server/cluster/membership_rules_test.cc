@@ -78,12 +78,32 @@ TEST(MembershipTest, NoVoterIsAddedIfTooFewHaveStarted) {
   EXPECT_EQ(cluster.asked(ChangeKind::kAdd, 9, {"http://h:1"}).fault, fault::kNotEnoughStarted);
 }
 
-TEST(MembershipTest, NoMemberIsAddedUntilAllVotersWereConnectedForSomeTime) {
+TEST(MembershipTest, NoMemberIsAddedUntilEnoughVotersWereConnectedForSomeTime) {
   Cluster cluster{3};
   EXPECT_EQ(cluster.asked(ChangeKind::kAdd, 9).fault, std::nullopt);
   cluster.with.reached_for[NodeId{3}] = kShort;
   EXPECT_EQ(cluster.asked(ChangeKind::kAdd, 9).fault, fault::kUnhealthy);
   EXPECT_EQ(cluster.asked(ChangeKind::kAddLearner, 9).fault, fault::kUnhealthy);
+}
+
+TEST(MembershipTest, AMemberIsAddedWhileOneOfFourOrFiveIsDown) {
+  for (const ChangeKind kind : {ChangeKind::kAdd, ChangeKind::kAddLearner}) {
+    for (const std::uint64_t voters : {4U, 5U}) {
+      Cluster cluster{voters};
+      cluster.loses(2);
+      EXPECT_EQ(cluster.asked(kind, 9).fault, std::nullopt);
+      cluster.loses(3);
+      EXPECT_EQ(cluster.asked(kind, 9).fault, fault::kUnhealthy);
+    }
+  }
+}
+
+TEST(MembershipTest, ALearnerWithANewAddressStaysALearner) {
+  Cluster cluster{1};
+  cluster.add_learner(2);
+  const Configuration target = cluster.asked(ChangeKind::kUpdate, 2).target;
+  EXPECT_THAT(permanent_learners(target, Members::decode(target.context).value()),
+              ElementsAre(NodeId{2}));
 }
 
 TEST(MembershipTest, PeerUrlsBelongToOneMember) {
