@@ -116,6 +116,11 @@ TEST_F(AuthTest, ARequestWithAnOldAuthRevisionIsRefused) {
   expect(StoreRefusal::kPermissionDenied, put("b"), u());
 }
 
+TEST_F(AuthTest, OnlyRootMayCompact) {
+  expect(StoreRefusal::kPermissionDenied, CompactRequest{1}, u());
+  expect(StoreRefusal::kNone, CompactRequest{1}, root());
+}
+
 TEST_F(AuthTest, ADeletedUserCannotGrantLeasesOrCompact) {
   expect(StoreRefusal::kNone, LeaseGrantRequest{7, 60}, u());
   expect(StoreRefusal::kNone, UserDeleteRequest{"u"}, root());

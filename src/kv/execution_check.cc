@@ -41,10 +41,7 @@ class PermissionCheck {
     return first_of(auth_.check_user(caller_), may_change_lease(request.id));
   }
 
-  // Any existing user may compact the history and grant leases.
-  StoreRefusal operator()(const CompactRequest& /*request*/) const {
-    return auth_.check_user(caller_);
-  }
+  // Any existing user may grant leases.
   StoreRefusal operator()(const LeaseGrantRequest& /*request*/) const {
     return auth_.check_user(caller_);
   }

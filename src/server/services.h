@@ -87,6 +87,7 @@ class Services final : public kv::ApplyListener {
     Duration token_lifetime = std::chrono::minutes{5};
     std::function<std::int64_t()> date = [] { return std::int64_t{0}; };  // seconds since 1970
     Retention retention;
+    AnonymousCalls anonymous_calls;
     // How often checkpoints store the remaining TTL of long leases in the log (lessor.h). 0
     // disables them.
     Duration lease_checkpoint_interval{0};

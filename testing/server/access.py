@@ -32,19 +32,19 @@ UNKNOWN_USER = "revision of auth store is old"  # etcd answers "user name not fo
 
 LEADER = 'leader { name: "k/e" key: "k/e/1" rev: 1 lease: 1 }'
 # method: (the required rank, a request, the answer for this rank if it is not OK). Each request can be repeated.
-# The ranks are those of etcd; rpcs/differences lists the methods for which etcd 3.4 requires less.
+# The ranks are those of etcd 3.7.
 METHODS = {
     "KV.Range": (PERMITTED, 'key: "k/a"'),
     "KV.Put": (PERMITTED, 'key: "k/a"'),
     "KV.DeleteRange": (PERMITTED, 'key: "k/a"'),
     "KV.Txn": (PERMITTED, 'success { request_put { key: "k/a" } }'),
-    "KV.Compact": (SIGNED_IN, "revision: 1000000", "mvcc: required revision is a future revision"),
+    "KV.Compact": (ROOT, "revision: 1000000", "mvcc: required revision is a future revision"),
     "Watch.Watch": (PERMITTED, 'create_request { key: "k/a" }'),
     "Lease.LeaseGrant": (SIGNED_IN, "TTL: 3600"),
     "Lease.LeaseRevoke": (SIGNED_IN, "ID: 404", "requested lease not found"),
-    "Lease.LeaseKeepAlive": (ANYONE, "ID: 404"),
+    "Lease.LeaseKeepAlive": (PERMITTED, "ID: 1"),
     "Lease.LeaseTimeToLive": (SIGNED_IN, "ID: 1"),
-    "Lease.LeaseLeases": (SIGNED_IN, ""),
+    "Lease.LeaseLeases": (PERMITTED, ""),
     "Lock.Lock": (PERMITTED, 'name: "k/l" lease: 1'),
     "Lock.Unlock": (PERMITTED, 'key: "k/l/1"'),
     "Election.Campaign": (PERMITTED, 'name: "k/e" lease: 1'),
@@ -52,12 +52,12 @@ METHODS = {
     "Election.Leader": (PERMITTED, 'name: "k/e"'),
     "Election.Observe": (PERMITTED, 'name: "k/e"'),
     "Election.Resign": (PERMITTED, LEADER),
-    "Cluster.MemberList": (ANYONE, ""),
+    "Cluster.MemberList": (SIGNED_IN, ""),
     "Cluster.MemberAdd": (ROOT, 'peerURLs: "$peer" isLearner: true', "Peer URLs already exists"),
     "Cluster.MemberRemove": (ROOT, "ID: 404", "member not found"),
     "Cluster.MemberUpdate": (ROOT, 'ID: 404 peerURLs: "https://127.0.0.1:1"', "member not found"),
     "Cluster.MemberPromote": (ROOT, "ID: 404", "member not found"),
-    "Maintenance.Status": (ANYONE, ""),
+    "Maintenance.Status": (SIGNED_IN, ""),
     "Maintenance.Alarm": (ROOT, "action: DEACTIVATE alarm: NOSPACE"),
     "Maintenance.Defragment": (ROOT, ""),
     "Maintenance.Hash": (ROOT, ""),
@@ -66,7 +66,7 @@ METHODS = {
     "Maintenance.MoveLeader": (ROOT, "targetID: 404", "bad leader transferee"),
     "Maintenance.Downgrade": (ROOT, "action: CANCEL", "no inflight downgrade job"),
     "Auth.Authenticate": (ANYONE, 'name: "guest" password: "p"'),
-    "Auth.AuthStatus": (ROOT, ""),
+    "Auth.AuthStatus": (ANYONE, ""),
     "Auth.AuthEnable": (ROOT, ""),
     "Auth.AuthDisable": (ROOT, ""),
     "Auth.UserAdd": (ROOT, 'name: "other" password: "p"', "user name already exists"),

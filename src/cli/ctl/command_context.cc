@@ -175,10 +175,16 @@ rpc::Status Context::try_call(client::ClusterClient& client, const char* path,
 rpc::Status Context::log_in_and_call(client::ClusterClient& client, const char* path,
                                      const google::protobuf::Message& request,
                                      google::protobuf::Message& answer, CallKind kind) {
-  // A Status request needs no login. A member without a leader can answer it, but cannot process a
-  // login.
-  const rpc::Status let = path == kStatus ? rpc::Status{} : log_in(client);
-  return let.ok() ? try_call(client, path, request, answer, kind) : let;
+  // A member without a leader can report its status, but cannot process a login. So the client logs
+  // in only if the member demands it.
+  if (path == kStatus) {
+    rpc::Status status = try_call(client, path, request, answer, kind);
+    if (status.message != "etcdserver: user name is empty") {
+      return status;
+    }
+  }
+  const rpc::Status login = log_in(client);
+  return login.ok() ? try_call(client, path, request, answer, kind) : login;
 }
 
 void Context::print_connection_error(const client::ClusterClient& client) {

@@ -65,6 +65,24 @@ Duration request_deadline(const ServeOptions& options) {
 // whole store.
 bool keeps_snapshots(const ServeOptions& options) { return options.wal_dir.empty(); }
 
+// Returns the rule for clients without a login. The log names the flag if it is set, and otherwise
+// when the first client would have needed it.
+server::AnonymousCalls anonymous_calls_of(const ServeOptions& options, const ServeLog& log) {
+  if (options.anonymous_member_list_and_keepalive) {
+    log.write(Severity::kWarn,
+              "--anonymous-member-list-and-keepalive is set, so every client can list the members "
+              "and renew any lease without a login");
+  }
+  const auto on_refusal = [&log, was_logged = std::make_shared<std::atomic<bool>>(false)] {
+    if (!was_logged->exchange(true)) {
+      log.write(Severity::kWarn,
+                "refused MemberList or LeaseKeepAlive without a login; if a client such as Patroni "
+                "needs this, set --anonymous-member-list-and-keepalive");
+    }
+  };
+  return {options.anonymous_member_list_and_keepalive, on_refusal};
+}
+
 // Calls `ask` with a callback, and waits until the callback receives the outcome. Actors of the
 // runtime must not call this function.
 template <class Ask>
@@ -136,6 +154,7 @@ void ServeMember::make_services() {
     served.audit = {options_.audit_keys, [this](const auto& record) { audit(record); }};
   }
   served.signed_tokens = config_.signed_tokens;
+  served.anonymous_calls = anonymous_calls_of(options_, log_);
   served.console = {options_.console ? web::console_page() : "", QUORATE_VERSION};
   served.inspection.differs = [this](NodeId other) {
     log_.write(Severity::kError,

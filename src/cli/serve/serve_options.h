@@ -70,6 +70,7 @@ struct ServeOptions : http::HttpOptions {
   server::JwtOptions signed_tokens;  // `method` is empty if tokens are not signed
   std::uint64_t auth_token_ttl_seconds = 300;
   std::uint64_t bcrypt_cost = 10;
+  bool anonymous_member_list_and_keepalive = false;
   Duration corrupt_check_time{0};  // 0 disables the checks
   bool initial_corrupt_check = false;
 

@@ -328,12 +328,18 @@ void role_list(ServiceContext& context, rpc::Call& call, const pb::AuthRoleListR
 
 void auth_status(ServiceContext& context, rpc::Call& call, const pb::AuthStatusRequest& /*message*/,
                  const rpc::TypedReply<pb::AuthStatusResponse>& answer) {
-  answer_query(context, call, answer, nullptr,
-               [](pb::AuthStatusResponse& response, const kv::Auth& auth) {
-                 response.set_enabled(auth.enabled());
-                 response.set_authrevision(static_cast<std::uint64_t>(auth.revision()));
-                 return rpc::Status{};
-               });
+  const auto who = identify(context, call, answer);
+  if (!who) {
+    return;
+  }
+  // A client needs no login to find out whether it must log in.
+  respond_from_store(
+      context, Freshness::kLinearizable, who, answer,
+      [](pb::AuthStatusResponse& response, const kv::Store& store, const ClientIdentity&) {
+        response.set_enabled(store.auth().enabled());
+        response.set_authrevision(static_cast<std::uint64_t>(store.auth().revision()));
+        return rpc::Status{};
+      });
 }
 
 }  // namespace

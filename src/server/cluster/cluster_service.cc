@@ -8,7 +8,6 @@
 #include <utility>
 #include <vector>
 
-#include "server/cluster/cluster_version.h"
 #include "server/cluster/member_attributes.h"
 #include "server/cluster/member_id.h"
 #include "server/cluster/membership_rules.h"
@@ -203,7 +202,7 @@ void member_promote(ServiceContext& context, rpc::Call& call,
 
 void member_list(ServiceContext& context, rpc::Call& call, const pb::MemberListRequest& message,
                  const rpc::TypedReply<pb::MemberListResponse>& answer) {
-  const bool asks = always_requires_token(context.version);
+  const bool asks = !context.anonymous_calls.are_permitted;
   const auto who = asks ? identify(context, call, answer) : any_client();
   if (!who) {
     return;
@@ -218,6 +217,9 @@ void member_list(ServiceContext& context, rpc::Call& call, const pb::MemberListR
                   const rpc::Status known =
                       asks ? status_of(store->auth().check_user(now.caller())) : rpc::Status{};
                   if (!known.ok()) {
+                    if (now.user.empty()) {
+                      context.anonymous_calls.on_refusal();
+                    }
                     return answer(known);
                   }
                   context.backend.raft_status([&context, answer](Result<Status> standing) {

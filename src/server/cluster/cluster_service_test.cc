@@ -103,22 +103,25 @@ TEST_F(ClusterServiceTest, WithAuthOnlyRootCanChangeMembers) {
   EXPECT_EQ(add("http://b:2").status, status_of(kv::StoreRefusal::kUserEmpty));
 }
 
-TEST_F(ClusterServiceTest, WhetherListingMembersNeedsATokenDependsOnTheVersion) {
+TEST_F(ClusterServiceTest, ListingMembersNeedsATokenUnlessAnonymousCallsArePermitted) {
   enable_auth();
   let_in(std::string{kv::kRoot}, "t");
   const auto list = [this](const std::string& token) {
     const pb::MemberListRequest request;
     return call<pb::MemberListResponse>("/etcdserverpb.Cluster/MemberList", request, token);
   };
-  EXPECT_EQ(list("").response.members_size(), 1);
-  EXPECT_EQ(list("ended").response.members_size(), 1);
-  context.version = "3.5.28";
+  int refusals = 0;
+  context.anonymous_calls.on_refusal = [&refusals] { ++refusals; };
+  EXPECT_EQ(list("t").response.members_size(), 1);
   EXPECT_EQ(list("").status, status_of(kv::StoreRefusal::kUserEmpty));
   EXPECT_EQ(list("ended").status, status_of(fault::kInvalidToken));
+  context.anonymous_calls.are_permitted = true;
+  EXPECT_EQ(list("").response.members_size(), 1);
+  EXPECT_EQ(list("ended").response.members_size(), 1);
+  EXPECT_EQ(refusals, 1);
 }
 
 TEST_F(ClusterServiceTest, ADeletedUserCannotListMembers) {
-  context.version = "3.5.28";
   enable_auth();
   propose(kv::UserAddRequest{"ann", "", true});
   let_in("ann", "t");

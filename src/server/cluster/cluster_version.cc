@@ -15,8 +15,6 @@ namespace {
 
 using VersionNumbers = std::array<std::uint32_t, 3>;
 
-constexpr VersionNumbers kAlwaysRequiresToken{3, 5, 28};
-
 std::optional<VersionNumbers> numbers_of(std::string_view text) {
   VersionNumbers numbers{};
   const char* at = text.data();
@@ -43,10 +41,6 @@ std::optional<kv::ClusterSettings::MinorVersion> parse_version(std::string_view 
   const auto numbers = numbers_of(text);
   return numbers ? std::optional{kv::ClusterSettings::MinorVersion{(*numbers)[0], (*numbers)[1]}}
                  : std::nullopt;
-}
-
-bool always_requires_token(std::string_view version) {
-  return numbers_of(version) >= kAlwaysRequiresToken;
 }
 
 std::string describe_version(const kv::ClusterSettings::MinorVersion& version) {

@@ -19,9 +19,6 @@ namespace quorate::server {
 
 // Parses `3.4` or `3.4.0`, as etcd does. The last number is ignored.
 std::optional<kv::ClusterSettings::MinorVersion> parse_version(std::string_view text);
-// Returns whether an etcd of this version requires a token from clients that list the members or
-// keep a lease alive. Older versions require none, and their clients rely on this.
-bool always_requires_token(std::string_view version);
 // Returns the version as clients see it, such as `3.5.0`, or `not_decided` if there is none yet.
 std::string describe_version(const kv::ClusterSettings::MinorVersion& version);
 // Returns the error with which a learner refuses a call. etcd's clients try another member only if

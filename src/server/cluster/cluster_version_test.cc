@@ -54,15 +54,6 @@ TEST_F(ClusterVersionTest, WithoutAClusterVersionNoDowngradeIsValid) {
             status_of(fault::kClusterVersionUnknown));
 }
 
-TEST(ClusterVersion, DecidesWhetherAllMethodsRequireAToken) {
-  for (const char* open : {"3.4", "3.4.33", "3.5", "3.5.21", "3.5.27"}) {
-    EXPECT_FALSE(always_requires_token(open)) << open;
-  }
-  for (const char* strict : {"3.5.28", "3.5.100", "3.6", "4.0"}) {
-    EXPECT_TRUE(always_requires_token(strict)) << strict;
-  }
-}
-
 TEST(ClusterVersion, IsParsedAsByEtcd) {
   EXPECT_EQ(parse_version("3.5.21"), (Version{3, 5}));
   EXPECT_EQ(parse_version("3.4"), (Version{3, 4}));

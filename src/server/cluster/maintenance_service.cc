@@ -45,16 +45,24 @@ rpc::Status fill_status(const ServiceContext& context, const Status& standing,
   return {};
 }
 
-void status(ServiceContext& context, rpc::Call& /*call*/, const pb::StatusRequest& /*message*/,
+void status(ServiceContext& context, rpc::Call& call, const pb::StatusRequest& /*message*/,
             const rpc::TypedReply<pb::StatusResponse>& answer) {
-  context.backend.raft_status([&context, answer](Result<Status> standing) {
+  const auto who = identify(context, call, answer);
+  if (!who) {
+    return;
+  }
+  context.backend.raft_status([&context, who, answer](Result<Status> standing) {
     if (!standing) {
       return answer(status_of(fault::kStoreFailed));
     }
     const auto kept = std::make_shared<const Status>(std::move(standing.value()));
-    respond_from_store(context, Freshness::kImmediate, any_client(), answer,
+    respond_from_store(context, Freshness::kImmediate, who, answer,
                        [&context, kept](pb::StatusResponse& response, const kv::Store& store,
-                                        const ClientIdentity&) {
+                                        const ClientIdentity& now) {
+                         const auto refusal = store.auth().check_user(now.caller());
+                         if (refusal != kv::StoreRefusal::kNone) {
+                           return status_of(refusal);
+                         }
                          return fill_status(context, *kept, store, response);
                        });
   });

@@ -168,5 +168,13 @@ TEST_F(MaintenanceServiceTest, AfterTheStartStatusSaysThatTheLogIsNotAppliedYet)
   EXPECT_TRUE(status().response.errors(0).starts_with("this member has not applied its log yet"));
 }
 
+TEST_F(MaintenanceServiceTest, StatusNeedsALoginButNoRole) {
+  propose(kv::UserAddRequest{"ann", "", true});
+  enable_auth();
+  let_in("ann", "t");
+  EXPECT_EQ(status().status, status_of(kv::StoreRefusal::kUserEmpty));
+  EXPECT_TRUE(status("t").status.ok());
+}
+
 }  // namespace
 }  // namespace quorate::server

@@ -33,14 +33,22 @@ struct ServiceLimits {
   std::size_t max_answer_bytes = rpc::kLargestMessage;
 };
 
+// Some clients, such as Patroni 3.0, call MemberList and LeaseKeepAlive without a valid token.
+struct AnonymousCalls {
+  bool are_permitted = false;  // these two methods do not check the client
+  // Called when one of them is refused because the client has not logged in. Thread-safe.
+  std::function<void()> on_refusal = [] {};
+};
+
 struct ServiceContext {
   Backend& backend;
   Tokens& tokens;
   ServiceLimits limits;
-  std::string version;  // the version that clients see, and on which some features depend
+  std::string version;  // the version that clients see
   std::function<Instant()> now;
   std::function<std::uint64_t()> random;
   std::function<std::int64_t()> date = [] { return std::int64_t{0}; };  // seconds since 1970
+  AnonymousCalls anonymous_calls = {};
   bool peers_use_tls = false;
   bool strict_reconfig_check = true;  // see LeaderView::is_strict
 

@@ -6,7 +6,6 @@
 #include <optional>
 #include <utility>
 
-#include "server/cluster/cluster_version.h"
 #include "server/proto/lease.pb.h"
 
 namespace quorate::server {
@@ -21,6 +20,22 @@ void ask_leader(ServiceContext& context, std::int64_t id, bool renews,
       [told = std::move(told)](const Outcome& outcome, const LeaseTtl& time) {
         told(status_of(outcome), time);
       });
+}
+
+// Checks that the user exists, and has this permission for all keys of the lease.
+kv::StoreRefusal check_lease_keys(const kv::Store& store, const ClientIdentity& who,
+                                  std::int64_t id, kv::PermissionKind kind) {
+  // An administrator may access all keys, and an unknown user may access no lease.
+  const kv::StoreRefusal refusal = store.auth().check_administrator(who.caller());
+  if (refusal != kv::StoreRefusal::kPermissionDenied) {
+    return refusal;
+  }
+  for (const std::string& key : store.leases().keys(id)) {
+    if (!store.auth().has_access(who.user, {key, {}}, kind)) {
+      return kv::StoreRefusal::kPermissionDenied;
+    }
+  }
+  return kv::StoreRefusal::kNone;
 }
 
 // ---- Calls
@@ -53,8 +68,12 @@ void leases(ServiceContext& context, rpc::Call& call, const pb::LeaseLeasesReque
   if (const auto who = identify(context, call, answer)) {
     respond_to_user(
         context, who, answer,
-        [](pb::LeaseLeasesResponse& response, const kv::Store& store, const ClientIdentity&) {
+        [](pb::LeaseLeasesResponse& response, const kv::Store& store, const ClientIdentity& now) {
           for (const std::int64_t id : store.leases().all()) {
+            const auto refusal = check_lease_keys(store, now, id, kv::PermissionKind::kRead);
+            if (refusal != kv::StoreRefusal::kNone) {
+              return status_of(refusal);
+            }
             response.add_leases()->set_id(id);
           }
           return rpc::Status{};
@@ -108,23 +127,22 @@ class KeepAlive final
     : public rpc::StreamHandler<pb::LeaseKeepAliveRequest, pb::LeaseKeepAliveResponse> {
  public:
   KeepAlive(rpc::Call& call, ServiceContext& context)
-      : StreamHandler(call),
-        context_(context),
-        open_(std::make_shared<OpenRequests>()),
-        who_(always_requires_token(context.version)
-                 ? std::make_shared<const ClientIdentity>(context.tokens.identify(call.metadata()))
-                 : nullptr) {}
+      : StreamHandler(call), context_(context), open_(std::make_shared<OpenRequests>()) {}
 
-  // Renews a lease. If keepalives require a token, the store checks for each request that the user
-  // still exists. The token itself is checked only when the stream starts, because it may expire
-  // between two renewals of a long lease.
+  // Renews a lease if the user may write all its keys. The token is checked only once, because it
+  // may expire between two renewals of a long lease.
   void on_request(const pb::LeaseKeepAliveRequest& request) override {
     open_->questions.fetch_add(1);
     const rpc::Reply reply = call().reply();
-    if (!who_) {
+    // Until a restarted member has caught up, it does not know whether authentication is enabled.
+    const bool is_auth_disabled = context_.backend.has_caught_up() && !context_.tokens.enabled();
+    if (is_auth_disabled || context_.anonymous_calls.are_permitted) {
       // Renews the lease without a read of the store, because the lease could expire during the
       // read.
       return renew(context_, request.id(), open_, reply);
+    }
+    if (who_->user.empty()) {  // authentication may have been enabled since the stream began
+      who_ = identify_client();
     }
     if (!who_->status.ok()) {
       return reply.finish(who_->status);
@@ -135,9 +153,14 @@ class KeepAlive final
           if (!status.ok()) {
             return reply.finish(status);
           }
-          const auto refusal = store->auth().check_user(who->caller());
-          refusal == kv::StoreRefusal::kNone ? renew(context, id, open, reply)
-                                             : reply.finish(status_of(refusal));
+          const auto refusal = check_lease_keys(*store, *who, id, kv::PermissionKind::kWrite);
+          if (refusal == kv::StoreRefusal::kUserEmpty) {
+            context.anonymous_calls.on_refusal();
+          }
+          if (refusal != kv::StoreRefusal::kNone) {
+            return reply.finish(status_of(refusal));
+          }
+          renew(context, id, open, reply);
         });
   }
 
@@ -153,6 +176,10 @@ class KeepAlive final
   struct OpenRequests {
     std::atomic<int> questions{1};
   };
+
+  std::shared_ptr<const ClientIdentity> identify_client() {
+    return std::make_shared<const ClientIdentity>(context_.tokens.identify(call().metadata()));
+  }
 
   static void renew(ServiceContext& context, std::int64_t id,
                     const std::shared_ptr<OpenRequests>& open, const rpc::Reply& reply) {
@@ -182,7 +209,7 @@ class KeepAlive final
 
   ServiceContext& context_;
   std::shared_ptr<OpenRequests> open_;
-  const std::shared_ptr<const ClientIdentity> who_;  // null if keepalives require no token
+  std::shared_ptr<const ClientIdentity> who_ = identify_client();
 };
 
 }  // namespace

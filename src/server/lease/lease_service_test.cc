@@ -15,6 +15,27 @@ class LeaseServiceTest : public ServiceTest {
     backend.peers().handle<LeaseRequest>(
         [](NodeId, const LeaseRequest&, const auto& respond) { respond(LeaseTtl{60, 50}); });
   }
+  // Attaches the key k to lease 7, and logs in ann with the token t. Her role permits nothing yet.
+  void attach_key_and_log_in() {
+    propose(kv::LeaseGrantRequest{7, 60});
+    kv::PutRequest put{"k", "v"};
+    put.lease = 7;
+    propose(put);
+    propose(kv::UserAddRequest{"ann", "", true});
+    propose(kv::RoleAddRequest{"role"});
+    propose(kv::UserGrantRoleRequest{"ann", "role"});
+    enable_auth();
+    let_in("ann", "t");
+  }
+  void permit(kv::PermissionKind kind) {
+    propose(kv::RoleGrantPermissionRequest{"role", true, kind, "k", ""});
+    let_in("ann", "t");
+  }
+  auto keep_alive(const std::string& token) {
+    pb::LeaseKeepAliveRequest request;
+    request.set_id(7);
+    return call<pb::LeaseKeepAliveResponse>("/etcdserverpb.Lease/LeaseKeepAlive", request, token);
+  }
   // Makes a call for a user who is deleted just before the store is read.
   template <class Response, class Request>
   rpc::Status ask_when_gone(const char* path, const Request& request) {
@@ -40,8 +61,9 @@ TEST_F(LeaseServiceTest, ADeletedUserCannotReadLeases) {
       status_of(fault::kInvalidToken));
 }
 
-TEST_F(LeaseServiceTest, WithTheVersionOfAnOlderEtcdKeepalivesNeedNoToken) {
-  enable_auth();
+TEST_F(LeaseServiceTest, IfAnonymousCallsArePermittedKeepalivesNeedNoToken) {
+  context.anonymous_calls.are_permitted = true;
+  attach_key_and_log_in();
   pb::LeaseKeepAliveRequest request;
   request.set_id(7);
   for (const char* token : {"", "ended"}) {
@@ -70,7 +92,6 @@ TEST_F(LeaseServiceTest, ALeaseIsRenewedWithoutWaitingForTheStore) {
 }
 
 TEST_F(LeaseServiceTest, KeepalivesContinueAfterTheTokenHasExpiredUntilTheUserIsDeleted) {
-  context.version = "3.5.28";
   enable_auth();
   propose(kv::UserAddRequest{"ann", "", true});
   let_in("ann", "t");
@@ -118,6 +139,36 @@ TEST_F(LeaseServiceTest, TheShortestTtlIsLongerThanAnElection) {
     const auto granted = call<pb::LeaseGrantResponse>("/etcdserverpb.Lease/LeaseGrant", request);
     EXPECT_EQ(granted.response.ttl(), std::max<std::int64_t>(ttl, 6));
   }
+}
+
+TEST_F(LeaseServiceTest, RenewingALeaseNeedsWritePermissionForItsKeys) {
+  attach_key_and_log_in();
+  EXPECT_EQ(keep_alive("").status, status_of(kv::StoreRefusal::kUserEmpty));
+  EXPECT_EQ(keep_alive("forged").status, status_of(fault::kInvalidToken));
+  permit(kv::PermissionKind::kRead);
+  EXPECT_EQ(keep_alive("t").status, status_of(kv::StoreRefusal::kPermissionDenied));
+  permit(kv::PermissionKind::kWrite);
+  EXPECT_EQ(keep_alive("t").response.ttl(), 50);
+}
+
+TEST_F(LeaseServiceTest, ARestartedMemberAppliesItsLogBeforeItTrustsAKeepalive) {
+  backend.start_without_leader();
+  backend.before_looking([this] {
+    enable_auth();
+    backend.recover();
+  });
+  EXPECT_EQ(keep_alive("").status, status_of(kv::StoreRefusal::kUserEmpty));
+}
+
+TEST_F(LeaseServiceTest, ListingLeasesNeedsReadPermissionForTheirKeys) {
+  attach_key_and_log_in();
+  const auto list = [this] {
+    return call<pb::LeaseLeasesResponse>("/etcdserverpb.Lease/LeaseLeases",
+                                         pb::LeaseLeasesRequest{}, "t");
+  };
+  EXPECT_EQ(list().status, status_of(kv::StoreRefusal::kPermissionDenied));
+  permit(kv::PermissionKind::kRead);
+  EXPECT_EQ(list().response.leases_size(), 1);
 }
 
 }  // namespace
