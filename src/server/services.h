@@ -81,7 +81,7 @@ class Services final : public kv::ApplyListener {
  public:
   struct ServicesSettings {
     ServiceLimits limits;
-    std::string version = "3.5.21";
+    std::string version = "3.7.1";
     bool peers_use_tls = false;
     bool strict_reconfig_check = true;  // see LeaderView::is_strict
     Duration token_lifetime = std::chrono::minutes{5};

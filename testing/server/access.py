@@ -89,7 +89,7 @@ METHODS = {
     "Health.Check": (ANYONE, ""),
     "Health.Watch": (ANYONE, ""),
 }
-WITHOUT_JSON = {"Maintenance.Hash", "Health.Check", "Health.Watch"}  # as in etcd
+WITHOUT_JSON = {"Health.Check", "Health.Watch"}  # as in etcd
 PAGES = {"/health", "/livez", "/readyz", "/version", "/metrics", "/console"}  # they need no user
 
 SETUP = (*(("Auth.UserAdd", f'name: "{name}" password: "p"') for name in ("root", "user", "guest", "other")),

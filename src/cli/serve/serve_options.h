@@ -88,7 +88,7 @@ struct ServeOptions : http::HttpOptions {
   bool console = true;
   Duration slow_request = std::chrono::milliseconds{100};
   Duration watch_notices = std::chrono::minutes{10};  // interval of progress notifications
-  std::string emulated_etcd_version = "3.5.21";
+  std::string emulated_etcd_version = "3.7.1";
   bool show_version = false;
   bool show_help = false;
 

@@ -49,6 +49,23 @@ std::string describe_version(const kv::ClusterSettings::MinorVersion& version) {
              : std::to_string(version.major) + "." + std::to_string(version.minor) + ".0";
 }
 
+void describe_versions(ServiceContext& context, std::function<void(std::string json)> done) {
+  const auto respond = [&context,
+                        done = std::move(done)](const kv::ClusterSettings::MinorVersion& cluster) {
+    const std::string storage = cluster.major == 0 ? "unknown" : describe_version(cluster);
+    done(R"({"etcdserver":")" + context.version + R"(","etcdcluster":")" +
+         describe_version(cluster) + R"(","storage":")" + storage + "\"}");
+  };
+  if (context.backend.stats().store_is_full()) {
+    return respond({});
+  }
+  context.backend.read_store(Freshness::kImmediate,
+                             [respond](const rpc::Status& status, kv::Store* store) {
+                               respond(status.ok() ? store->settings().cluster_version()
+                                                   : kv::ClusterSettings::MinorVersion{});
+                             });
+}
+
 rpc::Status learner_refusal(const rpc::Metadata& client) {
   rpc::Status status = status_of(fault::kNotForLearners);
   if (numbers_of(client.client_version) >= VersionNumbers{3, 6, 0}) {
@@ -176,6 +193,11 @@ void downgrade(ServiceContext& context, rpc::Call& call, const pb::DowngradeRequ
 }
 
 }  // namespace
+
+std::optional<kv::ClusterSettings::MinorVersion> downgrade_target(
+    const kv::ClusterSettings& settings) {
+  return parse_version(settings.fact(kDowngradeFact));
+}
 
 void add_downgrade_service(rpc::Router& router, ServiceContext& context) {
   add_unary(router, context, "/etcdserverpb.Maintenance/Downgrade", downgrade);

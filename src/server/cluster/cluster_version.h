@@ -24,6 +24,11 @@ std::string describe_version(const kv::ClusterSettings::MinorVersion& version);
 // Returns the error with which a learner refuses a call. etcd's clients try another member only if
 // the error has the code that they expect, and this code has changed in version 3.6.
 rpc::Status learner_refusal(const rpc::Metadata& client);
+// Returns the target version of the active downgrade, or nullopt if there is none.
+std::optional<kv::ClusterSettings::MinorVersion> downgrade_target(
+    const kv::ClusterSettings& settings);
+// Passes the JSON text of the page /version to `done`, on any thread.
+void describe_versions(ServiceContext& context, std::function<void(std::string json)> done);
 
 // Returns the lowest version of all members, or nullopt if a member has not published its version.
 std::optional<kv::ClusterSettings::MinorVersion> least_version(const Status& standing,

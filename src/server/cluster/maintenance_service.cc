@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "kv/store_hash.h"
+#include "server/cluster/cluster_version.h"
 #include "server/proto/maintenance.pb.h"
 
 namespace quorate::server {
@@ -24,7 +25,20 @@ rpc::Status fill_status(const ServiceContext& context, const Status& standing,
                         const kv::Store& store, pb::StatusResponse& response) {
   const BasicStatus& at = standing.at;
   response.set_version(context.version);
-  const auto bytes = static_cast<std::int64_t>(store.keys().bytes());
+  const kv::ClusterSettings& settings = store.settings();
+  if (settings.cluster_version().major != 0) {
+    response.set_storageversion(describe_version(settings.cluster_version()));
+  }
+  pb::DowngradeInfo& downgrade = *response.mutable_downgradeinfo();
+  if (const auto target = downgrade_target(settings)) {
+    downgrade.set_enabled(true);
+    downgrade.set_targetversion(describe_version(*target));
+  }
+  // As in etcd, a negative quota means that there is no limit.
+  response.set_dbsizequota(settings.quota() == 0 ? -1
+                                                 : static_cast<std::int64_t>(settings.quota()));
+  // An empty store reports one byte, because JSON omits a 0, and tools divide by the size.
+  const auto bytes = std::max<std::int64_t>(static_cast<std::int64_t>(store.keys().bytes()), 1);
   response.set_dbsize(bytes);
   response.set_dbsizeinuse(bytes);
   response.set_leader(at.leader.value());
@@ -136,8 +150,9 @@ void move_leader(ServiceContext& context, rpc::Call& call, const pb::MoveLeaderR
 
 // ---- Hashes. The worker reads the whole store from a view, unless the client has left by then.
 
+// Returns a hash of 32 bits. It is not 0 even for an empty store, because JSON would omit it.
 std::uint32_t folded(std::uint64_t hash) {
-  return static_cast<std::uint32_t>(hash ^ (hash >> 32U));
+  return std::max(static_cast<std::uint32_t>(hash ^ (hash >> 32U)), 1U);
 }
 
 // Computes a hash on the worker, and answers the RPC. `hash_of` receives a view of the store and

@@ -176,5 +176,24 @@ TEST_F(MaintenanceServiceTest, StatusNeedsALoginButNoRole) {
   EXPECT_TRUE(status("t").status.ok());
 }
 
+TEST_F(MaintenanceServiceTest, StatusContainsTheStorageVersionTheQuotaAndTheDowngrade) {
+  EXPECT_TRUE(status().response.has_downgradeinfo());
+  propose(kv::ClusterVersionRequest{3, 7, kv::kCommandVersion});
+  propose(kv::QuotaRequest{1000});
+  propose(kv::FactRequest{"downgrade", "3.6"});
+  const pb::StatusResponse response = status().response;
+  EXPECT_EQ(response.storageversion(), "3.7.0");
+  EXPECT_EQ(response.dbsizequota(), 1000);
+  EXPECT_TRUE(response.downgradeinfo().enabled());
+  EXPECT_EQ(response.downgradeinfo().targetversion(), "3.6.0");
+}
+
+TEST_F(MaintenanceServiceTest, AnEmptyStoreHasASizeAndAHash) {
+  EXPECT_NE(status().response.dbsize(), 0);
+  const auto hashed =
+      call<pb::HashKVResponse>("/etcdserverpb.Maintenance/HashKV", pb::HashKVRequest{});
+  EXPECT_NE(hashed.response.hash(), 0U);
+}
+
 }  // namespace
 }  // namespace quorate::server

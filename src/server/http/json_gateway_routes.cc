@@ -38,8 +38,8 @@ constexpr std::array kRoutes = std::to_array<RouteName>({
     {"maintenance/alarm", "etcdserverpb.Maintenance.Alarm"},
     {"maintenance/status", "etcdserverpb.Maintenance.Status"},
     {"maintenance/defragment", "etcdserverpb.Maintenance.Defragment"},
-    // As in etcd, this path calls HashKV, and Maintenance.Hash has no path.
-    {"maintenance/hash", "etcdserverpb.Maintenance.HashKV"},
+    {"maintenance/hash", "etcdserverpb.Maintenance.Hash"},
+    {"maintenance/hashkv", "etcdserverpb.Maintenance.HashKV"},
     {"maintenance/snapshot", "etcdserverpb.Maintenance.Snapshot"},
     {"maintenance/transfer-leadership", "etcdserverpb.Maintenance.MoveLeader"},
     {"maintenance/downgrade", "etcdserverpb.Maintenance.Downgrade"},

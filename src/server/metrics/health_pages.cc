@@ -24,6 +24,11 @@ bool has(std::string_view query, std::string_view word) {
   return padded.find("&" + std::string{word} + "&") != std::string::npos;
 }
 
+// Returns whether the query contains the parameter `verbose`, with any value or without one.
+bool is_verbose(const std::string& query) {
+  return has(query, "verbose") || ("&" + query).find("&verbose=") != std::string::npos;
+}
+
 // Returns the alarm that makes this member unhealthy, or an empty text. The query can exclude
 // alarms.
 std::string unhealthy_reason(const kv::ClusterSettings& settings, std::string_view query) {
@@ -136,7 +141,7 @@ class CheckRun : public std::enable_shared_from_this<CheckRun> {
     if (failed_) {
       return reply_.send_page({kUnavailable, kText, text_ + request_.path + " check failed\n"});
     }
-    reply_.send_page({kOk, kText, has(request_.query, "verbose") ? text_ + "ok" : "ok"});
+    reply_.send_page({kOk, kText, is_verbose(request_.query) ? text_ + "ok" : "ok"});
   }
 
   ServiceContext& context_;
@@ -163,18 +168,8 @@ void add_checks(rpc::Router& router, ServiceContext& context, const std::string&
 
 void version(ServiceContext& context, const rpc::PageRequest& /*request*/,
              const rpc::Reply& reply) {
-  const auto tell = [&context, reply](const kv::ClusterSettings::MinorVersion& cluster) {
-    reply.send_page({kOk, kJson,
-                     R"({"etcdserver":")" + context.version + R"(","etcdcluster":")" +
-                         describe_version(cluster) + "\"}"});
-  };
-  if (context.backend.stats().store_is_full()) {
-    return tell({});
-  }
-  context.backend.read_store(Freshness::kImmediate, [tell](const rpc::Status& status,
-                                                           kv::Store* store) {
-    tell(status.ok() ? store->settings().cluster_version() : kv::ClusterSettings::MinorVersion{});
-  });
+  describe_versions(context,
+                    [reply](std::string json) { reply.send_page({kOk, kJson, std::move(json)}); });
 }
 
 void add_page(rpc::Router& router, ServiceContext& context, const char* path,

@@ -56,7 +56,8 @@ TEST_F(PagesTest, AMemberWithAFullDiskIsAliveButNotHealthy) {
   EXPECT_EQ(show("/health").body, R"({"health":"false","reason":"THE DISK IS FULL"})");
   EXPECT_EQ(show("/readyz").status, 503);
   EXPECT_EQ(show("/livez").status, 200);
-  EXPECT_EQ(show("/version").body, R"({"etcdserver":"3.5.21","etcdcluster":"not_decided"})");
+  EXPECT_EQ(show("/version").body,
+            R"({"etcdserver":"3.5.21","etcdcluster":"not_decided","storage":"unknown"})");
   backend.before_looking(nullptr);
   backend.stats().store_full(false);
   EXPECT_EQ(show("/readyz").status, 200);
@@ -76,6 +77,10 @@ TEST_F(PagesTest, ALearnerIsAliveButNotReady) {
   EXPECT_EQ(show("/livez").status, 200);
   EXPECT_EQ(show("/readyz").status, 503);
   EXPECT_EQ(show("/readyz", "exclude=non_learner").status, 200);
+}
+
+TEST_F(PagesTest, TheParameterVerboseMayHaveAValue) {
+  EXPECT_EQ(show("/livez", "verbose=true").body, "[+]serializable_read ok\nok");
 }
 
 }  // namespace
