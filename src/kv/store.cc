@@ -177,7 +177,8 @@ void Store::notify_listener(bool replaced) {
   applied_ = AppliedBatch{};
 }
 
-StoreRefusal Store::plan(const Caller& caller, const RangeRequest& request, RangePlan& plan) {
+StoreRefusal Store::plan(const Caller& caller, const RangeRequest& request, RangePlan& plan,
+                         std::optional<std::int64_t> count) {
   StoreRefusal refusal =
       settings_.is_active(AlarmKind::kCorrupt) ? StoreRefusal::kCorrupt : check(request);
   if (refusal == StoreRefusal::kNone) {
@@ -189,8 +190,10 @@ StoreRefusal Store::plan(const Caller& caller, const RangeRequest& request, Rang
   if (refusal == StoreRefusal::kNone) {
     ++keys_.tally().ranges;
     plan = plan_range(keys_.index(), request, keys_.revision(),
-                      count_cache_.find(request, keys_.revision()));
-    count_cache_.add(request, plan);
+                      count ? count : count_cache_.find(request, keys_.revision()));
+    if (!count) {
+      count_cache_.add(request, plan);
+    }
   }
   return refusal;
 }

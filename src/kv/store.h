@@ -79,8 +79,10 @@ class Store final : public StateMachine {
 
   Result<StoreOutcome> range(const Caller& caller, const RangeRequest& request);
   // plan(), fetch_first() and fetch() together do the same as range(). Instead of fetch(), another
-  // thread can call fetch_range() with a view (range_read.h).
-  StoreRefusal plan(const Caller& caller, const RangeRequest& request, RangePlan& plan);
+  // thread can call fetch_range() with a view (range_read.h). If the caller knows the number of
+  // keys in the range, it passes this `count`, so that the store need not count them.
+  StoreRefusal plan(const Caller& caller, const RangeRequest& request, RangePlan& plan,
+                    std::optional<std::int64_t> count = std::nullopt);
   Result<bool> fetch_first(RangePlan& plan, ReadBudget& budget);
   Result<RangeResponse> fetch(RangePlan plan);
   // Executes a transaction that only reads, without writing it to the log. Large ranges are read

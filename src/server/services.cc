@@ -47,6 +47,7 @@ Services::Services(env::Env& env, env::Executor& loop, Backend& backend,
 
 void Services::add_to(rpc::Router& router) {
   add_kv_service(router, context_, &worker_);
+  add_range_stream(router, context_, loop_, worker_);
   add_maintenance_service(router, context_, hashes_, defragmenter_);
   add_downgrade_service(router, context_);
   add_snapshot_service(router, context_, snapshots_);

@@ -34,6 +34,9 @@ namespace quorate::server {
 // KV: Range, Put, DeleteRange, Txn, Compact. The applier finds the keys of a long range, and the
 // worker reads their values. Without a worker, the applier also reads the values.
 void add_kv_service(rpc::Router& router, ServiceContext& context, env::Worker* worker = nullptr);
+// KV.RangeStream: sends a range in parts, as fast as the client reads them.
+void add_range_stream(rpc::Router& router, ServiceContext& context, env::Executor& loop,
+                      env::Worker& worker);
 // The pages /health, /livez, /readyz and /version, with which load balancers and operators check a
 // member.
 void add_health_pages(rpc::Router& router, ServiceContext& context);

@@ -35,6 +35,7 @@ LEADER = 'leader { name: "k/e" key: "k/e/1" rev: 1 lease: 1 }'
 # The ranks are those of etcd 3.7.
 METHODS = {
     "KV.Range": (PERMITTED, 'key: "k/a"'),
+    "KV.RangeStream": (PERMITTED, 'key: "k/a"'),
     "KV.Put": (PERMITTED, 'key: "k/a"'),
     "KV.DeleteRange": (PERMITTED, 'key: "k/a"'),
     "KV.Txn": (PERMITTED, 'success { request_put { key: "k/a" } }'),
@@ -89,7 +90,7 @@ METHODS = {
     "Health.Check": (ANYONE, ""),
     "Health.Watch": (ANYONE, ""),
 }
-WITHOUT_JSON = {"Health.Check", "Health.Watch"}  # as in etcd
+WITHOUT_JSON = {"KV.RangeStream", "Health.Check", "Health.Watch"}  # as in etcd
 PAGES = {"/health", "/livez", "/readyz", "/version", "/metrics", "/console"}  # they need no user
 
 SETUP = (*(("Auth.UserAdd", f'name: "{name}" password: "p"') for name in ("root", "user", "guest", "other")),

@@ -484,6 +484,15 @@ client-transport-security:
             status, found = ask(member.client, "/v3/kv/range", {"key": encoded("k"), "range_end": encoded("l")})
             self.assertEqual((status, found["count"]), (200, "10"))
 
+    def test_a_streamed_range_may_exceed_the_limits_for_unread_responses(self):
+        member = self.alone("--max-waiting-bytes", "2000000", "--max-client-waiting-bytes", "4000000")
+        for number in range(10):
+            put(member.client, f"k{number}", "v" * 1_000_000)
+        printed = subprocess.check_output([SERVER, "ctl", f"--endpoints=127.0.0.1:{member.client}", "get", "k", "--prefix",
+                                           "--stream", f"--command-timeout={PATIENCE}s"], text=True)
+        self.assertTrue(printed == "".join(f"k{number}\n{'v' * 1_000_000}\n" for number in range(10)))
+        self.assertRegex(page(member.client, "/metrics"), 'grpc_server_msg_sent_total{grpc_method="RangeStream".* 5\n')
+
     def test_slow_requests_are_logged_and_counted(self):
         member = self.alone("--experimental-warning-apply-duration", "1us")
         put(member.client, "slow-key", "value")

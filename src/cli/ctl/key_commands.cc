@@ -9,11 +9,34 @@ namespace {
 
 namespace pb = etcdserverpb;
 
+// Reads a range with KV.RangeStream, and merges its parts.
+pb::RangeResponse read_streamed(Context& context, const pb::RangeRequest& request) {
+  client::CallRequest call;
+  call.path = "/etcdserverpb.KV/RangeStream";
+  call.message = request.SerializeAsString();
+  call.timeout = context.command_timeout();
+  const auto queue = std::make_shared<client::CallEventQueue>();
+  context.client().begin(std::move(call), queue);
+  pb::RangeStreamResponse merged;
+  for (;;) {
+    const client::CallEvent event = *queue->next();
+    if (event.kind == client::CallEvent::CallEventKind::kEnded) {
+      context.check(context.client(), event.status);
+      return std::move(*merged.mutable_range_response());
+    }
+    if (!merged.MergeFromString(event.bytes)) {
+      throw CommandError{kExitError, "the server's answer to RangeStream cannot be read"};
+    }
+  }
+}
+
 int run_get(Context& context) {
   const pb::RangeRequest request = range_request(context.arguments());
   CommandOutput& output = context.output();
   const auto answer =
-      context.call<pb::RangeResponse>("/etcdserverpb.KV/Range", request, CallKind::kRead);
+      context.arguments().on("stream")
+          ? read_streamed(context, request)
+          : context.call<pb::RangeResponse>("/etcdserverpb.KV/Range", request, CallKind::kRead);
   if (request.count_only() && output.format == Format::kSimple) {
     throw CommandError{kExitBadArguments, "--count-only is only for `--write-out=fields`"};
   }
@@ -68,6 +91,7 @@ std::vector<Flag> get_flags() {
           {"keys-only", 0, FlagKind::kBool, "false", "Print no values"},
           {"count-only", 0, FlagKind::kBool, "false",
            "Print only the number of keys (with -w fields or json)"},
+          {"stream", 0, FlagKind::kBool, "false", "Receive a large range in parts (RangeStream)"},
           {"print-value-only", 0, FlagKind::kBool, "false", "Print no keys (with -w simple)"}};
 }
 

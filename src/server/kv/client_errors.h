@@ -39,6 +39,10 @@ inline constexpr Fault kStoreFailed{Code::kUnavailable,
 inline constexpr Fault kDiskFull{Code::kUnavailable, "the disk of this member is full"};
 // The request is invalid in the current state of the group.
 inline constexpr Fault kBadRequest{Code::kInternal, "this member cannot carry out the request"};
+inline constexpr Fault kStreamSorts{Code::kUnimplemented,
+                                    "RangeStream does not support custom sort orders"};
+inline constexpr Fault kStreamFilters{Code::kUnimplemented,
+                                      "RangeStream does not support revision filters"};
 
 // Leadership
 inline constexpr Fault kBadTransferee{Code::kFailedPrecondition,
