@@ -66,9 +66,7 @@ void Services::add_to(rpc::Router& router) {
   // that is added last sees a call first, so the order of the next two lines matters.
   audit_log_.observe(router);
   calls_.guard(router);
-  if (measures_calls_) {
-    call_times_.measure(router);
-  }
+  call_times_.measure(router, measures_calls_);
   console_.measure(router);
 }
 

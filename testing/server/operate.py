@@ -493,6 +493,14 @@ client-transport-security:
         self.assertTrue(printed == "".join(f"k{number}\n{'v' * 1_000_000}\n" for number in range(10)))
         self.assertRegex(page(member.client, "/metrics"), 'grpc_server_msg_sent_total{grpc_method="RangeStream".* 5\n')
 
+    def test_the_durations_of_requests_are_measured_by_type_and_result(self):
+        member = self.alone()
+        for key in ("a", "b", ""):
+            put(member.client, key, "value")
+        name = "etcd_server_request_duration_seconds_count"
+        self.assertEqual(metric(member.client, name + '{success="true",type="Put"}'), 2)
+        self.assertEqual(metric(member.client, name + '{success="false",type="Put"}'), 1)
+
     def test_slow_requests_are_logged_and_counted(self):
         member = self.alone("--experimental-warning-apply-duration", "1us")
         put(member.client, "slow-key", "value")

@@ -217,13 +217,9 @@ void Console::measure(const rpc::Router& router) {
     return;
   }
   for (const std::string name : {"Range", "Put", "DeleteRange", "Txn"}) {
-    auto& record = router.find("/etcdserverpb.KV/" + name)->counts->record_duration;
-    record = [&durations = name == "Range" ? reads_ : writes_, metrics = record](Duration took) {
-      durations.add(took);
-      if (metrics) {
-        metrics(took);
-      }
-    };
+    auto& durations = name == "Range" ? reads_ : writes_;
+    auto& observers = router.find("/etcdserverpb.KV/" + name)->counts->observers;
+    observers.emplace_back([&durations](Duration took, rpc::Code) { durations.add(took); });
   }
 }
 

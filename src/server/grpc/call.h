@@ -17,6 +17,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "quorate/bytes.h"
 #include "quorate/time.h"
@@ -86,9 +87,9 @@ struct MethodCounts {
   AtomicCount messages_sent{0};
   AtomicCount bytes_received{0};
   AtomicCount bytes_sent{0};
-  // Called with the duration of each call that has ended. May be empty. Requires: set before the
+  // Called with the duration and the code of each call that has ended. Requires: added before the
   // first call starts.
-  std::function<void(Duration)> record_duration;
+  std::vector<std::function<void(Duration, Code)>> observers;
 };
 
 struct Method {

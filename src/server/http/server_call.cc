@@ -23,7 +23,7 @@ ServerCall::ServerCall(const CallContext& call_context, Exchange& exchange,
   channel_->backlog = exchange.backlog();
   call_context_.wheel.set(deadline_alarm_, timeout ? call_context.now() + *timeout : kNever);
   rpc::MethodCounts::add(method.counts->started, 1);
-  if (method.counts->record_duration) {
+  if (!method.counts->observers.empty()) {
     began_ = call_context.now();
   }
 }
@@ -190,7 +190,10 @@ void ServerCall::end(rpc::Code code) {
       on_end_(code);
     }
     if (began_ != kNever) {
-      method_.counts->record_duration(call_context_.now() - began_);
+      const Duration duration = call_context_.now() - began_;
+      for (const auto& observer : method_.counts->observers) {
+        observer(duration, code);
+      }
     }
   }
   channel_->receiver = nullptr;

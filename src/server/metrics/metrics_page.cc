@@ -260,6 +260,18 @@ void add_calls(PrometheusWriter& text, const rpc::Router& router,
   }
 }
 
+void add_request_times(PrometheusWriter& text, const CallTimes& times) {
+  text.begin("etcd_server_request_duration_seconds", MetricKind::kHistogram,
+             "Duration of requests to the store.");
+  for (const auto& [key, histogram] : times.request_times()) {
+    const auto& [type, succeeded] = key;
+    if (histogram.count() > 0) {
+      text.add(histogram,
+               label("success", succeeded ? "true" : "false") + "," + label("type", type));
+    }
+  }
+}
+
 // Adds the durations of calls, if they are measured.
 void add_call_times(PrometheusWriter& text, const rpc::Router& router, const CallTimes& times) {
   const auto measured = times.times();
@@ -375,6 +387,7 @@ std::string write_page(const Sources& from, const Status& standing,
   text.gauge("etcd_disk_defrag_inflight", "Running defragmentations.", from.defragmenter.running());
   add_promotions(text, from.router);
   add_calls(text, from.router, from.calls.versions());
+  add_request_times(text, from.times);
   add_call_times(text, from.router, from.times);
   return text.take();
 }

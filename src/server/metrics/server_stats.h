@@ -148,25 +148,23 @@ class ApplyTimes {
   bool is_writing_ = false;
 };
 
-// CallTimes: histograms of call durations by method, if this measurement is enabled.
+// CallTimes: histograms of the durations of calls.
 class CallTimes {
  public:
   // Durations by the path of the method.
   using Times = std::map<std::string, Histogram>;
+  // Durations by etcd's name for the type of request, and by whether the request has succeeded.
+  using RequestTimes = std::map<std::pair<std::string, bool>, Histogram>;
 
-  // Starts to measure all methods of the router. Requires: no call has started yet, and this object
-  // outlives the router.
-  void measure(const rpc::Router& router) {
-    for (const auto& [path, method] : router.methods()) {
-      Histogram& times =
-          times_.emplace(path, Histogram{std::chrono::milliseconds{1}, 14}).first->second;
-      method.counts->record_duration = [&times](Duration time) { times.add(time); };
-    }
-  }
+  // Starts to measure the requests to the store. With `all_methods`, also measures each method of
+  // the router. Requires: no call has started yet, and this object outlives the router.
+  void measure(const rpc::Router& router, bool all_methods);
   [[nodiscard]] const Times& times() const { return times_; }
+  [[nodiscard]] const RequestTimes& request_times() const { return request_times_; }
 
  private:
   Times times_;
+  RequestTimes request_times_;
 };
 
 }  // namespace quorate::server
