@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "server/cluster/cluster_version.h"
+#include "server/cluster/peer_pages.h"
 #include "server/metrics/metrics_page.h"
 
 namespace quorate::server {
@@ -68,6 +69,10 @@ void Services::add_to(rpc::Router& router) {
   calls_.guard(router);
   call_times_.measure(router, measures_calls_);
   console_.measure(router);
+}
+
+env::StreamLayer Services::add_peer_pages(env::StreamLayer layer) {
+  return with_peer_pages(std::move(layer), loop_, context_);
 }
 
 // Starts the services with the auth rules and the leases in the store. If the log has to be

@@ -110,6 +110,8 @@ class Services final : public kv::ApplyListener {
 
   // Adds all services. The router must not outlive this object.
   void add_to(rpc::Router& router);
+  // Adds /version and /members to the layer of the peer port (peer_pages.h).
+  env::StreamLayer add_peer_pages(env::StreamLayer layer);
   // Starts to handle requests of other members. Called when the backend is ready. Thread-safe.
   void resume();
   // Compares the keys of this member with those of the others (corruption_checker.h).

@@ -501,6 +501,15 @@ client-transport-security:
         self.assertEqual(metric(member.client, name + '{success="true",type="Put"}'), 2)
         self.assertEqual(metric(member.client, name + '{success="false",type="Put"}'), 1)
 
+    def test_the_peer_port_shows_the_version_and_the_members(self):
+        member = self.alone()
+        for port in (member.client, member.peer):
+            self.assertEqual(json.loads(page(port, "/version")),
+                             {"etcdserver": "3.7.1", "etcdcluster": "3.7.0", "storage": "3.7.0"})
+        listed, = ask(member.client, "/v3/cluster/member/list", {})[1]["members"]
+        listed["id"] = int(listed.pop("ID"))
+        self.assertEqual(json.loads(page(member.peer, "/members")), [listed])
+
     def test_slow_requests_are_logged_and_counted(self):
         member = self.alone("--experimental-warning-apply-duration", "1us")
         put(member.client, "slow-key", "value")

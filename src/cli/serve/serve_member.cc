@@ -351,6 +351,7 @@ RuntimeOptions ServeMember::runtime_options() {
   if (peer_tls_) {
     runtime.peer_layer = peer_tls_->layer(config_.peers_permit_plain_text);
   }
+  runtime.peer_layer = services_->add_peer_pages(runtime.peer_layer);
   // After the first start, the group's configuration contains this member's address. The flag is
   // then needed only to change the address.
   const bool is_given =

@@ -213,6 +213,9 @@ void ClusterBackend::answer_all() { end_overdue(kNever); }
 // ---- Members
 
 void ClusterBackend::raft_status(std::function<void(Result<Status>)> done) {
+  if (runtime_.load(std::memory_order_acquire) == nullptr) {
+    return done(invalid("this member is still starting"));
+  }
   runtime().status(kStoreGroup, std::move(done));
 }
 
