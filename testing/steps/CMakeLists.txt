@@ -43,6 +43,7 @@ endfunction()
 set(quorate build/quorate)
 set(quorate_lab build/quorate-lab)
 set(python /usr/bin/python3)  # Debian's Python has the packages that scripts/setup installs
+set(with_etcd scripts/with-etcd)  # puts etcd, etcdctl and etcdutl of Debian 13 into PATH
 
 add_test(NAME lint COMMAND scripts/dev/lint WORKING_DIRECTORY "${ROOT}")
 add_test(NAME release_build COMMAND scripts/dev/build release WORKING_DIRECTORY "${ROOT}")
@@ -73,18 +74,18 @@ step(ci busy fuzz scripts/dev/fuzz 5)
 step(ci waits battery scripts/dev/battery --at-once 4)
 
 # Tests of the server with etcd's clients, and comparisons with etcd (docs/server.md).
-step(ci waits rpcs ${python} testing/server/rpcs/run.py ${quorate})
-step(ci waits random ${python} testing/server/random_requests.py ${quorate})
-step(ci waits clients ${python} testing/server/clients.py ${quorate})
-step(ci waits ctl ${python} testing/server/ctl/side_by_side.py ${quorate})
-step(ci waits restore ${python} testing/server/restore.py ${quorate})
-step(ci waits members ${python} testing/server/members.py ${quorate})
-step(ci waits tls ${python} testing/server/tls.py ${quorate})
-step(ci waits access ${python} testing/server/access.py ${quorate})
-step(ci alone abuse ${python} testing/server/abuse.py ${quorate})
-step(ci waits operate ${python} testing/server/operate.py ${quorate})
-step(ci waits make_run ${python} testing/server/run.py ${quorate})
-step(ci alone stalled ${python} testing/server/stalled.py ${quorate} 64 20)
+step(ci waits rpcs ${with_etcd} ${python} testing/server/rpcs/run.py ${quorate})
+step(ci waits random ${with_etcd} ${python} testing/server/random_requests.py ${quorate})
+step(ci waits clients ${with_etcd} ${python} testing/server/clients.py ${quorate})
+step(ci waits ctl ${with_etcd} ${python} testing/server/ctl/side_by_side.py ${quorate})
+step(ci waits restore ${with_etcd} ${python} testing/server/restore.py ${quorate})
+step(ci waits members ${with_etcd} ${python} testing/server/members.py ${quorate})
+step(ci waits tls ${with_etcd} ${python} testing/server/tls.py ${quorate})
+step(ci waits access ${with_etcd} ${python} testing/server/access.py ${quorate})
+step(ci alone abuse ${with_etcd} ${python} testing/server/abuse.py ${quorate})
+step(ci waits operate ${with_etcd} ${python} testing/server/operate.py ${quorate})
+step(ci waits make_run ${with_etcd} ${python} testing/server/run.py ${quorate})
+step(ci alone stalled ${with_etcd} ${python} testing/server/stalled.py ${quorate} 64 20)
 
 # The web pages in a browser, and the core in WebAssembly against the native core. web_check runs first, because it
 # installs the packages of npm.
@@ -97,12 +98,12 @@ endforeach()
 
 # Benchmarks. bench_core fails if the core needs too many instructions or allocations. bench_etcd only has to work.
 step(ci busy bench_core scripts/dev/bench instructions)
-step(ci alone bench_etcd ${python} testing/server/bench_etcd.py ${quorate_lab})
+step(ci alone bench_etcd ${with_etcd} ${python} testing/server/bench_etcd.py ${quorate_lab})
 
 # Tests of the examples, the packages, and the code and commands in README.md and docs/.
 step(ci busy examples ${python} testing/run_python.py packages/examples)
-step(ci waits packages ${python} testing/run_python.py packages)
-step(ci waits docs ${python} testing/run_python.py packages/docs)
+step(ci waits packages ${with_etcd} ${python} testing/run_python.py packages)
+step(ci waits docs ${with_etcd} ${python} testing/run_python.py packages/docs)
 
 # The nightly tests: CI's tests in other builds, and long runs with new seeds.
 math(EXPR LAST_RANDOM "${SEED} + 200000")
@@ -137,6 +138,6 @@ step(night busy lab_whole_tsan sh -c
 step(night waits battery_long scripts/dev/battery --minutes 180 --seed ${SEED})
 step(night waits patroni sh -c "scripts/setup night && exec ${python} testing/server/patroni.py ${quorate}")
 step(night waits etcd_suite sh -c "scripts/setup night && exec ${python} testing/server/etcd_suite.py ${quorate}")
-step(night busy packages_whole env QUORATE_WHOLE_PACKAGES=1 ${python} testing/run_python.py packages)
-step(night waits docs_whole env QUORATE_WHOLE_TUTORIAL=1 ${python} testing/run_python.py packages/docs)
-step(night alone stalled_large ${python} testing/server/stalled.py ${quorate} 1024 100)
+step(night busy packages_whole env QUORATE_WHOLE_PACKAGES=1 ${with_etcd} ${python} testing/run_python.py packages)
+step(night waits docs_whole env QUORATE_WHOLE_TUTORIAL=1 ${with_etcd} ${python} testing/run_python.py packages/docs)
+step(night alone stalled_large ${with_etcd} ${python} testing/server/stalled.py ${quorate} 1024 100)
