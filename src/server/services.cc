@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "server/cluster/cluster_version.h"
+#include "server/cluster/peer_pages.h"
 #include "server/metrics/metrics_page.h"
 
 namespace quorate::server {
@@ -20,6 +21,7 @@ Services::Services(env::Env& env, env::Executor& loop, Backend& backend,
                [&env] { return env.now(); },
                [&env] { return env.random(); },
                settings.date,
+               settings.anonymous_calls,
                settings.peers_use_tls,
                settings.strict_reconfig_check},
       lessor_(loop, backend, settings.lease_checkpoint_interval),
@@ -46,6 +48,7 @@ Services::Services(env::Env& env, env::Executor& loop, Backend& backend,
 
 void Services::add_to(rpc::Router& router) {
   add_kv_service(router, context_, &worker_);
+  add_range_stream(router, context_, loop_, worker_);
   add_maintenance_service(router, context_, hashes_, defragmenter_);
   add_downgrade_service(router, context_);
   add_snapshot_service(router, context_, snapshots_);
@@ -64,10 +67,12 @@ void Services::add_to(rpc::Router& router) {
   // that is added last sees a call first, so the order of the next two lines matters.
   audit_log_.observe(router);
   calls_.guard(router);
-  if (measures_calls_) {
-    call_times_.measure(router);
-  }
+  call_times_.measure(router, measures_calls_);
   console_.measure(router);
+}
+
+env::StreamLayer Services::add_peer_pages(env::StreamLayer layer) {
+  return with_peer_pages(std::move(layer), loop_, context_);
 }
 
 // Starts the services with the auth rules and the leases in the store. If the log has to be

@@ -34,6 +34,9 @@ namespace quorate::server {
 // KV: Range, Put, DeleteRange, Txn, Compact. The applier finds the keys of a long range, and the
 // worker reads their values. Without a worker, the applier also reads the values.
 void add_kv_service(rpc::Router& router, ServiceContext& context, env::Worker* worker = nullptr);
+// KV.RangeStream: sends a range in parts, as fast as the client reads them.
+void add_range_stream(rpc::Router& router, ServiceContext& context, env::Executor& loop,
+                      env::Worker& worker);
 // The pages /health, /livez, /readyz and /version, with which load balancers and operators check a
 // member.
 void add_health_pages(rpc::Router& router, ServiceContext& context);
@@ -81,12 +84,13 @@ class Services final : public kv::ApplyListener {
  public:
   struct ServicesSettings {
     ServiceLimits limits;
-    std::string version = "3.5.21";
+    std::string version = "3.7.1";
     bool peers_use_tls = false;
     bool strict_reconfig_check = true;  // see LeaderView::is_strict
     Duration token_lifetime = std::chrono::minutes{5};
     std::function<std::int64_t()> date = [] { return std::int64_t{0}; };  // seconds since 1970
     Retention retention;
+    AnonymousCalls anonymous_calls;
     // How often checkpoints store the remaining TTL of long leases in the log (lessor.h). 0
     // disables them.
     Duration lease_checkpoint_interval{0};
@@ -106,6 +110,8 @@ class Services final : public kv::ApplyListener {
 
   // Adds all services. The router must not outlive this object.
   void add_to(rpc::Router& router);
+  // Adds /version and /members to the layer of the peer port (peer_pages.h).
+  env::StreamLayer add_peer_pages(env::StreamLayer layer);
   // Starts to handle requests of other members. Called when the backend is ready. Thread-safe.
   void resume();
   // Compares the keys of this member with those of the others (corruption_checker.h).

@@ -484,6 +484,32 @@ client-transport-security:
             status, found = ask(member.client, "/v3/kv/range", {"key": encoded("k"), "range_end": encoded("l")})
             self.assertEqual((status, found["count"]), (200, "10"))
 
+    def test_a_streamed_range_may_exceed_the_limits_for_unread_responses(self):
+        member = self.alone("--max-waiting-bytes", "2000000", "--max-client-waiting-bytes", "4000000")
+        for number in range(10):
+            put(member.client, f"k{number}", "v" * 1_000_000)
+        printed = subprocess.check_output([SERVER, "ctl", f"--endpoints=127.0.0.1:{member.client}", "get", "k", "--prefix",
+                                           "--stream", f"--command-timeout={PATIENCE}s"], text=True)
+        self.assertTrue(printed == "".join(f"k{number}\n{'v' * 1_000_000}\n" for number in range(10)))
+        self.assertRegex(page(member.client, "/metrics"), 'grpc_server_msg_sent_total{grpc_method="RangeStream".* 5\n')
+
+    def test_the_durations_of_requests_are_measured_by_type_and_result(self):
+        member = self.alone()
+        for key in ("a", "b", ""):
+            put(member.client, key, "value")
+        name = "etcd_server_request_duration_seconds_count"
+        self.assertEqual(metric(member.client, name + '{success="true",type="Put"}'), 2)
+        self.assertEqual(metric(member.client, name + '{success="false",type="Put"}'), 1)
+
+    def test_the_peer_port_shows_the_version_and_the_members(self):
+        member = self.alone()
+        for port in (member.client, member.peer):
+            self.assertEqual(json.loads(page(port, "/version")),
+                             {"etcdserver": "3.7.1", "etcdcluster": "3.7.0", "storage": "3.7.0"})
+        listed, = ask(member.client, "/v3/cluster/member/list", {})[1]["members"]
+        listed["id"] = int(listed.pop("ID"))
+        self.assertEqual(json.loads(page(member.peer, "/members")), [listed])
+
     def test_slow_requests_are_logged_and_counted(self):
         member = self.alone("--experimental-warning-apply-duration", "1us")
         put(member.client, "slow-key", "value")

@@ -70,6 +70,7 @@ struct ServeOptions : http::HttpOptions {
   server::JwtOptions signed_tokens;  // `method` is empty if tokens are not signed
   std::uint64_t auth_token_ttl_seconds = 300;
   std::uint64_t bcrypt_cost = 10;
+  bool anonymous_member_list_and_keepalive = false;
   Duration corrupt_check_time{0};  // 0 disables the checks
   bool initial_corrupt_check = false;
 
@@ -87,7 +88,7 @@ struct ServeOptions : http::HttpOptions {
   bool console = true;
   Duration slow_request = std::chrono::milliseconds{100};
   Duration watch_notices = std::chrono::minutes{10};  // interval of progress notifications
-  std::string emulated_etcd_version = "3.5.21";
+  std::string emulated_etcd_version = "3.7.1";
   bool show_version = false;
   bool show_help = false;
 

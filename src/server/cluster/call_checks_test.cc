@@ -169,5 +169,34 @@ TEST_F(CallChecksTest, ALearnerServesOnlySerializableRanges) {
   EXPECT_EQ(status_of_call({router, "/unary", false}), status_of(fault::kNotForLearners));
 }
 
+TEST_F(CallChecksTest, AfterTheStartACallWaitsForTheFirstLeader) {
+  backend.start_without_leader();
+  backend.fail_with(fault::kNoLeader);
+  EXPECT_EQ(status_of_call({router, "/stream", true}), status_of(fault::kNoLeader))
+      << "no leader is elected while the call waits";
+  backend.before_looking([this] {
+    pass(5);
+    backend.recover();
+  });
+  const Open stream{router, "/stream", true};
+  EXPECT_FALSE(stream.call.is_finished());
+  EXPECT_EQ(messages, 1);
+}
+
+TEST_F(CallChecksTest, ALearnerRefusesWithTheCodeThatTheClientExpects) {
+  backend.be_learner();
+  for (const char* path : {"/unary", "/stream", "/etcdserverpb.KV/Range"}) {
+    const auto code_for = [&](const char* version) {
+      TestCall call{""};
+      call.set_client_version(version);
+      router.find(path)->begin(call)->on_message("");
+      return call.answered<pb::RangeResponse>().status.code;
+    };
+    EXPECT_EQ(code_for("3.5"), rpc::Code::kUnavailable);
+    EXPECT_EQ(code_for("3.6"), rpc::Code::kFailedPrecondition);
+    EXPECT_EQ(code_for("3.10"), rpc::Code::kFailedPrecondition);
+  }
+}
+
 }  // namespace
 }  // namespace quorate::server

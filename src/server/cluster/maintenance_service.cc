@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "kv/store_hash.h"
+#include "server/cluster/cluster_version.h"
 #include "server/proto/maintenance.pb.h"
 
 namespace quorate::server {
@@ -24,7 +25,20 @@ rpc::Status fill_status(const ServiceContext& context, const Status& standing,
                         const kv::Store& store, pb::StatusResponse& response) {
   const BasicStatus& at = standing.at;
   response.set_version(context.version);
-  const auto bytes = static_cast<std::int64_t>(store.keys().bytes());
+  const kv::ClusterSettings& settings = store.settings();
+  if (settings.cluster_version().major != 0) {
+    response.set_storageversion(describe_version(settings.cluster_version()));
+  }
+  pb::DowngradeInfo& downgrade = *response.mutable_downgradeinfo();
+  if (const auto target = downgrade_target(settings)) {
+    downgrade.set_enabled(true);
+    downgrade.set_targetversion(describe_version(*target));
+  }
+  // As in etcd, a negative quota means that there is no limit.
+  response.set_dbsizequota(settings.quota() == 0 ? -1
+                                                 : static_cast<std::int64_t>(settings.quota()));
+  // An empty store reports one byte, because JSON omits a 0, and tools divide by the size.
+  const auto bytes = std::max<std::int64_t>(static_cast<std::int64_t>(store.keys().bytes()), 1);
   response.set_dbsize(bytes);
   response.set_dbsizeinuse(bytes);
   response.set_leader(at.leader.value());
@@ -35,22 +49,34 @@ rpc::Status fill_status(const ServiceContext& context, const Status& standing,
   if (at.leader == kNoNode) {
     response.add_errors(status_of(fault::kNoLeader).message);
   }
+  if (!context.backend.has_caught_up()) {
+    response.add_errors(
+        "this member has not applied its log yet, so its revision and indexes may be too low");
+  }
   for (const kv::Alarm& alarm : store.settings().alarms()) {
     response.add_errors(text_of(alarm));
   }
   return {};
 }
 
-void status(ServiceContext& context, rpc::Call& /*call*/, const pb::StatusRequest& /*message*/,
+void status(ServiceContext& context, rpc::Call& call, const pb::StatusRequest& /*message*/,
             const rpc::TypedReply<pb::StatusResponse>& answer) {
-  context.backend.raft_status([&context, answer](Result<Status> standing) {
+  const auto who = identify(context, call, answer);
+  if (!who) {
+    return;
+  }
+  context.backend.raft_status([&context, who, answer](Result<Status> standing) {
     if (!standing) {
       return answer(status_of(fault::kStoreFailed));
     }
     const auto kept = std::make_shared<const Status>(std::move(standing.value()));
-    respond_from_store(context, Freshness::kImmediate, any_client(), answer,
+    respond_from_store(context, Freshness::kImmediate, who, answer,
                        [&context, kept](pb::StatusResponse& response, const kv::Store& store,
-                                        const ClientIdentity&) {
+                                        const ClientIdentity& now) {
+                         const auto refusal = store.auth().check_user(now.caller());
+                         if (refusal != kv::StoreRefusal::kNone) {
+                           return status_of(refusal);
+                         }
                          return fill_status(context, *kept, store, response);
                        });
   });
@@ -124,8 +150,9 @@ void move_leader(ServiceContext& context, rpc::Call& call, const pb::MoveLeaderR
 
 // ---- Hashes. The worker reads the whole store from a view, unless the client has left by then.
 
+// Returns a hash of 32 bits. It is not 0 even for an empty store, because JSON would omit it.
 std::uint32_t folded(std::uint64_t hash) {
-  return static_cast<std::uint32_t>(hash ^ (hash >> 32U));
+  return std::max(static_cast<std::uint32_t>(hash ^ (hash >> 32U)), 1U);
 }
 
 // Computes a hash on the worker, and answers the RPC. `hash_of` receives a view of the store and

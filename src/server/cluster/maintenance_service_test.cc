@@ -22,6 +22,9 @@ class MaintenanceServiceTest : public ServiceTest {
     request.set_key(key);
     return call<pb::PutResponse>("/etcdserverpb.KV/Put", request).status;
   }
+  auto status(const std::string& token = {}) {
+    return call<pb::StatusResponse>("/etcdserverpb.Maintenance/Status", pb::StatusRequest{}, token);
+  }
   auto alarms() {
     return call<pb::AlarmResponse>("/etcdserverpb.Maintenance/Alarm", pb::AlarmRequest{}).response;
   }
@@ -157,6 +160,39 @@ TEST_F(MaintenanceServiceTest, AMemberIsListedWithItsAttributes) {
   propose(kv::FactRequest{fact, value});
   EXPECT_EQ(list().members(0).name(), "n");
   EXPECT_EQ(list().members(0).clienturls(0), "http://c");
+}
+
+TEST_F(MaintenanceServiceTest, AfterTheStartStatusSaysThatTheLogIsNotAppliedYet) {
+  backend.start_without_leader();
+  ASSERT_EQ(status().response.errors_size(), 1);
+  EXPECT_TRUE(status().response.errors(0).starts_with("this member has not applied its log yet"));
+}
+
+TEST_F(MaintenanceServiceTest, StatusNeedsALoginButNoRole) {
+  propose(kv::UserAddRequest{"ann", "", true});
+  enable_auth();
+  let_in("ann", "t");
+  EXPECT_EQ(status().status, status_of(kv::StoreRefusal::kUserEmpty));
+  EXPECT_TRUE(status("t").status.ok());
+}
+
+TEST_F(MaintenanceServiceTest, StatusContainsTheStorageVersionTheQuotaAndTheDowngrade) {
+  EXPECT_TRUE(status().response.has_downgradeinfo());
+  propose(kv::ClusterVersionRequest{3, 7, kv::kCommandVersion});
+  propose(kv::QuotaRequest{1000});
+  propose(kv::FactRequest{"downgrade", "3.6"});
+  const pb::StatusResponse response = status().response;
+  EXPECT_EQ(response.storageversion(), "3.7.0");
+  EXPECT_EQ(response.dbsizequota(), 1000);
+  EXPECT_TRUE(response.downgradeinfo().enabled());
+  EXPECT_EQ(response.downgradeinfo().targetversion(), "3.6.0");
+}
+
+TEST_F(MaintenanceServiceTest, AnEmptyStoreHasASizeAndAHash) {
+  EXPECT_NE(status().response.dbsize(), 0);
+  const auto hashed =
+      call<pb::HashKVResponse>("/etcdserverpb.Maintenance/HashKV", pb::HashKVRequest{});
+  EXPECT_NE(hashed.response.hash(), 0U);
 }
 
 }  // namespace

@@ -107,7 +107,8 @@ class MemoryBackend final : public Backend {
   [[nodiscard]] Term term() const override { return Term{3}; }
   [[nodiscard]] Index committed() const override { return Index{1}; }
   [[nodiscard]] Index applied_index() const override { return Index{1}; }
-  [[nodiscard]] std::uint64_t leader_changes() const override { return 1; }
+  [[nodiscard]] std::uint64_t leader_changes() const override { return has_caught_up_ ? 1 : 0; }
+  [[nodiscard]] bool has_caught_up() const override { return has_caught_up_; }
   [[nodiscard]] std::size_t pending() const override { return 0; }
   void raft_status(std::function<void(Result<Status>)> done) override {
     Status status;
@@ -265,6 +266,7 @@ class TestCall final : public rpc::Call, private rpc::ReplyReceiver {
 
   [[nodiscard]] const std::vector<Bytes>& sent() const { return sent_; }
   void wants_leader(bool wanted) { metadata_.needs_leader = wanted; }
+  void set_client_version(std::string version) { metadata_.client_version = std::move(version); }
   // From now on, sent messages count as unsent until read_all().
   void read_slowly() { reads_slowly_ = true; }
   void read_all() { channel_->unsent.store(0); }

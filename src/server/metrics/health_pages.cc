@@ -24,6 +24,11 @@ bool has(std::string_view query, std::string_view word) {
   return padded.find("&" + std::string{word} + "&") != std::string::npos;
 }
 
+// Returns whether the query contains the parameter `verbose`, with any value or without one.
+bool is_verbose(const std::string& query) {
+  return has(query, "verbose") || ("&" + query).find("&verbose=") != std::string::npos;
+}
+
 // Returns the alarm that makes this member unhealthy, or an empty text. The query can exclude
 // alarms.
 std::string unhealthy_reason(const kv::ClusterSettings& settings, std::string_view query) {
@@ -87,15 +92,19 @@ void check_confirmed_read(ServiceContext& context, const CheckCallback& told) {
 void check_life(ServiceContext& context, const CheckCallback& told) {
   context.backend.stats().store_is_full() ? told({}) : check_local_read(context, told);
 }
+// Fails on a learner, so that a load balancer sends it no requests that it would refuse.
+void check_non_learner(ServiceContext& context, const CheckCallback& done) {
+  done(context.backend.is_learner() ? "this member is a learner" : "");
+}
 
 struct Check {
   const char* name;
   void (*examine)(ServiceContext&, const CheckCallback&);
 };
 constexpr std::array kLife{Check{"serializable_read", check_life}};
-constexpr std::array kReadiness{Check{"data_corruption", check_corruption},
-                                Check{"serializable_read", check_local_read},
-                                Check{"linearizable_read", check_confirmed_read}};
+constexpr std::array kReadiness{
+    Check{"data_corruption", check_corruption}, Check{"serializable_read", check_local_read},
+    Check{"linearizable_read", check_confirmed_read}, Check{"non_learner", check_non_learner}};
 
 // Runs the checks one after another, except those that the query excludes.
 class CheckRun : public std::enable_shared_from_this<CheckRun> {
@@ -132,7 +141,7 @@ class CheckRun : public std::enable_shared_from_this<CheckRun> {
     if (failed_) {
       return reply_.send_page({kUnavailable, kText, text_ + request_.path + " check failed\n"});
     }
-    reply_.send_page({kOk, kText, has(request_.query, "verbose") ? text_ + "ok" : "ok"});
+    reply_.send_page({kOk, kText, is_verbose(request_.query) ? text_ + "ok" : "ok"});
   }
 
   ServiceContext& context_;
@@ -159,18 +168,8 @@ void add_checks(rpc::Router& router, ServiceContext& context, const std::string&
 
 void version(ServiceContext& context, const rpc::PageRequest& /*request*/,
              const rpc::Reply& reply) {
-  const auto tell = [&context, reply](const kv::ClusterSettings::MinorVersion& cluster) {
-    reply.send_page({kOk, kJson,
-                     R"({"etcdserver":")" + context.version + R"(","etcdcluster":")" +
-                         describe_version(cluster) + "\"}"});
-  };
-  if (context.backend.stats().store_is_full()) {
-    return tell({});
-  }
-  context.backend.read_store(Freshness::kImmediate, [tell](const rpc::Status& status,
-                                                           kv::Store* store) {
-    tell(status.ok() ? store->settings().cluster_version() : kv::ClusterSettings::MinorVersion{});
-  });
+  describe_versions(context,
+                    [reply](std::string json) { reply.send_page({kOk, kJson, std::move(json)}); });
 }
 
 void add_page(rpc::Router& router, ServiceContext& context, const char* path,

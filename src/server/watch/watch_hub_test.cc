@@ -124,21 +124,24 @@ TEST_F(WatchHubTest, WatchesContinueAfterTheClientHasClosedItsSide) {
   EXPECT_FALSE(stream.call.is_finished());
 }
 
-TEST_F(WatchHubTest, RevisionMinusThreeCountsAsCompactedAndMinusOneDoesNot) {
+TEST_F(WatchHubTest, ANegativeRevisionIsRefused) {
   propose(kv::PutRequest{"k", "v"});
-  Stream stream{router, {}};
-  stream.create_from(-3);
+  for (const int revision : {-1, -3}) {
+    Stream stream{router, {}};
+    stream.create_from(revision);
+    settle();
+    ASSERT_EQ(stream.call.sent().size(), 1U);
+    expect_refused(stream.answer(0), "etcdserver: mvcc: required revision has been compacted");
+  }
+}
+
+// The range end "\0" means all keys from the first one on.
+TEST_F(WatchHubTest, PermissionForOneKeyDoesNotCoverTheKeysAfterIt) {
+  let_ann_read();
+  Stream stream{router, "t1"};
+  stream.create("k", std::string(1, '\0'));
   settle();
-  ASSERT_EQ(stream.call.sent().size(), 2U);
-  EXPECT_TRUE(stream.answer(0).created());
-  EXPECT_TRUE(stream.answer(1).canceled());
-  EXPECT_EQ(stream.answer(1).compact_revision(), kv::kNeverCompacted);
-  EXPECT_EQ(hub.sizes().events, 0U);
-  stream.create_from(kv::kNeverCompacted);
-  settle();
-  ASSERT_EQ(stream.call.sent().size(), 4U);
-  EXPECT_EQ(stream.answer(3).events_size(), 1);
-  EXPECT_EQ(hub.sizes().events, 1U);
+  expect_refused(stream.answer(0), reason_of(status_of(kv::StoreRefusal::kPermissionDenied)));
 }
 
 TEST_F(WatchHubTest, ALargeRevisionIsSentInFragments) {
@@ -357,6 +360,29 @@ TEST_F(WatchHubTest, AFailedStoreEndsTheStreamsWithAnErrorThatSendsClientsToAnot
   settle();
   EXPECT_EQ(late.call.sent().size(), 0U) << "a refused watch would not be created elsewhere";
   EXPECT_EQ(late.call.answered<pb::WatchResponse>().status, status_of(fault::kStoreFailed));
+}
+
+TEST_F(WatchHubTest, AWatchReceivesNoProgressBeforeItsStart) {
+  backend.tell([this](kv::AppliedBatch& applied) { hub.applied(applied); });
+  Stream stream{router, {}};
+  pb::WatchRequest request;
+  request.mutable_create_request()->set_key("k");
+  request.mutable_create_request()->set_start_revision(3);
+  request.mutable_create_request()->set_progress_notify(true);
+  stream.handler->on_message(rpc::encode(request).text());
+  request.mutable_progress_request();
+  stream.handler->on_message(rpc::encode(request).text());
+  settle();
+  env.pass(std::chrono::hours{1});
+  settle();
+  ASSERT_EQ(stream.call.sent().size(), 1U);
+
+  propose(kv::PutRequest{"k", "v"});
+  env.pass(std::chrono::hours{1});
+  settle();
+  ASSERT_EQ(stream.call.sent().size(), 3U) << "the requested and the periodic notification";
+  EXPECT_EQ(stream.answer(1).header().revision(), 2);
+  EXPECT_EQ(stream.answer(2).header().revision(), 2);
 }
 
 }  // namespace
