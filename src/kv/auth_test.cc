@@ -227,5 +227,34 @@ TEST(KeySet, CoversTheSameKeysAsASetOfSingleKeys) {
   EXPECT_GT(covered, 100);
 }
 
+TEST(KeySet, IntersectsAndMergesLikeASetOfSingleKeys) {
+  Random random{1};
+  const std::vector<std::string> keys{"a", "b", {"b\0", 2}, "c", "d", "e", "f"};
+  const std::vector<std::string> ends{"", "", "", {"\0", 1}, "b", {"b\0", 2}, "d", "f"};
+  // Adds random ranges to the set, and returns a bit for each key that they contain.
+  const auto fill = [&](KeySet& set) {
+    unsigned contained = 0;
+    for (std::uint64_t left = random.below(4); left > 0; --left) {
+      const KeyRange range{keys[random.below(keys.size())], ends[random.below(ends.size())]};
+      set.add(range);
+      for (std::size_t i = 0; i < keys.size(); ++i) {
+        contained |= range.contains(keys[i]) ? 1U << i : 0;
+      }
+    }
+    return contained;
+  };
+  for (int round = 0; round < 5000; ++round) {
+    KeySet first;
+    KeySet second;
+    const unsigned in_first = fill(first);
+    const unsigned in_second = fill(second);
+    ASSERT_EQ(first.intersects(second), (in_first & in_second) != 0);
+    first.merge(second);
+    for (std::size_t i = 0; i < keys.size(); ++i) {
+      ASSERT_EQ(first.covers({keys[i], {}}), ((in_first | in_second) & 1U << i) != 0);
+    }
+  }
+}
+
 }  // namespace
 }  // namespace quorate::kv

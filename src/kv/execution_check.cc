@@ -1,6 +1,7 @@
 #include "kv/execution_check.h"
 
 #include <algorithm>
+#include <set>
 #include <type_traits>
 #include <variant>
 
@@ -72,18 +73,24 @@ class PermissionCheck {
     return StoreRefusal::kNone;
   }
   [[nodiscard]] StoreRefusal may_change_lease(std::int64_t lease) const {
+    // A transaction can name the same lease thousands of times.
+    if (lease == 0 || permitted_leases_.contains(lease)) {
+      return StoreRefusal::kNone;
+    }
     for (const std::string& key : leases_.keys(lease)) {
       const StoreRefusal refusal = may({key, {}}, PermissionKind::kWrite);
       if (refusal != StoreRefusal::kNone) {
         return refusal;
       }
     }
+    permitted_leases_.insert(lease);
     return StoreRefusal::kNone;
   }
 
   const Auth& auth_;
   const Leases& leases_;
   const Caller& caller_;
+  mutable std::set<std::int64_t> permitted_leases_;
 };
 
 struct Cost {

@@ -64,7 +64,8 @@ void Services::add_to(rpc::Router& router) {
   console_.add_to(router);
   // The audit log can name the user of a call only if this member knows the call's token. `calls_`
   // delays each call until then, so it must see the call before the audit log does. The wrapper
-  // that is added last sees a call first, so the order of the next two lines matters.
+  // that is added last sees a call first, so the order of the next lines matters.
+  calls_.require_logins(router);  // the audit log also records these refusals
   audit_log_.observe(router);
   calls_.guard(router);
   call_times_.measure(router, measures_calls_);

@@ -14,6 +14,8 @@ constexpr int kChecksPerTimeout = 3;
 // The most client versions that are counted separately. Clients can send any text as their version,
 // and each version needs memory in this process and in Prometheus.
 constexpr std::size_t kMostVersions = 32;
+// The most messages that a delayed stream buffers. The method later handles them without a pause.
+constexpr std::size_t kMaxDelayedMessages = 10'000;
 
 bool is_one_of(std::string_view path, std::initializer_list<std::string_view> paths) {
   return std::ranges::find(paths, path) != paths.end();
@@ -38,18 +40,41 @@ bool serves_learners(const rpc::Method& method) {
                     "/etcdserverpb.KV/Range", "/quoratepb.Console/Overview"});
 }
 
+// Returns whether the method can be expensive or write to the log, and is only for users. The other
+// methods check their callers themselves.
+bool requires_login(const rpc::Method& method) {
+  const std::string_view path = method.path;
+  if (path.starts_with("/etcdserverpb.Auth/")) {
+    return !path.ends_with("/Authenticate") && !path.ends_with("/AuthStatus");
+  }
+  if (path.starts_with("/etcdserverpb.Lease/")) {
+    return !path.ends_with("/LeaseKeepAlive");
+  }
+  return path.starts_with("/etcdserverpb.KV/") || path.starts_with("/v3lockpb.") ||
+         path.starts_with("/v3electionpb.") || path.ends_with("/Alarm");
+}
+
+// Returns whether this member would refuse the caller, possibly only because it has not yet applied
+// a login or the end of authentication.
+bool may_lag_behind_caller(Tokens& tokens, const rpc::Method& method, const rpc::Metadata& caller) {
+  if (caller.token.empty()) {
+    return tokens.enabled() && caller.user.empty() && requires_login(method);
+  }
+  return tokens.identify(caller).user.empty() && !tokens.is_never_valid(caller.token);
+}
+
 // Returns whether this member knows no leader, although it has known one since its start.
 bool has_lost_leader(const Backend& backend) {
   return backend.leader() == kNoNode && backend.leader_changes() > 0;
 }
 
-// Ends a call with an error. A stream ends immediately, because its client may wait for the server
-// before it sends a message. Any other call ends when its message has arrived.
+// Ends a call with an error. A call with a client stream ends immediately, because its client may
+// wait for the server before it sends a message. Any other call ends when its message has arrived.
 class RefusedCall final : public rpc::Handler {
  public:
   RefusedCall(const rpc::Method& method, rpc::Call& call, rpc::Status why)
       : call_(call), why_(std::move(why)) {
-    if (has_streams(method)) {
+    if (method.client_streams) {
       call.finish(why_);
     }
   }
@@ -86,11 +111,12 @@ class DelayedCall final : public rpc::Handler, private rpc::ReplyReceiver {
       return handler_->on_message(bytes);
     }
     bytes_ += bytes.size();
-    if (bytes_ > context_.limits.max_request_bytes) {
+    if (method_.client_streams &&
+        (bytes_ > context_.limits.max_request_bytes || messages_.size() == kMaxDelayedMessages)) {
       const bool has_token = !call_.metadata().token.empty();
       return call_.finish(status_of(has_token ? fault::kInvalidToken : fault::kNoLeader));
     }
-    messages_.emplace_back(bytes);
+    messages_.push_back({std::string{bytes}, call_.reply()});
   }
   void on_half_close() override {
     half_closed_ = true;
@@ -100,6 +126,11 @@ class DelayedCall final : public rpc::Handler, private rpc::ReplyReceiver {
   }
 
  private:
+  struct DelayedMessage {
+    std::string bytes;
+    rpc::Reply reply;  // makes the message count as a pending request of its client
+  };
+
   void on_reply(rpc::ReplyPart word) override {
     const auto& status = std::get<rpc::Status>(word);
     if (!status.ok()) {
@@ -108,9 +139,9 @@ class DelayedCall final : public rpc::Handler, private rpc::ReplyReceiver {
     context_.tokens.on_caught_up(call_.metadata().token);
     handler_ = begin_known(context_, method_, call_);
     const rpc::Reply reply = call_.reply();
-    for (const std::string& message : std::exchange(messages_, {})) {
+    for (const DelayedMessage& message : std::exchange(messages_, {})) {
       if (!reply.over()) {
-        handler_->on_message(message);
+        handler_->on_message(message.bytes);
       }
     }
     if (half_closed_ && !reply.over()) {
@@ -123,7 +154,7 @@ class DelayedCall final : public rpc::Handler, private rpc::ReplyReceiver {
   rpc::Call& call_;
   std::shared_ptr<rpc::ReplyChannel> channel_ = std::make_shared<rpc::ReplyChannel>();
   std::unique_ptr<rpc::Handler> handler_;
-  std::vector<std::string> messages_;
+  std::vector<DelayedMessage> messages_;
   std::size_t bytes_ = 0;
   bool half_closed_ = false;
 };
@@ -135,6 +166,23 @@ CallChecks::CallChecks(env::Executor& loop, ServiceContext& context, Duration le
       context_(context),
       leader_timeout_(leader_timeout),
       leader_timer_([this](Instant now) { check_leader(now); }) {}
+
+void CallChecks::require_logins(rpc::Router& router) {
+  router.intercept([this](const rpc::Method& method) -> rpc::Method::Begin {
+    if (!requires_login(method)) {
+      return method.begin;
+    }
+    return [&tokens = context_.tokens, method](rpc::Call& call) -> std::unique_ptr<rpc::Handler> {
+      const ClientIdentity who = tokens.identify(call.metadata());
+      if (!tokens.enabled() || !who.user.empty()) {
+        return method.begin(call);
+      }
+      const rpc::Status why =
+          who.status.ok() ? status_of(kv::StoreRefusal::kUserEmpty) : who.status;
+      return std::make_unique<RefusedCall>(method, call, why);
+    };
+  });
+}
 
 void CallChecks::guard(rpc::Router& router) {
   router.intercept([this](rpc::Method method) {
@@ -152,10 +200,7 @@ std::unique_ptr<rpc::Handler> CallChecks::begin(const rpc::Method& method, rpc::
   if (may_run_long(method)) {
     add_long_call({call.reply(), metadata.needs_leader});
   }
-  const bool is_known = metadata.token.empty() ||
-                        !context_.tokens.identify(metadata).user.empty() ||
-                        context_.tokens.is_never_valid(metadata.token);
-  if (lacks_leader || !is_known) {
+  if (lacks_leader || may_lag_behind_caller(context_.tokens, method, metadata)) {
     return std::make_unique<DelayedCall>(context_, method, call);
   }
   return begin_known(context_, method, call);

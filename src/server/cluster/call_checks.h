@@ -8,8 +8,9 @@
 //   2. If the token is unknown, another member may have issued it a moment ago, because logins are
 //      replicated through the log. The call waits until this member has applied everything that was
 //      committed when the call arrived. A token that is still unknown then is invalid, and the
-//      member remembers this.
+//      member remembers this. A call that lacks a required login waits in the same way.
 //   3. A learner serves only Status, Snapshot and serializable ranges.
+//   4. A call that lacks a required login is refused before its request is checked or proposed.
 #pragma once
 
 #include <cstdint>
@@ -34,7 +35,9 @@ class CallChecks {
   // Requires: `loop` and `context` outlive this object.
   CallChecks(env::Executor& loop, ServiceContext& context, Duration leader_timeout);
 
-  // Adds the checks to every method of the router. Requires: this object outlives the router.
+  // Adds check 4 to the methods of the router. Requires: guard() is called afterwards.
+  void require_logins(rpc::Router& router);
+  // Adds the other checks to every method of the router. Requires: this object outlives the router.
   void guard(rpc::Router& router);
   [[nodiscard]] const CallCounts& versions() const { return versions_; }
   // Ends all long-running calls.

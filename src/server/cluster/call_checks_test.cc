@@ -31,6 +31,7 @@ class CallChecksTest : public ServiceTest {
                   [this](rpc::Call&) { return std::make_unique<Silent>(messages); }});
     }
     add_kv_service(router, context);
+    calls.require_logins(router);
     calls.guard(router);
   }
   struct Open {
@@ -196,6 +197,27 @@ TEST_F(CallChecksTest, ALearnerRefusesWithTheCodeThatTheClientExpects) {
     EXPECT_EQ(code_for("3.6"), rpc::Code::kFailedPrecondition);
     EXPECT_EQ(code_for("3.10"), rpc::Code::kFailedPrecondition);
   }
+}
+
+TEST_F(CallChecksTest, AWriteWithoutALoginIsNeitherParsedNorProposed) {
+  enable_auth();
+  change_rules();
+  const int proposals = backend.proposals();
+  for (const char* request : {"\x0a\x01k", "\xff"}) {
+    EXPECT_EQ(call_with_bytes<pb::PutResponse>("/etcdserverpb.KV/Put", request).status,
+              status_of(kv::StoreRefusal::kUserEmpty));
+  }
+  EXPECT_EQ(backend.proposals(), proposals);
+}
+
+TEST_F(CallChecksTest, ALaggingMemberRequiresNoLoginAfterAuthenticationWasDisabled) {
+  enable_auth();
+  change_rules();
+  backend.before_looking([this] {
+    propose(kv::AuthDisableRequest{});
+    tokens.applied({});
+  });
+  EXPECT_TRUE(get("").ok());
 }
 
 }  // namespace
