@@ -17,6 +17,8 @@ constexpr Duration kRetryInterval = std::chrono::milliseconds{10};
 constexpr Duration kCatchesUp = std::chrono::milliseconds{1};
 // The most requests or watches that are handled in one turn. Other work can run between two turns.
 constexpr std::size_t kWatchesAtOnce = 1'000;
+// If the keys of the watches are longer than this on average, fewer watches are permitted.
+constexpr std::size_t kKeyBytesPerWatch = 256;
 constexpr std::size_t kMostEarly = 1'000'000;  // requests that wait for the store after a restart
 
 bool holds_nothing(std::string_view key, std::string_view range_end) {
@@ -98,9 +100,9 @@ WatchHub::StreamId WatchHub::open(Stream stream) {
   return last_stream_;
 }
 
-void WatchHub::handle_request(StreamId stream, ClientIdentity who,
-                              const pb::WatchRequest& request) {
-  enqueue({stream, std::move(who), request});
+void WatchHub::handle_request(StreamId stream, ClientIdentity who, const pb::WatchRequest& request,
+                              rpc::Reply reply) {
+  enqueue({stream, std::move(who), request, std::move(reply)});
 }
 
 void WatchHub::half_close(StreamId stream) { enqueue({stream, {}, std::nullopt}); }
@@ -202,11 +204,13 @@ void WatchHub::answer(EarlyRequest& asked, OpenStream& open) {
   if (!asked.request) {
     open.half_closed = true;
   } else if (asked.request->has_create_request()) {
-    if (!asked.who.status.ok()) {
-      return refuse_in_turn(asked.id, reason_of(asked.who.status));
+    if (asked.who.status.ok()) {
+      open.stream.who = std::move(asked.who);
+      create(asked.id, open, asked.request->create_request());
+    } else {
+      refuse_in_turn(asked.id, reason_of(asked.who.status));
     }
-    open.stream.who = std::move(asked.who);
-    create(asked.id, open, asked.request->create_request());
+    waiting_.back().reply = std::move(asked.reply);  // both cases have queued a response
   } else if (asked.request->has_cancel_request()) {
     const auto watch = open.watches.find(asked.request->cancel_request().watch_id());
     if (watch != open.watches.end()) {
@@ -256,7 +260,7 @@ void WatchHub::create(StreamId stream, OpenStream& open, const pb::WatchCreateRe
     return refuse_in_turn(stream, status_of(fault::kWatchRangeEmpty).message);
   }
   std::int64_t id = request.watch_id();
-  if (watches_.size() >= settings_.max_watches) {
+  if (std::max(watches_.size(), key_bytes_ / kKeyBytesPerWatch) >= settings_.max_watches) {
     return refuse_in_turn(stream, reason_of(status_of(fault::kTooManyWatches)));
   }
   if (id == 0) {
@@ -283,6 +287,7 @@ void WatchHub::create(StreamId stream, OpenStream& open, const pb::WatchCreateRe
     watch.no_delete = watch.no_delete || filter == pb::WatchCreateRequest::NODELETE;
   }
   open.watches[id] = key;
+  key_bytes_ += watch.key.size() + watch.range_end.size();
   table_.add({watch.key, watch.range_end}, key);
   previous_wanted_.fetch_add(watch.prev_kv ? 1 : 0);
   request_snapshot(key, watch);
@@ -335,6 +340,7 @@ void WatchHub::forget(WatchKey key) {
   }
   const Watch& watch = at->second;
   previous_wanted_.fetch_sub(watch.prev_kv ? 1 : 0);
+  key_bytes_ -= watch.key.size() + watch.range_end.size();
   table_.remove({watch.key, watch.range_end}, key);
   streams_.at(watch.stream).watches.erase(watch.id);
   watches_.erase(at);

@@ -81,7 +81,9 @@ class WatchHub {
   StreamId open(Stream stream);
   // Handles a request of the client. `who` is the client as identified when the request arrived. If
   // its token is no longer valid, the hub refuses a new watch, but the stream stays open.
-  void handle_request(StreamId stream, ClientIdentity who, const pb::WatchRequest& request);
+  // The hub keeps `reply` while the request waits, so that it counts as pending for its client.
+  void handle_request(StreamId stream, ClientIdentity who, const pb::WatchRequest& request,
+                      rpc::Reply reply = {});
   // Called when the client has closed its sending side. The stream ends when it has no watch left.
   void half_close(StreamId stream);
   // Removes the stream of a client that has left.
@@ -151,6 +153,7 @@ class WatchHub {
     StreamId stream{};
     WatchKey watch{};    // 0: the request was refused
     std::string reason;  // why the request was refused
+    rpc::Reply reply = {};
   };
   // A waiting watch for which the applier reads the store.
   struct WaitingWatch {
@@ -165,6 +168,7 @@ class WatchHub {
     StreamId id{};
     ClientIdentity who;
     std::optional<pb::WatchRequest> request;  // nullopt: the client has closed its sending side
+    rpc::Reply reply = {};
   };
 
   // ---- Results of the applier and of the reader
@@ -274,6 +278,7 @@ class WatchHub {
   std::deque<EarlyRequest> early_requests_;  // requests that arrived before the store was ready
   WatchKey last_key_ = 0;
   std::map<WatchKey, Watch> watches_;
+  std::size_t key_bytes_ = 0;            // of all watches
   WatchTable table_;                     // all watches, live or not
   std::deque<WatchKey> behind_;          // watches that can read history now
   std::size_t reads_ = 0;                // watches that are reading history

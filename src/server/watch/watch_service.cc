@@ -16,7 +16,7 @@ class WatchStream final : public rpc::StreamHandler<pb::WatchRequest, pb::WatchR
   ~WatchStream() override { hub_.close(id_); }
 
   void on_request(const pb::WatchRequest& request) override {
-    hub_.handle_request(id_, tokens_.identify(metadata_), request);
+    hub_.handle_request(id_, tokens_.identify(metadata_), request, call().reply());
   }
   void on_half_close() override { hub_.half_close(id_); }
 
