@@ -70,6 +70,12 @@ class PackagesTest(unittest.TestCase):
         run(*compiler, compiled, "-o", static, *flags)
         return shared, static
 
+    def test_the_server_and_the_library_are_hardened(self):
+        for path in (os.path.join(BUILD, "quorate"), os.path.join(self.libraries, "libquorate.so")):
+            description = run("readelf", "--wide", "--dynamic", "--dyn-syms", "--segments", path)
+            for mark in ("BIND_NOW", "GNU_RELRO", "__stack_chk_fail", "printf_chk", "__glibcxx_assert_fail"):
+                self.assertTrue(mark in description, f"{path} lacks {mark}")
+
     def test_find_package_static(self):
         binary = self.found("find_package", "static")
         self.assertNotIn("libquorate", run("ldd", binary))

@@ -179,10 +179,11 @@ class Attacker:
                 to.sendall(outgoing.read())
                 self.effective.set()
 
-    def many_calls(self, method, message):
-        """Keeps 5,000 calls running over 200 connections."""
+    def many_calls(self, method, message, connections=200, calls=25):
+        """Keeps this number of calls running on each connection."""
         (self.folder / "body").write_bytes(struct.pack(">BI", 0, len(message)) + message)
-        with subprocess.Popen(["setpriv", "--pdeathsig", "KILL", "h2load", "-c200", "-m25", "-D600", "-d", self.folder / "body",
+        with subprocess.Popen(["setpriv", "--pdeathsig", "KILL", "h2load", f"-c{connections}", f"-m{calls}", "-D600",
+                               "-d", self.folder / "body",
                                "-H", "content-type: application/grpc", f"https://127.0.0.1:{self.port}/etcdserverpb.KV/{method}"],
                               stdout=subprocess.PIPE, text=True) as load:
             if any("Application protocol" in line for line in load.stdout):
@@ -218,6 +219,7 @@ ATTACKS = dict([
     ("tiny_records", Attacker.tiny_records),
     ("many_puts", lambda attacker: attacker.many_calls("Put", b"\x0a\1x\x12\x64" + b"v" * 100)),
     ("many_reads", lambda attacker: attacker.many_calls("Range", b"\x0a\1x")),
+    ("costly_transactions", lambda attacker: attacker.many_calls("Txn", b"\x12\0" * 65_000, connections=20, calls=2)),
 ])
 
 

@@ -651,8 +651,9 @@ def check_audit_and_secrets(trial, setup):
                     {"Election/Leader", "Election/Resign"} <= {each["method"] for each in records}, str(records))
         trial.check("--audit-keys records who lists the keys of a lease", ["ID: 7 keys: true"] ==
                     [each["request"] for each in records if each["method"] == "Lease/LeaseTimeToLive"], str(records))
+        # The request without a login ends last, because the member first catches up with the leader.
         trial.check("requests that arrive together are recorded with their own users",
-                    [each["user"] for each in records if "/audited/c" in each["request"]] == ["root", "", "root"], str(records))
+                    [each["user"] for each in records if "/audited/c" in each["request"]] == ["root", "root", ""], str(records))
         watches = [each["request"] for each in records if each["method"] == "Watch/Watch"]
         trial.check("the record of a large watch is short, and shows the end of its range",
                     len(watches) == 1 and len(watches[0]) < 1000 and 'range_end: "0"' in watches[0], str(watches))

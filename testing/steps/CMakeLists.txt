@@ -83,6 +83,7 @@ step(ci waits members ${with_etcd} ${python} testing/server/members.py ${quorate
 step(ci waits tls ${with_etcd} ${python} testing/server/tls.py ${quorate})
 step(ci waits access ${with_etcd} ${python} testing/server/access.py ${quorate})
 step(ci alone abuse ${with_etcd} ${python} testing/server/abuse.py ${quorate})
+step(ci busy costly_requests ${python} testing/server/costly_requests.py ${quorate})
 step(ci waits operate ${with_etcd} ${python} testing/server/operate.py ${quorate})
 step(ci waits make_run ${with_etcd} ${python} testing/server/run.py ${quorate})
 step(ci alone stalled ${with_etcd} ${python} testing/server/stalled.py ${quorate} 64 20)
@@ -130,6 +131,7 @@ step(night busy web_stories_many env QUORATE_SEEDS=100 ONLY=seeds scripts/dev/we
 step(night busy web_wasm_rebuilt sh -c
   "scripts/setup wasm && testing/playground/wasm/build.py build && QUORATE_WASM=${ROOT}/build/playground.wasm scripts/dev/web test wasm")
 step(night busy fuzz_long scripts/dev/fuzz 240)
+step(night busy costly_requests_search ${python} testing/server/costly_requests.py ${quorate} --seconds 2400 --seed ${SEED})
 step(night busy rocks_killed env QUORATE_CRASH_ROUNDS=1000 QUORATE_CRASH_FIRST=${SEED}
   build/bin/kv_rocks_test --gtest_filter=RocksCrash.*)
 step(night waits lab_whole ${quorate_lab} lab --on processes --seed ${SEED} --jobs 6)
