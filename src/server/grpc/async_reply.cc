@@ -9,12 +9,22 @@ const Bytes* message_in(const ReplyPart& part) {
   return paced != nullptr ? &paced->message : std::get_if<Bytes>(&part);
 }
 
-void Reply::put_message(ReplyPart part) const {
-  const std::size_t size = message_in(part)->size();
-  channel_->in_mailbox.fetch_add(size, std::memory_order_relaxed);
-  if (channel_->backlog) {
-    channel_->backlog->in_mailbox.fetch_add(size, std::memory_order_relaxed);
+void ReplyChannel::add_waiting(std::size_t bytes) {
+  in_mailbox.fetch_add(bytes, std::memory_order_relaxed);
+  if (backlog) {
+    backlog->in_mailbox.fetch_add(bytes, std::memory_order_relaxed);
   }
+}
+
+void ReplyChannel::remove_waiting(std::size_t bytes) {
+  in_mailbox.fetch_sub(bytes, std::memory_order_relaxed);
+  if (backlog) {
+    backlog->in_mailbox.fetch_sub(bytes, std::memory_order_relaxed);
+  }
+}
+
+void Reply::put_message(ReplyPart part) const {
+  channel_->add_waiting(message_in(part)->size());
   mailbox_->put({channel_, std::move(part)});
 }
 
@@ -31,10 +41,7 @@ void Reply::when_room(ResumeCallback resume) const { mailbox_->put({channel_, st
 void deliver(ReplyTask task) {
   ReplyChannel& channel = *task.channel;
   if (const Bytes* message = message_in(task.part)) {
-    channel.in_mailbox.fetch_sub(message->size(), std::memory_order_relaxed);
-    if (channel.backlog) {
-      channel.backlog->in_mailbox.fetch_sub(message->size(), std::memory_order_relaxed);
-    }
+    channel.remove_waiting(message->size());
   }
   if (channel.receiver != nullptr) {
     if (ResumeCallback* resume = std::get_if<ResumeCallback>(&task.part)) {

@@ -116,6 +116,10 @@ struct ReplyChannel {
   std::atomic<std::size_t> in_mailbox{0};  // bytes of messages in the mailbox
   std::atomic<std::size_t> unsent{0};      // bytes for which the client's window has no room yet
   std::shared_ptr<SendBacklog> backlog;    // null if the connection serves one call at a time
+
+  // These functions update `in_mailbox` of the call and of its connection.
+  void add_waiting(std::size_t bytes);
+  void remove_waiting(std::size_t bytes);
 };
 
 // A task for the actor that owns the call.

@@ -320,5 +320,27 @@ TEST(Http1Session, ALostConnectionEndsItsCall) {
   EXPECT_TRUE(client.session().is_over());
 }
 
+TEST(Http1Session, LongMessagesOfAStreamAreConvertedInTheBackgroundAndKeepTheirOrder) {
+  World world;
+  std::vector<std::function<void()>> background;
+  world.use_background(background);
+  Client<Http1Session> client{world};
+  client.give(post("/v3/watch", R"({"create_request":{"key":"cGFjZWQ="}})"));
+  const rpc::Reply reply = world.seen.streams.at(0);
+  for (const std::string& text : {std::string(100'000, 'x'), std::string{"short"}}) {
+    pb::WatchResponse response;
+    response.set_cancel_reason(text);
+    reply.send(rpc::encode(response));
+  }
+  reply.finish({});
+  EXPECT_EQ(client.collect(), "");
+  EXPECT_GT(reply.unsent_bytes(), 100'000U);
+  ASSERT_EQ(background.size(), 1U);
+  background[0]();
+  const std::string answer = client.collect();
+  EXPECT_NE(answer.find("xxx"), std::string::npos);
+  EXPECT_TRUE(answer.ends_with("\"short\"}}\n\r\n0\r\n\r\n"));
+}
+
 }  // namespace
 }  // namespace quorate::http::testing

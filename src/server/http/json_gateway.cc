@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <deque>
 #include <utility>
 
 #include "base/text.h"
@@ -27,43 +28,85 @@ std::string stream_error_json(int web_status, const rpc::Status& status) {
 }
 
 // Another actor converts responses above this size to JSON, so that they do not delay other calls.
-constexpr std::size_t kLong = std::size_t{64} << 10U;
+constexpr std::size_t kLong = std::size_t{16} << 10U;
 
-std::string json_of(const Bytes& message, const google::protobuf::Message& form) {
+std::size_t message_size(const rpc::ReplyPart& part) {
+  const Bytes* const message = rpc::message_in(part);
+  return message != nullptr ? message->size() : 0;
+}
+
+Bytes json_of(const Bytes& message, const google::protobuf::Message& form) {
   const std::unique_ptr<google::protobuf::Message> parsed{form.New()};
   parsed->ParseFromArray(message.text().data(), static_cast<int>(message.size()));
-  return print_json(*parsed);
+  return Bytes::copy_of(print_json(*parsed));
 }
 
 }  // namespace
 
-// Receives the JSON text of a message that another actor converts.
-class GatewayCall::PendingJson final : public rpc::ReplyReceiver {
+// Keeps the parts of an answer in order while another actor converts the first one to JSON. The
+// waiting messages count as unsent, so that their sender pauses.
+class GatewayCall::ConversionQueue final : private rpc::ReplyReceiver {
  public:
-  // Counts the message as unsent while it is being converted.
-  PendingJson(GatewayCall& call, std::shared_ptr<rpc::SendBacklog> backlog, std::size_t size)
-      : call_(call), backlog_(std::move(backlog)), size_(size) {
-    channel->receiver = this;
-    if (backlog_) {
-      backlog_->in_mailbox.fetch_add(size_, std::memory_order_relaxed);
-    }
-  }
-  ~PendingJson() override {
-    channel->receiver = nullptr;
-    channel->over.store(true, std::memory_order_relaxed);
-    if (backlog_) {
-      backlog_->in_mailbox.fetch_sub(size_, std::memory_order_relaxed);
+  explicit ConversionQueue(GatewayCall& call) : call_(call) { results_->receiver = this; }
+  ~ConversionQueue() override {
+    results_->receiver = nullptr;
+    results_->over.store(true, std::memory_order_relaxed);
+    while (!parts_.empty()) {
+      pop();
     }
   }
 
-  void on_reply(rpc::ReplyPart part) override { call_.on_json(std::get<Bytes>(std::move(part))); }
-
-  const std::shared_ptr<rpc::ReplyChannel> channel = std::make_shared<rpc::ReplyChannel>();
+  void push(rpc::ReplyPart part) {
+    if (std::holds_alternative<Bytes>(part)) {
+      if (unpaced_bytes_ >= call_.call_context_.options.max_stream_bytes) {
+        return call_.fail({rpc::Code::kResourceExhausted,
+                           "too many responses wait for their conversion to JSON; use gRPC"});
+      }
+      unpaced_bytes_ += message_size(part);
+    }
+    call_.channel().add_waiting(message_size(part));
+    parts_.push_back(std::move(part));
+    if (parts_.size() == 1) {
+      pass_parts();
+    }
+  }
 
  private:
+  rpc::ReplyPart pop() {
+    rpc::ReplyPart part = std::move(parts_.front());
+    parts_.pop_front();
+    unpaced_bytes_ -= std::holds_alternative<Bytes>(part) ? message_size(part) : 0;
+    call_.channel().remove_waiting(message_size(part));
+    return part;
+  }
+
+  // Passes the parts to the call up to the next long message, and begins to convert this message.
+  void pass_parts() {
+    while (!parts_.empty() && message_size(parts_.front()) < kLong) {
+      call_.ServerCall::on_reply(pop());
+    }
+    if (parts_.empty() || call_.is_over()) {
+      return;
+    }
+    call_.call_context_.run_in_background([reply = call_.reply().with_channel(results_),
+                                           message = *rpc::message_in(parts_.front()),
+                                           form = call_.route_.response] {
+      if (!reply.over()) {
+        reply.send(json_of(message, *form));
+      }
+    });
+  }
+
+  void on_reply(rpc::ReplyPart text) override {
+    call_.converted_ = std::get<Bytes>(std::move(text));
+    call_.ServerCall::on_reply(pop());
+    pass_parts();
+  }
+
   GatewayCall& call_;
-  std::shared_ptr<rpc::SendBacklog> backlog_;
-  std::size_t size_;
+  const std::shared_ptr<rpc::ReplyChannel> results_ = std::make_shared<rpc::ReplyChannel>();
+  std::deque<rpc::ReplyPart> parts_;
+  std::size_t unpaced_bytes_ = 0;  // of messages whose sender has not checked for room
 };
 
 int web_status_of(rpc::Code code) { return kWebStatuses.at(static_cast<std::size_t>(code)); }
@@ -98,11 +141,6 @@ GatewayCall::GatewayCall(const CallContext& call_context, Exchange& exchange, co
 GatewayCall::~GatewayCall() = default;
 
 // ---- From the client
-
-void GatewayCall::lost() {
-  pending_json_.reset();
-  ServerCall::lost();
-}
 
 void GatewayCall::received(std::string_view bytes) {
   if (is_over()) {
@@ -184,45 +222,31 @@ Headers GatewayCall::head() const {
   return fields;
 }
 
-void GatewayCall::convert_in_background(const Bytes& message) {
-  pending_json_ = std::make_unique<PendingJson>(*this, exchange_.backlog(), message.size());
-  call_context_.run_in_background(
-      [reply = reply().with_channel(pending_json_->channel), message, form = route_.response] {
-        if (!reply.over()) {
-          reply.send(Bytes::copy_of(json_of(message, *form)));
-        }
-      });
-}
-
-void GatewayCall::on_json(Bytes text) {
-  const auto done = std::move(pending_json_);
-  result_ = std::move(text);
-  if (waits_for_json_) {
-    answer(200, std::move(result_));
+void GatewayCall::on_reply(rpc::ReplyPart part) {
+  if (!conversions_ && message_size(part) >= kLong && call_context_.run_in_background) {
+    conversions_ = std::make_unique<ConversionQueue>(*this);
+  }
+  if (conversions_) {
+    conversions_->push(std::move(part));
+  } else {
+    ServerCall::on_reply(std::move(part));
   }
 }
 
 void GatewayCall::put_message(const Bytes& message) {
-  if (!method_.server_streams && message.size() >= kLong && call_context_.run_in_background) {
-    return convert_in_background(message);
-  }
-  const std::string json = json_of(message, *route_.response);
+  const Bytes json = converted_ ? *converted_ : json_of(message, *route_.response);
+  converted_.reset();
   if (!method_.server_streams) {
-    result_ = Bytes::copy_of(json);
+    result_ = json;
     return;
   }
   if (!std::exchange(responded_, true)) {
     exchange_.respond(200, head());
   }
-  exchange_.write(Bytes::copy_of(R"({"result":)" + json + "}\n"));
+  exchange_.write(Bytes::copy_of(R"({"result":)" + std::string{json.text()} + "}\n"));
 }
 
 void GatewayCall::put_end(const rpc::Status& status) {
-  waits_for_json_ = pending_json_ != nullptr && status.ok();
-  if (waits_for_json_) {
-    return;
-  }
-  pending_json_.reset();
   const int web_status = refused_with_ != 0 ? refused_with_ : web_status_of(status.code);
   if (responded_) {
     if (!status.ok()) {

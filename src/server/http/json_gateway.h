@@ -8,6 +8,7 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -55,16 +56,14 @@ class GatewayCall final : public ServerCall {
   void received(std::string_view bytes) override;
   void ended() override;
   [[nodiscard]] std::size_t buffered() const override { return splitter_.buffered(); }
-  void lost() override;
 
  private:
-  class PendingJson;
+  class ConversionQueue;
 
+  void on_reply(rpc::ReplyPart part) override;
   void put_message(const Bytes& message) override;
   void put_end(const rpc::Status& status) override;
 
-  void convert_in_background(const Bytes& message);
-  void on_json(Bytes text);
   void take_objects();
   bool give_json(std::string_view text);
   void refuse(int web_status, const rpc::Status& status);
@@ -74,10 +73,10 @@ class GatewayCall final : public ServerCall {
 
   const Route& route_;
   JsonSplitter splitter_;
-  Bytes result_;                               // the response of a method without a server stream
-  std::unique_ptr<PendingJson> pending_json_;  // set while another actor converts to JSON
-  bool waits_for_json_ = false;                // the call has ended, and waits for pending_json_
-  int refused_with_ = 0;  // HTTP status that replaces the one of the gRPC code, or 0
+  Bytes result_;  // the response of a method without a server stream
+  std::unique_ptr<ConversionQueue> conversions_;  // null until the first long message
+  std::optional<Bytes> converted_;  // the JSON text for the next put_message(), if it is known
+  int refused_with_ = 0;            // HTTP status that replaces the one of the gRPC code, or 0
   bool responded_ = false;
 };
 

@@ -64,6 +64,9 @@ class ServerCall : public Receiver, public rpc::Call, private rpc::ReplyReceiver
   // Options::body_deadline.
   void expect_more(bool expected);
 
+  void on_reply(rpc::ReplyPart part) override;
+  [[nodiscard]] rpc::ReplyChannel& channel() { return *channel_; }
+
   // These functions write the response in the format of the derived class.
   virtual void put_message(const Bytes& message) = 0;
   virtual void put_end(const rpc::Status& status) = 0;
@@ -73,7 +76,6 @@ class ServerCall : public Receiver, public rpc::Call, private rpc::ReplyReceiver
   const rpc::Method& method_;
 
  private:
-  void on_reply(rpc::ReplyPart part) final;
   // Sends a message without checking the limits for slow clients.
   void send_unchecked(const Bytes& message);
   // Sends a message that does not count towards the limits for slow clients.

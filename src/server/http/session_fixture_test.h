@@ -115,6 +115,12 @@ class World {
     wheel_.run(now_);
     wheel_.run(now_ + Duration{8192});
   }
+  // From now on, long work waits in `background` until the test runs it.
+  void use_background(std::vector<std::function<void()>>& background) {
+    call_context_.run_in_background = [&background](std::function<void()> work) {
+      background.push_back(std::move(work));
+    };
+  }
   void deliver() { mailbox_->deliver(); }
   [[nodiscard]] SessionContext& context() { return context_; }
   [[nodiscard]] const HttpOptions& options() const { return options_; }
