@@ -92,6 +92,7 @@ METHODS = {
 }
 WITHOUT_JSON = {"KV.RangeStream", "Health.Check", "Health.Watch"}  # as in etcd
 PAGES = {"/health", "/livez", "/readyz", "/version", "/metrics", "/console"}  # they need no user
+PEER_PAGES = {"/version", "/members"}
 
 SETUP = (*(("Auth.UserAdd", f'name: "{name}" password: "p"') for name in ("root", "user", "guest", "other")),
          ("Auth.RoleAdd", 'name: "writer"'),
@@ -137,16 +138,18 @@ def create_identities(folder, clients, peers):
 
 
 def expected_answer(protocol, name, identity, port):
+    if name in PEER_PAGES and port == "peer":
+        return OK if port in identity.ports else REJECTED
     if port not in identity.ports or (port == "peer") != (protocol == "frame"):
         return REJECTED
     if protocol in ("frame", "page"):
-        return NOT_FOUND if (name, port) == ("/console", "metrics") else OK
+        return NOT_FOUND if name == "/members" or (name, port) == ("/console", "metrics") else OK
     if port == "metrics":
         return NOT_FOUND
     required, _, answer = (*METHODS[name], OK)[:3]
     # As in etcd, a certificate names no user at the JSON gateway.
     rank = ANYONE if protocol == "JSON" and not identity.login else identity.rank
-    if rank != ANYONE and not identity.is_user and required in (SIGNED_IN, ROOT):
+    if rank != ANYONE and not identity.is_user and (required in (SIGNED_IN, ROOT) or name.startswith("Lease.")):
         return UNKNOWN_USER
     return answer if rank >= required else NO_USER if rank == ANYONE else DENIED
 
@@ -251,7 +254,8 @@ class Matrix:
         caller = Caller(self, identity, self.ports[port])
         requests = [*(("gRPC", caller.grpc, name) for name in self.methods),
                     *(("JSON", caller.json, *route) for route in self.routes),
-                    *(("page", caller.page, path) for path in sorted(PAGES)), *(("frame", caller.frame, name) for name in FRAMES)]
+                    *(("page", caller.page, path) for path in sorted(PAGES | PEER_PAGES)),
+                    *(("frame", caller.frame, name) for name in FRAMES)]
         with caller.channel, contextlib.closing(caller.http):
             for protocol, send, name, *path in requests:
                 found, expected = send(name, *path), expected_answer(protocol, name, identity, port)

@@ -400,7 +400,7 @@ Result<void> load_peer_certificates(const ServeOptions& options, ServerConfig& c
         "TLS (https:// or unixs://), or none of them");
   }
   tls::TlsOptions peer = options.peer_tls;
-  peer.protocols = {"quorate"};
+  peer.protocols = {"quorate", "http/1.1"};  // HTTP is for the pages /version and /members
   peer.resumes_sessions = false;  // members rarely reconnect, so resumption would gain nothing
   if (options.peer_auto_tls && peer.certificate.empty()) {
     if (!peer.trusted_ca.empty() || peer.requires_client_certificate) {
