@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Tests Patroni with `quorate serve`: two PostgreSQL servers, and the loss of Quorate's leader and of the primary.
+Authentication is enabled, and Patroni's user may access only its own keys.
 
 usage: patroni.py SERVER
 
@@ -21,11 +22,12 @@ import urllib.request
 
 from serving import PATIENCE, Trial, free_ports, kill, members_of, until
 
+FLAG = "--anonymous-member-list-and-keepalive"
 CONFIGURATION = """
 scope: trial
 name: {name}
 restapi: {{listen: "127.0.0.1:{rest}", connect_address: "127.0.0.1:{rest}"}}
-etcd3: {{hosts: [{hosts}]}}
+etcd3: {{hosts: [{hosts}], username: patroni, password: p}}
 bootstrap:
   dcs:
     ttl: 20
@@ -101,6 +103,24 @@ class Postgres:
         return done.stdout.strip()
 
 
+def enable_authentication(trial):
+    for command in ("user add root:p", "user add patroni:p", "role add patroni", "user grant-role patroni patroni",
+                    "role grant-permission patroni --prefix readwrite /service/", "auth enable"):
+        trial.ctl(*command.split())
+    os.environ["ETCDCTL_USER"] = "root:p"
+
+
+def follow_the_advice_of_the_log(trial, first):
+    """Patroni lists the members before it logs in. The log must name the flag that permits this."""
+    first.start()
+    trial.check("the log names the flag", until(lambda: any(FLAG in member.log.read_text() for member in trial.members)))
+    first.crash()
+    for member in trial.members:
+        member.end()
+        member.command.append(FLAG)
+        trial.check("a member restarts with the flag", until(member.start()))
+
+
 def lose_the_leader(trial, first, second):
     """Kills Quorate's leader. The primary must stay the primary, because Patroni renews its key through the other members."""
     timeline = first.status().get("timeline")
@@ -134,6 +154,8 @@ def main():
     shutil.chown(folder / "postgres", "postgres", "postgres")
     try:
         trial.check("three members start", all([until(r) for r in [m.start() for m in trial.members]]))
+        enable_authentication(trial)
+        follow_the_advice_of_the_log(trial, first)
         first.start()
         trial.check("the first server becomes the primary", until(first.is_primary))
         second.start()
