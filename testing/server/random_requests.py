@@ -19,7 +19,7 @@ import time
 
 from serving import PATIENCE, kill, members_of, until
 
-ETCD = "/usr/bin/etcd"
+ETCD = "etcd"  # scripts/with-etcd puts it into PATH
 REQUESTS = 1500
 SECONDS = 7  # the time limit of a seed; a slow machine sends fewer requests
 KEYS = ["a", "aa", "ab", "b", "c", "d", "\0", "a\0", "b\xff", ""]
@@ -131,8 +131,12 @@ class Server:
     def ask(self, path, request):
         self.connection.request("POST", "/v3/" + path, json.dumps(request))
         answer = self.connection.getresponse()
+        body = json.loads(answer.read())
+        # For older clients, Quorate repeats the message of an error in a field that etcd no longer sends.
+        if "error" in body and body["error"] == body["message"]:
+            del body["error"]
         # The status of an error depends on the version of etcd, so only success and failure are compared.
-        return answer.status == 200, comparable(json.loads(answer.read()))
+        return answer.status == 200, comparable(body)
 
 
 def comparable(answer):

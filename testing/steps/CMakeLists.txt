@@ -135,8 +135,10 @@ step(night busy rocks_killed env QUORATE_CRASH_ROUNDS=1000 QUORATE_CRASH_FIRST=$
 step(night waits lab_whole ${quorate_lab} lab --on processes --seed ${SEED} --jobs 6)
 step(night busy lab_whole_tsan sh -c
   "scripts/dev/build tsan quorate-lab && build/tsan/quorate-lab lab --on processes --seed ${SEED} --jobs 6")
+step(night waits rpcs_newest ${with_etcd} --newest ${python} testing/server/rpcs/run.py ${quorate} --live)
+step(night waits random_newest ${with_etcd} --newest ${python} testing/server/random_requests.py ${quorate})
 step(night waits battery_long scripts/dev/battery --minutes 180 --seed ${SEED})
-step(night waits patroni sh -c "scripts/setup night && exec ${python} testing/server/patroni.py ${quorate}")
+step(night waits patroni sh -c "scripts/setup night && exec ${with_etcd} ${python} testing/server/patroni.py ${quorate}")
 step(night waits etcd_suite sh -c "scripts/setup night && exec ${python} testing/server/etcd_suite.py ${quorate}")
 step(night busy packages_whole env QUORATE_WHOLE_PACKAGES=1 ${with_etcd} ${python} testing/run_python.py packages)
 step(night waits docs_whole env QUORATE_WHOLE_TUTORIAL=1 ${with_etcd} ${python} testing/run_python.py packages/docs)

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Sends the requests in the table (README.md) to a real cluster, and compares the answers.
 
-usage: run.py SERVER                     compares the answers of `quorate serve` with the table
-       run.py /usr/bin/etcd --rewrite    writes the answers of etcd into the table
+usage: run.py SERVER            compares the answers of `quorate serve` with the table
+       run.py SERVER --live     compares them with the answers of the etcd in PATH instead
+       run.py etcd --rewrite    writes the answers of etcd into the table
 
 Prints each difference, and a last line `N passed, M failed`.
 """
@@ -71,35 +72,43 @@ def compare(rows, differences):
                 well += 1
             else:
                 wrong.append(f"{row.head}\n  {situation}\n  - {wanted}\n  + {found}")
-    wrong += [f"`differences` has a line without a difference; delete it: {line}" for line in differences.unused()]
     return well, wrong
 
 
-def rewrite(parts_by_file):
-    for file, parts in parts_by_file.items():
-        for row in parts:
-            if isinstance(row, table.Row):
-                row.expected.update(row.found)
-        table.write(file, parts)
+def expect_answers_of(etcd, rows, called):
+    """Replaces the expected answers by those of this etcd."""
+    for row in rows:
+        row.lasting = {situation for situation, answer in row.expected.items() if answer == table.WAITS}
+    ask_all(etcd, rows, called)
+    for row in rows:
+        row.expected.update(row.found)
+        row.found.clear()
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("server")
     parser.add_argument("--rewrite", action="store_true")
+    parser.add_argument("--live", action="store_true")
     arguments = parser.parse_args()
     parts_by_file = {file: table.read(file) for file in table.files()}
     rows = [part for parts in parts_by_file.values() for part in parts if isinstance(part, table.Row)]
     # etcd has no service Console. web/tests/console.js and access.py test it.
     called = {name: method for name, method in methods().items() if not name.startswith("Console.")}
+    if arguments.rewrite:
+        expect_answers_of(arguments.server, rows, called)
+        for file, parts in parts_by_file.items():
+            table.write(file, parts)
+        return 0
+    if arguments.live:
+        expect_answers_of("etcd", rows, called)
     differences = table.Differences()
     for row in rows:
-        row.lasting = {situation for situation, answer in row.expected.items() if
-                       (answer == table.WAITS if arguments.rewrite else differences.lasts(row, situation))}
+        row.lasting = {situation for situation in row.expected if differences.lasts(row, situation)}
     ask_all(arguments.server, rows, called)
-    if arguments.rewrite:
-        return rewrite(parts_by_file)
     well, wrong = compare(rows, differences)
+    if not arguments.live:
+        wrong += [f"`differences` has a line without a difference; delete it: {line}" for line in differences.unused()]
     wrong += [*gaps.of_methods(rows, called), *gaps.of_errors(rows, called)]
     for each in wrong:
         print(each)

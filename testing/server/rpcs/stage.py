@@ -34,6 +34,7 @@ class Stage:
             member.command += ["--bcrypt-cost", "4"]
         self.ids, self.channels, self.names = {}, {}, []
         self.revision = 0
+        self.older = ""  # the version to which the cluster can be downgraded
         self.told = {}  # situation -> ids in answers that later requests need, such as that of a new member
         self.tokens = {}
 
@@ -46,6 +47,8 @@ class Stage:
         if not until(self._is_led_by_the_first):
             raise RuntimeError("the first member does not lead")
         self.revision = self._status("a").header.revision
+        major, minor, _ = self._status("a").version.split(".")
+        self.older = f"{major}.{int(minor) - 1}.0"
 
     def add_learner(self):
         """Adds a learner. This is refused in the first five seconds, so it is repeated."""
@@ -81,9 +84,9 @@ class Stage:
         called = self.methods[method]
         return called.call(self.channels[name], [called.parse(text)], 1, (), PATIENCE, **more)[0]
 
-    def token(self, user):
+    def token(self, user, member="a"):
         try:
-            return self.ask("a", "Auth.Authenticate", f'name: "{user}" password: "p"').token
+            return self.ask(member, "Auth.Authenticate", f'name: "{user}" password: "p"').token
         except grpc.RpcError:
             return ""  # authentication is not enabled
 
@@ -138,7 +141,8 @@ class Stage:
         token = self.tokens.get(situation, "")
         if row.user and situation in SERVED:
             if not row.still:
-                self.tokens[row.user] = self.token(row.user)
+                # A follower of etcd may refuse a token that the leader has issued a moment ago.
+                self.tokens[row.user] = self.token(row.user, "b" if situation == "follower" else "a")
             token = self.tokens[row.user]
         return (("token", token),) if token else ()
 
@@ -146,7 +150,7 @@ class Stage:
         number = SITUATIONS.index(situation) + 1
         values = {"n": number, "lease": 16 + number, "hex": f"{16 + number:x}", "r": self.revision,
                   "large": "x" * 1_600_000, "new": 404, "elected": 1, "learner": self.ids.get("d", 405),
-                  "peer": f"http://127.0.0.1:{self.members[0].peer}",
+                  "peer": f"http://127.0.0.1:{self.members[0].peer}", "older": self.older,
                   "many": " ".join(f'success {{ request_put {{ key: "{i}" }} }}' for i in range(129)),
                   **self.ids, **self.told.get(situation, {})}
         return re.sub(r"\$(\w+)", lambda found: str(values[found[1]]), text)

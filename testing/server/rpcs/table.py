@@ -9,7 +9,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 REQUEST = re.compile(r"(?P<method>\w+\.\w+)(?: \*(?P<answers>\d+))?(?: (?P<still>still )?as (?P<user>\w+))?(?: (?P<text>.+))?")
 ANSWER = re.compile(r"  (?P<situation>\w+) +(?P<text>\S.*)")
 
-NOT_ASKED = "-"  # instead of etcd's answer: the request would crash etcd 3.4.23
+NOT_ASKED = "-"  # instead of etcd's answer: etcd 3.5 lacks the method, or the request would crash it
 WAITS = "4 Deadline Exceeded"
 
 
@@ -86,4 +86,5 @@ class Differences:
                 and fnmatch.fnmatchcase(row.expected[situation], etcd))
 
     def unused(self):
-        return [" | ".join(row) for index, row in enumerate(self.rows) if index not in self.used]
+        return [" | ".join(row) for index, row in enumerate(self.rows)
+                if index not in self.used and not row[-1].startswith("only with --live")]
