@@ -330,6 +330,9 @@ TEST(Quota, RefusesPutsThatWouldExceedIt) {
   EXPECT_EQ(fixture.put("b", std::string(100, 'x')).refusal, StoreRefusal::kNoSpace);
   EXPECT_EQ(fixture.apply(txn_of({put_of("b", std::string(100, 'x'))})).refusal,
             StoreRefusal::kNoSpace);
+  EXPECT_EQ(
+      fixture.apply(txn_of({RequestOp{txn_of({put_of("b", std::string(100, 'x'))})}})).refusal,
+      StoreRefusal::kNoSpace);
   EXPECT_EQ(fixture.apply(txn_of({range_of("b")})).refusal, StoreRefusal::kNone);
   EXPECT_EQ(fixture.erase("a").refusal, StoreRefusal::kNone);
   fixture.apply(CompactRequest{3});
