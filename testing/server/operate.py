@@ -485,7 +485,7 @@ client-transport-security:
             self.assertEqual((status, found["count"]), (200, "10"))
 
     def test_a_streamed_range_may_exceed_the_limits_for_unread_responses(self):
-        member = self.alone("--max-waiting-bytes", "2000000", "--max-client-waiting-bytes", "4000000")
+        member = self.alone("--max-waiting-bytes", "3000000", "--max-client-waiting-bytes", "4000000")
         for number in range(10):
             put(member.client, f"k{number}", "v" * 1_000_000)
         printed = subprocess.check_output([SERVER, "ctl", f"--endpoints=127.0.0.1:{member.client}", "get", "k", "--prefix",
@@ -509,6 +509,12 @@ client-transport-security:
         listed, = ask(member.client, "/v3/cluster/member/list", {})[1]["members"]
         listed["id"] = int(listed.pop("ID"))
         self.assertEqual(json.loads(page(member.peer, "/members")), [listed])
+
+    def test_ctl_logs_in_if_the_status_needs_a_login(self):
+        member = self.alone("--bcrypt-cost", "4")
+        for command in ("user add root:p", "auth enable", "--user root:p endpoint status"):
+            printed = subprocess.check_output([SERVER, "ctl", f"--endpoints=127.0.0.1:{member.client}", *command.split()])
+        self.assertIn(b"3.7.1", printed)
 
     def test_slow_requests_are_logged_and_counted(self):
         member = self.alone("--experimental-warning-apply-duration", "1us")

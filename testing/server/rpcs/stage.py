@@ -46,6 +46,8 @@ class Stage:
             self._meet(member)
         if not until(self._is_led_by_the_first):
             raise RuntimeError("the first member does not lead")
+        if not self.is_etcd and not until(lambda: self._status("a").storageVersion):
+            raise RuntimeError("the leader does not decide the cluster version")
         self.revision = self._status("a").header.revision
         major, minor, _ = self._status("a").version.split(".")
         self.older = f"{major}.{int(minor) - 1}.0"
