@@ -64,8 +64,8 @@ def try_rows(trial):
 def try_downgrade(trial):
     member = trial.members[0]
     trial.check("a downgrade by one version is valid",
-                ask(member, "maintenance/downgrade", {"action": "VALIDATE", "version": "3.4.0"})
-                .get("version") == "3.5.0")
+                ask(member, "maintenance/downgrade", {"action": "VALIDATE", "version": "3.6.0"})
+                .get("version") == "3.7.0")
     trial.check("cancelling fails without a downgrade",
                 ask(member, "maintenance/downgrade", {"action": "CANCEL"})
                 .get("message") == "etcdserver: no inflight downgrade job")
