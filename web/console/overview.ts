@@ -164,7 +164,7 @@ function memberSection() {
       { class: "heading" },
       html("h2", {}, say("Members", "成员")),
       mayAdminister && button(say("Add a member", "添加成员"), actions.addMember, "", ""),
-      button(say("Compact", "压缩历史"), actions.compact, "", ""), // as in etcd, every user may compact
+      mayAdminister && button(say("Compact", "压缩历史"), actions.compact, "", ""),
       mayAdminister && button(say("Defragment", "整理碎片"), actions.defragment, "", ""),
     ),
     table(

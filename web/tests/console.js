@@ -426,7 +426,7 @@ await test("a user sees only the keys and the actions that the roles permit", as
   }
   const page = await openConsole(secure, "", { user: "ada" });
   await see(page, ".members");
-  assert.deepEqual(await textsOf(page, "main button"), ["Compact"]);
+  assert.deepEqual(await textsOf(page, "main button"), []);
   await openTab(page, "Keys");
   await page.getByRole("link", { name: "plan" }).click();
   await see(page, ".value", "text");
