@@ -14,7 +14,7 @@ using google::protobuf::FieldDescriptor;
 using google::protobuf::Message;
 using google::protobuf::Reflection;
 
-// Converts a name such as `response_put` to `ResponsePut`.
+// Converts a name such as `target_union` to `TargetUnion`.
 std::string go_name(const std::string& name) {
   std::string out;
   bool is_first = true;
@@ -72,7 +72,7 @@ std::string json_member(const Message& message, const FieldDescriptor& field) {
   if (!field.is_repeated()) {
     const std::string value = json_value(message, field, -1);
     if (field.real_containing_oneof() != nullptr) {
-      return "\"" + go_name(field.containing_oneof()->name()) + "\":{\"" + go_name(field.name()) +
+      return "\"" + go_name(field.containing_oneof()->name()) + "\":{\"" + field.name() +
              "\":" + value + "}";
     }
     return "\"" + field.name() + "\":" + value;

@@ -80,6 +80,8 @@ class Tool:
         granted = re.search(r"lease (\w{16}) granted with TTL\(\d+s\)$", out.strip())
         if granted and line.startswith("lease grant"):
             self.leases.append(granted[1])
+        if self.name == "etcdctl":  # Debian's newest etcdctl draws the lines of tables with other characters
+            out = out.translate(str.maketrans("─│┌┬┐├┼┤└┴┘", "-|+++++++++"))
         return self.normalize(f"exit {process.returncode}\n{out}{err}")
 
     def normalize(self, text):
