@@ -25,6 +25,7 @@ import sys
 import tempfile
 import threading
 import unittest
+import urllib.error
 import urllib.parse
 import urllib.request
 
@@ -264,6 +265,7 @@ client-transport-security:
                 (["--initial-cluster", f"b={urls['peer']}"], "--name: 'a' is not in --initial-cluster"),
                 (["--initial-cluster", "a=http://127.0.0.1:3"], "other peer URLs for 'a'"),
                 (["--listen-client-urls", urls["peer"]], "127.0.0.1:2 is in --listen-peer-urls as well"),
+                (["--listen-client-http-urls", urls["client"]], "http-urls: 127.0.0.1:1 is in --listen-client-urls as well"),
                 (["--data-dir", str(self.folder / "etcd")], "is a data directory of etcd"),
                 (["--data-dir", str(self.folder / "etcd" / "member")], "is a data directory of etcd")]:
             done = subprocess.run(
@@ -274,6 +276,26 @@ client-transport-security:
             self.assertEqual(done.returncode, 1, flags)
             self.assertIn(words, done.stderr)
             self.assertFalse((self.folder / "data").exists(), flags)
+
+    def test_listen_client_http_urls_separates_http_from_grpc(self):
+        port, = free_ports(1)
+        member = self.alone("--listen-client-http-urls", f"http://127.0.0.1:{port}")
+        self.assertEqual(put(port, "k", "v")[0], 200)
+        self.assertIn("true", page(port, "/health"))
+        for path in "/health", "/v3/kv/range":
+            with self.assertRaisesRegex(urllib.error.HTTPError, "404"):
+                page(member.client, path)
+        for at, output in (member.client, "k\nv\n"), (port, ""):
+            done = subprocess.run(["etcdctl", "--endpoints", f"127.0.0.1:{at}", "get", "k"],
+                                  capture_output=True, text=True, timeout=PATIENCE, check=False)
+            self.assertEqual(done.stdout, output)
+
+    def test_max_learners_limits_the_number_of_learners(self):
+        member = self.alone("--max-learners", "2")
+        answers = [ask(member.client, "/v3/cluster/member/add", {"peerURLs": [f"http://127.0.0.1:{port}"], "isLearner": True})
+                   for port in free_ports(3)]
+        self.assertEqual([status for status, _ in answers[:2]], [200, 200])
+        self.assertIn("too many learner members", answers[2][1]["message"])
 
     def test_systemd_is_notified_and_sigusr1_enables_debug_messages(self):
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:

@@ -17,6 +17,7 @@ using FlagValues = std::vector<std::pair<std::string, std::string>>;
 constexpr std::string_view kClients = "client-transport-security";
 constexpr std::string_view kPeers = "peer-transport-security";
 constexpr std::string_view kSockets = "socket-options";
+constexpr std::string_view kDiscovery = "discovery-config";
 
 // Returns the flag for a key of a section, such as `peer-cert-file` for `cert-file` in kPeers.
 std::string name_of(const std::string& section, const std::string& key) {
@@ -63,7 +64,31 @@ Result<void> read_key(const std::string& name, const YAML::Node& node, FlagValue
   return {};
 }
 
+// Reads the keys of kDiscovery that enable discovery. The other keys have no effect without them.
+Result<void> read_discovery(const YAML::Node& node, FlagValues& into) {
+  if (!node.IsMap()) {
+    return {};
+  }
+  for (const auto& each : node) {
+    const std::string key = each.first.Scalar();
+    Result<void> read;
+    if (key == "token") {
+      read = read_key("discovery-token", each.second, into);
+    } else if (key == "client" && each.second.IsMap() && each.second["endpoints"]) {
+      read = read_key("discovery-endpoints", each.second["endpoints"], into);
+    }
+    if (!read) {
+      return read;
+    }
+  }
+  return {};
+}
+
 Result<void> read_section(const std::string& section, const YAML::Node& node, FlagValues& into) {
+  if (section == kDiscovery) {
+    into.emplace_back(section, "");  // causes the warning that the section is ignored
+    return read_discovery(node, into);
+  }
   if (!node.IsMap() && !node.IsNull()) {
     return invalid(section + " has no keys; a line of it looks like `" +
                    (section == kSockets ? "reuse-address: true" : "cert-file: path") + "`");
@@ -97,7 +122,8 @@ Result<FlagValues> read_config(const std::string& path) {
   FlagValues settings;
   for (const auto& each : file) {
     const std::string name = each.first.Scalar();
-    const bool section = name == kClients || name == kPeers || name == kSockets;
+    const bool section =
+        name == kClients || name == kPeers || name == kSockets || name == kDiscovery;
     const auto read =
         section ? read_section(name, each.second, settings) : read_key(name, each.second, settings);
     if (!read) {

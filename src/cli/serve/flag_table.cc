@@ -175,9 +175,78 @@ Result<void> request_bytes(ServeOptions& options, const std::string& value) {
 using O = ServeOptions;
 using T = tls::TlsOptions;
 constexpr auto kSupported = ServeFlag::FlagType::kSupported;
+constexpr auto kIgnored = ServeFlag::FlagType::kIgnored;
+constexpr auto kUnsupported = ServeFlag::FlagType::kUnsupported;
 constexpr auto kValue = ServeFlag::Form::kValue;
 constexpr auto kSwitch = ServeFlag::Form::kSwitch;
 constexpr auto kDuration = ServeFlag::Form::kDuration;
+
+// etcd's feature gates, which are set with --feature-gates.
+const ServeFlag kFeatureGates[] = {
+    {"CompactHashCheck", kSupported, kSwitch, {}, reader::truth<&O::compact_hash_check>},
+    {"InitialCorruptCheck", kSupported, kSwitch, {}, reader::truth<&O::initial_corrupt_check>},
+    {"LeaseCheckpoint", kSupported, kSwitch, {}, reader::truth<&O::lease_checkpoints>},
+    {"AllBeta", kIgnored, kSwitch, {}, nullptr},
+    {"FastLeaseKeepAlive", kIgnored, kSwitch, {}, nullptr},
+    {"LeaseCheckpointPersist", kIgnored, kSwitch, {}, nullptr},
+    {"PriorityRequest", kIgnored, kSwitch, {}, nullptr},
+    {"StopGRPCServiceOnDefrag", kIgnored, kSwitch, {}, nullptr},
+    {"TxnModeWriteWithSharedBuffer", kIgnored, kSwitch, {}, nullptr},
+    {"AllAlpha", kUnsupported, kSwitch,
+     "Quorate lacks some of these features; name the gates that you need", nullptr},
+    {"SetMemberLocalAddr", kUnsupported, kSwitch,
+     "the system chooses the address from which a member connects; set it in the route to the "
+     "other members, or add it to the member's certificate",
+     nullptr},
+};
+
+// Returns whether the value turns the feature off: it is empty, false, 0, or etcd's own value for
+// this purpose.
+bool turns_off(const ServeFlag& flag, const std::string& value) {
+  const auto asks = read_bool(value);
+  return value.empty() || value == flag.idle || (asks && !asks.value());
+}
+
+// Applies a flag or a feature gate. Warnings and errors call it `name`.
+Result<void> apply_setting(const ServeFlag& flag, const std::string& name, const std::string& value,
+                           ServeOptions& options) {
+  if (flag.kind == kIgnored) {
+    options.warnings.push_back(name + " has no effect in Quorate, and is ignored");
+    return {};
+  }
+  if (flag.kind == kUnsupported) {
+    if (turns_off(flag, value)) {
+      return {};
+    }
+    return invalid(name + " is not supported, because " + std::string{flag.help});
+  }
+  const auto read = flag.read(options, value);
+  return read ? read : invalid(name + ": " + read.error().message);
+}
+
+// Parses a list such as `InitialCorruptCheck=true,LeaseCheckpoint=false`.
+Result<void> feature_gates(ServeOptions& options, const std::string& value) {
+  for (std::string part : split(value)) {
+    std::erase(part, ' ');
+    const std::size_t equals = part.find('=');
+    const std::string name = part.substr(0, equals);
+    const auto* gate = std::ranges::find(kFeatureGates, name, &ServeFlag::name);
+    if (gate == std::end(kFeatureGates)) {
+      std::vector<std::string_view> names;
+      std::ranges::transform(kFeatureGates, std::back_inserter(names), &ServeFlag::name);
+      return invalid("there is no feature gate " + name + "; the nearest is " +
+                     std::string{nearest(name, names)});
+    }
+    const std::string state = equals == std::string::npos ? "" : part.substr(equals + 1);
+    if (!read_bool(state).ok()) {
+      return invalid("write " + name + "=true or " + name + "=false");
+    }
+    if (auto applied = apply_setting(*gate, "the feature gate " + name, state, options); !applied) {
+      return applied;
+    }
+  }
+  return {};
+}
 
 const ServeFlag kFlags[] = {
     {"config-file", kSupported, kValue,
@@ -190,6 +259,9 @@ const ServeFlag kFlags[] = {
      reader::text<&O::wal_dir>},
     {"listen-client-urls", kSupported, kValue, "URLs at which this member accepts clients",
      reader::list<&O::listen_client_urls>},
+    {"listen-client-http-urls", kSupported, kValue,
+     "URLs for JSON and pages; --listen-client-urls then serves only gRPC",
+     reader::list<&O::listen_client_http_urls>},
     {"advertise-client-urls", kSupported, kValue, "URLs at which clients reach this member",
      reader::list<&O::advertise_client_urls>},
     {"listen-peer-urls", kSupported, kValue, "URLs at which this member accepts other members",
@@ -204,14 +276,18 @@ const ServeFlag kFlags[] = {
     {"strict-reconfig-check", kSupported, kSwitch,
      "refuse to add or remove a member if the quorum may be lost; default: true",
      reader::truth<&O::strict_reconfig_check>},
+    {"max-learners", kSupported, kValue, "maximum number of learners in the cluster; default: 1",
+     reader::number<&O::max_learners, 0>},
     {"force-new-cluster", kSupported, kSwitch,
      "UNSAFE: remove all other members, after a majority was lost",
      reader::truth<&O::force_new_cluster>},
     {"initial-cluster-token", kSupported, kValue, "distinguishes this cluster from others",
      reader::text<&O::initial_cluster_token>},
-    {"heartbeat-interval", kSupported, kValue, "in milliseconds",
+    {"heartbeat-interval", kSupported, kValue, "in milliseconds; default: 50 (etcd: 100)",
      reader::milliseconds<&O::heartbeat_interval>},
-    {"election-timeout", kSupported, kValue, "in milliseconds",
+    {"election-timeout", kSupported, kValue,
+     "in milliseconds; default: 250 (etcd: 1000), or ten times a given --heartbeat-interval if "
+     "that is more",
      reader::milliseconds<&O::election_timeout>},
     {"quota-backend-bytes", kSupported, kValue, "logical size at which the NOSPACE alarm is raised",
      quota},
@@ -230,9 +306,17 @@ const ServeFlag kFlags[] = {
     {"experimental-initial-corrupt-check", kSupported, kSwitch,
      "compare this member's keys with the leader's before the start",
      reader::truth<&O::initial_corrupt_check>},
-    {"experimental-corrupt-check-time", kSupported, kDuration,
+    {"corrupt-check-time", kSupported, kDuration,
      "interval at which the members' keys are compared; 0s: never",
      reader::duration<&O::corrupt_check_time, reader::Zero::kAccepted>},
+    {"experimental-compact-hash-check-enabled", kSupported, kSwitch,
+     "compare the members' keys regularly", reader::truth<&O::compact_hash_check>},
+    {"compact-hash-check-time", kSupported, kDuration,
+     "interval of the comparisons of CompactHashCheck; default: 5m",
+     reader::duration<&O::compact_hash_check_time, reader::Zero::kDefault>},
+    {"feature-gates", kSupported, kValue,
+     "InitialCorruptCheck=true, CompactHashCheck=true or LeaseCheckpoint=true, with commas",
+     feature_gates},
     {"enable-grpc-gateway", kSupported, kSwitch, "serve JSON under /v3/; default: true",
      reader::truth<&O::json>},
     {"console", kSupported, kSwitch, "serve /console and `quorate top`; default: true",
@@ -281,7 +365,7 @@ const ServeFlag kFlags[] = {
     {"peer-cert-allowed-hostname", kSupported, kValue,
      "host name that the certificate of a member must contain",
      reader::tls_list<&O::peer_tls, &T::allowed_hosts>},
-    {"experimental-peer-skip-client-san-verification", kSupported, kSwitch,
+    {"peer-skip-client-san-verification", kSupported, kSwitch,
      "accept members from addresses that their certificates do not contain", skip_address_check},
     {"auto-tls", kSupported, kSwitch,
      "create a self-signed certificate for the client port if there is no --cert-file",
@@ -360,10 +444,9 @@ const ServeFlag kFlags[] = {
      reader::truth<&O::core_dumps>},
     {"metrics", kSupported, kValue, "basic, or extensive to include the duration of calls",
      metrics},
-    {"experimental-warning-apply-duration", kSupported, kDuration,
-     "requests that take longer are logged",
+    {"warning-apply-duration", kSupported, kDuration, "requests that take longer are logged",
      reader::duration<&O::slow_request, reader::Zero::kAccepted>},
-    {"experimental-watch-progress-notify-interval", kSupported, kDuration,
+    {"watch-progress-notify-interval", kSupported, kDuration,
      "interval of the progress notifications to idle watches",
      reader::duration<&O::watch_notices, reader::Zero::kDefault>},
     {"emulated-etcd-version", kSupported, kValue,
@@ -375,65 +458,58 @@ const ServeFlag kFlags[] = {
 
 // Flags that are accepted with a warning, because they have no meaning for Quorate. A `!` marks a
 // flag that needs no value.
-constexpr std::string_view kIgnoredFlags[] = {"backend-batch-interval",
-                                              "backend-batch-limit",
-                                              "backend-bbolt-freelist-type",
-                                              "client-cert-file",
-                                              "client-key-file",
-                                              "discovery-fallback",
-                                              "discovery-proxy",
-                                              "discovery-srv-name",
-                                              "enable-log-rotation!",
-                                              "enable-pprof!",
-                                              "enable-v2!",
-                                              "experimental-backend-bbolt-freelist-type",
-                                              "experimental-bootstrap-defrag-threshold-megabytes",
-                                              "experimental-compact-hash-check-time",
-                                              "experimental-compaction-batch-limit",
-                                              "experimental-compaction-sleep-interval",
-                                              "experimental-distributed-tracing-address",
-                                              "experimental-distributed-tracing-instance-id",
-                                              "experimental-distributed-tracing-sampling-rate",
-                                              "experimental-distributed-tracing-service-name",
-                                              "experimental-downgrade-check-time",
-                                              "experimental-enable-distributed-tracing!",
-                                              "experimental-enable-lease-checkpoint-persist!",
-                                              "experimental-enable-v2v3",
-                                              "experimental-memory-mlock!",
-                                              "experimental-stop-grpc-service-on-defrag!",
-                                              "experimental-txn-mode-write-with-shared-buffer!",
-                                              "initial-election-tick-advance!",
-                                              "log-package-levels",
-                                              "log-rotation-config-json",
-                                              "max-snapshots",
-                                              "max-wals",
-                                              "pre-vote!",
-                                              "proxy-dial-timeout",
-                                              "proxy-failure-wait",
-                                              "proxy-read-timeout",
-                                              "proxy-refresh-interval",
-                                              "proxy-write-timeout",
-                                              "raft-read-timeout",
-                                              "raft-write-timeout",
-                                              "snapshot-count",
-                                              "socket-reuse-address!",
-                                              "socket-reuse-port!",
-                                              "v2-deprecation"};
+constexpr std::string_view kIgnoredFlags[] = {
+    // These flags tune etcd's database and log.
+    "backend-batch-interval", "backend-batch-limit", "backend-bbolt-freelist-type",
+    "bootstrap-defrag-threshold-megabytes", "compaction-batch-limit", "compaction-sleep-interval",
+    "experimental-enable-lease-checkpoint-persist!", "experimental-stop-grpc-service-on-defrag!",
+    "experimental-txn-mode-write-with-shared-buffer!", "max-snapshots", "max-wals", "memory-mlock!",
+    "snapshot-catchup-entries", "snapshot-count", "unsafe-no-fsync!",
+    // These flags tune etcd's elections and connections.
+    "client-cert-file", "client-key-file", "downgrade-check-time", "initial-election-tick-advance!",
+    "pre-vote!", "raft-read-timeout", "raft-write-timeout", "socket-reuse-address!",
+    "socket-reuse-port!",
+    // These flags control etcd's diagnostics.
+    "distributed-tracing-address", "distributed-tracing-instance-id",
+    "distributed-tracing-sampling-rate", "distributed-tracing-service-name",
+    "enable-distributed-tracing!", "enable-pprof!", "log-package-levels",
+    "warning-unary-request-duration",
+    // These flags matter only together with one of kUnsupportedFlags.
+    "discovery-cacert", "discovery-cert", "discovery-dial-timeout", "discovery-fallback",
+    "discovery-insecure-skip-tls-verify!", "discovery-insecure-transport!",
+    "discovery-keepalive-time", "discovery-keepalive-timeout", "discovery-key",
+    "discovery-password", "discovery-proxy", "discovery-request-timeout", "discovery-srv-name",
+    "discovery-user", "log-rotation-config-json", "proxy-dial-timeout", "proxy-failure-wait",
+    "proxy-read-timeout", "proxy-refresh-interval", "proxy-write-timeout",
+    // etcd 3.7 has removed these flags, or ignores them, too.
+    "cluster-active-size!", "cluster-remove-delay!", "cluster-sync-interval!", "config!",
+    "enable-v2!", "experimental-enable-v2v3", "force!", "max-result-buffer!", "max-retry-attempts!",
+    "peer-election-timeout!", "peer-heartbeat-interval!", "retry-interval!", "snapshot!",
+    "test.coverprofile!", "test.outputdir!", "v!", "v2-deprecation", "vv!",
+    // etcd has these names only in its configuration file.
+    "discovery-config", "experimental-snapshot-catch-up-entries", "grpc-additional-server-options",
+    "skip-client-san-verification!"};
 
 // Flags for features that Quorate lacks. They are refused, unless their value turns the feature
 // off.
 struct UnsupportedFlag {
   std::string_view name;
-  std::string_view instead = {};  // an alternative that the error suggests
-  std::string_view idle = {};     // etcd's value that turns the feature off
+  std::string_view reason;     // followed by an alternative
+  std::string_view idle = {};  // etcd's value that turns the feature off
 };
+constexpr std::string_view kNoDiscovery =
+    "Quorate cannot discover its members; name all members in --initial-cluster";
 constexpr UnsupportedFlag kUnsupportedFlags[] = {
-    {"discovery", "name all members in --initial-cluster"},
-    {"discovery-srv", "name all members in --initial-cluster"},
-    {"experimental-compact-hash-check-enabled!"},
-    {"listen-client-http-urls", "--listen-client-urls serves HTTP and gRPC alike"},
-    {"proxy", "let clients name the members, or forward their connections by any TCP proxy", "off"},
-    {"unsafe-no-fsync!"},
+    {"discovery", kNoDiscovery},
+    {"discovery-endpoints", kNoDiscovery},
+    {"discovery-srv", kNoDiscovery},
+    {"discovery-token", kNoDiscovery},
+    {"enable-log-rotation!",
+     "Quorate does not rotate its log files; use logrotate with copytruncate, or log to stderr"},
+    {"proxy",
+     "Quorate has no proxy; let clients name the members, or forward their connections by any TCP "
+     "proxy",
+     "off"},
 };
 
 // Creates the table's entry for a flag whose value is not parsed. A `!` at the end of `name` marks
@@ -442,19 +518,6 @@ ServeFlag flag_without_parser(std::string_view name, ServeFlag::FlagType kind) {
   const bool alone = name.ends_with('!');
   name.remove_suffix(alone ? 1 : 0);
   return {name, kind, alone ? kSwitch : kValue, {}, nullptr};
-}
-
-// Returns whether the value turns the feature off: it is empty, false, 0, or etcd's own value for
-// this purpose.
-bool turns_off(const ServeFlag& flag, const std::string& value) {
-  const auto asks = read_bool(value);
-  return value.empty() || value == flag.idle || (asks && !asks.value());
-}
-
-Error unsupported_error(const ServeFlag& flag) {
-  const std::string name = "--" + std::string{flag.name};
-  return invalid(flag.help.empty() ? name + " is not offered yet, and would be missed; leave it out"
-                                   : name + " is not offered; instead, " + std::string{flag.help});
 }
 
 }  // namespace
@@ -468,7 +531,7 @@ const std::vector<ServeFlag>& all_flags() {
     for (const UnsupportedFlag& refused : kUnsupportedFlags) {
       ServeFlag& flag =
           flags.emplace_back(flag_without_parser(refused.name, ServeFlag::FlagType::kUnsupported));
-      flag.help = refused.instead;
+      flag.help = refused.reason;
       flag.idle = refused.idle;
     }
     return flags;
@@ -478,8 +541,10 @@ const std::vector<ServeFlag>& all_flags() {
 
 const ServeFlag* find_flag(std::string_view name) {
   auto at = std::ranges::find(all_flags(), name, &ServeFlag::name);
-  if (at == all_flags().end()) {  // etcd 3.6 has dropped `experimental-` from several flags
-    at = std::ranges::find(all_flags(), "experimental-" + std::string{name}, &ServeFlag::name);
+  // Many flags had this prefix before etcd 3.6.
+  constexpr std::string_view kOldPrefix = "experimental-";
+  if (at == all_flags().end() && name.starts_with(kOldPrefix)) {
+    at = std::ranges::find(all_flags(), name.substr(kOldPrefix.size()), &ServeFlag::name);
   }
   return at != all_flags().end() ? &*at : nullptr;
 }
@@ -491,17 +556,8 @@ std::vector<std::string_view> names_of_flags() {
 }
 
 Result<void> apply_flag(const ServeFlag& flag, const std::string& value, ServeOptions& options) {
-  const std::string name = "--" + std::string{flag.name};
   options.given.emplace(flag.name);
-  if (flag.kind == ServeFlag::FlagType::kIgnored) {
-    options.warnings.push_back(name + " has no effect in Quorate, and is ignored");
-    return {};
-  }
-  if (flag.kind == ServeFlag::FlagType::kUnsupported) {
-    return turns_off(flag, value) ? Result<void>{} : unsupported_error(flag);
-  }
-  const auto read = flag.read(options, value);
-  return read ? read : invalid(name + ": " + read.error().message);
+  return apply_setting(flag, "--" + std::string{flag.name}, value, options);
 }
 
 }  // namespace quorate::cli

@@ -26,7 +26,7 @@ struct ServeFlag {
   std::string_view name;
   FlagType kind;
   Form form;
-  // The text in the help. For kUnsupported: an alternative that the error suggests, or empty.
+  // The text in the help. For kUnsupported: the reason and an alternative, for the error.
   std::string_view help;
   Result<void> (*read)(ServeOptions& options, const std::string& value);
   // For a flag of kUnsupported: etcd's value that turns the feature off.

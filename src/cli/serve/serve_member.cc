@@ -462,7 +462,7 @@ Result<void> ServeMember::check_keys() {
     }
   }
   const server::KeyComparison comparison = future.get();
-  const std::string flag = "--experimental-initial-corrupt-check: ";
+  const std::string flag = "InitialCorruptCheck: ";
   if (!comparison.different.empty()) {
     const std::string difference = flag + "the keys in " + options_.data_dir +
                                    " differ from those of the member " +
@@ -566,16 +566,19 @@ Result<void> ServeMember::check_membership(const Status& standing) {
 }
 
 Result<void> ServeMember::open_port() {
+  using Serves = http::HttpRouter::Serves;
   std::vector<http::ListenAddress> listen_addresses;
-  const auto add = [&](const std::vector<ListenUrl>& urls, http::HttpRouter::Serves serves) {
-    for (const auto& [at, uses_tls, permits_plain_text] : urls) {
+  const auto add = [&](const std::vector<ListenUrl>& urls, Serves serves) {
+    for (const auto& [at, uses_tls, permits_plain_text, is_http_only] : urls) {
       listen_addresses.push_back(
-          {at, serves, uses_tls ? client_tls_->layer(permits_plain_text) : env::StreamLayer{},
+          {at, is_http_only ? Serves::kHttp : serves,
+           uses_tls ? client_tls_->layer(permits_plain_text) : env::StreamLayer{},
            permits_plain_text});
     }
   };
-  add(config_.listen_clients, http::HttpRouter::Serves::kEverything);
-  add(config_.listen_metrics, http::HttpRouter::Serves::kPages);
+  add(config_.listen_clients,
+      options_.listen_client_http_urls.empty() ? Serves::kEverything : Serves::kGrpc);
+  add(config_.listen_metrics, Serves::kPages);
   auto started =
       http::start_server(env_, http_options_of(options_), router_, std::move(listen_addresses));
   if (!started) {

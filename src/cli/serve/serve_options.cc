@@ -72,6 +72,7 @@ Result<Given> read_words(const std::vector<std::string>& words) {
       return invalid(no_such_flag(name, names_of_flags()));
     }
     std::string& value = given[std::string{flag->name}];
+    const std::string previous = value;
     if (equals != std::string::npos) {
       value = word.substr(equals + 1);
     } else if (flag->form == ServeFlag::Form::kSwitch) {
@@ -80,6 +81,9 @@ Result<Given> read_words(const std::vector<std::string>& words) {
       value = words[i];
     } else {
       return invalid("--" + name + " needs a value");
+    }
+    if (flag->name == "feature-gates") {  // etcd combines all values of this flag
+      value = previous + "," + value;
     }
   }
   return given;
@@ -98,11 +102,12 @@ std::string flag_of(const std::string& variable, ServeOptions& options) {
   for (const char c : variable.substr(prefix->size())) {
     name.push_back(c == '_' ? '-' : static_cast<char>(std::tolower(static_cast<unsigned char>(c))));
   }
-  if (find_flag(name) == nullptr) {
+  const ServeFlag* flag = find_flag(name);
+  if (flag == nullptr) {
     options.warnings.push_back(variable + " is ignored: there is no flag --" + name);
     return {};
   }
-  return name == "version" || name == "help" ? std::string{} : name;
+  return name == "version" || name == "help" ? std::string{} : std::string{flag->name};
 }
 
 // Returns a map from the name of each flag to the variable that sets it. QUORATE_* wins over

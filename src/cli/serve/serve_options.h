@@ -46,6 +46,7 @@ struct ServeOptions : http::HttpOptions {
   std::string data_dir;  // default: `<name>.etcd`, as in etcd
   std::string wal_dir;   // directory of the log; default: data_dir
   std::vector<std::string> listen_client_urls{"http://localhost:2379"};
+  std::vector<std::string> listen_client_http_urls;
   std::vector<std::string> advertise_client_urls{"http://localhost:2379"};
   std::vector<std::string> listen_peer_urls{"http://localhost:2380"};
   std::vector<std::string> initial_advertise_peer_urls{"http://localhost:2380"};
@@ -58,6 +59,7 @@ struct ServeOptions : http::HttpOptions {
   std::string initial_cluster;          // default: only this member
   std::string initial_cluster_state = "new";
   bool strict_reconfig_check = true;
+  std::uint64_t max_learners = 1;
   bool force_new_cluster = false;
   std::string initial_cluster_token = "etcd-cluster";
   std::chrono::milliseconds heartbeat_interval{50};
@@ -72,6 +74,10 @@ struct ServeOptions : http::HttpOptions {
   std::uint64_t bcrypt_cost = 10;
   Duration corrupt_check_time{0};  // 0 disables the checks
   bool initial_corrupt_check = false;
+  // etcd computes a hash at each compaction, which Kubernetes requests every five minutes. Quorate
+  // runs the comparison of --corrupt-check-time instead.
+  bool compact_hash_check = false;
+  Duration compact_hash_check_time = std::chrono::minutes{5};
 
   // ---- Limits. docs/server.md describes what happens when a request exceeds one.
   std::uint64_t max_request_bytes = std::uint64_t{1536} << 10U;

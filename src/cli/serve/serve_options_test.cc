@@ -81,8 +81,6 @@ TEST(ServeFlags, UnsupportedDiscoveryIsRefusedWithAnAlternative) {
     EXPECT_THAT(parse({flag}).error().message, HasSubstr("name all members in --initial-cluster"));
   }
   EXPECT_THAT(parse({"--proxy=on"}).error().message, HasSubstr("let clients name the members"));
-  EXPECT_THAT(parse({"--listen-client-http-urls=http://a:1"}).error().message,
-              HasSubstr("--listen-client-urls serves HTTP"));
   EXPECT_THAT(parse({"--proxy=off", "--host-whitelist=*", "--discovery="}).value().warnings,
               IsEmpty());
 }

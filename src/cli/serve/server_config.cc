@@ -432,7 +432,8 @@ Result<void> load_client_certificates(const ServeOptions& options, ServerConfig&
   client.names_users = options.client_tls.requires_client_certificate;
   if (options.client_auto_tls) {
     client.self_signed =
-        request_certificate(options, {&options.listen_client_urls, &options.advertise_client_urls});
+        request_certificate(options, {&options.listen_client_urls, &options.listen_client_http_urls,
+                                      &options.advertise_client_urls});
   }
   const bool clients_use_tls = std::ranges::any_of(config.listen_clients, &ListenUrl::uses_tls) ||
                                std::ranges::any_of(config.listen_metrics, &ListenUrl::uses_tls);
@@ -477,10 +478,11 @@ Result<void> check_ports(const ServerConfig& config, env::Env& env) {
   for (const env::Address& at : config.listen_peers) {
     peers.push_back({at});
   }
-  for (const auto& [flag, urls] : {std::pair{"--listen-peer-urls", &std::as_const(peers)},
+  for (const auto& [name, urls] : {std::pair{"--listen-peer-urls", &std::as_const(peers)},
                                    std::pair{"--listen-client-urls", &config.listen_clients},
                                    std::pair{"--listen-metrics-urls", &config.listen_metrics}}) {
-    for (const auto& [at, uses_tls, permits_plain_text] : *urls) {
+    for (const auto& [at, uses_tls, permits_plain_text, is_http_only] : *urls) {
+      const char* flag = is_http_only ? "--listen-client-http-urls" : name;
       const auto other = std::ranges::find(seen, at, &decltype(seen)::value_type::first);
       if (other != seen.end()) {
         return invalid(std::string{flag} + ": " + describe(at) + " is in " + other->second +
@@ -547,6 +549,14 @@ Result<ServerConfig> make_server_config(const ServeOptions& options, env::Env& e
     return clients.error();
   }
   config.listen_clients = std::move(clients.value());
+  auto http_urls = parse_urls("--listen-client-http-urls", options.listen_client_http_urls);
+  if (!http_urls) {
+    return http_urls.error();
+  }
+  for (ListenUrl& url : http_urls.value()) {
+    url.is_http_only = true;
+    config.listen_clients.push_back(url);
+  }
   if (const auto advertised = parse_urls("--advertise-client-urls", options.advertise_client_urls);
       !advertised) {
     return advertised.error();
@@ -587,7 +597,13 @@ server::Services::ServicesSettings service_settings_of(const ServeOptions& optio
   served.leader_timeout = 3 * Duration{options.election_timeout};
   served.retention = {options.auto_compaction.period, options.auto_compaction.revisions};
   served.lease_checkpoint_interval = options.lease_checkpoints ? kLeaseNotes : Duration{0};
+  served.limits.max_learners = options.max_learners;
   served.inspection.every = options.corrupt_check_time;
+  if (options.compact_hash_check &&
+      (options.corrupt_check_time == Duration{0} ||
+       options.compact_hash_check_time < options.corrupt_check_time)) {
+    served.inspection.every = options.compact_hash_check_time;
+  }
   served.watches = {options.max_watches, options.watch_notices};
   served.measures_calls = options.extensive_metrics;
   return served;

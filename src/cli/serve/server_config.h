@@ -21,6 +21,7 @@ struct ListenUrl {
   env::Address at;
   bool uses_tls = false;
   bool permits_plain_text = false;  // there is an `http://` and an `https://` URL for this address
+  bool is_http_only = false;        // the URL is from --listen-client-http-urls
 };
 
 struct ServerConfig {

@@ -94,6 +94,7 @@ void collect_leader_view(ServiceContext& context,
     with.self = context.backend.self();
     with.last = standing.value().at.last.index;
     with.is_strict = context.strict_reconfig_check;
+    with.max_learners = context.limits.max_learners;
     with.reached_for = context.backend.reached_for();
     for (const PeerStatus& peer : standing.value().peers) {
       with.match[peer.id] = peer.match;

@@ -1,4 +1,4 @@
-// CorruptionChecker: detects members with different keys (--experimental-corrupt-check-time).
+// CorruptionChecker: detects members with different keys (--corrupt-check-time).
 //
 // The leader regularly computes the hash of its history up to a revision, and requests the same
 // hash from the other members. If a member's hash differs, the leader raises the CORRUPT alarm for

@@ -11,7 +11,6 @@ using ChangeKind = MemberChange::ChangeKind;
 
 // A member counts as healthy when it has been connected to the leader for this time.
 constexpr Duration kHealthy = std::chrono::seconds{5};
-constexpr std::size_t kMostLearners = 1;
 // A learner can be promoted when it has nine tenths of the leader's log.
 constexpr std::uint64_t kReadyTenths = 9;
 
@@ -142,7 +141,7 @@ ChangeDecision add(const MemberChange& change, MembershipView view, const Leader
   if (is_taken(addresses.value(), kNoNode, view.members)) {
     return refused_for(fault::kPeerUrlExists);
   }
-  if (!as_voter && view.learners.size() >= kMostLearners) {
+  if (!as_voter && view.learners.size() >= with.max_learners) {
     return refused_for(fault::kTooManyLearners);
   }
   Location location = location_of(change.id, std::move(addresses.value()));

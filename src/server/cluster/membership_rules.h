@@ -60,6 +60,7 @@ struct LeaderView {
   Index last;                     // the last index of the leader's log
   // If true, the leader refuses to add or remove a member when the cluster could lose its quorum.
   bool is_strict = true;
+  std::size_t max_learners = 1;
 };
 
 struct ChangeDecision {

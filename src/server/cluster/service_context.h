@@ -31,6 +31,7 @@ struct ServiceLimits {
   unsigned bcrypt_cost = 10;
   std::int64_t shortest_lease = 2;  // in seconds; shorter leases are granted with this TTL
   std::size_t max_answer_bytes = rpc::kLargestMessage;
+  std::size_t max_learners = 1;
 };
 
 struct ServiceContext {

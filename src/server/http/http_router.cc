@@ -91,8 +91,15 @@ class OpenPage final : public Receiver, private rpc::ReplyReceiver {
 std::unique_ptr<Receiver> HttpRouter::begin(Exchange& exchange) {
   const Headers& request = exchange.request();
   const std::string_view target = request.get(":path");
-  if (serves_ == Serves::kEverything && exchange.has_trailers() && is_grpc(request)) {
+  const bool serves_grpc = serves_ == Serves::kEverything || serves_ == Serves::kGrpc;
+  if (serves_grpc && exchange.has_trailers() && is_grpc(request)) {
     return begin_grpc(call_context_, exchange, router_.find(target));
+  }
+  if (serves_ == Serves::kGrpc) {
+    answer(
+        exchange,
+        short_page(404, "This port serves only gRPC. Use a URL of --listen-client-http-urls.\n"));
+    return nullptr;
   }
   if (!permits_host(request)) {
     answer(exchange, short_page(421,
@@ -106,7 +113,7 @@ std::unique_ptr<Receiver> HttpRouter::begin(Exchange& exchange) {
     answer(exchange, short_page(200, ""));
     return nullptr;
   }
-  if (serves_ == Serves::kEverything && call_context_.options.json && Gateway::has_prefix(path)) {
+  if (serves_ != Serves::kPages && call_context_.options.json && Gateway::has_prefix(path)) {
     return begin_json(exchange, path);
   }
   return begin_page(exchange, path);

@@ -13,8 +13,8 @@ namespace quorate::http {
 class HttpRouter {
  public:
   // The kinds of requests that a port serves. `--listen-metrics-urls` opens ports that serve only
-  // pages.
-  enum class Serves : std::uint8_t { kEverything, kPages };
+  // pages. `--listen-client-http-urls` separates gRPC from JSON and pages (kHttp).
+  enum class Serves : std::uint8_t { kEverything, kPages, kGrpc, kHttp };
 
   HttpRouter(const rpc::Router& router, const Gateway& gateway, const CallContext& call_context,
              Serves serves, bool requires_tls)
