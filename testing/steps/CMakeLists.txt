@@ -102,7 +102,7 @@ step(ci alone bench_etcd ${with_etcd} ${python} testing/server/bench_etcd.py ${q
 
 # Tests of the examples, the packages, and the code and commands in README.md and docs/.
 step(ci busy examples ${python} testing/run_python.py packages/examples)
-step(ci waits packages ${with_etcd} ${python} testing/run_python.py packages)
+step(ci waits packages ${python} testing/run_python.py packages)
 step(ci waits docs ${with_etcd} ${python} testing/run_python.py packages/docs)
 
 # The nightly tests: CI's tests in other builds, and long runs with new seeds.
@@ -138,6 +138,10 @@ step(night busy lab_whole_tsan sh -c
 step(night waits battery_long scripts/dev/battery --minutes 180 --seed ${SEED})
 step(night waits patroni sh -c "scripts/setup night && exec ${python} testing/server/patroni.py ${quorate}")
 step(night waits etcd_suite sh -c "scripts/setup night && exec ${python} testing/server/etcd_suite.py ${quorate}")
-step(night busy packages_whole env QUORATE_WHOLE_PACKAGES=1 ${with_etcd} ${python} testing/run_python.py packages)
+step(night waits clients_newest ${with_etcd} --newest ${python} testing/server/clients.py ${quorate})
+step(night waits ctl_newest ${with_etcd} --newest ${python} testing/server/ctl/side_by_side.py ${quorate})
+step(night alone kubeadm sh -c
+  "scripts/setup night && exec ${with_etcd} --newest ${python} testing/server/kubeadm.py ${quorate}")
+step(night busy packages_whole env QUORATE_WHOLE_PACKAGES=1 ${python} testing/run_python.py packages)
 step(night waits docs_whole env QUORATE_WHOLE_TUTORIAL=1 ${with_etcd} ${python} testing/run_python.py packages/docs)
 step(night alone stalled_large ${with_etcd} ${python} testing/server/stalled.py ${quorate} 1024 100)
