@@ -318,6 +318,9 @@ void add_etcd(CLI::App& bench, int& exit_code) {
   }
   command->footer(
       "\nBenchmarks (put-10x10: puts over 10 connections with 10 calls on each):" + names +
+      "\n\nput-light sends 300 puts per second. Each connection has its own address, and idle "
+      "clients are\nconnected, except in put-1x300-alone. Both servers have an election timeout of "
+      "1 s."
       "\n\nThe CPU time is that of all three servers for one call, event or page. `p99 "
       "held` is Quorate's\nlatency at the rate that etcd had in the same turn. The run "
       "fails if an acknowledged put is lost,\nor if the members differ.\n");

@@ -5,6 +5,7 @@ usage: bench_etcd.py QUORATE_LAB
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -40,6 +41,16 @@ class BenchEtcd(unittest.TestCase):
             self.assertGreater(line["rate"], 0)
             self.assertGreater(line["etcd_rate"], 0)
 
+    def test_the_clients_have_several_addresses_and_the_servers_have_equal_timeouts(self):
+        calls = subprocess.run(["strace", "-f", "--seccomp-bpf", "-s", "99", "-e", "trace=bind,execve", QUORATE, "bench", "etcd",
+                                "--works", "put-light", "--turns", "1", "--seconds", "0.1", "--keys", "100"],
+                               capture_output=True, text=True, timeout=300, check=True).stderr
+        self.assertGreater(len(set(re.findall(r'inet_addr\("(127[.\d]+)"', calls))), 10)
+        starts = [line for line in calls.splitlines() if "--data-dir" in line]
+        self.assertGreaterEqual(len(starts), 6)
+        for line in starts:
+            self.assertIn("--election-timeout=1000", line)
+
     def test_the_error_without_etcd_names_the_package(self):
         with tempfile.TemporaryDirectory() as nothing:
             done = bench("--works", "put-1x1", "--turns", "1", path=nothing)
@@ -52,12 +63,12 @@ class BenchEtcd(unittest.TestCase):
         self.assertIn("put-2x2", done.stderr)
         self.assertIn("put-10x10", done.stderr)
 
-    def test_the_chart_of_the_readme_shows_the_saved_results(self):
+    def test_the_chart_and_the_tables_show_the_saved_results(self):
         with tempfile.TemporaryDirectory() as folder:
-            shutil.copy(ROOT / "docs/images/etcd.json", folder)
+            shutil.copytree(ROOT / "docs", folder, dirs_exist_ok=True, ignore=shutil.ignore_patterns("*.svg"))
             subprocess.run([ROOT / "testing/bench/etcd/chart.py", folder], check=True)
-            for name in "etcd-light.svg", "etcd-dark.svg":
-                self.assertEqual(Path(folder, name).read_text(), (ROOT / "docs/images" / name).read_text())
+            for name in "images/etcd-light.svg", "images/etcd-dark.svg", "performance.md":
+                self.assertEqual(Path(folder, name).read_text(), (ROOT / "docs" / name).read_text())
 
 
 if __name__ == "__main__":

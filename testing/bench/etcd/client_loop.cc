@@ -29,6 +29,18 @@ constexpr client::GrpcSession::SessionOptions kWindows{
     .connection_window = std::uint32_t{64} << 20U,
 };
 
+// Binds the socket to the next of the addresses 127.0.0.2 to 127.0.0.251. The server then sees
+// several clients, as it does in a real network.
+bool bind_to_next_address(int socket) {
+  static thread_local std::uint32_t count = 0;
+  sockaddr_in address{};
+  address.sin_family = AF_INET;
+  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK + 1 + count++ % 250);
+  const int yes = 1;
+  ::setsockopt(socket, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &yes, sizeof yes);
+  return ::bind(socket, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0;
+}
+
 // Receives the response of a call without streams.
 class OneAnswer final : public client::CallListener {
  public:
@@ -59,8 +71,9 @@ Result<std::unique_ptr<GrpcConnection>> GrpcConnection::open(const ClientPort& p
   address.sin_family = AF_INET;
   address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
   address.sin_port = htons(port.number);
-  if (!socket.valid() || ::connect(socket.number(), reinterpret_cast<const sockaddr*>(&address),
-                                   sizeof address) != 0) {
+  if (!socket.valid() || !bind_to_next_address(socket.number()) ||
+      ::connect(socket.number(), reinterpret_cast<const sockaddr*>(&address), sizeof address) !=
+          0) {
     return env::refused("reach", name, errno);
   }
   const int yes = 1;

@@ -27,7 +27,8 @@ struct ClientPort {
 // ready.
 class GrpcConnection {
  public:
-  // Connects to the port. Blocks until the TLS handshake is complete.
+  // Connects to the port, each time from another loopback address. Blocks until the TLS handshake
+  // is complete.
   static Result<std::unique_ptr<GrpcConnection>> open(const ClientPort& port);
 
   // Starts a call of `/package.Service/Method`. If `stays_open` is set, the client can send more

@@ -50,6 +50,10 @@ Result<double> lose_leader(const Setting& setting, ServerCluster& cluster, bool 
   if (!leader) {
     return leader.error();
   }
+  ClientLoop idle_clients;
+  if (auto connected = cluster.connect_idle_clients(idle_clients); !connected) {
+    return connected.error();
+  }
   AnySuccess success;
   ClientLoop loop;
   std::vector<GrpcConnection*> left;
@@ -68,7 +72,11 @@ Result<double> lose_leader(const Setting& setting, ServerCluster& cluster, bool 
   const std::string bytes = put.SerializeAsString();
   const Instant begun = env::read_clock();
   ServerProcess& process = cluster.process(leader.value());
-  dies ? process.kill() : process.pause();
+  if (dies) {
+    process.kill();
+  } else {
+    process.pause();
+  }
   // Starts new puts all the time. Older puts may have been forwarded to the lost leader, and would
   // wait until their deadline.
   for (Instant next = begun; !success.seen();) {
@@ -111,13 +119,21 @@ double disk_of(const std::string& directory) {
   return bytes;
 }
 
-double highest_memory_use(ServerCluster& cluster) {
-  std::uint64_t most = 0;
-  for (std::size_t i = 0; i < ServerCluster::kSize; ++i) {
-    most = std::max(most, cluster.process(i).peak_resident_bytes());
+// The highest memory use of any member in several measurements, in bytes.
+struct HighestMemory {
+  // Heaps and stacks. Cached files do not count, because the kernel can drop them.
+  double anonymous = 0;
+  // This peak includes the file that etcd maps, but not the cached files that Quorate reads.
+  double resident = 0;
+
+  void measure(ServerCluster& cluster) {
+    for (std::size_t i = 0; i < ServerCluster::kSize; ++i) {
+      const ServerProcess& process = cluster.process(i);
+      anonymous = std::max(anonymous, static_cast<double>(process.memory_bytes("RssAnon")));
+      resident = std::max(resident, static_cast<double>(process.memory_bytes("VmHWM")));
+    }
   }
-  return static_cast<double>(most);
-}
+};
 
 Result<void> scan_all(const Setting& setting, ServerCluster& cluster, std::size_t which,
                       std::uint32_t keys) {
@@ -160,12 +176,18 @@ Result<std::vector<Sample>> run_many_keys(const Setting& setting, ServerKind kin
   if (!before) {
     return before.error();
   }
+  ClientLoop idle_clients;
+  if (auto connected = cluster.connect_idle_clients(idle_clients); !connected) {
+    return connected.error();
+  }
   Instant begun = env::read_clock();
   const auto filled = fill(setting, cluster.port(leader.value()), keys);
   if (!filled) {
     return filled.error();
   }
   std::vector<Sample> samples{value_sample("keys-1m-load", seconds_since(begun), "s")};
+  HighestMemory memory;
+  memory.measure(cluster);
   const auto after = cluster.revision();
   if (!after || after.value() - before.value() != static_cast<std::int64_t>(filled.value())) {
     return after ? Error{ErrorCode::kCorrupt,
@@ -177,7 +199,7 @@ Result<std::vector<Sample>> run_many_keys(const Setting& setting, ServerKind kin
   if (!scanned) {
     return scanned.error();
   }
-  double resident = highest_memory_use(cluster);
+  memory.measure(cluster);
   const std::size_t killed = (leader.value() + 1) % ServerCluster::kSize;
   cluster.process(killed).kill();
   const double disk = disk_of(cluster.directory(killed));
@@ -190,8 +212,9 @@ Result<std::vector<Sample>> run_many_keys(const Setting& setting, ServerKind kin
   if (!again) {
     return again.error();
   }
-  resident = std::max(resident, highest_memory_use(cluster));
-  samples.push_back(value_sample("keys-1m-resident", resident / kMebibyte, "MiB"));
+  memory.measure(cluster);
+  samples.push_back(value_sample("keys-1m-anonymous", memory.anonymous / kMebibyte, "MiB"));
+  samples.push_back(value_sample("keys-1m-resident", memory.resident / kMebibyte, "MiB"));
   samples.push_back(value_sample("keys-1m-disk", disk / kMebibyte, "MiB"));
   samples.push_back(value_sample("keys-1m-restart", restart, "s"));
   samples.push_back(value_sample("keys-1m-restart-cpu", cpu, "s"));

@@ -65,7 +65,7 @@ Result<Sample> put_and_read(const BenchmarkContext& context, const std::string& 
   }
   ServerLoadDone& done = loaded.value().done;
   Sample sample = load_sample(work, done.latencies, done.elapsed_us, loaded.value().cpu_us);
-  if (context.etcd_rate > 0) {
+  if (context.etcd_rate > 0 && load.rate == 0) {
     load.rate = context.etcd_rate;
     auto held = load_and_check(context, load);
     if (!held) {
@@ -191,6 +191,9 @@ Result<Sample> h2load(const BenchmarkContext& context, const std::string& work) 
 
 // ---- The list of benchmarks
 
+// All other benchmarks run beside idle clients. This one shows what these clients cost.
+constexpr const char* kWithoutIdleClients = "put-1x300-alone";
+
 struct SteadyWork {
   const char* name;
   std::function<Result<Sample>(const BenchmarkContext&, const std::string&)> run;
@@ -211,8 +214,11 @@ SteadyWork watch_work(const char* name, std::uint32_t watchers) {
 const std::vector<SteadyWork>& all_steady() {
   static const std::vector<SteadyWork> kAll{
       loaded_work("put-1x1", {.connections = 1, .streams = 1}),
+      loaded_work("put-light", {.connections = 10, .streams = 1, .rate = 300}),
       loaded_work("put-10x10", {.connections = 10, .streams = 10}),
       loaded_work("put-100x10", {.connections = 100, .streams = 10}),
+      loaded_work("put-1x300", {.connections = 1, .streams = 300}),
+      loaded_work(kWithoutIdleClients, {.connections = 1, .streams = 300}),
       loaded_work("follower-put-1x1", {.connections = 1, .streams = 1, .at_follower = true}),
       loaded_work("follower-put-10x10", {.connections = 10, .streams = 10, .at_follower = true}),
       loaded_work("read-1x1", {.connections = 1, .streams = 1, .puts_of_a_hundred = 0}),
@@ -243,6 +249,12 @@ std::vector<std::string> steady_works() {
 Result<Sample> run_steady_work(const BenchmarkContext& context, const std::string& work) {
   const auto found = std::ranges::find(all_steady(), work, &SteadyWork::name);
   QUORATE_ASSERT(found != all_steady().end());
+  ClientLoop idle_clients;
+  if (work != kWithoutIdleClients) {
+    if (auto connected = context.cluster.connect_idle_clients(idle_clients); !connected) {
+      return connected.error();
+    }
+  }
   auto sample = found->run(context, work);
   if (!sample) {
     return Error{sample.error().code,

@@ -98,10 +98,10 @@ double ServerProcess::cpu_us() const {
   return (user + system) * 1e6 / static_cast<double>(::sysconf(_SC_CLK_TCK));
 }
 
-std::uint64_t ServerProcess::peak_resident_bytes() const {
+std::uint64_t ServerProcess::memory_bytes(const std::string& field) const {
   std::ifstream file{"/proc/" + std::to_string(process_) + "/status"};
   for (std::string word; file >> word;) {
-    if (word == "VmHWM:") {
+    if (word == field + ":") {
       std::uint64_t kibibytes = 0;
       file >> kibibytes;
       return kibibytes << 10U;
@@ -273,6 +273,8 @@ std::vector<std::string> ServerCluster::words(std::size_t which) const {
                              "bench",
                              "--log-level",
                              "error"});
+  // These are etcd's defaults. Quorate's own are shorter, which would shorten its failover.
+  words.insert(words.end(), {"--heartbeat-interval=100", "--election-timeout=1000"});
   words.insert(words.end(), tls_flags_.begin(), tls_flags_.end());
   return words;
 }
@@ -311,6 +313,21 @@ Result<void> ServerCluster::await_read(std::size_t which, bool linearizable) {
   }
   return Error{ErrorCode::kIo, "a member of " + name_of(kind_) + " does not answer (" + last +
                                    "); the last line of its log: " + line};
+}
+
+Result<void> ServerCluster::connect_idle_clients(ClientLoop& loop) const {
+  for (std::size_t i = 0; i < 2 * kSize; ++i) {
+    auto connection = loop.connect(port(i % kSize));
+    if (!connection) {
+      return connection.error();
+    }
+    const auto answer = ask<etcdserverpb::RangeResponse>(
+        loop, *connection.value(), "/etcdserverpb.KV/Range", some_read(false));
+    if (!answer) {
+      return answer.error();
+    }
+  }
+  return {};
 }
 
 Result<std::size_t> ServerCluster::leader() {

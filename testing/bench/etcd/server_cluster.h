@@ -38,7 +38,8 @@ class ServerProcess {
   [[nodiscard]] bool runs();
   // Returns the CPU time of the process so far, in user mode and in the kernel.
   [[nodiscard]] double cpu_us() const;
-  [[nodiscard]] std::uint64_t peak_resident_bytes() const;
+  // Returns a field of /proc/PID/status, such as `RssAnon`, in bytes.
+  [[nodiscard]] std::uint64_t memory_bytes(const std::string& field) const;
 
  private:
   explicit ServerProcess(pid_t process) : process_(process) {}
@@ -72,6 +73,8 @@ class ServerCluster {
   Result<void> start_again(std::size_t which);
   // Waits until this member answers a read.
   Result<void> await_read(std::size_t which, bool linearizable);
+  // Connects two clients to each member. They send one request, and stay idle until `loop` ends.
+  Result<void> connect_idle_clients(ClientLoop& loop) const;
   // Waits until all members agree on a leader, and returns it.
   Result<std::size_t> leader();
   // Returns the CPU time of all members together.

@@ -18,6 +18,8 @@ cpu() {
 }
 
 start_cluster "$binary" serve
+# An idle client from a second address, as in a real network. It ends when the cluster stops.
+curl -s --interface 127.0.0.2 -d '{"create_request": {"key": "aWRsZQ=="}}' "$endpoint/v3/watch" >/dev/null &
 sleep 12  # until the threads have ended that only the start needs
 process=${members[leader]}
 echo "threads of an idle member: $(ls "/proc/$process/task" | wc -l)" \

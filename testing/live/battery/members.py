@@ -159,10 +159,12 @@ class Cluster:
         self.members[leader].end()
         begun = time.monotonic()
         with contextlib.ExitStack() as connections, selectors.DefaultSelector() as answers:
-            # Begins new puts all the time, because earlier ones can wait for the lost leader.
+            # Begins new puts all the time, because earlier ones can wait for the lost leader. They come from another
+            # address than the requests of the other clients.
             while time.monotonic() < begun + PATIENCE:
                 for host, port in others:
-                    connection = connections.enter_context(socket.create_connection((host, int(port))))
+                    connection = connections.enter_context(
+                        socket.create_connection((host, int(port)), source_address=("127.0.0.2", 0)))
                     connection.sendall(request)
                     answers.register(connection, selectors.EVENT_READ)
                 for answer, _ in answers.select(0.02):
