@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { gzipSync } from "node:zlib";
+import { gunzipSync, gzipSync } from "node:zlib";
 import { BUILD, PHONE, ROOT, checkAccessibility, finish, open, screenshot, test } from "./browser.js";
 import { Cluster, until } from "./cluster.js";
 
@@ -117,6 +117,17 @@ await test("the title names the node that has made the first mistake, not the no
   const page = await openRun(save(`timeline ${ROOT}web/tests/failures/vote-without-log-check.jsonl`));
   assert.match(await textOf(page, "h1"), /^The run failed. n1 voted for a candidate whose log was older/);
   assert.match(await textOf(page, ".lead"), /The consequence. n3 became the leader without an entry/);
+});
+
+// The file is the complete trace of `sim --seed 480428269 --for 1m --quiet --disk-faults` up to its verdict. Round
+// trips take longer than the election timeout, and n5, whose links often fail, wins one election after another. The
+// simulator now accepts such a run, so this command no longer reproduces the verdict.
+await test("the page shows a run in which no write succeeds for 20 seconds", async () => {
+  const trace = gunzipSync(readFileSync(`${ROOT}web/tests/failures/elections-without-a-commit.jsonl.gz`));
+  writeFileSync(`${folder}/elections.jsonl`, trace);
+  const page = await openRun(save("timeline elections.jsonl"));
+  assert.match(await textOf(page, "h1"), /^The run failed/);
+  assert.match(await textOf(page, "main"), /no write succeeds in the 20036050us before 21100ms/);
 });
 
 await test("the page finds no mistake in a correct run", async () => {
