@@ -737,5 +737,23 @@ TEST(ElectionRules, AWitnessReceivesUncommittedEntriesOnlyIfTheOtherVoterIsSilen
   EXPECT_EQ(leader.peer(3).next, Index{4});
 }
 
+// Otherwise, the witness could have the longer log after a crash of the leader, and refuse its
+// vote.
+TEST(ElectionRules, AWitnessReceivesAnUncommittedEntryOnlyAfterTheLeaderHasWrittenIt) {
+  Member leader;
+  leader.set_witnesses({n(3)});
+  leader.campaign();
+  leader.write();
+  leader.grant(3);
+  leader.write();
+  leader.accept(3, 0);
+  leader.accept(3, 1);
+  leader.propose();
+  leader.pass(milliseconds{10});
+  EXPECT_EQ(leader.peer(3).next, Index{2});
+  leader.write();
+  EXPECT_EQ(leader.peer(3).next, Index{3});
+}
+
 }  // namespace
 }  // namespace quorate::rules

@@ -102,7 +102,8 @@ bool may_wait(const Core& core, const Leader& leader, const Progress& peer) {
 // candidate that lacks one of its entries. If it were ahead of the other followers, the group could
 // not replace the leader. So it receives only committed entries, as long as the other voters form a
 // majority without it. A voter does not count for this majority if it is silent or is behind the
-// witness.
+// witness. Otherwise, the witness receives the entries that are durable on the leader, so that it
+// can still vote for this leader after a crash.
 [[gnu::cold, gnu::noinline]] Index last_for(const Core& core, const Leader& leader,
                                             const Progress& peer) {
   const Index last = core.log.last().index;
@@ -113,7 +114,7 @@ bool may_wait(const Core& core, const Leader& leader, const Progress& peer) {
     const bool keeps_up = other.pace() == ProgressState::kReplicate && other.next() > peer.match();
     return keeps_up && !core.is_witness(other.id()) ? last : Index{};
   };
-  return reached(core, leader, last, gets_it) == last ? core.log.committed() : last;
+  return reached(core, leader, last, gets_it) == last ? core.log.committed() : core.log.stable();
 }
 
 // Returns whether the peer needs an append with entries up to `last`. A probe is sent even if there
