@@ -21,6 +21,7 @@
 #include "testing/explorer/shrink.h"
 #include "testing/explorer/step.h"
 #include "testing/sim/runtime/cluster.h"
+#include "testing/sim/runtime/liveness.h"
 #include "testing/sim/store/cluster.h"
 
 namespace quorate::cli {
@@ -58,6 +59,12 @@ std::optional<std::vector<std::uint64_t>> all_or(const std::vector<std::uint64_t
   return numbers.empty() ? std::nullopt : std::optional{numbers};
 }
 
+void check_success_rate(simenv::RunReport& report) {
+  if (report.begun >= kEnoughRequests && report.done * 10 < report.begun * 3) {
+    report.note("fewer than 30 % of the requests succeeded");
+  }
+}
+
 simenv::RunReport run_nodes(const Arguments& arguments, std::uint64_t seed) {
   simenv::ClusterSetup setup = simenv::draw_cluster(seed, arguments.disk_faults);
   setup.nodes = arguments.nodes != 0 ? arguments.nodes : setup.nodes;
@@ -74,7 +81,11 @@ simenv::RunReport run_nodes(const Arguments& arguments, std::uint64_t seed) {
   setup.only_requests = all_or(arguments.requests);
   setup.trace = arguments.sink;
   setup.trace_format = arguments.json ? TraceFormat::kJson : TraceFormat::kText;
-  return run_cluster(setup);
+  simenv::RunReport report = run_cluster(setup);
+  if (!setup.faults || !simenv::is_timeout_too_short(setup.core, setup.delays)) {
+    check_success_rate(report);
+  }
+  return report;
 }
 
 simenv::RunReport run_server(const Arguments& arguments, std::uint64_t seed) {
@@ -96,15 +107,15 @@ simenv::RunReport run_server(const Arguments& arguments, std::uint64_t seed) {
   setup.only_faults = all_or(arguments.faults);
   setup.trace = arguments.sink;
   setup.trace_format = arguments.json ? TraceFormat::kJson : TraceFormat::kText;
-  return run_store(setup);
+  simenv::RunReport report = run_store(setup);
+  if (!setup.faults || !simenv::is_timeout_too_short({}, setup.delays)) {
+    check_success_rate(report);
+  }
+  return report;
 }
 
 simenv::RunReport run_seed(const Arguments& arguments, std::uint64_t seed) {
-  auto report = arguments.server ? run_server(arguments, seed) : run_nodes(arguments, seed);
-  if (report.begun >= kEnoughRequests && report.done * 10 < report.begun * 3) {
-    report.note("fewer than 30 % of the requests succeeded");
-  }
-  return report;
+  return arguments.server ? run_server(arguments, seed) : run_nodes(arguments, seed);
 }
 
 std::string list_of(const char* option, const std::vector<std::uint64_t>& numbers) {

@@ -36,7 +36,7 @@ class Run {
         disks_(world_, damaged()),
         faults_(
             world_, fault_setup(),
-            {.machines = [this] { return machines(); },
+            {.machines = [this] { return machines_; },
              .leader = [this] { return leader(); },
              .may_crash = [this](const Machine& machine) { return disks_.may_crash(machine); }}),
         clients_(setup.clients) {
@@ -65,7 +65,9 @@ class Run {
     if (setup_.faults) {
       faults_.start();
     }
-    liveness_.start(setup_.length);
+    if (!setup_.faults || !is_timeout_too_short(setup_.core, setup_.delays)) {
+      liveness_.start(setup_.length);
+    }
     run_clients(setup_.length);
     heal();
     if (!world_.run_until([this] { return are_all_answered(); }, std::chrono::minutes{1})) {
@@ -87,7 +89,7 @@ class Run {
     }
     if (report_.wrong.empty() && setup_.corrupt_all_logs_at_end) {
       world_.run_for(std::chrono::seconds{1});  // until all data is on the disks
-      for (Machine* machine : machines()) {
+      for (Machine* machine : machines_) {
         machine->crash(Survival::kAny);
         DiskFaults::flip_bits(machine->disk(), random_, setup_.segment_bytes, true);
       }
@@ -112,6 +114,7 @@ class Run {
 
   void add_machine(NodeId id) {
     Machine& machine = world_.add(name_of_node(id));
+    machines_.push_back(&machine);
     setup_.delays.apply_to(world_, machine);
     machine.disk().behavior().ignores_syncs = setup_.ignores_syncs;
     machine.run([this, id](env::Env& env) -> std::unique_ptr<Program> {
@@ -206,19 +209,10 @@ class Run {
   }
 
   [[nodiscard]] bool is_witness(std::size_t i) const { return setup_.witness && i == damaged(); }
-  [[nodiscard]] bool has_unreliable_node() const {
-    return setup_.corrupt_one_log || setup_.disk_faults || setup_.witness;
-  }
+  [[nodiscard]] bool damages_data() const { return setup_.corrupt_one_log || setup_.disk_faults; }
   // Returns the index of the node with the damaged disk.
   [[nodiscard]] std::size_t damaged() const { return setup_.seed % setup_.nodes; }
   Machine& machine(std::size_t i) { return *world_.machines()[i]; }
-  std::vector<Machine*> machines() {
-    std::vector<Machine*> all;
-    for (const auto& machine : world_.machines()) {
-      all.push_back(machine.get());
-    }
-    return all;
-  }
   Machine* leader() {
     const NodeId leader = observer_.leader();
     return leader == kNoNode ? nullptr : &machine(leader.value() - 1);
@@ -385,7 +379,8 @@ class Run {
   }
 
   void add_faults() {
-    membership_.add_to(faults_, setup_, has_unreliable_node() ? NodeId{damaged() + 1} : kNoNode);
+    const bool may_lack_data = damages_data() || setup_.witness;
+    membership_.add_to(faults_, setup_, may_lack_data ? NodeId{damaged() + 1} : kNoNode);
     faults_.add("leadership transfer", 1, [this](Faults::Fault& fault) {
       const NodeId target{fault.random.below(setup_.nodes) + 1};
       for_each_node(
@@ -454,7 +449,7 @@ class Run {
   // Damages more data than the nodes can repair. Later results must not contradict earlier ones.
   void run_with_damaged_disks() {
     world_.run_for(std::chrono::seconds{1});  // until all data is on the disks
-    for (Machine* machine : machines()) {
+    for (Machine* machine : machines_) {
       machine->crash(Survival::kAny);
     }
     disks_.damage_all(random_);
@@ -514,8 +509,12 @@ class Run {
     const auto ask_status = [this](Machine& machine, const LivenessCheck::OnStatus& answered) {
       node(machine.index())->status(kGroup, answered);
     };
-    return {[this] { return machines(); }, write, ask_status,
-            has_unreliable_node() ? std::optional{damaged()} : std::nullopt};
+    return {[this] { return machines_; },
+            write,
+            ask_status,
+            damages_data() ? std::optional{damaged()} : std::nullopt,
+            setup_.witness ? std::optional{damaged()} : std::nullopt,
+            [this](Term term) { return observer_.leader_of(term); }};
   }
 
   // Checks that a majority elects a leader and applies a write in time.
@@ -549,7 +548,7 @@ class Run {
     bool restarted = false;
     for (std::size_t i = 0; i < setup_.nodes; ++i) {
       const std::optional<Status> status = status_of(i);
-      const bool lost_entries = i == damaged() && (setup_.disk_faults || setup_.corrupt_one_log);
+      const bool lost_entries = i == damaged() && damages_data();
       if (status && status->at.stopped &&
           (lost_entries || (setup_.disk_faults && status->at.restoring))) {
         machine(i).kill();
@@ -782,6 +781,7 @@ class Run {
   // The unanswered requests. The key is an index in history_. The value is the index of the
   // machine, and its life() when the request was sent.
   std::map<std::size_t, std::pair<std::size_t, std::uint64_t>> open_requests_;
+  std::vector<Machine*> machines_;
   World world_;
   DiskFaults disks_;
   GroupFaults groups_{world_, members_, report_, [this](std::size_t i) { return node(i); }};

@@ -115,6 +115,9 @@ class ClusterObserver final : public RuntimeObserver {
   [[nodiscard]] NodeId leader() const {
     return leaders_.empty() ? kNoNode : leaders_.rbegin()->second;
   }
+  [[nodiscard]] NodeId leader_of(Term term) const {
+    return leaders_.contains(term) ? leaders_.at(term) : kNoNode;
+  }
   [[nodiscard]] const std::string& first_bug() const { return bug_; }
   void bug(const std::string& text) {
     if (bug_.empty() && traces_json()) {

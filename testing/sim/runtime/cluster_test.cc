@@ -96,6 +96,16 @@ TEST(Cluster, UnderLongFaultsAHealthyMajorityKeepsWriting) {
   run_seeds(20, setup_with_long_faults);
 }
 
+// In this run, a node whose links often fail wins many elections in a row, and commits nothing.
+TEST(Cluster, WithTooShortAnElectionTimeoutWritesMustSucceedOnlyAfterTheFaults) {
+  ClusterSetup setup = draw_cluster(480428269, true);
+  setup.length = std::chrono::minutes{1};
+  setup.pause *= 20;
+  setup.snapshot_after_bytes /= 20;
+  setup.core.compaction_tail /= 20;
+  EXPECT_EQ(run_cluster(setup).wrong, "");
+}
+
 TEST(Cluster, UnderFaultsTwoVotersRepairALogWithoutTheRemovedMember) {
   const Counts counts = run_seeds(60, [](std::uint64_t seed) {
     ClusterSetup setup = setup_of(seed);

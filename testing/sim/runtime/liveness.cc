@@ -53,6 +53,9 @@ void LivenessCheck::tick() {
   }
   const std::vector<Machine*> machines = cluster_.machines();
   record_faults(machines);
+  if (cluster_.witness) {
+    compare_logs(nodes_.at(machines[*cluster_.witness]));
+  }
   if (world_.now() >= written_at_ + limit_) {
     check(machines);
   }
@@ -84,6 +87,17 @@ void LivenessCheck::record_faults(const std::vector<Machine*>& machines) {
   }
 }
 
+// Records which nodes cannot expect the vote of the witness. The leader that has created the last
+// entry of the witness can always expect it, even after a crash.
+void LivenessCheck::compare_logs(const Node& witness) {
+  for (auto& [machine, node] : nodes_) {
+    if (!at_least_as_up_to_date(node.last, witness.last) &&
+        node.id != cluster_.leader_of(witness.last.term)) {
+      node.behind_witness_at = world_.now();
+    }
+  }
+}
+
 // Sends a write to the node, and records the configuration that the node reports. The time limit
 // begins again for this node if its configuration has changed, because other nodes may then be
 // needed for a majority.
@@ -94,10 +108,23 @@ void LivenessCheck::probe(Machine& machine) {
     const Configuration configuration = works ? status->configuration : Configuration{};
     Node& node = nodes_[&machine];
     node.id = works ? status->at.id : kNoNode;
+    node.last = works ? status->at.last : LogPosition{};
     if (std::exchange(node.configuration, configuration) != configuration) {
       disturbed_at_[{&machine, &machine}] = world_.now();
     }
   });
+}
+
+// Returns false if the machines include the witness, but no voter that could expect its vote for
+// the whole time limit.
+bool LivenessCheck::has_candidate(const std::vector<Machine*>& machines) const {
+  const auto is_witness = [this](const Machine* each) { return each->index() == cluster_.witness; };
+  const auto is_candidate = [&](const Machine* each) {
+    const Node& node = nodes_.at(each);
+    return !is_witness(each) && node.configuration.is_voter(node.id) &&
+           node.behind_witness_at + limit_ <= world_.now();
+  };
+  return std::ranges::none_of(machines, is_witness) || std::ranges::any_of(machines, is_candidate);
 }
 
 // Returns whether the machines have been healthy for the whole time limit, and are a majority in
@@ -131,7 +158,7 @@ void LivenessCheck::check(const std::vector<Machine*>& machines) {
         names += (names.empty() ? "" : ", ") + machines[i]->name();
       }
     }
-    if (is_healthy_majority(subset)) {
+    if (is_healthy_majority(subset) && has_candidate(subset)) {
       return report_.note("no write succeeds in the " + sim::to_text(limit_) + " before " +
                           sim::to_text(world_.now() - Instant{}) +
                           ", although a majority is healthy: " + names);

@@ -3,6 +3,10 @@
 //
 // A majority is healthy if its nodes run, their disks work, and the links between them are
 // neither cut nor slowed down. A black hole counts as a cut that ends at once.
+//
+// A witness counts, with one exception: it may have entries that all other nodes of the majority
+// lack, because a leader outside of the majority has sent them. It then cannot vote for these
+// nodes.
 #pragma once
 
 #include <cstdint>
@@ -26,6 +30,11 @@ Duration time_to_elect(const raft::Options& options, const Delays& delays);
 // Returns the time limit of LivenessCheck: time_to_elect(), plus the time to detect and replace a
 // broken connection.
 Duration time_to_recover(const raft::Options& options, const Delays& delays);
+// Returns whether a round trip on the network can take longer than the election timeout. Such a
+// cluster has to make progress only after the faults have ended (docs/guarantees.md).
+inline bool is_timeout_too_short(const raft::Options& options, const Delays& delays) {
+  return 2 * delays.latency > options.election_timeout;
+}
 // Returns the time to add to a long fault, so that the fault lasts longer than `limit`. Returns 0
 // for a short run, in which a long fault would leave no time for other faults.
 inline Duration fault_extension(Duration limit, Duration run) {
@@ -46,6 +55,10 @@ class LivenessCheck {
     std::function<void(Machine&, const OnStatus&)> ask_status;
     // The index of a machine that never counts as healthy, because it may lack committed entries.
     std::optional<std::size_t> unreliable;
+    // The index of the machine whose node is a witness.
+    std::optional<std::size_t> witness = {};
+    // Returns the leader of a term. Only a cluster with a witness needs this function.
+    std::function<NodeId(Term)> leader_of = {};
   };
 
   // Records a violation in `report` if no write succeeds within `limit`.
@@ -61,11 +74,16 @@ class LivenessCheck {
     std::uint64_t life = 0;
     NodeId id;
     Configuration configuration;  // without voters if the node has no working replica
+    LogPosition last;
+    // When the node last lacked an entry that another leader had sent to the witness.
+    Instant behind_witness_at = Instant::min();
   };
 
   void tick();
   void record_faults(const std::vector<Machine*>& machines);
+  void compare_logs(const Node& witness);
   void probe(Machine& machine);
+  [[nodiscard]] bool has_candidate(const std::vector<Machine*>& machines) const;
   [[nodiscard]] bool is_healthy_majority(const std::vector<Machine*>& machines) const;
   void check(const std::vector<Machine*>& machines);
 

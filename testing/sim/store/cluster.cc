@@ -74,7 +74,9 @@ class StoreRun {
     if (setup_.faults) {
       faults_.start();
     }
-    liveness_.start(setup_.length);
+    if (!setup_.faults || !simenv::is_timeout_too_short({}, setup_.delays)) {
+      liveness_.start(setup_.length);
+    }
     world_.run_for(setup_.length);
     heal();
     replacements_.wind_down();
