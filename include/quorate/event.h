@@ -27,8 +27,8 @@ struct NodeEvent {
     kSnapshotMade,       // a snapshot was written, so older entries may be deleted
     kSnapshotInstalled,  // a snapshot from the leader replaced this node's log
     kRemoved,            // this node was removed from the group
-    // This node has lost entries of the group's log, and takes no part in the group until the event
-    // kRepaired. If no repair is possible, `text` advises to replace the node.
+    // This node takes no part in the group, and serves no reads. If it can repair its log, the
+    // event kRepaired follows. Otherwise, `text` states the cause and the remedy.
     kFenced,
     // The lost entries were fetched from other members, or the state machine continues without a
     // command that was skipped (Group::skip_failed_command).

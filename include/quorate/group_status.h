@@ -23,7 +23,7 @@ struct PeerProgress {
 // The state of a group on this node. The node takes part only in a healthy group.
 enum class Health : std::uint8_t {
   kHealthy,        // this node takes part in the group
-  kFenced,         // this node has lost entries, and must be repaired or replaced (see `trouble`)
+  kFenced,         // this node takes no part, and must be repaired or replaced (see `trouble`)
   kMachineFailed,  // the state machine has failed (see `trouble`)
   kDiskFailed,     // the disk has failed, which affects all groups of the node
   kInternalError,  // a bug in Quorate has stopped the group on this node

@@ -140,8 +140,8 @@ struct NodeOptions {
   // tool `quorate members`.
   bool clients_manage_members = false;
   // The maximum number of connections to the client port. The port also never uses more than half
-  // of the file descriptors of the process. At either limit, a new connection replaces the one that
-  // has been idle for the longest time.
+  // of the file descriptors of the process. At either limit, a new connection replaces a silent or
+  // idle one (docs/requests.md).
   std::size_t max_clients = 10'000;
   // The groups that this node creates at its first start, or joins with Start::kJoin.
   // Node::create() creates more groups.

@@ -49,6 +49,13 @@ void take_entries(Core& core, std::span<const Entry> entries, Output& output) {
 
 }  // namespace
 
+// If the current leader has created the last committed entry, the logs match up to this entry.
+// Otherwise, the leader must send the entries after `end`, so that validate() can compare them with
+// the committed ones (rule 13).
+Index match_of_committed(const Core& core, Index end) {
+  return core.log.term_at(core.log.committed()) == core.term() ? core.log.committed() : end;
+}
+
 // The attribute `flatten` saves 1 % of the instructions per proposal.
 [[gnu::flatten]] void on_append(const MessageContext& context, const Append& request) {
   Core& core = context.core;
@@ -66,7 +73,8 @@ void take_entries(Core& core, std::span<const Entry> entries, Output& output) {
   if (end <= core.log.committed()) {
     // This is an old message: everything up to its last entry is committed here. The log has the
     // same entries, because every leader has all committed ones (leader completeness).
-    reply(context, AppendAccepted{core.log.committed(), request.round}, core.log.committed());
+    const Index match = match_of_committed(core, end);
+    reply(context, AppendAccepted{match, request.round}, match);
     return;
   }
   // The first entries of the message may be committed already. Only the others are new.

@@ -275,8 +275,55 @@ TEST(Input, MessagesThatContradictCommittedEntriesAreRefused) {
   };
   EXPECT_EQ(snapshot(3, at(5, 2)), "");
   EXPECT_EQ(snapshot(3, at(1, 1)), "");
-  EXPECT_THAT(snapshot(3, at(5, 1)), HasSubstr("lower term"));
+  EXPECT_THAT(snapshot(3, at(5, 1)), HasSubstr("committed here"));
   EXPECT_EQ(snapshot(1, at(5, 1)), "");
+}
+
+// Returns whether the member takes a message of term 3 as proof that durable data was lost.
+bool proves_loss(const Member& member, MessageBody body) {
+  Raft raft = member.raft();
+  Output output;
+  const auto taken =
+      raft.step(member.now(), Received{{n(2), n(1), Term{3}, std::move(body)}}, output);
+  return !taken && taken.error().code == ErrorCode::kCorrupt;
+}
+
+TEST(Input, ALeaderThatHasCommittedOtherEntriesProvesALoss) {
+  Member member{plain(), with_terms({1, 2, 2, 2}, 4)};
+  for (const bool is_compacted : {false, true}) {
+    if (is_compacted) {
+      member.snapshot(4);
+      member.write();
+    }
+    EXPECT_TRUE(proves_loss(member, Append{at(1, 1), Index{2}, Round{1}, {entry(2, 3)}}));
+    EXPECT_TRUE(proves_loss(member, Append{at(2, 3), Index{2}, Round{1}, {entry(3, 3)}}));
+    EXPECT_TRUE(proves_loss(member, Append{at(4, 3), Index{9}, Round{1}, {entry(5, 3)}}));
+    EXPECT_TRUE(proves_loss(member, InstallSnapshot{{at(2, 3), voters({1}), Index{}}, Round{1}}));
+    EXPECT_EQ(refusal_of(member, 3, Append{at(1, 1), Index{9}, Round{1}, {entry(2, 2)}}), "");
+    EXPECT_EQ(refusal_of(member, 3, Append{{}, Index{9}, Round{1}, {}}), "");
+  }
+}
+
+// As in figure 8 of the Raft paper, the leader of term 4 has committed an entry of term 2 that the
+// leader of term 3 lacks. This member has not heard of term 4.
+TEST(Input, ALateAppendOfADeposedLeaderProvesNoLoss) {
+  Member member{plain(), with_terms({1, 2}, 1)};
+  member.committed_elsewhere(at(2, 2));
+  for (const Append& late : {Append{at(1, 1), Index{1}, Round{1}, {entry(2, 3)}},
+                             Append{at(2, 3), Index{1}, Round{1}, {}}}) {
+    EXPECT_THAT(refusal_of(member, 3, late), HasSubstr("committed here"));
+    EXPECT_FALSE(proves_loss(member, late));
+  }
+}
+
+// Otherwise, a leader with another history would never send the entries that reveal it.
+TEST(Input, AFollowerAcknowledgesNoCommittedEntriesThatItsLeaderMayLack) {
+  Member member{plain(), with_terms({1, 2, 2}, 3)};
+  member.hear(2, 3, Append{at(1, 1), Index{3}, Round{1}, {}});
+  member.hear(2, 3, InstallSnapshot{{at(1, 1), voters({1, 2, 3}), Index{}}, Round{1}});
+  member.write();
+  EXPECT_EQ(member.sent<AppendAccepted>(2).at(0).match, Index{1});
+  EXPECT_EQ(member.sent<SnapshotAccepted>(2).at(0).match, Index{1});
 }
 
 TEST(Input, InvalidSnapshotsAndHeartbeatsAreRefused) {

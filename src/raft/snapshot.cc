@@ -69,7 +69,8 @@ void on_install_snapshot(const MessageContext& context, const InstallSnapshot& r
   const LogPosition last = request.snapshot.last;
   if (last.index <= core.log.committed()) {
     // The message is outdated: all entries of its snapshot are committed here, and must stay.
-    reply(context, SnapshotAccepted{core.log.committed(), request.round}, core.log.committed());
+    const Index match = match_of_committed(core, last.index);
+    reply(context, SnapshotAccepted{match, request.round}, match);
     return;
   }
   if (core.log.matches(last)) {

@@ -120,10 +120,50 @@ Result<void> check_runs(const Message& message, const AppendRejected& answer) {
   return {};
 }
 
-[[gnu::cold]] Result<void> wrong_at_committed(const Message& message, Index committed) {
-  return wrong(message, "entries: the entry at " + number(committed.value()) +
+// Returns whether a log that contains `position` must differ from the entries that are committed
+// here. If the index is compacted or not committed here, only the order of the terms can show this.
+bool contradicts_committed(const Log& log, LogPosition position) {
+  if (position.index > log.committed()) {
+    return position.term < *log.term_at(log.committed());
+  }
+  if (position.index < log.base().index) {
+    return position.term > log.base().term;
+  }
+  return log.term_at(position.index) != position.term;
+}
+
+// Requires: `index` is that of `append.prev` or of one of the entries.
+LogPosition position_in(const Append& append, Index index) {
+  return index == append.prev.index ? append.prev
+                                    : append.entries[index - append.prev.index - 1].position();
+}
+
+// Returns the error for an entry that the sender has committed, although it contradicts the entries
+// that are committed here. This proves that a member has lost durable data (rule 13).
+[[gnu::cold]] Result<void> two_histories(const Message& message, const char* field,
+                                         LogPosition position) {
+  return corrupt(wrong(message, std::string{field} + ": the committed entry " + describe(position) +
+                                    " contradicts the one that is committed here")
+                     .error()
+                     .message);
+}
+
+// Returns the error for an append that contradicts the committed entries at `index`. Unless the
+// sender has committed its own entry, it may just be a deposed leader. Its term does not rule this
+// out: this member can know of a commit without knowing the term in which it happened, after
+// CommittedElsewhere, after a repair, or if it crashed before that term was durable.
+[[gnu::cold]] Result<void> wrong_at_committed(const Log& log, const Message& message,
+                                              const Append& append, Index index) {
+  if (append.commit >= append.prev.index) {
+    const LogPosition committed = position_in(append, std::min(index, append.commit));
+    if (contradicts_committed(log, committed)) {
+      return two_histories(message, "entries", committed);
+    }
+  }
+  return wrong(message, "entries: the entry at " + number(index.value()) +
                             " contradicts the one that is committed here");
 }
+
 [[gnu::cold]] Result<void> wrong_round(const Message& message, Round round) {
   return wrong(message, "round: " + number(round.value()) + " has not begun");
 }
@@ -178,8 +218,12 @@ struct CheckBody {
     if (row.valid_count < m.entries.size()) {
       return wrong_entry(message, m, row.valid_count);
     }
-    if (contradicts_committed(m)) {
-      return wrong_at_committed(message, core.log.committed());
+    // A leader has all entries that were committed before its term (leader completeness, 5.4.3).
+    if (message.term >= core.term() && m.prev.index <= core.log.committed()) {
+      const Index index = std::min(core.log.committed(), m.prev.index + m.entries.size());
+      if (contradicts_committed(core.log, position_in(m, index))) {
+        return wrong_at_committed(core.log, message, m, index);
+      }
     }
     return row.has_configuration ? check_configurations(message, m) : Result<void>{};
   }
@@ -236,31 +280,14 @@ struct CheckBody {
     if (m.snapshot.configuration_index > m.snapshot.last.index) {
       return wrong(message, "snapshot.configuration_index: beyond the snapshot");
     }
-    // 5.4.3: a later snapshot covers all entries committed here, so its last term is not lower.
-    const Index committed = core.log.committed();
-    if (message.term >= core.term() && m.snapshot.last.index > committed &&
-        m.snapshot.last.term < *core.log.term_at(committed)) {
-      return wrong(message, "snapshot.last: " + describe(m.snapshot.last) +
-                                " has a lower term than the last entry that is committed here");
+    if (message.term >= core.term() && contradicts_committed(core.log, m.snapshot.last)) {
+      return two_histories(message, "snapshot.last", m.snapshot.last);
     }
     auto result = m.snapshot.configuration.validate();
     return result ? check_other_leader(core, message) : result;
   }
   Result<void> operator()(const auto& /*m*/) const { return {}; }
 
-  // Returns whether the message contradicts an entry that is committed here. This must not happen,
-  // because every leader has all committed entries (leader completeness, 5.4.3).
-  [[nodiscard]] bool contradicts_committed(const Append& m) const {
-    const Index committed = core.log.committed();
-    const bool speaks_of_it =
-        committed >= m.prev.index && committed <= m.prev.index + m.entries.size();
-    if (message.term < core.term() || !speaks_of_it) {
-      return false;
-    }
-    const Term there =
-        committed == m.prev.index ? m.prev.term : m.entries[committed - m.prev.index - 1].term;
-    return core.log.term_at(committed) != there;
-  }
   // Refuses a round that this leader has not begun (rule 5).
   [[nodiscard]] Result<void> check_round(Round round) const {
     const Leader* leader = core.leader();

@@ -110,6 +110,10 @@ void RaftDriver::on_read(ReadTask& ask) {
   if (auto refusal = rejection_for(ask.group)) {
     return retry(std::move(ask), std::move(*refusal));
   }
+  Replica& group = *find(ask.group);
+  if (const std::string* why = group.fence_reason()) {
+    return end(std::move(ask.callback), refused(Refusal::kShutDown, *why));
+  }
   if (actors_.machine->waiting() + turn_.machine.size() >= limits_.max_requests) {
     return end(std::move(ask.callback),
                refused(Refusal::kBusy, "too many reads wait for the state machines"));
@@ -119,7 +123,6 @@ void RaftDriver::on_read(ReadTask& ask) {
     turn_.machine.push_back({ask.group, RunQuery{std::move(ask.callback)}});
     return;
   }
-  Replica& group = *find(ask.group);
   if (group.reads_waiting() >= limits_.max_requests) {
     return end(std::move(ask.callback),
                refused(Refusal::kBusy, "too many reads wait for earlier entries"));

@@ -32,6 +32,29 @@ bool needs_machine(const Event& event) {
          (received != nullptr && std::holds_alternative<TimeoutNow>(received->message.body));
 }
 
+// Returns the body of the message in this event, or null if the event has no message of this type.
+template <class Body>
+const Body* received_body(const Event& event) {
+  const auto* received = std::get_if<Received>(&event);
+  return received != nullptr ? std::get_if<Body>(&received->message.body) : nullptr;
+}
+
+std::string explain_lost_entries(const std::string& evidence) {
+  return "the log lacks entries that this node has acknowledged (" + evidence +
+         "): its directory is an older copy, or its disk has lost synced data. The replica has "
+         "stopped. Remove this node from the group, and add it as a new one with an empty "
+         "directory";
+}
+
+std::string explain_two_histories(const std::string& evidence) {
+  return "this node and the leader have committed different entries (" + evidence +
+         "): a member was started with an older copy of its directory, or its disk has lost synced "
+         "data. The replica has stopped, and serves no reads. It may have the only copy of "
+         "acknowledged writes, so copy its directory before any restart. Then remove this node "
+         "from "
+         "the group, and add it as a new one with an empty directory";
+}
+
 // Remembers how much an output contains, so that a trace can show what one call of the core adds.
 class OutputMark {
  public:
@@ -187,6 +210,7 @@ void Replica::step(ReplicaEvent& pending, DriverTurn& turn) {
     write_timestamp(std::get<Propose>(pending.event).payload, turn.wall_clock());
   }
   const bool is_change = std::holds_alternative<ChangeMembership>(pending.event);
+  const bool is_heartbeat = received_body<Heartbeat>(pending.event) != nullptr;
   const Result<void> result = step_core(std::move(pending.event), turn);
   if (is_change) {
     is_read_only_ = members().is_read_only();  // already applies to the next command of this turn
@@ -202,7 +226,8 @@ void Replica::step(ReplicaEvent& pending, DriverTurn& turn) {
   }
   handle_answers(pending, id, turn);
   if (lost) {
-    fence(result.error().message, turn);
+    const std::string& evidence = result.error().message;
+    fence(is_heartbeat ? explain_lost_entries(evidence) : explain_two_histories(evidence), turn);
   }
 }
 
@@ -220,14 +245,11 @@ Result<void> Replica::step_core(Event&& event, DriverTurn& turn) {
   return result;
 }
 
-// Stops the replica, because its log lacks entries that this node has acknowledged (rule 13). They
-// cannot be repaired, because it is unknown which ones are missing. The stop is not recorded on
-// disk. After a restart, the leader detects the loss again.
-void Replica::fence(const std::string& evidence, DriverTurn& turn) {
-  const std::string why =
-      "the log lacks entries that this node has acknowledged (" + evidence +
-      "): its directory is an older copy, or its disk has lost synced data. The replica has "
-      "stopped. Remove this node from the group, and add it as a new one with an empty directory";
+// Stops the replica because of a problem that only an operator can solve (rule 13). The stop is not
+// recorded on disk. If the problem still exists after a restart, the leader's messages reveal it
+// again.
+void Replica::fence(const std::string& why, DriverTurn& turn) {
+  is_fenced_ = true;
   report_event(observer_, NodeEvent::Kind::kFenced, id_, why);
   ReplicaEvent stop{Stop{}};
   step(stop, turn);
@@ -601,7 +623,7 @@ void Replica::update_configuration() {
 
 void Replica::notify_observer(DriverTurn& turn) {
   const BasicStatus at = core_.raft().basic_status();
-  leader_ = at.leader;
+  leader_ = is_fenced_ ? kNoNode : at.leader;
   if (observer_ == nullptr) {
     return;
   }
@@ -609,9 +631,9 @@ void Replica::notify_observer(DriverTurn& turn) {
     observer_->on_state_change(id_, at, what);
   }
   // Compares terms, because a leader that was restarted and elected again is a new leader.
-  const Term led_in = at.leader == kNoNode ? Term{} : at.term;
+  const Term led_in = leader_ == kNoNode ? Term{} : at.term;
   if (std::exchange(reported_leader_term_, led_in) != led_in) {
-    observer_->on_leader_change(id_, at.leader, at.term);
+    observer_->on_leader_change(id_, leader_, at.term);
   }
   if (at.role == Role::kLeader && ready_term_ != at.term && raft().term_at(at.applied) == at.term) {
     ready_term_ = at.term;
@@ -645,7 +667,9 @@ void Replica::end(const std::string& why, LogPosition failed_command) {
 }
 
 void Replica::resume() {
-  end_reason_.reset();
+  if (!is_fenced_) {
+    end_reason_.reset();
+  }
   failed_command_ = {};
 }
 

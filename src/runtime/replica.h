@@ -187,6 +187,10 @@ class Replica {
   // another member. resume() ends this state.
   void end(const std::string& why, LogPosition failed_command = {});
   void resume();
+  // Returns why the replica is fenced, or null. A fenced replica must not even serve local reads.
+  [[nodiscard]] const std::string* fence_reason() const {
+    return is_fenced_ ? end_reason_.get() : nullptr;
+  }
   // Returns the command at which the state machine has failed, or index 0.
   [[nodiscard]] LogPosition failed_command() const { return failed_command_; }
 
@@ -254,7 +258,7 @@ class Replica {
 
   void step(ReplicaEvent& pending, DriverTurn& turn);
   Result<void> step_core(Event&& event, DriverTurn& turn);
-  void fence(const std::string& evidence, DriverTurn& turn);
+  void fence(const std::string& why, DriverTurn& turn);
   void handle_answers(ReplicaEvent& pending, RequestId current, DriverTurn& turn);
   void handle_answer(Answer& answer, Completion& completion, DriverTurn& turn);
   static void respond(const Answer& answer, ForwardedBy by, DriverTurn& turn);
@@ -297,6 +301,7 @@ class Replica {
   Index applied_;
   std::unique_ptr<const std::string> end_reason_;  // the argument of end(), or null
   LogPosition failed_command_;
+  bool is_fenced_ = false;
   bool has_new_skips_ = false;            // the applier must be notified of newly skipped commands
   bool has_learners_to_promote_ = false;  // whether learners shall become voters
   bool is_read_only_ = false;             // Members::is_read_only() of the current configuration

@@ -403,6 +403,45 @@ client-transport-security:
         old.end()
         self.assertNotIn("cannot publish", old.log.read_text())
 
+    def test_a_member_whose_writes_the_cluster_has_lost_stops_serving(self):
+        def start(*members):
+            for member, ready in [(member, member.start()) for member in members]:
+                self.run_until_end(member.process)
+                self.assertTrue(until(ready), member.log.read_text())
+
+        def write(member, value):
+            """Returns the term after the write."""
+            self.assertTrue(until(lambda: put(member.client, "k", value)[0] == 200))
+            return int(ask(member.client, "/v3/maintenance/status", {})[1]["raftTerm"])
+
+        keeper, old, absent = members_of(SERVER, self.folder, "abc")
+        start(keeper, old, absent)
+        absent.end()
+        old.end()
+        shutil.copytree(self.folder / "b", self.folder / "copy")
+        start(old)
+        term = max(write(keeper, "lost") for _ in range(50))
+        keeper.process.send_signal(signal.SIGSTOP)
+        self.addCleanup(keeper.process.send_signal, signal.SIGCONT)
+        old.end(signal.SIGKILL)
+        shutil.rmtree(self.folder / "b")
+        (self.folder / "copy").rename(self.folder / "b")
+        start(old, absent)
+        while write(absent, "new") <= term:  # the two members have also forgotten the latest terms
+            old.end(signal.SIGKILL)
+            absent.end(signal.SIGKILL)
+            start(old, absent)
+        keeper.process.send_signal(signal.SIGCONT)
+        self.assertTrue(until(lambda: "have committed different entries" in keeper.log.read_text()), keeper.log.read_text())
+        for serializable in (False, True):
+            self.assertEqual(ask(keeper.client, "/v3/kv/range", {"key": encoded("k"), "serializable": serializable})[0], 503)
+        self.assertEqual(put(keeper.client, "k", "v")[0], 503)
+        for path in ("/health", "/health?serializable=true", "/readyz"):
+            self.assertRaisesRegex(OSError, "503", page, keeper.client, path)
+        self.assertEqual(page(keeper.client, "/livez"), "ok")
+        self.assertTrue(until(lambda: metric(keeper.client, "etcd_server_has_leader") == 0))
+        write(absent, "newer")
+
     def test_a_member_with_other_keys_does_not_start_and_the_others_do(self):
         def start(*members):
             for member, ready in [(member, member.start()) for member in members]:

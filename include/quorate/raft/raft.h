@@ -58,8 +58,8 @@ class QUORATE_API Raft {
 
   // Handles one event, and adds answers to `output`. An invalid event (for example a malformed
   // message) changes nothing and returns an error that names the field. ErrorCode::kCorrupt means
-  // that this member has lost entries that it had acknowledged. Throws std::logic_error if the core
-  // finds a bug in itself. The Raft must not be used after that.
+  // that this member or another one has lost durable entries, and that this member must stop.
+  // Throws std::logic_error if the core finds a bug in itself. The Raft is unusable after that.
   Result<void> step(Instant now, const Event& event, Output& output);
   // Completes `output` after one or more steps: adds the writes, messages and entries that follow
   // from them, and the time of the next Tick.

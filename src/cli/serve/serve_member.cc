@@ -36,10 +36,10 @@ Severity severity_of(NodeEvent::Kind kind) {
   switch (kind) {
     case NodeEvent::Kind::kPeerDown:
     case NodeEvent::Kind::kDiskFull:
-    case NodeEvent::Kind::kFenced:
     case NodeEvent::Kind::kRemoved:
     case NodeEvent::Kind::kNote:  // for example, a refused handshake
       return Severity::kWarn;
+    case NodeEvent::Kind::kFenced:
     case NodeEvent::Kind::kDiskFailed:
     case NodeEvent::Kind::kMachineFailed:
     case NodeEvent::Kind::kInternalError:
@@ -176,9 +176,6 @@ void ServeMember::trace_call(std::string_view method, rpc::Call& call) {
 }
 
 void ServeMember::log_event(const NodeEvent& event) {
-  if (event.kind == NodeEvent::Kind::kFenced || event.kind == NodeEvent::Kind::kRepaired) {
-    fenced_ = event.kind == NodeEvent::Kind::kFenced;
-  }
   if (event.kind == NodeEvent::Kind::kDiskFailed ||
       (event.kind == NodeEvent::Kind::kMachineFailed && event.group != GroupId{})) {
     failed_ = true;
@@ -489,7 +486,7 @@ Result<void> ServeMember::run_periodic_checks() {
   // which has lost entries (rule 12): after a restart, it would vote until a leader notices again
   // that the entries are missing. While a replica is under repair, `standing` is an error.
   const auto standing = this->standing();
-  if (standing ? standing.value().at.stopped && !fenced_ : failed_.load()) {
+  if (standing ? standing.value().at.stopped && !backend_->stats().is_fenced() : failed_.load()) {
     return Error{ErrorCode::kIo,
                  "this member no longer takes part in its cluster, and stops; the log contains "
                  "the reason. Start it again"};
@@ -628,7 +625,7 @@ void ServeMember::retry_publishing(const rpc::Status& why) {
   if (stopping_.load()) {
     return;
   }
-  if (!fenced_) {  // otherwise the log already contains the cause
+  if (!backend_->stats().is_fenced()) {  // otherwise the log already contains the cause
     log_.write(Severity::kWarn, "cannot publish this member yet", {{"why", why.message}});
   }
   unpublished_.store(true);  // run_periodic_checks() tries again

@@ -134,7 +134,6 @@ class ServeMember {
   std::atomic<bool> attached_{false};  // the backend can use the runtime
   std::atomic<bool> stopping_{false};
   std::atomic<bool> failed_{false};  // the log or the store has failed permanently
-  std::atomic<bool> fenced_{false};  // the replica is fenced until it is repaired (rule 12)
   std::stop_source ending_;          // a stop request ends the store's wait for room on its disk
   std::atomic<bool> unpublished_{false};
   std::atomic<bool> raises_version_{false};

@@ -140,7 +140,7 @@ Fault ClusterBackend::local_read_error(const Outcome& outcome) const {
   if (outcome.why == Refusal::kBusy) {
     return fault::kTooManyRequests;
   }
-  return stopping_.load() ? fault::kStopped : fault::kStoreFailed;
+  return stopping_.load() || stats_.is_fenced() ? fault::kStopped : fault::kStoreFailed;
 }
 
 // Logs the reason at most once a second, because a failed store fails every request.
@@ -256,6 +256,9 @@ void ClusterBackend::note(const std::string& text) {
 }
 
 void ClusterBackend::on_event(const NodeEvent& event) {
+  if (event.kind == NodeEvent::Kind::kFenced || event.kind == NodeEvent::Kind::kRepaired) {
+    stats_.set_fenced(event.kind == NodeEvent::Kind::kFenced);
+  }
   if (event.kind == NodeEvent::Kind::kPeerUp || event.kind == NodeEvent::Kind::kPeerDown) {
     event.kind == NodeEvent::Kind::kPeerUp
         ? static_cast<void>(reached_since_.emplace(event.node, env_.now()))

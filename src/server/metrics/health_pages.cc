@@ -41,11 +41,14 @@ constexpr const char* kFullDisk = "THE DISK IS FULL";
 // Checks the health of this member. `why` is empty if it is healthy.
 void examine(ServiceContext& context, const std::string& query,
              std::function<void(std::string why)> done) {
+  const ServerStats& stats = context.backend.stats();
+  if (stats.is_fenced()) {
+    return done("THE MEMBER IS FENCED; SEE ITS LOG");
+  }
   const bool serializable = has(query, "serializable=true");
   if (!serializable && context.backend.leader() == kNoNode) {
     return done("RAFT NO LEADER");
   }
-  const ServerStats& stats = context.backend.stats();
   if (stats.store_is_full() || (!serializable && stats.disk_is_full())) {
     return done(kFullDisk);
   }
@@ -83,9 +86,14 @@ void check_confirmed_read(ServiceContext& context, const CheckCallback& told) {
   examine(context, "exclude=NOSPACE&exclude=CORRUPT", told);
 }
 // Checks whether this member is alive, that is, whether its store answers. A member also counts as
-// alive while the disk of its store is full, because a restart would not help.
+// alive while the disk of its store is full or while it is fenced, because a restart would not
+// help.
 void check_life(ServiceContext& context, const CheckCallback& told) {
-  context.backend.stats().store_is_full() ? told({}) : check_local_read(context, told);
+  const ServerStats& stats = context.backend.stats();
+  if (stats.store_is_full() || stats.is_fenced()) {
+    return told({});
+  }
+  check_local_read(context, told);
 }
 
 struct Check {

@@ -30,9 +30,9 @@ void add_info(PrometheusWriter& text, const char* name, const char* help,
 
 void add_member(PrometheusWriter& text, const ServiceContext& context, const Status& standing) {
   text.gauge("etcd_server_has_leader", "1 if this member knows a leader.",
-             standing.at.leader != kNoNode);
+             !standing.at.stopped && standing.at.leader != kNoNode);
   text.gauge("etcd_server_is_leader", "1 if this member is the leader.",
-             standing.at.role == Role::kLeader);
+             !standing.at.stopped && standing.at.role == Role::kLeader);
   text.gauge("etcd_server_is_learner", "1 if this member is a learner.",
              context.backend.is_learner());
   text.counter("etcd_server_leader_changes_seen_total", "Leader changes that this member has seen.",
@@ -393,8 +393,8 @@ void show_error(const rpc::Reply& reply, const std::string& why) {
   reply.send_page({503, "text/plain; charset=utf-8", why});
 }
 
-// Writes the page. While the disk of the store is full, the store does not answer, and the page
-// omits the store's values.
+// Writes the page. While the disk of the store is full or the member is fenced, the store does not
+// answer, and the page omits the store's values.
 void show(const Sources& from, const rpc::Reply& reply) {
   constexpr int kMostRunning = 32;  // more would delay the commands of other clients
   if (from.running.use_count() > kMostRunning) {
@@ -404,7 +404,8 @@ void show(const Sources& from, const rpc::Reply& reply) {
     if (!standing) {
       return show_error(reply, standing.error().message);
     }
-    if (from.context.backend.stats().store_is_full()) {
+    const ServerStats& stats = from.context.backend.stats();
+    if (stats.store_is_full() || stats.is_fenced()) {
       return show_page(from, reply, standing.value(), {});
     }
     from.context.backend.read_and_continue(

@@ -2,6 +2,7 @@
 // It also reports slow operations for the log. Thread-safe.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -91,6 +92,9 @@ class ServerStats {
   void log_full(bool full);
   // Returns whether the disk of the store or of the log is full.
   [[nodiscard]] bool disk_is_full() const;
+  // Sets whether the replica is fenced (NodeEvent::Kind::kFenced).
+  void set_fenced(bool fenced) { is_fenced_ = fenced; }
+  [[nodiscard]] bool is_fenced() const { return is_fenced_; }
   // Sets the members of the cluster. values() omits all other peers. They are measured
   // nevertheless, because this member may not know yet that they were added.
   void set_members(std::vector<NodeId> members);
@@ -124,6 +128,7 @@ class ServerStats {
   [[nodiscard]] bool knows(NodeId peer) const;
 
   const SlowLimits patience_;
+  std::atomic<bool> is_fenced_ = false;
   mutable std::mutex mutex_;
   Values values_;
   Histogram recent_syncs_ = sample_histogram();

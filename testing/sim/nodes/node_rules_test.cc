@@ -377,6 +377,36 @@ TEST_F(NodeRules, Rule13ANodeWithAnOlderCopyOfItsDirectoryTakesNoPart) {
   EXPECT_EQ(get(third(first, old), "a"), "19");
 }
 
+// The node with the older copy and a node that has missed the writes elect a leader without them.
+TEST_F(NodeRules, Rule13ANodeWhoseCommittedEntriesTheLeaderContradictsServesNothing) {
+  put_until_done("a", "1");
+  wait_for_idle_disks();
+  const std::size_t first = leader();
+  const std::size_t old = other_than(first);
+  const std::size_t absent = third(first, old);
+  simenv::SimulatedDisk backup{7};
+  backup.copy_from(machine(old).disk());
+  machine(absent).crash(Survival::kAll);
+  for (int i = 0; i < 20; ++i) {
+    put_until_done("a", "lost");
+  }
+  machine(old).crash(Survival::kAll);
+  machine(old).disk().copy_from(backup);
+  world.network().isolate(machine(first));
+  start(old);
+  start(absent);
+  world.run_for(5s);
+  put_until_done("a", "2");
+  world.network().heal();
+  world.run_for(10s);
+  EXPECT_EQ(times_noted("this node and the leader have committed different entries"), 1U);
+  EXPECT_FALSE(noted("invalid message"));
+  EXPECT_TRUE(get(first, "a").starts_with("refused"));
+  EXPECT_TRUE(get(first, "a", ReadKind::kLocal).starts_with("refused"));
+  EXPECT_EQ(fate_of(put(first, "a", "3", RequestRoute::kThroughLeader)), Fate::kRefused);
+  EXPECT_EQ(get(absent, "a"), "2");
+}
+
 // A member that has never met the wiped node learns its old incarnation from the other member.
 // Otherwise, the two could form a majority that lacks an acknowledged entry.
 TEST_F(NodeRules, Rule13AWipedNodeIsRefusedByMembersThatHaveNeverMetIt) {

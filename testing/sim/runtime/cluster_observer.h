@@ -50,7 +50,8 @@ class ClusterObserver final : public RuntimeObserver {
     if (setup_.trace && !traces_json()) {
       setup_.trace("log: " + text);
     }
-    if (text.find("a bug") != std::string::npos) {
+    if (text.find("a bug") != std::string::npos ||
+        text.find("have committed different entries") != std::string::npos) {
       bug(text);
     }
     counts_["repaired log"] += text.find("the log is repaired") != std::string::npos ? 1 : 0;
