@@ -318,5 +318,53 @@ TEST_F(ControlTest, AWitnessCompletesAMajorityButStoresNoCommand) {
   EXPECT_THAT(Node::force_new_cluster(ordinary.directory).error().message, HasSubstr("witness"));
 }
 
+TEST_F(ControlTest, ANodeThatIsAddedInTheWrongRoleStopsUntilTheMistakeIsCorrected) {
+  begin_accounts();
+  const auto at_leader = [&](const auto& request, std::size_t members) {
+    wait_until([&] {
+      return request(account(leader()).group()).get().done() ||
+             status(leader()).members.size() == members;
+    });
+  };
+  for (const bool is_witness : {true, false}) {
+    const std::size_t i = members_.size();
+    members_.push_back(new_member(i + 1));
+    members_[i].witness = is_witness;
+    const auto start = [&] {
+      accounts_.erase(i);
+      accounts_.emplace(i, quorate::open<Account>(options_of(members_[i], Start::kJoin)).value());
+    };
+    const auto votes_or_stops = [&] {
+      const GroupStatus now = status(i);
+      return now.health == Health::kFenced || now.voters.size() > i;
+    };
+    start();
+    Member mistaken = members_[i];
+    mistaken.witness = !is_witness;
+    at_leader([&](const Group& group) { return group.add(mistaken); }, i + 1);
+    wait_until(votes_or_stops);
+    ASSERT_THAT(status(i).trouble, HasSubstr("witness, but was added as"));
+    EXPECT_EQ(status(leader()).voters.size(), i);
+
+    at_leader([&](const Group& group) { return group.remove(mistaken.id); }, i);
+    at_leader([&](const Group& group) { return group.add(members_[i]); }, i + 1);
+    start();
+    wait_until(votes_or_stops);
+    EXPECT_EQ(status(i).health, Health::kHealthy);
+  }
+}
+
+TEST_F(ControlTest, AChangeOfTheMembersCannotTurnAWitnessIntoAnOrdinaryVoter) {
+  begin_accounts([](NodeOptions& options, std::size_t) { options.members[2].witness = true; });
+  MembershipTarget target;
+  target.voters = members_;
+  Outcome outcome;
+  wait_until([&] {
+    outcome = account(leader()).group().change(target).get();
+    return outcome.done() || outcome.why == Refusal::kInvalid;
+  });
+  EXPECT_THAT(outcome.detail, HasSubstr("n3 cannot change its role"));
+}
+
 }  // namespace
 }  // namespace quorate::testing

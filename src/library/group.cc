@@ -84,6 +84,13 @@ Result<Configuration> configuration_of(const MembershipTarget& wanted, const Con
   if (!located || !known) {
     return !located ? located.error() : known.error();
   }
+  for (const Member& member : all) {
+    const Location* before = known.value().find(member.id);
+    if (before != nullptr && before->is_witness != member.witness) {
+      return invalid(name_of(member.id) + " cannot change its role; set Member::witness to " +
+                     (before->is_witness ? "true" : "false"));
+    }
+  }
   for (const LogPosition& command : known.value().skipped_commands()) {
     located.value().skip_command(command);
   }

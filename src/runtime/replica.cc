@@ -86,11 +86,12 @@ class OutputMark {
 }  // namespace
 
 Replica::Replica(GroupId id, Raft raft, std::shared_ptr<FlightRecorder> history,
-                 RuntimeObserver* observer)
+                 RuntimeObserver* observer, bool is_witness)
     : id_(id),
       core_(std::move(raft), std::move(history)),
       observer_(observer),
-      traced_(observer != nullptr && observer->traces()) {
+      traced_(observer != nullptr && observer->traces()),
+      is_witness_(is_witness) {
   const BasicStatus at = core_.raft().basic_status();
   delivered_ = at.applied;
   wake_at_ = Instant::min();  // so the first turn sends a Tick to the core
@@ -179,9 +180,9 @@ void Replica::step(ReplicaEvent& pending, DriverTurn& turn) {
   if (const auto* persisted = std::get_if<Persisted>(&pending.event)) {
     on_write_durable(persisted->number, turn);
   }
-  if (!pending.entries.empty()) {
-    const auto& append = std::get<Append>(std::get<Received>(pending.event).message.body);
-    turn.encoded.set(append.entries, std::move(pending.entries));
+  const auto* append = received_body<Append>(pending.event);
+  if (append != nullptr && !pending.entries.empty()) {
+    turn.encoded.set(append->entries, std::move(pending.entries));
   }
   const bool request = pending.completion.callback || pending.forwarded_by.peer != kNoNode;
   const RequestId id = request ? assign_request_id(pending.event) : RequestId{};
@@ -211,6 +212,7 @@ void Replica::step(ReplicaEvent& pending, DriverTurn& turn) {
   }
   const bool is_change = std::holds_alternative<ChangeMembership>(pending.event);
   const bool is_heartbeat = received_body<Heartbeat>(pending.event) != nullptr;
+  const Index leader_commit = append != nullptr ? append->commit : Index{};
   const Result<void> result = step_core(std::move(pending.event), turn);
   if (is_change) {
     is_read_only_ = members().is_read_only();  // already applies to the next command of this turn
@@ -228,6 +230,29 @@ void Replica::step(ReplicaEvent& pending, DriverTurn& turn) {
   if (lost) {
     const std::string& evidence = result.error().message;
     fence(is_heartbeat ? explain_lost_entries(evidence) : explain_two_histories(evidence), turn);
+  } else if (leader_commit > Index{} && raft().configuration_index() != role_checked_at_) {
+    check_own_role(leader_commit, turn);
+  }
+}
+
+// Fences the replica if this node and the configuration disagree about whether it is a witness. The
+// current append is then not acknowledged, so the leader does not promote this node. The check
+// waits until the log has caught up, because an old configuration may contain a corrected mistake.
+void Replica::check_own_role(Index leader_commit, DriverTurn& turn) {
+  const BasicStatus at = raft().basic_status();
+  if (at.stopped || at.committed < leader_commit || at.last.term != at.term) {
+    return;
+  }
+  role_checked_at_ = at.configuration_index;
+  const Members members = this->members();
+  const Location* self = members.find(at.id);
+  if (self != nullptr && self->is_witness != is_witness_) {
+    const std::string mistake = is_witness_
+                                    ? "this node is a witness, but was added as an ordinary member"
+                                    : "this node is no witness, but was added as one";
+    fence(mistake + ". The replica has stopped. Remove this node from the group, add it again " +
+              (is_witness_ ? "with" : "without") + " Member::witness (--witness), and restart it",
+          turn);
   }
 }
 
@@ -574,7 +599,10 @@ void Replica::promote_learners(DriverTurn& turn) {
   for (const PeerStatus& peer : status.peers) {
     const Location* member = members.find(peer.id);
     const bool wanted = member != nullptr && member->promote && !peer.voter;
-    if (wanted && peer.pace == ProgressState::kReplicate && peer.match >= round_target_) {
+    // The learner must also have accepted its role in the configuration (see check_own_role).
+    const bool knows_role = peer.match >= status.at.configuration_index;
+    if (wanted && knows_role && peer.pace == ProgressState::kReplicate &&
+        peer.match >= round_target_) {
       std::erase(target.learners, peer.id);
       target.voters.push_back(peer.id);
     }

@@ -147,8 +147,8 @@ struct DriverTurn {
 class Replica {
  public:
   // `history` records events for bug reports. All groups share it.
-  Replica(GroupId id, Raft raft, std::shared_ptr<FlightRecorder> history,
-          RuntimeObserver* observer);
+  Replica(GroupId id, Raft raft, std::shared_ptr<FlightRecorder> history, RuntimeObserver* observer,
+          bool is_witness = false);
 
   [[nodiscard]] GroupId id() const { return id_; }
   [[nodiscard]] const Raft& raft() const { return core_.raft(); }
@@ -258,6 +258,7 @@ class Replica {
 
   void step(ReplicaEvent& pending, DriverTurn& turn);
   Result<void> step_core(Event&& event, DriverTurn& turn);
+  void check_own_role(Index leader_commit, DriverTurn& turn);
   void fence(const std::string& why, DriverTurn& turn);
   void handle_answers(ReplicaEvent& pending, RequestId current, DriverTurn& turn);
   void handle_answer(Answer& answer, Completion& completion, DriverTurn& turn);
@@ -286,6 +287,7 @@ class Replica {
   FailStopRaft core_;
   RuntimeObserver* observer_;
   bool traced_;
+  bool is_witness_;
   EventQueues* event_queues_ = nullptr;
   EventQueues::Queue events_;
   std::uint64_t requests_ = 0;
@@ -294,6 +296,7 @@ class Replica {
   Index delivered_;  // the last entry that was passed to the applier
   Instant wake_at_ = kNever;
   Index configuration_index_;
+  Index role_checked_at_;  // the last configuration that check_own_role() has checked
   NodeId leader_;
   Term reported_leader_term_;  // the term of the last reported leader; 0: none
   Term ready_term_;            // the term of the last event kLeaderReady

@@ -542,7 +542,8 @@ std::shared_ptr<Replica> Runtime::Parts::make_group(GroupId id, RecoveredReplica
   if (own.snapshot_after_bytes) {
     machine->put({id, SetSnapshotInterval{*own.snapshot_after_bytes}});
   }
-  return std::make_shared<Replica>(id, std::move(raft.value()), history, observer);
+  return std::make_shared<Replica>(id, std::move(raft.value()), history, observer,
+                                   options.is_witness);
 }
 
 // Runs one turn. This actor must open the transport itself, so the first turn does that.
