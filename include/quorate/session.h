@@ -81,8 +81,8 @@ class QUORATE_API Session {
   ~Session() = default;
 
   // Returns the command that opens a session. The session ends if the group executes `lifetime`
-  // other commands after the last one of the session. Requires: `lifetime` is at least 1. If the
-  // client sends the command twice, it opens two sessions, one of which remains unused.
+  // other commands after the last one of the session, or earlier if 65,536 sessions are open.
+  // Requires: `lifetime` is at least 1. A command that is sent twice opens two sessions.
   static std::string open_command(std::uint64_t lifetime);
   // Creates the session from the result of the opening command, or returns an error if the command
   // was refused. Call this only once for each session, because a new object numbers its commands

@@ -134,7 +134,7 @@ const char* describe(SessionRefusal why) {
     case SessionRefusal::kSettled:
       return "the client has already confirmed the result of this command";
     case SessionRefusal::kTooMany:
-      return "too many sessions are open, or too many results are unconfirmed";
+      return "too many results are unconfirmed";
     case SessionRefusal::kInvalid:
       return "not a command of a session";
     case SessionRefusal::kOtherCommand:

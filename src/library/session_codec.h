@@ -63,7 +63,7 @@ Result<SessionCommand> decode_command(std::string_view in);
 enum class SessionRefusal : std::uint8_t {
   kNoSession = 1,     // the session has ended or never existed
   kSettled = 2,       // the client has confirmed this command's result
-  kTooMany = 3,       // too many open sessions, or unconfirmed results
+  kTooMany = 3,       // too many unconfirmed results
   kInvalid = 4,       // the command is invalid
   kOtherCommand = 5,  // another command has already used this number
 };

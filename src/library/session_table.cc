@@ -60,7 +60,8 @@ std::string SessionTable::execute(Index at, const SessionCommand& command,
 
 std::string SessionTable::open(std::uint64_t at, const OpenSession& command) {
   if (sessions_.size() >= kMaxSessions) {
-    return refuse(SessionRefusal::kTooMany);
+    // Ends the session that would expire next. A refusal would let one client lock out all others.
+    forget(sessions_.find(ends_.begin()->second));
   }
   const SessionId id{at};
   const auto [place, fresh] = sessions_.emplace(id, SessionState{command.lifetime, at, 0, {}});

@@ -99,7 +99,7 @@ TEST(SessionTable, AClosedSessionRefusesCommands) {
   EXPECT_EQ(log.refusal_of(log.next(CloseSession{session})), SessionRefusal::kNoSession);
 }
 
-TEST(SessionTable, TheNumbersOfResultsAndSessionsAreLimited) {
+TEST(SessionTable, TheNumberOfResultsIsLimited) {
   Log log;
   const SessionId session = log.open(1'000'000);
   for (std::uint64_t i = 1; i <= SessionTable::kMaxUnsettled; ++i) {
@@ -108,10 +108,21 @@ TEST(SessionTable, TheNumbersOfResultsAndSessionsAreLimited) {
   const std::uint64_t next = SessionTable::kMaxUnsettled + 1;
   EXPECT_EQ(log.refusal_of(log.run(session, next)), SessionRefusal::kTooMany);
   EXPECT_EQ(log.run(session, next + 1, 2).verdict, Verdict::kRun);
+}
+
+TEST(SessionTable, InAFullTableANewSessionReplacesTheOneThatWouldExpireNext) {
+  Log log;
+  const SessionId active = log.open(1'000'000);
+  const SessionId idle = log.open(1'000'000);
+  log.run(idle, 1);
   while (log.table.sessions() < SessionTable::kMaxSessions) {
     log.open(1'000'000);
   }
-  EXPECT_EQ(log.refusal_of(log.next(OpenSession{5})), SessionRefusal::kTooMany);
+  log.run(active, 1);
+  EXPECT_EQ(log.run(log.open(1'000'000), 1).verdict, Verdict::kRun);
+  EXPECT_EQ(log.table.sessions(), SessionTable::kMaxSessions);
+  EXPECT_EQ(log.run(active, 1).verdict, Verdict::kRepeated);
+  EXPECT_EQ(log.refusal_of(log.run(idle, 1)), SessionRefusal::kNoSession);
 }
 
 TEST(SessionTable, ACommandThatWasRefusedBecauseOfALimitIsNeverExecuted) {
