@@ -24,8 +24,6 @@
 namespace quorate::detail {
 namespace {
 
-// The group ends a session that has sent no command for this time.
-constexpr Duration kSessionLifetime = std::chrono::minutes{10};
 // If a node answers nothing for this time, the client tries the next one, and doubles the time.
 constexpr Duration kFirstPatience = std::chrono::seconds{1};
 constexpr Duration kLongestPatience = std::chrono::seconds{8};

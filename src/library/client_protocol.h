@@ -25,6 +25,8 @@ inline constexpr std::size_t kMaxClientRequest = kMaxCommandBytes + 1024;
 // A client keeps at most this many requests unanswered on its connection. The limit is lower than
 // the number of results that a session can keep.
 inline constexpr std::uint64_t kMaxClientRequests = 1000;
+// The group ends a session that has sent no command for this time. The port refuses longer ones.
+inline constexpr Duration kSessionLifetime = std::chrono::minutes{10};
 
 namespace detail {
 constexpr std::uint8_t last_of(ClientRequestKind) {

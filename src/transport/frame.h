@@ -83,6 +83,10 @@ class FrameReader {
   [[nodiscard]] const Error& error() const { return *error_; }
   // Sets the maximum size of a body, beginning with the next frame.
   void set_max_body(std::size_t bytes) { max_body_ = bytes; }
+  // Returns the memory that is reserved for an incomplete frame, or 0 between two frames.
+  [[nodiscard]] std::size_t reserved() const {
+    return head_size_ == kFrameHead ? kFrameHead + body_size_ : head_size_;
+  }
 
  private:
   FoundFrame begin(std::string_view& bytes, Frame& frame);

@@ -37,7 +37,7 @@ void FrameStream::received(std::string_view bytes) {
         owner_.line_received(std::move(frame));
         break;
       case FrameReader::FoundFrame::kNothing:
-        return;
+        return owner_.line_consumed();
       case FrameReader::FoundFrame::kError:
         close();
         return owner_.line_corrupt(Error{reader_.error()});

@@ -29,6 +29,8 @@ class FrameStream final : private env::StreamEvents {
     virtual ~Owner() = default;
     virtual void line_opened() = 0;
     virtual void line_received(Frame frame) = 0;
+    // All bytes that have arrived are processed. They may end with an incomplete frame.
+    virtual void line_consumed() {}
     virtual void line_drained() = 0;
     // The connection has ended. FrameStream::close() was already called.
     virtual void line_lost(const Error& why) = 0;
@@ -46,6 +48,7 @@ class FrameStream final : private env::StreamEvents {
   void send(std::span<const Bytes> frames) { stream_->send(frames); }
   void send_frame(FrameType type, bool skippable, std::string_view body);
   [[nodiscard]] std::size_t unsent() const { return stream_->unsent(); }
+  [[nodiscard]] std::size_t reserved() const { return reader_.reserved(); }
   [[nodiscard]] std::string peer() const { return stream_->peer(); }
   // Returns whether any bytes have arrived since the last call.
   [[nodiscard]] bool came() { return std::exchange(came_, false); }
