@@ -32,6 +32,29 @@ bool needs_machine(const Event& event) {
          (received != nullptr && std::holds_alternative<TimeoutNow>(received->message.body));
 }
 
+// Returns the body of the message in this event, or null if the event has no message of this type.
+template <class Body>
+const Body* received_body(const Event& event) {
+  const auto* received = std::get_if<Received>(&event);
+  return received != nullptr ? std::get_if<Body>(&received->message.body) : nullptr;
+}
+
+std::string explain_lost_entries(const std::string& evidence) {
+  return "the log lacks entries that this node has acknowledged (" + evidence +
+         "): its directory is an older copy, or its disk has lost synced data. The replica has "
+         "stopped. Remove this node from the group, and add it as a new one with an empty "
+         "directory";
+}
+
+std::string explain_two_histories(const std::string& evidence) {
+  return "this node and the leader have committed different entries (" + evidence +
+         "): a member was started with an older copy of its directory, or its disk has lost synced "
+         "data. The replica has stopped, and serves no reads. It may have the only copy of "
+         "acknowledged writes, so copy its directory before any restart. Then remove this node "
+         "from "
+         "the group, and add it as a new one with an empty directory";
+}
+
 // Remembers how much an output contains, so that a trace can show what one call of the core adds.
 class OutputMark {
  public:
@@ -63,11 +86,12 @@ class OutputMark {
 }  // namespace
 
 Replica::Replica(GroupId id, Raft raft, std::shared_ptr<FlightRecorder> history,
-                 RuntimeObserver* observer)
+                 RuntimeObserver* observer, bool is_witness)
     : id_(id),
       core_(std::move(raft), std::move(history)),
       observer_(observer),
-      traced_(observer != nullptr && observer->traces()) {
+      traced_(observer != nullptr && observer->traces()),
+      is_witness_(is_witness) {
   const BasicStatus at = core_.raft().basic_status();
   delivered_ = at.applied;
   wake_at_ = Instant::min();  // so the first turn sends a Tick to the core
@@ -156,9 +180,9 @@ void Replica::step(ReplicaEvent& pending, DriverTurn& turn) {
   if (const auto* persisted = std::get_if<Persisted>(&pending.event)) {
     on_write_durable(persisted->number, turn);
   }
-  if (!pending.entries.empty()) {
-    const auto& append = std::get<Append>(std::get<Received>(pending.event).message.body);
-    turn.encoded.set(append.entries, std::move(pending.entries));
+  const auto* append = received_body<Append>(pending.event);
+  if (append != nullptr && !pending.entries.empty()) {
+    turn.encoded.set(append->entries, std::move(pending.entries));
   }
   const bool request = pending.completion.callback || pending.forwarded_by.peer != kNoNode;
   const RequestId id = request ? assign_request_id(pending.event) : RequestId{};
@@ -187,6 +211,8 @@ void Replica::step(ReplicaEvent& pending, DriverTurn& turn) {
     write_timestamp(std::get<Propose>(pending.event).payload, turn.wall_clock());
   }
   const bool is_change = std::holds_alternative<ChangeMembership>(pending.event);
+  const bool is_heartbeat = received_body<Heartbeat>(pending.event) != nullptr;
+  const Index leader_commit = append != nullptr ? append->commit : Index{};
   const Result<void> result = step_core(std::move(pending.event), turn);
   if (is_change) {
     is_read_only_ = members().is_read_only();  // already applies to the next command of this turn
@@ -202,7 +228,31 @@ void Replica::step(ReplicaEvent& pending, DriverTurn& turn) {
   }
   handle_answers(pending, id, turn);
   if (lost) {
-    fence(result.error().message, turn);
+    const std::string& evidence = result.error().message;
+    fence(is_heartbeat ? explain_lost_entries(evidence) : explain_two_histories(evidence), turn);
+  } else if (leader_commit > Index{} && raft().configuration_index() != role_checked_at_) {
+    check_own_role(leader_commit, turn);
+  }
+}
+
+// Fences the replica if this node and the configuration disagree about whether it is a witness. The
+// current append is then not acknowledged, so the leader does not promote this node. The check
+// waits until the log has caught up, because an old configuration may contain a corrected mistake.
+void Replica::check_own_role(Index leader_commit, DriverTurn& turn) {
+  const BasicStatus at = raft().basic_status();
+  if (at.stopped || at.committed < leader_commit || at.last.term != at.term) {
+    return;
+  }
+  role_checked_at_ = at.configuration_index;
+  const Members members = this->members();
+  const Location* self = members.find(at.id);
+  if (self != nullptr && self->is_witness != is_witness_) {
+    const std::string mistake = is_witness_
+                                    ? "this node is a witness, but was added as an ordinary member"
+                                    : "this node is no witness, but was added as one";
+    fence(mistake + ". The replica has stopped. Remove this node from the group, add it again " +
+              (is_witness_ ? "with" : "without") + " Member::witness (--witness), and restart it",
+          turn);
   }
 }
 
@@ -220,14 +270,11 @@ Result<void> Replica::step_core(Event&& event, DriverTurn& turn) {
   return result;
 }
 
-// Stops the replica, because its log lacks entries that this node has acknowledged (rule 13). They
-// cannot be repaired, because it is unknown which ones are missing. The stop is not recorded on
-// disk. After a restart, the leader detects the loss again.
-void Replica::fence(const std::string& evidence, DriverTurn& turn) {
-  const std::string why =
-      "the log lacks entries that this node has acknowledged (" + evidence +
-      "): its directory is an older copy, or its disk has lost synced data. The replica has "
-      "stopped. Remove this node from the group, and add it as a new one with an empty directory";
+// Stops the replica because of a problem that only an operator can solve (rule 13). The stop is not
+// recorded on disk. If the problem still exists after a restart, the leader's messages reveal it
+// again.
+void Replica::fence(const std::string& why, DriverTurn& turn) {
+  is_fenced_ = true;
   report_event(observer_, NodeEvent::Kind::kFenced, id_, why);
   ReplicaEvent stop{Stop{}};
   step(stop, turn);
@@ -552,7 +599,10 @@ void Replica::promote_learners(DriverTurn& turn) {
   for (const PeerStatus& peer : status.peers) {
     const Location* member = members.find(peer.id);
     const bool wanted = member != nullptr && member->promote && !peer.voter;
-    if (wanted && peer.pace == ProgressState::kReplicate && peer.match >= round_target_) {
+    // The learner must also have accepted its role in the configuration (see check_own_role).
+    const bool knows_role = peer.match >= status.at.configuration_index;
+    if (wanted && knows_role && peer.pace == ProgressState::kReplicate &&
+        peer.match >= round_target_) {
       std::erase(target.learners, peer.id);
       target.voters.push_back(peer.id);
     }
@@ -601,7 +651,7 @@ void Replica::update_configuration() {
 
 void Replica::notify_observer(DriverTurn& turn) {
   const BasicStatus at = core_.raft().basic_status();
-  leader_ = at.leader;
+  leader_ = is_fenced_ ? kNoNode : at.leader;
   if (observer_ == nullptr) {
     return;
   }
@@ -609,9 +659,9 @@ void Replica::notify_observer(DriverTurn& turn) {
     observer_->on_state_change(id_, at, what);
   }
   // Compares terms, because a leader that was restarted and elected again is a new leader.
-  const Term led_in = at.leader == kNoNode ? Term{} : at.term;
+  const Term led_in = leader_ == kNoNode ? Term{} : at.term;
   if (std::exchange(reported_leader_term_, led_in) != led_in) {
-    observer_->on_leader_change(id_, at.leader, at.term);
+    observer_->on_leader_change(id_, leader_, at.term);
   }
   if (at.role == Role::kLeader && ready_term_ != at.term && raft().term_at(at.applied) == at.term) {
     ready_term_ = at.term;
@@ -645,7 +695,9 @@ void Replica::end(const std::string& why, LogPosition failed_command) {
 }
 
 void Replica::resume() {
-  end_reason_.reset();
+  if (!is_fenced_) {
+    end_reason_.reset();
+  }
   failed_command_ = {};
 }
 

@@ -50,7 +50,8 @@ class ClusterObserver final : public RuntimeObserver {
     if (setup_.trace && !traces_json()) {
       setup_.trace("log: " + text);
     }
-    if (text.find("a bug") != std::string::npos) {
+    if (text.find("a bug") != std::string::npos ||
+        text.find("have committed different entries") != std::string::npos) {
       bug(text);
     }
     counts_["repaired log"] += text.find("the log is repaired") != std::string::npos ? 1 : 0;
@@ -114,6 +115,9 @@ class ClusterObserver final : public RuntimeObserver {
   // Returns the leader of the newest term, or kNoNode.
   [[nodiscard]] NodeId leader() const {
     return leaders_.empty() ? kNoNode : leaders_.rbegin()->second;
+  }
+  [[nodiscard]] NodeId leader_of(Term term) const {
+    return leaders_.contains(term) ? leaders_.at(term) : kNoNode;
   }
   [[nodiscard]] const std::string& first_bug() const { return bug_; }
   void bug(const std::string& text) {
