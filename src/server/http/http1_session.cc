@@ -10,8 +10,9 @@
 namespace quorate::http {
 namespace {
 
-// If more bytes than this wait behind the current request, the session stops reading.
-constexpr std::size_t kMaxPending = std::size_t{64} << 10U;
+// If more bytes than this wait behind the current request, the session stops reading. The limit is
+// small, because these requests are later processed outside of the client's turn (fair_shares.h).
+constexpr std::size_t kMaxPending = 1024;
 constexpr std::string_view kEndOfLine = "\r\n";
 
 std::string plain_answer(int status, std::string_view text, std::string_view connection) {
@@ -162,9 +163,6 @@ void Http1Session::receive(std::string_view bytes) {
   }
   pending_ += bytes;
   advance();
-  if (current_ && current_->received_all && pending_.size() > kMaxPending) {
-    owner_.want(false);
-  }
 }
 
 // Processes as much of the received data as possible. A receiver that is called here may finish its
@@ -184,6 +182,7 @@ void Http1Session::advance() {
     pending_.clear();
     alarm_.cancel();
   } else {
+    owner_.want(pending_.size() <= kMaxPending);
     wait_for_client();
   }
   owner_.has_output();
@@ -242,8 +241,6 @@ void Http1Session::end_exchange() {
   if (last_) {
     over_ = true;
     read_everything_ = current_->received_all;
-  } else {
-    owner_.want(true);
   }
   finished_.push_back(std::move(current_));
 }

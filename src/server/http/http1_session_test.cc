@@ -101,10 +101,23 @@ TEST(Http1Session, ReadingPausesWhileManyBytesWaitBehindASlowResponse) {
   World world;
   Client<Http1Session> client{world};
   client.give(post("/v3/kv/range", R"({"key":"aG9sZA=="})"));
-  client.give(std::string(100'000, 'G'));
+  client.give(std::string(10'000, 'G'));
   EXPECT_FALSE(client.is_wanted);
   world.seen.held.at(0).finish({});
   client.collect();
+  EXPECT_TRUE(client.is_wanted);
+}
+
+TEST(Http1Session, ReadingPausesUntilMostPipelinedRequestsAreAnswered) {
+  World world;
+  Client<Http1Session> client{world};
+  for (int i = 0; i < 100; ++i) {
+    client.give(kGetHealth);
+  }
+  for (int answered = 1; answered <= 100; ++answered) {
+    ASSERT_TRUE(client.collect().ends_with("well "));
+    ASSERT_TRUE(answered > 50 || !client.is_wanted);
+  }
   EXPECT_TRUE(client.is_wanted);
 }
 
