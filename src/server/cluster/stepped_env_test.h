@@ -13,7 +13,7 @@ namespace quorate::server {
 class SteppedEnv final : public env::Env {
  public:
   env::Files& files() override { throw std::logic_error("there are no files"); }
-  [[nodiscard]] Instant now() override { return now_; }
+  [[nodiscard]] Instant now() override { return now_ += clock_step_; }
   [[nodiscard]] std::uint64_t random() override { return 4; }
   std::unique_ptr<env::Actor> start_actor(const std::string& /*name*/,
                                           env::Actor::Work work) override {
@@ -22,6 +22,8 @@ class SteppedEnv final : public env::Env {
   }
   void turn() { work_(); }
   void pass(Duration time) { now_ += time; }
+  // From now on, each reading of the clock advances it by `step`.
+  void set_clock_step(Duration step) { clock_step_ = step; }
   // Returns how often the actor was woken.
   [[nodiscard]] int wakes() const { return wakes_; }
   // Returns the time at which the actor must run next, at the latest.
@@ -44,6 +46,7 @@ class SteppedEnv final : public env::Env {
   int wakes_ = 0;
   Instant alarm_ = kNever;
   env::Actor::Work work_;
+  Duration clock_step_{0};
   Instant now_ = instant(1);
 };
 

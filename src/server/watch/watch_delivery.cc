@@ -13,6 +13,9 @@ constexpr std::size_t kKeptBytes = std::size_t{8} << 20U;
 // When a response exceeds this size, the next revision begins a new response.
 constexpr std::size_t kResponseBytes = std::size_t{1} << 20U;
 constexpr std::size_t kFragmentBytes = std::size_t{1536} << 10U;
+// The most work for a batch in one turn: comparisons of events with watches, and encoded bytes.
+constexpr std::size_t kMaxComparisons = 100'000;
+constexpr std::size_t kMaxEncodedBytes = std::size_t{1} << 20U;
 
 }  // namespace
 
@@ -54,6 +57,7 @@ void WatchHub::on_batch(Batch& batch) {
   }
   if (batch.auth_changed) {
     pause_live_watches(batch.before);
+    rules_changed_ = true;  // the pause lasts until the permissions are checked
   }
   const std::int64_t had = std::exchange(revision_, std::max(revision_, batch.revision));
   if (batch.revision > had) {
@@ -64,15 +68,24 @@ void WatchHub::on_batch(Batch& batch) {
   remember(std::move(batch));
 }
 
-std::map<WatchHub::WatchKey, WatchHub::Events> WatchHub::wanted_of(const Batch& batch) const {
+std::optional<std::map<WatchHub::WatchKey, WatchHub::Events>> WatchHub::wanted_of(
+    const Batch& batch) const {
   std::map<WatchKey, Events> wanted;
+  std::size_t comparisons = 0;
   for (const kv::ChangeEvent& event : batch.events) {
-    table_.find(event.kv.key.text(), [&](WatchKey key) {
+    const std::size_t examined = table_.find(event.kv.key.text(), [&](WatchKey key) {
+      if (++comparisons > kMaxComparisons) {
+        return;
+      }
       const Watch& watch = watches_.at(key);
       if (watch.live && matches(watch, event)) {
         wanted[key].push_back(&event);
       }
     });
+    comparisons += examined;
+    if (comparisons > kMaxComparisons) {
+      return std::nullopt;
+    }
   }
   return wanted;
 }
@@ -81,10 +94,14 @@ std::map<WatchHub::WatchKey, WatchHub::Events> WatchHub::wanted_of(const Batch& 
 // Encoding it for each watch would take most of the hub's time, so it is encoded only once.
 void WatchHub::deliver(const Batch& batch) {
   const auto wanted = wanted_of(batch);
+  if (!wanted) {
+    return pause_live_watches(batch.before);
+  }
+  std::size_t encoded_bytes = 0;
   const Watch* before = nullptr;
   const Events* had = nullptr;
   std::vector<Bytes> answers;
-  for (const auto& [key, events] : wanted) {
+  for (const auto& [key, events] : *wanted) {
     Watch& watch = watches_.at(key);
     const bool lacks_previous = watch.prev_kv && !batch.with_previous;
     if (lacks_previous || is_slow(watch)) {
@@ -92,7 +109,15 @@ void WatchHub::deliver(const Batch& batch) {
       continue;
     }
     if (before == nullptr || !have_same_responses(*before, watch) || *had != events) {
+      if (encoded_bytes > kMaxEncodedBytes) {
+        watch.may_join = true;
+        fall_behind(key, watch, batch.before);
+        continue;
+      }
       answers = answers_of(watch, events);
+      for (const Bytes& answer : answers) {
+        encoded_bytes += answer.size();
+      }
     }
     before = &watch, had = &events;
     send(watch, answers, events.size());
@@ -185,10 +210,19 @@ bool WatchHub::may_report_progress(const Watch& watch) const {
 
 // Answers a progress request as soon as the response is correct for all watches of the stream.
 void WatchHub::report_progress(OpenStream& open) {
-  if (!open.progress_wanted || !std::ranges::all_of(open.watches, [this](const auto& each) {
-        return may_report_progress(watches_.at(each.second));
-      })) {
+  if (!open.progress_wanted) {
     return;
+  }
+  // The request can wait for many turns, which must not all examine every watch.
+  const auto delaying = watches_.find(open.delays_progress);
+  if (delaying != watches_.end() && !may_report_progress(delaying->second)) {
+    return;
+  }
+  for (const auto& [id, key] : open.watches) {
+    if (!may_report_progress(watches_.at(key))) {
+      open.delays_progress = key;
+      return;
+    }
   }
   open.progress_wanted = false;
   open.stream.reply.send(rpc::encode(response_of(kNoWatch)));

@@ -108,20 +108,34 @@ void WatchHub::handle_request(StreamId stream, ClientIdentity who, const pb::Wat
 void WatchHub::half_close(StreamId stream) { enqueue({stream, {}, std::nullopt}); }
 
 void WatchHub::close(StreamId stream) {
+  std::erase_if(early_requests_, [&](const EarlyRequest& asked) { return asked.id == stream; });
+  // Larger streams are removed in later turns, because a connection can close thousands at once.
+  if (!remove_stream(stream, 1)) {
+    closed_streams_.push_back(stream);
+    actor_->wake();
+  }
+}
+
+// Removes at most `max_watches` watches of a closed stream. If none remain, also removes the
+// stream, and returns true.
+bool WatchHub::remove_stream(StreamId stream, std::size_t max_watches) {
   const auto open = streams_.find(stream);
   if (open == streams_.end()) {
-    return;
+    return true;
   }
-  const auto watches = open->second.watches;
-  for (const auto& [id, key] : watches) {
-    forget(key);
+  const auto& watches = open->second.watches;
+  for (std::size_t removed = 0; !watches.empty(); ++removed) {
+    if (removed == max_watches) {
+      return false;
+    }
+    forget(watches.begin()->second);
   }
   streams_.erase(open);
-  std::erase_if(early_requests_, [&](const EarlyRequest& asked) { return asked.id == stream; });
   if (streams_.empty()) {
     is_open_ = false;
     forget_recent();
   }
+  return true;
 }
 
 void WatchHub::end_all(const rpc::Status& why) {
@@ -158,7 +172,10 @@ void WatchHub::work() {
     task();
   }
   tasks_.clear();
-  const bool more = catch_up_some();
+  if (!closed_streams_.empty() && remove_stream(closed_streams_.front(), kWatchesAtOnce)) {
+    closed_streams_.pop_front();
+  }
+  const bool more = catch_up_some() || !closed_streams_.empty();
   ask_store();
   for (auto& [id, open] : streams_) {
     report_progress(open);
@@ -530,11 +547,12 @@ bool WatchHub::join(Watch& watch) {
       return false;
     }
     Events events;
-    for (const Batch& batch : recent_) {
-      if (batch.revision >= watch.next.main && watch.prev_kv && !batch.with_previous) {
+    const auto first = std::ranges::lower_bound(recent_, watch.next.main, {}, &Batch::revision);
+    for (auto batch = first; batch != recent_.end(); ++batch) {
+      if (watch.prev_kv && !batch->with_previous) {
         return false;
       }
-      for (const kv::ChangeEvent& event : batch.events) {
+      for (const kv::ChangeEvent& event : batch->events) {
         if (matches(watch, event)) {
           events.push_back(&event);
         }
@@ -553,10 +571,7 @@ void WatchHub::fall_behind(WatchKey key, Watch& watch, std::int64_t has_all_to) 
   behind_.push_back(key);
 }
 
-// ---- Auth rules
-
-// Pauses all live watches until their permissions are checked. After the check, they continue with
-// the batch that has changed the auth rules.
+// Makes all live watches fall behind. They continue with the recent batches in later turns.
 void WatchHub::pause_live_watches(std::int64_t has_all_to) {
   for (auto& [key, watch] : watches_) {
     if (watch.live) {
@@ -564,8 +579,9 @@ void WatchHub::pause_live_watches(std::int64_t has_all_to) {
       fall_behind(key, watch, has_all_to);
     }
   }
-  rules_changed_ = true;
 }
+
+// ---- Auth rules
 
 void WatchHub::check_permissions() {
   rules_changed_ = false;

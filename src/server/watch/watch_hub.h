@@ -15,6 +15,9 @@
 // all watches fall behind. So each watch receives each event once and in order, and the events of
 // one revision together.
 //
+// Watches also fall behind if one batch has too many events for too many watches. They then receive
+// it over several turns, so that other work can run in between.
+//
 // When the auth rules change, all watches pause until their permissions have been checked again. So
 // a client never receives changes that were made after it lost its read permission.
 //
@@ -132,8 +135,9 @@ class WatchHub {
     std::map<std::int64_t, WatchKey> watches;
     std::int64_t last_id = 0;
     bool progress_wanted = false;
-    std::size_t refusals = 0;    // refused requests in `waiting_`
-    bool was_cancelled = false;  // the client has canceled a watch
+    WatchKey delays_progress = 0;  // the watch for which the progress request has last waited
+    std::size_t refusals = 0;      // refused requests in `waiting_`
+    bool was_cancelled = false;    // the client has canceled a watch
     bool half_closed = false;
   };
 
@@ -219,6 +223,7 @@ class WatchHub {
   // Cancels a watch, but not before the client was notified of its creation.
   void end(WatchKey key, const std::string& reason);
   void forget(WatchKey key);
+  bool remove_stream(StreamId stream, std::size_t max_watches);
   void request_snapshot(WatchKey key, Watch& watch);
   void read_store_for_waiting();
   SnapshotResult check_waiting(std::vector<WaitingWatch> viewers, const rpc::Status& status,
@@ -231,8 +236,9 @@ class WatchHub {
   bool join(Watch& watch);
   // Returns the approximate size of an event in memory.
   static std::size_t size_of(const kv::ChangeEvent& event);
-  // Returns the events of a batch that each live watch should receive.
-  [[nodiscard]] std::map<WatchKey, Events> wanted_of(const Batch& batch) const;
+  // Returns the events of a batch that each live watch should receive, or nullopt if this would
+  // take too long.
+  [[nodiscard]] std::optional<std::map<WatchKey, Events>> wanted_of(const Batch& batch) const;
   void deliver(const Batch& batch);
   void send(Watch& watch, const std::vector<Bytes>& answers, std::size_t events);
   [[nodiscard]] std::vector<Bytes> answers_of(const Watch& watch, const Events& events) const;
@@ -272,6 +278,7 @@ class WatchHub {
   std::size_t recent_bytes_ = 0;
   StreamId last_stream_ = 0;
   std::map<StreamId, OpenStream> streams_;
+  std::deque<StreamId> closed_streams_;  // their watches are not all removed yet
   std::uint64_t events_sent_ = 0;
   bool is_store_ready_ = false;              // the store was read successfully since the start
   bool is_checking_store_ = false;           // the first read of the store is running

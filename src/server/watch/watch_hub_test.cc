@@ -385,5 +385,66 @@ TEST_F(WatchHubTest, AWatchReceivesNoProgressBeforeItsStart) {
   EXPECT_EQ(stream.answer(2).header().revision(), 2);
 }
 
+TEST_F(WatchHubTest, ALargeBatchForManyWatchesReachesEachOfThemOnce) {
+  backend.tell([this](kv::AppliedBatch& applied) { hub.applied(applied); });
+  constexpr std::size_t kWatches = 400;
+  Stream stream{router, {}};
+  for (std::size_t i = 0; i < kWatches; ++i) {
+    stream.create("k", "l");
+  }
+  settle();
+  // The first batch needs too many comparisons for one turn, and the second one too many bytes.
+  for (const auto& [count, value] :
+       {std::pair{300, std::string{}}, std::pair{2, std::string(5000, 'v')}}) {
+    std::deque<std::string> keys;
+    kv::TxnRequest transaction;
+    for (int i = 0; i < count; ++i) {
+      transaction.success.push_back(
+          {kv::PutRequest{keys.emplace_back("k" + std::to_string(i)), value}});
+    }
+    const std::size_t before = stream.call.sent().size();
+    propose(transaction);
+    env.set_clock_step(std::chrono::milliseconds{1});
+    env.turn();
+    EXPECT_LT(stream.call.sent().size(), before + kWatches / 2);
+    env.set_clock_step({});
+    settle();
+    ASSERT_EQ(stream.call.sent().size(), before + kWatches);
+    for (std::size_t i = 0; i < kWatches; ++i) {
+      const pb::WatchResponse response = stream.answer(before + i);
+      ASSERT_EQ(response.watch_id(), static_cast<std::int64_t>(i));
+      ASSERT_EQ(response.events_size(), count);
+    }
+  }
+}
+
+TEST_F(WatchHubTest, TheWatchesOfAClosedStreamAreRemovedOverSeveralTurns) {
+  Stream stream{router, {}};
+  for (int i = 0; i < 2500; ++i) {
+    stream.create("k");
+  }
+  settle();
+  stream.handler.reset();
+  env.turn();
+  EXPECT_GT(hub.sizes().watches, 1000U);
+  settle();
+  EXPECT_EQ(hub.sizes().watches, 0U);
+  EXPECT_EQ(hub.sizes().streams, 0U);
+}
+
+TEST_F(WatchHubTest, LongKeysReduceThePermittedNumberOfWatches) {
+  SteppedEnv own_env;
+  WatchHub small{own_env, context, reader, {.max_watches = 10}};
+  TestCall call{""};
+  const auto stream = small.open({call.reply(), {}});
+  pb::WatchRequest request;
+  request.mutable_create_request()->set_key(std::string(1000, 'k'));
+  for (int i = 0; i < 10; ++i) {
+    small.handle_request(stream, {}, request);
+    own_env.turn();
+  }
+  EXPECT_EQ(small.sizes().watches, 3U);
+}
+
 }  // namespace
 }  // namespace quorate::server

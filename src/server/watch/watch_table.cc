@@ -47,22 +47,26 @@ void WatchTable::find(const ByName& names, std::string_view name,
   }
 }
 
-void WatchTable::find(std::string_view key, absl::FunctionRef<void(WatchKey)> found) const {
+std::size_t WatchTable::find(std::string_view key, absl::FunctionRef<void(WatchKey)> found) const {
+  std::size_t examined = 0;
   find(keys_, key, found);
   for (const auto& [size, count] : prefix_sizes_) {
     if (size > key.size()) {
       break;
     }
+    ++examined;
     find(prefixes_, key.substr(0, size), found);
   }
   for (const auto& [from, end] : others_) {
     if (from.first > key) {
       break;
     }
+    ++examined;
     if (kv::KeyRange{from.first, end}.contains(key)) {
       found(from.second);
     }
   }
+  return examined;
 }
 
 }  // namespace quorate::server

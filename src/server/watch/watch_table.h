@@ -27,7 +27,8 @@ class WatchTable {
   // Requires: the watch was added with this range.
   void remove(kv::KeyRange range, WatchKey watch);
   // Calls `found` once for each watch with a range that contains the key.
-  void find(std::string_view key, absl::FunctionRef<void(WatchKey)> found) const;
+  // Returns the number of prefixes and ranges that it has examined.
+  std::size_t find(std::string_view key, absl::FunctionRef<void(WatchKey)> found) const;
 
  private:
   using ByName = std::unordered_map<std::string, absl::btree_set<WatchKey>>;
