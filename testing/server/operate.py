@@ -443,6 +443,8 @@ client-transport-security:
         shutil.copytree(self.folder / "b", self.folder / "copy")
         start(old)
         term = max(write(keeper, "lost") for _ in range(50))
+        watch = self.enterContext(urllib.request.urlopen(f"http://127.0.0.1:{keeper.client}/v3/watch",
+                                                         b'{"create_request":{"key":"aw=="}}', PATIENCE))
         keeper.process.send_signal(signal.SIGSTOP)
         self.addCleanup(keeper.process.send_signal, signal.SIGCONT)
         old.end(signal.SIGKILL)
@@ -457,6 +459,7 @@ client-transport-security:
         self.assertTrue(until(lambda: "have committed different entries" in keeper.log.read_text()), keeper.log.read_text())
         for serializable in (False, True):
             self.assertEqual(ask(keeper.client, "/v3/kv/range", {"key": encoded("k"), "serializable": serializable})[0], 503)
+        self.assertIn(b"server stopped", watch.read())
         self.assertEqual(put(keeper.client, "k", "v")[0], 503)
         for path in ("/health", "/health?serializable=true", "/readyz"):
             self.assertRaisesRegex(OSError, "503", page, keeper.client, path)

@@ -195,6 +195,9 @@ void ServeMember::trace_call(std::string_view method, rpc::Call& call) {
 }
 
 void ServeMember::log_event(const NodeEvent& event) {
+  if (event.kind == NodeEvent::Kind::kFenced) {
+    loop_.post([this] { services_->stop(); });  // clients move their watches to other members
+  }
   if (event.kind == NodeEvent::Kind::kDiskFailed ||
       (event.kind == NodeEvent::Kind::kMachineFailed && event.group != GroupId{})) {
     failed_ = true;
