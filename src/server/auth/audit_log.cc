@@ -25,6 +25,8 @@ using google::protobuf::MessageFactory;
 constexpr std::size_t kLongestRefusedRequest = 1000;
 constexpr int kLongestUncheckedString = 200;
 constexpr int kLongestListOfNumbers = 16;
+// A longer request for keys is not parsed if it lacks a required login.
+constexpr std::size_t kLongestAnonymousRequest = std::size_t{16} << 10U;
 
 // The records omit the fields with these names, because they can contain secrets or be large.
 constexpr std::array<std::string_view, 5> kHidden{"value", "password", "hashedPassword", "token",
@@ -139,13 +141,21 @@ class AuditLog::RecordedCall final : public rpc::Handler {
         peer_(call.peer()) {}
 
   void on_message(std::string_view bytes) override {
+    // While authentication is disabled, only the client's certificate can name a user.
+    const bool needs_user = log_.tokens_.enabled();
+    user_ = needs_user ? log_.tokens_.identify(call_.metadata()).user : call_.metadata().user;
+    const bool is_anonymous = needs_user && user_.empty();
     const std::unique_ptr<Message> request{method_.empty_request.New()};
-    if (rpc::decode(bytes, *request)) {
+    if (is_anonymous && !method_.records_all && bytes.size() > kLongestAnonymousRequest) {
+      record("an unread request of " + std::to_string(bytes.size()) + " bytes");
+    } else if (rpc::decode(bytes, *request)) {
       std::vector<const Message*> parts;
       redact(*request, parts);
       const auto is_audited = [this](const Message* part) { return names_audited_key(*part); };
       if (method_.records_all || std::ranges::any_of(parts, is_audited)) {
-        record(*request);
+        // A stream is recorded before the server has checked the permission.
+        std::string text = text_of_request(*request, is_anonymous || method_.method.client_streams);
+        record(is_anonymous ? shortened(text) : std::move(text));
       }
     }
     inner_->on_message(bytes);
@@ -171,16 +181,7 @@ class AuditLog::RecordedCall final : public rpc::Handler {
     return overlaps(string_field(message, "key"), string_field(message, "range_end"), prefixes);
   }
 
-  void record(const Message& request) {
-    // While authentication is disabled, only the client's certificate can name a user.
-    const bool needs_user = log_.tokens_.enabled();
-    user_ = needs_user ? log_.tokens_.identify(call_.metadata()).user : call_.metadata().user;
-    const bool is_anonymous = needs_user && user_.empty();
-    // A stream is recorded before the server has checked the permission.
-    std::string text = text_of_request(request, is_anonymous || method_.method.client_streams);
-    if (is_anonymous) {
-      text = shortened(text);
-    }
+  void record(std::string text) {
     if (method_.method.client_streams) {
       return write(text, "Requested");
     }

@@ -170,5 +170,13 @@ TEST_F(AuditLogTest, OnlyKeysWithAPrefixAreRecorded) {
   EXPECT_THAT(take_methods(), ElementsAre("KV/Txn OK"));
 }
 
+TEST_F(AuditLogTest, ALargeRequestWithoutALoginIsRecordedUnread) {
+  enable_auth();
+  change_rules();
+  put("/secrets/" + std::string(100'000, 'a'));
+  ASSERT_EQ(records_.size(), 1U);
+  EXPECT_THAT(records_[0].request, HasSubstr("an unread request of"));
+}
+
 }  // namespace
 }  // namespace quorate::server
