@@ -28,6 +28,7 @@ class Pending {
   [[nodiscard]] rpc::Status status() const {
     return call_.answered<v3electionpb::LeaderResponse>().status;
   }
+  [[nodiscard]] bool counts_as_pending() const { return call_.counts_as_pending(); }
   void cancel() { handler_.reset(); }
   // Ends the call like a member that stops or has no leader. The handler is not notified.
   void end_here() {
@@ -490,6 +491,16 @@ TEST_F(LockServicesTest, AnObserverWithoutPermissionReceivesNothing) {
   const Pending ann = observe("ann");
   EXPECT_EQ(ann.status(), status_of(kv::StoreRefusal::kPermissionDenied));
   EXPECT_THAT(values_of(ann), testing::IsEmpty());
+}
+
+TEST_F(LockServicesTest, AWaiterCountsAsAPendingRequestOnlyUntilItsKeyIsWritten) {
+  const Pending holder = lock(1);
+  backend.park_next();
+  const Pending waiter = lock(2);
+  EXPECT_TRUE(waiter.counts_as_pending());
+  backend.propose_parked();
+  EXPECT_TRUE(waiter.waits());
+  EXPECT_FALSE(waiter.counts_as_pending());
 }
 
 }  // namespace

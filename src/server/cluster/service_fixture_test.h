@@ -251,7 +251,7 @@ class TestCall final : public rpc::Call, private rpc::ReplyReceiver {
 
   [[nodiscard]] const rpc::Metadata& metadata() const override { return metadata_; }
   [[nodiscard]] std::string peer() const override { return "test"; }
-  [[nodiscard]] rpc::Reply reply() override { return {channel_, mailbox_}; }
+  [[nodiscard]] rpc::Reply reply() override { return {channel_, mailbox_, ticket_}; }
   void send(const Bytes& message) override {
     sent_.push_back(message);
     channel_->unsent.fetch_add(reads_slowly_ ? message.size() : 0);
@@ -285,6 +285,7 @@ class TestCall final : public rpc::Call, private rpc::ReplyReceiver {
   void hang_up() { channel_->over.store(true); }
   // Returns the HTTP page of the answer. Its status is 0 if there is none.
   [[nodiscard]] const rpc::Page& page() const { return page_; }
+  [[nodiscard]] bool counts_as_pending() const { return *pending_bytes_ > 0; }
   [[nodiscard]] bool is_finished() const { return status_.has_value(); }
   template <class Response>
   [[nodiscard]] AnswerOf<Response> answered() const {
@@ -313,6 +314,9 @@ class TestCall final : public rpc::Call, private rpc::ReplyReceiver {
   rpc::Metadata metadata_;
   std::shared_ptr<rpc::ReplyChannel> channel_ = std::make_shared<rpc::ReplyChannel>();
   std::shared_ptr<AtOnce> mailbox_ = std::make_shared<AtOnce>();
+  std::shared_ptr<std::atomic<std::size_t>> pending_bytes_ =
+      std::make_shared<std::atomic<std::size_t>>();
+  rpc::RequestTicket ticket_ = std::make_shared<rpc::PendingRequest>(pending_bytes_, 1);
   std::vector<Bytes> sent_;
   std::optional<rpc::Status> status_;
   std::function<void(rpc::Code)> on_end_;

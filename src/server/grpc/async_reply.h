@@ -141,9 +141,27 @@ class ReplyMailbox {
 // Passes one part of an answer to its call. Requires: runs on the actor that owns the call.
 void deliver(ReplyTask task);
 
+// Adds the size of a request to the total of its client, until release() or the destruction.
+class PendingRequest {
+ public:
+  PendingRequest(std::shared_ptr<std::atomic<std::size_t>> total, std::size_t bytes)
+      : total_(std::move(total)), bytes_(bytes) {
+    *total_ += bytes;
+  }
+  PendingRequest(const PendingRequest&) = delete;
+  PendingRequest& operator=(const PendingRequest&) = delete;
+  ~PendingRequest() { release(); }
+
+  void release() { *total_ -= std::exchange(bytes_, 0); }
+
+ private:
+  const std::shared_ptr<std::atomic<std::size_t>> total_;
+  std::size_t bytes_;
+};
+
 // A request counts as pending while a copy of its ticket exists. Each Reply contains one. So a
 // request counts as long as it waits in any queue, even if the client has cancelled it.
-using RequestTicket = std::shared_ptr<const void>;
+using RequestTicket = std::shared_ptr<PendingRequest>;
 
 class Reply {
  public:
@@ -164,6 +182,14 @@ class Reply {
   // receiver.
   [[nodiscard]] Reply with_channel(std::shared_ptr<ReplyChannel> channel) const {
     return {std::move(channel), mailbox_, ticket_};
+  }
+
+  // Stops counting the request as pending, because it now waits for other clients and not for the
+  // server. Requires: runs on the call's actor.
+  void release_ticket() const {
+    if (ticket_) {
+      ticket_->release();
+    }
   }
 
   // Returns whether the call is over, so that an answer is useless. It can become true at any time.

@@ -126,10 +126,7 @@ rpc::RequestTicket FairShares::admit_request(const MeteredConnection& connection
   if (client == nullptr || *client->pending_bytes >= options_.max_pending_bytes) {
     return nullptr;
   }
-  bytes += kRequestOverhead;
-  *client->pending_bytes += bytes;
-  return {client->pending_bytes.get(),
-          [pending = client->pending_bytes, bytes](const void* /*ticket*/) { *pending -= bytes; }};
+  return std::make_shared<rpc::PendingRequest>(client->pending_bytes, bytes + kRequestOverhead);
 }
 
 // ---- Handshakes

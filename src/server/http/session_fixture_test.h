@@ -203,7 +203,9 @@ class Client : public SessionOwner {
     }
   }
   [[nodiscard]] Spoken& session() { return session_; }
-  rpc::RequestTicket ticket = std::make_shared<int>();  // each request receives a copy
+  // Each request receives a copy of this ticket.
+  rpc::RequestTicket ticket =
+      std::make_shared<rpc::PendingRequest>(std::make_shared<std::atomic<std::size_t>>(), 1);
   bool is_cut = false;
   bool reads_slowly = false;
   bool is_greeted = false;

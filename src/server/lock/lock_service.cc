@@ -165,6 +165,7 @@ class Observe final : public rpc::StreamHandler<election::LeaderRequest, electio
     if (!who.status.ok()) {
       return call().finish(who.status);
     }
+    begin_long_wait(reply, request.name());
     number_ = queues_.observe(
         queue_prefix(request.name()), std::move(who),
         [&context = context_, reply](const kv::KeyValue& first, std::int64_t revision) {

@@ -100,6 +100,8 @@ bool LockWaiter::take_key() {
 }
 
 void LockWaiter::wait() {
+  std::string{}.swap(options_.value);  // frees the memory
+  begin_long_wait(options_.reply, options_.name);
   const LockQueues::WaitNumber turn =
       queues_.wait(queue_prefix(options_.name), created_,
                    [self = shared_from_this()](const rpc::Status& status) {

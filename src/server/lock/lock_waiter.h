@@ -19,6 +19,15 @@ namespace quorate::server {
 // Returns the prefix of all keys in a queue.
 inline std::string queue_prefix(std::string_view name) { return std::string{name} + "/"; }
 
+// Keeps a call that waits for other clients from delaying the further requests of its own client. A
+// call with an unusually long name still counts as pending, which limits the memory of such names.
+inline void begin_long_wait(const rpc::Reply& reply, std::string_view name) {
+  constexpr std::size_t kLongestUsualName = 1024;
+  if (name.size() <= kLongestUsualName) {
+    reply.release_ticket();
+  }
+}
+
 class LockWaiter : public std::enable_shared_from_this<LockWaiter> {
  public:
   struct LockOptions {
@@ -26,6 +35,7 @@ class LockWaiter : public std::enable_shared_from_this<LockWaiter> {
     std::int64_t lease = 0;  // 0: grant a new lease of one minute
     std::string value;
     Fault if_deleted = fault::kBadRequest;  // the error if the key is deleted while it waits
+    rpc::Reply reply = {};                  // of the call that waits
   };
   // `revision` is the store's revision when the key was found to be the first.
   using LockCallback = std::function<void(const rpc::Status& status, const LockWaiter& waiter,
@@ -98,6 +108,7 @@ class LockWaiterCall : public rpc::StreamHandler<Request, Response> {
     if (!who) {
       return;
     }
+    options.reply = this->call().reply();
     waiter_ = std::make_shared<LockWaiter>(
         context_, queues_, std::move(who), std::move(options),
         [&context = context_, answer, fill = std::move(fill)](
