@@ -4,7 +4,6 @@ such a connection could occupy the port of a server that restarts."""
 import fcntl
 import os
 import socket
-import tempfile
 
 
 def _is_free(port):
@@ -19,7 +18,7 @@ def _is_free(port):
 
 def free_ports(count):
     """All processes of this user share one counter, so that a test never takes a port that another test is about to open."""
-    path = f"{tempfile.gettempdir()}/quorate-ports-{os.getuid()}"
+    path = f"/tmp/quorate-ports-{os.getuid()}"  # not in TMPDIR, which differs between the steps of CI
     with open(os.open(path, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600), "r+b") as file:
         fcntl.flock(file, fcntl.LOCK_EX)
         number, ports = int.from_bytes(file.read(2), "big"), []

@@ -11,11 +11,12 @@
 namespace quorate::testing {
 
 // Returns a free port outside of the range from which the system assigns ports. Each process has
-// its own 64 ports, so that no parallel test takes the port of a node that restarts.
+// its own 64 ports, so that no parallel test takes the port of a node that restarts. The ports
+// below 20,000 belong to scripts/lib/ports.py.
 inline std::uint16_t free_port() {
   static std::atomic<std::uint32_t> next{static_cast<std::uint32_t>(::getpid()) * 64};
   for (;;) {
-    const auto port = static_cast<std::uint16_t>(10'000 + next++ % 20'000);
+    const auto port = static_cast<std::uint16_t>(20'000 + next++ % 12'000);
     const int socket = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     sockaddr_in at{};
     at.sin_family = AF_INET;
