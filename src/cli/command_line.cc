@@ -138,8 +138,11 @@ int main_with(const Program& program, int argc, char** argv) {
 }  // namespace quorate::cli
 
 // Debian's RocksDB links jemalloc, so the whole process uses it. These settings keep freed memory
-// for a while. With few arenas, threads can reuse memory that other threads have freed.
+// for a while. With few arenas, threads can reuse memory that other threads have freed. The last
+// setting lets small objects reuse a large freed area. Otherwise, each burst would take new memory.
 extern "C" {
 extern const char* malloc_conf;
-const char* malloc_conf = "narenas:4,dirty_decay_ms:30000,lg_tcache_max:20,oversize_threshold:0";
+const char* malloc_conf =
+    "narenas:4,dirty_decay_ms:30000,lg_tcache_max:20,oversize_threshold:0,lg_extent_max_active_fit:"
+    "20";
 }
