@@ -355,5 +355,20 @@ TEST(Http1Session, LongMessagesOfAStreamAreConvertedInTheBackgroundAndKeepTheirO
   EXPECT_TRUE(answer.ends_with("\"short\"}}\n\r\n0\r\n\r\n"));
 }
 
+TEST(Http1Session, ALongRequestIsParsedInTheBackground) {
+  World world;
+  std::vector<std::function<void()>> background;
+  world.use_background(background);
+  Client<Http1Session> client{world};
+  for (const auto& [letter, expected] :
+       {std::pair{'A', R"({"count":"30000"})"}, std::pair{'!', "not base64"}}) {
+    client.give(post("/v3/kv/range", R"({"key":")" + std::string(40'000, letter) + R"("})"));
+    EXPECT_EQ(client.collect(), "");
+    EXPECT_EQ(client.ticket.use_count(), 2) << "the waiting request counts as pending";
+    std::exchange(background, {}).at(0)();
+    EXPECT_NE(client.collect().find(expected), std::string::npos);
+  }
+}
+
 }  // namespace
 }  // namespace quorate::http::testing

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "server/grpc/typed_handlers.h"
 #include "server/http/grpc_headers.h"
 #include "server/http/http1_session.h"
 
@@ -15,9 +16,32 @@ namespace {
 constexpr std::array<int, 17> kWebStatuses{200, 408, 500, 400, 504, 404, 409, 403, 429,
                                            400, 409, 400, 501, 500, 503, 500, 401};
 
-// Returns the maximum length of the JSON text of a message with `bytes` bytes. Large messages
-// consist mostly of base64, which adds a third.
-std::size_t text_limit(std::size_t bytes) { return bytes + bytes / 2; }
+// Returns the maximum length of a request message as JSON. Large messages consist mostly of base64,
+// which adds a third. The messages of a client stream are small, and are parsed on the event loop.
+std::size_t text_limit(const rpc::Method& method, const HttpOptions& options) {
+  constexpr std::size_t kLongestInStream = std::size_t{256} << 10U;
+  const std::size_t limit = options.max_message_bytes + options.max_message_bytes / 2;
+  return method.client_streams ? std::min(limit, kLongestInStream) : limit;
+}
+
+rpc::Status larger_than(std::size_t limit) {
+  return {rpc::Code::kResourceExhausted,
+          "the message is larger than the limit of " + std::to_string(limit) + " bytes"};
+}
+
+// Converts a request to protobuf's encoding. Returns the message or an error status.
+rpc::ReplyPart encode_request(std::string_view json, const Route& route,
+                              const HttpOptions& options) {
+  const std::unique_ptr<google::protobuf::Message> message{route.request->New()};
+  if (const auto parsed = parse_json(json, *message, options.max_message_fields); !parsed) {
+    return rpc::Status{rpc::Code::kInvalidArgument, parsed.error().message};
+  }
+  Bytes encoded = rpc::encode(*message);
+  if (encoded.size() > options.max_message_bytes) {
+    return larger_than(options.max_message_bytes);
+  }
+  return encoded;
+}
 
 // Returns the line that reports an error at the end of a stream.
 std::string stream_error_json(int web_status, const rpc::Status& status) {
@@ -27,7 +51,8 @@ std::string stream_error_json(int web_status, const rpc::Status& status) {
          "}}\n";
 }
 
-// Another actor converts responses above this size to JSON, so that they do not delay other calls.
+// Another actor converts requests and responses above this size, so that they do not delay other
+// calls.
 constexpr std::size_t kLong = std::size_t{16} << 10U;
 
 std::size_t message_size(const rpc::ReplyPart& part) {
@@ -42,6 +67,37 @@ Bytes json_of(const Bytes& message, const google::protobuf::Message& form) {
 }
 
 }  // namespace
+
+// Lets another actor parse the request of a method without a client stream, and passes it to the
+// call.
+class GatewayCall::LongRequest final : private rpc::ReplyReceiver {
+ public:
+  LongRequest(GatewayCall& call, std::string text, rpc::RequestTicket ticket) : call_(call) {
+    result_->receiver = this;
+    const CallContext& context = call.call_context_;
+    context.run_in_background([&context, &route = call.route_, text = std::move(text),
+                               result = result_, ticket = std::move(ticket)] {
+      if (!result->over.load(std::memory_order_relaxed)) {
+        rpc::ReplyPart parsed = encode_request(text, route, context.options);
+        result->add_waiting(message_size(parsed));
+        context.mailbox->put({result, std::move(parsed)});
+      }
+    });
+  }
+  ~LongRequest() override {
+    result_->receiver = nullptr;
+    result_->over.store(true, std::memory_order_relaxed);
+  }
+
+ private:
+  void on_reply(rpc::ReplyPart parsed) override {
+    call_.pass_parsed(parsed);
+    call_.pass_end();
+  }
+
+  GatewayCall& call_;
+  const std::shared_ptr<rpc::ReplyChannel> result_ = std::make_shared<rpc::ReplyChannel>();
+};
 
 // Keeps the parts of an answer in order while another actor converts the first one to JSON. The
 // waiting messages count as unsent, so that their sender pauses.
@@ -133,7 +189,7 @@ GatewayCall::GatewayCall(const CallContext& call_context, Exchange& exchange, co
     : ServerCall(call_context, exchange, *route.method, metadata_of_json(exchange.request()),
                  parse_gateway_timeout(exchange.request().get("grpc-timeout"))),
       route_(route),
-      splitter_(text_limit(call_context.options.max_message_bytes)) {
+      splitter_(text_limit(method_, call_context.options)) {
   begin();
   expect_more(lacks_message());
 }
@@ -148,19 +204,18 @@ void GatewayCall::received(std::string_view bytes) {
   }
   splitter_.add(bytes);
   take_objects();
-  expect_more(splitter_.is_within() || lacks_message());
+  expect_more(splitter_.is_within() || awaits_object());
 }
 
 void GatewayCall::ended() {
-  if (is_over()) {
+  if (is_over() || long_request_) {
     return;
   }
   if (splitter_.is_within()) {
-    return refuse(400,
-                  {rpc::Code::kInvalidArgument, "the request body ended within a JSON object"});
+    return refuse({rpc::Code::kInvalidArgument, "the request body ended within a JSON object"});
   }
   if (lacks_message()) {
-    give_json("{}");
+    parse_object("{}");
   }
   pass_end();
 }
@@ -168,48 +223,43 @@ void GatewayCall::ended() {
 // Passes the received objects to the handler. A method without a client stream takes the first
 // object and ignores the rest.
 void GatewayCall::take_objects() {
-  while (!is_over() && (method_.client_streams || lacks_message())) {
-    const auto object = splitter_.next();
+  while (!is_over() && (method_.client_streams || awaits_object())) {
+    auto object = splitter_.next();
     if (!object) {
       break;
     }
-    if (!give_json(*object)) {
-      return;
-    }
+    parse_object(std::move(*object));
   }
-  if (!method_.client_streams && !lacks_message()) {
-    splitter_ = JsonSplitter{text_limit(call_context_.options.max_message_bytes)};
+  if (!method_.client_streams && !awaits_object()) {
+    splitter_ = JsonSplitter{text_limit(method_, call_context_.options)};
   }
   if (splitter_.is_too_long()) {
-    refuse_as_too_large();
+    refuse(larger_than(std::min(call_context_.options.max_message_bytes,
+                                text_limit(method_, call_context_.options))));
   } else if (splitter_.is_garbled()) {
-    refuse(400, {rpc::Code::kInvalidArgument, "the request body is not a JSON object"});
+    refuse({rpc::Code::kInvalidArgument, "the request body is not a JSON object"});
   }
 }
 
-bool GatewayCall::give_json(std::string_view text) {
-  const std::unique_ptr<google::protobuf::Message> message{route_.request->New()};
-  if (const auto parsed = parse_json(text, *message, call_context_.options.max_message_fields);
-      !parsed) {
-    refuse(400, {rpc::Code::kInvalidArgument, parsed.error().message});
-    return false;
+void GatewayCall::parse_object(std::string text) {
+  if (method_.client_streams || text.size() < kLong || !call_context_.run_in_background) {
+    return pass_parsed(encode_request(text, route_, call_context_.options));
   }
-  const std::string bytes = message->SerializeAsString();
-  if (bytes.size() > call_context_.options.max_message_bytes) {
-    refuse_as_too_large();
-    return false;
+  if (rpc::RequestTicket ticket = admit(text.size())) {
+    long_request_ = std::make_unique<LongRequest>(*this, std::move(text), std::move(ticket));
   }
-  return pass_message(bytes);
 }
 
-void GatewayCall::refuse_as_too_large() {
-  refuse(429, {rpc::Code::kResourceExhausted,
-               "the message is larger than the limit of " +
-                   std::to_string(call_context_.options.max_message_bytes) + " bytes"});
+void GatewayCall::pass_parsed(const rpc::ReplyPart& parsed) {
+  if (const Bytes* const message = rpc::message_in(parsed)) {
+    pass_message(message->text());
+  } else {
+    refuse(std::get<rpc::Status>(parsed));
+  }
 }
 
-void GatewayCall::refuse(int web_status, const rpc::Status& status) {
-  refused_with_ = web_status;
+void GatewayCall::refuse(const rpc::Status& status) {
+  is_refused_ = true;
   fail(status);
 }
 
@@ -247,7 +297,7 @@ void GatewayCall::put_message(const Bytes& message) {
 }
 
 void GatewayCall::put_end(const rpc::Status& status) {
-  const int web_status = refused_with_ != 0 ? refused_with_ : web_status_of(status.code);
+  const int web_status = web_status_of(status.code);
   if (responded_) {
     if (!status.ok()) {
       exchange_.write(Bytes::copy_of(stream_error_json(web_status, status)));
@@ -255,7 +305,7 @@ void GatewayCall::put_end(const rpc::Status& status) {
     exchange_.finish({});
   } else if (status.ok()) {
     answer(200, std::move(result_));
-  } else if (method_.server_streams && refused_with_ == 0) {
+  } else if (method_.server_streams && !is_refused_) {
     answer(web_status, Bytes::copy_of(stream_error_json(web_status, status)));
   } else {
     answer(web_status, Bytes::copy_of(error_json(status)));

@@ -58,6 +58,7 @@ class GatewayCall final : public ServerCall {
   [[nodiscard]] std::size_t buffered() const override { return splitter_.buffered(); }
 
  private:
+  class LongRequest;
   class ConversionQueue;
 
   void on_reply(rpc::ReplyPart part) override;
@@ -65,9 +66,10 @@ class GatewayCall final : public ServerCall {
   void put_end(const rpc::Status& status) override;
 
   void take_objects();
-  bool give_json(std::string_view text);
-  void refuse(int web_status, const rpc::Status& status);
-  void refuse_as_too_large();
+  void parse_object(std::string text);
+  void pass_parsed(const rpc::ReplyPart& parsed);
+  [[nodiscard]] bool awaits_object() const { return lacks_message() && !long_request_; }
+  void refuse(const rpc::Status& status);
   void answer(int web_status, Bytes body);
   [[nodiscard]] Headers head() const;
 
@@ -76,7 +78,8 @@ class GatewayCall final : public ServerCall {
   Bytes result_;  // the response of a method without a server stream
   std::unique_ptr<ConversionQueue> conversions_;  // null until the first long message
   std::optional<Bytes> converted_;  // the JSON text for the next put_message(), if it is known
-  int refused_with_ = 0;            // HTTP status that replaces the one of the gRPC code, or 0
+  std::unique_ptr<LongRequest> long_request_;
+  bool is_refused_ = false;  // the gateway has refused the request itself
   bool responded_ = false;
 };
 

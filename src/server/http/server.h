@@ -91,7 +91,7 @@ class Server final : private ConnectionOwner {
   std::mutex mutex_;  // guards `drain_asked_`
   std::optional<std::function<void()>> drain_asked_;
 
-  env::Worker json_worker_;            // converts long answers to JSON
+  env::Worker json_worker_;            // converts long requests and answers
   std::unique_ptr<env::Actor> actor_;  // declared last, so that it ends before the other members
 };
 

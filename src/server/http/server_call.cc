@@ -37,6 +37,14 @@ void ServerCall::begin() {
 
 // ---- From the client
 
+rpc::RequestTicket ServerCall::admit(std::size_t bytes) {
+  rpc::RequestTicket ticket = exchange_.admit_request(bytes);
+  if (!ticket) {
+    fail({rpc::Code::kResourceExhausted, "etcdserver: too many requests"});
+  }
+  return ticket;
+}
+
 bool ServerCall::pass_message(std::string_view message) {
   if (over_) {
     return false;
@@ -45,9 +53,8 @@ bool ServerCall::pass_message(std::string_view message) {
     fail({rpc::Code::kInternal, method_.path + " accepts one message, but the client sent more"});
     return false;
   }
-  ticket_ = exchange_.admit_request(message.size());
+  ticket_ = admit(message.size());
   if (!ticket_) {
-    fail({rpc::Code::kResourceExhausted, "etcdserver: too many requests"});
     return false;
   }
   ++given_;
