@@ -24,6 +24,7 @@ using google::protobuf::MessageFactory;
 // These limits keep a client without permission from writing much to the log.
 constexpr std::size_t kLongestRefusedRequest = 1000;
 constexpr int kLongestUncheckedString = 200;
+constexpr int kLongestString = 16 << 10;
 constexpr int kLongestListOfNumbers = 16;
 // A longer request for keys is not parsed if it lacks a required login.
 constexpr std::size_t kLongestAnonymousRequest = std::size_t{16} << 10U;
@@ -108,7 +109,8 @@ std::string text_of_request(const Message& request, bool shortens_strings) {
   google::protobuf::TextFormat::Printer printer;
   printer.SetSingleLineMode(true);
   printer.SetHideUnknownFields(true);
-  printer.SetTruncateStringFieldLongerThan(shortens_strings ? kLongestUncheckedString : 0);
+  printer.SetTruncateStringFieldLongerThan(shortens_strings ? kLongestUncheckedString
+                                                            : kLongestString);
   std::string text;
   printer.PrintToString(request, &text);
   if (text.empty()) {

@@ -178,5 +178,13 @@ TEST_F(AuditLogTest, ALargeRequestWithoutALoginIsRecordedUnread) {
   EXPECT_THAT(records_[0].request, HasSubstr("an unread request of"));
 }
 
+TEST_F(AuditLogTest, AHugeNameIsShortened) {
+  pb::AuthUserDeleteRequest request;
+  request.set_name(std::string(1'000'000, 'a'));
+  call<pb::AuthUserDeleteResponse>("/etcdserverpb.Auth/UserDelete", request);
+  ASSERT_EQ(records_.size(), 1U);
+  EXPECT_LT(records_[0].request.size(), 20'000U);
+}
+
 }  // namespace
 }  // namespace quorate::server
