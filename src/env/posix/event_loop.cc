@@ -159,10 +159,13 @@ void EventLoop::run_prompt_actors(Instant until) {
   for (int round = 0; round < kMostRounds && again; ++round) {
     again = false;
     const Instant now = read_clock();
+    if (round > 0 && now >= until) {
+      return;
+    }
     for (const auto& actor : actors_) {
       if (actor->kind_ == ActorKind::kPrompt && !actor->ended_ && actor->wants_call(now)) {
         actor->call(now);
-        again = now < until;
+        again = true;
       }
     }
   }
