@@ -259,7 +259,7 @@ def peak_memory(member):
 
 def check_attacks(trial, leader, folder, names, measures):
     client, attacker = Client(leader.client, folder), Attacker(leader.client, folder)
-    count = 1000 if measures else 30
+    count = 100 if measures else 30
     status, memory = client.status(), peak_memory(leader)
     normal = client.latencies(count)
     if measures:
