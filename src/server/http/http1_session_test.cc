@@ -366,6 +366,7 @@ TEST(Http1Session, ALongRequestIsParsedInTheBackground) {
     EXPECT_EQ(client.collect(), "");
     EXPECT_EQ(client.ticket.use_count(), 2) << "the waiting request counts as pending";
     std::exchange(background, {}).at(0)();
+    world.deliver();  // passes the request to the service
     EXPECT_NE(client.collect().find(expected), std::string::npos);
   }
 }
