@@ -51,8 +51,7 @@ std::string explain_two_histories(const std::string& evidence) {
          "): a member was started with an older copy of its directory, or its disk has lost synced "
          "data. The replica has stopped, and serves no reads. It may have the only copy of "
          "acknowledged writes, so copy its directory before any restart. Then remove this node "
-         "from "
-         "the group, and add it as a new one with an empty directory";
+         "from the group, and add it as a new one with an empty directory";
 }
 
 // Remembers how much an output contains, so that a trace can show what one call of the core adds.
