@@ -79,7 +79,9 @@ EVP_PKEY* read_public_key(std::FILE* file) {
   if (EVP_PKEY* const key = PEM_read_PUBKEY(file, nullptr, nullptr, nullptr)) {
     return key;
   }
-  std::rewind(file);
+  if (std::fseek(file, 0, SEEK_SET) != 0) {
+    return nullptr;
+  }
   const std::unique_ptr<X509, Deleter> certificate{PEM_read_X509(file, nullptr, nullptr, nullptr)};
   return certificate ? X509_get_pubkey(certificate.get()) : nullptr;
 }
@@ -248,7 +250,7 @@ std::string JsonWebTokens::sign(std::string_view text) const {
   }
   const DigestContext context{EVP_MD_CTX_new()};
   EVP_PKEY_CTX* key_context = nullptr;  // belongs to `context`
-  std::size_t size = static_cast<std::size_t>(EVP_PKEY_get_size(private_key_.get()));
+  auto size = static_cast<std::size_t>(EVP_PKEY_get_size(private_key_.get()));
   signature.resize(size);
   const bool done =
       EVP_DigestSignInit(context.get(), &key_context, digest_, nullptr, private_key_.get()) == 1 &&

@@ -274,7 +274,7 @@ void add_request_times(PrometheusWriter& text, const CallTimes& times) {
 
 // Adds the durations of calls, if they are measured.
 void add_call_times(PrometheusWriter& text, const rpc::Router& router, const CallTimes& times) {
-  const auto measured = times.times();
+  const auto& measured = times.times();
   if (measured.empty()) {
     return;
   }
