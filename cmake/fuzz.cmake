@@ -1,4 +1,4 @@
-# The fuzz targets (preset `fuzz`). Each testing/fuzz/<name>.cc is an executable with the main function of libFuzzer.
+# The fuzz targets (preset `fuzz`). Each tests/fuzz/<name>.cc is an executable with the main function of libFuzzer.
 
 # quorate_fuzz(<name> [SEALED] [SOURCES <file>...] [LINK <target>...])
 # SEALED: the target defines seal(), which corrects the checksums after a mutation. SOURCES are files of a module, if
@@ -8,7 +8,7 @@ function(quorate_fuzz name)
   if(arg_SEALED)
     list(APPEND arg_LINK fuzz_sealed)
   endif()
-  add_executable(fuzz_${name} testing/fuzz/${name}.cc ${arg_SOURCES})
+  add_executable(fuzz_${name} tests/fuzz/${name}.cc ${arg_SOURCES})
   target_link_libraries(fuzz_${name} PRIVATE quorate_wire ${arg_LINK})
   target_include_directories(fuzz_${name} PRIVATE "${PROJECT_SOURCE_DIR}")
   target_precompile_headers(fuzz_${name} REUSE_FROM fuzz_headers)
@@ -22,7 +22,7 @@ function(quorate_fuzz name)
   file(MAKE_DIRECTORY "${CMAKE_BINARY_DIR}/corpus/${name}" "${CMAKE_BINARY_DIR}/found")
   add_test(NAME ${name} WORKING_DIRECTORY "${CMAKE_BINARY_DIR}" COMMAND sh -c
     "exec bin/${name} -max_total_time=\$QUORATE_FUZZ_SECONDS -max_len=4096 -timeout=120 -malloc_limit_mb=512 \
-     -artifact_prefix=found/${name}- corpus/${name} '${PROJECT_SOURCE_DIR}/testing/fuzz/corpus/${name}'")
+     -artifact_prefix=found/${name}- corpus/${name} '${PROJECT_SOURCE_DIR}/tests/fuzz/corpus/${name}'")
   set_tests_properties(${name} PROPERTIES
     TIMEOUT 3600 ENVIRONMENT "ASAN_OPTIONS=quarantine_size_mb=4;UBSAN_OPTIONS=print_stacktrace=1")
 endfunction()
@@ -43,17 +43,17 @@ function(quorate_fuzz_targets)
     target_precompile_headers(quorate_${module} REUSE_FROM fuzz_headers)
   endforeach()
 
-  add_library(fuzz_sealed OBJECT testing/fuzz/sealed.cc)
+  add_library(fuzz_sealed OBJECT tests/fuzz/sealed.cc)
   target_link_libraries(fuzz_sealed PRIVATE quorate_wire)
   add_library(fuzz_disk STATIC
-    testing/sim/env/file_content.cc testing/sim/env/disk.cc testing/sim/env/disk_files.cc
-    testing/sim/env/crash_survival.cc testing/sim/env/directory_tree.cc)
+    lab/sim/env/file_content.cc lab/sim/env/disk.cc lab/sim/env/disk_files.cc
+    lab/sim/env/crash_survival.cc lab/sim/env/directory_tree.cc)
   target_include_directories(fuzz_disk PUBLIC "${PROJECT_SOURCE_DIR}")
   target_link_libraries(fuzz_disk PUBLIC quorate_env)
 
   quorate_fuzz(message)
   quorate_fuzz(entry SEALED)
-  quorate_fuzz(packet SEALED SOURCES src/library/core_packet.cc)
+  quorate_fuzz(packet SEALED SOURCES src/c/core_packet.cc)
   quorate_fuzz(state SEALED)
   quorate_fuzz(frame SEALED SOURCES src/transport/frame.cc)
   quorate_fuzz(handshake SOURCES src/transport/handshake.cc)
@@ -66,18 +66,18 @@ function(quorate_fuzz_targets)
   quorate_fuzz(manifest SEALED LINK quorate_wal)
   quorate_fuzz(wal_header SEALED LINK quorate_wal)
   quorate_fuzz(wal_control SEALED LINK quorate_wal)
-  quorate_fuzz(wal_recovery SOURCES testing/fuzz/damaged_log.cc LINK quorate_wal fuzz_disk)
+  quorate_fuzz(wal_recovery SOURCES tests/fuzz/damaged_log.cc LINK quorate_wal fuzz_disk)
 
   quorate_fuzz(tls LINK quorate_env_tls)
-  quorate_fuzz(jwt SOURCES src/server/auth/json_web_tokens.cc LINK nlohmann_json::nlohmann_json absl::strings crypto)
+  quorate_fuzz(jwt SOURCES server/auth/json_web_tokens.cc LINK nlohmann_json::nlohmann_json absl::strings crypto)
   quorate_fuzz(typed)
-  quorate_fuzz(kv_command SOURCES src/kv/command_codec.cc)
-  quorate_fuzz(grpc_frame SOURCES src/server/http/grpc_frame.cc)
-  quorate_fuzz(http1 SOURCES src/server/http/http1_parser.cc)
+  quorate_fuzz(kv_command SOURCES server/store/command_codec.cc)
+  quorate_fuzz(grpc_frame SOURCES server/http/grpc_frame.cc)
+  quorate_fuzz(http1 SOURCES server/http/http1_parser.cc)
   set(messages header mvcc kv)
   list(TRANSFORM messages REPLACE "(.+)" "${CMAKE_BINARY_DIR}/generated/server/proto/\\1.pb.cc")
   set_source_files_properties(${messages} PROPERTIES COMPILE_OPTIONS -w)
-  quorate_fuzz(json SOURCES src/server/http/json_codec.cc ${messages}
+  quorate_fuzz(json SOURCES server/http/json_codec.cc ${messages}
     LINK protobuf::libprotobuf nlohmann_json::nlohmann_json absl::strings)
   target_include_directories(fuzz_json SYSTEM PRIVATE "${CMAKE_BINARY_DIR}/generated")
 endfunction()

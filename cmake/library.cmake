@@ -45,7 +45,8 @@ function(quorate_library)
       target_compile_features(quorate_${kind} INTERFACE cxx_std_20)
     endif()
     set_target_properties(quorate_${kind} PROPERTIES OUTPUT_NAME quorate EXPORT_NAME ${kind}
-      LINKER_LANGUAGE CXX)
+      LINKER_LANGUAGE CXX
+      ARCHIVE_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}" LIBRARY_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
     add_library(quorate::${kind} ALIAS quorate_${kind})
   endforeach()
   target_link_libraries(quorate_static PUBLIC Threads::Threads ssl crypto
@@ -111,7 +112,7 @@ function(quorate_examples)
     elseif(sources)
       quorate_example(${name} "${sources}" ${needs_${name}})
       # The tests of some examples need a second program, which includes the source of the example.
-      set(check "${PROJECT_SOURCE_DIR}/testing/packages/examples/${name}_check.cc")
+      set(check "${PROJECT_SOURCE_DIR}/tests/packages/examples/${name}_check.cc")
       if(QUORATE_TESTS AND EXISTS "${check}")
         quorate_example(${name}_check "${check}" ${needs_${name}})
       endif()

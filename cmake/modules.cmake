@@ -1,53 +1,21 @@
-# Creates a target for each folder from its files. A new file needs no change here.
-#
-#   src/<name>/*.cc               -> library quorate_<name>
-#   src/<name>/*_test.cc          -> test program <name>_test
-#   testing/<name>/               -> the same; only these folders may include files of testing/
-#   src/cli/main.cc               -> build/quorate
-#   testing/cli/main.cc           -> build/quorate-lab
-#   testing/packages/c/*.c        -> test programs c_<stem>, which use quorate.h in C11
-#   testing/bench/programs/*.cc   -> benchmarks bench_<stem>
+# The functions that the CMakeLists.txt of src/, server/, lab/ and tests/ use.
 
 set_property(GLOBAL PROPERTY QUORATE_MODULES "")
 set_property(GLOBAL PROPERTY QUORATE_TESTS "")
 set_property(GLOBAL PROPERTY QUORATE_THREAD_TESTS "")
 
-# Returns the name of a folder in the names of targets, such as sim_env for testing/sim/env.
-function(quorate_name_of folder result)
-  string(REGEX REPLACE "^testing/" "" name "${folder}")
-  if(folder STREQUAL "testing/cli")
-    set(name lab_cli)  # `cli` is the name of src/cli
-  endif()
-  string(REPLACE "/" "_" name "${name}")
-  set(${result} "${name}" PARENT_SCOPE)
-endfunction()
-
-function(quorate_directory_of folder result)
-  if(NOT folder MATCHES "^testing/")
-    string(PREPEND folder "src/")
-  endif()
-  set(${result} "${PROJECT_SOURCE_DIR}/${folder}" PARENT_SCOPE)
-endfunction()
-
-# quorate_module(<folder> [PARTS <subfolder>...] [DEPS <folder>...] [LINK <target>...] [THREADS] [LONG <filter>])
+# quorate_module(<name> FOLDERS <folder>... [DEPS <module>...] [LINK <target>...] [THREADS] [LONG <filter>])
+# Compiles the sources of the folders into the library quorate_<name>, and their *_test.cc into the program
+# <name>_test. A new file needs no change in CMakeLists.txt.
+# FOLDERS, DEPS: a folder may include the folders that are listed before it, and the modules in DEPS, which must be
+# declared earlier. `./dev lint` checks this, so folders cannot include each other in a circle.
+# LINK: external libraries.
 # THREADS: the tests use threads, and also run with ThreadSanitizer.
 # LONG: a GoogleTest filter for tests that take minutes with sanitizers. `./dev test asan` omits them.
-# PARTS: subfolders that include each other, and are compiled into one library.
-function(quorate_module folder)
-  cmake_parse_arguments(PARSE_ARGV 1 arg "THREADS" "LONG" "PARTS;DEPS;LINK")
-  quorate_name_of("${folder}" name)
-  quorate_directory_of("${folder}" dir)
-  set(sources "")
-  set(headers "")
-  foreach(part IN ITEMS . LISTS arg_PARTS)
-    file(GLOB found CONFIGURE_DEPENDS "${dir}/${part}/*.cc")
-    list(APPEND sources ${found})
-    file(GLOB found CONFIGURE_DEPENDS "${dir}/${part}/*.h")
-    list(APPEND headers ${found})
-  endforeach()
-  if(NOT sources AND NOT headers)
-    return()
-  endif()
+function(quorate_module name)
+  cmake_parse_arguments(PARSE_ARGV 1 arg "THREADS" "LONG" "FOLDERS;DEPS;LINK")
+  list(TRANSFORM arg_FOLDERS APPEND "/*.cc" OUTPUT_VARIABLE patterns)
+  file(GLOB sources CONFIGURE_DEPENDS ${patterns})
   set(tests ${sources})
   list(FILTER tests INCLUDE REGEX "_test\\.cc$")
   list(FILTER sources EXCLUDE REGEX "(_test|/main)\\.cc$")
@@ -57,14 +25,14 @@ function(quorate_module folder)
   if(sources)
     add_library(${library} STATIC ${sources})
     set(unity ${QUORATE_UNITY})
-    if(folder IN_LIST QUORATE_APART)
+    if(name IN_LIST QUORATE_APART)
       set(unity OFF)
     endif()
     set_target_properties(${library} PROPERTIES
       UNITY_BUILD ${unity} UNITY_BUILD_BATCH_SIZE 0)
-    if(QUORATE_SANITIZE AND NOT folder MATCHES "^(library|cli|client|kv|runtime|server|testing/(bench|cli|live|sim/store))")
+    if(QUORATE_SANITIZE AND NOT name MATCHES "^(library|cli|ctl|member|grpc_client|store|runtime|server|bench|lab_cli|live|sim_store)")
       target_compile_options(${library} PRIVATE -O1)  # the tests call this code so often that -O1 saves time
-    elseif(folder MATCHES "^(cli|server$|testing/(cli|course|live|sim/store))")
+    elseif(name MATCHES "^(cli|ctl|member|server$|lab_cli|course|live|sim_store)")
       # With -O1, this code is not measurably slower, and takes a fifth less time to compile.
       target_compile_options(${library} PRIVATE $<$<CONFIG:Release>:-O1>)
     endif()
@@ -72,16 +40,10 @@ function(quorate_module folder)
     set(scope INTERFACE)
     add_library(${library} INTERFACE)
   endif()
-  target_include_directories(${library} ${scope} "${PROJECT_SOURCE_DIR}/src"
-                                                 "${PROJECT_SOURCE_DIR}/include")
-  if(folder MATCHES "^testing/")  # code in src/ cannot include files of testing/
-    target_include_directories(${library} ${scope} "${PROJECT_SOURCE_DIR}")
-  endif()
-  foreach(dep IN LISTS arg_DEPS)
-    quorate_name_of("${dep}" dep)
-    target_link_libraries(${library} ${scope} quorate_${dep})
-  endforeach()
-  target_link_libraries(${library} ${scope} ${arg_LINK})
+  target_include_directories(${library} ${scope}
+    "${PROJECT_SOURCE_DIR}/src" "${PROJECT_SOURCE_DIR}/include" "${PROJECT_SOURCE_DIR}")
+  list(TRANSFORM arg_DEPS PREPEND quorate_)
+  target_link_libraries(${library} ${scope} ${arg_DEPS} ${arg_LINK})
   set_property(GLOBAL APPEND PROPERTY QUORATE_MODULES ${library})
 
   if(tests AND QUORATE_HAVE_TESTS)
@@ -151,32 +113,19 @@ function(quorate_register_tests name target filter label)
   endif()
 endfunction()
 
-# quorate_binary(<name> <folder>)
-# Adds the program build/<name> with the folder's main.cc.
-function(quorate_binary name folder)
-  quorate_name_of("${folder}" module)
-  if(NOT TARGET quorate_${module})
-    return()
-  endif()
-  quorate_directory_of("${folder}" dir)
-  add_executable(${name} "${dir}/main.cc")
+# Adds the program build/<name>, which consists of the source `main` and a module.
+function(quorate_binary name main module)
+  add_executable(${name} "${main}")
   target_link_libraries(${name} PRIVATE quorate_${module})
   if(QUORATE_JEMALLOC_LIBRARY AND NOT QUORATE_SANITIZE)
     target_link_libraries(${name} PRIVATE "${QUORATE_JEMALLOC_LIBRARY}")  # docs/adr/0017
   endif()
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
-  foreach(part IN ITEMS quorate_${module} quorate_cli_ctl quorate_cli_serve)
-    if(TARGET ${part})
-      target_compile_definitions(${part} PRIVATE QUORATE_VERSION="${PROJECT_VERSION}")
-    endif()
-  endforeach()
 endfunction()
 
-# quorate_embed(<folder> <name> <file>)
-# Adds a file of web/dist to the library of a folder. The folder's code declares it as
+# Adds a file of web/dist to a module. The module's code declares it as
 # `namespace quorate::web { std::string_view <name>(); }`.
-function(quorate_embed folder name file)
-  quorate_name_of("${folder}" module)
+function(quorate_embed module name file)
   set(path "${PROJECT_SOURCE_DIR}/web/dist/${file}")
   set(source "${PROJECT_BINARY_DIR}/embedded/${name}.cc")
   configure_file("${PROJECT_SOURCE_DIR}/cmake/embedded.cc.in" "${source}" @ONLY)
@@ -186,14 +135,14 @@ endfunction()
 
 # Adds the program repair_model. Only the nightly tests build and run it.
 function(quorate_repair_model)
-  add_executable(repair_model EXCLUDE_FROM_ALL "${PROJECT_SOURCE_DIR}/testing/repair_model.cc")
+  add_executable(repair_model EXCLUDE_FROM_ALL "${PROJECT_SOURCE_DIR}/tests/repair_model.cc")
   target_include_directories(repair_model PRIVATE "${PROJECT_SOURCE_DIR}" "${PROJECT_SOURCE_DIR}/src")
   target_compile_options(repair_model PRIVATE -Wno-conversion)  # its states consist of single bytes
   set_target_properties(repair_model PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/bin")
 endfunction()
 
 function(quorate_benchmarks)
-  file(GLOB sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/testing/bench/programs/*.cc")
+  file(GLOB sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/lab/bench/programs/*.cc")
   if(NOT QUORATE_HAVE_BENCH)
     return()
   endif()
@@ -218,9 +167,9 @@ function(quorate_groups_of_tests)
   endif()
 endfunction()
 
-# Adds a test for each C program in testing/packages/c, and for the examples that need no arguments.
+# Adds a test for each C program in tests/packages/c, and for the examples that need no arguments.
 function(quorate_c_programs)
-  file(GLOB tests CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/testing/packages/c/*.c")
+  file(GLOB tests CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/tests/packages/c/*.c")
   foreach(source IN LISTS tests)
     cmake_path(GET source STEM stem)
     add_executable(c_${stem} "${source}")
@@ -236,7 +185,7 @@ function(quorate_c_programs)
     set_tests_properties(c_${stem} PROPERTIES LABELS ${labels} TIMEOUT 600)
   endforeach()
   foreach(example IN ITEMS example_core_by_hand example_core_in_memory example_core_with_parts)
-    if(TARGET ${example})  # testing/packages/examples runs the other examples
+    if(TARGET ${example})  # tests/packages/examples runs the other examples
       set_property(GLOBAL APPEND PROPERTY QUORATE_TESTS ${example})
       add_test(NAME ${example} COMMAND ${example})
       set_tests_properties(${example} PROPERTIES LABELS unit TIMEOUT 600)

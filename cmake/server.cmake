@@ -1,7 +1,7 @@
-# Generates the messages of the gRPC API from src/server/proto/*.proto, for example "server/proto/kv.pb.h". The
+# Generates the messages of the gRPC API from server/proto/*.proto, for example "server/proto/kv.pb.h". The
 # generated code is compiled without warnings, and with -O1, which saves time and makes no measurable difference.
 function(quorate_proto_library)
-  file(GLOB protos CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/src/server/proto/*.proto")
+  file(GLOB protos CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/server/proto/*.proto")
   set(out "${PROJECT_BINARY_DIR}/generated")
   file(MAKE_DIRECTORY "${out}")
   set(sources "")
@@ -10,7 +10,7 @@ function(quorate_proto_library)
     set(generated "${out}/server/proto/${stem}.pb")
     add_custom_command(
       OUTPUT "${generated}.cc" "${generated}.h"
-      COMMAND protobuf::protoc "-I${PROJECT_SOURCE_DIR}/src" "--cpp_out=${out}" "${proto}"
+      COMMAND protobuf::protoc "-I${PROJECT_SOURCE_DIR}" "--cpp_out=${out}" "${proto}"
       DEPENDS ${protos} VERBATIM)
     list(APPEND sources "${generated}.cc")
   endforeach()

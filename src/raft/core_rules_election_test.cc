@@ -1,5 +1,5 @@
 // The rules for elections: terms, votes and timers. Each test detects a bug that
-// testing/planted_bugs describes.
+// tests/planted_bugs describes.
 #include <algorithm>
 
 #include "raft/member_test.h"

@@ -1,5 +1,5 @@
 // The rules for the log: durability, commits, truncation, repeated messages and snapshots. Each
-// test detects a bug that testing/planted_bugs describes.
+// test detects a bug that tests/planted_bugs describes.
 #include <numeric>
 
 #include "raft/member_test.h"

@@ -1,5 +1,5 @@
 // The rules for reads, leases, membership changes, transfers and quiescence. Each test detects a
-// bug that testing/planted_bugs describes. The other rules are in core_rules_election_test.cc and
+// bug that tests/planted_bugs describes. The other rules are in core_rules_election_test.cc and
 // core_rules_log_test.cc.
 #include "raft/member_test.h"
 

@@ -1,4 +1,4 @@
-// The state of the cluster, as Console.Overview returns it (src/server/proto/console.proto).
+// The state of the cluster, as Console.Overview returns it (server/proto/console.proto).
 import { type Bytes, needsLogin, query, setToken, token } from "./api";
 import { hexOf, now } from "./format";
 

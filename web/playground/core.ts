@@ -1,4 +1,4 @@
-// Core: the Raft core and its simulated cluster in WebAssembly (testing/playground). Times are in microseconds.
+// Core: the Raft core and its simulated cluster in WebAssembly (lab/playground). Times are in microseconds.
 import type { TraceRecord } from "../run/run";
 
 export interface Interval {
@@ -54,7 +54,7 @@ export interface Reply {
   records: TraceRecord[];
 }
 
-// The functions of testing/playground/wasm/exports.cc.
+// The functions of lab/playground/wasm/exports.cc.
 interface Exports {
   memory: WebAssembly.Memory;
   _initialize(): void;
@@ -93,7 +93,7 @@ export class Core {
     this.exports.plant_bug();
   }
 
-  // Executes a command of testing/playground/playground.h. Throws an Error if the core refuses it.
+  // Executes a command of lab/playground/playground.h. Throws an Error if the core refuses it.
   execute(command: string): Reply {
     this.setInput(command);
     const address = this.exports.execute();

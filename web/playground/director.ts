@@ -10,7 +10,7 @@ export interface Story {
   title: string;
   nodes: number;
   isBasic: boolean; // see Setup
-  whatIf?: { bug: string; title: string }; // `bug` is in testing/planted_bugs/core.toml
+  whatIf?: { bug: string; title: string }; // `bug` is in tests/planted_bugs/core.toml
   script(director: Director): void;
 }
 

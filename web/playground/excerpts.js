@@ -62,7 +62,7 @@ function findExcerpt([name, functionName, part]) {
 
 function findDiffs() {
   const stories = readdirSync(new URL(".", import.meta.url)).map((name) => read(`web/playground/${name}`));
-  const bugs = read("testing/planted_bugs/core.toml").matchAll(/^\[(.+?)\]$.*?^diff = '''\n(.*?)\n'''/gms);
+  const bugs = read("tests/planted_bugs/core.toml").matchAll(/^\[(.+?)\]$.*?^diff = '''\n(.*?)\n'''/gms);
   const isUsed = (name) => stories.some((text) => text.includes(`bug: "${name}"`));
   return Object.fromEntries(
     [...bugs].filter(([, name]) => isUsed(name)).map(([, name, diff]) => [name, diff]),

@@ -5,7 +5,7 @@ import { dialog, openDialog } from "./dialog";
 import type { Player } from "./player";
 import type { Session } from "./session";
 
-const MOST_NODES = 9; // kMostNodes in testing/playground/action.h
+const MOST_NODES = 9; // kMostNodes in lab/playground/action.h
 type Choice = [label: string, ...actions: string[]] | false | undefined;
 
 function openMenu(player: Player, title: string, choices: Choice[], near: Element) {

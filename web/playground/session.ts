@@ -12,7 +12,7 @@ export interface Setup {
 
 export interface Action {
   time: number;
-  text: string; // see testing/playground/action.h
+  text: string; // see lab/playground/action.h
 }
 
 export class Session {

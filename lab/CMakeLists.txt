@@ -1,0 +1,41 @@
+# The lab: the program `quorate-lab`. cmake/modules.cmake explains quorate_module().
+
+add_compile_definitions(QUORATE_VERSION="${PROJECT_VERSION}")
+
+quorate_module(sim FOLDERS sim DEPS base)
+quorate_module(explorer FOLDERS explorer LONG Shrink.* DEPS raft wire base sim LINK Threads::Threads)
+quorate_module(explorer_transcripts FOLDERS explorer/transcripts DEPS explorer)
+quorate_module(playground FOLDERS playground DEPS explorer raft base)
+quorate_module(course FOLDERS course THREADS DEPS raft wire base LINK Threads::Threads)
+
+quorate_module(sim_env FOLDERS sim/env DEPS env_tls env base)
+# Fibers jump to other stacks, which the hardened longjmp() and shadow stacks forbid.
+set_source_files_properties(sim/env/fiber.cc PROPERTIES
+  COMPILE_OPTIONS "-U_FORTIFY_SOURCE;-fcf-protection=none" SKIP_UNITY_BUILD_INCLUSION ON)
+quorate_module(sim_runtime
+  FOLDERS sim/runtime
+  LONG Cluster.Under*:Cluster.Corrupt*:Cluster.After*:Cluster.Nodes*:Cluster.Failing*:Cluster.ADisk*
+  DEPS sim_env explorer runtime library transport wal raft wire env base)
+quorate_module(sim_store
+  FOLDERS sim/store
+  LONG StoreCluster.Under*
+  DEPS sim_env sim_runtime explorer server server_grpc server_proto runtime raft store base)
+
+quorate_module(bench FOLDERS bench DEPS library runtime env_posix raft wal transport wire env base)
+quorate_module(bench_etcd FOLDERS bench/etcd DEPS bench grpc_client server_http server_proto env_tls env_posix env base)
+quorate_module(live FOLDERS live THREADS DEPS bench course runtime env_posix raft wal transport wire env base)
+quorate_module(live_store
+  FOLDERS live/store
+  THREADS
+  DEPS sim_store grpc_client server server_http server_proto env_posix env base)
+
+quorate_module(lab_cli
+  FOLDERS cli
+  DEPS cli live_store live bench_etcd bench sim_store sim_runtime course explorer server server_http runtime wal
+       env_posix env raft wire base)
+quorate_embed(lab_cli timeline_page timeline.html)
+quorate_embed(lab_cli playground_page playground.html)
+quorate_embed(lab_cli playground_wasm playground.wasm)
+quorate_binary(quorate-lab cli/main.cc lab_cli)
+quorate_binary(playground_native playground/main.cc playground)
+quorate_benchmarks()

@@ -1,0 +1,85 @@
+// The benchmarks of the runtime. Each function puts load on nodes, and reports its measurements.
+// Most of them start three members in separate processes (member.h).
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "lab/bench/figures.h"
+#include "quorate/time.h"
+
+namespace quorate::bench {
+
+// The settings of all benchmarks.
+struct Setting {
+  std::string directory;                           // where the members store data
+  const std::atomic<bool>* interrupted = nullptr;  // when true, the benchmark returns an error
+  // Called before each step of a benchmark, with its name, its number, and the number of all steps.
+  std::function<void(const std::string& now, std::size_t done, std::size_t all)> progress;
+  bool uses_tls = false;  // affects only the comparison with etcd
+};
+
+// Waits for this time. Returns an error if the benchmark is interrupted.
+Result<void> pause(const Setting& setting, Duration length);
+
+// ---- node: one group under load, compared with the I/O baseline (io_baseline.h)
+
+// The benchmark combines every payload size with every number of outstanding proposals.
+struct NodeWork {
+  std::vector<std::uint32_t> payloads = {16, 256, 4096};  // bytes
+  std::vector<std::uint32_t> outstanding = {1, 10, 100, 1000, 10'000};
+  Duration length = std::chrono::seconds{1};  // the length of each round
+  std::uint32_t rounds = 3;                   // the result is the median round
+  bool baseline = true;                       // whether to measure the baseline, too
+};
+
+struct NodeResult {
+  std::uint32_t payload = 0;
+  std::uint32_t outstanding = 0;
+  Figures node{};
+  std::optional<Figures> baseline{};
+};
+std::string json(const NodeResult& result);
+
+// Runs the benchmark. Calls `each` with every result at once.
+Result<void> bench_node(const Setting& setting, const NodeWork& work,
+                        const std::function<void(const NodeResult&)>& each);
+
+// One line of results, as JSON and as text.
+struct Finding {
+  JsonLine json;
+  std::string text;
+};
+using Find = std::function<void(const Finding&)>;
+
+// ---- recover: the restart of a member with a long log, and the catch-up of an empty member
+
+struct RecoverWork {
+  std::uint64_t entries = 1'000'000;
+  std::uint32_t payload = 256;
+};
+Result<void> bench_recover(const Setting& setting, const RecoverWork& work, const Find& find);
+
+// ---- groups: many groups that are idle, then busy, and then lose a member
+
+struct GroupsWork {
+  std::vector<std::uint32_t> groups = {1, 10, 100, 1000, 10'000};
+  Duration busy = std::chrono::seconds{3};   // length of the load
+  Duration idle = std::chrono::seconds{60};  // length of the measurement without load
+};
+Result<void> bench_groups(const Setting& setting, const GroupsWork& work, const Find& find);
+
+// ---- snapshots: how long commands wait while a node saves a large state in memory
+
+struct SnapshotsWork {
+  std::uint32_t megabytes = 1000;
+  Duration length = std::chrono::seconds{30};  // of each measurement
+};
+Result<void> bench_snapshots(const Setting& setting, const SnapshotsWork& work, const Find& find);
+
+}  // namespace quorate::bench

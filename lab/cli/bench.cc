@@ -1,0 +1,413 @@
+// `quorate-lab bench`: measures the runtime on this machine, and compares the server with etcd.
+// Also has `quorate-lab bench-member`, the process of each member in these benchmarks.
+#include <CLI/CLI.hpp>
+#include <atomic>
+#include <chrono>
+#include <csignal>
+#include <cstdio>
+#include <cstdlib>
+#include <filesystem>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "lab/bench/bench.h"
+#include "lab/bench/etcd/compare.h"
+#include "lab/bench/local_cluster.h"
+#include "lab/bench/member.h"
+#include "lab/cli/commands.h"
+#include "lab/cli/progress.h"
+
+namespace quorate::cli {
+namespace {
+
+using bench::short_number;
+using Clock = std::chrono::steady_clock;
+
+std::atomic<bool> interrupted{false};
+
+// Handles the first SIGINT or SIGTERM: the benchmark ends, stops its members, and deletes its
+// files. A second signal ends the process immediately.
+void request_stop(int number) {
+  interrupted.store(true);
+  std::signal(number, SIG_DFL);
+}
+
+struct Common {
+  std::string directory = "/var/tmp";
+  bool json = false;
+  bool uses_tls = false;
+};
+
+// Runs one benchmark, and returns the exit code. `body` receives the setting, and the progress
+// line, which it must clear before it prints.
+template <class Body>
+int run(const char* name, const Common& common, Body body) {
+  std::error_code unknown;
+  if (!std::filesystem::is_directory(common.directory, unknown)) {
+    std::fprintf(stderr,
+                 "quorate-lab bench %s: --dir %s is not a directory; choose one on the disk that "
+                 "you want to measure\n",
+                 name, common.directory.c_str());
+    return 2;
+  }
+  if (bench::is_in_memory(common.directory)) {
+    std::fprintf(
+        stderr,
+        "quorate-lab bench %s: warning: %s is in memory, so this does not measure a disk; choose "
+        "another directory with --dir\n",
+        name, common.directory.c_str());
+  }
+  std::signal(SIGINT, request_stop);
+  std::signal(SIGTERM, request_stop);
+  std::signal(SIGPIPE, SIG_IGN);
+  Progress progress{"measurements"};
+  const bench::Setting setting{common.directory, &interrupted,
+                               [&progress](const std::string& now, std::size_t done,
+                                           std::size_t all) { progress.show(done, all, now); },
+                               common.uses_tls};
+  const Result<void> done = body(setting, progress);
+  progress.clear();
+  if (!done) {
+    std::fprintf(stderr, "quorate-lab bench %s: %s\n", name, done.error().message.c_str());
+    return 1;
+  }
+  return 0;
+}
+
+void print_line(Progress& progress, const std::string& line) {
+  progress.clear();
+  std::puts(line.c_str());
+  std::fflush(stdout);
+}
+
+CLI::App* add_benchmark(CLI::App& bench, const char* name, const char* what, Common& common) {
+  CLI::App* command = bench.add_subcommand(name, what);
+  command
+      ->add_option("--dir", common.directory,
+                   "Directory for temporary files, on the disk to measure")
+      ->capture_default_str();
+  command->add_flag("--json", common.json, "Print each result as a JSON object on one line");
+  return command;
+}
+
+// ---- node
+
+struct NodeArguments {
+  Common common;
+  bench::NodeWork work;
+  double seconds = 1;
+  bool no_baseline = false;
+};
+
+std::string times(double ours, double baselines) {
+  return baselines > 0 ? short_number(ours / baselines) : "-";
+}
+
+void print_node(const bench::NodeResult& result) {
+  const bench::Figures& node = result.node;
+  std::printf("%6u B %6u  %8s/s %8s %8s %8s  %7s %7s", result.payload, result.outstanding,
+              short_number(node.rate).c_str(), short_number(node.p50_us).c_str(),
+              short_number(node.p99_us).c_str(), short_number(node.p999_us).c_str(),
+              short_number(node.cpu_us_per_op).c_str(), short_number(node.ops_per_fsync).c_str());
+  if (result.baseline) {
+    const bench::Figures& baseline = *result.baseline;
+    std::printf("  | %8s/s %8s %7s | %5s %5s %5s", short_number(baseline.rate).c_str(),
+                short_number(baseline.p50_us).c_str(), short_number(baseline.cpu_us_per_op).c_str(),
+                times(node.rate, baseline.rate).c_str(),
+                times(node.p50_us, baseline.p50_us).c_str(),
+                times(node.cpu_us_per_op, baseline.cpu_us_per_op).c_str());
+  }
+  std::puts("");
+  std::fflush(stdout);
+}
+
+void print_node_head(bool baseline) {
+  if (baseline) {
+    std::printf("%71s  | %-27s | %s\n", "", "baseline", "node / baseline");
+  }
+  std::printf("%8s %6s  %10s %8s %8s %8s  %7s %7s%s\n", "payload", "depth", "rate", "p50 us",
+              "p99 us", "p99.9", "CPU us", "op/sync",
+              baseline ? "  |       rate   p50 us  CPU us |  rate   p50   CPU" : "");
+}
+
+int run_node(NodeArguments& arguments) {
+  bench::NodeWork& work = arguments.work;
+  work.length = Duration{static_cast<std::int64_t>(arguments.seconds * 1e6)};
+  work.baseline = !arguments.no_baseline;
+  const bool json = arguments.common.json;
+  return run("node", arguments.common, [&](const bench::Setting& setting, Progress& progress) {
+    if (!json) {
+      print_node_head(work.baseline);
+    }
+    return bench::bench_node(setting, work, [&](const bench::NodeResult& result) {
+      progress.clear();
+      json ? print_line(progress, bench::json(result)) : print_node(result);
+    });
+  });
+}
+
+void add_node(CLI::App& bench, int& exit_code) {
+  const auto arguments = std::make_shared<NodeArguments>();
+  CLI::App* command =
+      add_benchmark(bench, "node", "Measure one group with three members, and the I/O baseline",
+                    arguments->common);
+  command->footer(
+      "\nThe baseline is the time that this disk and network need for two durable copies of three,"
+      "\nwithout Raft and a state machine. The last columns divide the node's figures by those of\n"
+      "the baseline. `depth` is the number of outstanding proposals, `op/sync` the number of\n"
+      "proposals for each fdatasync. The CPU time is that of all three processes.\n");
+  command->add_option("--payload", arguments->work.payloads, "Sizes of a command in bytes")
+      ->check(CLI::Range(4, 1 << 20))
+      ->delimiter(',')
+      ->capture_default_str();
+  command
+      ->add_option("--outstanding", arguments->work.outstanding,
+                   "Numbers of proposals that are outstanding at the same time")
+      ->check(CLI::Range(1, 50'000))
+      ->delimiter(',')
+      ->capture_default_str();
+  command->add_option("--seconds", arguments->seconds, "Length of each round")
+      ->check(CLI::Range(0.1, 3600.0))
+      ->capture_default_str();
+  command->add_option("--rounds", arguments->work.rounds, "Rounds; the result is the median")
+      ->check(CLI::Range(1, 99))
+      ->capture_default_str();
+  command->add_flag("--no-baseline", arguments->no_baseline, "Do not measure the baseline");
+  command->callback([arguments, &exit_code] { exit_code = run_node(*arguments); });
+}
+
+// ---- recover
+
+struct RecoverArguments {
+  Common common;
+  bench::RecoverWork work;
+};
+
+// Returns a function that prints each finding.
+bench::Find printer(const Common& common, Progress& progress) {
+  return [&common, &progress](const bench::Finding& found) {
+    print_line(progress, common.json ? found.json.text() : found.text);
+  };
+}
+
+void add_recover(CLI::App& bench, int& exit_code) {
+  const auto arguments = std::make_shared<RecoverArguments>();
+  CLI::App* command = add_benchmark(
+      bench, "recover",
+      "Measure a restart with a long log, and the catch-up of an empty member from the log and "
+      "from a snapshot",
+      arguments->common);
+  command->footer(
+      "\n`ready_s` is the time until the process has read its directory, `seconds` the time until\n"
+      "it has applied all entries.\n");
+  command->add_option("--entries", arguments->work.entries, "Number of entries in the log")
+      ->check(CLI::Range(1000, 1'000'000'000))
+      ->capture_default_str();
+  command->add_option("--payload", arguments->work.payload, "Size of a command in bytes")
+      ->check(CLI::Range(4, 1 << 20))
+      ->capture_default_str();
+  command->callback([arguments, &exit_code] {
+    exit_code =
+        run("recover", arguments->common, [&](const bench::Setting& setting, Progress& progress) {
+          return bench::bench_recover(setting, arguments->work,
+                                      printer(arguments->common, progress));
+        });
+  });
+}
+
+// ---- groups
+
+struct GroupsArguments {
+  Common common;
+  bench::GroupsWork work;
+  double busy = 3;
+  double idle = 60;
+};
+
+void add_groups(CLI::App& bench, int& exit_code) {
+  const auto arguments = std::make_shared<GroupsArguments>();
+  CLI::App* command = add_benchmark(
+      bench, "groups", "Measure many groups: idle, under load, and after a member was killed",
+      arguments->common);
+  command->footer(
+      "\nThe figures of idle groups are those of the process that needs most, the latencies those\n"
+      "of the slowest process.\n");
+  command->add_option("--groups", arguments->work.groups, "Numbers of groups")
+      ->check(CLI::Range(1, 1'000'000))
+      ->delimiter(',')
+      ->capture_default_str();
+  command->add_option("--busy", arguments->busy, "Seconds with load")
+      ->check(CLI::Range(0.1, 3600.0))
+      ->capture_default_str();
+  command->add_option("--idle", arguments->idle, "Seconds without load")
+      ->check(CLI::Range(0.1, 3600.0))
+      ->capture_default_str();
+  command->callback([arguments, &exit_code] {
+    arguments->work.busy = Duration{static_cast<std::int64_t>(arguments->busy * 1e6)};
+    arguments->work.idle = Duration{static_cast<std::int64_t>(arguments->idle * 1e6)};
+    exit_code =
+        run("groups", arguments->common, [&](const bench::Setting& setting, Progress& progress) {
+          return bench::bench_groups(setting, arguments->work,
+                                     printer(arguments->common, progress));
+        });
+  });
+}
+
+// ---- snapshots
+
+struct SnapshotsArguments {
+  Common common;
+  bench::SnapshotsWork work;
+  double seconds = 30;
+};
+
+void add_snapshots(CLI::App& bench, int& exit_code) {
+  const auto arguments = std::make_shared<SnapshotsArguments>();
+  CLI::App* command =
+      add_benchmark(bench, "snapshots",
+                    "Measure how long commands wait while one node saves a large state in memory",
+                    arguments->common);
+  command->add_option("--megabytes", arguments->work.megabytes, "Size of the state")
+      ->check(CLI::Range(1, 100'000))
+      ->capture_default_str();
+  command->add_option("--seconds", arguments->seconds, "Length of each measurement")
+      ->check(CLI::Range(0.1, 3600.0))
+      ->capture_default_str();
+  command->callback([arguments, &exit_code] {
+    arguments->work.length = Duration{static_cast<std::int64_t>(arguments->seconds * 1e6)};
+    exit_code =
+        run("snapshots", arguments->common, [&](const bench::Setting& setting, Progress& progress) {
+          return bench::bench_snapshots(setting, arguments->work,
+                                        printer(arguments->common, progress));
+        });
+  });
+}
+
+// ---- etcd
+
+struct EtcdArguments {
+  Common common;
+  bench::EtcdComparison comparison;
+  double seconds = 3;
+};
+
+int run_etcd(EtcdArguments& arguments) {
+  arguments.comparison.length = Duration{static_cast<std::int64_t>(arguments.seconds * 1e6)};
+  return run("etcd", arguments.common, [&](const bench::Setting& setting, Progress& progress) {
+    bool first = !arguments.common.json;
+    return bench::bench_etcd(setting, arguments.comparison, [&](const bench::Finding& found) {
+      if (std::exchange(first, false)) {
+        print_line(progress, bench::etcd_table_head());
+      }
+      print_line(progress, arguments.common.json ? found.json.text() : found.text);
+    });
+  });
+}
+
+void add_etcd(CLI::App& bench, int& exit_code) {
+  const auto arguments = std::make_shared<EtcdArguments>();
+  CLI::App* command = add_benchmark(
+      bench, "etcd", "Compare the server with etcd: clusters of three members, in turns",
+      arguments->common);
+  const std::vector<std::string> works = bench::all_etcd_works();
+  std::string names;
+  for (const std::string& work : works) {
+    names += "\n  " + work;
+  }
+  command->footer(
+      "\nBenchmarks (put-10x10: puts over 10 connections with 10 calls on each):" + names +
+      "\n\nput-light sends 300 puts per second. Each connection has its own address, and idle "
+      "clients are\nconnected, except in put-1x300-alone. Both servers have an election timeout of "
+      "1 s."
+      "\n\nThe CPU time is that of all three servers for one call, event or page. `p99 "
+      "held` is Quorate's\nlatency at the rate that etcd had in the same turn. The run "
+      "fails if an acknowledged put is lost,\nor if the members differ.\n");
+  command
+      ->add_option("--works", arguments->comparison.works,
+                   "Benchmarks to run, separated by commas; the default is all")
+      ->check(CLI::IsMember(works))
+      ->delimiter(',');
+  command
+      ->add_option("--turns", arguments->comparison.turns,
+                   "Turns of each server; the results are medians")
+      ->check(CLI::Range(1, 99))
+      ->capture_default_str();
+  command->add_option("--seconds", arguments->seconds, "Length of each load")
+      ->check(CLI::Range(0.1, 3600.0))
+      ->capture_default_str();
+  command
+      ->add_option("--keys", arguments->comparison.keys,
+                   "Number of keys in the store; keys-1m uses ten times as many")
+      ->check(CLI::Range(100, 10'000'000))
+      ->capture_default_str();
+  command
+      ->add_option("--kills", arguments->comparison.kills,
+                   "How often `failover` kills the leader in each turn")
+      ->check(CLI::Range(1, 1000))
+      ->capture_default_str();
+  command->add_flag("--tls", arguments->common.uses_tls,
+                    "Use TLS with certificates on both sides, for clients and between members");
+  command->callback([arguments, &exit_code] { exit_code = run_etcd(*arguments); });
+}
+
+// ---- bench-member
+
+struct MemberArguments {
+  std::uint64_t id = 0;
+  std::string directory;
+  std::string members;
+  std::uint64_t snapshot_bytes = 0;
+  std::int64_t quiesce_us = 0;
+};
+
+// Runs one member until its input ends. This means that the benchmark has ended, so the process
+// exits without cleaning up.
+int run_member(const MemberArguments& arguments) {
+  const auto members = bench::parse_members(arguments.members);
+  if (!members) {
+    std::fprintf(stderr, "quorate-lab bench-member: %s\n", members.error().message.c_str());
+    return 2;
+  }
+  constexpr ClusterId kCluster{0xbe9c4};
+  auto member = bench::MemberProcess::open({.id = NodeId{arguments.id},
+                                            .cluster = kCluster,
+                                            .directory = arguments.directory,
+                                            .members = members.value(),
+                                            .snapshot_bytes = arguments.snapshot_bytes,
+                                            .quiesce_after = Duration{arguments.quiesce_us}});
+  if (!member) {
+    std::fprintf(stderr, "quorate-lab bench-member: %s\n", member.error().message.c_str());
+    return 1;
+  }
+  member.value()->run(STDIN_FILENO, STDOUT_FILENO);
+  std::_Exit(0);
+}
+
+}  // namespace
+
+void add_bench_command(CLI::App& app, int& exit_code) {
+  CLI::App* command = app.add_subcommand(
+      "bench", "Measure the runtime on this machine, or compare the server with etcd");
+  command->require_subcommand(1);
+  add_node(*command, exit_code);
+  add_groups(*command, exit_code);
+  add_recover(*command, exit_code);
+  add_snapshots(*command, exit_code);
+  add_etcd(*command, exit_code);
+}
+
+void add_bench_member_command(CLI::App& app, int& exit_code) {
+  const auto arguments = std::make_shared<MemberArguments>();
+  CLI::App* command = app.add_subcommand("bench-member", "Run a member of a benchmark");
+  command->group("");  // hidden in the help, because only `quorate-lab bench` starts it
+  command->add_option("--id", arguments->id)->required();
+  command->add_option("--dir", arguments->directory)->required();
+  command->add_option("--members", arguments->members)->required();
+  command->add_option("--snapshot-bytes", arguments->snapshot_bytes);
+  command->add_option("--quiesce-us", arguments->quiesce_us);
+  command->callback([arguments, &exit_code] { exit_code = run_member(*arguments); });
+}
+
+}  // namespace quorate::cli

@@ -1,0 +1,249 @@
+// `quorate-lab lab`: runs the tests of the MIT labs, either with cores in virtual time or with
+// whole nodes in processes. Also has `quorate-lab lab-member`, the process of each peer in the
+// second case.
+#include <unistd.h>
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <csignal>
+#include <cstdint>
+#include <cstdio>
+#include <cstdlib>
+#include <limits>
+#include <memory>
+#include <set>
+#include <string>
+#include <string_view>
+#include <thread>
+#include <vector>
+
+#include "base/trace_record.h"
+#include "lab/cli/commands.h"
+#include "lab/cli/progress.h"
+#include "lab/cli/timeline_page.h"
+#include "lab/course/report.h"
+#include "lab/course/runner.h"
+#include "lab/explorer/shrink.h"
+#include "lab/live/lab_member.h"
+#include "lab/live/process_cluster.h"
+#include "server/cli/command_helpers.h"
+
+namespace quorate::cli {
+namespace {
+
+struct LabArguments {
+  std::vector<std::string> filters;
+  std::uint64_t runs = 1;
+  std::uint64_t seed = 1;
+  std::size_t jobs = std::max(1U, std::thread::hardware_concurrency());
+  lab::Settings settings;
+  bool trace = false;
+  bool table = false;
+  std::string html;
+  std::string on = "virtual-time";
+  std::string directory = "/var/tmp";
+};
+
+void print_out(const std::string& line) {
+  std::puts(line.c_str());
+  std::fflush(stdout);
+}
+
+// Returns the tests that any of the filters selects, in the order of the suite.
+std::vector<lab::Scenario> select(const std::vector<std::string>& filters) {
+  std::set<std::string_view> names;
+  for (const std::string& filter : filters) {
+    for (const lab::Scenario& scenario : lab::select_scenarios(filter)) {
+      names.insert(scenario.name);
+    }
+  }
+  std::vector<lab::Scenario> all = lab::all_scenarios();
+  if (!filters.empty()) {
+    std::erase_if(all, [&](const lab::Scenario& each) { return !names.contains(each.name); });
+  }
+  return all;
+}
+
+// Returns the function that creates a cluster of processes, or an empty function for virtual time.
+lab::MakeCluster maker(const LabArguments& arguments) {
+  if (arguments.on == "processes") {
+    return [arguments](const lab::Shape& shape, std::uint64_t seed) {
+      return std::make_unique<lab::ProcessCluster>(shape, arguments.settings, seed,
+                                                   arguments.directory);
+    };
+  }
+  return {};
+}
+
+int nothing_matches(const std::vector<std::string>& filters) {
+  std::string filter;
+  for (const std::string& each : filters) {
+    filter += (filter.empty() ? "" : " ") + each;
+  }
+  std::string names;
+  for (const lab::Scenario& scenario : lab::all_scenarios()) {
+    names += "\n  " + std::string{scenario.name};
+  }
+  std::fprintf(stderr, "quorate-lab lab: no test has '%s' in its name; the tests are:%s\n",
+               filter.c_str(), names.c_str());
+  return 2;
+}
+
+// Saves a run as the page of --html. If a test has failed, tries more seeds of it, and saves the
+// run with the fewest messages that fails in the same way. Otherwise, saves the first run. Returns
+// false if the page cannot be written.
+bool save_lab_page(const LabArguments& arguments, const std::vector<lab::Runs>& all) {
+  constexpr std::size_t kSeedsToTry = 200;
+  const auto failed = std::ranges::find_if(all, &lab::Runs::failed);
+  lab::Runs runs = failed != all.end() ? *failed : all.front();
+  std::string failure;
+  if (failed != all.end()) {
+    failure = sim::kind_of(std::ranges::find(runs.outcomes, false, &lab::Outcome::passed)->reason);
+    while (runs.outcomes.size() < kSeedsToTry) {
+      runs.outcomes.push_back(
+          lab::run_once(runs.scenario, arguments.settings, runs.seed_of(runs.outcomes.size())));
+    }
+  }
+  const auto shortest = std::ranges::min_element(runs.outcomes, {}, [&](const lab::Outcome& each) {
+    const bool is_similar = !each.passed && sim::kind_of(each.reason) == failure;
+    return is_similar ? each.messages : std::numeric_limits<std::uint64_t>::max();
+  });
+  const auto run = static_cast<std::size_t>(shortest - runs.outcomes.begin());
+  lab::Settings settings = arguments.settings;
+  settings.trace_format = raft::TraceFormat::kJson;
+  TimelinePage page{lab::replay_command(runs, run, settings), TimelinePage::Clock::kShared};
+  raft::Configuration members;
+  while (members.voters.size() < runs.scenario.shape.peers) {
+    members.voters.emplace_back(members.voters.size() + 1);
+  }
+  page.add(TraceRecord{{}, "members", describe(members)}.text());
+  page.set_failure(lab::run_once(runs.scenario, settings, runs.seed_of(run), page.sink()).reason);
+  return page.save(arguments.html);
+}
+
+int run_lab(const LabArguments& arguments) {
+  lab::Plan plan{.scenarios = select(arguments.filters),
+                 .runs = arguments.runs,
+                 .seed = arguments.seed,
+                 .jobs = arguments.jobs,
+                 .settings = arguments.settings,
+                 .trace = {},
+                 .make = maker(arguments)};
+  if (plan.scenarios.empty()) {
+    return nothing_matches(arguments.filters);
+  }
+  const std::string more = plan.make ? " --on " + arguments.on : "";
+  if ((arguments.trace || !arguments.html.empty()) && plan.make) {
+    std::fprintf(stderr, "quorate-lab lab: %s works only in virtual time; omit --on\n",
+                 arguments.trace ? "--trace" : "--html");
+    return 2;
+  }
+  if (arguments.trace) {
+    plan.trace = print_out;
+  }
+  std::signal(SIGPIPE, SIG_IGN);  // writing to a peer that was killed must not end this process
+  Progress progress{"runs"};
+  std::vector<lab::Runs> all;
+  std::uint64_t passed = 0;
+  lab::Watch watch;
+  watch.progress = [&](std::uint64_t done) { progress.show(done, plan.total()); };
+  watch.finished = [&](const lab::Runs& runs) {
+    progress.clear();
+    passed += runs.passed();
+    if (!arguments.table) {
+      print_out(lab::summary(runs));
+    }
+    for (const std::string& line : lab::failures(runs, plan.settings, more)) {
+      print_out(line);
+    }
+    all.push_back(runs);
+  };
+  lab::run_all(plan, watch);
+  progress.clear();
+  if (arguments.table) {
+    print_out(lab::table(all));
+  }
+  const bool saved = arguments.html.empty() || save_lab_page(arguments, all);
+  print_out(std::to_string(passed) + " passed, " + std::to_string(plan.total() - passed) +
+            " failed");
+  return passed == plan.total() && saved ? 0 : 1;
+}
+
+constexpr const char* kLabExamples = R"(
+Examples:
+  quorate-lab lab                              run all tests, in a few seconds
+  quorate-lab lab Backup2B --seed 17 --trace   run one test, and print every step of every core
+  quorate-lab lab 2A --runs 10000              run the election tests with 10,000 seeds
+  quorate-lab lab Persist --on processes       test whole nodes, which are killed with kill -9
+
+docs/lab-suite.md describes the tests.
+)";
+
+// Runs one peer until its input ends. This means that the process that started it has ended, so the
+// peer exits at once, without cleaning up.
+int run_lab_member(const lab::LabMember::Setup& setup) {
+  try {
+    lab::LabMember member{setup};
+    member.run(STDIN_FILENO, STDOUT_FILENO);
+    std::_Exit(0);
+  } catch (const lab::Failed& failure) {
+    std::fprintf(stderr, "quorate-lab lab-member: %s\n", failure.what());
+    return 1;
+  }
+}
+
+}  // namespace
+
+void add_lab_command(CLI::App& app, int& exit_code) {
+  const auto arguments = std::make_shared<LabArguments>();
+  CLI::App* command = app.add_subcommand(
+      "lab", "Run the 28 tests of the Raft labs of MIT 6.5840 with Quorate's core");
+  command->footer(kLabExamples);
+  command->add_option("FILTER", arguments->filters,
+                      "Name of a test, or a part of several names; the default is all tests");
+  command
+      ->add_option("--on", arguments->on,
+                   "virtual-time: test the core in virtual time; processes: test whole nodes in "
+                   "real processes")
+      ->check(CLI::IsMember({"virtual-time", "processes"}))
+      ->capture_default_str();
+  command
+      ->add_option("--dir", arguments->directory,
+                   "Directory for the temporary files of the processes")
+      ->capture_default_str();
+  command->add_option("--runs", arguments->runs, "Number of seeds with which each test runs")
+      ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{100'000'000}))
+      ->capture_default_str();
+  command->add_option("--seed", arguments->seed, "First seed; the same seed gives the same run")
+      ->check(CLI::Range(std::uint64_t{0}, kLargestNumber))
+      ->capture_default_str();
+  command->add_option("--jobs", arguments->jobs, "Number of tests that run at the same time")
+      ->check(CLI::Range(std::size_t{1}, std::size_t{1024}))
+      ->capture_default_str();
+  command->add_flag("--pre-vote", arguments->settings.pre_vote,
+                    "Enable PreVote, which the course does not have");
+  command->add_flag("--empty-entry", arguments->settings.empty_entry,
+                    "New leaders append an empty entry, which the course does not allow");
+  command->add_flag("--trace", arguments->trace,
+                    "Print every step of every core, and all lost messages");
+  command->add_option("--html", arguments->html,
+                      "Save the shortest run that fails as a page, or else the first run");
+  command->add_flag("--table", arguments->table,
+                    "Print a Markdown table that compares the medians with the course's figures");
+  command->callback([arguments, &exit_code] { exit_code = run_lab(*arguments); });
+}
+
+void add_lab_member_command(CLI::App& app, int& exit_code) {
+  const auto setup = std::make_shared<lab::LabMember::Setup>();
+  CLI::App* command = app.add_subcommand("lab-member", "Run a peer in a test of the MIT labs");
+  command->group("");  // hidden in the help, because only `quorate-lab lab` starts it
+  command->add_option("--peer", setup->self)->required();
+  command->add_option("--peers", setup->peers)->required();
+  command->add_option("--dir", setup->directory)->required();
+  command->add_option("--seed", setup->seed);
+  command->add_flag("--snapshots", setup->snapshots);
+  command->add_flag("--pre-vote", setup->settings.pre_vote);
+  command->add_flag("--empty-entry", setup->settings.empty_entry);
+  command->callback([setup, &exit_code] { exit_code = run_lab_member(*setup); });
+}
+
+}  // namespace quorate::cli

@@ -1,0 +1,77 @@
+// Shrinking: removes everything from a failing run that the failure does not need.
+//
+// A run of cores (random_walk.h) becomes a short list of steps, as a transcript that can be
+// replayed. A run of whole nodes or servers (lab/sim) is repeated from its seed, with fewer
+// faults and requests.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/result.h"
+#include "lab/explorer/core_cluster.h"
+#include "lab/explorer/step.h"
+
+namespace quorate::sim {
+
+struct Script {
+  CoreCluster::Setup setup;
+  std::vector<Step> steps;
+  // The nodes that must agree after the last step (scheduler.h). Empty: there is no such check.
+  std::vector<NodeId> core = {};
+};
+
+struct Replayed {
+  std::optional<std::string> violation;
+  std::size_t taken = 0;           // steps until the violation, or all of them
+  std::size_t without_effect = 0;  // steps that were impossible
+  std::string standing;            // a line for each node, which describes its last state
+};
+
+Replayed replay(const Script& script, const CoreCluster::Sink& trace = {},
+                TraceFormat format = TraceFormat::kText);
+
+// Returns the text without its numbers. For example, "n1 and n2 lead term 7" and "n3 and n1 lead
+// term 5" are the same kind of violation.
+std::string kind_of(std::string_view violation);
+
+struct Shrunk {
+  Script script;
+  // The violation at the end of the short script. It is of the same kind as the original one.
+  std::string violation;
+  std::size_t from = 0;  // the number of steps of the long script
+  std::uint64_t replays = 0;
+  bool minimal = false;  // no single step can be left out; false if time ran out before
+};
+
+struct ShrinkLimits {
+  std::function<bool()> out_of_time = [] { return false; };
+  std::function<void(std::size_t left, std::uint64_t replays)> progress = [](std::size_t,
+                                                                             std::uint64_t) {};
+};
+
+// Removes steps that the violation does not need. Requires: `script` ends in a violation.
+Shrunk shrink(Script script, const ShrinkLimits& limits = {});
+
+// The faults and requests of a run of whole nodes, by their numbers.
+struct Selection {
+  std::vector<std::uint64_t> faults;
+  std::vector<std::uint64_t> requests;
+};
+// Repeats the run with only these faults and requests. Returns its first error, or an empty string.
+using RunSelection = std::function<std::string(const Selection&)>;
+
+// Returns a small part of `all` with which the run still fails in the same way.
+Selection shrink(Selection all, const RunSelection& run, const ShrinkLimits& limits = {});
+
+// ---- Scripts as text: one line for the cluster, one for each step, and `agree 1 2 3` if these
+// nodes must agree in the end. Comments begin with `#`.
+
+std::string to_text(const Script& script, std::string_view comment = {});
+Result<Script> parse_script(std::string_view text);
+
+}  // namespace quorate::sim

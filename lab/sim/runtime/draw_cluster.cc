@@ -1,0 +1,61 @@
+// Draws the setup of a simulated cluster from its seed.
+#include <algorithm>
+
+#include "lab/explorer/random_walk.h"
+#include "lab/sim/runtime/cluster.h"
+
+namespace quorate::simenv {
+
+ClusterSetup draw_cluster(std::uint64_t seed, bool needs_disk_faults) {
+  Random random{seed};
+  ClusterSetup setup;
+  setup.seed = seed;
+  setup.nodes = random.one_in(3) ? 5 : 3;
+  if (random.one_in(2)) {
+    setup.core = sim::draw_options(random);
+    setup.core.snapshot_timeout = core_options().snapshot_timeout;
+    setup.core.check_quorum = true;  // only users of the bare core can disable it
+  } else {
+    setup.core.set_timeouts(setup.core.heartbeat_interval, setup.core.election_timeout);
+  }
+  setup.core.compaction_tail = std::min<std::uint64_t>(setup.core.compaction_tail, 20);
+  if (random.one_in(2)) {  // almost the largest drift that lease reads permit
+    setup.drift_ppm = 450 * static_cast<std::int64_t>(setup.core.lease_drift_permille);
+  }
+  setup.durable_machine = random.one_in(2);
+  const std::uint64_t trouble = random.below(needs_disk_faults ? 4 : 8);
+  setup.corrupt_one_log = trouble < 2;
+  setup.disk_faults = trouble == 2 || trouble == 3;
+  setup.damage_all_disks_at_end = trouble == 4;
+  setup.sessions = trouble == 5;
+  if (trouble < 5) {  // small segments, so that there are old ones to damage
+    setup.segment_bytes = 16U << 10U;
+    setup.padding = 400;
+  }
+  setup.through_leader = random.one_in(2);
+  constexpr Duration kLongest = std::chrono::seconds{1};
+  setup.delays = Delays::draw(random, std::min(kLongest, 4 * setup.core.election_timeout),
+                              std::min(kLongest, setup.core.persist_timeout));
+  if (setup.delays.round_trip() > Duration{0}) {
+    // With the lowest limits, a leader sends only one command per round trip. On a slow link, this
+    // is less than the clients send.
+    const Options defaults;
+    setup.core.max_append_bytes = defaults.max_append_bytes;
+    setup.core.max_inflight_bytes = defaults.max_inflight_bytes;
+    setup.core.max_inflight_messages = defaults.max_inflight_messages;
+  }
+  if (setup.delays.sync > Duration{0}) {  // a slow disk needs seconds to begin a new segment
+    setup.segment_bytes = ClusterSetup{}.segment_bytes;
+  }
+  const std::uint64_t feature = random.below(8);
+  setup.typed = feature == 0 && !setup.sessions;
+  setup.witness = feature == 1;
+  setup.priorities = feature == 2 && !setup.disk_faults;  // the damaged node may stay down
+  // Group faults are not combined with disk faults, because a temporary group has no second member
+  // from which to repair its log.
+  setup.group_faults = feature == 3 && trouble > 4;
+  setup.long_faults = random.one_in(2);
+  return setup;
+}
+
+}  // namespace quorate::simenv

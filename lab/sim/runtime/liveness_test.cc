@@ -1,0 +1,53 @@
+#include "lab/sim/runtime/liveness.h"
+
+#include <gtest/gtest.h>
+
+namespace quorate::simenv {
+namespace {
+
+// Returns whether the check reports a cluster in which no write succeeds. Node 1 runs, and its log
+// ends at index 5. Node 2 is down. Node 3 is a witness, whose entries are from `leader`.
+bool reports_outage(Index witness_last, NodeId leader) {
+  World world{1};
+  std::vector<Machine*> machines{&world.add("n1"), &world.add("n2"), &world.add("n3")};
+  for (Machine* machine : {machines[0], machines[2]}) {
+    machine->run([](env::Env&) { return std::make_unique<Program>(); });
+    machine->start();
+  }
+  LivenessCheck::Cluster cluster;
+  cluster.machines = [&] { return machines; };
+  cluster.write = [](Machine&, const std::function<void()>&) {};
+  cluster.ask_status = [&](Machine& machine, const LivenessCheck::OnStatus& answered) {
+    Status status;
+    status.at.id = NodeId{machine.index() + 1};
+    status.at.last = {machine.index() == 2 ? witness_last : Index{5}, Term{1}};
+    status.configuration.voters = {NodeId{1}, NodeId{2}, NodeId{3}};
+    answered(status);
+  };
+  cluster.witness = 2;
+  cluster.leader_of = [leader](Term) { return leader; };
+  RunReport report;
+  LivenessCheck check{world, std::chrono::seconds{1}, cluster, report};
+  check.start(std::chrono::seconds{3});
+  world.run_for(std::chrono::seconds{4});
+  return !report.wrong.empty();
+}
+
+TEST(Liveness, AWitnessCountsForAHealthyMajority) {
+  EXPECT_TRUE(reports_outage(Index{5}, NodeId{2}));
+}
+
+TEST(Liveness, AWitnessThatIsAheadCountsOnlyTogetherWithTheLeaderOfItsLastEntry) {
+  EXPECT_TRUE(reports_outage(Index{6}, NodeId{1}));
+  EXPECT_FALSE(reports_outage(Index{6}, NodeId{2}));
+}
+
+TEST(Liveness, OnlySlowLinksMakeAnElectionTimeoutTooShort) {
+  const raft::Options options;
+  EXPECT_TRUE(is_timeout_too_short(options, {.latency = options.election_timeout}));
+  EXPECT_FALSE(is_timeout_too_short(options, {.latency = options.election_timeout / 2}));
+  EXPECT_FALSE(is_timeout_too_short(options, {.sync = 2 * options.election_timeout}));
+}
+
+}  // namespace
+}  // namespace quorate::simenv

@@ -1,0 +1,139 @@
+#include "lab/sim/store/member_replacements.h"
+
+#include <utility>
+
+#include "lab/sim/store/etcd_messages.h"
+#include "lab/sim/store/member.h"
+#include "server/api/client_errors.h"
+#include "server/proto/cluster.pb.h"
+
+namespace quorate::storesim {
+namespace {
+
+namespace pb = etcdserverpb;
+
+constexpr Duration kBetweenMoves = std::chrono::milliseconds{500};
+// After this time, a request with an unknown outcome can no longer take effect.
+constexpr Duration kForgotten = std::chrono::seconds{10};
+
+std::string url_of(const std::string& machine) {
+  return "http://" + machine + ":" + std::to_string(kPeerPort);
+}
+
+bool says(const rpc::Status& status, server::Fault fault) {
+  return status == server::status_of(fault);
+}
+
+}  // namespace
+
+void MemberReplacements::soon(std::function<void()> what) {
+  environment_.after(environment_.up_to(2 * kBetweenMoves), std::move(what));
+}
+
+void MemberReplacements::ask(const std::string& path, const google::protobuf::MessageLite& request,
+                             Answered answered) {
+  if (MemberConnection* connection = environment_.any_connection()) {
+    return environment_.ask(*connection, "/etcdserverpb.Cluster/" + path, request,
+                            std::move(answered));
+  }
+  environment_.after(kBetweenMoves,
+                     [answered = std::move(answered)] { answered(Fate::kRefused, {}, {}); });
+}
+
+void MemberReplacements::begin() {
+  machines_ = places_.size();
+  add();
+}
+
+// ---- Adding a member
+
+void MemberReplacements::add() {
+  if (winding_down_) {
+    return;
+  }
+  busy_ = true;
+  const std::string machine = "n" + std::to_string(machines_ + 1);
+  learns_ = environment_.random().one_in(2);
+  pb::MemberAddRequest request;
+  request.add_peerurls(url_of(machine));
+  request.set_islearner(learns_);
+  ask("MemberAdd", request,
+      [this, machine](Fate fate, const rpc::Status&, const std::string& answer) {
+        if (fate == Fate::kUnknown) {
+          return environment_.after(kForgotten, [this, machine] { look_for(machine); });
+        }
+        if (fate == Fate::kDone) {
+          const auto response = parse_answer<pb::MemberAddResponse>(answer);
+          return added(NodeId{response.member().id()}, machine);
+        }
+        ++counts_.refused;
+        busy_ = false;
+        soon([this] { add(); });
+      });
+}
+
+void MemberReplacements::look_for(const std::string& machine) {
+  pb::MemberListRequest request;
+  request.set_linearizable(true);
+  ask("MemberList", request,
+      [this, machine](Fate fate, const rpc::Status&, const std::string& answer) {
+        if (fate != Fate::kDone) {
+          return soon([this, machine] { look_for(machine); });
+        }
+        const auto list = parse_answer<pb::MemberListResponse>(answer);
+        for (const auto& member : list.members()) {
+          if (member.peerurls(0) == url_of(machine)) {
+            return added(NodeId{member.id()}, machine);
+          }
+        }
+        busy_ = false;
+        soon([this] { add(); });
+      });
+}
+
+void MemberReplacements::added(NodeId member, const std::string& machine) {
+  ++counts_.added;
+  ++machines_;
+  new_ = {member, machine};
+  old_ = places_[environment_.random().below(places_.size())];
+  places_.push_back(new_);
+  machine_control_.start(new_);
+  soon([this] { learns_ ? promote() : remove(); });
+}
+
+void MemberReplacements::promote() {
+  pb::MemberPromoteRequest request;
+  request.set_id(new_.member.value());
+  ask("MemberPromote", request, [this](Fate fate, const rpc::Status& status, const std::string&) {
+    if (fate == Fate::kDone || says(status, server::fault::kNotALearner)) {
+      ++counts_.promoted;
+      return soon([this] { remove(); });
+    }
+    counts_.refused += fate == Fate::kRefused ? 1 : 0;
+    soon([this] { promote(); });
+  });
+}
+
+// ---- Removing a member
+
+void MemberReplacements::remove() {
+  pb::MemberRemoveRequest request;
+  request.set_id(old_.member.value());
+  ask("MemberRemove", request, [this](Fate fate, const rpc::Status& status, const std::string&) {
+    if (fate != Fate::kDone && !says(status, server::fault::kMemberNotFound)) {
+      counts_.refused += fate == Fate::kRefused ? 1 : 0;
+      return soon([this] { remove(); });
+    }
+    ++counts_.removed;
+    std::erase_if(places_,
+                  [this](const MemberMachine& each) { return each.member == old_.member; });
+    // Stops the member later, because it may not know of its removal yet.
+    environment_.after(environment_.up_to(4 * kBetweenMoves), [this, gone = old_] {
+      machine_control_.end(gone);
+      busy_ = false;
+      soon([this] { add(); });
+    });
+  });
+}
+
+}  // namespace quorate::storesim

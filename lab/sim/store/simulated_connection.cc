@@ -1,0 +1,110 @@
+#include "lab/sim/store/simulated_connection.h"
+
+#include <utility>
+#include <variant>
+
+#include "base/assert.h"
+#include "server/api/client_errors.h"
+#include "server/grpc/typed_handlers.h"
+
+namespace quorate::storesim {
+namespace {
+
+constexpr Duration kWayBack = std::chrono::microseconds{200};
+constexpr std::size_t kMuch = std::size_t{64} << 20U;
+
+}  // namespace
+
+// Delivers the answers of all actors after a moment, in the order in which they were sent.
+struct SimulatedExchange::Later final : rpc::ReplyMailbox {
+  explicit Later(simenv::World& its_world) : world(its_world) {}
+  void put(rpc::ReplyTask task) override {
+    world.after(kWayBack, [task = std::move(task)] { rpc::deliver(task); });
+  }
+  simenv::World& world;
+};
+
+SimulatedExchange::SimulatedExchange(simenv::World& world, const std::string& token,
+                                     ExchangeCallbacks callbacks)
+    : callbacks_(std::move(callbacks)), post_(std::make_shared<Later>(world)) {
+  metadata_.token = token;
+  line_->receiver = this;
+}
+
+SimulatedExchange::~SimulatedExchange() { cancel(); }
+
+void SimulatedExchange::send_message(const google::protobuf::MessageLite& message) {
+  if (handler_ != nullptr) {
+    handler_->on_message(rpc::encode(message).text());
+  }
+}
+
+void SimulatedExchange::half_close() {
+  if (handler_ != nullptr) {
+    handler_->on_half_close();
+  }
+}
+
+void SimulatedExchange::cancel() {
+  line_->over.store(true);
+  line_->receiver = nullptr;
+  handler_.reset();
+}
+
+void SimulatedExchange::stall(bool stalls) {
+  stalls_ = stalls;
+  line_->unsent.store(stalls ? kMuch : 0);
+  while (!stalls_ && !held_.empty() && handler_ != nullptr) {
+    const rpc::ReplyPart word = std::move(held_.front());
+    held_.pop_front();
+    on_message(word);
+  }
+}
+
+void SimulatedExchange::on_reply(rpc::ReplyPart word) {
+  if (stalls_) {
+    held_.push_back(std::move(word));
+  } else {
+    on_message(word);
+  }
+}
+
+void SimulatedExchange::on_message(const rpc::ReplyPart& word) {
+  if (const Bytes* message = rpc::message_in(word)) {
+    return callbacks_.message(message->text());
+  }
+  const ExchangeCallbacks callbacks = callbacks_;  // the callback may destroy this object
+  const rpc::Status status = std::get<rpc::Status>(word);
+  cancel();
+  callbacks.finished(status);
+}
+
+SimulatedConnection::~SimulatedConnection() {
+  for (const auto& each : open_) {
+    if (const auto exchange = each.lock()) {
+      exchange->cancel();
+    }
+  }
+}
+
+std::shared_ptr<Exchange> SimulatedConnection::call(std::string_view path, const std::string& token,
+                                                    ExchangeCallbacks callbacks) {
+  while (!open_.empty() && (open_.front().expired() || open_.front().lock()->has_ended())) {
+    open_.pop_front();
+  }
+  const rpc::Method* method = router_.find(path);
+  QUORATE_ASSERT(method != nullptr);
+  callbacks.finished = [on_overload = on_overload_, path = std::string{path},
+                        finished = std::move(callbacks.finished)](const rpc::Status& status) {
+    if (status == server::status_of(server::fault::kTooManyRequests)) {
+      on_overload(path);
+    }
+    finished(status);
+  };
+  auto exchange = std::make_shared<SimulatedExchange>(world_, token, std::move(callbacks));
+  open_.push_back(exchange);
+  exchange->begin(*method);
+  return exchange;
+}
+
+}  // namespace quorate::storesim

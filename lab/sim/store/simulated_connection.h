@@ -1,0 +1,77 @@
+// SimulatedConnection: connects clients with a simulated member, without a network. Messages arrive
+// immediately, and answers after a moment. The process of the member can die or hang, but the
+// connection has no other faults.
+#pragma once
+
+#include <deque>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "lab/sim/env/world.h"
+#include "lab/sim/store/client_environment.h"
+#include "server/grpc/call.h"
+#include "server/grpc/router.h"
+
+namespace quorate::storesim {
+
+// Requires: no simulated thread is running when a function is called.
+class SimulatedExchange final : public Exchange, public rpc::Call, private rpc::ReplyReceiver {
+ public:
+  SimulatedExchange(simenv::World& world, const std::string& token, ExchangeCallbacks callbacks);
+  ~SimulatedExchange() override;
+
+  void begin(const rpc::Method& method) { handler_ = method.begin(*this); }
+
+  // ---- Functions for the client
+
+  void send_message(const google::protobuf::MessageLite& message) override;
+  void half_close() override;
+  void cancel() override;
+  [[nodiscard]] bool has_ended() const override { return handler_ == nullptr; }
+  // While a client stalls, the member sees many unsent bytes.
+  void stall(bool stalls) override;
+
+  // ---- Functions for the member (rpc::Call)
+
+  [[nodiscard]] const rpc::Metadata& metadata() const override { return metadata_; }
+  [[nodiscard]] std::string peer() const override { return "simulated client"; }
+  [[nodiscard]] rpc::Reply reply() override { return {line_, post_}; }
+  void send(const Bytes& message) override { reply().send(message); }
+  void finish(const rpc::Status& status) override { reply().finish(status); }
+  void on_end(std::function<void(rpc::Code)> /*callback*/) override {}
+
+ private:
+  struct Later;
+  void on_reply(rpc::ReplyPart word) override;
+  void on_message(const rpc::ReplyPart& word);
+
+  ExchangeCallbacks callbacks_;
+  rpc::Metadata metadata_;
+  std::shared_ptr<rpc::ReplyChannel> line_ = std::make_shared<rpc::ReplyChannel>();
+  std::shared_ptr<rpc::ReplyMailbox> post_;
+  std::unique_ptr<rpc::Handler> handler_;
+  std::deque<rpc::ReplyPart> held_;
+  bool stalls_ = false;
+};
+
+class SimulatedConnection final : public MemberConnection {
+ public:
+  // Calls `on_overload` with the path of each call that the member refuses as overloaded.
+  SimulatedConnection(simenv::World& world, const rpc::Router& router,
+                      std::function<void(std::string_view path)> on_overload)
+      : world_(world), router_(router), on_overload_(std::move(on_overload)) {}
+  // The process of the member has ended. Its clients receive nothing more.
+  ~SimulatedConnection() override;
+
+  std::shared_ptr<Exchange> call(std::string_view path, const std::string& token,
+                                 ExchangeCallbacks callbacks) override;
+
+ private:
+  simenv::World& world_;
+  const rpc::Router& router_;
+  std::function<void(std::string_view path)> on_overload_;
+  std::deque<std::weak_ptr<SimulatedExchange>> open_;
+};
+
+}  // namespace quorate::storesim

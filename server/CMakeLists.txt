@@ -1,0 +1,37 @@
+# The server: the program `quorate`. cmake/modules.cmake explains quorate_module().
+
+include(../cmake/server.cmake)
+add_compile_definitions(QUORATE_VERSION="${PROJECT_VERSION}")
+
+quorate_module(store FOLDERS store DEPS wire base LINK quorate_xxhash absl::btree absl::flat_hash_map fmt::fmt)
+quorate_module(store_rocks
+  FOLDERS store/rocks
+  LONG RocksCrash.*
+  DEPS store env_posix env base
+  LINK RocksDB::rocksdb-shared)
+
+quorate_proto_library()
+quorate_module(server_grpc FOLDERS grpc DEPS base LINK protobuf::libprotobuf fmt::fmt)
+quorate_module(server_http
+  FOLDERS http
+  DEPS server_grpc server_proto env base
+  LINK quorate_nghttp2 nlohmann_json::nlohmann_json absl::strings)
+
+quorate_module(server_log FOLDERS log DEPS env_posix env base LINK fmt::fmt)
+quorate_module(server
+  FOLDERS api auth backend watch lease lock services
+  DEPS server_log server_grpc server_proto runtime store wire raft env base
+  LINK absl::strings nlohmann_json::nlohmann_json crypto crypt)
+quorate_module(member
+  FOLDERS config member backup
+  DEPS server server_log server_http server_grpc store_rocks store runtime wal env_tls env_posix env base
+  LINK yaml-cpp)
+quorate_embed(member console_page console.html)
+
+quorate_module(grpc_client FOLDERS grpc_client DEPS server_http server_grpc server_proto env base)
+quorate_module(ctl FOLDERS ctl DEPS grpc_client server_proto env_tls env_posix env base)
+quorate_module(cli
+  FOLDERS cli
+  DEPS member ctl server server_log server_http library runtime wal env_tls env_posix env raft wire base
+  LINK CLI11::CLI11)
+quorate_binary(quorate cli/main.cc cli)

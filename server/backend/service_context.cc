@@ -1,0 +1,74 @@
+#include "server/backend/service_context.h"
+
+#include "server/store/command_codec.h"
+
+namespace quorate::server {
+
+void propose_as(ServiceContext& context, const std::shared_ptr<const ClientIdentity>& who,
+                const kv::Request& request, CommandCallback callback) {
+  const kv::StoreCommand command{who->caller(), request};
+  if (who->auth_revision == 0) {
+    return context.backend.propose(command, std::move(callback));
+  }
+  context.backend.propose(
+      command, [&context, who, encoded = kv::encode(command), callback = std::move(callback)](
+                   const rpc::Status& status, kv::StoreOutcome outcome) {
+        if (outcome.refusal != kv::StoreRefusal::kAuthOldRevision) {
+          return callback(status, std::move(outcome));
+        }
+        const ClientIdentity now = context.tokens.identify(who->proof);
+        if (!now.status.ok()) {
+          return callback(now.status, std::move(outcome));
+        }
+        kv::StoreCommand again = kv::decode_command(encoded).value();
+        again.caller = now.caller();
+        context.backend.propose(again, callback);
+      });
+}
+
+void grant_new_lease(ServiceContext& context, const std::shared_ptr<const ClientIdentity>& who,
+                     std::int64_t ttl, CommandCallback callback) {
+  kv::LeaseGrantRequest request{0, ttl};
+  while (request.id == 0) {
+    // positive, because clients print it as a signed number
+    request.id = static_cast<std::int64_t>(context.random() >> 1U);
+  }
+  propose_as(context, who, request,
+             [&context, who, ttl, callback = std::move(callback)](const rpc::Status& status,
+                                                                  kv::StoreOutcome outcome) {
+               outcome.refusal == kv::StoreRefusal::kLeaseExists
+                   ? grant_new_lease(context, who, ttl, callback)
+                   : callback(status, std::move(outcome));
+             });
+}
+
+void read_store_as(ServiceContext& context, Freshness freshness,
+                   const std::shared_ptr<const ClientIdentity>& who, ClientStoreReader reader) {
+  context.backend.read_store(freshness, [&context, freshness, who, reader = std::move(reader)](
+                                            const rpc::Status& status, kv::Store* store) {
+    if (!status.ok() || who->knows_rules_of(store->auth())) {
+      return reader(status, *who, store);
+    }
+    // Notices about applied batches update `tokens` on the event loop. The function that is
+    // returned below runs after these notices, so `tokens` is then up to date.
+    context.backend.read_and_continue(
+        Freshness::kImmediate, [&context, freshness, who, reader](const rpc::Status&, kv::Store*) {
+          return [&context, freshness, who, reader] {
+            const auto now =
+                std::make_shared<const ClientIdentity>(context.tokens.identify(who->proof));
+            if (!now->status.ok()) {
+              return reader(now->status, *now, nullptr);
+            }
+            if (now->auth_revision != who->auth_revision) {
+              return read_store_as(context, freshness, now, reader);
+            }
+            context.backend.read_store(freshness,
+                                       [now, reader](const rpc::Status& again, kv::Store* there) {
+                                         reader(again, *now, there);
+                                       });
+          };
+        });
+  });
+}
+
+}  // namespace quorate::server

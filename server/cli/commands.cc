@@ -1,0 +1,79 @@
+#include "server/cli/commands.h"
+
+#include <CLI/CLI.hpp>
+#include <cstdlib>
+#include <iostream>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "server/cli/run_server.h"
+#include "server/ctl/run_ctl.h"
+
+namespace quorate::cli {
+namespace {
+
+// Passes the raw arguments to run_server(), because CLI11 cannot parse all forms of etcd's flags.
+void add_serve_command(CLI::App& app, int& exit_code) {
+  CLI::App* command =
+      app.add_subcommand("serve", "Run a server for etcd's clients, with etcd's flags");
+  command->prefix_command();
+  command->set_help_flag();
+  command->callback([command, &exit_code] { exit_code = run_server(command->remaining()); });
+}
+
+// Passes `first` and the raw arguments to ctl::run(), because CLI11 cannot parse all forms of
+// etcdctl's flags, and because some commands need the position of `--`.
+void pass_to_ctl(CLI::App* command, const std::vector<std::string>& first, int& exit_code) {
+  command->prefix_command();
+  command->set_help_flag();
+  command->callback([command, first, &exit_code] {
+    std::vector<std::string> words = command->remaining();
+    words.insert(words.begin(), first.begin(), first.end());
+    exit_code = ctl::run(words, [](const std::string& name) {
+      const char* value = std::getenv(name.c_str());
+      return value != nullptr ? std::optional<std::string>{value} : std::nullopt;
+    });
+  });
+}
+
+void add_ctl_command(CLI::App& app, int& exit_code) {
+  pass_to_ctl(app.add_subcommand("ctl", "Send requests to Quorate or etcd, like etcdctl"), {},
+              exit_code);
+  pass_to_ctl(app.add_subcommand("top", "Show the members, the health and the load of a cluster"),
+              {"top"}, exit_code);
+}
+
+void add_version_command(CLI::App& app, int& exit_code) {
+  CLI::App* command = app.add_subcommand("version", "Print the version of this binary");
+  command->callback([&exit_code] {
+    std::cout << "quorate " << QUORATE_VERSION << '\n';
+    exit_code = 0;
+  });
+}
+
+}  // namespace
+
+const Program& quorate_program() {
+  static const Program kProgram{
+      .name = "quorate",
+      .about = "Quorate: consensus for C++.",
+      .examples =
+          R"(  quorate serve                run a server for etcd's clients on port 2379
+  quorate ctl put key value    store a key, as with etcdctl
+)",
+      .commands =
+          {
+              add_log_command,
+              add_serve_command,
+              add_ctl_command,
+              add_snapshot_command,
+              add_members_command,
+              add_cert_command,
+              add_version_command,
+          },
+  };
+  return kProgram;
+}
+
+}  // namespace quorate::cli

@@ -1,0 +1,104 @@
+// The subcommand `quorate log`: prints a node's log, searches it for corruption, and makes a node
+// the only member of its groups.
+#include <CLI/CLI.hpp>
+#include <cstdio>
+#include <memory>
+#include <string>
+
+#include "env/posix/files.h"
+#include "runtime/actor_tasks.h"
+#include "runtime/force_new_cluster.h"
+#include "runtime/known_peer_incarnations.h"
+#include "server/cli/command_helpers.h"
+#include "server/cli/commands.h"
+#include "wal/data_directory.h"
+#include "wal/log_inspection.h"
+
+namespace quorate::cli {
+namespace {
+
+// Returns the subdirectory `node` if `directory` is a server's --data-dir, or else `directory`.
+std::string node_in(const std::string& directory) {
+  const std::string inner = env::join(directory, "node");
+  return env::PosixFiles{}.exists(wal::DataDirectory::log_of(inner)) ? inner : directory;
+}
+
+void print_line(const std::string& line) { std::printf("%s\n", line.c_str()); }
+
+int dump(const std::string& directory) {
+  env::PosixFiles files;
+  const auto whole = wal::dump(files, directory, print_line);
+  if (!whole) {
+    return print_error("quorate log", whole.error());
+  }
+  return whole.value() ? 0 : 1;
+}
+
+int verify(const std::string& directory) {
+  env::PosixFiles files;
+  const auto whole = wal::verify(files, directory, print_line);
+  if (!whole) {
+    return print_error("quorate log", whole.error());
+  }
+  const auto met = KnownPeers::load(files, env::join(directory, kKnownPeersFile));
+  if (!met) {
+    print_line(met.error().message);
+  }
+  const bool all = whole.value() && met;
+  print_line(all ? "no corruption was found" : "corruption was found; the lines above say where");
+  return all ? 0 : 1;
+}
+
+int force(const std::string& directory, bool sure) {
+  if (!sure) {
+    std::fprintf(
+        stderr,
+        "quorate log: force-new-cluster: this loses all entries that only the other members have, "
+        "even if they were acknowledged.\nRead docs/operate.md, delete the directories of the "
+        "other members, and repeat the command with --i-have-lost-the-majority\n");
+    return 1;
+  }
+  env::PosixFiles files;
+  const auto forced = force_new_cluster(files, directory);
+  if (!forced) {
+    return print_error("quorate log", forced.error());
+  }
+  for (const ForcedGroup& each : forced.value()) {
+    print_line("group " + std::to_string(each.group.value()) +
+               ": this node is the only member from " + describe(each.removal) +
+               " on; before, the members were " + describe(each.before) +
+               ", and the log ended at " + describe(each.last));
+  }
+  return 0;
+}
+
+}  // namespace
+
+void add_log_command(CLI::App& app, int& exit_code) {
+  CLI::App* command =
+      app.add_subcommand("log", "Inspect a node's log, or recover from the loss of a majority");
+  command->require_subcommand(1);
+  command->footer(
+      "Exit code 0: the log is not corrupted. (A torn write at its end is not corruption: it was\n"
+      "never durable.) 1: the log is corrupted, and the output shows where. 2: the directory does\n"
+      "not exist.");
+  auto directory = std::make_shared<std::string>();
+  const auto add = [&](const char* name, const char* help, int (*run)(const std::string&)) {
+    CLI::App* subcommand = command->add_subcommand(name, help);
+    subcommand->add_option("DIR", *directory, "The node's directory, or a server's --data-dir")
+        ->required();
+    subcommand->callback([directory, run, &exit_code] { exit_code = run(node_in(*directory)); });
+  };
+  add("dump", "Print each batch and each record on a line", dump);
+  add("verify", "Check the whole log, and print where it is corrupted", verify);
+
+  CLI::App* alone = command->add_subcommand("force-new-cluster",
+                                            "UNSAFE: make this node the only member of its groups");
+  auto sure = std::make_shared<bool>(false);
+  alone->add_option("DIR", *directory, "The directory of a node that is not running")->required();
+  alone->add_flag("--i-have-lost-the-majority", *sure,
+                  "Confirm that entries of the other members are lost, even acknowledged ones");
+  alone->callback([directory, sure, &exit_code] { exit_code = force(node_in(*directory), *sure); });
+}
+
+}  // namespace quorate::cli

@@ -1,0 +1,127 @@
+// The subcommand `quorate snapshot`: checks a snapshot that a client has saved, or restores a data
+// directory from it.
+#include "server/cli/snapshot_command.h"
+
+#include <CLI/CLI.hpp>
+#include <cstdio>
+#include <memory>
+#include <string>
+
+#include "base/text.h"
+#include "env/posix/env.h"
+#include "server/backup/snapshot_restore.h"
+#include "server/cli/command_helpers.h"
+#include "server/cli/commands.h"
+#include "server/ctl/output.h"
+#include "server/ctl/text_helpers.h"
+
+namespace quorate::cli {
+namespace {
+
+struct StatusArguments {
+  std::string file;
+  std::string form = "simple";
+};
+
+int print(const StatusArguments& words) {
+  env::PosixFiles files;
+  const auto status = status_of_snapshot(files, words.file);
+  if (!status) {
+    return print_error("quorate snapshot", status.error());
+  }
+  const auto text = status_text(status.value(), words.form);
+  if (!text) {
+    return print_error("quorate snapshot", text.error());
+  }
+  std::fputs(text.value().c_str(), stdout);
+  return 0;
+}
+
+int restore(const RestoreOptions& options) {
+  env::PosixEnv env;
+  const auto restored = restore_snapshot(env, options);
+  if (!restored) {
+    return print_error("quorate snapshot", restored.error());
+  }
+  std::printf("restored revision %lld into %s, as member %s of the new cluster %s\n",
+              static_cast<long long>(restored.value().revision), restored.value().data_dir.c_str(),
+              hex_of_number(restored.value().member.value()).c_str(),
+              hex_of_number(restored.value().cluster.value()).c_str());
+  return 0;
+}
+
+void add_status(CLI::App& command, int& exit_code) {
+  CLI::App* subcommand =
+      command.add_subcommand("status", "Check a snapshot, and print its revision and size");
+  auto words = std::make_shared<StatusArguments>();
+  subcommand->add_option("FILE", words->file, "The file from `etcdctl snapshot save`")->required();
+  subcommand->add_option("-w,--write-out", words->form, "simple, json, table or fields");
+  subcommand->callback([words, &exit_code] { exit_code = print(*words); });
+}
+
+void add_restore(CLI::App& command, int& exit_code) {
+  CLI::App* subcommand = command.add_subcommand(
+      "restore", "Create a member's data directory from a snapshot, the same for all members");
+  auto options = std::make_shared<RestoreOptions>();
+  subcommand->add_option("FILE", options->file, "The file from `etcdctl snapshot save`")
+      ->required();
+  subcommand->add_option("--data-dir", options->data_dir,
+                         "The directory to create; default: NAME.etcd");
+  subcommand->add_option("--name", options->name, "The name of this member");
+  subcommand->add_option("--initial-cluster", options->initial_cluster,
+                         "name=peer-url,... of all members of the new cluster");
+  subcommand->add_option("--initial-cluster-token", options->initial_cluster_token,
+                         "Distinguishes clusters; the same for all members");
+  subcommand
+      ->add_option("--initial-advertise-peer-urls", options->initial_advertise_peer_urls,
+                   "The URLs at which other members reach this one")
+      ->delimiter(',');
+  subcommand->add_flag("--skip-hash-check", options->skip_hash_check,
+                       "Accept a file without a SHA-256, or with a wrong one");
+  subcommand->add_option("--bump-revision", options->bump_revision,
+                         "Increase the revision by this number; needs --mark-compacted");
+  subcommand->add_flag("--mark-compacted", options->mark_compacted,
+                       "Mark all revisions before the increased one as compacted");
+  subcommand->callback([options, &exit_code] { exit_code = restore(*options); });
+}
+
+}  // namespace
+
+Result<std::string> status_text(const SnapshotStatus& status, std::string_view form) {
+  const std::string hash = hex_of_number(status.hash);
+  const std::string revision = std::to_string(status.revision);
+  const std::string keys = std::to_string(status.total_keys);
+  const std::string size = ctl::human_bytes(status.total_size);
+  if (form == "simple") {
+    return hash + ", " + revision + ", " + keys + ", " + size + "\n";
+  }
+  if (form == "json") {
+    return R"({"hash":)" + std::to_string(status.hash) + R"(,"revision":)" + revision +
+           R"(,"totalKey":)" + keys + R"(,"totalSize":)" + std::to_string(status.total_size) +
+           "}\n";
+  }
+  if (form == "fields") {
+    return "\"Hash\" : " + std::to_string(status.hash) + "\n\"Revision\" : " + revision +
+           "\n\"Keys\" : " + keys + "\n\"Size\" : " + std::to_string(status.total_size) + "\n";
+  }
+  if (form == "table") {
+    return ctl::table_of({"hash", "revision", "total keys", "total size"},
+                         {{hash, revision, keys, size}}, {0, 3});
+  }
+  return invalid("--write-out: '" + std::string{form} +
+                 "' is none of simple, json, table and fields");
+}
+
+void add_snapshot_command(CLI::App& app, int& exit_code) {
+  CLI::App* command =
+      app.add_subcommand("snapshot", "Check a snapshot that a client saved, or restore it");
+  command->require_subcommand(1);
+  command->footer(
+      "Save one with `etcdctl snapshot save FILE`.\n"
+      "Exit code 0: success. 1: the file is damaged, or the restore failed. 2: the file does not "
+      "exist.");
+  add_status(*command, exit_code);
+  add_restore(*command, exit_code);
+}
+
+}  // namespace quorate::cli

@@ -1,0 +1,42 @@
+#include "server/config/flag_readers.h"
+
+#include <algorithm>
+#include <array>
+#include <string_view>
+#include <utility>
+
+#include "base/text.h"
+
+namespace quorate::cli {
+
+std::vector<std::string> split(const std::string& text) {
+  std::vector<std::string> parts;
+  std::size_t from = 0;
+  while (from <= text.size()) {
+    const std::size_t to = std::min(text.find(',', from), text.size());
+    while (from < to && text[from] == ' ') {
+      ++from;
+    }
+    std::string part = text.substr(from, to - from);
+    while (part.ends_with(' ')) {
+      part.pop_back();
+    }
+    if (!part.empty()) {
+      parts.push_back(std::move(part));
+    }
+    from = to + 1;
+  }
+  return parts;
+}
+
+Result<std::uint64_t> read_number(const std::string& text) {
+  const auto number = parse_integer<std::uint64_t>(text);
+  return number ? Result<std::uint64_t>{*number} : invalid("'" + text + "' is not a number");
+}
+
+Result<bool> read_bool(const std::string& text) {
+  const auto value = parse_bool(text);
+  return value ? Result<bool>{*value} : invalid("'" + text + "' is neither true nor false");
+}
+
+}  // namespace quorate::cli

@@ -1,0 +1,566 @@
+#include "server/config/flag_table.h"
+
+#include <algorithm>
+#include <iterator>
+#include <limits>
+
+#include "server/config/flag_readers.h"
+#include "server/store/cluster_settings.h"
+
+namespace quorate::cli {
+namespace {
+
+// The maximum size of a request: half of the largest frame between members (Options::max_frame).
+constexpr std::uint64_t kLargestRequest = std::uint64_t{32} << 20U;
+// The lowest accepted --max-waiting-bytes. A watch counts as slow when 1 MiB waits for its client,
+// and one more message must still fit.
+constexpr std::uint64_t kLeastWaiting = std::uint64_t{2} << 20U;
+constexpr std::uint64_t kMost32 = std::numeric_limits<std::uint32_t>::max();
+
+Result<void> cluster_state(ServeOptions& options, const std::string& value) {
+  if (value != "new" && value != "existing") {
+    return invalid("'" + value + "' is neither new nor existing");
+  }
+  options.initial_cluster_state = value;
+  return {};
+}
+// As in etcd, 0 means the default quota, and a negative number means no quota.
+Result<void> quota(ServeOptions& options, const std::string& value) {
+  if (value.starts_with('-') && read_number(value.substr(1))) {
+    options.quota_bytes = 0;
+    return {};
+  }
+  const auto read = read_number(value);
+  if (!read) {
+    return read.error();
+  }
+  options.quota_bytes = read.value() == 0 ? kv::kDefaultQuota : read.value();
+  return {};
+}
+Result<void> compaction_mode(ServeOptions& options, const std::string& value) {
+  if (value != "periodic" && value != "revision" && !value.empty()) {
+    return invalid("'" + value + "' is neither periodic nor revision");
+  }
+  options.auto_compaction_mode = value.empty() ? "periodic" : value;
+  return {};
+}
+// Parses `simple`, or a list such as `jwt,sign-method=RS256,pub-key=FILE,priv-key=FILE,ttl=10m`.
+Result<void> token_kind(ServeOptions& options, const std::string& value) {
+  const std::vector<std::string> parts = split(value);
+  if (parts.empty() || value == "simple") {
+    return {};
+  }
+  if (parts.front() != "jwt") {
+    return invalid("'" + parts.front() + "' is neither simple nor jwt");
+  }
+  server::JwtOptions& jwt = options.signed_tokens;
+  for (std::size_t i = 1; i < parts.size(); ++i) {
+    const std::size_t equals = parts[i].find('=');
+    if (equals == std::string::npos) {
+      return invalid("'" + parts[i] + "' has no value; write " + parts[i] + "=...");
+    }
+    const std::string name = parts[i].substr(0, equals);
+    const std::string text = parts[i].substr(equals + 1);
+    if (name == "sign-method") {
+      jwt.method = text;
+    } else if (name == "pub-key") {
+      jwt.public_key = text;
+    } else if (name == "priv-key") {
+      jwt.private_key = text;
+    } else if (name == "ttl") {
+      const auto read = parse_duration(text);
+      if (!read) {
+        return invalid("ttl: '" + text + "' is not a duration, such as 10m");
+      }
+      jwt.lifetime = std::chrono::duration_cast<std::chrono::seconds>(*read).count();
+    } else {
+      return invalid("'" + name + "' is none of sign-method, pub-key, priv-key and ttl");
+    }
+  }
+  return jwt.method.empty() ? invalid("sign-method is missing, such as sign-method=RS256")
+                            : Result<void>{};
+}
+Result<void> log_level(ServeOptions& options, const std::string& value) {
+  const auto read = severity_of(value);
+  if (!read) {
+    return invalid("'" + value + "' is none of debug, info, warn and error");
+  }
+  options.log.level = *read;
+  return {};
+}
+// Parses the name of a logger. etcd's `zap` writes JSON. Its older `capnslog` and Quorate's own
+// `text` write plain text.
+Result<void> logger(ServeOptions& options, const std::string& value) {
+  if (value != "zap" && value != "capnslog" && value != "text") {
+    return invalid("'" + value + "' is neither zap (JSON) nor text");
+  }
+  options.log.as_json = value == "zap";
+  return {};
+}
+Result<void> log_format(ServeOptions& options, const std::string& value) {
+  if (value != "json" && value != "console" && value != "text") {
+    return invalid("'" + value + "' is neither json nor text");
+  }
+  options.log.as_json = value == "json";
+  return {};
+}
+Result<void> log_outputs(ServeOptions& options, const std::string& value) {
+  options.log.outputs = split(value);
+  return options.log.outputs.empty() ? invalid("name at least one, such as stderr")
+                                     : Result<void>{};
+}
+
+Result<void> metrics(ServeOptions& options, const std::string& value) {
+  if (value != "basic" && value != "extensive") {
+    return invalid("'" + value + "' is neither basic nor extensive");
+  }
+  options.extensive_metrics = value == "extensive";
+  return {};
+}
+// Parses --debug, etcd 3.4's short form of `--log-level debug`.
+Result<void> debug(ServeOptions& options, const std::string& value) {
+  const auto read = read_bool(value);
+  if (!read) {
+    return read.error();
+  }
+  options.log.level = read.value() ? Severity::kDebug : options.log.level;
+  return {};
+}
+// Parses a TLS version as etcd does. An empty text means the default.
+Result<int> tls_version(const std::string& value, int default_version) {
+  if (value != "TLS1.2" && value != "TLS1.3" && !value.empty()) {
+    return invalid("'" + value + "' is neither TLS1.2 nor TLS1.3");
+  }
+  return value.empty() ? default_version : value == "TLS1.2" ? TLS1_2_VERSION : TLS1_3_VERSION;
+}
+template <int tls::TlsOptions::* Field, int Default>
+Result<void> tls_limit(ServeOptions& options, const std::string& value) {
+  const auto version = tls_version(value, Default);
+  if (!version) {
+    return version.error();
+  }
+  options.client_tls.*Field = options.peer_tls.*Field = version.value();
+  return {};
+}
+Result<void> cipher_suites(ServeOptions& options, const std::string& value) {
+  options.client_tls.cipher_suites = options.peer_tls.cipher_suites = split(value);
+  return {};
+}
+Result<void> skip_address_check(ServeOptions& options, const std::string& value) {
+  const auto read = read_bool(value);
+  if (!read) {
+    return read.error();
+  }
+  options.peer_tls.checks_client_address = !read.value();
+  return {};
+}
+template <tls::TlsOptions ServeOptions::* Port>
+Result<void> client_certificates(ServeOptions& options, const std::string& value) {
+  const auto read = read_bool(value);
+  if (!read) {
+    return read.error();
+  }
+  (options.*Port).requires_client_certificate = read.value();
+  return {};
+}
+Result<void> request_bytes(ServeOptions& options, const std::string& value) {
+  const auto read = read_number(value);
+  if (read && read.value() > kLargestRequest) {
+    return invalid("'" + value + "' is more than members can send each other; the maximum is " +
+                   std::to_string(kLargestRequest) + ", which is 32 MiB");
+  }
+  return reader::number<&ServeOptions::max_request_bytes>(options, value);
+}
+
+using O = ServeOptions;
+using T = tls::TlsOptions;
+constexpr auto kSupported = ServeFlag::FlagType::kSupported;
+constexpr auto kIgnored = ServeFlag::FlagType::kIgnored;
+constexpr auto kUnsupported = ServeFlag::FlagType::kUnsupported;
+constexpr auto kValue = ServeFlag::Form::kValue;
+constexpr auto kSwitch = ServeFlag::Form::kSwitch;
+constexpr auto kDuration = ServeFlag::Form::kDuration;
+
+// etcd's feature gates, which are set with --feature-gates.
+const ServeFlag kFeatureGates[] = {
+    {"CompactHashCheck", kSupported, kSwitch, {}, reader::truth<&O::compact_hash_check>},
+    {"InitialCorruptCheck", kSupported, kSwitch, {}, reader::truth<&O::initial_corrupt_check>},
+    {"LeaseCheckpoint", kSupported, kSwitch, {}, reader::truth<&O::lease_checkpoints>},
+    {"AllBeta", kIgnored, kSwitch, {}, nullptr},
+    {"FastLeaseKeepAlive", kIgnored, kSwitch, {}, nullptr},
+    {"LeaseCheckpointPersist", kIgnored, kSwitch, {}, nullptr},
+    {"PriorityRequest", kIgnored, kSwitch, {}, nullptr},
+    {"StopGRPCServiceOnDefrag", kIgnored, kSwitch, {}, nullptr},
+    {"TxnModeWriteWithSharedBuffer", kIgnored, kSwitch, {}, nullptr},
+    {"AllAlpha", kUnsupported, kSwitch,
+     "Quorate lacks some of these features; name the gates that you need", nullptr},
+    {"SetMemberLocalAddr", kUnsupported, kSwitch,
+     "the system chooses the address from which a member connects; set it in the route to the "
+     "other members, or add it to the member's certificate",
+     nullptr},
+};
+
+// Returns whether the value turns the feature off: it is empty, false, 0, or etcd's own value for
+// this purpose.
+bool turns_off(const ServeFlag& flag, const std::string& value) {
+  const auto asks = read_bool(value);
+  return value.empty() || value == flag.idle || (asks && !asks.value());
+}
+
+// Applies a flag or a feature gate. Warnings and errors call it `name`.
+Result<void> apply_setting(const ServeFlag& flag, const std::string& name, const std::string& value,
+                           ServeOptions& options) {
+  if (flag.kind == kIgnored) {
+    options.warnings.push_back(name + " has no effect in Quorate, and is ignored");
+    return {};
+  }
+  if (flag.kind == kUnsupported) {
+    if (turns_off(flag, value)) {
+      return {};
+    }
+    return invalid(name + " is not supported, because " + std::string{flag.help});
+  }
+  const auto read = flag.read(options, value);
+  return read ? read : invalid(name + ": " + read.error().message);
+}
+
+// Parses a list such as `InitialCorruptCheck=true,LeaseCheckpoint=false`.
+Result<void> feature_gates(ServeOptions& options, const std::string& value) {
+  for (std::string part : split(value)) {
+    std::erase(part, ' ');
+    const std::size_t equals = part.find('=');
+    const std::string name = part.substr(0, equals);
+    const auto* gate = std::ranges::find(kFeatureGates, name, &ServeFlag::name);
+    if (gate == std::end(kFeatureGates)) {
+      std::vector<std::string_view> names;
+      std::ranges::transform(kFeatureGates, std::back_inserter(names), &ServeFlag::name);
+      return invalid("there is no feature gate " + name + "; the nearest is " +
+                     std::string{nearest(name, names)});
+    }
+    const std::string state = equals == std::string::npos ? "" : part.substr(equals + 1);
+    if (!read_bool(state).ok()) {
+      return invalid("write " + name + "=true or " + name + "=false");
+    }
+    if (auto applied = apply_setting(*gate, "the feature gate " + name, state, options); !applied) {
+      return applied;
+    }
+  }
+  return {};
+}
+
+const ServeFlag kFlags[] = {
+    {"config-file", kSupported, kValue,
+     "YAML file with these flags as keys; other flags are then ignored",
+     reader::text<&O::config_file>},
+    {"name", kSupported, kValue, "name of this member", reader::text<&O::name>},
+    {"data-dir", kSupported, kValue, "directory for all data of this member",
+     reader::text<&O::data_dir>},
+    {"wal-dir", kSupported, kValue, "directory for the log; default: --data-dir",
+     reader::text<&O::wal_dir>},
+    {"listen-client-urls", kSupported, kValue, "URLs at which this member accepts clients",
+     reader::list<&O::listen_client_urls>},
+    {"listen-client-http-urls", kSupported, kValue,
+     "URLs for JSON and pages; --listen-client-urls then serves only gRPC",
+     reader::list<&O::listen_client_http_urls>},
+    {"advertise-client-urls", kSupported, kValue, "URLs at which clients reach this member",
+     reader::list<&O::advertise_client_urls>},
+    {"listen-peer-urls", kSupported, kValue, "URLs at which this member accepts other members",
+     reader::list<&O::listen_peer_urls>},
+    {"initial-advertise-peer-urls", kSupported, kValue,
+     "URLs at which other members reach this one", reader::list<&O::initial_advertise_peer_urls>},
+    {"listen-metrics-urls", kSupported, kValue,
+     "additional URLs that serve only /metrics and /health", reader::list<&O::listen_metrics_urls>},
+    {"initial-cluster", kSupported, kValue, "name=peer-url,... of all members of a new cluster",
+     reader::text<&O::initial_cluster>},
+    {"initial-cluster-state", kSupported, kValue, "new or existing", cluster_state},
+    {"strict-reconfig-check", kSupported, kSwitch,
+     "refuse to add or remove a member if the quorum may be lost; default: true",
+     reader::truth<&O::strict_reconfig_check>},
+    {"max-learners", kSupported, kValue, "maximum number of learners in the cluster; default: 1",
+     reader::number<&O::max_learners, 0>},
+    {"force-new-cluster", kSupported, kSwitch,
+     "UNSAFE: remove all other members, after a majority was lost",
+     reader::truth<&O::force_new_cluster>},
+    {"initial-cluster-token", kSupported, kValue, "distinguishes this cluster from others",
+     reader::text<&O::initial_cluster_token>},
+    {"heartbeat-interval", kSupported, kValue, "in milliseconds; default: 50 (etcd: 100)",
+     reader::milliseconds<&O::heartbeat_interval>},
+    {"election-timeout", kSupported, kValue,
+     "in milliseconds; default: 250 (etcd: 1000), or ten times a given --heartbeat-interval if "
+     "that is more",
+     reader::milliseconds<&O::election_timeout>},
+    {"quota-backend-bytes", kSupported, kValue, "logical size at which the NOSPACE alarm is raised",
+     quota},
+    {"auto-compaction-mode", kSupported, kValue, "periodic or revision", compaction_mode},
+    {"auto-compaction-retention", kSupported, kValue,
+     "hours, a duration or a number of revisions; 0 keeps all",
+     reader::text<&O::auto_compaction_retention>},
+    {"experimental-enable-lease-checkpoint", kSupported, kSwitch,
+     "a new leader keeps the remaining TTL of leases", reader::truth<&O::lease_checkpoints>},
+    {"auth-token", kSupported, kValue,
+     "simple, or `jwt,sign-method=RS256,pub-key=FILE,priv-key=FILE,ttl=10m`", token_kind},
+    {"auth-token-ttl", kSupported, kValue, "seconds after which an unused token expires",
+     reader::number<&O::auth_token_ttl_seconds>},
+    {"anonymous-member-list-and-keepalive", kSupported, kSwitch,
+     "let clients list the members and renew any lease without a login, as Patroni 3.0 needs",
+     reader::truth<&O::anonymous_member_list_and_keepalive>},
+    {"bcrypt-cost", kSupported, kValue, "cost of hashing a password, from 4 to 31",
+     reader::number<&O::bcrypt_cost, 4, 31>},
+    {"experimental-initial-corrupt-check", kSupported, kSwitch,
+     "compare this member's keys with the leader's before the start",
+     reader::truth<&O::initial_corrupt_check>},
+    {"corrupt-check-time", kSupported, kDuration,
+     "interval at which the members' keys are compared; 0s: never",
+     reader::duration<&O::corrupt_check_time, reader::Zero::kAccepted>},
+    {"experimental-compact-hash-check-enabled", kSupported, kSwitch,
+     "compare the members' keys regularly", reader::truth<&O::compact_hash_check>},
+    {"compact-hash-check-time", kSupported, kDuration,
+     "interval of the comparisons of CompactHashCheck; default: 5m",
+     reader::duration<&O::compact_hash_check_time, reader::Zero::kDefault>},
+    {"feature-gates", kSupported, kValue,
+     "InitialCorruptCheck=true, CompactHashCheck=true or LeaseCheckpoint=true, with commas",
+     feature_gates},
+    {"enable-grpc-gateway", kSupported, kSwitch, "serve JSON under /v3/; default: true",
+     reader::truth<&O::json>},
+    {"console", kSupported, kSwitch, "serve /console and `quorate top`; default: true",
+     reader::truth<&O::console>},
+    {"cors", kSupported, kValue,
+     "other origins from which browsers may send requests, with commas; default: none",
+     reader::list<&O::allow_origins>},
+    {"host-whitelist", kSupported, kValue,
+     "host names that requests without TLS may use, with commas; default: all, but browsers only "
+     "IP addresses, localhost and the advertised names",
+     reader::list<&O::allowed_hosts>},
+
+    // ---- TLS
+    {"cert-file", kSupported, kValue, "certificate of this member for clients, in PEM format",
+     reader::tls_text<&O::client_tls, &T::certificate>},
+    {"key-file", kSupported, kValue, "private key of --cert-file",
+     reader::tls_text<&O::client_tls, &T::key>},
+    {"trusted-ca-file", kSupported, kValue, "CAs that sign the certificates of clients",
+     reader::tls_text<&O::client_tls, &T::trusted_ca>},
+    {"client-cert-auth", kSupported, kSwitch, "require a certificate from each client",
+     client_certificates<&O::client_tls>},
+    {"client-crl-file", kSupported, kValue, "list of revoked client certificates",
+     reader::tls_text<&O::client_tls, &T::revoked>},
+    {"client-cert-allowed-cn", kSupported, kValue,
+     "common name that the certificate of a client must have",
+     reader::tls_list<&O::client_tls, &T::allowed_common_names>},
+    {"client-cert-allowed-hostname", kSupported, kValue,
+     "host name that the certificate of a client must contain",
+     reader::tls_list<&O::client_tls, &T::allowed_hosts>},
+    {"peer-cert-file", kSupported, kValue, "certificate of this member for other members",
+     reader::tls_text<&O::peer_tls, &T::certificate>},
+    {"peer-key-file", kSupported, kValue, "private key of --peer-cert-file",
+     reader::tls_text<&O::peer_tls, &T::key>},
+    {"peer-trusted-ca-file", kSupported, kValue, "CAs that sign the certificates of members",
+     reader::tls_text<&O::peer_tls, &T::trusted_ca>},
+    {"peer-client-cert-auth", kSupported, kSwitch, "require a certificate from each member",
+     client_certificates<&O::peer_tls>},
+    {"peer-client-cert-file", kSupported, kValue,
+     "certificate for connections to other members; default: --peer-cert-file",
+     reader::tls_text<&O::peer_tls, &T::client_certificate>},
+    {"peer-client-key-file", kSupported, kValue, "private key of --peer-client-cert-file",
+     reader::tls_text<&O::peer_tls, &T::client_key>},
+    {"peer-crl-file", kSupported, kValue, "list of revoked certificates of members",
+     reader::tls_text<&O::peer_tls, &T::revoked>},
+    {"peer-cert-allowed-cn", kSupported, kValue,
+     "common name that the certificate of a member must have",
+     reader::tls_list<&O::peer_tls, &T::allowed_common_names>},
+    {"peer-cert-allowed-hostname", kSupported, kValue,
+     "host name that the certificate of a member must contain",
+     reader::tls_list<&O::peer_tls, &T::allowed_hosts>},
+    {"peer-skip-client-san-verification", kSupported, kSwitch,
+     "accept members from addresses that their certificates do not contain", skip_address_check},
+    {"auto-tls", kSupported, kSwitch,
+     "create a self-signed certificate for the client port if there is no --cert-file",
+     reader::truth<&O::client_auto_tls>},
+    {"peer-auto-tls", kSupported, kSwitch,
+     "create a self-signed certificate for the peer port if there is no --peer-cert-file",
+     reader::truth<&O::peer_auto_tls>},
+    {"self-signed-cert-validity", kSupported, kValue,
+     "number of years for which the certificates of --auto-tls are valid",
+     reader::number<&O::self_signed_years, 1, 100>},
+    {"cipher-suites", kSupported, kValue, "permitted cipher suites, with commas", cipher_suites},
+    {"tls-min-version", kSupported, kValue, "TLS1.2 or TLS1.3",
+     tls_limit<&T::lowest_version, TLS1_2_VERSION>},
+    {"tls-max-version", kSupported, kValue, "TLS1.2 or TLS1.3",
+     tls_limit<&T::highest_version, TLS1_3_VERSION>},
+
+    // ---- Limits
+    {"max-request-bytes", kSupported, kValue, "maximum size of a request", request_bytes},
+    {"max-txn-ops", kSupported, kValue, "maximum number of operations in a transaction",
+     reader::number<&O::max_txn_ops>},
+    {"max-connections", kSupported, kValue, "maximum number of connections of all clients",
+     reader::number<&O::max_connections>},
+    {"max-connection-memory", kSupported, kValue,
+     "maximum number of bytes for the requests and responses of all clients",
+     reader::number<&O::max_connection_memory, kLeastWaiting>},
+    {"max-handshakes", kSupported, kValue,
+     "maximum number of TLS handshakes of one IP address per second",
+     reader::number<&O::handshakes_a_second, 1, 1'000'000>},
+    {"max-concurrent-streams", kSupported, kValue,
+     "maximum number of simultaneous calls of a connection",
+     reader::number<&O::max_streams, 1, kMost32>},
+    {"max-stream-resets", kSupported, kValue,
+     "maximum number of calls that a connection cancels per second",
+     reader::number<&O::resets_a_second>},
+    {"max-watches", kSupported, kValue, "maximum number of watches of this member",
+     reader::number<&O::max_watches>},
+    {"max-waiting-bytes", kSupported, kValue, "maximum number of unread bytes of one call",
+     reader::number<&O::max_stream_bytes, kLeastWaiting>},
+    {"max-client-waiting-bytes", kSupported, kValue,
+     "maximum number of unread bytes of one connection", reader::number<&O::max_client_bytes>},
+    {"header-timeout", kSupported, kDuration, "time to receive the headers of a request",
+     reader::duration<&O::header_deadline>},
+    {"idle-timeout", kSupported, kDuration,
+     "time after which an unused HTTP/1.1 connection is closed",
+     reader::duration<&O::idle_deadline>},
+    {"grpc-keepalive-min-time", kSupported, kDuration, "minimum time between the pings of a client",
+     reader::duration<&O::min_ping_interval, reader::Zero::kDefault>},
+    {"grpc-keepalive-interval", kSupported, kDuration,
+     "time without data after which a client is pinged",
+     reader::duration<&O::keepalive_interval, reader::Zero::kDefault>},
+    {"grpc-keepalive-timeout", kSupported, kDuration,
+     "time in which the client has to answer the ping",
+     reader::duration<&O::keepalive_timeout, reader::Zero::kDefault>},
+
+    // ---- Logs and metrics
+    {"log-level", kSupported, kValue, "debug, info, warn or error", log_level},
+    {"debug", kSupported, kSwitch, "the same as --log-level debug", debug},
+    {"log-format", kSupported, kValue, "json or text", log_format},
+    {"logger", kSupported, kValue, "zap (JSON) or text", logger},
+    {"log-outputs", kSupported, kValue, "stderr, stdout or paths of files, with commas",
+     log_outputs},
+    {"audit-log", kSupported, kValue,
+     "file for records of logins, administration and access to --audit-keys; default: the log",
+     reader::text<&O::audit_log>},
+    {"audit-keys", kSupported, kValue,
+     "prefixes of keys whose reads and writes are recorded, with commas",
+     reader::list<&O::audit_keys>},
+    {"trace-file", kSupported, kValue,
+     "file for a record of every step of Raft, which `quorate-lab timeline` shows; no keys or "
+     "values",
+     reader::text<&O::trace_file>},
+    {"core-dumps", kSupported, kSwitch,
+     "let the system write the memory, which contains secrets, to a file after a crash",
+     reader::truth<&O::core_dumps>},
+    {"metrics", kSupported, kValue, "basic, or extensive to include the duration of calls",
+     metrics},
+    {"warning-apply-duration", kSupported, kDuration, "requests that take longer are logged",
+     reader::duration<&O::slow_request, reader::Zero::kAccepted>},
+    {"watch-progress-notify-interval", kSupported, kDuration,
+     "interval of the progress notifications to idle watches",
+     reader::duration<&O::watch_notices, reader::Zero::kDefault>},
+    {"emulated-etcd-version", kSupported, kValue,
+     "the etcd version that this member reports to clients",
+     reader::version<&O::emulated_etcd_version>},
+    {"version", kSupported, kSwitch, "print the version and exit", reader::truth<&O::show_version>},
+    {"help", kSupported, kSwitch, "print this text and exit", reader::truth<&O::show_help>},
+};
+
+// Flags that are accepted with a warning, because they have no meaning for Quorate. A `!` marks a
+// flag that needs no value.
+constexpr std::string_view kIgnoredFlags[] = {
+    // These flags tune etcd's database and log.
+    "backend-batch-interval", "backend-batch-limit", "backend-bbolt-freelist-type",
+    "bootstrap-defrag-threshold-megabytes", "compaction-batch-limit", "compaction-sleep-interval",
+    "experimental-enable-lease-checkpoint-persist!", "experimental-stop-grpc-service-on-defrag!",
+    "experimental-txn-mode-write-with-shared-buffer!", "max-snapshots", "max-wals", "memory-mlock!",
+    "snapshot-catchup-entries", "snapshot-count", "unsafe-no-fsync!",
+    // These flags tune etcd's elections and connections.
+    "client-cert-file", "client-key-file", "downgrade-check-time", "initial-election-tick-advance!",
+    "pre-vote!", "raft-read-timeout", "raft-write-timeout", "socket-reuse-address!",
+    "socket-reuse-port!",
+    // These flags control etcd's diagnostics.
+    "distributed-tracing-address", "distributed-tracing-instance-id",
+    "distributed-tracing-sampling-rate", "distributed-tracing-service-name",
+    "enable-distributed-tracing!", "enable-pprof!", "log-package-levels",
+    "warning-unary-request-duration",
+    // These flags matter only together with one of kUnsupportedFlags.
+    "discovery-cacert", "discovery-cert", "discovery-dial-timeout", "discovery-fallback",
+    "discovery-insecure-skip-tls-verify!", "discovery-insecure-transport!",
+    "discovery-keepalive-time", "discovery-keepalive-timeout", "discovery-key",
+    "discovery-password", "discovery-proxy", "discovery-request-timeout", "discovery-srv-name",
+    "discovery-user", "log-rotation-config-json", "proxy-dial-timeout", "proxy-failure-wait",
+    "proxy-read-timeout", "proxy-refresh-interval", "proxy-write-timeout",
+    // etcd 3.7 has removed these flags, or ignores them, too.
+    "cluster-active-size!", "cluster-remove-delay!", "cluster-sync-interval!", "config!",
+    "enable-v2!", "experimental-enable-v2v3", "force!", "max-result-buffer!", "max-retry-attempts!",
+    "peer-election-timeout!", "peer-heartbeat-interval!", "retry-interval!", "snapshot!",
+    "test.coverprofile!", "test.outputdir!", "v!", "v2-deprecation", "vv!",
+    // etcd has these names only in its configuration file.
+    "discovery-config", "experimental-snapshot-catch-up-entries", "grpc-additional-server-options",
+    "skip-client-san-verification!"};
+
+// Flags for features that Quorate lacks. They are refused, unless their value turns the feature
+// off.
+struct UnsupportedFlag {
+  std::string_view name;
+  std::string_view reason;     // followed by an alternative
+  std::string_view idle = {};  // etcd's value that turns the feature off
+};
+constexpr std::string_view kNoDiscovery =
+    "Quorate cannot discover its members; name all members in --initial-cluster";
+constexpr UnsupportedFlag kUnsupportedFlags[] = {
+    {"discovery", kNoDiscovery},
+    {"discovery-endpoints", kNoDiscovery},
+    {"discovery-srv", kNoDiscovery},
+    {"discovery-token", kNoDiscovery},
+    {"enable-log-rotation!",
+     "Quorate does not rotate its log files; use logrotate with copytruncate, or log to stderr"},
+    {"proxy",
+     "Quorate has no proxy; let clients name the members, or forward their connections by any TCP "
+     "proxy",
+     "off"},
+};
+
+// Creates the table's entry for a flag whose value is not parsed. A `!` at the end of `name` marks
+// a flag that needs no value.
+ServeFlag flag_without_parser(std::string_view name, ServeFlag::FlagType kind) {
+  const bool alone = name.ends_with('!');
+  name.remove_suffix(alone ? 1 : 0);
+  return {name, kind, alone ? kSwitch : kValue, {}, nullptr};
+}
+
+}  // namespace
+
+const std::vector<ServeFlag>& all_flags() {
+  static const std::vector<ServeFlag> kAll = [] {
+    std::vector<ServeFlag> flags{std::begin(kFlags), std::end(kFlags)};
+    for (const std::string_view name : kIgnoredFlags) {
+      flags.push_back(flag_without_parser(name, ServeFlag::FlagType::kIgnored));
+    }
+    for (const UnsupportedFlag& refused : kUnsupportedFlags) {
+      ServeFlag& flag =
+          flags.emplace_back(flag_without_parser(refused.name, ServeFlag::FlagType::kUnsupported));
+      flag.help = refused.reason;
+      flag.idle = refused.idle;
+    }
+    return flags;
+  }();
+  return kAll;
+}
+
+const ServeFlag* find_flag(std::string_view name) {
+  auto at = std::ranges::find(all_flags(), name, &ServeFlag::name);
+  // Many flags had this prefix before etcd 3.6.
+  constexpr std::string_view kOldPrefix = "experimental-";
+  if (at == all_flags().end() && name.starts_with(kOldPrefix)) {
+    at = std::ranges::find(all_flags(), name.substr(kOldPrefix.size()), &ServeFlag::name);
+  }
+  return at != all_flags().end() ? &*at : nullptr;
+}
+
+std::vector<std::string_view> names_of_flags() {
+  std::vector<std::string_view> names;
+  std::ranges::transform(all_flags(), std::back_inserter(names), &ServeFlag::name);
+  return names;
+}
+
+Result<void> apply_flag(const ServeFlag& flag, const std::string& value, ServeOptions& options) {
+  options.given.emplace(flag.name);
+  return apply_setting(flag, "--" + std::string{flag.name}, value, options);
+}
+
+}  // namespace quorate::cli

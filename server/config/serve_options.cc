@@ -1,0 +1,270 @@
+#include "server/config/serve_options.h"
+
+#include <algorithm>
+#include <array>
+#include <cctype>
+#include <optional>
+#include <string_view>
+#include <utility>
+
+#include "base/text.h"
+#include "server/config/config_file.h"
+#include "server/config/flag_table.h"
+
+namespace quorate::cli {
+namespace {
+
+std::optional<std::int64_t> whole_number(std::string_view text) {
+  const auto number = parse_integer<std::int64_t>(text);
+  return number >= 0 ? number : std::nullopt;
+}
+
+}  // namespace
+
+Result<AutoCompaction> parse_auto_compaction(const std::string& mode,
+                                             const std::string& retention) {
+  AutoCompaction read;
+  if (retention.empty() || retention == "0") {
+    return read;
+  }
+  const auto number = whole_number(retention);
+  if (mode == "revision") {
+    if (!number) {
+      return invalid("--auto-compaction-retention: '" + retention +
+                     "' is not a number of revisions, which --auto-compaction-mode revision needs");
+    }
+    read.revisions = *number;
+    return read;
+  }
+  const auto time = parse_duration(number ? retention + "h" : retention);
+  read.period = std::chrono::duration_cast<std::chrono::milliseconds>(time.value_or(Duration{0}));
+  if (read.period.count() == 0) {
+    return invalid("--auto-compaction-retention: '" + retention +
+                   "' is neither a number of hours nor a duration such as 1h30m or 10s");
+  }
+  return read;
+}
+
+namespace {
+
+// Maps the names of flags to their values. As in etcd, the last value of a repeated flag counts.
+using Given = std::map<std::string, std::string>;
+
+constexpr std::array<std::string_view, 2> kPrefixes{"QUORATE_", "ETCD_"};
+constexpr const char* kConfigFile = "config-file";
+// The highest --election-timeout that etcd accepts.
+constexpr std::chrono::milliseconds kLongestElectionTimeout{50'000};
+constexpr std::uint64_t kLargeRequest = std::uint64_t{4} << 20U;
+constexpr std::chrono::milliseconds kForLargeRequests{1000};
+
+Result<Given> read_words(const std::vector<std::string>& words) {
+  Given given;
+  for (std::size_t i = 0; i < words.size(); ++i) {
+    std::string word = words[i];
+    if (!word.starts_with('-')) {
+      return invalid("'" + word + "' is not a flag; flags begin with --");
+    }
+    word.erase(0, word.starts_with("--") ? 2 : 1);
+    const std::size_t equals = word.find('=');
+    const std::string name = word.substr(0, equals);
+    const ServeFlag* flag = find_flag(name == "h" ? "help" : name);
+    if (flag == nullptr) {
+      return invalid(no_such_flag(name, names_of_flags()));
+    }
+    std::string& value = given[std::string{flag->name}];
+    const std::string previous = value;
+    if (equals != std::string::npos) {
+      value = word.substr(equals + 1);
+    } else if (flag->form == ServeFlag::Form::kSwitch) {
+      value = "true";
+    } else if (++i < words.size()) {
+      value = words[i];
+    } else {
+      return invalid("--" + name + " needs a value");
+    }
+    if (flag->name == "feature-gates") {  // etcd combines all values of this flag
+      value = previous + "," + value;
+    }
+  }
+  return given;
+}
+
+// Returns the name of the flag that the variable sets, such as `data-dir` for ETCD_DATA_DIR.
+// Returns an empty string if there is no such flag. As in etcd, an unknown name after one of
+// kPrefixes causes a warning.
+std::string flag_of(const std::string& variable, ServeOptions& options) {
+  const auto prefix = std::ranges::find_if(
+      kPrefixes, [&](std::string_view each) { return variable.starts_with(each); });
+  if (prefix == kPrefixes.end() || variable.starts_with("QUORATE_CTL_")) {
+    return {};
+  }
+  std::string name;
+  for (const char c : variable.substr(prefix->size())) {
+    name.push_back(c == '_' ? '-' : static_cast<char>(std::tolower(static_cast<unsigned char>(c))));
+  }
+  const ServeFlag* flag = find_flag(name);
+  if (flag == nullptr) {
+    options.warnings.push_back(variable + " is ignored: there is no flag --" + name);
+    return {};
+  }
+  return name == "version" || name == "help" ? std::string{} : std::string{flag->name};
+}
+
+// Returns a map from the name of each flag to the variable that sets it. QUORATE_* wins over
+// ETCD_*. Empty variables are ignored, as in etcd, because deployment templates often create them.
+std::map<std::string, std::string> by_flag(const Variables& environment, ServeOptions& options) {
+  std::map<std::string, std::string> variables;
+  for (const auto& [variable, value] : environment) {
+    const std::string name = flag_of(variable, options);
+    if (!name.empty() && !value.empty()) {
+      variables[name] = std::max(variables[name], variable);
+    }
+  }
+  return variables;
+}
+
+Result<void> apply_config_file(const std::string& path, const Given& given,
+                               const std::map<std::string, std::string>& variables,
+                               ServeOptions& options) {
+  const auto settings = read_config(path);
+  if (!settings) {
+    return invalid("--config-file: " + settings.error().message);
+  }
+  std::string ignored;
+  for (const auto& [name, value] : given) {
+    ignored += name == kConfigFile ? "" : " --" + name;
+  }
+  for (const auto& [name, variable] : variables) {
+    ignored += name == kConfigFile ? "" : " " + variable;
+  }
+  if (!ignored.empty()) {
+    options.warnings.push_back("--config-file is set, so these flags and variables are ignored:" +
+                               ignored);
+  }
+  for (const auto& [name, value] : settings.value()) {
+    if (auto taken = apply_flag(*find_flag(name), value, options); !taken) {
+      return invalid(path + ": " + taken.error().message);
+    }
+  }
+  return {};
+}
+
+Result<void> apply_flags(const Given& given, const Variables& environment,
+                         const std::map<std::string, std::string>& variables,
+                         ServeOptions& options) {
+  for (const auto& [name, variable] : variables) {
+    if (given.contains(name)) {
+      options.warnings.push_back(variable + " is ignored: --" + name + " is set");
+    } else if (auto taken = apply_flag(*find_flag(name), environment.at(variable), options);
+               !taken) {
+      return invalid(variable + ": " + taken.error().message);
+    }
+  }
+  for (const auto& [name, value] : given) {
+    if (auto taken = apply_flag(*find_flag(name), value, options); !taken) {
+      return taken;
+    }
+  }
+  return {};
+}
+
+// Chooses the election timeout if no flag sets it. It is at least ten heartbeat intervals, as in
+// etcd, and longer if large requests can keep all members busy.
+void fill_election_timeout(ServeOptions& options) {
+  if (options.given.contains("election-timeout")) {
+    return;
+  }
+  if (options.given.contains("heartbeat-interval")) {
+    options.election_timeout = std::max(options.election_timeout, 10 * options.heartbeat_interval);
+  }
+  if (options.max_request_bytes > kLargeRequest) {
+    options.election_timeout = std::max(options.election_timeout, kForLargeRequests);
+  }
+}
+
+// Checks conditions that concern more than one flag.
+Result<void> check(const ServeOptions& options) {
+  if (options.given.contains("listen-client-urls") &&
+      !options.given.contains("advertise-client-urls")) {
+    return invalid(
+        "--advertise-client-urls is required when --listen-client-urls is set: clients connect to "
+        "these URLs, and the default is localhost");
+  }
+  if (options.election_timeout < 5 * options.heartbeat_interval) {
+    return invalid("--election-timeout must be at least five times --heartbeat-interval");
+  }
+  if (options.election_timeout > kLongestElectionTimeout) {
+    return invalid(
+        "--election-timeout must be at most 50000: the cluster has no leader for this time");
+  }
+  if (options.max_client_bytes < options.max_stream_bytes) {
+    return invalid("--max-client-waiting-bytes must be at least --max-waiting-bytes, which is " +
+                   std::to_string(options.max_stream_bytes));
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<ServeOptions> parse_serve_flags(const std::vector<std::string>& words,
+                                       const Variables& environment) {
+  const auto read = read_words(words);
+  if (!read) {
+    return read.error();
+  }
+  const Given& given = read.value();
+  ServeOptions options;
+  for (const char* name : {"help", "version"}) {
+    if (const auto asked = given.find(name); asked != given.end()) {
+      if (auto taken = apply_flag(*find_flag(name), asked->second, options); !taken) {
+        return taken.error();
+      }
+    }
+  }
+  if (options.show_help || options.show_version) {
+    return options;
+  }
+  const auto variables = by_flag(environment, options);
+  std::string config;
+  if (const auto variable = variables.find(kConfigFile); variable != variables.end()) {
+    config = environment.at(variable->second);
+  }
+  if (const auto flag = given.find(kConfigFile); flag != given.end()) {
+    config = flag->second;
+  }
+  const auto taken = config.empty() ? apply_flags(given, environment, variables, options)
+                                    : apply_config_file(config, given, variables, options);
+  if (!taken) {
+    return taken.error();
+  }
+  fill_election_timeout(options);
+  if (auto checked = check(options); !checked) {
+    return checked.error();
+  }
+  const auto compaction =
+      parse_auto_compaction(options.auto_compaction_mode, options.auto_compaction_retention);
+  if (!compaction) {
+    return compaction.error();
+  }
+  options.auto_compaction = compaction.value();
+  if (options.data_dir.empty()) {
+    options.data_dir = options.name + ".etcd";
+  }
+  return options;
+}
+
+std::string serve_help() {
+  std::string text =
+      "Usage: quorate serve [--flag value]...\n\nThe flags are etcd's. Each can also be set as an "
+      "environment variable, such as\nQUORATE_NAME or ETCD_NAME for --name.\n\n";
+  for (const ServeFlag& flag : all_flags()) {
+    if (flag.kind == ServeFlag::FlagType::kSupported) {
+      std::string name = "  --" + std::string{flag.name};
+      name.resize(std::max<std::size_t>(name.size() + 1, 48), ' ');
+      text += name + std::string{flag.help} + "\n";
+    }
+  }
+  return text;
+}
+
+}  // namespace quorate::cli

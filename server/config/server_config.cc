@@ -1,0 +1,620 @@
+#include "server/config/server_config.h"
+
+#include <algorithm>
+#include <ctime>
+#include <map>
+#include <string_view>
+#include <utility>
+
+#include "base/text.h"
+#include "server/auth/sha256.h"
+#include "server/backend/member_id.h"
+#include "server/backend/membership_rules.h"
+#include "server/config/flag_readers.h"
+#include "server/services/services.h"
+#include "wal/data_directory.h"
+
+namespace quorate::cli {
+namespace {
+
+using Urls = std::vector<std::string>;
+
+Result<std::vector<ListenUrl>> parse_urls(const char* flag, const Urls& urls) {
+  std::vector<ListenUrl> all;
+  for (const std::string& url : urls) {
+    const auto parsed = env::Url::parse(url);
+    if (!parsed) {
+      return invalid(std::string{flag} + ": " + parsed.error().message);
+    }
+    const auto same = std::ranges::find(all, parsed.value().at, &ListenUrl::at);
+    if (same == all.end()) {
+      all.push_back({parsed->at, parsed->uses_tls});
+    } else if (same->uses_tls != parsed.value().uses_tls) {
+      same->uses_tls = same->permits_plain_text = true;
+    }
+  }
+  return all;
+}
+
+Result<std::vector<env::Address>> addresses_of(const char* flag, const Urls& urls) {
+  const auto parsed = parse_urls(flag, urls);
+  if (!parsed) {
+    return parsed.error();
+  }
+  std::vector<env::Address> all;
+  for (const ListenUrl& url : parsed.value()) {
+    all.push_back(url.at);
+  }
+  return all;
+}
+
+// Parses `name=url,name=url`. A name occurs several times if the member has several URLs.
+Result<std::map<std::string, Urls>> parse_cluster(const std::string& text) {
+  std::map<std::string, Urls> members;
+  for (const std::string& part : split(text)) {
+    const std::size_t equals = part.find('=');
+    if (equals == std::string::npos || equals == 0) {
+      return invalid("--initial-cluster: '" + part + "' is not name=peer-url");
+    }
+    members[part.substr(0, equals)].push_back(part.substr(equals + 1));
+  }
+  return members;
+}
+
+Result<std::map<std::string, Urls>> initial_members(const ServeOptions& options) {
+  if (options.initial_cluster.empty()) {
+    return std::map<std::string, Urls>{{options.name, options.initial_advertise_peer_urls}};
+  }
+  auto members = parse_cluster(options.initial_cluster);
+  if (!members) {
+    return members.error();
+  }
+  const auto self = members.value().find(options.name);
+  if (self == members.value().end()) {
+    return invalid("--name: '" + options.name + "' is not in --initial-cluster");
+  }
+  Urls listed = self->second;
+  Urls advertised = options.initial_advertise_peer_urls;
+  std::ranges::sort(listed);
+  std::ranges::sort(advertised);
+  if (listed != advertised) {
+    return invalid("--initial-cluster has other peer URLs for '" + options.name +
+                   "' than --initial-advertise-peer-urls; give both the same");
+  }
+  return members;
+}
+
+Result<void> resolve_new_cluster(const std::map<std::string, Urls>& members,
+                                 const ServeOptions& options, ServerConfig& config) {
+  std::vector<NodeId> ids;
+  for (const auto& [name, urls] : members) {
+    const NodeId id = server::initial_member_id(urls, options.initial_cluster_token);
+    auto addresses = addresses_of("--initial-cluster", urls);
+    if (!addresses) {
+      return addresses.error();
+    }
+    if (config.members.find(id) != nullptr) {
+      return invalid("--initial-cluster: '" + name + "' has the peer URLs of another member");
+    }
+    config.members.set(server::location_of(id, std::move(addresses.value())));
+    ids.push_back(id);
+    if (name == options.name) {
+      config.self = id;
+    }
+  }
+  config.cluster = server::cluster_id(ids);
+  return {};
+}
+
+Result<void> resolve_members(const ServeOptions& options, ServerConfig& config) {
+  auto advertised =
+      addresses_of("--initial-advertise-peer-urls", options.initial_advertise_peer_urls);
+  if (!advertised) {
+    return advertised.error();
+  }
+  config.advertised = std::move(advertised.value());
+  auto members = initial_members(options);
+  if (!members) {
+    return members.error();
+  }
+  if (options.initial_cluster_state == "new") {
+    return resolve_new_cluster(members.value(), options, config);
+  }
+  config.joins = true;
+  for (auto& [name, urls] : members.value()) {
+    if (name != options.name) {
+      config.others.push_back(std::move(urls));
+    }
+  }
+  return {};
+}
+
+// Refuses a data directory of etcd, and also the directory `member` inside of it.
+Result<void> refuse_etcd_directory(const ServeOptions& options, env::Files& files) {
+  const std::string member = env::join(options.data_dir, "member");
+  if (files.exists(env::join(member, "snap")) || files.exists(env::join(member, "wal")) ||
+      files.exists(env::join(options.data_dir, "snap/db"))) {
+    return invalid("--data-dir: " + options.data_dir +
+                   " is a data directory of etcd, whose files Quorate does not read; give another "
+                   "folder, and bring the keys over with a client");
+  }
+  return {};
+}
+
+// Creates a directory and its missing parents.
+Result<void> make_directories(env::Files& files, const std::string& path) {
+  for (std::size_t end = path.find('/', 1); end != std::string::npos;
+       end = path.find('/', end + 1)) {
+    const std::string parent = path.substr(0, end);
+    if (files.exists(parent)) {
+      continue;
+    }
+    if (auto made = files.make_directory(parent); !made) {
+      return made;
+    }
+  }
+  return files.make_directory(path);
+}
+
+constexpr std::uint64_t kMostText = std::uint64_t{1} << 20U;
+
+std::string token_path(const ServeOptions& options) {
+  return env::join(options.data_dir, "cluster-token");
+}
+std::string name_path(const std::string& folder) { return env::join(folder, "name"); }
+
+// Refuses a data directory that another cluster has left on this host. Otherwise, clients would
+// read the keys of that cluster.
+Result<void> check_token(const ServeOptions& options, env::Files& files) {
+  const std::string path = token_path(options);
+  if (!options.given.contains("initial-cluster-token") || !files.exists(path)) {
+    return {};
+  }
+  const auto token = env::read_all(files, path, kMostText);
+  if (!token) {
+    return token.error();
+  }
+  return token.value() == options.initial_cluster_token
+             ? Result<void>{}
+             : invalid("--initial-cluster-token: " + options.data_dir +
+                       " holds a member of the cluster '" + token.value() + "', and not of '" +
+                       options.initial_cluster_token +
+                       "'; give another --data-dir, or the token with which the member began");
+}
+
+// Refuses a data directory that belongs to another member of --initial-cluster. If two members
+// exchanged their directories, the others would look for both at the wrong address. A member may
+// still be renamed, because --initial-cluster then does not contain its old name.
+Result<void> check_owner(const ServeOptions& options, env::Files& files) {
+  const auto owner = env::read_all(files, name_path(options.data_dir), kMostText);
+  const auto members = parse_cluster(options.initial_cluster);
+  const bool mixed_up = owner && members && owner.value() != options.name &&
+                        members.value().contains(owner.value()) &&
+                        members.value().contains(options.name);
+  return mixed_up ? invalid("--data-dir: " + options.data_dir + " belongs to '" + owner.value() +
+                            "', which is another member of --initial-cluster; give '" +
+                            options.name + "' its own directory")
+                  : Result<void>{};
+}
+
+// Refuses --wal-dir if the data directory contains a log, for example from a restore, because the
+// server would ignore this log. Accepts a log that is only a leftover copy of the one in --wal-dir.
+Result<void> check_log(const ServeOptions& options, env::Files& files, const ServerConfig& config) {
+  const std::string inside = env::join(options.data_dir, "node");
+  if (wal::DataDirectory::is_unused(files, inside)) {
+    return {};
+  }
+  const auto identity = wal::DataDirectory::read_identity(files, inside);
+  if (!identity) {
+    const bool is_no_log = identity.error().code == ErrorCode::kNotFound;
+    return is_no_log ? Result<void>{} : identity.error();
+  }
+  const auto used = wal::DataDirectory::read_identity(files, config.node_directory);
+  return used && used.value() == identity.value()
+             ? Result<void>{}
+             : invalid("--wal-dir: the log that belongs to " + options.data_dir + " is in " +
+                       inside + "; move that folder to " + config.node_directory +
+                       ", or leave out --wal-dir");
+}
+
+// Finds the member's directories. After the first start, reads the ids of the member and its
+// cluster from the log, and ignores the flags that determined them.
+Result<void> resolve_directories(const ServeOptions& options, env::Env& env, ServerConfig& config) {
+  const bool apart = !options.wal_dir.empty();
+  config.node_directory = env::join(apart ? options.wal_dir : options.data_dir, "node");
+  config.store_directory = env::join(options.data_dir, "store");
+  if (auto checked = apart ? check_log(options, env.files(), config) : Result<void>{}; !checked) {
+    return checked;
+  }
+  // An interrupted first start does not count: the next start is a first start again.
+  if (wal::DataDirectory::is_unused(env.files(), config.node_directory)) {
+    if (env.files().exists(config.store_directory)) {
+      return invalid("--wal-dir: the log that belongs to " + options.data_dir + " is not in " +
+                     config.node_directory + "; give the --wal-dir that this member began with");
+    }
+    config.is_first_start = true;
+    return {};
+  }
+  if (auto checked = check_token(options, env.files()); !checked) {
+    return checked;
+  }
+  const auto identity = wal::DataDirectory::read_identity(env.files(), config.node_directory);
+  if (!identity) {
+    return identity.error();
+  }
+  config.self = identity.value().node;
+  config.cluster = identity.value().cluster;
+  return check_owner(options, env.files());
+}
+
+// Returns the path of the file that prevents a removed member from starting again.
+std::string removal_marker_path(const ServeOptions& options) {
+  return env::join(options.data_dir, "removed");
+}
+
+Result<void> check_removal(const ServeOptions& options, env::Files& files) {
+  if (!files.exists(removal_marker_path(options))) {
+    return {};
+  }
+  return invalid("--data-dir: the member of " + options.data_dir +
+                 " has been permanently removed from the cluster. To take part again, add it anew "
+                 "(etcdctl member add), and start it with --initial-cluster-state=existing and an "
+                 "empty folder; this folder may be deleted");
+}
+
+}  // namespace
+
+Result<void> store_removal_marker(const ServeOptions& options, const ServerConfig& config,
+                                  env::Env& env) {
+  return env::replace(env.files(), removal_marker_path(options),
+                      "member " + hex_of_number(config.self.value()) +
+                          " was removed from cluster " + hex_of_number(config.cluster.value()) +
+                          "\n");
+}
+
+namespace {
+
+// Returns the request for a self-signed certificate that is valid for the hosts of these URLs.
+tls::CertificateRequest request_certificate(const ServeOptions& options,
+                                            const std::vector<const Urls*>& urls) {
+  tls::CertificateRequest request{.common_name = options.name, .hosts = {"localhost"}};
+  request.days = 365 * static_cast<int>(options.self_signed_years);
+  for (const Urls* each : urls) {
+    const auto parsed = parse_urls("", *each);
+    for (const ListenUrl& url : parsed ? parsed.value() : std::vector<ListenUrl>{}) {
+      if (!url.at.is_path() && std::ranges::count(request.hosts, url.at.host) == 0) {
+        request.hosts.push_back(url.at.host);
+      }
+    }
+  }
+  return request;
+}
+
+// Checks the TLS flags of a port, and loads its certificates. `prefix` is the beginning of the
+// flags' names. Refuses flags that protect less than an operator expects.
+Result<std::shared_ptr<const tls::Credentials>> load_credentials(tls::TlsOptions options,
+                                                                 const std::string& prefix,
+                                                                 const char* url_flag,
+                                                                 bool uses_tls) {
+  const std::string certificate = "--" + prefix + "cert-file";
+  if (options.certificate.empty() != options.key.empty()) {
+    return invalid(certificate + " and --" + prefix + "key-file belong together; set both");
+  }
+  if (options.client_certificate.empty() != options.client_key.empty()) {
+    return invalid("--peer-client-cert-file and --peer-client-key-file belong together; set both");
+  }
+  if (options.lowest_version > options.highest_version) {
+    return invalid("--tls-min-version is higher than --tls-max-version; correct one of them");
+  }
+  if (!options.certificate.empty()) {
+    options.self_signed.reset();  // as in etcd, the files have priority over --auto-tls
+  }
+  const bool has_certificate = !options.certificate.empty() || options.self_signed;
+  if (uses_tls && !has_certificate) {
+    return invalid(std::string{url_flag} + ": https:// needs " + certificate + " and --" + prefix +
+                   "key-file, or --" + prefix + "auto-tls");
+  }
+  const bool restricts = options.requires_client_certificate || !options.trusted_ca.empty() ||
+                         !options.revoked.empty() || !options.allowed_common_names.empty() ||
+                         !options.allowed_hosts.empty();
+  if (!uses_tls && (has_certificate || restricts || !options.client_certificate.empty())) {
+    return invalid(std::string{url_flag} + ": connections to http:// are not encrypted, so the " +
+                   "certificates would have no effect; use https://");
+  }
+  if (restricts && options.trusted_ca.empty()) {
+    return invalid("--" + prefix + "trusted-ca-file is missing; it names the CAs whose " +
+                   "certificates are accepted");
+  }
+  if (!uses_tls) {
+    return std::shared_ptr<const tls::Credentials>{};
+  }
+  options.requires_client_certificate = restricts;  // as in etcd, a trusted CA is enough
+  auto loaded = tls::Credentials::load(std::move(options));
+  return loaded ? loaded
+                : invalid(std::string{"TLS for "} + url_flag + ": " + loaded.error().message);
+}
+
+// Checks that all peer addresses permit the same schemes, because the member has only one TLS
+// setting for them. If one address permitted plain text, no address would require a certificate.
+Result<void> check_same_schemes(const Urls& urls) {
+  const auto parsed = parse_urls("--listen-peer-urls", urls);
+  const auto differ = [](const ListenUrl& a, const ListenUrl& b) {
+    return a.uses_tls != b.uses_tls || a.permits_plain_text != b.permits_plain_text;
+  };
+  if (parsed && std::ranges::adjacent_find(parsed.value(), differ) != parsed.value().end()) {
+    return invalid(
+        "--listen-peer-urls: an address without TLS would also permit connections without TLS at "
+        "the other addresses; use TLS for all addresses, or list each address both with and "
+        "without TLS while the cluster migrates");
+  }
+  return {};
+}
+
+// Checks that the other members can accept this member's certificates. All members trust the same
+// CAs, so one of them must have signed the certificates.
+Result<void> check_peer_certificates(const tls::TlsOptions& peer) {
+  for (const std::string& file : {peer.certificate, peer.client_certificate}) {
+    if (file.empty() || peer.trusted_ca.empty() || peer.keeps_certificates_of != nullptr) {
+      continue;
+    }
+    const auto report = tls::examine_certificate(file, peer.trusted_ca, "");
+    if (report && !report.value().problems.empty()) {
+      return invalid("--peer-trusted-ca-file: " + file + ": " + report.value().problems.front() +
+                     "; add the CA of the members to " + peer.trusted_ca);
+    }
+    const bool connects = peer.client_certificate.empty() || file == peer.client_certificate;
+    if (report && connects && !report.value().permits_clients) {
+      return invalid(file + " lacks the extended key usage clientAuth, so this member cannot " +
+                     "connect to other members with it; use a certificate that has this usage");
+    }
+  }
+  return {};
+}
+
+}  // namespace
+
+// The group's configuration stores addresses without `http://` or `https://`. So a member uses TLS
+// either for all other members or for none. While a cluster migrates to TLS, its members accept
+// connections with and without TLS.
+Result<void> load_peer_certificates(const ServeOptions& options, ServerConfig& config) {
+  const auto is_tls = [](const std::string& text) {
+    const auto url = env::Url::parse(text);
+    return url && url->uses_tls;
+  };
+  const Urls& listens = options.listen_peer_urls;
+  const bool peers_use_tls = std::ranges::any_of(listens, is_tls);
+  config.peers_permit_plain_text = peers_use_tls && !std::ranges::all_of(listens, is_tls);
+  if (auto same = check_same_schemes(listens); !same) {
+    return same;
+  }
+  const auto members = parse_cluster(options.initial_cluster);
+  Urls others = options.initial_advertise_peer_urls;
+  for (const auto& [name, urls] : members ? members.value() : std::map<std::string, Urls>{}) {
+    others.insert(others.end(), urls.begin(), urls.end());
+  }
+  const auto differs = [&](const std::string& url) { return is_tls(url) != peers_use_tls; };
+  if (config.is_first_start && !config.peers_permit_plain_text &&
+      std::ranges::any_of(others, differs)) {
+    return invalid(
+        "--listen-peer-urls, --initial-advertise-peer-urls and --initial-cluster must all use "
+        "TLS (https:// or unixs://), or none of them");
+  }
+  tls::TlsOptions peer = options.peer_tls;
+  peer.protocols = {"quorate", "http/1.1"};  // HTTP is for the pages /version and /members
+  peer.resumes_sessions = false;  // members rarely reconnect, so resumption would gain nothing
+  if (options.peer_auto_tls && peer.certificate.empty()) {
+    if (!peer.trusted_ca.empty() || peer.requires_client_certificate) {
+      return invalid(
+          "--peer-auto-tls: no CA signs these certificates, so --peer-trusted-ca-file and "
+          "--peer-client-cert-auth would reject them; set --peer-cert-file instead");
+    }
+    peer.self_signed = request_certificate(options, {&listens});
+    peer.verifies_server = false;
+  }
+  auto loaded = load_credentials(peer, "peer-", "--listen-peer-urls", peers_use_tls);
+  if (!loaded) {
+    return loaded.error();
+  }
+  if (!peer.certificate.empty() && peer.trusted_ca.empty()) {
+    return invalid(
+        "--peer-trusted-ca-file is missing; without it, every program could connect as a member");
+  }
+  if (auto trusted = check_peer_certificates(peer); !trusted) {
+    return trusted;
+  }
+  config.peer_tls = std::move(loaded.value());
+  return {};
+}
+
+Result<void> load_client_certificates(const ServeOptions& options, ServerConfig& config) {
+  tls::TlsOptions client = options.client_tls;
+  client.protocols = {"h2", "http/1.1"};
+  client.names_users = options.client_tls.requires_client_certificate;
+  if (options.client_auto_tls) {
+    client.self_signed =
+        request_certificate(options, {&options.listen_client_urls, &options.listen_client_http_urls,
+                                      &options.advertise_client_urls});
+  }
+  const bool clients_use_tls = std::ranges::any_of(config.listen_clients, &ListenUrl::uses_tls) ||
+                               std::ranges::any_of(config.listen_metrics, &ListenUrl::uses_tls);
+  auto loaded = load_credentials(client, "", "--listen-client-urls", clients_use_tls);
+  if (!loaded) {
+    return loaded.error();
+  }
+  if (!client.trusted_ca.empty() &&
+      std::ranges::none_of(config.listen_clients, &ListenUrl::uses_tls)) {
+    return invalid(
+        "--trusted-ca-file: no URL of --listen-client-urls uses TLS, so clients would need no "
+        "certificate; use https://");
+  }
+  config.client_tls = std::move(loaded.value());
+  return {};
+}
+
+Result<void> load_token_keys(const ServeOptions& options, ServerConfig& config) {
+  if (options.signed_tokens.method.empty()) {
+    return {};
+  }
+  auto keys = server::JsonWebTokens::load(options.signed_tokens);
+  if (!keys) {
+    return invalid("--auth-token: " + keys.error().message);
+  }
+  const std::string& key_file = options.signed_tokens.private_key;
+  if (auto is_private = key_file.empty() ? Result<void>{} : tls::check_key_permissions(key_file);
+      !is_private) {
+    return invalid("--auth-token: " + is_private.error().message);
+  }
+  config.signed_tokens = std::move(keys.value());
+  return {};
+}
+
+std::string describe_certificate_files(const ServeOptions& options) {
+  return tls::describe_files(options.client_tls) + tls::describe_files(options.peer_tls);
+}
+
+Result<void> check_ports(const ServerConfig& config, env::Env& env) {
+  std::vector<std::pair<env::Address, std::string>> seen;
+  std::vector<ListenUrl> peers;
+  for (const env::Address& at : config.listen_peers) {
+    peers.push_back({at});
+  }
+  for (const auto& [name, urls] : {std::pair{"--listen-peer-urls", &std::as_const(peers)},
+                                   std::pair{"--listen-client-urls", &config.listen_clients},
+                                   std::pair{"--listen-metrics-urls", &config.listen_metrics}}) {
+    for (const auto& [at, uses_tls, permits_plain_text, is_http_only] : *urls) {
+      const char* flag = is_http_only ? "--listen-client-http-urls" : name;
+      const auto other = std::ranges::find(seen, at, &decltype(seen)::value_type::first);
+      if (other != seen.end()) {
+        return invalid(std::string{flag} + ": " + describe(at) + " is in " + other->second +
+                       " as well; give each its own port");
+      }
+      seen.emplace_back(at, flag);
+      if (const auto can = env.can_listen(at); !can) {
+        return invalid(std::string{flag} + ": " + can.error().message);
+      }
+    }
+  }
+  return {};
+}
+
+Result<void> create_data_directory(const ServeOptions& options, const ServerConfig& config,
+                                   env::Env& env) {
+  auto made = make_directories(env.files(), options.data_dir);
+  if (made && !options.wal_dir.empty()) {
+    made = make_directories(env.files(), options.wal_dir);
+  }
+  // The token has no meaning for a member that joins an existing cluster.
+  return !made || config.joins
+             ? made
+             : env::replace(env.files(), token_path(options), options.initial_cluster_token);
+}
+
+Result<void> store_member_name(const std::string& folder, const std::string& name,
+                               env::Files& files) {
+  const auto noted = env::read_all(files, name_path(folder), kMostText);
+  return noted && noted.value() == name ? Result<void>{}
+                                        : env::replace(files, name_path(folder), name);
+}
+
+Result<ServerConfig> make_server_config(const ServeOptions& options, env::Env& env) {
+  ServerConfig config;
+  if (auto checked = server::check_hash_functions(); !checked) {
+    return checked.error();
+  }
+  if (auto checked = refuse_etcd_directory(options, env.files()); !checked) {
+    return checked.error();
+  }
+  if (auto checked = check_removal(options, env.files()); !checked) {
+    return checked.error();
+  }
+  const auto planned = resolve_members(options, config);
+  if (auto found = resolve_directories(options, env, config); !found) {
+    return found.error();
+  }
+  // After the first start, errors in --initial-cluster are ignored: the members may have changed
+  // since then.
+  if (!planned && config.is_first_start) {
+    return planned.error();
+  }
+  auto peers = addresses_of("--listen-peer-urls", options.listen_peer_urls);
+  if (!peers) {
+    return peers.error();
+  }
+  config.listen_peers = std::move(peers.value());
+  if (config.listen_peers.empty()) {
+    return invalid("--listen-peer-urls: give at least one, such as http://127.0.0.1:2380");
+  }
+  auto clients = parse_urls("--listen-client-urls", options.listen_client_urls);
+  if (!clients) {
+    return clients.error();
+  }
+  config.listen_clients = std::move(clients.value());
+  auto http_urls = parse_urls("--listen-client-http-urls", options.listen_client_http_urls);
+  if (!http_urls) {
+    return http_urls.error();
+  }
+  for (ListenUrl& url : http_urls.value()) {
+    url.is_http_only = true;
+    config.listen_clients.push_back(url);
+  }
+  if (const auto advertised = parse_urls("--advertise-client-urls", options.advertise_client_urls);
+      !advertised) {
+    return advertised.error();
+  }
+  auto metrics = parse_urls("--listen-metrics-urls", options.listen_metrics_urls);
+  if (!metrics) {
+    return metrics.error();
+  }
+  config.listen_metrics = std::move(metrics.value());
+  return config;
+}
+
+namespace {
+
+// How often the leader writes the remaining TTL of leases to the log. The same as in etcd.
+constexpr Duration kLeaseNotes = std::chrono::minutes{5};
+// The resets that --max-stream-resets allows in this many seconds may also come in one burst.
+constexpr std::uint64_t kResetBurst = 5;
+
+}  // namespace
+
+http::HttpOptions http_options_of(const ServeOptions& options) {
+  http::HttpOptions served = static_cast<const http::HttpOptions&>(options);
+  served.max_message_bytes = options.max_request_bytes + (std::size_t{512} << 10U);
+  for (const std::string& text : options.advertise_client_urls) {
+    if (const auto url = env::Url::parse(text)) {
+      served.advertised_hosts.push_back(url.value().at.host);
+    }
+  }
+  constexpr std::size_t kFieldsPerOperation = 64;  // in all three lists of a transaction
+  served.max_message_fields =
+      std::max<std::size_t>(served.max_message_fields, kFieldsPerOperation * options.max_txn_ops);
+  served.reset_burst =
+      std::max<std::uint64_t>(kResetBurst * options.resets_a_second, options.max_streams);
+  return served;
+}
+
+server::Services::ServicesSettings service_settings_of(const ServeOptions& options) {
+  server::Services::ServicesSettings served;
+  served.limits = {options.max_request_bytes, options.max_txn_ops,
+                   static_cast<unsigned>(options.bcrypt_cost),
+                   server::shortest_lease(options.election_timeout)};
+  served.version = options.emulated_etcd_version;
+  served.date = [] { return static_cast<std::int64_t>(std::time(nullptr)); };
+  served.token_lifetime = std::chrono::seconds{options.auth_token_ttl_seconds};
+  served.leader_timeout = 3 * Duration{options.election_timeout};
+  served.retention = {options.auto_compaction.period, options.auto_compaction.revisions};
+  served.lease_checkpoint_interval = options.lease_checkpoints ? kLeaseNotes : Duration{0};
+  served.limits.max_learners = options.max_learners;
+  served.inspection.every = options.corrupt_check_time;
+  if (options.compact_hash_check &&
+      (options.corrupt_check_time == Duration{0} ||
+       options.compact_hash_check_time < options.corrupt_check_time)) {
+    served.inspection.every = options.compact_hash_check_time;
+  }
+  served.watches = {options.max_watches, options.watch_notices};
+  served.measures_calls = options.extensive_metrics;
+  return served;
+}
+
+}  // namespace quorate::cli

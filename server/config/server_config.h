@@ -1,0 +1,88 @@
+// ServerConfig: the checked configuration of a server. It combines the flags with the contents of
+// the data directory: the member's identity, the other members, and the addresses to listen on.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "env/env.h"
+#include "quorate/types.h"
+#include "runtime/members.h"
+#include "server/config/serve_options.h"
+#include "server/http/options.h"
+#include "server/services/services.h"
+
+namespace quorate::cli {
+
+// An address to listen on, from a URL that begins with `http://` or `https://`.
+struct ListenUrl {
+  env::Address at;
+  bool uses_tls = false;
+  bool permits_plain_text = false;  // there is an `http://` and an `https://` URL for this address
+  bool is_http_only = false;        // the URL is from --listen-client-http-urls
+};
+
+struct ServerConfig {
+  NodeId self;
+  ClusterId cluster;
+  Members members;  // of --initial-cluster, or of the cluster that is joined
+  std::string node_directory;
+  std::string store_directory;
+  bool is_first_start = false;  // there is no log yet
+  bool joins = false;           // --initial-cluster-state=existing
+  // The peer URLs of each other member in --initial-cluster. A member that joins requests its
+  // identity from them (membership_checks.h).
+  std::vector<std::vector<std::string>> others;
+  std::vector<env::Address> advertised;    // under which other members reach this one
+  std::vector<env::Address> listen_peers;  // at least one
+  std::vector<ListenUrl> listen_clients;
+  std::vector<ListenUrl> listen_metrics;
+  std::shared_ptr<const tls::Credentials> client_tls;          // null: no listen URL uses TLS
+  std::shared_ptr<const tls::Credentials> peer_tls;            // null: members connect without TLS
+  std::shared_ptr<const server::JsonWebTokens> signed_tokens;  // null: tokens are random texts
+  // The result of describe_certificate_files() before the files were read. The member compares it
+  // with later results to notice changes.
+  std::string certificate_files;
+  bool peers_permit_plain_text = false;  // --listen-peer-urls has http:// and https://
+};
+
+// Checks the flags and the data directory, and returns the server's configuration. The error names
+// the flag or the directory, and suggests a correction.
+Result<ServerConfig> make_server_config(const ServeOptions& options, env::Env& env);
+
+// These functions check the TLS flags of a port, and load its certificates if it uses TLS. The
+// error names the flag or the file, and suggests a correction.
+Result<void> load_peer_certificates(const ServeOptions& options, ServerConfig& config);
+Result<void> load_client_certificates(const ServeOptions& options, ServerConfig& config);
+// Loads the keys of signed tokens, if --auth-token names any.
+Result<void> load_token_keys(const ServeOptions& options, ServerConfig& config);
+// Returns a text that changes when a certificate file changes.
+std::string describe_certificate_files(const ServeOptions& options);
+
+// Checks that the server can listen on all its addresses. Called before anything is written to
+// disk.
+Result<void> check_ports(const ServerConfig& config, env::Env& env);
+
+// Creates the data directory for the first start, with its parents, and stores the cluster's token
+// in it.
+Result<void> create_data_directory(const ServeOptions& options, const ServerConfig& config,
+                                   env::Env& env);
+
+// Stores the member's name in the data directory. make_server_config() then notices if another
+// member is started with this directory.
+Result<void> store_member_name(const std::string& folder, const std::string& name,
+                               env::Files& files);
+
+// Records in the data directory that its member was removed from the cluster. make_server_config()
+// fails from then on.
+Result<void> store_removal_marker(const ServeOptions& options, const ServerConfig& config,
+                                  env::Env& env);
+
+// Converts the flags to the settings of the HTTP server.
+http::HttpOptions http_options_of(const ServeOptions& options);
+// Converts the flags to the settings of the services. The caller adds the callbacks.
+server::Services::ServicesSettings service_settings_of(const ServeOptions& options);
+
+}  // namespace quorate::cli

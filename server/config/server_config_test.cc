@@ -1,0 +1,139 @@
+// Tests which data directories a member accepts with its flags.
+#include "server/config/server_config.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <filesystem>
+#include <fstream>
+#include <string>
+#include <vector>
+
+#include "env/posix/env.h"
+#include "server/config/flag_readers.h"
+#include "server/config/serve_options.h"
+#include "wal/data_directory.h"
+
+namespace quorate::cli {
+namespace {
+
+class ServerConfigTest : public testing::Test {
+ protected:
+  ServerConfigTest() {
+    std::string path = (std::filesystem::temp_directory_path() / "quorate-plan-XXXXXX").string();
+    folder = ::mkdtemp(path.data());
+    options.data_dir = folder;
+    options.name = "b";
+    options.initial_cluster = "a=http://h:1,b=http://h:2";
+    options.initial_advertise_peer_urls = {"http://h:2"};
+  }
+  ~ServerConfigTest() override { std::filesystem::remove_all(folder); }
+
+  std::string folder;
+  ServeOptions options;
+  env::PosixEnv env;
+};
+
+TEST_F(ServerConfigTest, AnInterruptedFirstStartIsRepeated) {
+  std::filesystem::create_directories(folder + "/node/log");
+  const auto somebodys = make_server_config(options, env);
+  ASSERT_FALSE(somebodys.ok());
+  EXPECT_THAT(somebodys.error().message, testing::HasSubstr("it has no identity"));
+  std::ofstream{folder + "/node/identity.new"} << "half of";
+  const auto again = make_server_config(options, env);
+  ASSERT_TRUE(again.ok()) << again.error().message;
+  EXPECT_TRUE(again.value().is_first_start);
+}
+
+TEST_F(ServerConfigTest, ListsMayHaveSpacesAfterCommas) {
+  options.initial_cluster = "a=http://h:1, b=http://h:2 ";
+  EXPECT_TRUE(make_server_config(options, env).ok());
+  EXPECT_EQ(split("http://h:1, http://h:2 ,"),
+            (std::vector<std::string>{"http://h:1", "http://h:2"}));
+}
+
+TEST_F(ServerConfigTest, TheDirectoryOfAnotherMemberIsRefusedButAMemberMayBeRenamed) {
+  ASSERT_TRUE(store_member_name(folder, options.name, env.files()).ok());
+  const wal::Identity identity{ClusterId{1}, NodeId{7}, Incarnation{1}};
+  ASSERT_TRUE(wal::DataDirectory::create(env.files(), folder + "/node", identity, 1U << 14U).ok());
+  EXPECT_TRUE(make_server_config(options, env).ok());
+  const std::string first = options.name;
+  options.name = "renamed";
+  EXPECT_TRUE(make_server_config(options, env).ok());
+  options.initial_cluster += ",renamed=http://h:9";
+  const auto mixed_up = make_server_config(options, env);
+  ASSERT_FALSE(mixed_up.ok());
+  EXPECT_THAT(mixed_up.error().message, testing::HasSubstr("belongs to '" + first + "'"));
+}
+
+// A restore creates the log in the data directory. If --wal-dir hid it, the member would start
+// without keys, or with old ones.
+TEST_F(ServerConfigTest, WalDirMustNotHideTheLogInTheDataDirectory) {
+  const auto make = [this](const std::string& path, std::uint64_t incarnation) {
+    const wal::Identity identity{ClusterId{1}, NodeId{7}, Incarnation{incarnation}};
+    return wal::DataDirectory::create(env.files(), path, identity, 1U << 14U).ok();
+  };
+  ASSERT_TRUE(make(folder + "/node", 1));
+  EXPECT_TRUE(make_server_config(options, env).ok());
+  options.wal_dir = folder + "/.";
+  EXPECT_TRUE(make_server_config(options, env).ok()) << "it is the same folder";
+  options.wal_dir = folder + "/disk";
+  std::filesystem::create_directory(options.wal_dir);
+  const auto elsewhere = make_server_config(options, env);
+  ASSERT_FALSE(elsewhere.ok());
+  EXPECT_THAT(elsewhere.error().message, testing::HasSubstr("move that folder to " + folder +
+                                                            "/disk/node, or leave out --wal-dir"));
+  ASSERT_TRUE(make(options.wal_dir + "/node", 2));
+  EXPECT_FALSE(make_server_config(options, env).ok()) << "it is the log of another member";
+  std::filesystem::remove_all(options.wal_dir + "/node");
+  std::filesystem::rename(folder + "/node", options.wal_dir + "/node");
+  EXPECT_TRUE(make_server_config(options, env).ok());
+}
+
+using std::chrono::seconds;
+
+ServeOptions options_of(const std::vector<std::string>& words) {
+  auto options = parse_serve_flags(words, {});
+  EXPECT_TRUE(options.ok()) << options.error().message;
+  return options.value();
+}
+
+TEST(ServeSettings, LimitsOfTheClientPortAreDerivedFromTheFlags) {
+  const http::HttpOptions served = http_options_of(
+      options_of({"--max-request-bytes=2", "--max-concurrent-streams=1", "--max-stream-resets=4"}));
+  EXPECT_EQ(served.max_message_bytes, 2U + (512U << 10U));
+  EXPECT_EQ(served.max_streams, 1U);
+  EXPECT_EQ(served.reset_burst, 20U);
+  EXPECT_EQ(http_options_of(options_of({"--max-concurrent-streams=3000"})).reset_burst, 3000U);
+}
+
+TEST(ServeSettings, TheServicesReceiveTheirFlags) {
+  const auto served = service_settings_of(
+      options_of({"--max-request-bytes=2", "--max-txn-ops=3", "--bcrypt-cost=4",
+                  "--auth-token-ttl=5", "--election-timeout=2000", "--auto-compaction-retention=6s",
+                  "--experimental-enable-lease-checkpoint", "--experimental-corrupt-check-time=7s",
+                  "--max-watches=8", "--experimental-watch-progress-notify-interval=9s",
+                  "--metrics=extensive", "--emulated-etcd-version=3.4.33"}));
+  EXPECT_EQ(served.limits.max_request_bytes, 2U);
+  EXPECT_EQ(served.limits.max_txn_operations, 3U);
+  EXPECT_EQ(served.limits.bcrypt_cost, 4U);
+  EXPECT_EQ(served.limits.shortest_lease, 3);
+  EXPECT_EQ(served.token_lifetime, seconds{5});
+  EXPECT_EQ(served.leader_timeout, seconds{6});
+  EXPECT_EQ(served.retention.period, seconds{6});
+  EXPECT_GT(served.lease_checkpoint_interval, Duration{0});
+  EXPECT_EQ(served.inspection.every, seconds{7});
+  EXPECT_EQ(served.watches.max_watches, 8U);
+  EXPECT_EQ(served.watches.between_notices, seconds{9});
+  EXPECT_TRUE(served.measures_calls);
+  EXPECT_EQ(served.version, "3.4.33");
+  EXPECT_GT(served.date(), 0);
+  EXPECT_EQ(service_settings_of(
+                options_of({"--auto-compaction-mode=revision", "--auto-compaction-retention=10"}))
+                .retention.revisions,
+            10);
+}
+
+}  // namespace
+
+}  // namespace quorate::cli

@@ -1,0 +1,14 @@
+// The command `quorate ctl`, which has the same subcommands and output as etcdctl.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "server/ctl/arguments.h"
+
+namespace quorate::ctl {
+
+// Runs the command, and returns the exit code of the process.
+int run(const std::vector<std::string>& words, const Environment& environment);
+
+}  // namespace quorate::ctl

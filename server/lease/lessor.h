@@ -1,0 +1,117 @@
+// Lessor: measures the remaining TTL of leases.
+//
+// The store contains all leases, but only the leader's lessor knows their remaining TTL. A lease
+// never ends early:
+//
+// - The lessor renews a lease only if this member was confirmed as the leader after the request
+//   arrived.
+// - It ends a lease only by a command, which it proposes after another confirmation.
+// - A new leader extends all leases to their full TTL, or to the TTL of their last checkpoint. It
+//   does so after it has applied the first entry of its term.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "env/executor.h"
+#include "server/backend/backend.h"
+#include "server/store/apply_listener.h"
+#include "server/store/leases.h"
+#include "wire/encoder.h"
+
+namespace quorate::server {
+
+// The TTL of a lease, in seconds. If `granted` is 0, the lease does not exist.
+struct LeaseTtl {
+  std::int64_t granted = 0;
+  std::int64_t left = 0;
+};
+
+inline void layout(auto& io, Is<LeaseTtl> auto& v) { io("granted", v.granted), io("left", v.left); }
+
+// A request to the leader (runtime/peer_requests.h): renews a lease, or only returns its TTL. The
+// request may be repeated, because a second renewal does no harm.
+struct LeaseRequest {
+  using Response = LeaseTtl;
+  static constexpr std::uint64_t kKind = kLeaseRequest;
+  static constexpr bool kRepeatable = true;
+
+  std::int64_t id = 0;
+  bool renews = false;
+};
+inline void layout(auto& io, Is<LeaseRequest> auto& v) { io("id", v.id), io("renews", v.renews); }
+
+class Lessor {
+ public:
+  // If a lease lasts longer than `checkpoint_interval`, a command stores its remaining TTL at this
+  // interval, so that a new leader continues with it. 0 disables these checkpoints. Requires:
+  // `loop` and `backend` outlive this object.
+  Lessor(env::Executor& loop, Backend& backend, Duration checkpoint_interval = Duration{0});
+
+  // Handles the changes that an applied batch has made to leases.
+  void applied(const kv::AppliedBatch& applied);
+  // All leases of a store, by id.
+  using LeaseList = std::vector<std::pair<std::int64_t, kv::LeaseTerms>>;
+  // Replaces all leases by those of the store. Called when the store is opened.
+  void begin(const LeaseList& leases);
+  static LeaseList all_of(const kv::Leases& leases);
+  // Called when the backend begins to accept requests. Starts to measure if this member already
+  // leads.
+  void resume();
+  // Called when this member becomes the leader of `term`, or is no longer the leader.
+  void leads(bool leads, Term term);
+
+  // Receives the TTL, or nullopt if this member is not the leader, because only the leader knows
+  // it.
+  using Told = std::function<void(std::optional<LeaseTtl>)>;
+  void renew(std::int64_t id, const Told& told) { confirmed(id, true, told); }
+  void query(std::int64_t id, const Told& told) { confirmed(id, false, told); }
+
+ private:
+  struct MeasuredLease {
+    std::int64_t granted = 0;
+    std::int64_t remaining = 0;  // TTL at the last checkpoint; 0: the full TTL
+    Instant ends = kNever;       // kNever: this member does not measure it
+    bool ending = false;         // a revocation was proposed
+    bool unsure = false;         // the outcome of the revocation is unknown, so it is repeated
+    Instant known;               // time of the last renewal or checkpoint
+    Instant again;               // a failed revocation is not repeated before this time
+  };
+  using Expiry = std::pair<Instant, std::int64_t>;
+  using DelayedRequest = std::function<void()>;
+
+  void repeat_requests(std::int64_t id);
+  void confirmed(std::int64_t id, bool renews, const Told& told);
+  LeaseTtl time_of(std::int64_t id, MeasuredLease& lease, bool renews);
+  void remove_checkpoint_and_renew(std::int64_t id, const Told& told);
+  void extend(std::int64_t id, MeasuredLease& lease, Instant now);
+  void stop_measuring(std::int64_t id, MeasuredLease& lease);
+  void start_measuring(Term term);
+  void end_due(Instant now);
+  void end(std::int64_t id);
+  void ended(std::int64_t id, Term term, bool done, bool unsure);
+  void write_checkpoints(Instant now);
+
+  env::Executor& loop_;
+  Backend& backend_;
+  const Duration checkpoint_interval_;
+  bool leading_ = false;
+  bool measuring_ = false;  // this member is the leader and has extended all leases
+  Term term_;
+  std::map<std::int64_t, MeasuredLease> leases_;
+  std::set<Expiry> endings_;
+  // Renewals and queries that arrived while their lease was being revoked, by lease. The lessor
+  // processes them again when the outcome of the revocation is known, or when this member is no
+  // longer the leader.
+  std::map<std::int64_t, std::vector<DelayedRequest>> delayed_requests_;
+  env::CallbackTimer retry_start_;  // repeats start_measuring() if confirm() failed
+  env::CallbackTimer next_end_;
+  env::CallbackTimer next_checkpoint_;
+};
+
+}  // namespace quorate::server

@@ -1,0 +1,283 @@
+#include "server/services/services.h"
+
+#include <algorithm>
+#include <concepts>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "server/backend/member_attributes.h"
+#include "server/backend/member_id.h"
+#include "server/backend/membership_rules.h"
+#include "server/proto/cluster.pb.h"
+#include "wire/encoder.h"
+
+namespace quorate::server {
+
+constexpr std::uint8_t last_of(MemberChange::ChangeKind) { return 4; }
+
+static void layout(auto& io, Is<MemberChange> auto& v) {
+  io("kind", v.kind), io("id", v.id), io("peer_urls", v.peer_urls);
+}
+static void layout(auto& io, Is<MemberChangeResponse> auto& v) {
+  io("code", v.code), io("message", v.message), io("members", v.members);
+}
+
+namespace {
+
+using ChangeKind = MemberChange::ChangeKind;
+
+MemberChangeResponse response_of(const rpc::Status& status,
+                                 const std::vector<pb::Member>& members = {}) {
+  pb::MemberListResponse list;
+  *list.mutable_members() = {members.begin(), members.end()};
+  return {static_cast<std::uint32_t>(status.code), status.message, list.SerializeAsString()};
+}
+
+// ---- On the leader
+
+struct MembershipRequest {
+  MemberChange change;
+  // Sends the response. An empty response means that nothing has changed, and that the requesting
+  // member must send the request again.
+  std::function<void(const std::optional<MemberChangeResponse>&)> answer;
+  LeaderView leader_view;
+  std::optional<Fault> fault;
+};
+
+// Sends the response for the outcome of a membership change. The response is empty if the change
+// had no effect and may succeed later.
+void finish(ServiceContext& context, const std::shared_ptr<MembershipRequest>& request,
+            const Outcome& outcome) {
+  if (outcome.fate == Fate::kUnknown) {
+    return request->answer(response_of(status_of(fault::kTimedOut)));
+  }
+  if (!outcome.done()) {
+    return request->answer(request->fault ? std::optional{response_of(status_of(*request->fault))}
+                                          : std::nullopt);
+  }
+  context.backend.raft_status([&context, request](const Result<Status>& standing) {
+    if (!standing) {
+      return request->answer(response_of(status_of(fault::kTimedOut)));
+    }
+    const auto kept = std::make_shared<const Status>(standing.value());
+    context.backend.read_store(
+        Freshness::kLocal, [&context, request, kept](const rpc::Status& status, kv::Store* store) {
+          request->answer(status.ok() ? response_of(status, members_of(*kept, store->settings(),
+                                                                       context.peers_use_tls))
+                                      : response_of(status_of(fault::kTimedOut)));
+        });
+  });
+}
+
+void apply_change(ServiceContext& context, const std::shared_ptr<MembershipRequest>& request) {
+  context.backend.change(
+      [request](const Configuration& now) -> Result<Configuration> {
+        ChangeDecision decision = decide_change(request->change, now, request->leader_view);
+        request->fault = decision.fault;
+        return decision.fault ? Result<Configuration>{invalid("refused by the rules of members")}
+                              : Result<Configuration>{std::move(decision.target)};
+      },
+      [&context, request](const Outcome& outcome) { finish(context, request, outcome); });
+}
+
+void collect_leader_view(ServiceContext& context,
+                         const std::shared_ptr<MembershipRequest>& request) {
+  context.backend.raft_status([&context, request](const Result<Status>& standing) {
+    if (!standing || standing.value().at.role != Role::kLeader) {
+      return request->answer(std::nullopt);
+    }
+    LeaderView& with = request->leader_view;
+    with.self = context.backend.self();
+    with.last = standing.value().at.last.index;
+    with.is_strict = context.strict_reconfig_check;
+    with.max_learners = context.limits.max_learners;
+    with.reached_for = context.backend.reached_for();
+    for (const PeerStatus& peer : standing.value().peers) {
+      with.match[peer.id] = peer.match;
+    }
+    apply_change(context, request);
+  });
+}
+
+// ---- On the member that has received the request
+
+// Sends the response with a header that has no revision, as in etcd.
+template <class Response>
+void answer_with(const ServiceContext& context, const rpc::TypedReply<Response>& answer,
+                 Response response) {
+  context.fill(*response.mutable_header(), 0);
+  response.mutable_header()->clear_revision();
+  answer(response);
+}
+
+// Sends the response when this member has applied the change. If the change has removed this
+// member, does not wait, because this member may never receive the change.
+template <class Response>
+void answer_when_known(ServiceContext& context, const rpc::TypedReply<Response>& answer,
+                       Response response) {
+  const auto self = context.backend.self();
+  const bool stays = std::ranges::any_of(
+      response.members(), [self](const pb::Member& each) { return each.id() == self.value(); });
+  if (!stays) {
+    return answer_with(context, answer, std::move(response));
+  }
+  context.backend.read_store(
+      Freshness::kLinearizable,
+      [&context, answer, response = std::move(response)](const rpc::Status&, kv::Store*) {
+        answer_with(context, answer, response);
+      });
+}
+
+// Copies the member into the response, if the response has a field for it.
+template <class Response>
+void name_member([[maybe_unused]] Response& response, const pb::MemberListResponse& list,
+                 NodeId id) {
+  if constexpr (requires { response.mutable_member(); }) {
+    for (const pb::Member& member : list.members()) {
+      if (member.id() == id.value()) {
+        *response.mutable_member() = member;
+      }
+    }
+  }
+}
+
+template <class Response>
+void forward_change(ServiceContext& context, rpc::Call& call,
+                    const rpc::TypedReply<Response>& answer, const MemberChange& change) {
+  run_as_administrator(context, call, answer, [&context, answer, change](kv::Store& /*store*/) {
+    context.backend.peers().ask_leader(
+        kStoreGroup, change,
+        [&context, answer, id = change.id](const Outcome& outcome,
+                                           const MemberChangeResponse& changed) {
+          if (!outcome.done()) {
+            return answer(status_of(outcome));
+          }
+          if (changed.code != 0) {
+            return answer(rpc::Status{static_cast<rpc::Code>(changed.code), changed.message});
+          }
+          pb::MemberListResponse list;
+          if (!list.ParseFromString(changed.members)) {
+            return answer(status_of(fault::kTimedOut));
+          }
+          Response response;
+          *response.mutable_members() = list.members();
+          name_member(response, list, id);
+          answer_when_known(context, answer, std::move(response));
+        });
+  });
+}
+
+void member_add(ServiceContext& context, rpc::Call& call, const pb::MemberAddRequest& message,
+                const rpc::TypedReply<pb::MemberAddResponse>& answer) {
+  MemberChange change;
+  change.kind = message.islearner() ? ChangeKind::kAddLearner : ChangeKind::kAdd;
+  change.peer_urls = {message.peerurls().begin(), message.peerurls().end()};
+  if (!addresses_of(change.peer_urls)) {
+    return answer(status_of(fault::kBadMemberUrls));
+  }
+  change.id = added_member_id(change.peer_urls, context.date());
+  forward_change(context, call, answer, change);
+}
+
+void member_remove(ServiceContext& context, rpc::Call& call, const pb::MemberRemoveRequest& message,
+                   const rpc::TypedReply<pb::MemberRemoveResponse>& answer) {
+  forward_change(context, call, answer, {ChangeKind::kRemove, NodeId{message.id()}, {}});
+}
+
+void member_update(ServiceContext& context, rpc::Call& call, const pb::MemberUpdateRequest& message,
+                   const rpc::TypedReply<pb::MemberUpdateResponse>& answer) {
+  forward_change(context, call, answer,
+                 {ChangeKind::kUpdate,
+                  NodeId{message.id()},
+                  {message.peerurls().begin(), message.peerurls().end()}});
+}
+
+void member_promote(ServiceContext& context, rpc::Call& call,
+                    const pb::MemberPromoteRequest& message,
+                    const rpc::TypedReply<pb::MemberPromoteResponse>& answer) {
+  forward_change(context, call, answer, {ChangeKind::kPromote, NodeId{message.id()}, {}});
+}
+
+void member_list(ServiceContext& context, rpc::Call& call, const pb::MemberListRequest& message,
+                 const rpc::TypedReply<pb::MemberListResponse>& answer) {
+  const bool asks = !context.anonymous_calls.are_permitted;
+  const auto who = asks ? identify(context, call, answer) : any_client();
+  if (!who) {
+    return;
+  }
+  const auto freshness = message.linearizable() ? Freshness::kLinearizable : Freshness::kLocal;
+  read_store_as(context, freshness, who,
+                [&context, asks, answer](const rpc::Status& status, const ClientIdentity& now,
+                                         kv::Store* store) {
+                  if (!status.ok()) {
+                    return answer(status);
+                  }
+                  const rpc::Status known =
+                      asks ? status_of(store->auth().check_user(now.caller())) : rpc::Status{};
+                  if (!known.ok()) {
+                    if (now.user.empty()) {
+                      context.anonymous_calls.on_refusal();
+                    }
+                    return answer(known);
+                  }
+                  context.backend.raft_status([&context, answer](Result<Status> standing) {
+                    if (!standing) {
+                      return answer(status_of(fault::kStoreFailed));
+                    }
+                    const auto kept = std::make_shared<const Status>(std::move(standing.value()));
+                    respond_from_store(
+                        context, Freshness::kLocal, any_client(), answer,
+                        [&context, kept](pb::MemberListResponse& response, const kv::Store& store,
+                                         const ClientIdentity&) {
+                          response.mutable_header()->clear_revision();
+                          for (pb::Member& member :
+                               members_of(*kept, store.settings(), context.peers_use_tls)) {
+                            *response.add_members() = std::move(member);
+                          }
+                          return rpc::Status{};
+                        });
+                  });
+                });
+}
+
+// Begins a membership change on the leader. The leader first applies all committed commands, so
+// that it knows which members have started.
+void change_members(ServiceContext& context, const MemberChange& change,
+                    std::function<void(const std::optional<MemberChangeResponse>&)> answer) {
+  if (context.backend.leader() != context.backend.self()) {
+    return answer(std::nullopt);
+  }
+  const auto request = std::make_shared<MembershipRequest>();
+  request->change = change;
+  request->answer = std::move(answer);
+  context.backend.read_store(Freshness::kLinearizable,
+                             [&context, request](const rpc::Status& status, kv::Store* store) {
+                               if (!status.ok()) {
+                                 return request->answer(std::nullopt);
+                               }
+                               request->leader_view.started = started_members(store->settings());
+                               collect_leader_view(context, request);
+                             });
+}
+
+}  // namespace
+
+void handle_member_changes(PeerRequests& peers, ServiceContext& context) {
+  peers.handle<MemberChange>(
+      [&context](NodeId /*from*/, const MemberChange& change, const auto& respond) {
+        change_members(context, change, respond);
+      });
+}
+
+void add_cluster_service(rpc::Router& router, ServiceContext& context) {
+  add_unary(router, context, "/etcdserverpb.Cluster/MemberAdd", member_add);
+  add_unary(router, context, "/etcdserverpb.Cluster/MemberRemove", member_remove);
+  add_unary(router, context, "/etcdserverpb.Cluster/MemberUpdate", member_update);
+  add_unary(router, context, "/etcdserverpb.Cluster/MemberPromote", member_promote);
+  add_unary(router, context, "/etcdserverpb.Cluster/MemberList", member_list);
+}
+
+}  // namespace quorate::server

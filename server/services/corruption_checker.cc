@@ -1,0 +1,152 @@
+#include "server/services/corruption_checker.h"
+
+#include <mutex>
+#include <utility>
+#include <vector>
+
+#include "server/backend/service_context.h"
+#include "server/store/store_hash.h"
+
+namespace quorate::server {
+namespace {
+
+using HashCallback = std::function<void(const KeyHash& hash)>;
+
+// Returns whether the hashes prove that the two members have different keys. Hashes can only be
+// compared if both members have compacted the same revisions. Before the other member answered, it
+// had applied all commands that this member had applied. So if its revision is nevertheless lower,
+// the keys differ.
+bool differ(const KeyHash& ours, const KeyHash& theirs) {
+  if (theirs.revision < ours.revision) {
+    return theirs.revision > 0;
+  }
+  return theirs.compacted == ours.compacted && theirs.hash != ours.hash;
+}
+
+// Computes the hash of this member's keys at a revision, after the member has applied all committed
+// commands. Revision 0 means the newest revision. If the member has not reached the revision,
+// passes its newest revision without a hash.
+void hash(Backend& backend, env::Worker& worker, std::int64_t revision,
+          const HashCallback& callback) {
+  backend.read_store(Freshness::kLinearizable, [&backend, &worker, revision, callback](
+                                                   const rpc::Status& status, kv::Store* store) {
+    if (!status.ok()) {
+      return callback({});
+    }
+    const kv::StoreRefusal refusal = store->check_hashable(revision);
+    if (refusal != kv::StoreRefusal::kNone) {
+      const bool is_behind = refusal == kv::StoreRefusal::kFutureRevision;
+      return callback({is_behind ? store->keys().revision() : 0});
+    }
+    auto snapshot = store->view();
+    if (!snapshot) {
+      return callback({});
+    }
+    worker.run([&backend, &worker, revision, callback, view = std::move(snapshot.value())] {
+      const std::int64_t at = revision > 0 ? revision : view.revision;
+      const Instant begun = worker.now();
+      const auto hash = kv::hash_at(view, at, worker.ending());
+      backend.stats().worked(MachineWork::kHash, worker.now() - begun);
+      callback(hash ? KeyHash{at, view.compacted, hash.value()} : KeyHash{});
+    });
+  });
+}
+
+// A callback that runs after each answer, and at least once. `so_far` contains the totals.
+// `different` is the member that has just answered if its keys differ, and otherwise kNoNode.
+using OnAnswer = std::function<void(const KeyComparison& so_far, NodeId different)>;
+
+void ask_members(Backend& backend, const KeyHash& ours, const std::vector<NodeId>& others,
+                 const OnAnswer& on_answer) {
+  const auto shared = std::make_shared<std::pair<std::mutex, KeyComparison>>();
+  shared->second.pending = others.size();
+  for (const NodeId other : others) {
+    backend.peers().ask(other, KeyHashRequest{ours.revision},
+                        [=](const Outcome& outcome, const KeyHash& theirs) {
+                          auto& [mutex, comparison] = *shared;
+                          const std::lock_guard lock{mutex};
+                          const bool is_different = outcome.done() && differ(ours, theirs);
+                          --comparison.pending;
+                          if (is_different) {
+                            comparison.different.push_back(other);
+                          } else if (outcome.done() && theirs.revision == ours.revision &&
+                                     theirs.compacted == ours.compacted) {
+                            ++comparison.same;
+                          }
+                          on_answer(comparison, is_different ? other : kNoNode);
+                        });
+  }
+}
+
+void compare_keys(Backend& backend, env::Worker& worker, const OnAnswer& on_answer) {
+  hash(backend, worker, 0, [&backend, on_answer](const KeyHash& ours) {
+    if (ours.revision == 0) {
+      return on_answer({}, kNoNode);
+    }
+    backend.raft_status([&backend, on_answer, ours](const Result<Status>& status) {
+      std::vector<NodeId> others =
+          status ? status.value().configuration.members() : std::vector<NodeId>{};
+      std::erase(others, backend.self());
+      if (others.empty()) {
+        return on_answer({.different = {}, .is_alone = status.ok()}, kNoNode);
+      }
+      ask_members(backend, ours, others, on_answer);
+    });
+  });
+}
+
+}  // namespace
+
+void compare_with_members(Backend& backend, env::Worker& worker,
+                          std::function<void(const KeyComparison&)> done) {
+  const auto once = std::make_shared<decltype(done)>(std::move(done));
+  compare_keys(backend, worker, [once](const KeyComparison& so_far, NodeId /*different*/) {
+    const bool is_decided = so_far.same >= so_far.different.size() + so_far.pending ||
+                            so_far.different.size() > so_far.same + so_far.pending;
+    if (is_decided && *once) {
+      std::exchange(*once, nullptr)(so_far);
+    }
+  });
+}
+
+void handle_hash_requests(PeerRequests& peers, Backend& backend, env::Worker& worker) {
+  peers.handle<KeyHashRequest>(
+      [&backend, &worker](NodeId /*from*/, const KeyHashRequest& request, const auto& respond) {
+        hash(backend, worker, request.revision, respond);
+      });
+}
+
+CorruptionChecker::CorruptionChecker(env::Executor& loop, Backend& backend, env::Worker& worker,
+                                     CorruptionCheckSettings settings)
+    : loop_(loop),
+      backend_(backend),
+      worker_(worker),
+      settings_(std::move(settings)),
+      next_([this](Instant now) { check(now); }) {
+  loop_.post([this] { loop_.set(next_, loop_.now() + settings_.every); });
+}
+
+// Starts a comparison if this member is the leader and the previous comparison has ended.
+void CorruptionChecker::check(Instant now) {
+  loop_.set(next_, now + settings_.every);
+  if (backend_.leader() == backend_.self() && under_way_.expired()) {
+    compare();
+  }
+}
+
+void CorruptionChecker::compare() {
+  const auto round = std::make_shared<const RunningComparison>();
+  under_way_ = round;
+  compare_keys(backend_, worker_, [this, round](const KeyComparison& /*so_far*/, NodeId different) {
+    if (different != kNoNode) {
+      raise(different);
+    }
+  });
+}
+
+void CorruptionChecker::raise(NodeId other) {
+  settings_.differs(other);
+  raise_alarm(backend_, {other.value(), kv::AlarmKind::kCorrupt});
+}
+
+}  // namespace quorate::server

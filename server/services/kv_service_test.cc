@@ -1,0 +1,311 @@
+#include "server/services/services.h"
+
+#include "server/backend/service_fixture_test.h"
+#include "server/proto/kv.pb.h"
+#include "tests/support/immediate_env.h"
+#include "tests/support/stepped_env.h"
+
+namespace quorate::server {
+namespace {
+
+class KvServiceTest : public ServiceTest {
+ protected:
+  KvServiceTest() { add_kv_service(router, context); }
+
+  auto put(const std::string& key, const std::string& value) {
+    pb::PutRequest request;
+    request.set_key(key);
+    request.set_value(value);
+    return call<pb::PutResponse>("/etcdserverpb.KV/Put", request);
+  }
+  auto range(const pb::RangeRequest& request) {
+    return call<pb::RangeResponse>("/etcdserverpb.KV/Range", request);
+  }
+  auto get(const std::string& key) {
+    pb::RangeRequest request;
+    request.set_key(key);
+    return range(request);
+  }
+};
+
+// A follower's read waits for the leader's confirmation, and the auth rules can change meanwhile.
+TEST_F(KvServiceTest, AReadUsesTheAuthRulesOfTheMomentWhenItIsExecuted) {
+  put("k", "v");
+  enable_auth();
+  const std::string root{kv::kRoot};
+  let_in(root, "t");
+  pb::RangeRequest one;
+  one.set_key("k");
+  pb::TxnRequest txn;
+  *txn.add_success()->mutable_request_range() = one;
+  const auto range_status = [&] {
+    return call<pb::RangeResponse>("/etcdserverpb.KV/Range", one, "t").status;
+  };
+  const auto txn_status = [&] {
+    return call<pb::TxnResponse>("/etcdserverpb.KV/Txn", txn, "t").status;
+  };
+  backend.before_looking([this] { change_rules(); });
+  EXPECT_TRUE(range_status().ok());
+  backend.before_looking([this] { change_rules(); });
+  EXPECT_TRUE(txn_status().ok());
+  const auto shut_out = [&] {
+    change_rules();
+    let_in(root, "");
+  };
+  backend.before_looking(shut_out);
+  EXPECT_EQ(range_status(), status_of(fault::kInvalidToken));
+  let_in(root, "t");
+  backend.before_looking(shut_out);
+  EXPECT_EQ(txn_status(), status_of(fault::kInvalidToken));
+}
+
+// A member that lags behind proposes a command with an outdated auth revision. When this member
+// receives the refusal, it has applied the current rules.
+TEST_F(KvServiceTest, APutWithAnOutdatedAuthRevisionIsProposedAgain) {
+  enable_auth();
+  const std::string root{kv::kRoot};
+  let_in(root, "t");
+  propose(kv::UserAddRequest{"ann", "", true});  // `tokens` does not know this change yet
+  backend.tell([this](kv::AppliedBatch& applied) { tokens.applied(applied); });
+  pb::PutRequest request;
+  request.set_key("k");
+  request.set_value("v");
+  const auto put_as = [&](const std::string& token) {
+    return call<pb::PutResponse>("/etcdserverpb.KV/Put", request, token).status;
+  };
+  EXPECT_EQ(put_as("t"), rpc::Status{});
+  EXPECT_EQ(backend.store().keys().revision(), 2);
+  propose(kv::UserAddRequest{"bob", "", true});
+  let_in(root, "");
+  let_in("ann", "a");
+  EXPECT_EQ(put_as("t"), status_of(fault::kInvalidToken));
+  EXPECT_EQ(put_as("a"), status_of(kv::StoreRefusal::kPermissionDenied));
+}
+
+TEST_F(KvServiceTest, AnInvalidRequestIsRefusedBeforeItIsLogged) {
+  EXPECT_EQ(put("", "x").status, status_of(kv::StoreRefusal::kEmptyKey));
+  EXPECT_EQ(get("").status, status_of(kv::StoreRefusal::kEmptyKey));
+  pb::TxnRequest twice;
+  for (int i = 0; i < 2; ++i) {
+    twice.add_success()->mutable_request_put()->set_key("k");
+  }
+  EXPECT_EQ(call<pb::TxnResponse>("/etcdserverpb.KV/Txn", twice).status,
+            status_of(kv::StoreRefusal::kDuplicateKey));
+  pb::TxnRequest nothing;
+  nothing.add_failure()->mutable_request_txn()->add_success();
+  EXPECT_EQ(call<pb::TxnResponse>("/etcdserverpb.KV/Txn", nothing).status,
+            status_of(kv::StoreRefusal::kKeyNotFound));
+  pb::TxnRequest many;
+  for (std::size_t i = 0; i <= context.limits.max_txn_operations; ++i) {
+    many.add_success()->mutable_request_range()->set_key("k");
+  }
+  EXPECT_EQ(call<pb::TxnResponse>("/etcdserverpb.KV/Txn", many).status,
+            status_of(kv::StoreRefusal::kTooManyOperations));
+  EXPECT_EQ(backend.proposals(), 0);
+}
+
+TEST_F(KvServiceTest, AFailureOfTheStoreIsReportedToClientsAndLogged) {
+  EXPECT_TRUE(put("a", "1").status.ok());
+  backend.break_disk();
+  const rpc::Status failed{rpc::Code::kUnavailable,
+                           "this member's store has failed; its log says why"};
+  EXPECT_EQ(get("a").status, failed);
+  EXPECT_EQ(put("a", "2").status, failed);
+  EXPECT_EQ(backend.failure(), "the disk is broken");
+}
+
+TEST_F(KvServiceTest, WithoutALeaderSerializableReadsAreServed) {
+  EXPECT_TRUE(put("a", "1").status.ok());
+  backend.fail_with(fault::kNoLeader);
+  EXPECT_EQ(put("a", "2").status, status_of(fault::kNoLeader));
+  EXPECT_EQ(get("a").status, status_of(fault::kNoLeader));
+  pb::RangeRequest old;
+  old.set_key("a");
+  old.set_serializable(true);
+  EXPECT_EQ(range(old).response.kvs(0).value(), "1");
+}
+
+// A member that is cut off has old data. In this data, a client could see a lock that it has lost.
+TEST_F(KvServiceTest, ATransactionReadsOldDataOnlyIfAllItsRangesAllowThat) {
+  backend.fail_with(fault::kNoLeader);
+  pb::TxnRequest request;
+  const auto status = [&] { return call<pb::TxnResponse>("/etcdserverpb.KV/Txn", request).status; };
+  request.add_compare()->set_key("lock");
+  EXPECT_EQ(status(), status_of(fault::kNoLeader));
+  pb::RangeRequest& range = *request.add_success()->mutable_request_range();
+  range.set_key("a");
+  range.set_serializable(true);
+  EXPECT_TRUE(status().ok());
+  pb::TxnRequest& nested = *request.add_failure()->mutable_request_txn();
+  nested.add_compare()->set_key("lock");
+  EXPECT_EQ(status(), status_of(fault::kNoLeader));
+  *nested.add_success()->mutable_request_range() = range;
+  EXPECT_TRUE(status().ok());
+  nested.mutable_success(0)->mutable_request_range()->set_serializable(false);
+  EXPECT_EQ(status(), status_of(fault::kNoLeader));
+}
+
+TEST_F(KvServiceTest, AReadWaitsUntilTheClientHasRoom) {
+  ASSERT_TRUE(put("a", "old").status.ok());
+  pb::TxnRequest txn;
+  txn.add_success()->mutable_request_range()->set_key("a");
+  TestCall ranging{{}};
+  TestCall reading{{}};
+  ranging.crowd();
+  reading.crowd();
+  const auto range = router.find("/etcdserverpb.KV/Range")->begin(ranging);
+  range->on_message(rpc::encode(txn.success(0).request_range()).text());
+  const auto read = router.find("/etcdserverpb.KV/Txn")->begin(reading);
+  read->on_message(rpc::encode(txn).text());
+  ASSERT_TRUE(put("a", "new").status.ok());
+  EXPECT_FALSE(ranging.is_finished() || reading.is_finished());
+  ranging.leave_room();
+  reading.leave_room();
+  EXPECT_EQ(ranging.answered<pb::RangeResponse>().response.kvs(0).value(), "new");
+  const auto response = reading.answered<pb::TxnResponse>().response;
+  EXPECT_EQ(response.responses(0).response_range().kvs(0).value(), "new");
+}
+
+TEST_F(KvServiceTest, ATransactionThatOnlyReadsIsNotLogged) {
+  pb::TxnRequest request;
+  request.add_success()->mutable_request_range()->set_key("a");
+  EXPECT_TRUE(call<pb::TxnResponse>("/etcdserverpb.KV/Txn", request).status.ok());
+  EXPECT_EQ(backend.proposals(), 0);
+}
+
+TEST_F(KvServiceTest, APhysicalCompactionDeletesAllObsoleteData) {
+  for (int i = 0; i < 20; ++i) {
+    EXPECT_TRUE(put("a", std::to_string(i)).status.ok());
+  }
+  pb::CompactionRequest request;
+  request.set_revision(20);
+  request.set_physical(true);
+  const auto call_it = [&] {
+    return call<pb::CompactionResponse>("/etcdserverpb.KV/Compact", request).status;
+  };
+  EXPECT_TRUE(call_it().ok());
+  EXPECT_GE(backend.store().keys().cleaned().main, 20);
+  EXPECT_EQ(call_it(), status_of(kv::StoreRefusal::kCompacted));
+}
+
+TEST_F(KvServiceTest, ARangeAboveTheMessageLimitIsRefused) {
+  ASSERT_TRUE(put("a", std::string(100, 'a')).status.ok());
+  const std::size_t size = rpc::encode(get("a").response).size();
+  context.limits.max_answer_bytes = size;
+  EXPECT_TRUE(get("a").status.ok());
+  context.limits.max_answer_bytes = size - 1;
+  EXPECT_EQ(get("a").status, rpc::answer_too_large());
+}
+
+TEST_F(KvServiceTest, TheWorkerReadsALongRangeFromAView) {
+  SteppedEnv env;
+  env::Worker worker{env};
+  rpc::Router with_worker;
+  add_kv_service(with_worker, context, &worker);
+  constexpr int kMany = 200;
+  for (int i = 0; i < kMany; ++i) {
+    ASSERT_TRUE(put("k" + std::to_string(1000 + i), "old").status.ok());
+  }
+  pb::RangeRequest request;
+  request.set_key("k");
+  request.set_range_end("l");
+  TestCall held{{}};
+  const auto handler = with_worker.find("/etcdserverpb.KV/Range")->begin(held);
+  handler->on_message(rpc::encode(request).text());
+  EXPECT_EQ(held.answered<pb::RangeResponse>().status.code, rpc::Code::kUnknown)
+      << "the applier has read it itself";
+  ASSERT_TRUE(put("k1000", "new").status.ok());
+  env.turn();
+  const auto found = held.answered<pb::RangeResponse>();
+  ASSERT_TRUE(found.status.ok()) << found.status.message;
+  EXPECT_EQ(found.response.kvs_size(), kMany);
+  EXPECT_EQ(found.response.kvs(0).value(), "old");
+  EXPECT_EQ(found.response.header().revision(), kMany + 1);
+  // A short range is answered before the worker runs.
+  request.set_limit(3);
+  TestCall quick{{}};
+  const auto short_handler = with_worker.find("/etcdserverpb.KV/Range")->begin(quick);
+  short_handler->on_message(rpc::encode(request).text());
+  EXPECT_EQ(quick.answered<pb::RangeResponse>().response.kvs_size(), 3);
+}
+
+TEST_F(KvServiceTest, TheWorkerReadsLargeValues) {
+  SteppedEnv env;
+  env::Worker worker{env};
+  rpc::Router with_worker;
+  add_kv_service(with_worker, context, &worker);
+  for (const char* key : {"a", "b", "c"}) {
+    ASSERT_TRUE(put(key, std::string(200'000, *key)).status.ok());
+  }
+  pb::RangeRequest request;
+  request.set_key("a");
+  request.set_range_end("z");
+  TestCall held{{}};
+  const auto handler = with_worker.find("/etcdserverpb.KV/Range")->begin(held);
+  handler->on_message(rpc::encode(request).text());
+  EXPECT_EQ(held.answered<pb::RangeResponse>().status.code, rpc::Code::kUnknown)
+      << "the applier has read it itself";
+  env.turn();
+  const auto found = held.answered<pb::RangeResponse>();
+  ASSERT_EQ(found.response.kvs_size(), 3);
+  EXPECT_EQ(found.response.kvs(2).value(), std::string(200'000, 'c'));
+}
+
+TEST_F(KvServiceTest, ALongRangeIsNotReadIfTheClientHasLeft) {
+  SteppedEnv env;
+  env::Worker worker{env};
+  rpc::Router with_worker;
+  add_kv_service(with_worker, context, &worker);
+  ASSERT_TRUE(put("a", std::string(300'000, 'a')).status.ok());
+  pb::RangeRequest request;
+  request.set_key("a");
+  TestCall held{{}};
+  const auto handler = with_worker.find("/etcdserverpb.KV/Range")->begin(held);
+  handler->on_message(rpc::encode(request).text());
+  held.hang_up();
+  env.turn();
+  EXPECT_FALSE(held.is_finished());
+}
+
+TEST_F(KvServiceTest, TheWorkerReadsTheLargeResultsOfATransaction) {
+  SteppedEnv env;
+  env::Worker worker{env};
+  rpc::Router with_worker;
+  add_kv_service(with_worker, context, &worker);
+  for (const char* key : {"a", "b", "c"}) {
+    ASSERT_TRUE(put(key, std::string(200'000, *key)).status.ok());
+  }
+  pb::TxnRequest reading;
+  pb::RangeRequest& range = *reading.add_success()->mutable_request_range();
+  range.set_key("a");
+  range.set_range_end("z");
+  pb::TxnRequest nesting;
+  *nesting.add_success()->mutable_request_txn() = reading;
+  nesting.add_success()->mutable_request_put()->set_key("a");
+  TestCall read{{}};
+  const auto reader = with_worker.find("/etcdserverpb.KV/Txn")->begin(read);
+  reader->on_message(rpc::encode(reading).text());
+  TestCall written{{}};
+  const auto writer = with_worker.find("/etcdserverpb.KV/Txn")->begin(written);
+  writer->on_message(rpc::encode(nesting).text());
+  EXPECT_FALSE(read.is_finished() || written.is_finished()) << "the applier has read it";
+  pb::CompactionRequest compaction;
+  compaction.set_revision(5);
+  compaction.set_physical(true);
+  ASSERT_TRUE(call<pb::CompactionResponse>("/etcdserverpb.KV/Compact", compaction).status.ok());
+  for (int i = 0; i < 4; ++i) {  // the worker runs one function in each call
+    env.turn();
+  }
+  const auto before = read.answered<pb::TxnResponse>().response;
+  EXPECT_EQ(before.header().revision(), 4);
+  EXPECT_EQ(before.responses(0).response_range().kvs(0).value().size(), 200'000U);
+  const auto after = written.answered<pb::TxnResponse>().response;
+  const auto& nested = after.responses(0).response_txn().responses(0).response_range();
+  EXPECT_EQ(nested.header().revision(), 4);
+  ASSERT_EQ(nested.kvs_size(), 3);
+  EXPECT_EQ(nested.kvs(0).value().size(), 200'000U);
+  EXPECT_EQ(after.responses(1).response_put().header().revision(), 5);
+}
+
+}  // namespace
+}  // namespace quorate::server

@@ -1,0 +1,239 @@
+#include "server/services/services.h"
+
+#include <algorithm>
+#include <atomic>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "server/proto/lease.pb.h"
+
+namespace quorate::server {
+namespace {
+
+// Requests the remaining TTL of a lease from the leader, because other members do not know it. If
+// `renews` is set, the leader first renews the lease.
+void ask_leader(ServiceContext& context, std::int64_t id, bool renews,
+                std::function<void(const rpc::Status& status, LeaseTtl time)> told) {
+  context.backend.peers().ask_leader(
+      kStoreGroup, LeaseRequest{id, renews},
+      [told = std::move(told)](const Outcome& outcome, const LeaseTtl& time) {
+        told(status_of(outcome), time);
+      });
+}
+
+// Checks that the user exists, and has this permission for all keys of the lease.
+kv::StoreRefusal check_lease_keys(const kv::Store& store, const ClientIdentity& who,
+                                  std::int64_t id, kv::PermissionKind kind) {
+  // An administrator may access all keys, and an unknown user may access no lease.
+  const kv::StoreRefusal refusal = store.auth().check_administrator(who.caller());
+  if (refusal != kv::StoreRefusal::kPermissionDenied) {
+    return refusal;
+  }
+  for (const std::string& key : store.leases().keys(id)) {
+    if (!store.auth().has_access(who.user, {key, {}}, kind)) {
+      return kv::StoreRefusal::kPermissionDenied;
+    }
+  }
+  return kv::StoreRefusal::kNone;
+}
+
+// ---- Calls
+
+void grant(ServiceContext& context, rpc::Call& call, const pb::LeaseGrantRequest& message,
+           const rpc::TypedReply<pb::LeaseGrantResponse>& answer) {
+  if (const auto who = identify(context, call, answer)) {
+    const std::int64_t ttl = std::max(message.ttl(), context.limits.shortest_lease);
+    const CommandCallback settled = response_callback(
+        context, answer, [](pb::LeaseGrantResponse& response, const kv::StoreOutcome& outcome) {
+          const auto& granted = std::get<kv::LeaseGrantResponse>(outcome.response);
+          response.set_id(granted.id);
+          response.set_ttl(granted.ttl);
+        });
+    message.id() == 0 ? grant_new_lease(context, who, ttl, settled)
+                      : propose_as(context, who, kv::LeaseGrantRequest{message.id(), ttl}, settled);
+  }
+}
+
+void revoke(ServiceContext& context, rpc::Call& call, const pb::LeaseRevokeRequest& message,
+            const rpc::TypedReply<pb::LeaseRevokeResponse>& answer) {
+  if (const auto who = identify(context, call, answer)) {
+    propose(context, who, kv::LeaseRevokeRequest{message.id()}, answer,
+            [](pb::LeaseRevokeResponse&, const kv::StoreOutcome&) {});
+  }
+}
+
+void leases(ServiceContext& context, rpc::Call& call, const pb::LeaseLeasesRequest& /*message*/,
+            const rpc::TypedReply<pb::LeaseLeasesResponse>& answer) {
+  if (const auto who = identify(context, call, answer)) {
+    respond_to_user(
+        context, who, answer,
+        [](pb::LeaseLeasesResponse& response, const kv::Store& store, const ClientIdentity& now) {
+          for (const std::int64_t id : store.leases().all()) {
+            const auto refusal = check_lease_keys(store, now, id, kv::PermissionKind::kRead);
+            if (refusal != kv::StoreRefusal::kNone) {
+              return status_of(refusal);
+            }
+            response.add_leases()->set_id(id);
+          }
+          return rpc::Status{};
+        });
+  }
+}
+
+// Adds the keys that are attached to the lease. They are at least as recent as the leader's answer
+// about the TTL, because this read was confirmed after that answer.
+rpc::Status fill_keys(const kv::Store& store, const ClientIdentity& who,
+                      pb::LeaseTimeToLiveResponse& response) {
+  for (const std::string& key : store.leases().keys(response.id())) {
+    const auto refusal =
+        store.auth().check_access(who.caller(), {key, {}}, kv::PermissionKind::kRead);
+    if (refusal != kv::StoreRefusal::kNone) {
+      return status_of(refusal);
+    }
+    response.add_keys(key);
+  }
+  return {};
+}
+
+void time_to_live(ServiceContext& context, rpc::Call& call,
+                  const pb::LeaseTimeToLiveRequest& message,
+                  const rpc::TypedReply<pb::LeaseTimeToLiveResponse>& answer) {
+  const auto who = identify(context, call, answer);
+  if (!who) {
+    return;
+  }
+  const std::int64_t id = message.id();
+  const bool keys = message.keys();
+  ask_leader(context, id, false,
+             [&context, answer, who, id, keys](const rpc::Status& status, LeaseTtl time) {
+               if (!status.ok()) {
+                 return answer(status);
+               }
+               respond_to_user(context, who, answer,
+                               [id, keys, time](pb::LeaseTimeToLiveResponse& response,
+                                                const kv::Store& store, const ClientIdentity& now) {
+                                 response.set_id(id);
+                                 response.set_ttl(time.granted > 0 ? time.left : -1);
+                                 response.set_grantedttl(time.granted);
+                                 return keys ? fill_keys(store, now, response) : rpc::Status{};
+                               });
+             });
+}
+
+// Answers each request of the stream. The stream ends when the client has closed its sending side
+// and all requests are answered.
+class KeepAlive final
+    : public rpc::StreamHandler<pb::LeaseKeepAliveRequest, pb::LeaseKeepAliveResponse> {
+ public:
+  KeepAlive(rpc::Call& call, ServiceContext& context)
+      : StreamHandler(call), context_(context), open_(std::make_shared<OpenRequests>()) {}
+
+  // Renews a lease if the user may write all its keys. The token is checked only once, because it
+  // may expire between two renewals of a long lease.
+  void on_request(const pb::LeaseKeepAliveRequest& request) override {
+    open_->questions.fetch_add(1);
+    const rpc::Reply reply = call().reply();
+    // Until a restarted member has caught up, it does not know whether authentication is enabled.
+    const bool is_auth_disabled = context_.backend.has_caught_up() && !context_.tokens.enabled();
+    if (is_auth_disabled || context_.anonymous_calls.are_permitted) {
+      // Renews the lease without a read of the store, because the lease could expire during the
+      // read.
+      return renew(context_, request.id(), open_, reply);
+    }
+    if (who_->user.empty()) {  // authentication may have been enabled since the stream began
+      who_ = identify_client();
+    }
+    if (!who_->status.ok()) {
+      return reply.finish(who_->status);
+    }
+    context_.backend.read_store(
+        Freshness::kLocal, [&context = context_, who = who_, id = request.id(), open = open_,
+                            reply](const rpc::Status& status, kv::Store* store) {
+          if (!status.ok()) {
+            return reply.finish(status);
+          }
+          const auto refusal = check_lease_keys(*store, *who, id, kv::PermissionKind::kWrite);
+          if (refusal == kv::StoreRefusal::kUserEmpty) {
+            context.anonymous_calls.on_refusal();
+          }
+          if (refusal != kv::StoreRefusal::kNone) {
+            return reply.finish(status_of(refusal));
+          }
+          renew(context, id, open, reply);
+        });
+  }
+
+  // Ends the stream through the mailbox, so that the responses in the mailbox are sent first.
+  void on_half_close() override {
+    if (open_->questions.fetch_sub(1) == 1) {
+      call().reply().finish({});
+    }
+  }
+
+ private:
+  // The number of requests without a response, plus one until the client closes its sending side.
+  struct OpenRequests {
+    std::atomic<int> questions{1};
+  };
+
+  std::shared_ptr<const ClientIdentity> identify_client() {
+    return std::make_shared<const ClientIdentity>(context_.tokens.identify(call().metadata()));
+  }
+
+  static void renew(ServiceContext& context, std::int64_t id,
+                    const std::shared_ptr<OpenRequests>& open, const rpc::Reply& reply) {
+    ask_leader(context, id, true,
+               [&context, id, open, reply](const rpc::Status& status, LeaseTtl time) {
+                 status.ok() ? respond(context, id, time, open, reply) : reply.finish(status);
+               });
+  }
+
+  static void respond(ServiceContext& context, std::int64_t id, LeaseTtl time,
+                      const std::shared_ptr<OpenRequests>& open, const rpc::Reply& reply) {
+    context.backend.read_store(Freshness::kLocal, [&context, id, time, open, reply](
+                                                      const rpc::Status& status, kv::Store* store) {
+      if (!status.ok()) {
+        return reply.finish(status);
+      }
+      pb::LeaseKeepAliveResponse response;
+      context.fill(*response.mutable_header(), store->keys().revision());
+      response.set_id(id);
+      response.set_ttl(time.left);
+      reply.send(rpc::encode(response));
+      if (open->questions.fetch_sub(1) == 1) {
+        reply.finish({});
+      }
+    });
+  }
+
+  ServiceContext& context_;
+  std::shared_ptr<OpenRequests> open_;
+  std::shared_ptr<const ClientIdentity> who_ = identify_client();
+};
+
+}  // namespace
+
+std::int64_t shortest_lease(Duration election_timeout) {
+  constexpr std::int64_t kLeast = 2;
+  return std::max(kLeast,
+                  std::chrono::ceil<std::chrono::seconds>(election_timeout * 3 / 2).count());
+}
+
+void handle_lease_requests(PeerRequests& peers, Lessor& lessor) {
+  peers.handle<LeaseRequest>(
+      [&lessor](NodeId /*from*/, const LeaseRequest& request, const Lessor::Told& respond) {
+        request.renews ? lessor.renew(request.id, respond) : lessor.query(request.id, respond);
+      });
+}
+
+void add_lease_service(rpc::Router& router, ServiceContext& context) {
+  add_unary(router, context, "/etcdserverpb.Lease/LeaseGrant", grant);
+  add_unary(router, context, "/etcdserverpb.Lease/LeaseRevoke", revoke);
+  add_unary(router, context, "/etcdserverpb.Lease/LeaseLeases", leases);
+  add_unary(router, context, "/etcdserverpb.Lease/LeaseTimeToLive", time_to_live);
+  router.add({"/etcdserverpb.Lease/LeaseKeepAlive", true, true,
+              [&context](rpc::Call& call) { return std::make_unique<KeepAlive>(call, context); }});
+}
+
+}  // namespace quorate::server

@@ -1,0 +1,175 @@
+#include "server/services/services.h"
+
+#include <chrono>
+
+#include "server/backend/service_fixture_test.h"
+#include "server/proto/lease.pb.h"
+
+namespace quorate::server {
+namespace {
+
+class LeaseServiceTest : public ServiceTest {
+ protected:
+  LeaseServiceTest() {
+    add_lease_service(router, context);
+    backend.peers().handle<LeaseRequest>(
+        [](NodeId, const LeaseRequest&, const auto& respond) { respond(LeaseTtl{60, 50}); });
+  }
+  // Attaches the key k to lease 7, and logs in ann with the token t. Her role permits nothing yet.
+  void attach_key_and_log_in() {
+    propose(kv::LeaseGrantRequest{7, 60});
+    kv::PutRequest put{"k", "v"};
+    put.lease = 7;
+    propose(put);
+    propose(kv::UserAddRequest{"ann", "", true});
+    propose(kv::RoleAddRequest{"role"});
+    propose(kv::UserGrantRoleRequest{"ann", "role"});
+    enable_auth();
+    let_in("ann", "t");
+  }
+  void permit(kv::PermissionKind kind) {
+    propose(kv::RoleGrantPermissionRequest{"role", true, kind, "k", ""});
+    let_in("ann", "t");
+  }
+  auto keep_alive(const std::string& token) {
+    pb::LeaseKeepAliveRequest request;
+    request.set_id(7);
+    return call<pb::LeaseKeepAliveResponse>("/etcdserverpb.Lease/LeaseKeepAlive", request, token);
+  }
+  // Makes a call for a user who is deleted just before the store is read.
+  template <class Response, class Request>
+  rpc::Status ask_when_gone(const char* path, const Request& request) {
+    propose(kv::UserAddRequest{"ann", "", true});
+    let_in("ann", "t");
+    backend.before_looking([this] {
+      propose(kv::UserDeleteRequest{"ann"});
+      let_in("ann", "");
+    });
+    return call<Response>(path, request, "t").status;
+  }
+};
+
+TEST_F(LeaseServiceTest, ADeletedUserCannotReadLeases) {
+  enable_auth();
+  pb::LeaseTimeToLiveRequest of_one;
+  of_one.set_id(7);
+  EXPECT_EQ(ask_when_gone<pb::LeaseLeasesResponse>("/etcdserverpb.Lease/LeaseLeases",
+                                                   pb::LeaseLeasesRequest{}),
+            status_of(fault::kInvalidToken));
+  EXPECT_EQ(
+      ask_when_gone<pb::LeaseTimeToLiveResponse>("/etcdserverpb.Lease/LeaseTimeToLive", of_one),
+      status_of(fault::kInvalidToken));
+}
+
+TEST_F(LeaseServiceTest, IfAnonymousCallsArePermittedKeepalivesNeedNoToken) {
+  context.anonymous_calls.are_permitted = true;
+  attach_key_and_log_in();
+  pb::LeaseKeepAliveRequest request;
+  request.set_id(7);
+  for (const char* token : {"", "ended"}) {
+    TestCall call{token};
+    router.find("/etcdserverpb.Lease/LeaseKeepAlive")
+        ->begin(call)
+        ->on_message(rpc::encode(request).text());
+    EXPECT_EQ(call.sent().size(), 1U);
+    EXPECT_FALSE(call.is_finished());
+  }
+}
+
+// The lease could expire while the call waits for the store.
+TEST_F(LeaseServiceTest, ALeaseIsRenewedWithoutWaitingForTheStore) {
+  bool renewed = false;
+  backend.peers().handle<LeaseRequest>(
+      [&](NodeId, const LeaseRequest&, const auto&) { renewed = true; });
+  backend.before_looking([&] { EXPECT_TRUE(renewed); });
+  pb::LeaseKeepAliveRequest request;
+  request.set_id(7);
+  TestCall call{""};
+  router.find("/etcdserverpb.Lease/LeaseKeepAlive")
+      ->begin(call)
+      ->on_message(rpc::encode(request).text());
+  EXPECT_TRUE(renewed);
+}
+
+TEST_F(LeaseServiceTest, KeepalivesContinueAfterTheTokenHasExpiredUntilTheUserIsDeleted) {
+  enable_auth();
+  propose(kv::UserAddRequest{"ann", "", true});
+  let_in("ann", "t");
+  TestCall call{"t"};
+  const auto stream = router.find("/etcdserverpb.Lease/LeaseKeepAlive")->begin(call);
+  pb::LeaseKeepAliveRequest request;
+  request.set_id(7);
+  stream->on_message(request.SerializeAsString());
+  now += std::chrono::hours{1};
+  stream->on_message(request.SerializeAsString());
+  EXPECT_EQ(call.sent().size(), 2U);
+  EXPECT_FALSE(call.is_finished());
+  propose(kv::UserDeleteRequest{"ann"});
+  stream->on_message(request.SerializeAsString());
+  EXPECT_EQ(call.sent().size(), 2U);
+  EXPECT_EQ(call.answered<pb::LeaseKeepAliveResponse>().status,
+            status_of(kv::StoreRefusal::kAuthOldRevision));
+}
+
+// Consecutive ids would be unsafe: after a restore from a backup, clients may still use ids that
+// the old cluster has granted since the backup.
+TEST_F(LeaseServiceTest, AGrantWithoutAnIdGetsARandomId) {
+  std::vector<std::uint64_t> draws{21, 15, 14, 1};  // used from the last to the first
+  context.random = [&draws] {
+    const std::uint64_t drawn = draws.back();
+    draws.pop_back();
+    return drawn;
+  };
+  pb::LeaseGrantRequest request;
+  for (const std::int64_t id : {7, 10}) {
+    const auto granted = call<pb::LeaseGrantResponse>("/etcdserverpb.Lease/LeaseGrant", request);
+    EXPECT_EQ(granted.response.id(), id) << granted.status.message;
+  }
+}
+
+TEST_F(LeaseServiceTest, TheShortestTtlIsLongerThanAnElection) {
+  using std::chrono::milliseconds;
+  EXPECT_EQ(shortest_lease(milliseconds{250}), 2);
+  EXPECT_EQ(shortest_lease(milliseconds{1000}), 2);
+  EXPECT_EQ(shortest_lease(milliseconds{1500}), 3);
+  context.limits.shortest_lease = shortest_lease(milliseconds{4000});
+  pb::LeaseGrantRequest request;
+  for (const std::int64_t ttl : {1, 6, 7}) {
+    request.set_ttl(ttl);
+    const auto granted = call<pb::LeaseGrantResponse>("/etcdserverpb.Lease/LeaseGrant", request);
+    EXPECT_EQ(granted.response.ttl(), std::max<std::int64_t>(ttl, 6));
+  }
+}
+
+TEST_F(LeaseServiceTest, RenewingALeaseNeedsWritePermissionForItsKeys) {
+  attach_key_and_log_in();
+  EXPECT_EQ(keep_alive("").status, status_of(kv::StoreRefusal::kUserEmpty));
+  EXPECT_EQ(keep_alive("forged").status, status_of(fault::kInvalidToken));
+  permit(kv::PermissionKind::kRead);
+  EXPECT_EQ(keep_alive("t").status, status_of(kv::StoreRefusal::kPermissionDenied));
+  permit(kv::PermissionKind::kWrite);
+  EXPECT_EQ(keep_alive("t").response.ttl(), 50);
+}
+
+TEST_F(LeaseServiceTest, ARestartedMemberAppliesItsLogBeforeItTrustsAKeepalive) {
+  backend.start_without_leader();
+  backend.before_looking([this] {
+    enable_auth();
+    backend.recover();
+  });
+  EXPECT_EQ(keep_alive("").status, status_of(kv::StoreRefusal::kUserEmpty));
+}
+
+TEST_F(LeaseServiceTest, ListingLeasesNeedsReadPermissionForTheirKeys) {
+  attach_key_and_log_in();
+  const auto list = [this] {
+    return call<pb::LeaseLeasesResponse>("/etcdserverpb.Lease/LeaseLeases",
+                                         pb::LeaseLeasesRequest{}, "t");
+  };
+  EXPECT_EQ(list().status, status_of(kv::StoreRefusal::kPermissionDenied));
+  permit(kv::PermissionKind::kRead);
+  EXPECT_EQ(list().response.leases_size(), 1);
+}
+
+}  // namespace
+}  // namespace quorate::server

@@ -1,0 +1,269 @@
+#include "server/services/services.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "server/backend/cluster_version.h"
+#include "server/proto/maintenance.pb.h"
+#include "server/store/store_hash.h"
+
+namespace quorate::server {
+namespace {
+
+pb::AlarmType type_of(kv::AlarmKind kind) { return static_cast<pb::AlarmType>(kind); }
+
+// Describes an alarm as etcd's Status does.
+std::string text_of(const kv::Alarm& alarm) {
+  return "memberID:" + std::to_string(alarm.member) +
+         " alarm:" + pb::AlarmType_Name(type_of(alarm.kind)) + " ";
+}
+
+rpc::Status fill_status(const ServiceContext& context, const Status& standing,
+                        const kv::Store& store, pb::StatusResponse& response) {
+  const BasicStatus& at = standing.at;
+  response.set_version(context.version);
+  const kv::ClusterSettings& settings = store.settings();
+  if (settings.cluster_version().major != 0) {
+    response.set_storageversion(describe_version(settings.cluster_version()));
+  }
+  pb::DowngradeInfo& downgrade = *response.mutable_downgradeinfo();
+  if (const auto target = downgrade_target(settings)) {
+    downgrade.set_enabled(true);
+    downgrade.set_targetversion(describe_version(*target));
+  }
+  // As in etcd, a negative quota means that there is no limit.
+  response.set_dbsizequota(settings.quota() == 0 ? -1
+                                                 : static_cast<std::int64_t>(settings.quota()));
+  // An empty store reports one byte, because JSON omits a 0, and tools divide by the size.
+  const auto bytes = std::max<std::int64_t>(static_cast<std::int64_t>(store.keys().bytes()), 1);
+  response.set_dbsize(bytes);
+  response.set_dbsizeinuse(bytes);
+  response.set_leader(at.leader.value());
+  response.set_raftindex(at.committed.value());
+  response.set_raftappliedindex(at.applied.value());
+  response.set_raftterm(at.term.value());
+  response.set_islearner(context.backend.is_learner());
+  if (at.leader == kNoNode) {
+    response.add_errors(status_of(fault::kNoLeader).message);
+  }
+  if (!context.backend.has_caught_up()) {
+    response.add_errors(
+        "this member has not applied its log yet, so its revision and indexes may be too low");
+  }
+  for (const kv::Alarm& alarm : store.settings().alarms()) {
+    response.add_errors(text_of(alarm));
+  }
+  return {};
+}
+
+void status(ServiceContext& context, rpc::Call& call, const pb::StatusRequest& /*message*/,
+            const rpc::TypedReply<pb::StatusResponse>& answer) {
+  const auto who = identify(context, call, answer);
+  if (!who) {
+    return;
+  }
+  context.backend.raft_status([&context, who, answer](Result<Status> standing) {
+    if (!standing) {
+      return answer(status_of(fault::kStoreFailed));
+    }
+    const auto kept = std::make_shared<const Status>(std::move(standing.value()));
+    respond_from_store(context, Freshness::kImmediate, who, answer,
+                       [&context, kept](pb::StatusResponse& response, const kv::Store& store,
+                                        const ClientIdentity& now) {
+                         const auto refusal = store.auth().check_user(now.caller());
+                         if (refusal != kv::StoreRefusal::kNone) {
+                           return status_of(refusal);
+                         }
+                         return fill_status(context, *kept, store, response);
+                       });
+  });
+}
+
+// ---- Alarms
+
+template <class Alarms>
+void fill_alarms(pb::AlarmResponse& response, const Alarms& alarms) {
+  for (const kv::Alarm& each : alarms) {
+    pb::AlarmMember& alarm = *response.add_alarms();
+    alarm.set_memberid(each.member);
+    alarm.set_alarm(type_of(each.kind));
+  }
+}
+
+void alarm(ServiceContext& context, rpc::Call& call, const pb::AlarmRequest& message,
+           const rpc::TypedReply<pb::AlarmResponse>& answer) {
+  const auto who = identify(context, call, answer);
+  if (!who) {
+    return;
+  }
+  if (message.action() != pb::AlarmRequest::ACTIVATE &&
+      message.action() != pb::AlarmRequest::DEACTIVATE) {
+    return respond_to_user(context, who, answer,
+                           [kind = message.alarm()](pb::AlarmResponse& response,
+                                                    const kv::Store& store, const ClientIdentity&) {
+                             auto alarms = store.settings().alarms();
+                             std::erase_if(alarms, [kind](const kv::Alarm& each) {
+                               return kind != pb::NONE && type_of(each.kind) != kind;
+                             });
+                             fill_alarms(response, alarms);
+                             return rpc::Status{};
+                           });
+  }
+  kv::AlarmRequest request;
+  request.activate = message.action() == pb::AlarmRequest::ACTIVATE;
+  request.alarm.member = message.memberid();
+  request.alarm.kind = message.alarm() == pb::NOSPACE   ? kv::AlarmKind::kNoSpace
+                       : message.alarm() == pb::CORRUPT ? kv::AlarmKind::kCorrupt
+                                                        : kv::AlarmKind::kNone;
+  propose(context, who, request, answer,
+          [](pb::AlarmResponse& response, const kv::StoreOutcome& outcome) {
+            if (const auto* alarms = std::get_if<kv::AlarmResponse>(&outcome.response)) {
+              fill_alarms(response, alarms->alarms);
+            }
+          });
+}
+
+// ---- Only for administrators
+
+void defragment(ServiceContext& context, Defragmenter& defragmenter, rpc::Call& call,
+                const pb::DefragmentRequest& /*message*/,
+                const rpc::TypedReply<pb::DefragmentResponse>& answer) {
+  run_as_administrator(context, call, answer, [&defragmenter, answer](kv::Store& /*store*/) {
+    defragmenter.run([answer](const rpc::Status& status) {
+      status.ok() ? answer(pb::DefragmentResponse{}) : answer(status);
+    });
+  });
+}
+
+void move_leader(ServiceContext& context, rpc::Call& call, const pb::MoveLeaderRequest& message,
+                 const rpc::TypedReply<pb::MoveLeaderResponse>& answer) {
+  const NodeId target{message.targetid()};
+  run_as_administrator(context, call, answer, [&context, answer, target](kv::Store& /*store*/) {
+    move_leadership(context, target, [answer](const rpc::Status& moved) {
+      moved.ok() ? answer(pb::MoveLeaderResponse{}) : answer(moved);
+    });
+  });
+}
+
+// ---- Hashes. The worker reads the whole store from a view, unless the client has left by then.
+
+// Returns a hash of 32 bits. It is not 0 even for an empty store, because JSON would omit it.
+std::uint32_t folded(std::uint64_t hash) {
+  return std::max(static_cast<std::uint32_t>(hash ^ (hash >> 32U)), 1U);
+}
+
+// Computes a hash on the worker, and answers the RPC. `hash_of` receives a view of the store and
+// the response, and may set further fields of the response.
+template <class Response>
+void send_hash(ServiceContext& context, env::Worker& worker, kv::Store& store,
+               const rpc::TypedReply<Response>& answer, auto hash_of) {
+  auto snapshot = store.view();
+  if (!snapshot) {
+    return answer(context.backend.report_store_failure(snapshot.error()));
+  }
+  worker.run([&context, &worker, answer, hash_of, view = std::move(snapshot.value())] {
+    if (answer.over()) {
+      return;
+    }
+    Response response;
+    const Instant begun = worker.now();
+    const auto hash = hash_of(view, response);
+    context.backend.stats().worked(MachineWork::kHash, worker.now() - begun);
+    if (!hash) {
+      return answer(worker.ending().load() ? status_of(fault::kStopped)
+                                           : context.backend.report_store_failure(hash.error()));
+    }
+    context.fill(*response.mutable_header(), view.revision);
+    response.set_hash(folded(hash.value()));
+    answer(response);
+  });
+}
+
+void hash_kv(ServiceContext& context, env::Worker& worker, rpc::Call& call,
+             const pb::HashKVRequest& message, const rpc::TypedReply<pb::HashKVResponse>& answer) {
+  const std::int64_t asked = message.revision();
+  run_as_administrator(context, call, answer, [&context, &worker, answer, asked](kv::Store& store) {
+    if (const auto refusal = store.check_hashable(asked); refusal != kv::StoreRefusal::kNone) {
+      return answer(status_of(refusal));
+    }
+    send_hash(context, worker, store, answer, [&worker, asked](const auto& view, auto& response) {
+      response.set_compact_revision(view.compacted);
+      response.set_hash_revision(asked > 0 ? asked : view.revision);
+      return kv::hash_at(view, response.hash_revision(), worker.ending());
+    });
+  });
+}
+
+void hash_all(ServiceContext& context, env::Worker& worker, rpc::Call& call,
+              const pb::HashRequest& /*message*/, const rpc::TypedReply<pb::HashResponse>& answer) {
+  run_as_administrator(context, call, answer, [&context, &worker, answer](kv::Store& store) {
+    send_hash(context, worker, store, answer, [&worker](const auto& view, auto& /*response*/) {
+      return kv::hash_all(view, worker.ending());
+    });
+  });
+}
+
+}  // namespace
+
+void move_leadership(ServiceContext& context, NodeId target,
+                     std::function<void(const rpc::Status&)> done) {
+  Backend& backend = context.backend;
+  backend.raft_status([&backend, target, done = std::move(done)](const Result<Status>& standing) {
+    if (!standing || standing.value().at.role != Role::kLeader) {
+      return done(status_of(fault::kNotLeader));
+    }
+    const auto& voters = standing.value().configuration.voters;
+    if (std::ranges::find(voters, target) == voters.end()) {
+      return done(status_of(fault::kBadTransferee));
+    }
+    if (target == backend.self()) {
+      return done({});
+    }
+    backend.transfer(target,
+                     [&backend, done, term = standing.value().at.term](const Outcome& outcome) {
+                       if (!outcome.done()) {
+                         return done(status_of(fault::kTransferTimedOut));
+                       }
+                       // The Raft driver reports this outcome, so this runs on the event loop.
+                       backend.stats().leaders().set_end(term, quoratepb::LeaderChange::MOVED);
+                       done({});
+                     });
+  });
+}
+
+void raise_alarm(Backend& backend, const kv::Alarm& alarm) {
+  kv::AlarmRequest request;
+  request.activate = true;
+  request.alarm = alarm;
+  backend.propose({server_itself(), request},
+                  [&backend, alarm](const rpc::Status& status, const kv::StoreOutcome&) {
+                    if (status.ok()) {
+                      backend.audit("Maintenance/Alarm", text_of(alarm) + "action: ACTIVATE");
+                    }
+                  });
+}
+
+void raise_no_space_alarm(ServiceContext& context) {
+  context.backend.read_store(
+      Freshness::kLocal, [&context](const rpc::Status& status, kv::Store* store) {
+        if (!status.ok() || store->settings().is_active(kv::AlarmKind::kNoSpace)) {
+          return;
+        }
+        raise_alarm(context.backend, {context.backend.self().value(), kv::AlarmKind::kNoSpace});
+      });
+}
+
+void add_maintenance_service(rpc::Router& router, ServiceContext& context, env::Worker& worker,
+                             Defragmenter& defragmenter) {
+  add_unary(router, context, "/etcdserverpb.Maintenance/Status", status);
+  add_unary(router, context, "/etcdserverpb.Maintenance/Alarm", alarm);
+  add_unary(router, context, "/etcdserverpb.Maintenance/Defragment", defragment, defragmenter);
+  add_unary(router, context, "/etcdserverpb.Maintenance/MoveLeader", move_leader);
+  add_unary(router, context, "/etcdserverpb.Maintenance/Hash", hash_all, worker);
+  add_unary(router, context, "/etcdserverpb.Maintenance/HashKV", hash_kv, worker);
+}
+
+}  // namespace quorate::server

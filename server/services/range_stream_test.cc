@@ -1,0 +1,152 @@
+#include "server/services/services.h"
+
+#include <gmock/gmock.h>
+#include <google/protobuf/text_format.h>
+
+#include "server/backend/service_fixture_test.h"
+#include "server/proto/kv.pb.h"
+#include "tests/support/immediate_env.h"
+#include "tests/support/stepped_env.h"
+
+namespace quorate::server {
+namespace {
+
+class RangeStreamTest : public ServiceTest {
+ protected:
+  RangeStreamTest() {
+    add_kv_service(router, context);
+    add_range_stream(router, context, loop, worker);
+    request.set_key("k");
+    request.set_range_end("l");
+  }
+  // Puts the keys k0, k1, and so on.
+  void put_keys(int count, std::size_t value_bytes) {
+    for (int i = 0; i < count; ++i) {
+      propose(kv::PutRequest{"k" + std::to_string(i), std::string(value_bytes, 'v')});
+    }
+  }
+  // Begins the call, which sends its first part at once.
+  [[nodiscard]] std::unique_ptr<rpc::Handler> begin(TestCall& stream) {
+    auto handler = router.find("/etcdserverpb.KV/RangeStream")->begin(stream);
+    handler->on_message(rpc::encode(request).text());
+    return handler;
+  }
+  void settle() {
+    for (int i = 0; i < 20; ++i) {
+      env.pass(std::chrono::seconds{1});
+      env.turn();
+    }
+  }
+  std::string whole_range() {
+    return call<pb::RangeResponse>("/etcdserverpb.KV/Range", request).response.SerializeAsString();
+  }
+  static rpc::Status end_of(const TestCall& stream) {
+    return stream.answered<pb::RangeStreamResponse>().status;
+  }
+  static std::string merged_parts(const TestCall& stream) {
+    EXPECT_TRUE(end_of(stream).ok());
+    pb::RangeResponse merged;
+    for (const Bytes& bytes : stream.sent()) {
+      EXPECT_FALSE(merged.has_header() || merged.more() || merged.count() != 0);
+      pb::RangeStreamResponse part;
+      EXPECT_TRUE(rpc::decode(bytes.text(), part));
+      merged.MergeFrom(part.range_response());
+    }
+    return merged.SerializeAsString();
+  }
+
+  static constexpr std::size_t kPart = std::size_t{1} << 20U;
+  pb::RangeRequest request;
+  SteppedEnv env;
+  env::Executor loop{env, "loop"};
+  ImmediateEnv at_once;
+  env::Worker worker{at_once};
+};
+
+TEST_F(RangeStreamTest, ThePartsTogetherEqualTheResponseOfRange) {
+  put_keys(2500, 1);
+  put_keys(3, kPart);
+  const pb::RangeRequest all = request;
+  for (const char* fields :
+       {"", "limit: -1", "limit: 1", "limit: 1500", "limit: 2500", "limit: 9999", "keys_only: true",
+        "keys_only: true limit: 1000", "keys_only: true revision: 2001", "count_only: true",
+        "revision: 1200", "revision: -1", "sort_order: ASCEND", "key: 'k1' range_end: ''",
+        "key: 'kz'"}) {
+    request = all;
+    ASSERT_TRUE(google::protobuf::TextFormat::MergeFromString(fields, &request));
+    TestCall stream{""};
+    const auto handler = begin(stream);
+    settle();
+    EXPECT_TRUE(merged_parts(stream) == whole_range()) << fields;
+  }
+}
+
+TEST_F(RangeStreamTest, AllPartsBelongToOneRevision) {
+  put_keys(3, kPart);
+  const std::string before = whole_range();
+  TestCall stream{""};
+  const auto handler = begin(stream);
+  ASSERT_EQ(stream.sent().size(), 1U);
+  put_keys(5, 1);
+  settle();
+  EXPECT_TRUE(merged_parts(stream) == before);
+}
+
+TEST_F(RangeStreamTest, TheStreamWaitsForASlowClient) {
+  put_keys(4, kPart);
+  TestCall stream{""};
+  stream.read_slowly();
+  stream.crowd();
+  const auto handler = begin(stream);
+  settle();
+  EXPECT_EQ(stream.sent().size(), 0U);
+  stream.leave_room();
+  settle();
+  EXPECT_EQ(stream.sent().size(), 2U);
+  stream.read_all();
+  settle();
+  EXPECT_TRUE(merged_parts(stream) == whole_range());
+}
+
+TEST_F(RangeStreamTest, TheStreamStopsWhenItsClientLeaves) {
+  put_keys(3, kPart);
+  TestCall stream{""};
+  auto handler = begin(stream);
+  stream.hang_up();
+  handler.reset();
+  settle();
+  EXPECT_EQ(stream.sent().size(), 1U);
+}
+
+TEST_F(RangeStreamTest, TheStreamFailsIfItsRevisionIsCompacted) {
+  put_keys(3, kPart);
+  TestCall stream{""};
+  const auto handler = begin(stream);
+  put_keys(1, 1);
+  propose(kv::CompactRequest{backend.store().keys().revision()});
+  settle();
+  EXPECT_EQ(end_of(stream), status_of(kv::StoreRefusal::kCompacted));
+}
+
+TEST_F(RangeStreamTest, EachPartNeedsPermission) {
+  put_keys(3, kPart);
+  TestCall stream{""};
+  const auto handler = begin(stream);
+  enable_auth();
+  settle();
+  EXPECT_EQ(stream.sent().size(), 1U);
+  EXPECT_EQ(end_of(stream), status_of(kv::StoreRefusal::kUserEmpty));
+}
+
+TEST_F(RangeStreamTest, TheAuditLogRecordsTheStream) {
+  std::vector<std::string> results;
+  AuditLog log{tokens,
+               {{"k1"}, [&](const AuditRecord& record) { results.emplace_back(record.result); }}};
+  log.observe(router);
+  TestCall stream{""};
+  const auto handler = begin(stream);
+  EXPECT_THAT(results, testing::ElementsAre("Requested", "OK"));
+}
+
+}  // namespace
+}  // namespace quorate::server

@@ -1,0 +1,147 @@
+#include "server/services/services.h"
+
+#include <utility>
+
+#include "server/backend/cluster_version.h"
+#include "server/services/metrics_page.h"
+#include "server/services/peer_pages.h"
+
+namespace quorate::server {
+
+Services::Services(env::Env& env, env::Executor& loop, Backend& backend,
+                   const ServicesSettings& settings)
+    : loop_(loop),
+      tokens_([&env] { return env.now(); }, settings.token_lifetime,
+              {settings.signed_tokens, settings.date}),
+      audit_log_(tokens_, settings.audit),
+      context_{backend,
+               tokens_,
+               settings.limits,
+               settings.version,
+               [&env] { return env.now(); },
+               [&env] { return env.random(); },
+               settings.date,
+               settings.anonymous_calls,
+               settings.peers_use_tls,
+               settings.strict_reconfig_check},
+      lessor_(loop, backend, settings.lease_checkpoint_interval),
+      queues_(loop, backend),
+      histories_(env),
+      hub_(env, context_, histories_, settings.watches),
+      worker_(env),
+      hashes_(env),
+      passwords_(env),
+      defragmenter_(env, backend),
+      compaction_cleaner_(loop, backend),
+      snapshots_(env, context_),
+      calls_(loop, context_, settings.leader_timeout),
+      console_(loop, context_, worker_, settings.console),
+      apply_times_(env, backend.stats()),
+      measures_calls_(settings.measures_calls) {
+  if (settings.retention != Retention{}) {
+    compactor_ = std::make_unique<AutoCompactor>(loop, backend, settings.retention);
+  }
+  if (settings.inspection.every > Duration{0}) {
+    inspector_ = std::make_unique<CorruptionChecker>(loop, backend, hashes_, settings.inspection);
+  }
+}
+
+void Services::add_to(rpc::Router& router) {
+  add_kv_service(router, context_, &worker_);
+  add_range_stream(router, context_, loop_, worker_);
+  add_maintenance_service(router, context_, hashes_, defragmenter_);
+  add_downgrade_service(router, context_);
+  add_snapshot_service(router, context_, snapshots_);
+  add_cluster_service(router, context_);
+  add_lease_service(router, context_);
+  add_watch_service(router, context_, hub_);
+  add_lock_service(router, context_, queues_);
+  add_election_service(router, context_, queues_);
+  add_auth_service(router, context_, passwords_);
+  add_health_service(router, context_);
+  add_metrics_page(router, context_, hub_, calls_, call_times_, defragmenter_, worker_);
+  add_health_pages(router, context_);
+  console_.add_to(router);
+  // The audit log can name the user of a call only if this member knows the call's token. `calls_`
+  // delays each call until then, so it must see the call before the audit log does. The wrapper
+  // that is added last sees a call first, so the order of the next lines matters.
+  calls_.require_logins(router);  // the audit log also records these refusals
+  audit_log_.observe(router);
+  calls_.guard(router);
+  call_times_.measure(router, measures_calls_);
+  console_.measure(router);
+}
+
+env::StreamLayer Services::add_peer_pages(env::StreamLayer layer) {
+  return with_peer_pages(std::move(layer), loop_, context_);
+}
+
+// Starts the services with the auth rules and the leases in the store. If the log has to be
+// repaired first, this can be long after the start of the process.
+void Services::opened(kv::Store& store) {
+  store_ = &store;
+  hub_.begin(store);
+  loop_.post([this, leases = Lessor::all_of(store.leases()), enabled = store.auth().enabled(),
+              revision = store.auth().revision()] {
+    tokens_.begin(enabled, revision);
+    lessor_.begin(leases);
+  });
+}
+
+void Services::resume() {
+  PeerRequests& peers = context_.backend.peers();
+  handle_hash_requests(peers, context_.backend, hashes_);
+  handle_member_changes(peers, context_);
+  handle_lease_requests(peers, lessor_);
+  console_.start();
+  loop_.post([this] { lessor_.resume(); });
+}
+
+void Services::stop() {
+  calls_.end_all(status_of(fault::kStopped));
+  hub_.end_all(status_of(fault::kStopped));
+}
+
+void Services::end() {
+  hub_.end_actor();
+  histories_.end_actor();
+  worker_.end_actor();
+  hashes_.end_actor();
+  passwords_.end_actor();
+  defragmenter_.end_actor();
+  snapshots_.end_actor();
+}
+
+// Passes the changes of a batch to the services. The applier calls the watch hub directly, because
+// the hub may read previous values from the store. All other services receive the changes on the
+// event loop. If a snapshot has replaced the store, `applied` does not list the leases, so opened()
+// reads them.
+void Services::applied(kv::AppliedBatch& applied) {
+  apply_times_.applied();
+  const bool replaced = applied.replaced;
+  const bool is_awaited = queues_.wants_events();
+  if (is_awaited || applied.auth_changed || !applied.leases.empty() || !applied.tokens.empty()) {
+    kv::AppliedBatch told;
+    told.revision = applied.revision;
+    told.auth_revision = applied.auth_revision;
+    told.auth_enabled = applied.auth_enabled;
+    told.auth_changed = applied.auth_changed;
+    told.replaced = replaced;
+    told.leases = std::move(applied.leases);
+    told.tokens = std::move(applied.tokens);
+    if (is_awaited) {
+      told.events = applied.events;
+    }
+    loop_.post([this, told = std::move(told)] {
+      tokens_.applied(told);
+      lessor_.applied(told);
+      queues_.applied(told);
+    });
+  }
+  hub_.applied(applied);
+  if (replaced) {
+    opened(*store_);
+  }
+}
+
+}  // namespace quorate::server

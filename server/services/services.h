@@ -1,0 +1,162 @@
+// Services: everything that a member offers to its clients. Contains the handlers, and the objects
+// that they share.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "env/executor.h"
+#include "env/worker.h"
+#include "quorate/time.h"
+#include "server/auth/audit_log.h"
+#include "server/backend/server_stats.h"
+#include "server/backend/service_context.h"
+#include "server/grpc/router.h"
+#include "server/lease/lessor.h"
+#include "server/lock/lock_queue.h"
+#include "server/services/call_checks.h"
+#include "server/services/compaction.h"
+#include "server/services/console.h"
+#include "server/services/corruption_checker.h"
+#include "server/services/snapshot_service.h"
+#include "server/store/apply_listener.h"
+#include "server/watch/watch_hub.h"
+
+namespace quorate::server {
+
+// ---- The services. Each function adds the methods of a service to the router. The router must not
+// outlive the other arguments.
+
+// KV: Range, Put, DeleteRange, Txn, Compact. The applier finds the keys of a long range, and the
+// worker reads their values. Without a worker, the applier also reads the values.
+void add_kv_service(rpc::Router& router, ServiceContext& context, env::Worker* worker = nullptr);
+// KV.RangeStream: sends a range in parts, as fast as the client reads them.
+void add_range_stream(rpc::Router& router, ServiceContext& context, env::Executor& loop,
+                      env::Worker& worker);
+// The pages /health, /livez, /readyz and /version, with which load balancers and operators check a
+// member.
+void add_health_pages(rpc::Router& router, ServiceContext& context);
+// Maintenance: requests of operators to one member.
+void add_maintenance_service(rpc::Router& router, ServiceContext& context, env::Worker& worker,
+                             Defragmenter& defragmenter);
+// Cluster: lists and changes the members. A member forwards a change to the leader, which carries
+// it out by the rules in membership_rules.h. The member that forwarded the change answers the
+// client after it has applied the change itself.
+void add_cluster_service(rpc::Router& router, ServiceContext& context);
+// Lease: grants, renews and revokes leases. Only the leader knows their remaining TTL (lessor.h),
+// so other members forward renewals and queries to it. If the leader changes before it has
+// answered, the member forwards the request again.
+void add_lease_service(rpc::Router& router, ServiceContext& context);
+// Watch: passes the requests of streams to the hub (watch_hub.h), which answers them.
+void add_watch_service(rpc::Router& router, ServiceContext& context, WatchHub& hub);
+// v3lockpb.Lock: locks that are held as long as a lease exists.
+void add_lock_service(rpc::Router& router, ServiceContext& context, LockQueues& queues);
+// v3electionpb.Election: elections among clients.
+void add_election_service(rpc::Router& router, ServiceContext& context, LockQueues& queues);
+// Auth: logins, users, roles and permissions. The worker hashes and compares passwords, which are
+// never logged.
+void add_auth_service(rpc::Router& router, ServiceContext& context, env::Worker& worker);
+// grpc.health.v1: the standard health check of gRPC.
+void add_health_service(rpc::Router& router, ServiceContext& context);
+
+// Transfers the leadership to `target` for a client, if this member is the leader.
+void move_leadership(ServiceContext& context, NodeId target,
+                     std::function<void(const rpc::Status&)> done);
+
+// ---- Requests between members
+
+// Carries out membership changes that other members have forwarded, if this member is the leader.
+void handle_member_changes(PeerRequests& peers, ServiceContext& context);
+// Handles forwarded renewals and queries of leases, if this member is the leader.
+void handle_lease_requests(PeerRequests& peers, Lessor& lessor);
+
+// Returns the shortest TTL that is granted, in seconds: 1.5 election timeouts, but at least 2 s, as
+// in etcd with its default timeouts.
+std::int64_t shortest_lease(Duration election_timeout);
+
+// ---- All services of a member
+
+class Services final : public kv::ApplyListener {
+ public:
+  struct ServicesSettings {
+    ServiceLimits limits;
+    std::string version = "3.7.1";
+    bool peers_use_tls = false;
+    bool strict_reconfig_check = true;  // see LeaderView::is_strict
+    Duration token_lifetime = std::chrono::minutes{5};
+    std::function<std::int64_t()> date = [] { return std::int64_t{0}; };  // seconds since 1970
+    Retention retention;
+    AnonymousCalls anonymous_calls;
+    // How often checkpoints store the remaining TTL of long leases in the log (lessor.h). 0
+    // disables them.
+    Duration lease_checkpoint_interval{0};
+    WatchHub::Settings watches;
+    CorruptionChecker::CorruptionCheckSettings inspection;
+    // When this member has known no leader for this time, streams that require a leader end.
+    Duration leader_timeout = std::chrono::milliseconds{750};
+    // Whether /metrics contains the durations of calls, too.
+    bool measures_calls = false;
+    AuditLog::AuditSettings audit;
+    Console::ConsoleSettings console;
+    std::shared_ptr<const JsonWebTokens> signed_tokens;  // null: tokens are random texts
+  };
+
+  // `env`, `loop` and `backend` must outlive this object.
+  Services(env::Env& env, env::Executor& loop, Backend& backend, const ServicesSettings& settings);
+
+  // Adds all services. The router must not outlive this object.
+  void add_to(rpc::Router& router);
+  // Adds /version and /members to the layer of the peer port (peer_pages.h).
+  env::StreamLayer add_peer_pages(env::StreamLayer layer);
+  // Starts to handle requests of other members. Called when the backend is ready. Thread-safe.
+  void resume();
+  // Compares the keys of this member with those of the others (corruption_checker.h).
+  void compare_with_members(std::function<void(const KeyComparison&)> done) {
+    server::compare_with_members(context_.backend, hashes_, std::move(done));
+  }
+  // Notifies the services that this member has become the leader of `term`, or is no longer the
+  // leader. Called on the event loop.
+  void leads(bool leads, Term term) {
+    lessor_.leads(leads, term);
+    console_.on_leader_change();
+  }
+  // Ends all long-running calls. Requires: called on the event loop.
+  void stop();
+  // Ends the workers. Called before the runtime ends, because the workers use the backend.
+  void end();
+
+ private:
+  void begins(std::string_view command) override { apply_times_.begins(command); }
+  void opened(kv::Store& store) override;
+  void applied(kv::AppliedBatch& applied) override;
+
+  env::Executor& loop_;
+  Tokens tokens_;
+  AuditLog audit_log_;
+  ServiceContext context_;
+  Lessor lessor_;
+  LockQueues queues_;
+  env::Worker histories_;  // reads old events for watches that catch up
+  WatchHub hub_;
+  env::Worker worker_;
+  env::Worker hashes_;     // hashing reads the whole store, and must not delay other work
+  env::Worker passwords_;  // many logins must not delay long ranges
+  Defragmenter defragmenter_;
+  CompactionCleaner compaction_cleaner_;
+  SnapshotStreams snapshots_;
+  CallChecks calls_;
+  Console console_;
+  ApplyTimes apply_times_;
+  // ---- Only used by the applier
+  kv::Store* store_ = nullptr;
+  const bool measures_calls_;
+  CallTimes call_times_;
+  std::unique_ptr<AutoCompactor> compactor_;      // null without automatic compaction
+  std::unique_ptr<CorruptionChecker> inspector_;  // null without regular comparisons
+};
+
+}  // namespace quorate::server

@@ -1,0 +1,63 @@
+// Maintenance.Snapshot: sends the store as a stream, in the format of
+// server/store/backup_archive.h, followed by the SHA-256 hash of these bytes.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "env/env.h"
+#include "env/mailbox.h"
+#include "server/auth/sha256.h"
+#include "server/backend/service_context.h"
+#include "server/grpc/router.h"
+#include "server/store/backup_archive.h"
+
+namespace quorate::server {
+
+// SnapshotStreams: the actor that sends snapshots to clients. It sends one piece to each client in
+// turn. It reads from views of the store, so the store can apply commands at the same time. A
+// client that does not read receives no more pieces, but its view keeps compacted data on the disk
+// until the stream ends.
+class SnapshotStreams {
+ public:
+  // Requires: `context` outlives this object.
+  SnapshotStreams(env::Env& env, ServiceContext& context);
+  ~SnapshotStreams() { actor_->end(); }
+  SnapshotStreams(const SnapshotStreams&) = delete;
+  SnapshotStreams& operator=(const SnapshotStreams&) = delete;
+
+  void end_actor() { actor_->end(); }
+  // Begins to send a snapshot. Thread-safe.
+  void open(kv::StoreView view, std::uint64_t store_bytes, const rpc::Reply& reply);
+
+ private:
+  // The state of a stream after its turn: it can continue, the client is too slow, or it has ended.
+  enum class StreamProgress : std::uint8_t { kOn, kSlow, kOver };
+
+  struct SnapshotStream {
+    rpc::Reply reply;
+    kv::ArchiveWriter writer;
+    std::uint64_t unsent = 0;  // an estimate, in bytes
+    std::string waiting;       // data that was read from the view
+    std::size_t sent = 0;      // the number of bytes of `waiting` that were sent
+    Sha256 digest;
+  };
+
+  void work();
+  StreamProgress turn(SnapshotStream& stream);
+  StreamProgress fail(const SnapshotStream& stream, const Error& error);
+  void send(SnapshotStream& stream, std::size_t bytes, bool is_end = false);
+
+  ServiceContext& context_;
+  env::Mailbox<std::unique_ptr<SnapshotStream>> mailbox_;
+  std::vector<std::unique_ptr<SnapshotStream>> arrived_;
+  std::vector<std::unique_ptr<SnapshotStream>> streams_;
+  env::Env& env_;
+  std::unique_ptr<env::Actor> actor_;
+};
+
+void add_snapshot_service(rpc::Router& router, ServiceContext& context, SnapshotStreams& streams);
+
+}  // namespace quorate::server

@@ -1,0 +1,115 @@
+#include "server/services/snapshot_service.h"
+
+#include <gmock/gmock.h>
+
+#include "server/backend/service_fixture_test.h"
+#include "server/proto/maintenance.pb.h"
+#include "tests/support/stepped_env.h"
+
+namespace quorate::server {
+namespace {
+
+class SnapshotServiceTest : public ServiceTest {
+ protected:
+  SnapshotServiceTest() : streams(env, context) { add_snapshot_service(router, context, streams); }
+
+  void put(const std::string& key, std::size_t bytes) {
+    const std::string value(bytes, 'v');
+    kv::PutRequest request;
+    request.key = key, request.value = value;
+    backend.propose({{}, request}, [](const rpc::Status&, const kv::StoreOutcome&) {});
+  }
+  // Takes a snapshot, and returns all messages that the client received.
+  std::vector<pb::SnapshotResponse> snapshot(const std::string& token = {}) {
+    TestCall call{token};
+    const auto handler = router.find("/etcdserverpb.Maintenance/Snapshot")->begin(call);
+    handler->on_message("");
+    for (int turns = 0; turns < 1000 && !call.is_finished(); ++turns) {
+      env.turn();
+    }
+    status = call.answered<pb::SnapshotResponse>().status;
+    std::vector<pb::SnapshotResponse> responses;
+    for (const Bytes& each : call.sent()) {
+      EXPECT_TRUE(rpc::decode(each.text(), responses.emplace_back()));
+    }
+    return responses;
+  }
+
+  SteppedEnv env;
+  SnapshotStreams streams;
+  rpc::Status status;
+};
+
+TEST_F(SnapshotServiceTest, IsSentAsAnArchiveInPiecesFollowedByItsHash) {
+  for (int i = 0; i < 30; ++i) {
+    put("k" + std::to_string(i), 10'000);
+  }
+  const auto responses = snapshot();
+  ASSERT_TRUE(status.ok()) << status.message;
+  ASSERT_GT(responses.size(), 9U);
+  std::string all;
+  for (std::size_t i = 0; i + 1 < responses.size(); ++i) {
+    EXPECT_LE(responses[i].blob().size(), 32U << 10U);
+    all += responses[i].blob();
+    EXPECT_EQ(responses[i].version(), "3.5.21");
+    EXPECT_EQ(responses[i].remaining_bytes() == 0, i + 2 == responses.size());
+  }
+  EXPECT_EQ(all.size() % 512, 0U);
+  Sha256 digest;
+  digest.add(all);
+  EXPECT_EQ(responses.back().blob(), digest.finish());
+  EXPECT_EQ(responses.back().remaining_bytes(), 0U);
+  const auto reader = kv::ArchiveReader::open(
+      all.size(), [&all, at = std::size_t{0}](std::size_t bytes) mutable -> Result<std::string> {
+        at += bytes;
+        return all.substr(at - bytes, bytes);
+      });
+  ASSERT_TRUE(reader.ok()) << reader.error().message;
+  EXPECT_EQ(reader.value().head().revision, 31);
+}
+
+TEST_F(SnapshotServiceTest, ASlowClientReceivesNoMorePieces) {
+  put("one record, and more than may wait", std::size_t{4} << 20U);
+  for (int i = 0; i < 400; ++i) {
+    put("k" + std::to_string(i), 10'000);
+  }
+  TestCall call{""};
+  call.read_slowly();
+  const auto handler = router.find("/etcdserverpb.Maintenance/Snapshot")->begin(call);
+  handler->on_message("");
+  for (int turns = 0; turns < 1000; ++turns) {
+    env.turn();
+  }
+  EXPECT_FALSE(call.is_finished());
+  const auto bytes = [&call] {
+    std::size_t sum = 0;
+    for (const Bytes& message : call.sent()) {
+      sum += message.size();
+    }
+    return sum;
+  };
+  EXPECT_LT(bytes(), std::size_t{2} << 20U);
+  call.read_all();
+  while (!call.is_finished()) {
+    env.turn();
+    call.read_all();
+  }
+  EXPECT_GT(bytes(), std::size_t{3} << 20U);
+}
+
+TEST_F(SnapshotServiceTest, NothingIsSentToAClientThatHasLeft) {
+  put("k", 10);
+  {
+    TestCall call{""};
+    const auto handler = router.find("/etcdserverpb.Maintenance/Snapshot")->begin(call);
+    handler->on_message("");
+    call.hang_up();
+    env.turn();
+    env.turn();
+    env.turn();
+    EXPECT_TRUE(call.sent().empty());
+  }
+}
+
+}  // namespace
+}  // namespace quorate::server

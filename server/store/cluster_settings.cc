@@ -1,0 +1,119 @@
+#include "server/store/cluster_settings.h"
+
+#include <algorithm>
+
+#include "server/store/command_schema.h"
+#include "server/store/record_format.h"
+#include "wire/decoder.h"
+#include "wire/encoder.h"
+
+namespace quorate::kv {
+namespace {
+
+std::string alarm_key(const Alarm& alarm) {
+  std::string key(1, kAlarmSpace);
+  wire::append(key, alarm);
+  return key;
+}
+
+std::string fact_key(std::string_view name) { return std::string(1, kFactSpace).append(name); }
+
+}  // namespace
+
+Result<void> ClusterSettings::load(const EngineReader& engine) {
+  alarms_.clear();
+  facts_.clear();
+  version_ = {};
+  quota_ = kDefaultQuota;
+  const auto stored = engine.get(kSettingsKey);
+  if (!stored) {
+    return stored.error();
+  }
+  if (stored.value()) {
+    wire::Decoder in{*stored.value(), "settings"};
+    in("major", version_.major), in("minor", version_.minor);
+    in("commands", version_.commands), in("quota", quota_);
+    in.expect_end();
+    if (in.failed()) {
+      return corrupt(in.error().message);
+    }
+  }
+  bool whole = true;
+  const auto alarms = engine.scan(std::string(1, kAlarmSpace), std::string(1, kAlarmSpace + 1),
+                                  [&](std::string_view key, std::string_view /*value*/) {
+                                    wire::Decoder in{key.substr(1), "alarm"};
+                                    Alarm alarm;
+                                    in("alarm", alarm);
+                                    in.expect_end();
+                                    whole = whole && !in.failed();
+                                    alarms_.insert(alarm);
+                                    return true;
+                                  });
+  if (!alarms || !whole) {
+    return alarms ? corrupt("the store contains an invalid alarm") : alarms;
+  }
+  return engine.scan(std::string(1, kFactSpace), std::string(1, kFactSpace + 1),
+                     [&](std::string_view key, std::string_view value) {
+                       facts_[std::string{key.substr(1)}] = value;
+                       return true;
+                     });
+}
+
+std::vector<Alarm> ClusterSettings::set_alarm(const AlarmRequest& request) {
+  if (request.alarm.kind == AlarmKind::kNone) {
+    return {};
+  }
+  if (request.activate) {
+    if (alarms_.insert(request.alarm).second) {
+      pending_.put(alarm_key(request.alarm), {});
+    }
+    return {request.alarm};
+  }
+  if (alarms_.erase(request.alarm) == 0) {
+    return {};
+  }
+  pending_.remove(alarm_key(request.alarm));
+  return {request.alarm};
+}
+
+StoreRefusal ClusterSettings::set_cluster_version(const ClusterVersionRequest& request) {
+  const MinorVersion version{request.major, request.minor, request.commands};
+  if (version < version_ || version.commands < version_.commands) {
+    return StoreRefusal::kClusterVersionOld;
+  }
+  version_ = version;
+  store();
+  return StoreRefusal::kNone;
+}
+
+void ClusterSettings::set_quota(const QuotaRequest& request) {
+  quota_ = request.bytes;
+  store();
+}
+
+void ClusterSettings::set_fact(const FactRequest& request) {
+  if (request.value.empty()) {
+    facts_.erase(std::string{request.name});
+    return pending_.remove(fact_key(request.name));
+  }
+  facts_[std::string{request.name}] = request.value;
+  pending_.put(fact_key(request.name), request.value);
+}
+
+bool ClusterSettings::is_active(AlarmKind kind) const {
+  return std::any_of(alarms_.begin(), alarms_.end(),
+                     [&](const Alarm& alarm) { return alarm.kind == kind; });
+}
+
+std::string_view ClusterSettings::fact(std::string_view name) const {
+  const auto at = facts_.find(name);
+  return at != facts_.end() ? std::string_view{at->second} : std::string_view{};
+}
+
+void ClusterSettings::store() {
+  std::string value;
+  wire::append(value, version_.major, version_.minor, version_.commands, quota_);
+  pending_.put(std::string{kSettingsKey}, value);
+}
+
+}  // namespace quorate::kv

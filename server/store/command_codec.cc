@@ -1,0 +1,40 @@
+#include "server/store/command_codec.h"
+
+#include "server/store/command_schema.h"
+#include "wire/decoder.h"
+#include "wire/encoder.h"
+
+namespace quorate::kv {
+namespace {
+
+// Initial capacity of the buffer. Most commands are smaller.
+constexpr std::size_t kUsualSize = 512;
+
+}  // namespace
+
+std::string encode(const StoreCommand& command) {
+  std::string out;
+  out.reserve(kUsualSize);
+  out.push_back(static_cast<char>(kCommandVersion));
+  wire::append(out, command);
+  return out;
+}
+
+Result<StoreCommand> decode_command(std::string_view bytes, std::uint8_t newest) {
+  wire::Decoder decoder{bytes, "command"};
+  const std::uint8_t version = decoder.byte();
+  if (!decoder.failed() && (version == 0 || version > newest)) {
+    return corrupt("the log contains a command of version " + std::to_string(version) +
+                   ", but this member supports only versions up to " + std::to_string(newest) +
+                   "; start it with a newer version of quorate");
+  }
+  StoreCommand command;
+  layout(decoder, command);
+  decoder.expect_end();
+  if (decoder.failed()) {
+    return decoder.error();
+  }
+  return command;
+}
+
+}  // namespace quorate::kv

@@ -1,0 +1,355 @@
+#include "server/store/command_execution.h"
+
+#include <limits>
+#include <memory>
+#include <utility>
+#include <variant>
+
+#include "base/assert.h"
+#include "server/store/execution_check.h"
+#include "server/store/request_check.h"
+
+namespace quorate::kv {
+namespace {
+
+template <class T>
+Result<ResponseOp> as_response(Result<T> done) {
+  return done ? Result<ResponseOp>{ResponseOp{std::move(done.value())}} : done.error();
+}
+
+}  // namespace
+
+Revision OperationExecutor::next() {
+  const Revision revision{begun_at_ + 1, changes_++};
+  keys_.advance(revision.main);
+  return revision;
+}
+
+Result<PutResponse> OperationExecutor::put(const PutRequest& request) {
+  ++keys_.tally().puts;
+  IndexedKey* known = keys_.index().find(request.key);
+  const bool there = known != nullptr && known->is_live();
+  QUORATE_ASSERT(there || (!request.ignore_value && !request.ignore_lease));
+  PutResponse response;
+  KeyValue old;
+  if (there && (request.prev_kv || request.ignore_value)) {
+    auto read = keys_.pair(known->newest().revision());
+    if (!read) {
+      return read.error();
+    }
+    old = std::move(read.value());
+  }
+  const ChangeInfo* before = known != nullptr ? known->at(begun_at_) : nullptr;
+  const Change change{.previous = before != nullptr ? before->revision() : Revision{},
+                      .create_revision = there ? known->newest().create_revision : begun_at_ + 1,
+                      .version = there ? known->newest().version + 1 : 1,
+                      .lease = request.ignore_lease ? known->lease() : request.lease,
+                      .key = request.key,
+                      .value = request.ignore_value ? old.value.text() : request.value};
+  const Revision revision = next();
+  Bytes record = encode_change(change);
+  add_event(change, revision, record);
+  leases_.attach(keys_.change(known, revision, change, std::move(record)), change.lease);
+  response.revision = revision.main;
+  if (there && request.prev_kv) {
+    response.previous = std::move(old);
+  }
+  return response;
+}
+
+Result<DeleteRangeResponse> OperationExecutor::delete_range(const DeleteRangeRequest& request) {
+  ++keys_.tally().deletes;
+  std::vector<IndexedKey*> doomed;
+  keys_.index().scan({request.key, request.range_end}, [&](IndexedKey& key) {
+    if (key.is_live()) {
+      doomed.push_back(&key);
+    }
+    return true;
+  });
+  DeleteRangeResponse response;
+  for (IndexedKey* key : doomed) {
+    if (request.prev_kv) {
+      auto old = keys_.pair(key->newest().revision());
+      if (!old) {
+        return old.error();
+      }
+      response.previous.push_back(std::move(old.value()));
+    }
+    const ChangeInfo* before = key->at(begun_at_);
+    const Change change{.tombstone = true,
+                        .previous = before != nullptr ? before->revision() : Revision{},
+                        .key = key->key(),
+                        .value = {}};
+    const Revision revision = next();
+    Bytes record = encode_change(change);
+    add_event(change, revision, record);
+    leases_.attach(*key, 0);
+    keys_.change(key, revision, change, std::move(record));
+  }
+  response.deleted = static_cast<std::int64_t>(doomed.size());
+  response.revision = revision();
+  return response;
+}
+
+Result<RangeResponse> OperationExecutor::range(const RangeRequest& request) {
+  ++keys_.tally().ranges;
+  const auto read = [this](Revision revision) { return keys_.record(revision); };
+  RangePlan plan = plan_range(keys_.index(), request, revision());
+  if (const auto all = fetch_first(plan, budget_, read); !all) {
+    return all.error();
+  }
+  if (plan.missing.empty()) {
+    return fetch_range(std::move(plan), read);
+  }
+  RangeResponse later;
+  later.unread = std::make_shared<RangePlan>(std::move(plan));
+  return later;
+}
+
+Result<TxnResponse> OperationExecutor::txn(const TxnRequest& request, const TxnPath& path) {
+  ++keys_.tally().txns;
+  auto step = path.begin();
+  auto response = txn(request, step);
+  QUORATE_ASSERT(!response || step == path.end());
+  if (response) {
+    response.value().revision = revision();
+  }
+  return response;
+}
+
+Result<TxnResponse> OperationExecutor::txn(const TxnRequest& request,
+                                           TxnPath::const_iterator& step) {
+  struct Do {
+    OperationExecutor& executor;
+    TxnPath::const_iterator& step;
+    Result<ResponseOp> operator()(const RangeRequest& request) const {
+      return as_response(executor.range(request));
+    }
+    Result<ResponseOp> operator()(const PutRequest& request) const {
+      return as_response(executor.put(request));
+    }
+    Result<ResponseOp> operator()(const DeleteRangeRequest& request) const {
+      return as_response(executor.delete_range(request));
+    }
+    Result<ResponseOp> operator()(const TxnRequest& request) const {
+      return as_response(executor.txn(request, step));
+    }
+  };
+  TxnResponse response;
+  response.succeeded = *step++;
+  for (const RequestOp& each : response.succeeded ? request.success : request.failure) {
+    auto done = std::visit(Do{*this, step}, each.request);
+    if (!done) {
+      return done.error();
+    }
+    response.responses.push_back(std::move(done.value()));
+  }
+  return response;
+}
+
+void OperationExecutor::add_event(const Change& change, Revision revision, const Bytes& record) {
+  if (events_ == nullptr) {
+    return;
+  }
+  ChangeEvent event{.kind = change.tombstone ? EventKind::kDelete : EventKind::kPut,
+                    .revision = revision,
+                    .kv = {},
+                    .previous_revision = change.previous,
+                    .previous = {}};
+  // The event shares the memory of the record.
+  event.kv = key_value_of(record, change, revision);
+  events_->push_back(std::move(event));
+}
+
+namespace {
+
+// The server limits the size of a transaction by a flag. The store must not, because the flag can
+// differ between members.
+constexpr std::size_t kAnySize = std::numeric_limits<std::size_t>::max();
+
+StoreOutcome refused(StoreRefusal refusal) {
+  return {.refusal = refusal, .revision = 0, .response = {}};
+}
+
+template <class T>
+Result<StoreOutcome> answered(Result<T> done) {
+  if (!done) {
+    return done.error();
+  }
+  return StoreOutcome{
+      .refusal = StoreRefusal::kNone, .revision = 0, .response = std::move(done.value())};
+}
+
+Result<StoreOutcome> run(StoreState& state, const TxnRequest& request,
+                         std::vector<ChangeEvent>* events) {
+  const auto path = choose_path(state.keys, request);
+  if (!path) {
+    return path.error();
+  }
+  const StoreRefusal refusal = check_path(state.keys, state.leases, request, path.value());
+  if (refusal != StoreRefusal::kNone) {
+    return refused(refusal);
+  }
+  return answered(OperationExecutor{state.keys, state.leases, events}.txn(request, path.value()));
+}
+
+class CommandExecutor {
+ public:
+  explicit CommandExecutor(StoreState& state) : state_(state) {}
+
+  Result<StoreOutcome> operator()(const PutRequest& request) {
+    StoreRefusal refusal = check(request);
+    if (refusal == StoreRefusal::kNone && request.lease != 0 &&
+        state_.leases.find(request.lease) == nullptr) {
+      refusal = StoreRefusal::kLeaseNotFound;
+    }
+    if (refusal == StoreRefusal::kNone && (request.ignore_value || request.ignore_lease) &&
+        !is_there(state_.keys, request.key)) {
+      refusal = StoreRefusal::kKeyNotFound;
+    }
+    return refusal != StoreRefusal::kNone ? Result<StoreOutcome>{refused(refusal)}
+                                          : answered(executor().put(request));
+  }
+  Result<StoreOutcome> operator()(const DeleteRangeRequest& request) {
+    const StoreRefusal refusal = check(request);
+    return refusal != StoreRefusal::kNone ? Result<StoreOutcome>{refused(refusal)}
+                                          : answered(executor().delete_range(request));
+  }
+  Result<StoreOutcome> operator()(const TxnRequest& request) {
+    const StoreRefusal refusal = check(request, kAnySize);
+    return refusal != StoreRefusal::kNone ? Result<StoreOutcome>{refused(refusal)}
+                                          : run(state_, request, events());
+  }
+  Result<StoreOutcome> operator()(const CompactRequest& request) {
+    return refused(state_.keys.compact(request.revision));
+  }
+
+  Result<StoreOutcome> operator()(const LeaseGrantRequest& request) {
+    const StoreRefusal refusal = state_.leases.grant(request);
+    if (refusal != StoreRefusal::kNone) {
+      return refused(refusal);
+    }
+    add_notice({LeaseNotice::NoticeKind::kGranted, request.id, request.ttl});
+    return answered(Result<LeaseGrantResponse>{LeaseGrantResponse{request.id, request.ttl}});
+  }
+  // Deletes all keys of the lease in one revision, in key order.
+  Result<StoreOutcome> operator()(const LeaseRevokeRequest& request) {
+    if (state_.leases.find(request.id) == nullptr) {
+      return refused(StoreRefusal::kLeaseNotFound);
+    }
+    OperationExecutor deleting = executor();
+    for (const std::string& key : state_.leases.keys(request.id)) {
+      if (auto deleted = deleting.delete_range({.key = key, .range_end = {}}); !deleted) {
+        return deleted.error();
+      }
+    }
+    state_.leases.remove(request.id);
+    add_notice({LeaseNotice::NoticeKind::kRevoked, request.id, 0});
+    return refused(StoreRefusal::kNone);
+  }
+  Result<StoreOutcome> operator()(const LeaseCheckpointRequest& request) {
+    for (const LeaseRemaining& each : request.leases) {
+      if (state_.leases.checkpoint(each)) {
+        add_notice({LeaseNotice::NoticeKind::kCheckpointed, each.id, each.ttl});
+      }
+    }
+    return refused(StoreRefusal::kNone);
+  }
+
+  Result<StoreOutcome> operator()(const AlarmRequest& request) {
+    return answered(Result<AlarmResponse>{AlarmResponse{state_.settings.set_alarm(request)}});
+  }
+  Result<StoreOutcome> operator()(const ClusterVersionRequest& request) {
+    return refused(state_.settings.set_cluster_version(request));
+  }
+  Result<StoreOutcome> operator()(const QuotaRequest& request) {
+    state_.settings.set_quota(request);
+    return refused(StoreRefusal::kNone);
+  }
+  Result<StoreOutcome> operator()(const FactRequest& request) {
+    state_.settings.set_fact(request);
+    return refused(StoreRefusal::kNone);
+  }
+  Result<StoreOutcome> operator()(const AuthenticateRequest& request) {
+    const StoreRefusal refusal = state_.auth.check_login(request);
+    if (refusal == StoreRefusal::kNone && state_.applied != nullptr) {
+      state_.applied->tokens.push_back(
+          {std::string{request.user}, std::string{request.token}, state_.auth.revision()});
+    }
+    return refused(refusal);
+  }
+  Result<StoreOutcome> operator()(const UserDeleteRequest& request) { return change_user(request); }
+  Result<StoreOutcome> operator()(const UserChangePasswordRequest& request) {
+    return change_user(request);
+  }
+  Result<StoreOutcome> operator()(const auto& request) {
+    return refused(state_.auth.change(request));
+  }
+
+ private:
+  std::vector<ChangeEvent>* events() {
+    return state_.applied != nullptr ? &state_.applied->events : nullptr;
+  }
+  OperationExecutor executor() { return OperationExecutor{state_.keys, state_.leases, events()}; }
+  // Changes or deletes a user, and invalidates its tokens.
+  Result<StoreOutcome> change_user(const auto& request) {
+    const StoreRefusal refusal = state_.auth.change(request);
+    if (refusal == StoreRefusal::kNone && state_.applied != nullptr) {
+      state_.applied->tokens.push_back({std::string{request.name}, {}, state_.auth.revision()});
+    }
+    return refused(refusal);
+  }
+  void add_notice(LeaseNotice notice) {
+    if (state_.applied != nullptr) {
+      state_.applied->leases.push_back(notice);
+    }
+  }
+
+  StoreState& state_;
+};
+
+StoreRefusal check_admission(const StoreState& state, const StoreCommand& command) {
+  StoreRefusal refusal = check_alarms(state.settings, command.request);
+  if (refusal == StoreRefusal::kNone && state.auth.enabled()) {
+    refusal = check_permission(state.auth, state.leases, command.caller, command.request);
+  }
+  const std::uint64_t cost = cost_of(command.request);
+  const std::uint64_t quota = state.settings.quota();
+  if (refusal == StoreRefusal::kNone && cost > 0 && quota > 0 &&
+      state.keys.bytes() + cost > quota) {
+    refusal = StoreRefusal::kNoSpace;
+  }
+  return refusal;
+}
+
+}  // namespace
+
+Result<StoreOutcome> execute(StoreState& state, const StoreCommand& command) {
+  const StoreRefusal refusal = check_admission(state, command);
+  auto outcome = refusal != StoreRefusal::kNone
+                     ? Result<StoreOutcome>{refused(refusal)}
+                     : std::visit(CommandExecutor{state}, command.request);
+  if (outcome) {
+    outcome.value().revision = state.keys.revision();
+  }
+  return outcome;
+}
+
+Result<StoreOutcome> execute_read(StoreState& state, const Caller& caller,
+                                  const TxnRequest& request) {
+  QUORATE_ASSERT(only_reads(request));
+  StoreRefusal refusal = state.settings.is_active(AlarmKind::kCorrupt)
+                             ? StoreRefusal::kCorrupt
+                             : check_permission(state.auth, state.leases, caller, request);
+  if (refusal == StoreRefusal::kNone) {
+    refusal = check(request, kAnySize);
+  }
+  auto outcome = refusal != StoreRefusal::kNone ? Result<StoreOutcome>{refused(refusal)}
+                                                : run(state, request, nullptr);
+  if (outcome) {
+    outcome.value().revision = state.keys.revision();
+  }
+  return outcome;
+}
+
+}  // namespace quorate::kv

@@ -1,0 +1,71 @@
+// Executes one command, from the permission check to the response.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "base/result.h"
+#include "server/store/apply_listener.h"
+#include "server/store/auth.h"
+#include "server/store/cluster_settings.h"
+#include "server/store/command.h"
+#include "server/store/keyspace.h"
+#include "server/store/leases.h"
+#include "server/store/range_read.h"
+#include "server/store/request_check.h"
+#include "server/store/response.h"
+
+namespace quorate::kv {
+
+// OperationExecutor: executes the operations of one command. All of its changes get the same main
+// revision.
+//
+// The first change takes the next revision of the store. A command that changes nothing does not
+// take a revision. Every operation sees the changes of the previous ones. The caller must have
+// checked the operations, so only a failure of the storage engine can cause an error.
+class OperationExecutor {
+ public:
+  // Appends an event for each change to `events`, unless `events` is null.
+  OperationExecutor(Keyspace& keys, Leases& leases, std::vector<ChangeEvent>* events)
+      : keys_(keys), leases_(leases), events_(events), begun_at_(keys.revision()) {}
+
+  Result<PutResponse> put(const PutRequest& request);
+  Result<DeleteRangeResponse> delete_range(const DeleteRangeRequest& request);
+  // If the range is large, only plans the read, which another thread does later (range_read.h).
+  Result<RangeResponse> range(const RangeRequest& request);
+  // Executes the branches that choose_path() selected (request_check.h).
+  Result<TxnResponse> txn(const TxnRequest& request, const TxnPath& path);
+
+  // Returns the revision of the store after the operations so far.
+  [[nodiscard]] std::int64_t revision() const { return begun_at_ + (changes_ > 0 ? 1 : 0); }
+
+ private:
+  Result<TxnResponse> txn(const TxnRequest& request, TxnPath::const_iterator& step);
+  Revision next();
+  // Appends an event for the change if the caller wants events.
+  void add_event(const Change& change, Revision revision, const Bytes& record);
+
+  Keyspace& keys_;
+  Leases& leases_;
+  std::vector<ChangeEvent>* events_;
+  std::int64_t begun_at_;
+  std::uint32_t changes_ = 0;
+  ReadBudget budget_;
+};
+
+// The parts of the store that a command reads and changes.
+struct StoreState {
+  Keyspace& keys;
+  Leases& leases;
+  Auth& auth;
+  ClusterSettings& settings;
+  AppliedBatch* applied;  // null: do not collect events and notices
+};
+
+// Returns an error only if the storage engine fails. A refused command is a normal outcome.
+Result<StoreOutcome> execute(StoreState& state, const StoreCommand& command);
+// Executes a transaction that only reads, without writing it to the log.
+Result<StoreOutcome> execute_read(StoreState& state, const Caller& caller,
+                                  const TxnRequest& request);
+
+}  // namespace quorate::kv

@@ -1,0 +1,121 @@
+#include "server/store/key_index.h"
+
+#include <algorithm>
+#include <cstring>
+#include <limits>
+#include <new>
+
+#include "base/assert.h"
+
+namespace quorate::kv {
+
+IndexedKey::IndexedKey(std::string_view key, const ChangeInfo& first)
+    : newest_(first), key_size_(static_cast<std::uint32_t>(key.size())) {
+  std::memcpy(reinterpret_cast<char*>(this) + sizeof(IndexedKey), key.data(), key.size());
+}
+
+const ChangeInfo* IndexedKey::at(std::int64_t main) const {
+  const ChangeInfo* info = newest_until(main);
+  return info == nullptr || info->is_tombstone() ? nullptr : info;
+}
+
+const ChangeInfo* IndexedKey::newest_until(std::int64_t main) const {
+  if (newest_.main <= main) {
+    return &newest_;
+  }
+  if (older_ == nullptr) {
+    return nullptr;
+  }
+  const auto first = older_->begin() + removed_;
+  const auto after = std::upper_bound(
+      first, older_->end(), main,
+      [](std::int64_t revision, const ChangeInfo& info) { return revision < info.main; });
+  return after == first ? nullptr : &*std::prev(after);
+}
+
+void IndexedKey::add(const ChangeInfo& info) {
+  QUORATE_ASSERT(newest_.revision() < info.revision());
+  if (older_ == nullptr) {
+    older_ = std::make_unique<std::vector<ChangeInfo>>();
+  }
+  older_->push_back(newest_);
+  newest_ = info;
+}
+
+// The cleaner (compaction_cleanup.h) calls this function for one change after another. If every
+// call moved the remaining changes to the front, cleaning a key would take quadratic time. So the
+// changes move only when at least half of the vector is free.
+void IndexedKey::remove_before(Revision revision,
+                               absl::FunctionRef<void(const ChangeInfo&)> removed) {
+  if (older_ == nullptr) {
+    return;
+  }
+  const auto first = older_->begin() + removed_;
+  const auto kept = std::find_if(
+      first, older_->end(), [&](const ChangeInfo& info) { return info.revision() >= revision; });
+  std::for_each(first, kept, removed);
+  if (kept - older_->begin() < older_->end() - kept) {
+    removed_ = static_cast<std::uint32_t>(kept - older_->begin());
+    return;
+  }
+  older_->erase(older_->begin(), kept);
+  removed_ = 0;
+  if (older_->empty()) {
+    older_.reset();
+  } else if (older_->capacity() > 2 * older_->size()) {
+    older_->shrink_to_fit();
+  }
+}
+
+void KeyIndex::KeyDeleter::operator()(IndexedKey* key) const {
+  key->~IndexedKey();
+  ::operator delete(key);
+}
+
+KeyIndex::Owned KeyIndex::make(std::string_view key, const ChangeInfo& first) {
+  QUORATE_ASSERT(key.size() <= std::numeric_limits<std::uint32_t>::max());
+  void* memory = ::operator new(sizeof(IndexedKey) + key.size());
+  return Owned{new (memory) IndexedKey{key, first}};
+}
+
+IndexedKey& KeyIndex::add(IndexedKey* known, std::string_view key, const ChangeInfo& info) {
+  if (known != nullptr) {
+    known->add(info);
+    return *known;
+  }
+  const auto [at, is_new] = keys_.insert(make(key, info));
+  QUORATE_ASSERT(is_new);
+  by_name_.add(**at);
+  return **at;
+}
+
+void KeyIndex::remove(const IndexedKey& key) {
+  by_name_.remove(key);
+  const auto at = keys_.find(key.key());
+  QUORATE_ASSERT(at != keys_.end());
+  keys_.erase(at);
+}
+
+void KeyIndex::clear() {
+  by_name_.clear();
+  keys_.clear();
+}
+
+void KeyIndex::scan(KeyRange range, absl::FunctionRef<bool(IndexedKey&)> visit) const {
+  if (range.is_single()) {
+    if (IndexedKey* key = find(range.first)) {
+      visit(*key);
+    }
+    return;
+  }
+  for (auto at = keys_.lower_bound(range.first); at != keys_.end(); ++at) {
+    if (!range.is_unbounded() && (*at)->key() >= range.end) {
+      return;
+    }
+    if (!visit(**at)) {
+      return;
+    }
+  }
+}
+
+}  // namespace quorate::kv

@@ -1,0 +1,130 @@
+// Keyspace: all keys at all revisions that are not compacted. range_read.h reads it,
+// command_execution.h changes it, and compaction_cleanup.h removes obsolete changes.
+//
+// A compaction takes effect immediately: older revisions become unreadable, although their records
+// still exist. The compacted revision itself stays readable.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+
+#include "base/result.h"
+#include "server/store/batch_changes.h"
+#include "server/store/key_index.h"
+#include "server/store/key_index_builder.h"
+#include "server/store/key_value.h"
+#include "server/store/leases.h"
+#include "server/store/record_format.h"
+#include "server/store/refusal.h"
+#include "server/store/storage_engine.h"
+
+namespace quorate::kv {
+
+// QuotaUsage: counts the logical bytes of the store, which the quota limits.
+//
+// It counts only the changes that readers can still see. So all members have the same count after a
+// compaction, although each removes the obsolete changes at its own pace. For this purpose, the
+// class remembers how many bytes each revision after the last compaction made obsolete.
+class QuotaUsage {
+ public:
+  [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
+
+  // Counts a put of `cost` bytes at revision `main`. `replaced` is the size in bytes of the change
+  // that it replaced, or 0 if the key did not exist.
+  void put(std::int64_t main, std::uint64_t cost, std::uint64_t replaced);
+  // Counts a deletion. Its record of `cost` bytes counts until a later revision is compacted.
+  void tombstone(std::int64_t main, std::uint64_t cost, std::uint64_t replaced);
+  // Counts a put of a key that was deleted in the same revision. The deletion no longer counts.
+  void put_after_deletion(std::int64_t main, std::uint64_t cost, std::uint64_t tombstone);
+  // Subtracts all bytes that became obsolete up to revision `main`.
+  void compact(std::int64_t main);
+
+ private:
+  // Sums of the bytes that all revisions up to `main` made obsolete.
+  struct Obsolete {
+    std::int64_t main = 0;
+    std::uint64_t replaced = 0;
+    std::uint64_t tombstones = 0;
+  };
+  Obsolete& at(std::int64_t main);
+
+  std::uint64_t bytes_ = 0;
+  std::uint64_t subtracted_ = 0;  // the part of the sums that is already subtracted from `bytes_`
+  std::deque<Obsolete> obsolete_;
+};
+
+// Counts the operations since this member started.
+struct Tally {
+  std::uint64_t ranges = 0;
+  std::uint64_t puts = 0;
+  std::uint64_t deletes = 0;  // delete requests, not deleted keys
+  std::uint64_t txns = 0;
+  std::uint64_t cleaned = 0;  // obsolete changes that the cleaner removed
+};
+
+class Keyspace {
+ public:
+  Keyspace(StorageEngine& engine, BatchChanges& pending) : engine_(engine), pending_(pending) {}
+
+  // Builds the index from the stored changes, and attaches keys to leases. Requires: the leases are
+  // loaded.
+  Result<void> load(Leases& leases);
+
+  // Returns the revision of the newest change.
+  [[nodiscard]] std::int64_t revision() const { return revision_; }
+  [[nodiscard]] std::int64_t compacted() const { return compacted_; }
+  // Returns the progress of the cleaner: all obsolete changes before this revision are removed.
+  [[nodiscard]] Revision cleaned() const { return cleaned_; }
+  // Returns true if the cleaner has nothing to do until the next compaction.
+  [[nodiscard]] bool is_clean() const { return cleaned_.main >= compacted_ && cleaned_.sub == 0; }
+  // Returns the number of keys that exist at the current revision.
+  [[nodiscard]] std::size_t live_keys() const { return live_keys_; }
+  // Returns the number of logical bytes, which the quota limits.
+  [[nodiscard]] std::uint64_t bytes() const { return usage_.bytes(); }
+  [[nodiscard]] const KeyIndex& index() const { return index_; }
+  [[nodiscard]] const Tally& tally() const { return tally_; }
+
+  // Returns kCompacted or kFutureRevision if the revision cannot be read. 0 or less means the
+  // current revision.
+  [[nodiscard]] StoreRefusal check_readable(std::int64_t revision) const;
+  // Returns the record of a change. Fails if the storage engine does not contain it. Requires: the
+  // index contains the change.
+  [[nodiscard]] Result<Bytes> record(Revision revision) const;
+  // Returns the key-value pair that the put with this revision has stored.
+  [[nodiscard]] Result<KeyValue> pair(Revision revision) const;
+
+  StoreRefusal compact(std::int64_t revision);
+
+  // ---- For OperationExecutor and the cleaner
+
+  // Adds a change to the key `known`, or to a new key if `known` is null. Returns the key.
+  // Requires: `revision` is newer than all others.
+  IndexedKey& change(IndexedKey* known, Revision revision, const Change& change, Bytes record);
+  void advance(std::int64_t revision) { revision_ = revision; }
+  KeyIndex& index() { return index_; }
+  Tally& tally() { return tally_; }
+  void set_cleaned(Revision revision) { cleaned_ = revision; }
+
+ private:
+  Result<void> read_changes(KeyIndexBuilder& builder);
+  void build_index(KeyIndexBuilder& builder, Leases& leases);
+  void count(const ChangeInfo& info, const ChangeInfo* before);
+
+  StorageEngine& engine_;
+  BatchChanges& pending_;
+  KeyIndex index_;
+  QuotaUsage usage_;
+  std::size_t live_keys_ = 0;
+  Tally tally_;
+  std::int64_t revision_ = kFirstRevision;
+  std::int64_t compacted_ = kNeverCompacted;
+  Revision cleaned_;
+};
+
+// Returns the record of a change. Fails with kCorrupt if it does not exist.
+Result<Bytes> read_record(const EngineReader& engine, Revision revision);
+// Returns a stored number, or `otherwise` if there is none.
+Result<std::int64_t> read_number(const EngineReader& engine, std::string_view key,
+                                 std::int64_t otherwise);
+
+}  // namespace quorate::kv

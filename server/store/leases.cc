@@ -1,0 +1,120 @@
+#include "server/store/leases.h"
+
+#include "base/assert.h"
+#include "server/store/record_format.h"
+#include "wire/decoder.h"
+#include "wire/encoder.h"
+
+namespace quorate::kv {
+namespace {
+
+std::string lease_key(std::int64_t id) {
+  std::string key(1, kLeaseSpace);
+  wire::append(key, id);
+  return key;
+}
+
+}  // namespace
+
+Result<void> Leases::load(const EngineReader& engine) {
+  clear();
+  std::optional<Error> wrong;
+  auto scanned = engine.scan(std::string(1, kLeaseSpace), std::string(1, kLeaseSpace + 1),
+                             [&](std::string_view key, std::string_view value) {
+                               wire::Decoder name{key.substr(1), "lease"};
+                               wire::Decoder in{value, "lease"};
+                               std::int64_t id = 0;
+                               LeaseTerms terms;
+                               name("id", id);
+                               in("granted_ttl", terms.granted_ttl);
+                               in("remaining_ttl", terms.remaining_ttl);
+                               in.expect_end();
+                               if (name.failed() || in.failed()) {
+                                 wrong = name.failed() ? name.error() : in.error();
+                                 return false;
+                               }
+                               leases_[id].terms = terms;
+                               return true;
+                             });
+  if (!scanned) {
+    return scanned;
+  }
+  return wrong ? corrupt(wrong->message) : Result<void>{};
+}
+
+StoreRefusal Leases::grant(const LeaseGrantRequest& request) {
+  if (request.ttl > kLargestTtl) {
+    return StoreRefusal::kLeaseTtlTooLarge;
+  }
+  if (leases_.contains(request.id)) {
+    return StoreRefusal::kLeaseExists;
+  }
+  const LeaseTerms terms{.granted_ttl = request.ttl};
+  leases_[request.id].terms = terms;
+  store(request.id, terms);
+  return StoreRefusal::kNone;
+}
+
+void Leases::remove(std::int64_t id) {
+  const auto at = leases_.find(id);
+  QUORATE_ASSERT(at != leases_.end());
+  QUORATE_ASSERT(at->second.keys.empty());
+  leases_.erase(at);
+  pending_.remove(lease_key(id));
+}
+
+bool Leases::checkpoint(const LeaseRemaining& remaining) {
+  const auto at = leases_.find(remaining.id);
+  if (at == leases_.end()) {
+    return false;
+  }
+  at->second.terms.remaining_ttl = remaining.ttl;
+  store(remaining.id, at->second.terms);
+  return true;
+}
+
+const LeaseTerms* Leases::find(std::int64_t id) const {
+  const auto at = leases_.find(id);
+  return at != leases_.end() ? &at->second.terms : nullptr;
+}
+
+std::vector<std::int64_t> Leases::all() const {
+  std::vector<std::int64_t> ids;
+  ids.reserve(leases_.size());
+  for (const auto& [id, lease] : leases_) {
+    ids.push_back(id);
+  }
+  return ids;
+}
+
+std::vector<std::string> Leases::keys(std::int64_t id) const {
+  std::vector<std::string> keys;
+  if (const auto at = leases_.find(id); at != leases_.end()) {
+    for (const IndexedKey* key : at->second.keys) {
+      keys.emplace_back(key->key());
+    }
+  }
+  return keys;
+}
+
+void Leases::attach(IndexedKey& key, std::int64_t id) {
+  if (key.lease() == id) {
+    return;
+  }
+  if (const auto old = leases_.find(key.lease()); old != leases_.end()) {
+    old->second.keys.erase(&key);
+  }
+  const auto lease = leases_.find(id);
+  if (lease != leases_.end()) {
+    lease->second.keys.insert(&key);
+  }
+  key.attach(lease != leases_.end() ? id : 0);
+}
+
+void Leases::store(std::int64_t id, const LeaseTerms& terms) {
+  std::string value;
+  wire::append(value, terms.granted_ttl, terms.remaining_ttl);
+  pending_.put(lease_key(id), value);
+}
+
+}  // namespace quorate::kv

@@ -1,0 +1,65 @@
+// Leases: the granted leases and the keys that are attached to them. This class has no clock. The
+// server decides when a lease has expired, and then proposes a command that revokes it.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include <absl/container/btree_map.h>
+#include <absl/container/btree_set.h>
+#include "base/result.h"
+#include "server/store/batch_changes.h"
+#include "server/store/command.h"
+#include "server/store/key_index.h"
+#include "server/store/refusal.h"
+#include "server/store/storage_engine.h"
+
+namespace quorate::kv {
+
+// The maximum TTL in seconds.
+inline constexpr std::int64_t kLargestTtl = 9'000'000'000;
+
+// Times are in seconds.
+struct LeaseTerms {
+  std::int64_t granted_ttl = 0;
+  std::int64_t remaining_ttl = 0;  // at the last checkpoint; 0: the full TTL
+};
+
+class Leases {
+ public:
+  explicit Leases(BatchChanges& pending) : pending_(pending) {}
+
+  Result<void> load(const EngineReader& engine);
+
+  StoreRefusal grant(const LeaseGrantRequest& request);
+  // Requires: the lease exists, and no key is attached to it.
+  void remove(std::int64_t id);
+  // Stores the remaining TTL. Returns false if the lease does not exist.
+  bool checkpoint(const LeaseRemaining& remaining);
+
+  // Returns null if the lease does not exist.
+  [[nodiscard]] const LeaseTerms* find(std::int64_t id) const;
+  [[nodiscard]] std::vector<std::int64_t> all() const;
+  // Returns the keys of the lease in order. The result is empty if the lease does not exist.
+  [[nodiscard]] std::vector<std::string> keys(std::int64_t id) const;
+
+  // Moves the key from its current lease to the lease `id`. 0 means no lease.
+  void attach(IndexedKey& key, std::int64_t id);
+  void clear() { leases_.clear(); }
+
+ private:
+  struct KeyOrder {
+    bool operator()(const IndexedKey* a, const IndexedKey* b) const { return a->key() < b->key(); }
+  };
+  struct Lease {
+    LeaseTerms terms;
+    absl::btree_set<const IndexedKey*, KeyOrder> keys;
+  };
+  void store(std::int64_t id, const LeaseTerms& terms);
+
+  BatchChanges& pending_;
+  absl::btree_map<std::int64_t, Lease> leases_;
+};
+
+}  // namespace quorate::kv

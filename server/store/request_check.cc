@@ -1,0 +1,332 @@
+#include "server/store/request_check.h"
+
+#include <algorithm>
+#include <string_view>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "server/store/key_set.h"
+#include "server/store/key_value.h"
+
+namespace quorate::kv {
+namespace {
+
+StoreRefusal check_size_and_fields(const TxnRequest& request, std::size_t max_operations);
+
+struct CheckOperation {
+  std::size_t left;
+  StoreRefusal operator()(const TxnRequest& nested) const {
+    return check_size_and_fields(nested, left);
+  }
+  StoreRefusal operator()(const auto& request) const { return check(request); }
+};
+
+StoreRefusal check_operations(const std::vector<RequestOp>& operations, std::size_t left) {
+  for (const RequestOp& each : operations) {
+    const StoreRefusal refusal = std::visit(CheckOperation{left}, each.request);
+    if (refusal != StoreRefusal::kNone) {
+      return refusal;
+    }
+  }
+  return StoreRefusal::kNone;
+}
+
+StoreRefusal check_size_and_fields(const TxnRequest& request, std::size_t max_operations) {
+  const std::size_t size =
+      std::max({request.compare.size(), request.success.size(), request.failure.size()});
+  if (size > max_operations) {
+    return StoreRefusal::kTooManyOperations;
+  }
+  for (const Compare& compare : request.compare) {
+    if (compare.key.empty()) {
+      return StoreRefusal::kEmptyKey;
+    }
+  }
+  const std::size_t left = max_operations - size;
+  const StoreRefusal refusal = check_operations(request.success, left);
+  return refusal != StoreRefusal::kNone ? refusal : check_operations(request.failure, left);
+}
+
+// Counts the operations and comparisons that read values or ranges, including nested ones. Their
+// cost depends on the store, and not on their own size.
+std::size_t count_reads(const TxnRequest& request) {
+  std::size_t reads = 0;
+  for (const Compare& each : request.compare) {
+    reads += each.target == CompareTarget::kValue || !each.range_end.empty() ? 1 : 0;
+  }
+  for (const auto* operations : {&request.success, &request.failure}) {
+    for (const RequestOp& each : *operations) {
+      if (const auto* nested = std::get_if<TxnRequest>(&each.request)) {
+        reads += count_reads(*nested);
+      } else if (const auto* deletion = std::get_if<DeleteRangeRequest>(&each.request)) {
+        reads += deletion->range_end.empty() ? 0 : 1;
+      } else if (std::holds_alternative<RangeRequest>(each.request)) {
+        ++reads;
+      }
+    }
+  }
+  return reads;
+}
+
+// The keys that one branch puts and deletes, including its nested transactions.
+struct Touched {
+  KeySet puts;
+  KeySet deletes;  // as in etcd, omits deletions without an upper bound
+
+  void merge(Touched other) {
+    puts.merge(std::move(other.puts));
+    deletes.merge(std::move(other.deletes));
+  }
+};
+
+bool touch(const std::vector<RequestOp>& operations, Touched& touched);
+
+// Adds the keys of a nested transaction. Its two branches may put the same key, because only one of
+// them is executed. Returns false if two operations conflict.
+bool touch_nested(const TxnRequest& request, Touched& touched) {
+  Touched then;
+  Touched otherwise;
+  if (!touch(request.success, then) || !touch(request.failure, otherwise)) {
+    return false;
+  }
+  then.merge(std::move(otherwise));
+  if (touched.puts.intersects(then.puts) || touched.deletes.intersects(then.puts)) {
+    return false;
+  }
+  touched.merge(std::move(then));
+  return true;
+}
+
+// Returns false if a key is put twice, or put and deleted. As in etcd, considers the deletions of
+// the list first, then the nested transactions, and then the puts.
+bool touch(const std::vector<RequestOp>& operations, Touched& touched) {
+  for (const RequestOp& each : operations) {
+    if (const auto* request = std::get_if<DeleteRangeRequest>(&each.request)) {
+      if (const KeyRange range{request->key, request->range_end}; !range.is_unbounded()) {
+        touched.deletes.add(range);
+      }
+    }
+  }
+  for (const RequestOp& each : operations) {
+    const auto* request = std::get_if<TxnRequest>(&each.request);
+    if (request != nullptr && !touch_nested(*request, touched)) {
+      return false;
+    }
+  }
+  for (const RequestOp& each : operations) {
+    if (const auto* request = std::get_if<PutRequest>(&each.request)) {
+      const KeyRange key{request->key, {}};
+      if (touched.puts.covers(key) || touched.deletes.covers(key)) {
+        return false;
+      }
+      touched.puts.add(key);
+    }
+  }
+  return true;
+}
+
+bool only_reads(const std::vector<RequestOp>& operations) {
+  return std::all_of(operations.begin(), operations.end(), [](const RequestOp& each) {
+    const auto* nested = std::get_if<TxnRequest>(&each.request);
+    return nested != nullptr ? only_reads(*nested)
+                             : std::holds_alternative<RangeRequest>(each.request);
+  });
+}
+
+}  // namespace
+
+StoreRefusal check(const RangeRequest& request) {
+  return request.key.empty() ? StoreRefusal::kEmptyKey : StoreRefusal::kNone;
+}
+
+StoreRefusal check(const PutRequest& request) {
+  if (request.key.empty()) {
+    return StoreRefusal::kEmptyKey;
+  }
+  if (request.ignore_value && !request.value.empty()) {
+    return StoreRefusal::kValueProvided;
+  }
+  return request.ignore_lease && request.lease != 0 ? StoreRefusal::kLeaseProvided
+                                                    : StoreRefusal::kNone;
+}
+
+StoreRefusal check(const DeleteRangeRequest& request) {
+  return request.key.empty() ? StoreRefusal::kEmptyKey : StoreRefusal::kNone;
+}
+
+StoreRefusal check(const TxnRequest& request, std::size_t max_operations) {
+  const StoreRefusal refusal = check_size_and_fields(request, max_operations);
+  if (refusal != StoreRefusal::kNone) {
+    return refusal;
+  }
+  constexpr std::size_t kLists = 3;  // of a transaction without nesting
+  if ((count_reads(request) + kLists - 1) / kLists > max_operations) {
+    return StoreRefusal::kTooManyOperations;
+  }
+  Touched then;
+  Touched otherwise;
+  return touch(request.success, then) && touch(request.failure, otherwise)
+             ? StoreRefusal::kNone
+             : StoreRefusal::kDuplicateKey;
+}
+
+bool only_reads(const TxnRequest& request) {
+  return only_reads(request.success) && only_reads(request.failure);
+}
+
+namespace {
+
+template <class T>
+bool compares(CompareResult result, const T& actual, const T& given) {
+  switch (result) {
+    case CompareResult::kEqual:
+      return actual == given;
+    case CompareResult::kGreater:
+      return actual > given;
+    case CompareResult::kLess:
+      return actual < given;
+    case CompareResult::kNotEqual:
+      return actual != given;
+  }
+  return false;
+}
+
+std::int64_t number_of(CompareTarget target, const ChangeInfo& info, std::int64_t lease) {
+  switch (target) {
+    case CompareTarget::kVersion:
+      return info.version;
+    case CompareTarget::kCreate:
+      return info.create_revision;
+    case CompareTarget::kMod:
+      return info.main;
+    default:
+      return lease;
+  }
+}
+
+Result<bool> is_true(const Keyspace& keys, const Compare& compare) {
+  bool any = false;
+  Result<bool> held = true;
+  keys.index().scan({compare.key, compare.range_end}, [&](const IndexedKey& key) {
+    if (!key.is_live()) {
+      return true;
+    }
+    any = true;
+    if (compare.target == CompareTarget::kValue) {
+      const auto pair = keys.pair(key.newest().revision());
+      held = pair ? Result<bool>{compares(compare.result, pair.value().value.text(), compare.value)}
+                  : pair.error();
+    } else {
+      held = compares(compare.result, number_of(compare.target, key.newest(), key.lease()),
+                      compare.number);
+    }
+    return held.ok() && held.value();
+  });
+  if (!any) {
+    return compare.target != CompareTarget::kValue &&
+           compares(compare.result, std::int64_t{0}, compare.number);
+  }
+  return held;
+}
+
+Result<bool> are_true(const Keyspace& keys, const std::vector<Compare>& compares) {
+  for (const Compare& each : compares) {
+    auto held = is_true(keys, each);
+    if (!held || !held.value()) {
+      return held;
+    }
+  }
+  return true;
+}
+
+Result<void> choose(const Keyspace& keys, const TxnRequest& request, TxnPath& path) {
+  const auto held = are_true(keys, request.compare);
+  if (!held) {
+    return held.error();
+  }
+  path.push_back(held.value());
+  for (const RequestOp& each : held.value() ? request.success : request.failure) {
+    if (const auto* nested = std::get_if<TxnRequest>(&each.request)) {
+      if (auto chosen = choose(keys, *nested, path); !chosen) {
+        return chosen;
+      }
+    }
+  }
+  return {};
+}
+
+// Calls `ask` for each operation that the transaction executes, and returns the first refusal.
+template <class Ask>
+StoreRefusal check_each(const TxnRequest& request, TxnPath::const_iterator& step, Ask& ask) {
+  const bool held = *step++;
+  for (const RequestOp& each : held ? request.success : request.failure) {
+    const auto* nested = std::get_if<TxnRequest>(&each.request);
+    const StoreRefusal refusal =
+        nested != nullptr ? check_each(*nested, step, ask) : std::visit(ask, each.request);
+    if (refusal != StoreRefusal::kNone) {
+      return refusal;
+    }
+  }
+  return StoreRefusal::kNone;
+}
+
+struct CheckPut {
+  const Keyspace& keys;
+  const Leases& leases;
+  // Ranges that earlier operations delete. A later put in them has no value or lease to keep.
+  KeySet deleted;
+
+  StoreRefusal operator()(const PutRequest& request) const {
+    if ((request.ignore_value || request.ignore_lease) &&
+        (!is_there(keys, request.key) || deleted.covers({request.key, {}}))) {
+      return StoreRefusal::kKeyNotFound;
+    }
+    return request.lease != 0 && leases.find(request.lease) == nullptr
+               ? StoreRefusal::kLeaseNotFound
+               : StoreRefusal::kNone;
+  }
+  StoreRefusal operator()(const DeleteRangeRequest& request) {
+    deleted.add({request.key, request.range_end});
+    return StoreRefusal::kNone;
+  }
+  StoreRefusal operator()(const auto& /*request*/) const { return StoreRefusal::kNone; }
+};
+
+struct CheckRange {
+  const Keyspace& keys;
+
+  // As in etcd, a transaction refuses negative revisions below the compacted revision, which is -1
+  // before the first compaction. Other negative revisions mean the current one.
+  StoreRefusal operator()(const RangeRequest& request) const {
+    const bool compacted = request.revision < 0 && request.revision < keys.compacted();
+    return compacted ? StoreRefusal::kCompacted : keys.check_readable(request.revision);
+  }
+  StoreRefusal operator()(const auto& /*request*/) const { return StoreRefusal::kNone; }
+};
+
+}  // namespace
+
+bool is_there(const Keyspace& keys, std::string_view key) {
+  const IndexedKey* known = keys.index().find(key);
+  return known != nullptr && known->is_live();
+}
+
+Result<TxnPath> choose_path(const Keyspace& keys, const TxnRequest& request) {
+  TxnPath path;
+  const auto chosen = choose(keys, request, path);
+  return chosen ? Result<TxnPath>{std::move(path)} : chosen.error();
+}
+
+StoreRefusal check_path(const Keyspace& keys, const Leases& leases, const TxnRequest& request,
+                        const TxnPath& path) {
+  // Checks all puts before the first range, to return the same error as etcd.
+  CheckPut check_put{keys, leases, {}};
+  auto step = path.begin();
+  const StoreRefusal refusal = check_each(request, step, check_put);
+  CheckRange check_range{keys};
+  step = path.begin();
+  return refusal != StoreRefusal::kNone ? refusal : check_each(request, step, check_range);
+}
+
+}  // namespace quorate::kv

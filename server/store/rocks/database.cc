@@ -1,0 +1,317 @@
+#include "server/store/rocks/database.h"
+
+#include <rocksdb/cache.h>
+#include <rocksdb/convenience.h>
+#include <rocksdb/env.h>
+#include <rocksdb/options.h>
+#include <rocksdb/table.h>
+#include <rocksdb/utilities/checkpoint.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdarg>
+#include <cstring>
+#include <filesystem>
+#include <memory>
+#include <system_error>
+#include <utility>
+#include <vector>
+
+#include "server/store/record_format.h"
+#include "server/store/rocks/flush_rate.h"
+#include "server/store/rocks/full_disk_retry.h"
+
+namespace quorate::kv {
+namespace {
+
+constexpr const char* kChangesFamily = "changes";
+
+rocksdb::Slice slice(std::string_view text) { return {text.data(), text.size()}; }
+std::string_view text(const rocksdb::Slice& slice) { return {slice.data(), slice.size()}; }
+
+// Disables RocksDB's log file, because Debian's build of RocksDB ends the process if it cannot
+// write a line to a full disk. All errors are also in the returned statuses.
+class SilentLogger final : public rocksdb::Logger {
+ public:
+  using rocksdb::Logger::Logv;
+  void Logv(const char* /*format*/, va_list /*arguments*/) override {}
+};
+
+rocksdb::DBOptions database_options() {
+  rocksdb::DBOptions options;
+  options.info_log = std::make_shared<SilentLogger>();
+  options.create_missing_column_families = true;
+  options.atomic_flush = true;  // without RocksDB's WAL, this keeps the column families consistent
+  options.avoid_flush_during_shutdown = true;
+  options.paranoid_checks = true;
+  options.max_background_jobs = 2;
+  options.max_open_files = 512;
+  options.max_manifest_file_size = std::size_t{16} << 20U;
+  // New files are synced in small pieces, because the Raft log syncs to the same disk. So a sync of
+  // the Raft log waits for at most one piece.
+  options.bytes_per_sync = std::size_t{512} << 10U;
+  options.strict_bytes_per_sync = true;
+  return options;
+}
+
+rocksdb::ColumnFamilyOptions family_options(const RocksOptions& tuning,
+                                            const std::shared_ptr<rocksdb::Cache>& cache) {
+  rocksdb::BlockBasedTableOptions table;
+  table.block_cache = cache;
+  table.block_size = std::size_t{16} << 10U;
+  table.format_version = 5;
+  table.checksum = rocksdb::kXXH3;
+  rocksdb::ColumnFamilyOptions options;
+  options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
+  options.write_buffer_size = tuning.write_buffer_bytes;
+  options.max_write_buffer_number = 3;
+  options.compression = rocksdb::kNoCompression;
+  options.level_compaction_dynamic_level_bytes = true;
+  return options;
+}
+
+Error error_of(const char* what, const std::string& folder, const rocksdb::Status& status,
+               bool counts) {
+  std::string why = status.ToString();
+  std::ranges::replace(why, '\n', ' ');
+  const auto says = [&why](int error) {
+    return why.find(std::strerror(error)) != std::string::npos;
+  };
+  const bool damaged = status.IsCorruption() || says(ENOENT);  // ENOENT: a file is missing
+  const ErrorCode code = damaged              ? ErrorCode::kCorrupt
+                         : status.IsNoSpace() ? ErrorCode::kExhausted
+                                              : ErrorCode::kIo;
+  if ((damaged || says(EIO)) && counts) {
+    why += how_to_rebuild(std::filesystem::path{folder}.parent_path().string());
+  }
+  return {code, std::string{what} + " " + folder + ": " + why};
+}
+
+// Checks the checksums of all tables in `folder`, except for files that are also in `known`. A
+// large store takes minutes, so the function stops between two tables if the process is ending.
+rocksdb::Status verify_tables(const std::string& folder, const std::string& known,
+                              const std::stop_token& ending) {
+  const rocksdb::Options options;  // each table contains its own checksum type
+  std::error_code error;
+  rocksdb::Status status;
+  for (std::filesystem::directory_iterator at{folder, error}, end;
+       status.ok() && !error && at != end; at.increment(error)) {
+    if (ending.stop_requested()) {
+      return rocksdb::Status::Aborted("the process is ending");
+    }
+    std::error_code not_there;
+    const std::filesystem::path old = std::filesystem::path{known} / at->path().filename();
+    if (at->path().extension() == ".sst" &&
+        (known.empty() || !std::filesystem::equivalent(at->path(), old, not_there))) {
+      status = rocksdb::VerifySstFileChecksum(options, rocksdb::EnvOptions{}, at->path().string());
+    }
+  }
+  return error ? rocksdb::Status::IOError(folder, error.message()) : status;
+}
+
+}  // namespace
+
+std::string how_to_rebuild(const std::string& store) {
+  return "; move " + store +
+         " away and start this member again: it rebuilds its state from snapshot and log, or "
+         "copies it from another member. If the cluster has only one member and this fails, "
+         "restore a "
+         "backup";
+}
+
+Database::Database(std::string folder, bool verified, std::stop_token ending,
+                   std::function<void(bool full)> disk_is_full)
+    : folder_(std::move(folder)),
+      verified_(verified),
+      full_disk_(std::make_shared<FullDiskRetry>(std::move(ending), std::move(disk_is_full))),
+      flush_rate_(std::make_shared<FlushRate>()) {}
+
+Result<std::unique_ptr<Database>> Database::open(const std::string& folder,
+                                                 const RocksOptions& tuning, bool verify,
+                                                 const std::stop_token& ending) {
+  std::stop_source no_waits;
+  no_waits.request_stop();
+  std::unique_ptr<Database> opened{new Database{
+      folder, verify, tuning.waits_for_room ? ending : no_waits.get_token(), tuning.disk_is_full}};
+  if (verify) {  // before RocksDB rewrites any table
+    if (const auto status = verify_tables(folder, {}, ending); !status.ok()) {
+      return opened->failed("cannot verify", status);
+    }
+  }
+  const auto cache = rocksdb::NewLRUCache(tuning.block_cache_bytes);
+  std::vector<rocksdb::ColumnFamilyDescriptor> families{
+      {rocksdb::kDefaultColumnFamilyName, family_options(tuning, cache)},
+      {kChangesFamily, family_options(tuning, cache)}};
+  std::vector<rocksdb::ColumnFamilyHandle*> handles;
+  rocksdb::DB* database = nullptr;
+  rocksdb::DBOptions options = database_options();
+  options.create_if_missing = !verify;  // a staged snapshot must contain a database
+  options.listeners = {opened->full_disk_, opened->flush_rate_};
+  options.rate_limiter = opened->flush_rate_->limiter();
+  const rocksdb::Status status = rocksdb::DB::Open(options, folder, families, &handles, &database);
+  if (!status.ok()) {
+    return opened->failed("cannot open", status);
+  }
+  opened->database_.reset(database);
+  opened->default_family_ = handles[0];
+  opened->changes_family_ = handles[1];
+  opened->renew_oldest_snapshot();
+  return opened;
+}
+
+Database::~Database() {
+  const FlushRate::FullSpeed full_speed{*flush_rate_};
+  if (database_ != nullptr) {
+    release_snapshot(oldest_snapshot_);
+    for (rocksdb::ColumnFamilyHandle* family : {default_family_, changes_family_}) {
+      database_->DestroyColumnFamilyHandle(family);
+    }
+    database_.reset();
+  }
+  if (deletes_folder_) {
+    // If this fails, the next start removes the remaining files.
+    std::error_code ignored;
+    std::filesystem::remove_all(folder_, ignored);
+  }
+}
+
+Result<void> Database::write(const EngineBatch& batch) {
+  batch_.Clear();
+  bool removes = false;
+  for (const EngineBatch::Operation& each : batch.operations()) {
+    rocksdb::ColumnFamilyHandle* family = family_of(each.key);
+    const rocksdb::Status status = each.removes
+                                       ? batch_.Delete(family, each.key)
+                                       : batch_.Put(family, each.key, slice(each.value.text()));
+    if (!status.ok()) {
+      return failed("cannot write to", status);
+    }
+    removes = removes || (each.removes && family == changes_family_);
+  }
+  rocksdb::WriteOptions options;
+  options.disableWAL = true;
+  const rocksdb::Status status =
+      full_disk_->run([&] { return database_->Write(options, &batch_); });
+  if (!status.ok()) {
+    return failed("cannot write to", status);
+  }
+  if (removes) {
+    renew_oldest_snapshot();
+  }
+  return {};
+}
+
+void Database::renew_oldest_snapshot() {
+  const rocksdb::Snapshot* const renewed = get_snapshot();
+  if (oldest_snapshot_ != nullptr) {
+    release_snapshot(oldest_snapshot_);
+  }
+  oldest_snapshot_ = renewed;
+}
+
+Result<void> Database::flush() {
+  const FlushRate::FullSpeed full_speed{*flush_rate_};
+  const rocksdb::Status status = full_disk_->run([this] {
+    return database_->Flush(rocksdb::FlushOptions{}, {default_family_, changes_family_});
+  });
+  return status.ok() ? Result<void>{} : failed("cannot flush", status);
+}
+
+Result<void> Database::shrink(std::atomic<bool>& cancelled) {
+  const FlushRate::FullSpeed full_speed{*flush_rate_};
+  rocksdb::CompactRangeOptions options;
+  options.exclusive_manual_compaction = false;
+  options.canceled = &cancelled;
+  for (rocksdb::ColumnFamilyHandle* family : {default_family_, changes_family_}) {
+    const rocksdb::Status status = database_->CompactRange(options, family, nullptr, nullptr);
+    if (!status.ok()) {
+      return failed("cannot compact", status);
+    }
+  }
+  return {};
+}
+
+Result<void> Database::checkpoint(const std::string& folder) {
+  const FlushRate::FullSpeed full_speed{*flush_rate_};
+  rocksdb::Checkpoint* made = nullptr;
+  rocksdb::Status status = rocksdb::Checkpoint::Create(database_.get(), &made);
+  const std::unique_ptr<rocksdb::Checkpoint> owned{made};
+  if (status.ok()) {
+    status = owned->CreateCheckpoint(folder);
+  }
+  return status.ok() ? Result<void>{} : failed("cannot create a checkpoint of", status);
+}
+
+Result<void> Database::verify_checkpoint(const std::string& checkpoint, const std::string& known,
+                                         const std::string& folder, const std::stop_token& ending) {
+  const rocksdb::Status status = verify_tables(checkpoint, known, ending);
+  return status.ok() ? Result<void>{} : error_of("cannot verify", folder, status, true);
+}
+
+Result<std::optional<Bytes>> Database::get(const rocksdb::ReadOptions& options,
+                                           std::string_view key) const {
+  rocksdb::PinnableSlice value;
+  const rocksdb::Status status = database_->Get(options, family_of(key), slice(key), &value);
+  if (status.IsNotFound()) {
+    return std::optional<Bytes>{};
+  }
+  if (!status.ok()) {
+    return failed("cannot read from", status);
+  }
+  return std::optional{Bytes::copy_of(text(value))};
+}
+
+// Changes have their own column family, but sort between the other keys. So a scan may need three
+// parts.
+Result<void> Database::scan(const rocksdb::ReadOptions& options, std::string_view from,
+                            std::string_view to, EngineReader::Visit visit) const {
+  const std::string first(1, kChangeSpace);
+  const std::string behind(1, static_cast<char>(kChangeSpace + 1));
+  struct FamilyRange {
+    rocksdb::ColumnFamilyHandle* family;
+    std::string_view from;
+    std::string_view to;
+  };
+  const FamilyRange parts[] = {{default_family_, from, std::min<std::string_view>(to, first)},
+                               {changes_family_, std::max<std::string_view>(from, first),
+                                std::min<std::string_view>(to, behind)},
+                               {default_family_, std::max<std::string_view>(from, behind), to}};
+  for (const FamilyRange& part : parts) {
+    if (part.from >= part.to) {
+      continue;
+    }
+    const auto more = scan_family(part.family, options, part.from, part.to, visit);
+    if (!more) {
+      return more.error();
+    }
+    if (!more.value()) {
+      break;
+    }
+  }
+  return {};
+}
+
+Result<bool> Database::scan_family(rocksdb::ColumnFamilyHandle* family,
+                                   rocksdb::ReadOptions options, std::string_view from,
+                                   std::string_view to, EngineReader::Visit visit) const {
+  const rocksdb::Slice bound = slice(to);
+  options.iterate_upper_bound = &bound;
+  options.fill_cache = false;
+  const std::unique_ptr<rocksdb::Iterator> at{database_->NewIterator(options, family)};
+  for (at->Seek(slice(from)); at->Valid(); at->Next()) {
+    if (!visit(text(at->key()), text(at->value()))) {
+      return false;
+    }
+  }
+  return at->status().ok() ? Result<bool>{true} : failed("cannot read from", at->status());
+}
+
+rocksdb::ColumnFamilyHandle* Database::family_of(std::string_view key) const {
+  return !key.empty() && key.front() == kChangeSpace ? changes_family_ : default_family_;
+}
+
+Error Database::failed(const char* what, const rocksdb::Status& status) const {
+  return error_of(what, folder_, status, !verified_);
+}
+
+}  // namespace quorate::kv

@@ -1,0 +1,101 @@
+// Database: one RocksDB database. RocksEngine has two of them while it installs a snapshot.
+#pragma once
+
+#include <rocksdb/db.h>
+#include <rocksdb/write_batch.h>
+
+#include <atomic>
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <string_view>
+
+#include "server/store/storage_engine.h"
+
+namespace quorate::kv {
+
+// Memory limits, and the behaviour when the disk is full.
+struct RocksOptions {
+  // The size of a write buffer. Each column family has up to three.
+  std::size_t write_buffer_bytes = std::size_t{32} << 20U;
+  std::size_t block_cache_bytes = std::size_t{32} << 20U;
+  // Called when the disk becomes full and writes start to wait, and again when there is space. It
+  // can be called on any thread.
+  std::function<void(bool full)> disk_is_full = {};
+  // If true, writes to a full disk wait until there is space. If false, they fail.
+  bool waits_for_room = true;
+};
+
+class FlushRate;
+class FullDiskRetry;
+
+// Returns the end of an error message about damage in `store`, the folder of a RocksEngine. It says
+// how to replace the store.
+std::string how_to_rebuild(const std::string& store);
+
+class Database {
+ public:
+  // Opens the database in `folder`, or creates it. If `verify` is true, the database must exist,
+  // and all of its tables are checked first.
+  static Result<std::unique_ptr<Database>> open(const std::string& folder,
+                                                const RocksOptions& tuning, bool verify,
+                                                const std::stop_token& ending);
+  Database(const Database&) = delete;
+  Database& operator=(const Database&) = delete;
+  // Does not flush. Deletes the folder if delete_on_close() was called.
+  ~Database();
+
+  // If the disk is full, write() and flush() wait until there is space, or until a stop is
+  // requested through `ending`.
+  Result<void> write(const EngineBatch& batch);
+  Result<void> flush();
+  // Rewrites all files to free the space of removed keys. This takes long. Any thread may call it.
+  Result<void> shrink(std::atomic<bool>& cancelled);
+  // Flushes everything, and creates hard links in `folder` to all files of the database. Requires:
+  // `folder` does not exist.
+  Result<void> checkpoint(const std::string& folder);
+  // Verifies the tables of a checkpoint of the database in `folder`, except for those that are also
+  // in the older checkpoint `known`. A checkpoint shares its files with the database, so kCorrupt
+  // means that the database itself is damaged.
+  static Result<void> verify_checkpoint(const std::string& checkpoint, const std::string& known,
+                                        const std::string& folder, const std::stop_token& ending);
+  Result<std::optional<Bytes>> get(const rocksdb::ReadOptions& options, std::string_view key) const;
+  Result<void> scan(const rocksdb::ReadOptions& options, std::string_view from, std::string_view to,
+                    EngineReader::Visit visit) const;
+  [[nodiscard]] const rocksdb::Snapshot* get_snapshot() const { return database_->GetSnapshot(); }
+  void release_snapshot(const rocksdb::Snapshot* snapshot) const {
+    database_->ReleaseSnapshot(snapshot);
+  }
+  // Makes the destructor delete the folder.
+  void delete_on_close() { deletes_folder_ = true; }
+
+ private:
+  Database(std::string folder, bool verified, std::stop_token ending,
+           std::function<void(bool full)> disk_is_full);
+  [[nodiscard]] rocksdb::ColumnFamilyHandle* family_of(std::string_view key) const;
+  [[nodiscard]] Error failed(const char* what, const rocksdb::Status& status) const;
+  void renew_oldest_snapshot();
+  // Returns false if `visit` ended the scan.
+  Result<bool> scan_family(rocksdb::ColumnFamilyHandle* family, rocksdb::ReadOptions options,
+                           std::string_view from, std::string_view to,
+                           EngineReader::Visit visit) const;
+
+  std::string folder_;
+  bool verified_;  // true for a staged snapshot, whose damage does not affect the live state
+  std::shared_ptr<FullDiskRetry> full_disk_;
+  std::shared_ptr<FlushRate> flush_rate_;
+  bool deletes_folder_ = false;
+  rocksdb::ColumnFamilyHandle* default_family_ = nullptr;
+  rocksdb::ColumnFamilyHandle* changes_family_ = nullptr;
+  std::unique_ptr<rocksdb::DB> database_;
+  // RocksDB rewrites all older files when its oldest snapshot is released, usually without any
+  // benefit. So the database always holds a snapshot that is older than any view, and renews it
+  // only when changes are removed.
+  const rocksdb::Snapshot* oldest_snapshot_ = nullptr;
+  rocksdb::WriteBatch batch_;  // reused, to avoid allocations
+};
+
+}  // namespace quorate::kv

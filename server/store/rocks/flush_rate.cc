@@ -1,0 +1,119 @@
+#include "server/store/rocks/flush_rate.h"
+
+#include <algorithm>
+#include <chrono>
+#include <condition_variable>
+
+namespace quorate::kv {
+namespace {
+
+// RocksDB writes its files in this many pieces per second. A sync of the Raft log waits for at most
+// one piece.
+constexpr std::int64_t kPiecesPerSecond = 100;
+constexpr std::chrono::milliseconds kMoment{1};
+constexpr int kMostGivenWay = 100;
+
+// A rate limiter with a monotonic clock. RocksDB's own limiter uses the system time: if that is set
+// back by hours, it blocks for hours.
+class MonotonicLimiter final : public rocksdb::RateLimiter {
+ public:
+  using rocksdb::RateLimiter::Request;
+
+  explicit MonotonicLimiter(std::int64_t rate) : rate_(rate) {}
+
+  // Wakes up all waiting requests, so that the new rate applies to them.
+  void SetBytesPerSecond(std::int64_t rate) override {
+    const std::lock_guard hold{mutex_};
+    if (rate != rate_) {
+      rate_ = rate;
+      next_ = {};
+      changed_.notify_all();
+    }
+  }
+  // Waits until `bytes` may be written. Compactions let waiting flushes go first, but not forever.
+  void Request(std::int64_t bytes, rocksdb::Env::IOPriority priority,
+               rocksdb::Statistics* /*statistics*/) override {
+    std::unique_lock hold{mutex_};
+    const bool is_flush = priority != rocksdb::Env::IO_LOW;
+    flushes_ += is_flush ? 1 : 0;
+    for (int given_way = 0;;) {
+      const auto early = next_ - now();
+      const bool gives_way = !is_flush && flushes_ > 0 && given_way < kMostGivenWay;
+      if (early.count() <= 0 && !gives_way) {
+        break;
+      }
+      given_way += early.count() <= 0 ? 1 : 0;
+      changed_.wait_for(hold, std::max<std::chrono::nanoseconds>(early, kMoment));
+    }
+    flushes_ -= is_flush ? 1 : 0;
+    next_ = now() + std::chrono::microseconds{bytes * 1'000'000 / rate_};
+  }
+  [[nodiscard]] std::int64_t GetBytesPerSecond() const override {
+    const std::lock_guard hold{mutex_};
+    return rate_;
+  }
+  [[nodiscard]] std::int64_t GetSingleBurstBytes() const override {
+    return GetBytesPerSecond() / kPiecesPerSecond;
+  }
+  // The base class requires this function and GetTotalRequests(), but their results are not used.
+  [[nodiscard]] std::int64_t GetTotalBytesThrough(
+      rocksdb::Env::IOPriority /*priority*/) const override {
+    return 0;
+  }
+  [[nodiscard]] std::int64_t GetTotalRequests(
+      rocksdb::Env::IOPriority /*priority*/) const override {
+    return 0;
+  }
+
+ private:
+  // Returns the time since an arbitrary start.
+  static std::chrono::nanoseconds now() {
+    return std::chrono::nanoseconds{rocksdb::Env::Default()->NowNanos()};
+  }
+
+  mutable std::mutex mutex_;
+  std::condition_variable changed_;
+  std::int64_t rate_;
+  int flushes_ = 0;                  // number of waiting flushes
+  std::chrono::nanoseconds next_{};  // time of the next permitted write
+};
+
+}  // namespace
+
+FlushRate::FlushRate() : limiter_(std::make_shared<MonotonicLimiter>(kSlow)) {}
+
+void FlushRate::OnMemTableSealed(const rocksdb::MemTableInfo& /*table*/) {
+  set(behind_, flushing_);
+}
+
+void FlushRate::OnFlushBegin(rocksdb::DB* /*database*/, const rocksdb::FlushJobInfo& /*flush*/) {
+  set(flushing_, true);
+}
+
+void FlushRate::OnFlushCompleted(rocksdb::DB* /*database*/,
+                                 const rocksdb::FlushJobInfo& /*flush*/) {
+  set(flushing_, false);
+  set(behind_, false);
+}
+
+void FlushRate::OnStallConditionsChanged(const rocksdb::WriteStallInfo& stall) {
+  set(stalled_, stall.condition.cur != rocksdb::WriteStallCondition::kNormal);
+}
+
+void FlushRate::add_waiting(int more) {
+  const std::lock_guard hold{mutex_};
+  waiting_ += more;
+  adjust();
+}
+
+void FlushRate::set(bool& reason, bool holds) {
+  const std::lock_guard hold{mutex_};
+  reason = holds;
+  adjust();
+}
+
+void FlushRate::adjust() {
+  limiter_->SetBytesPerSecond(waiting_ > 0 || behind_ || stalled_ ? kFullSpeed : kSlow);
+}
+
+}  // namespace quorate::kv

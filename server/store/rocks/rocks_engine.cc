@@ -1,0 +1,425 @@
+#include "server/store/rocks/rocks_engine.h"
+
+#include <condition_variable>
+#include <cstddef>
+#include <deque>
+#include <filesystem>
+#include <fstream>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <system_error>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "base/text.h"
+#include "env/posix/files.h"
+
+namespace quorate::kv {
+namespace {
+
+constexpr std::size_t kPieceBytes = std::size_t{256} << 10U;
+constexpr std::size_t kMostPieces = 8;
+
+// Key-value pairs, stored one after another in `bytes`.
+struct PairBatch {
+  struct PairSizes {
+    std::size_t key = 0;
+    std::size_t value = 0;
+  };
+  std::string bytes;
+  std::vector<PairSizes> entries;
+};
+
+// The queue between the two threads of read_ahead(). When one thread ends the queue, the other one
+// stops as well.
+class PieceQueue {
+ public:
+  // Returns false if the queue has ended.
+  bool put(PairBatch piece) {
+    std::unique_lock hold{mutex_};
+    changed_.wait(hold, [this] { return ended_ || pieces_.size() < kMostPieces; });
+    if (ended_) {
+      return false;
+    }
+    pieces_.push_back(std::move(piece));
+    changed_.notify_all();
+    return true;
+  }
+  // Returns the next piece, or nullopt if the queue is empty and has ended.
+  std::optional<PairBatch> take() {
+    std::unique_lock hold{mutex_};
+    changed_.wait(hold, [this] { return ended_ || !pieces_.empty(); });
+    if (pieces_.empty()) {
+      return std::nullopt;
+    }
+    PairBatch piece = std::move(pieces_.front());
+    pieces_.pop_front();
+    changed_.notify_all();
+    return piece;
+  }
+  void end() {
+    const std::lock_guard hold{mutex_};
+    ended_ = true;
+    changed_.notify_all();
+  }
+
+ private:
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  std::deque<PairBatch> pieces_;
+  bool ended_ = false;
+};
+
+Result<void> fill(PieceQueue& queue, const std::function<Result<void>(EngineReader::Visit)>& scan) {
+  PairBatch piece;
+  bool wanted = true;
+  auto scanned = scan([&](std::string_view key, std::string_view value) {
+    piece.bytes.append(key).append(value);
+    piece.entries.push_back({key.size(), value.size()});
+    if (piece.bytes.size() >= kPieceBytes) {
+      wanted = queue.put(std::exchange(piece, {}));
+      piece.bytes.reserve(kPieceBytes + kPieceBytes / 8);
+    }
+    return wanted;
+  });
+  if (wanted) {
+    queue.put(std::move(piece));
+  }
+  queue.end();
+  return scanned;
+}
+
+bool visit_all(const PairBatch& piece, EngineReader::Visit visit) {
+  std::string_view rest = piece.bytes;
+  for (const PairBatch::PairSizes& sizes : piece.entries) {
+    const std::string_view key = rest.substr(0, sizes.key);
+    if (!visit(key, rest.substr(sizes.key, sizes.value))) {
+      return false;
+    }
+    rest.remove_prefix(sizes.key + sizes.value);
+  }
+  return true;
+}
+
+}  // namespace
+
+Result<void> read_ahead(const std::function<Result<void>(EngineReader::Visit)>& scan,
+                        EngineReader::Visit visit) {
+  PieceQueue queue;
+  Result<void> scanned;
+  {
+    const std::jthread reader{[&] { scanned = fill(queue, scan); }};
+    struct AtTheEnd {
+      PieceQueue& queue;
+      ~AtTheEnd() { queue.end(); }
+    } const at_the_end{queue};  // ends the queue before the thread is joined
+    std::optional<PairBatch> piece;
+    while ((piece = queue.take()) && visit_all(*piece, visit)) {
+    }
+  }
+  return scanned;
+}
+
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr std::string_view kState = "state-";
+constexpr std::string_view kStaged = "staged-";
+constexpr std::string_view kCopy = "copy-";
+constexpr const char* kLive = "live";
+constexpr const char* kNewLive = "live.new";  // the temporary file of env::replace()
+
+std::optional<std::uint64_t> number_behind(std::string_view prefix, std::string_view name) {
+  return name.starts_with(prefix) ? parse_integer<std::uint64_t>(name.substr(prefix.size()))
+                                  : std::nullopt;
+}
+
+Error io_error(const std::string& path, const std::error_code& error) {
+  return {ErrorCode::kIo, path + ": " + error.message()};
+}
+
+// Makes a state the current one: writes its name into the file `live`, atomically and durably.
+Result<void> write_live_file(const std::string& folder, std::uint64_t number) {
+  env::PosixFiles files;
+  return env::replace(files, env::join(folder, kLive),
+                      std::string{kState} + std::to_string(number) + "\n");
+}
+
+// Makes all files of the folder and their names durable.
+Result<void> sync_all(const std::string& folder) {
+  env::PosixFiles files;
+  const auto entries = files.list(folder);
+  if (!entries) {
+    return entries.error();
+  }
+  for (const env::DirectoryEntry& entry : entries.value()) {
+    if (entry.directory) {
+      continue;
+    }
+    const auto file = files.open(env::join(folder, entry.name), env::OpenMode::kRead);
+    auto synced = file ? file.value()->sync() : file.error();
+    if (!synced) {
+      return synced;
+    }
+  }
+  return files.sync_directory(folder);
+}
+
+// Fails if the disk has no space for a copy of `from`. Otherwise the copy would fill the disk, and
+// all other writes would have to wait.
+Result<void> check_free_space(const std::string& from, const std::string& to) {
+  std::error_code error;
+  std::uintmax_t bytes = 0;
+  for (fs::directory_iterator at{from, error}, end; !error && at != end; at.increment(error)) {
+    const std::uintmax_t size = at->file_size(error);
+    if (error) {
+      break;  // the next step of the loop would reset `error`
+    }
+    bytes += size;
+  }
+  const std::uintmax_t room = error ? 0 : fs::space(to, error).available;
+  if (error) {
+    return io_error(to, error);
+  }
+  return bytes <= room
+             ? Result<void>{}
+             : Error{ErrorCode::kExhausted,
+                     to + ": a copy of the store needs " + std::to_string(bytes) +
+                         " bytes, but the disk has only " + std::to_string(room) + " bytes free"};
+}
+
+Result<void> move_files(const std::string& from, const std::string& to,
+                        const std::stop_token& ending) {
+  std::error_code error;
+  bool copies = false;
+  for (fs::directory_iterator at{from, error}, end; !error && at != end; at.increment(error)) {
+    if (ending.stop_requested()) {
+      return Error{ErrorCode::kIo, to + ": the process is ending"};
+    }
+    const fs::path target = fs::path{to} / at->path().filename();
+    fs::rename(at->path(), target, error);
+    if (error == std::errc::cross_device_link) {
+      if (auto found = copies ? Result<void>{} : check_free_space(from, to); !found) {
+        return found;
+      }
+      copies = true;
+      error.clear();
+      fs::copy_file(at->path(), target, error);
+    }
+    if (error) {
+      break;  // the next step of the loop would reset `error`
+    }
+  }
+  return error ? Result<void>{io_error(to, error)} : Result<void>{};
+}
+
+class View final : public EngineReader {
+ public:
+  explicit View(std::shared_ptr<Database> database)
+      : database_(std::move(database)), snapshot_(database_->get_snapshot()) {
+    options_.snapshot = snapshot_;
+  }
+  ~View() override { database_->release_snapshot(snapshot_); }
+  [[nodiscard]] Result<std::optional<Bytes>> get(std::string_view key) const override {
+    return database_->get(options_, key);
+  }
+  [[nodiscard]] Result<void> scan(std::string_view from, std::string_view to,
+                                  Visit visit) const override {
+    return database_->scan(options_, from, to, visit);
+  }
+
+ private:
+  std::shared_ptr<Database> database_;
+  const rocksdb::Snapshot* snapshot_;
+  rocksdb::ReadOptions options_;
+};
+
+}  // namespace
+
+Result<void> RocksEngine::open() {
+  std::error_code error;
+  fs::create_directories(folder_, error);
+  if (!error) {
+    fs::permissions(folder_, fs::perms::owner_all, error);  // other users may access the parent
+  }
+  if (error) {
+    return io_error(folder_, error);
+  }
+  if (auto found = find_live(); !found) {
+    return found;
+  }
+  if (auto removed = remove_obsolete_files(); !removed) {
+    return removed;
+  }
+  auto opened = Database::open(path_of(kState, live_), tuning_, false, ending_);
+  if (!opened) {
+    return opened.error();
+  }
+  database_ = std::move(opened.value());
+  return {};
+}
+
+// Sets `live_` to the number of the current state, which the file `live` names. At the first start,
+// this file is written before the state exists. So the folder is damaged if it contains a state
+// while `live` is missing or names a state that does not exist.
+Result<void> RocksEngine::find_live() {
+  std::ifstream file{fs::path{folder_} / kLive};
+  std::string name;
+  const bool has_file = file && std::getline(file, name);
+  const auto number = number_behind(kState, name);
+  if (has_file && !number) {
+    return corrupt(folder_ + "/" + kLive + " contains no valid name of a state: '" + name + "'" +
+                   how_to_rebuild(folder_));
+  }
+  live_ = number.value_or(1);
+  std::error_code error;
+  if (has_file && fs::exists(path_of(kState, live_), error)) {
+    return {};
+  }
+  for (fs::directory_iterator at{folder_, error}, end; !error && at != end; at.increment(error)) {
+    if (const std::string found = at->path().filename(); number_behind(kState, found)) {
+      return corrupt(folder_ + " contains " + found + ", but " + folder_ + "/" + kLive +
+                     (has_file ? " names " + name : " is missing") + how_to_rebuild(folder_));
+    }
+  }
+  return error ? Result<void>{io_error(folder_, error)} : write_live_file(folder_, live_);
+}
+
+Result<void> RocksEngine::remove_obsolete_files() {
+  std::error_code error;
+  std::vector<fs::path> obsolete;
+  for (fs::directory_iterator at{folder_, error}, end; !error && at != end; at.increment(error)) {
+    const std::string name = at->path().filename().string();
+    const auto state = number_behind(kState, name);
+    if ((state && *state != live_) || number_behind(kStaged, name) || name.starts_with(kCopy) ||
+        name == kNewLive) {
+      obsolete.push_back(at->path());
+    }
+  }
+  for (const fs::path& orphan : obsolete) {
+    if (!error) {
+      fs::remove_all(orphan, error);
+    }
+  }
+  return error ? Result<void>{io_error(folder_, error)} : Result<void>{};
+}
+
+Result<std::optional<Bytes>> RocksEngine::get(std::string_view key) const {
+  return database_->get({}, key);
+}
+
+Result<void> RocksEngine::scan(std::string_view from, std::string_view to, Visit visit) const {
+  return database_->scan({}, from, to, visit);
+}
+
+Result<void> RocksEngine::scan_long(std::string_view from, std::string_view to, Visit visit) const {
+  return read_ahead([&](Visit each) { return database_->scan({}, from, to, each); }, visit);
+}
+
+Result<void> RocksEngine::write(const EngineBatch& batch) { return database_->write(batch); }
+
+Result<std::shared_ptr<const EngineReader>> RocksEngine::view() {
+  return std::shared_ptr<const EngineReader>{std::make_shared<View>(database_)};
+}
+
+Result<std::optional<Bytes>> RocksEngine::persisted(std::string_view key) {
+  rocksdb::ReadOptions options;
+  options.read_tier = rocksdb::kPersistedTier;
+  return database_->get(options, key);
+}
+
+Result<void> RocksEngine::flush() { return database_->flush(); }
+
+StorageEngine::Shrink RocksEngine::shrink() {
+  return
+      [database = database_](std::atomic<bool>& cancelled) { return database->shrink(cancelled); };
+}
+
+// Creates hard links in a temporary folder. The returned function verifies all tables first,
+// because a member that installs a damaged snapshot cannot start. It skips tables of the newest
+// snapshot, which were already verified. Then it moves the files to `folder`, or copies them if
+// that is on another file system. Writes continue in the meantime.
+Result<std::function<Result<void>()>> RocksEngine::checkpoint(const std::string& folder) {
+  const std::string beside = path_of(kCopy, ++copies_);
+  if (auto made = database_->checkpoint(beside); !made) {
+    return made.error();
+  }
+  return std::function<Result<void>()>{[=, state = path_of(kState, live_), ending = ending_] {
+    const fs::path known = fs::path{folder}.parent_path() / "before" / "files";
+    auto done = Database::verify_checkpoint(beside, known.string(), state, ending);
+    done = done ? move_files(beside, folder, ending) : done;
+    std::error_code ignored;
+    fs::remove_all(beside, ignored);
+    return done;
+  }};
+}
+
+Result<void> RocksEngine::install(const std::string& folder, const EngineBatch& amend) {
+  const std::uint64_t next = live_ + 1;
+  const std::string staged = path_of(kStaged, next);
+  if (auto done = stage(folder, staged, amend); !done) {
+    std::error_code ignored;
+    fs::remove_all(staged, ignored);
+    return done;
+  }
+  std::error_code error;
+  fs::rename(staged, path_of(kState, next), error);
+  if (error) {
+    return io_error(staged, error);
+  }
+  if (auto named = write_live_file(folder_, next); !named) {
+    return named;
+  }
+  auto opened = Database::open(path_of(kState, next), tuning_, false, ending_);
+  if (!opened) {
+    return opened.error();
+  }
+  database_->delete_on_close();
+  database_ = std::move(opened.value());
+  live_ = next;
+  return {};
+}
+
+Result<void> RocksEngine::stage(const std::string& from, const std::string& staged,
+                                const EngineBatch& amend) {
+  std::error_code error;
+  fs::remove_all(staged, error);
+  if (!error) {
+    fs::create_directory(staged, error);
+  }
+  for (fs::directory_iterator at{from, error}, end; !error && at != end; at.increment(error)) {
+    const fs::path to = fs::path{staged} / at->path().filename();
+    // Tables never change, so hard links are sufficient on the same file system.
+    std::error_code not_linked = std::make_error_code(std::errc::not_supported);
+    if (at->path().extension() == ".sst") {
+      fs::create_hard_link(at->path(), to, not_linked);
+    }
+    if (not_linked) {
+      fs::copy_file(at->path(), to, error);
+    }
+    if (error) {
+      break;  // the next step of the loop would reset `error`
+    }
+  }
+  if (error) {
+    return io_error(staged, error);
+  }
+  auto opened = Database::open(staged, tuning_, true, ending_);
+  if (!opened) {
+    return opened.error();
+  }
+  auto amended = opened.value()->write(amend);
+  amended = amended ? opened.value()->flush() : amended;
+  opened.value().reset();
+  return amended ? sync_all(staged) : amended;
+}
+
+std::string RocksEngine::path_of(std::string_view kind, std::uint64_t number) const {
+  return folder_ + "/" + std::string{kind} + std::to_string(number);
+}
+
+}  // namespace quorate::kv

@@ -1,0 +1,405 @@
+#include "server/store/rocks/rocks_engine.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+#include <stdlib.h>
+
+#include <filesystem>
+#include <fstream>
+#include <memory>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "server/store/differential_test.h"
+
+namespace quorate::kv {
+namespace {
+
+namespace fs = std::filesystem;
+using ::testing::HasSubstr;
+
+// A temporary folder. The destructor deletes it.
+class TestFolder {
+ public:
+  TestFolder() {
+    std::string name = (fs::temp_directory_path() / "quorate-rocks-XXXXXX").string();
+    path_ = mkdtemp(name.data());
+  }
+  TestFolder(const TestFolder&) = delete;
+  TestFolder& operator=(const TestFolder&) = delete;
+  ~TestFolder() { fs::remove_all(path_); }
+  [[nodiscard]] std::string operator/(const std::string& name) const { return path_ + "/" + name; }
+
+ private:
+  std::string path_;
+};
+
+EngineBatch batch_of(std::string key, std::string_view value) {
+  EngineBatch batch;
+  batch.put(std::move(key), Bytes::copy_of(value));
+  return batch;
+}
+
+std::string value_of(const Result<std::optional<Bytes>>& found) {
+  EXPECT_TRUE(found.ok());
+  return found.value() ? std::string{found.value()->text()} : "nothing";
+}
+
+std::vector<std::string> names_in(const std::string& folder) {
+  std::vector<std::string> names;
+  for (const auto& entry : fs::directory_iterator{folder}) {
+    names.push_back(entry.path().filename().string());
+  }
+  return names;
+}
+
+std::vector<std::string> tables_in(const std::string& folder) {
+  std::vector<std::string> names = names_in(folder);
+  std::erase_if(names, [](const std::string& name) { return !name.ends_with(".sst"); });
+  return names;
+}
+
+TEST(RocksEngine, KeepsFlushedWritesAndLosesTheOthers) {
+  const TestFolder location;
+  {
+    RocksEngine engine{location / "map"};
+    ASSERT_TRUE(engine.open().ok());
+    ASSERT_TRUE(engine.write(batch_of("a", "1")).ok());
+    ASSERT_TRUE(engine.flush().ok());
+    ASSERT_TRUE(engine.write(batch_of("a", "2")).ok());
+    EXPECT_EQ(value_of(engine.get("a")), "2");
+    EXPECT_EQ(value_of(engine.persisted("a")), "1");
+  }
+  RocksEngine again{location / "map"};
+  ASSERT_TRUE(again.open().ok());
+  EXPECT_EQ(value_of(again.get("a")), "1");
+}
+
+std::uintmax_t bytes_in(const std::string& folder) {
+  std::uintmax_t bytes = 0;
+  for (const auto& entry : fs::recursive_directory_iterator{folder}) {
+    bytes += entry.is_regular_file() ? entry.file_size() : 0;
+  }
+  return bytes;
+}
+
+TEST(RocksEngine, ShrinkingFreesTheSpaceOfRemovedKeys) {
+  const TestFolder location;
+  const std::string value(std::size_t{1} << 20U, 'v');
+  EngineBatch removal;
+  {
+    RocksEngine engine{location / "map"};
+    ASSERT_TRUE(engine.open().ok());
+    for (int i = 0; i < 8; ++i) {
+      const std::string key = kChangeSpace + std::to_string(i);
+      ASSERT_TRUE(engine.write(batch_of(key, value)).ok());
+      removal.remove(key);
+    }
+    ASSERT_TRUE(engine.flush().ok());
+  }
+  RocksEngine engine{location / "map"};
+  ASSERT_TRUE(engine.open().ok());
+  ASSERT_TRUE(engine.write(removal).ok());
+  ASSERT_TRUE(engine.flush().ok());
+  EXPECT_GT(bytes_in(location / "map"), 8 * value.size());
+  std::atomic<bool> cancelled{false};
+  ASSERT_TRUE(engine.shrink()(cancelled).ok());
+  EXPECT_LT(bytes_in(location / "map"), value.size());
+}
+
+// The test waits until RocksDB has compacted the default column family. By then, RocksDB would also
+// have rewritten the table of the changes, if the released view were a reason to do so.
+TEST(RocksEngine, ReleasingAViewDoesNotRewriteFiles) {
+  const TestFolder location;
+  RocksEngine engine{location / "map"};
+  ASSERT_TRUE(engine.open().ok());
+  ASSERT_TRUE(engine.write(batch_of("r1", "change")).ok());
+  ASSERT_TRUE(engine.flush().ok());
+  const std::vector<std::string> tables = tables_in(location / "map/state-1");
+  ASSERT_EQ(tables.size(), 1U);
+  ASSERT_TRUE(engine.write(batch_of("r2", "later")).ok());
+  ASSERT_TRUE(engine.view().ok());
+  EngineBatch others = batch_of("o", "same");
+  others.put("p", Bytes::copy_of("range"));
+  for (int i = 0; i < 4; ++i) {
+    ASSERT_TRUE(engine.write(others).ok());
+    ASSERT_TRUE(engine.flush().ok());
+  }
+  while (tables_in(location / "map/state-1").size() > 3) {
+    std::this_thread::yield();
+  }
+  EXPECT_THAT(tables_in(location / "map/state-1"), ::testing::Contains(tables.front()));
+}
+
+TEST(RocksEngine, ScansTheKeysOfBothColumnFamiliesInOrder) {
+  const TestFolder location;
+  RocksEngine engine{location / "map"};
+  ASSERT_TRUE(engine.open().ok());
+  for (const std::string key : {"z", "!a", "r2", "r1", "o", "u"}) {
+    ASSERT_TRUE(engine.write(batch_of(key, "v")).ok());
+  }
+  std::string seen;
+  const auto all = engine.scan("", "\xff", [&](std::string_view key, std::string_view) {
+    seen.append(key).append(" ");
+    return true;
+  });
+  ASSERT_TRUE(all.ok());
+  EXPECT_EQ(seen, "!a o r1 r2 u z ");
+}
+
+TEST(RocksEngine, OnlyTheOwnerMayAccessItsFolder) {
+  const TestFolder location;
+  RocksEngine engine{location / "map"};
+  ASSERT_TRUE(engine.open().ok());
+  EXPECT_EQ(fs::status(location / "map").permissions(), fs::perms::owner_all);
+}
+
+// The scan reads several pieces, and the last one is not full.
+TEST(RocksEngine, ALongScanVisitsTheSameKeysAndCanEndEarly) {
+  const TestFolder location;
+  RocksEngine engine{location / "map"};
+  ASSERT_TRUE(engine.open().ok());
+  const std::string value(1000, 'v');
+  for (int i = 10'000; i < 15'000; ++i) {
+    ASSERT_TRUE(engine.write(batch_of("r" + std::to_string(i), value + std::to_string(i))).ok());
+  }
+  int next = 10'000;
+  const auto same = [&](std::string_view key, std::string_view found) {
+    EXPECT_EQ(key, "r" + std::to_string(next));
+    EXPECT_EQ(found, value + std::to_string(next));
+    return ++next != 14'000;
+  };
+  EXPECT_TRUE(engine.scan_long("r", "s", same).ok());
+  EXPECT_EQ(next, 14'000);
+  EXPECT_TRUE(engine.scan_long("r14", "s", same).ok());
+  EXPECT_EQ(next, 15'000);
+  const auto fails = [](std::string_view, std::string_view) -> bool { throw 7; };
+  EXPECT_THROW(static_cast<void>(engine.scan_long("r", "s", fails)), int);
+}
+
+TEST(RocksEngine, AViewDoesNotChangeWhenASnapshotIsInstalled) {
+  const TestFolder location;
+  RocksEngine engine{location / "map"};
+  ASSERT_TRUE(engine.open().ok());
+  ASSERT_TRUE(engine.write(batch_of("r1", "old")).ok());
+  fs::create_directory(location / "snapshot");
+  const auto finish = engine.checkpoint(location / "snapshot");
+  ASSERT_TRUE(finish.ok()) << finish.error().message;
+  ASSERT_TRUE(engine.write(batch_of("r1", "new")).ok());
+  ASSERT_TRUE(finish.value()().ok());
+  {
+    const auto view = engine.view();
+    ASSERT_TRUE(engine.install(location / "snapshot", batch_of("!position", "p")).ok());
+    EXPECT_EQ(value_of(view.value()->get("r1")), "new");
+    EXPECT_EQ(value_of(engine.get("r1")), "old");
+    EXPECT_EQ(value_of(engine.persisted("!position")), "p");
+    EXPECT_THAT(names_in(location / "map"),
+                ::testing::UnorderedElementsAre("live", "state-1", "state-2"));
+  }
+  EXPECT_THAT(names_in(location / "map"), ::testing::UnorderedElementsAre("live", "state-2"));
+}
+
+void rot(const std::string& path) {
+  std::fstream file{path, std::ios::in | std::ios::out | std::ios::binary};
+  file.seekp(100);
+  file << "rot";
+}
+
+// A member that receives a snapshot with a damaged table could not start.
+TEST(RocksEngine, ADamagedTableIsFoundWhenASnapshotIsCreated) {
+  const TestFolder location;
+  RocksEngine engine{location / "map"};
+  ASSERT_TRUE(engine.open().ok());
+  ASSERT_TRUE(engine.write(batch_of("r1", std::string(5000, 'x'))).ok());
+  ASSERT_TRUE(engine.flush().ok());
+  for (const std::string& name : tables_in(location / "map/state-1")) {
+    rot((location / "map/state-1/") + name);
+  }
+  fs::create_directory(location / "snapshot");
+  const auto made = engine.checkpoint(location / "snapshot").value()();
+  ASSERT_FALSE(made.ok());
+  EXPECT_EQ(made.error().code, ErrorCode::kCorrupt);
+  EXPECT_THAT(made.error().message, HasSubstr("move " + (location / "map") + " away"));
+  EXPECT_THAT(names_in(location / "snapshot"), ::testing::IsEmpty());
+  EXPECT_THAT(names_in(location / "map"), ::testing::UnorderedElementsAre("live", "state-1"));
+}
+
+// A member that creates a snapshot every minute must not read its whole store every minute.
+TEST(RocksEngine, TablesOfTheNewestSnapshotAreNotVerifiedAgain) {
+  const TestFolder location;
+  RocksEngine engine{location / "map"};
+  ASSERT_TRUE(engine.open().ok());
+  ASSERT_TRUE(engine.write(batch_of("r1", std::string(5000, 'x'))).ok());
+  ASSERT_TRUE(engine.flush().ok());
+  fs::create_directories(location / "before/files");
+  fs::create_directory(location / "files");
+  for (const std::string& name : tables_in(location / "map/state-1")) {
+    const std::string path = (location / "map/state-1/") + name;
+    fs::create_hard_link(path, (location / "before/files/") + name);
+    rot(path);  // verification would fail if it read this table
+  }
+  const auto made = engine.checkpoint(location / "files").value()();
+  EXPECT_TRUE(made.ok()) << made.error().message;
+}
+
+TEST(RocksEngine, ADamagedSnapshotIsNotInstalled) {
+  const TestFolder location;
+  RocksEngine engine{location / "map"};
+  ASSERT_TRUE(engine.open().ok());
+  ASSERT_TRUE(engine.write(batch_of("r1", std::string(5000, 'x'))).ok());
+  fs::create_directory(location / "snapshot");
+  ASSERT_TRUE(engine.checkpoint(location / "snapshot").value()().ok());
+  ASSERT_TRUE(engine.write(batch_of("r2", "kept")).ok());
+  for (const std::string& name : names_in(location / "snapshot")) {
+    if (name.ends_with(".sst")) {
+      // The file is a hard link to a table of the live state, which must stay intact. So the test
+      // replaces the link with a copy, and damages the copy.
+      const std::string path = (location / "snapshot") + "/" + name;
+      fs::copy_file(path, path + ".copy");
+      fs::rename(path + ".copy", path);
+      rot(path);
+    }
+  }
+  const auto installed = engine.install(location / "snapshot", {});
+  ASSERT_FALSE(installed.ok());
+  EXPECT_EQ(installed.error().code, ErrorCode::kCorrupt) << installed.error().message;
+  EXPECT_THAT(installed.error().message, ::testing::Not(HasSubstr("away")));
+  EXPECT_EQ(value_of(engine.get("r2")), "kept");
+  EXPECT_THAT(names_in(location / "map"), ::testing::UnorderedElementsAre("live", "state-1"));
+}
+
+// Without the file CURRENT, RocksDB would create an empty database.
+TEST(RocksEngine, AnIncompleteSnapshotIsNotInstalled) {
+  const TestFolder location;
+  RocksEngine engine{location / "map"};
+  ASSERT_TRUE(engine.open().ok());
+  ASSERT_TRUE(engine.write(batch_of("r1", "kept")).ok());
+  fs::create_directory(location / "snapshot");
+  ASSERT_TRUE(engine.checkpoint(location / "snapshot").value()().ok());
+  fs::remove((location / "snapshot") + "/CURRENT");
+  EXPECT_FALSE(engine.install(location / "snapshot", {}).ok());
+  fs::create_directory((location / "snapshot") + "/CURRENT");  // copying a folder as a file fails
+  EXPECT_FALSE(engine.install(location / "snapshot", {}).ok());
+  EXPECT_EQ(value_of(engine.get("r1")), "kept");
+}
+
+TEST(RocksEngine, TheErrorForAMissingTableIsOneLineWithAdvice) {
+  const TestFolder location;
+  {
+    RocksEngine engine{location / "map"};
+    ASSERT_TRUE(engine.open().ok());
+    ASSERT_TRUE(engine.write(batch_of("r1", "kept")).ok());
+    ASSERT_TRUE(engine.flush().ok());
+  }
+  for (const std::string& name : tables_in(location / "map/state-1")) {
+    fs::remove((location / "map/state-1") + "/" + name);
+  }
+  const auto opened = RocksEngine{location / "map"}.open();
+  ASSERT_FALSE(opened.ok());
+  EXPECT_EQ(opened.error().code, ErrorCode::kCorrupt);
+  EXPECT_THAT(opened.error().message, HasSubstr("move " + (location / "map") + " away"));
+  EXPECT_THAT(opened.error().message, ::testing::Not(HasSubstr("\n")));
+}
+
+TEST(RocksEngine, TheErrorForADamagedStoreNamesTheFileAndTheRemedy) {
+  const TestFolder location;
+  const std::string store = location / "map";
+  const auto expect_error = [&](const std::string& file) {
+    const auto opened = RocksEngine{store}.open();
+    ASSERT_FALSE(opened.ok()) << file;
+    EXPECT_EQ(opened.error().code, ErrorCode::kCorrupt);
+    EXPECT_THAT(opened.error().message, HasSubstr(file));
+    EXPECT_THAT(opened.error().message, HasSubstr("move " + store + " away"));
+  };
+  ASSERT_TRUE(RocksEngine{store}.open().ok());
+  for (const std::string& name : names_in(store + "/state-1")) {
+    if (name.starts_with("MANIFEST")) {
+      fs::remove(store + "/state-1/" + name);
+    }
+  }
+  expect_error("MANIFEST");
+  std::ofstream{store + "/live"} << "damaged\n";
+  expect_error(store + "/live");
+  fs::remove(store + "/live");
+  expect_error("map/live is missing");
+}
+
+TEST(RocksEngine, RemovesObsoleteFilesAtStartAndNeverGuessesTheLiveState) {
+  const TestFolder location;
+  {
+    RocksEngine engine{location / "map"};
+    ASSERT_TRUE(engine.open().ok());
+    ASSERT_TRUE(engine.write(batch_of("a", "1")).ok());
+    ASSERT_TRUE(engine.flush().ok());
+  }
+  for (const char* orphan : {"state-2", "staged-2", "copy-1", "copy-2.tmp", "live.new"}) {
+    fs::create_directory(location / ("map/" + std::string{orphan}));
+  }
+  {
+    RocksEngine engine{location / "map"};
+    ASSERT_TRUE(engine.open().ok());
+    EXPECT_EQ(value_of(engine.get("a")), "1");
+    EXPECT_THAT(names_in(location / "map"), ::testing::UnorderedElementsAre("live", "state-1"));
+  }
+  std::ofstream{location / "map/live"} << "state-3\n";
+  const auto misled = RocksEngine{location / "map"}.open();
+  ASSERT_FALSE(misled.ok());
+  EXPECT_THAT(misled.error().message, HasSubstr("map/live names state-3"));
+  EXPECT_TRUE(fs::exists(location / "map/state-1"));
+
+  fs::remove(location / "map/live");
+  RocksEngine engine{location / "map"};
+  const auto opened = engine.open();
+  ASSERT_FALSE(opened.ok());
+  EXPECT_THAT(opened.error().message, HasSubstr("live"));
+}
+
+// Closing a RocksEngine does not flush, so it has the same effect as a crash.
+class RocksLocation final : public StorageLocation {
+ public:
+  explicit RocksLocation(std::shared_ptr<TestFolder> disk, std::shared_ptr<int> places)
+      : disk_(std::move(disk)), places_(std::move(places)), number_(++*places_) {}
+  std::unique_ptr<StorageEngine> engine() override {
+    const RocksOptions small{.write_buffer_bytes = std::size_t{64} << 10U,
+                             .block_cache_bytes = std::size_t{1} << 20U};
+    return std::make_unique<RocksEngine>(*disk_ / ("map" + std::to_string(number_)), small);
+  }
+  std::unique_ptr<StorageLocation> other() override {
+    return std::make_unique<RocksLocation>(disk_, places_);
+  }
+  std::string folder() override {
+    const std::string name = *disk_ / ("snapshot" + std::to_string(++*places_));
+    fs::create_directory(name);
+    return name;
+  }
+
+ private:
+  std::shared_ptr<TestFolder> disk_;
+  std::shared_ptr<int> places_;
+  int number_;
+};
+
+TEST(StoreDifferential, BehavesLikeTheReferenceImplementationOnRocksDb) {
+  DifferentialTest::Tally all;
+  for (std::uint64_t seed = 1; seed <= 6; ++seed) {
+    SCOPED_TRACE("seed " + std::to_string(seed));
+    DifferentialTest test{seed, std::make_unique<RocksLocation>(std::make_shared<TestFolder>(),
+                                                                std::make_shared<int>(0))};
+    for (int i = 0; i < 120 && !::testing::Test::HasFailure(); ++i) {
+      test.step();
+    }
+    test.compare_with_replay();
+    ASSERT_FALSE(::testing::Test::HasFailure());
+    all.crashes += test.tally().crashes;
+    all.replayed += test.tally().replayed;
+    all.restores += test.tally().restores;
+  }
+  EXPECT_GT(all.crashes, 3);
+  EXPECT_GT(all.replayed, 20);
+  EXPECT_GT(all.restores, 3);
+}
+
+}  // namespace
+}  // namespace quorate::kv

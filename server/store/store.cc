@@ -1,0 +1,320 @@
+#include "server/store/store.h"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include "base/assert.h"
+#include "server/store/command_execution.h"
+#include "server/store/compaction_cleanup.h"
+#include "server/store/execution_check.h"
+#include "server/store/record_format.h"
+#include "server/store/request_check.h"
+#include "server/store/store_hash.h"
+
+namespace quorate::kv {
+namespace {
+
+constexpr std::string_view kStoreFormat = "2";
+// After each batch, the store looks for data that a compaction has made unnecessary. It examines
+// kCleaning changes, another kCleaning for each command, and two for each change in the batch. So
+// the cleaning keeps up with all writes.
+constexpr std::size_t kCleaning = 32;
+
+}  // namespace
+
+Store::Store(std::unique_ptr<StorageEngine> engine, ApplyListener* listener, std::uint8_t version)
+    : engine_(std::move(engine)),
+      listener_(listener),
+      version_(version),
+      keys_(*engine_, pending_),
+      leases_(pending_),
+      auth_(pending_),
+      settings_(pending_) {}
+
+Result<std::string> Store::open() {
+  if (auto opened = engine_->open(); !opened) {
+    return fail(opened.error());
+  }
+  if (auto loaded = load(); !loaded) {
+    return fail(loaded.error());
+  }
+  auto position = engine_->get(kPositionKey);
+  if (!position) {
+    return fail(position.error());
+  }
+  reported_rules_ = {auth_.enabled(), auth_.revision()};
+  if (listener_ != nullptr) {
+    listener_->opened(*this);
+  }
+  return position.value() ? std::string{position.value()->text()} : std::string{};
+}
+
+Result<void> Store::load() {
+  const auto format = engine_->get(kFormatKey);
+  if (!format) {
+    return format.error();
+  }
+  if (format.value() && format.value()->text() != kStoreFormat) {
+    return corrupt("the data has format " + std::string{format.value()->text()} +
+                   ", but this member supports only format " + std::string{kStoreFormat} +
+                   "; start it with the version of quorate that wrote the data, or a newer one");
+  }
+  if (!format.value()) {
+    pending_.put(std::string{kFormatKey}, kStoreFormat);
+  }
+  count_cache_ = {};
+  // Keys refer to their leases, so the leases must be loaded first.
+  auto loaded = leases_.load(*engine_);
+  loaded = loaded ? keys_.load(leases_) : loaded;
+  loaded = loaded ? auth_.load(*engine_) : loaded;
+  return loaded ? settings_.load(*engine_) : loaded;
+}
+
+Result<void> Store::apply(std::span<const Command> batch, std::string_view position,
+                          std::vector<Result<std::string>>& results) {
+  indexes_.clear();
+  commands_.clear();
+  outcomes_.clear();
+  for (const Command& each : batch) {
+    indexes_.push_back(each.index);
+    commands_.push_back(each.payload);
+  }
+  // If the batch fails, the node blames the first command without a result. A failure of the
+  // storage engine is not the fault of a command, so all results are added before the batch runs.
+  results.resize(results.size() + batch.size(), std::string{});
+  if (auto executed = execute_batch(commands_, position, outcomes_); !executed) {
+    return executed;
+  }
+  const auto cleaned = clean(kCleaning * (1 + batch.size()) + 2 * changes_);
+  return cleaned ? Result<void>{} : cleaned.error();
+}
+
+StoreOutcome Store::take_outcome(Index index) {
+  const auto found = std::ranges::lower_bound(indexes_, index);
+  QUORATE_ASSERT(found != indexes_.end() && *found == index);
+  return std::move(outcomes_[static_cast<std::size_t>(found - indexes_.begin())]);
+}
+
+Result<void> Store::execute_batch(std::span<const std::string_view> commands,
+                                  std::string_view position, std::vector<StoreOutcome>& outcomes) {
+  if (failed_) {
+    return *failed_;
+  }
+  for (const std::string_view command : commands) {
+    if (listener_ != nullptr) {
+      listener_->begins(command);
+    }
+    auto outcome = execute(command);
+    if (!outcome) {
+      return fail(outcome.error());
+    }
+    outcomes.push_back(std::move(outcome.value()));
+  }
+  auto committed = commit(position);
+  return committed ? add_view(std::span{outcomes}.last(commands.size())) : committed;
+}
+
+// Adds a view of the current content to the outcomes of transactions whose ranges must still be
+// read. Requires: the cleaner has not run since the transactions were executed.
+Result<void> Store::add_view(std::span<StoreOutcome> outcomes) {
+  for (StoreOutcome& each : outcomes) {
+    const auto* txn = std::get_if<TxnResponse>(&each.response);
+    if (txn == nullptr || !has_unread_ranges(*txn)) {
+      continue;
+    }
+    auto view = engine_->view();
+    if (!view) {
+      return fail(view.error());
+    }
+    each.view = std::move(view.value());
+  }
+  return {};
+}
+
+Result<StoreOutcome> Store::execute(std::string_view bytes) {
+  // All members must refuse the same commands. So the cluster version decides which commands are
+  // too new, and not the version of this binary.
+  const bool early = version_of(bytes) > settings_.cluster_version().commands;
+  const auto command = early ? invalid("too new") : decode_command(bytes, version_);
+  if (!command) {
+    if (command.error().code == ErrorCode::kCorrupt) {
+      return command.error();
+    }
+    return StoreOutcome{
+        .refusal = StoreRefusal::kMalformed, .revision = keys_.revision(), .response = {}};
+  }
+  StoreState state{keys_, leases_, auth_, settings_, listener_ != nullptr ? &applied_ : nullptr};
+  return kv::execute(state, command.value());
+}
+
+Result<void> Store::commit(std::string_view position) {
+  pending_.put(std::string{kPositionKey}, position);
+  if (listener_ != nullptr) {
+    listener_->begins({});
+  }
+  if (auto written = engine_->write(pending_.batch()); !written) {
+    return fail(written.error());
+  }
+  changes_ = pending_.changes();
+  pending_.clear();
+  notify_listener(false);
+  return {};
+}
+
+void Store::notify_listener(bool replaced) {
+  if (listener_ == nullptr) {
+    return;
+  }
+  applied_.revision = keys_.revision();
+  applied_.compacted = keys_.compacted();
+  const std::pair rules{auth_.enabled(), auth_.revision()};
+  applied_.auth_changed = std::exchange(reported_rules_, rules) != rules;
+  applied_.auth_revision = auth_.revision();
+  applied_.auth_enabled = auth_.enabled();
+  applied_.replaced = replaced;
+  listener_->applied(applied_);
+  applied_ = AppliedBatch{};
+}
+
+StoreRefusal Store::plan(const Caller& caller, const RangeRequest& request, RangePlan& plan,
+                         std::optional<std::int64_t> count) {
+  StoreRefusal refusal =
+      settings_.is_active(AlarmKind::kCorrupt) ? StoreRefusal::kCorrupt : check(request);
+  if (refusal == StoreRefusal::kNone) {
+    refusal = check_permission(auth_, caller, request);
+  }
+  if (refusal == StoreRefusal::kNone) {
+    refusal = keys_.check_readable(request.revision);
+  }
+  if (refusal == StoreRefusal::kNone) {
+    ++keys_.tally().ranges;
+    plan = plan_range(keys_.index(), request, keys_.revision(),
+                      count ? count : count_cache_.find(request, keys_.revision()));
+    if (!count) {
+      count_cache_.add(request, plan);
+    }
+  }
+  return refusal;
+}
+
+Result<StoreOutcome> Store::range(const Caller& caller, const RangeRequest& request) {
+  if (failed_) {
+    return *failed_;
+  }
+  StoreOutcome outcome{
+      .refusal = StoreRefusal::kNone, .revision = keys_.revision(), .response = {}};
+  RangePlan planned;
+  outcome.refusal = plan(caller, request, planned);
+  if (outcome.ok()) {
+    auto fetched = fetch(std::move(planned));
+    if (!fetched) {
+      return fetched.error();
+    }
+    outcome.response = std::move(fetched.value());
+  }
+  return outcome;
+}
+
+Result<bool> Store::fetch_first(RangePlan& plan, ReadBudget& budget) {
+  if (failed_) {
+    return *failed_;
+  }
+  const auto fetched =
+      kv::fetch_first(plan, budget, [this](Revision revision) { return keys_.record(revision); });
+  return fetched ? fetched : Result<bool>{fail(fetched.error())};
+}
+
+Result<RangeResponse> Store::fetch(RangePlan plan) {
+  if (failed_) {
+    return *failed_;
+  }
+  auto fetched =
+      fetch_range(std::move(plan), [this](Revision revision) { return keys_.record(revision); });
+  return fetched ? std::move(fetched) : Result<RangeResponse>{fail(fetched.error())};
+}
+
+Result<StoreOutcome> Store::read(const Caller& caller, const TxnRequest& request) {
+  if (failed_) {
+    return *failed_;
+  }
+  StoreState state{keys_, leases_, auth_, settings_, nullptr};
+  auto outcome = execute_read(state, caller, request);
+  if (!outcome) {
+    return fail(outcome.error());
+  }
+  const auto lent = add_view({&outcome.value(), 1});
+  return lent ? std::move(outcome) : Result<StoreOutcome>{lent.error()};
+}
+
+Result<StoreView> Store::view() {
+  if (failed_) {
+    return *failed_;
+  }
+  auto view = engine_->view();
+  if (!view) {
+    return fail(view.error());
+  }
+  return StoreView{std::move(view.value()), keys_.revision(), keys_.compacted()};
+}
+
+Result<bool> Store::clean(std::size_t budget) {
+  if (failed_) {
+    return *failed_;
+  }
+  if (keys_.is_clean()) {
+    return false;
+  }
+  auto cleaned = kv::clean(keys_, *engine_, budget);
+  return cleaned ? cleaned : Result<bool>{fail(cleaned.error())};
+}
+
+Result<std::string> Store::persisted() {
+  auto position = engine_->persisted(kPositionKey);
+  if (!position) {
+    return fail(position.error());
+  }
+  return position.value() ? std::string{position.value()->text()} : std::string{};
+}
+
+Result<void> Store::flush() {
+  auto flushed = engine_->flush();
+  return flushed ? flushed : Result<void>{fail(flushed.error())};
+}
+
+Result<StateMachine::FinishSnapshot> Store::snapshot(const std::string& folder) {
+  if (failed_) {
+    return *failed_;
+  }
+  return engine_->checkpoint(folder);
+}
+
+Result<void> Store::restore(const std::string& folder, std::string_view position) {
+  EngineBatch amend;
+  amend.put(std::string{kPositionKey}, Bytes::copy_of(position));
+  if (auto installed = engine_->install(folder, amend); !installed) {
+    return fail(installed.error());
+  }
+  failed_.reset();
+  pending_.clear();
+  if (auto loaded = load(); !loaded) {
+    return fail(loaded.error());
+  }
+  notify_listener(true);
+  return {};
+}
+
+std::uint64_t Store::hash() {
+  const auto current = view();
+  const auto hash = current ? hash_all(current.value()) : current.error();
+  return hash ? hash.value() : 0;
+}
+
+Error Store::fail(Error error) {
+  if (!failed_) {
+    failed_ = error;
+  }
+  return error;
+}
+
+}  // namespace quorate::kv

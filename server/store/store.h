@@ -1,0 +1,142 @@
+// Store: the state machine of the server, a key-value store with history.
+//
+// Every member applies the same commands in the same order, and gets the same results. The store
+// has no clock, no randomness and no thread. The applier makes all calls. Long reads, such as the
+// history for a watch, a hash or a large range, can run on other threads with a view.
+//
+// If a function returns an Error, the storage engine has failed, and its content may differ from
+// the state in memory. All later calls return the same error.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "base/result.h"
+#include "quorate/state_machine.h"
+#include "quorate/types.h"
+#include "server/store/apply_listener.h"
+#include "server/store/auth.h"
+#include "server/store/batch_changes.h"
+#include "server/store/cluster_settings.h"
+#include "server/store/command.h"
+#include "server/store/command_codec.h"
+#include "server/store/keyspace.h"
+#include "server/store/leases.h"
+#include "server/store/range_read.h"
+#include "server/store/response.h"
+#include "server/store/storage_engine.h"
+#include "server/store/watch_history.h"
+
+namespace quorate::kv {
+
+class Store final : public StateMachine {
+ public:
+  // `listener` must outlive the store, and can be null. `version` is the newest version of commands
+  // that the store supports. Only tests of rolling upgrades change it.
+  explicit Store(std::unique_ptr<StorageEngine> engine, ApplyListener* listener = nullptr,
+                 std::uint8_t version = kCommandVersion);
+
+  // ---- StateMachine
+
+  // Loads the state. Returns the log position that was stored with the last batch, or an empty
+  // string if there is none. Requires: this is the first call.
+  Result<std::string> open() override;
+  // Executes the commands with execute_batch(), and then removes some of the obsolete changes. All
+  // results are empty strings, because take_outcome() returns the outcomes.
+  Result<void> apply(std::span<const Command> batch, std::string_view position,
+                     std::vector<Result<std::string>>& results) override;
+  // Returns the position that the store would have after a crash of the machine. Empty if nothing
+  // is durable.
+  Result<std::string> persisted() override;
+  Result<void> flush() override;
+  Result<FinishSnapshot> snapshot(const std::string& folder) override;
+  // Returns true, because the storage engine never changes a file after it has written it.
+  [[nodiscard]] bool snapshot_links_are_final() const override { return true; }
+  Result<void> restore(const std::string& folder, std::string_view position) override;
+  // Returns a hash of the whole store. This is slow, so only tests and operators request it.
+  std::uint64_t hash() override;
+
+  // ---- Commands
+
+  // Returns the outcome of a command of the last apply(). Requires: called once for each command,
+  // by the callback of its proposal, with the index that the callback has received.
+  [[nodiscard]] StoreOutcome take_outcome(Index index);
+  // Executes the commands in order and appends an outcome for each. Stores all changes and
+  // `position` in one write. Refuses commands that are invalid or newer than the cluster version.
+  // Returns an error and stores nothing if this member does not support a command that the cluster
+  // version allows.
+  Result<void> execute_batch(std::span<const std::string_view> commands, std::string_view position,
+                             std::vector<StoreOutcome>& outcomes);
+
+  // ---- Reads
+
+  Result<StoreOutcome> range(const Caller& caller, const RangeRequest& request);
+  // plan(), fetch_first() and fetch() together do the same as range(). Instead of fetch(), another
+  // thread can call fetch_range() with a view (range_read.h). If the caller knows the number of
+  // keys in the range, it passes this `count`, so that the store need not count them.
+  StoreRefusal plan(const Caller& caller, const RangeRequest& request, RangePlan& plan,
+                    std::optional<std::int64_t> count = std::nullopt);
+  Result<bool> fetch_first(RangePlan& plan, ReadBudget& budget);
+  Result<RangeResponse> fetch(RangePlan plan);
+  // Executes a transaction that only reads, without writing it to the log. Large ranges are read
+  // later, by read_unread_ranges() (range_read.h).
+  Result<StoreOutcome> read(const Caller& caller, const TxnRequest& request);
+  // Returns a view of the current state. While it exists, the storage engine cannot free the space
+  // of removed changes.
+  Result<StoreView> view();
+  // Returns kCompacted or kFutureRevision if there is no hash for the revision. 0 means the current
+  // revision.
+  [[nodiscard]] StoreRefusal check_hashable(std::int64_t revision) const {
+    return keys_.check_readable(revision);
+  }
+
+  [[nodiscard]] const Keyspace& keys() const { return keys_; }
+  [[nodiscard]] const Leases& leases() const { return leases_; }
+  [[nodiscard]] const Auth& auth() const { return auth_; }
+  [[nodiscard]] const ClusterSettings& settings() const { return settings_; }
+  [[nodiscard]] const StorageEngine& engine() const { return *engine_; }
+
+  // ---- Maintenance
+
+  // Removes obsolete changes (compaction_cleanup.h). Returns true if there are more.
+  Result<bool> clean(std::size_t budget);
+  // Returns a function that frees the disk space of removed changes. Another thread may run it.
+  StorageEngine::Shrink shrink() { return engine_->shrink(); }
+
+ private:
+  Result<StoreOutcome> execute(std::string_view bytes);
+  Result<void> load();
+  void notify_listener(bool replaced);
+  Result<void> commit(std::string_view position);
+  Result<void> add_view(std::span<StoreOutcome> outcomes);
+  // Stores the first error, which makes all later calls fail. Returns `error`.
+  Error fail(Error error);
+
+  std::unique_ptr<StorageEngine> engine_;
+  ApplyListener* listener_;
+  std::uint8_t version_;
+  BatchChanges pending_;
+  Keyspace keys_;
+  RangeCountCache count_cache_;
+  Leases leases_;
+  Auth auth_;
+  ClusterSettings settings_;
+  AppliedBatch applied_;
+  // Whether auth is enabled, and the revision of its rules, as last reported to the listener.
+  std::pair<bool, std::int64_t> reported_rules_;
+  std::size_t changes_ = 0;  // the number of key changes in the last batch
+  std::optional<Error> failed_;
+  // The commands of the last apply(), and their outcomes.
+  std::vector<Index> indexes_;
+  std::vector<std::string_view> commands_;
+  std::vector<StoreOutcome> outcomes_;
+};
+
+}  // namespace quorate::kv

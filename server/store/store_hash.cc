@@ -1,0 +1,99 @@
+#include "server/store/store_hash.h"
+
+#include <xxhash.h>
+
+#include <optional>
+#include <string>
+#include <utility>
+
+#include <absl/container/flat_hash_map.h>
+#include "server/store/record_format.h"
+
+namespace quorate::kv {
+namespace {
+
+std::uint64_t hash_of(std::string_view key, std::string_view value) {
+  return XXH3_64bits_withSeed(value.data(), value.size(), XXH3_64bits(key.data(), key.size()));
+}
+
+std::pair<std::uint64_t, std::uint64_t> name_of(std::string_view key) {
+  const XXH128_hash_t name = XXH3_128bits(key.data(), key.size());
+  return {name.low64, name.high64};
+}
+
+Error cancellation() { return invalid("the calculation of the hash was cancelled"); }
+
+class HashSum {
+ public:
+  explicit HashSum(std::int64_t compacted) : compacted_(compacted) {}
+
+  void add(std::string_view key, const StoredChange& stored, std::string_view record) {
+    const auto& [revision, change] = stored;
+    const std::uint64_t hash = hash_of(key, record);
+    sum_ += hash;
+    if (revision.main > compacted_) {
+      return;
+    }
+    // Of all changes of a key up to the compacted revision, readers can see only the last one. If
+    // it is a deletion, they can see it only at the compacted revision itself.
+    const bool seen = !change.tombstone || revision.main == compacted_;
+    std::uint64_t& last = last_[name_of(change.key)];
+    sum_ -= last;
+    last = seen ? hash : 0;
+    sum_ -= seen ? 0 : hash;
+  }
+  [[nodiscard]] std::uint64_t sum() const { return sum_; }
+
+ private:
+  std::int64_t compacted_;
+  std::uint64_t sum_ = 0;
+  absl::flat_hash_map<std::pair<std::uint64_t, std::uint64_t>, std::uint64_t> last_;
+};
+
+}  // namespace
+
+Result<std::uint64_t> hash_at(const StoreView& view, std::int64_t revision,
+                              const std::atomic<bool>& cancelled) {
+  HashSum sum{view.compacted};
+  std::optional<Error> wrong;
+  const auto scanned =
+      view.engine->scan(std::string(1, kChangeSpace), change_key({revision + 1, 0}),
+                        [&](std::string_view key, std::string_view record) {
+                          const auto stored = decode_stored_change(key, record);
+                          if (!stored) {
+                            wrong = stored.error();
+                            return false;
+                          }
+                          sum.add(key, stored.value(), record);
+                          return !cancelled.load(std::memory_order_relaxed);
+                        });
+  if (cancelled.load()) {
+    return cancellation();
+  }
+  if (!scanned || wrong) {
+    return scanned ? *wrong : scanned.error();
+  }
+  return sum.sum();
+}
+
+Result<std::uint64_t> hash_all(const StoreView& view, const std::atomic<bool>& cancelled) {
+  auto changes = hash_at(view, view.revision, cancelled);
+  if (!changes) {
+    return changes;
+  }
+  std::uint64_t sum = changes.value();
+  const auto scanned =
+      view.engine->scan(std::string_view{}, std::string_view{"\xff"},
+                        [&](std::string_view key, std::string_view value) {
+                          // The hash omits these two records, because they differ between members.
+                          const bool own = key == kPositionKey || key == kCleanedKey;
+                          sum += own || key.front() == kChangeSpace ? 0 : hash_of(key, value);
+                          return !cancelled.load(std::memory_order_relaxed);
+                        });
+  if (cancelled.load()) {
+    return cancellation();
+  }
+  return scanned ? Result<std::uint64_t>{sum} : scanned.error();
+}
+
+}  // namespace quorate::kv

@@ -1,0 +1,121 @@
+#include <gtest/gtest.h>
+
+#include <deque>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "server/store/command_codec.h"
+#include "server/store/memory_engine.h"
+#include "server/store/store.h"
+
+namespace quorate::kv {
+namespace {
+
+using Files = std::map<std::string, std::string>;
+
+std::unique_ptr<StorageEngine> map_on(Files& files) {
+  ImageFiles image;
+  image.replace = [&files](const std::string& path, std::string_view bytes) {
+    files[path] = bytes;
+    return Result<void>{};
+  };
+  image.read = [&files](const std::string& path) -> Result<std::string> {
+    const auto at = files.find(path);
+    return at != files.end() ? Result<std::string>{at->second}
+                             : Error{ErrorCode::kNotFound, path + ": no such file"};
+  };
+  return std::make_unique<MemoryEngine>(std::move(image), "image");
+}
+
+// A state machine on these files. Collects the revision of each outcome.
+struct Machine {
+  explicit Machine(Files& files) : machine(map_on(files), nullptr) {
+    opened_at = machine.open().value();
+  }
+  void apply(const std::vector<Request>& requests, std::string_view position) {
+    std::deque<std::string> commands;  // the memory of the payloads in `batch`
+    std::vector<Command> batch;
+    for (const Request& request : requests) {
+      commands.push_back(encode(StoreCommand{{}, request}));
+      batch.push_back({Index{3 * commands.size()}, Term{1}, commands.back()});
+    }
+    std::vector<Result<std::string>> results;
+    EXPECT_TRUE(machine.apply(batch, position, results).ok());
+    EXPECT_EQ(results.size(), batch.size());
+    for (const Command& command : batch) {
+      revisions.push_back(machine.take_outcome(command.index).revision);
+    }
+  }
+  // Writes each key with a command of its own.
+  void put(const std::vector<std::string>& keys, std::string_view position) {
+    std::vector<Request> requests;
+    for (const std::string& key : keys) {
+      requests.emplace_back(PutRequest{.key = key, .value = "v"});
+    }
+    apply(requests, position);
+  }
+
+  std::vector<std::int64_t> revisions;
+  Store machine;
+  std::string opened_at;
+};
+
+TEST(StoreStateMachine, EachCommandHasAnOutcomeAndThePositionIsStoredWithThem) {
+  Files files;
+  {
+    Machine first{files};
+    EXPECT_EQ(first.opened_at, "");
+    first.put({"a", "b"}, "at 2");
+    EXPECT_EQ(first.revisions, (std::vector<std::int64_t>{2, 3}));
+    EXPECT_EQ(first.machine.persisted().value(), "");
+    EXPECT_TRUE(first.machine.flush().ok());
+    EXPECT_EQ(first.machine.persisted().value(), "at 2");
+    first.put({"c"}, "at 3");
+  }
+  Machine again{files};
+  EXPECT_EQ(again.opened_at, "at 2");
+  EXPECT_EQ(again.machine.keys().revision(), 3);
+}
+
+TEST(StoreStateMachine, ASnapshotIsTheStateAsOfTheCall) {
+  Files files;
+  Files others;
+  Machine one{files};
+  one.put({"a"}, "at 1");
+  const std::uint64_t hash = one.machine.hash();
+  const auto finish = one.machine.snapshot("folder");
+  one.put({"b"}, "at 2");
+  EXPECT_NE(one.machine.hash(), hash);
+  ASSERT_TRUE(finish.value()().ok());
+  others["folder/image"] = files["folder/image"];
+  Machine other{others};
+  EXPECT_TRUE(other.machine.restore("folder", "at 1").ok());
+  EXPECT_EQ(other.machine.hash(), hash);
+  EXPECT_EQ(other.machine.persisted().value(), "at 1");
+}
+
+TEST(StoreStateMachine, CleaningKeepsPaceWithLargeTransactions) {
+  Files files;
+  Machine one{files};
+  const std::string keys(100, 'k');
+  TxnRequest large;
+  for (std::size_t size = 1; size <= keys.size(); ++size) {
+    large.success.push_back({PutRequest{.key = {keys.data(), size}, .value = "v"}});
+  }
+  const auto write = [&] {
+    for (int i = 0; i < 10; ++i) {
+      one.apply({large, large}, "at 1");
+    }
+  };
+  write();
+  const std::int64_t compacted = one.machine.keys().revision();
+  EXPECT_EQ(compacted, kFirstRevision + 20);
+  one.apply({CompactRequest{compacted}}, "at 2");
+  write();
+  EXPECT_EQ(one.machine.keys().cleaned().main, compacted);
+}
+
+}  // namespace
+}  // namespace quorate::kv

@@ -1,0 +1,55 @@
+// Past changes, for a watch that starts at an old revision.
+//
+// read_history() reads changes from a view of the store, in chunks of limited size. When the watch
+// has reached the revision of the view, it receives new changes from the listener
+// (apply_listener.h). A chunk never ends within a revision. These functions need only a view, so
+// any thread may call them.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "server/store/key_value.h"
+#include "server/store/storage_engine.h"
+
+namespace quorate::kv {
+
+// A read-only view of the store at one revision. Any thread may read it. While it exists, the
+// storage engine cannot free the space of removed changes.
+struct StoreView {
+  std::shared_ptr<const EngineReader> engine;
+  std::int64_t revision = 0;
+  std::int64_t compacted = kNeverCompacted;
+};
+
+struct HistoryRequest {
+  std::string key;  // `key` and `range_end` have the same meaning as in RangeRequest
+  std::string range_end;
+  Revision from;  // first change to read
+  bool no_put = false;
+  bool no_delete = false;
+  bool prev_kv = false;
+  // A chunk ends after the revision in which it reaches one of these limits. Changes of other keys
+  // count too, because they must be read as well.
+  std::size_t max_bytes = std::size_t{1} << 20U;
+  std::size_t max_changes = 10'000;
+};
+
+struct HistoryChunk {
+  bool compacted = false;  // `from` is compacted, so there are no events
+  std::vector<ChangeEvent> events;
+  Revision next;      // `from` of the next chunk
+  bool done = false;  // the whole view was read; `next` is the revision after it
+};
+
+Result<HistoryChunk> read_history(const StoreView& view, const HistoryRequest& request);
+
+// Sets `event.previous` to the key-value pair before the event, unless that pair is compacted.
+// `compacted` is the compacted revision of the store.
+Result<void> read_previous(const EngineReader& engine, std::int64_t compacted, ChangeEvent& event);
+
+}  // namespace quorate::kv

@@ -1,0 +1,215 @@
+#include "server/watch/watch_hub.h"
+
+#include <gtest/gtest.h>
+
+#include <numeric>
+#include <string>
+#include <vector>
+
+#include "server/backend/service_fixture_test.h"
+#include "tests/support/immediate_env.h"
+#include "tests/support/stepped_env.h"
+
+namespace quorate::server {
+namespace {
+
+class WatchWakesTest : public ServiceTest {
+ protected:
+  WatchWakesTest() {
+    backend.tell([this](kv::AppliedBatch& applied) { hub.applied(applied); });
+    hub.begin(backend.store());
+  }
+  void put(const std::string& key) {
+    kv::PutRequest request;
+    request.key = key;
+    backend.propose({{}, request}, [](const rpc::Status& status, const kv::StoreOutcome&) {
+      EXPECT_TRUE(status.ok());
+    });
+  }
+  WatchHub::StreamId watch(TestCall& call, const std::string& key, std::int64_t from = 0) {
+    const auto stream = hub.open({call.reply(), {}});
+    pb::WatchRequest request;
+    request.mutable_create_request()->set_key(key);
+    request.mutable_create_request()->set_start_revision(from);
+    hub.handle_request(stream, {}, request);
+    env.turn();  // the hub checks whether the store is ready
+    env.turn();  // the hub requests a snapshot
+    env.turn();  // the hub receives the snapshot
+    env.turn();  // the hub receives the history
+    return stream;
+  }
+  // Changes a key while the client has no room for data, so that its watch misses the change.
+  void miss_one(TestCall& call) {
+    call.crowd();
+    put("a");
+    env.turn();
+    call.leave_room();
+  }
+  static pb::WatchResponse last_of(const TestCall& call) {
+    pb::WatchResponse response;
+    EXPECT_TRUE(!call.sent().empty() && rpc::decode(call.sent().back().text(), response));
+    return response;
+  }
+
+  SteppedEnv env;
+  ImmediateEnv at_once;
+  env::Worker reader{at_once};
+  WatchHub hub{env, context, reader, {.max_pending_bytes = 1'000}};
+};
+
+TEST_F(WatchWakesTest, ChangesDoNotWakeTheHubWhileNoStreamIsOpen) {
+  put("a");
+  EXPECT_EQ(env.wakes(), 0);
+  TestCall call{""};
+  const auto stream = watch(call, "a");
+  const int before = env.wakes();
+  put("a");
+  EXPECT_EQ(env.wakes(), before + 1);
+  env.turn();
+  hub.close(stream);
+  env.turn();
+  const int after = env.wakes();
+  put("a");
+  EXPECT_EQ(env.wakes(), after);
+}
+
+TEST_F(WatchWakesTest, AnEventIsPendingUntilTheHubHasSentIt) {
+  put("a");
+  EXPECT_EQ(hub.sizes().pending, 0U);  // the store sends no events while no stream is open
+  TestCall call{""};
+  const auto stream = watch(call, "a");
+  put("a");
+  put("a");
+  EXPECT_EQ(hub.sizes().pending, 2U);
+  env.turn();
+  EXPECT_EQ(hub.sizes().pending, 0U);
+  hub.close(stream);
+  env.turn();
+}
+
+TEST_F(WatchWakesTest, AWatchStartsAfterTheChangesFromBeforeItsStream) {
+  for (int life = 0; life < 2; ++life) {
+    put("a");
+    put("a");
+    const std::int64_t before = backend.store().keys().revision();
+    TestCall call{""};
+    const auto stream = watch(call, "a");
+    EXPECT_TRUE(last_of(call).created());
+    EXPECT_EQ(last_of(call).header().revision(), before);
+    put("a");
+    env.turn();
+    ASSERT_EQ(last_of(call).events_size(), 1);
+    EXPECT_EQ(last_of(call).events(0).kv().mod_revision(), before + 1);
+    hub.close(stream);
+    env.turn();
+  }
+}
+
+TEST_F(WatchWakesTest, AWatchOfASlowClientCatchesUpWhenTheClientHasRoom) {
+  TestCall call{""};
+  const auto stream = watch(call, "a");
+  env.turn();  // the watch becomes live
+  call.crowd();
+  put("a");
+  put("a");
+  env.turn();
+  EXPECT_EQ(call.sent().size(), 1U);
+  call.leave_room();
+  env.turn();  // the hub requests a snapshot
+  env.turn();  // the hub reads history
+  env.turn();
+  EXPECT_EQ(last_of(call).events_size(), 2);
+  hub.close(stream);
+  env.turn();
+}
+
+TEST_F(WatchWakesTest, AWatchCatchesUpAfterTheMemberWasBusy) {
+  TestCall call{""};
+  const auto stream = watch(call, "a");
+  miss_one(call);
+  backend.be_busy();
+  env.turn();  // the hub requests a snapshot
+  env.turn();  // the hub reads history
+  env.turn();
+  EXPECT_EQ(call.sent().size(), 1U);
+  backend.recover();
+  env.pass(std::chrono::seconds{1});
+  env.turn();
+  env.turn();
+  env.turn();
+  EXPECT_EQ(last_of(call).events_size(), 1);
+  hub.close(stream);
+  env.turn();
+}
+
+// Hundreds of clients may reconnect together. Each would otherwise read the changes of all keys.
+TEST_F(WatchWakesTest, AWatchOfAnUnchangedKeyReadsNoHistory) {
+  put("a");
+  put("b");
+  TestCall call{""};
+  const auto stream = watch(call, "a", 3);
+  EXPECT_EQ(hub.sizes().behind, 0U);
+  TestCall another{""};
+  const auto other = watch(another, "a", 2);
+  EXPECT_EQ(last_of(another).events_size(), 1);
+  put("a");
+  env.turn();
+  for (const TestCall* each : {&call, &another}) {
+    ASSERT_EQ(last_of(*each).events_size(), 1);
+    EXPECT_EQ(last_of(*each).events(0).kv().mod_revision(), 4);
+  }
+  EXPECT_EQ(call.sent().size(), 2U);
+  hub.close(stream);
+  hub.close(other);
+  env.turn();
+}
+
+TEST_F(WatchWakesTest, AHubThatCannotKeepUpLimitsItsMemoryAndLosesNoEvents) {
+  TestCall call{""};
+  const auto stream = watch(call, "a");
+  std::vector<std::int64_t> revisions;
+  std::size_t read = 1;
+  const auto read_on = [&] {
+    for (int i = 0; i < 9; ++i) {
+      env.turn();
+    }
+    for (; read < call.sent().size(); ++read) {
+      pb::WatchResponse response;
+      ASSERT_TRUE(rpc::decode(call.sent()[read].text(), response));
+      for (const auto& event : response.events()) {
+        revisions.push_back(event.kv().mod_revision());
+      }
+    }
+  };
+  for (int round = 0; round < 3; ++round) {
+    for (int i = 0; i < 100; ++i) {
+      put("a");
+    }
+    EXPECT_LT(hub.sizes().pending, 20U);
+    env.turn();  // the store sends batches again, while the watch reads the missed ones
+    put("a");
+    read_on();
+    EXPECT_EQ(hub.sizes().pending, 0U);
+    EXPECT_EQ(hub.sizes().behind, 0U);
+  }
+  std::vector<std::int64_t> all(303);
+  std::iota(all.begin(), all.end(), 2);
+  EXPECT_EQ(revisions, all);
+  hub.close(stream);
+  env.turn();
+}
+
+TEST_F(WatchWakesTest, AProgressResponseWithoutWatchesHasTheRevisionOfTheStore) {
+  put("a");
+  TestCall call{""};
+  const auto stream = hub.open({call.reply(), {}});
+  pb::WatchRequest request;
+  request.mutable_progress_request();
+  hub.handle_request(stream, {}, request);
+  env.turn();  // the hub checks whether the store is ready
+  env.turn();
+  EXPECT_EQ(last_of(call).header().revision(), backend.store().keys().revision());
+}
+
+}  // namespace
+}  // namespace quorate::server

@@ -1,0 +1,632 @@
+#include "server/watch/watch_hub.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "server/api/etcd_conversion.h"
+
+namespace quorate::server {
+namespace {
+
+constexpr std::size_t kChunkBytes = std::size_t{1} << 20U;  // size of a chunk of history
+// A client with more unsent bytes than this counts as slow.
+constexpr std::size_t kSlowBytes = std::size_t{1} << 20U;
+// How often the hub tries again to send to slow clients, and to read from a busy store.
+constexpr Duration kRetryInterval = std::chrono::milliseconds{10};
+// The longest time per turn that the hub spends on watches that have fallen behind.
+constexpr Duration kCatchesUp = std::chrono::milliseconds{1};
+// The most requests or watches that are handled in one turn. Other work can run between two turns.
+constexpr std::size_t kWatchesAtOnce = 1'000;
+// If the keys of the watches are longer than this on average, fewer watches are permitted.
+constexpr std::size_t kKeyBytesPerWatch = 256;
+constexpr std::size_t kMostEarly = 1'000'000;  // requests that wait for the store after a restart
+
+bool holds_nothing(std::string_view key, std::string_view range_end) {
+  const kv::KeyRange range{key, range_end};
+  return !range.is_single() && !range.is_unbounded() && range_end <= key;
+}
+
+// Returns whether the member was too busy for a request. The hub then repeats the request later.
+bool is_busy(const rpc::Status& status) { return status == status_of(fault::kTooManyRequests); }
+
+// Returns whether a key is known to be unchanged since a revision. If so, a watch of this key need
+// not read the changes of all keys. Returns false for revisions before a compaction, because the
+// index no longer contains all of their changes.
+bool is_unchanged(const kv::Keyspace& keys, const std::string& key, const kv::Revision& since) {
+  const kv::IndexedKey* const known = keys.index().find(key);
+  return since.main >= keys.compacted() && (known == nullptr || known->newest().revision() < since);
+}
+
+kv::HistoryRequest history_from(const kv::Revision& next) {
+  kv::HistoryRequest request;
+  request.from = next;
+  request.max_bytes = kChunkBytes;
+  return request;
+}
+
+}  // namespace
+
+WatchHub::WatchHub(env::Env& env, ServiceContext& context, env::Worker& reader, Settings settings)
+    : env_(env), context_(context), reader_(reader), settings_(settings) {
+  actor_ = env_.start_actor("watches", [this] { work(); });
+}
+
+WatchHub::~WatchHub() { actor_->end(); }
+
+// ---- Called by the applier
+
+void WatchHub::begin(kv::Store& store) {
+  store_ = &store;
+  reported_revision_ = store.keys().revision();
+}
+
+void WatchHub::applied(kv::AppliedBatch& applied) {
+  Batch batch;
+  batch.before = reported_revision_.exchange(applied.revision);
+  batch.revision = applied.revision;
+  batch.auth_changed = applied.auth_changed && applied.auth_enabled;
+  batch.replaced = applied.replaced;
+  const bool says_nothing = applied.events.empty() && !batch.auth_changed && !batch.replaced;
+  if (says_nothing || !is_open_.load() || skips_batches_.load()) {
+    return;
+  }
+  if (pending_bytes_.load() > settings_.max_pending_bytes) {
+    skips_batches_.store(true);
+    return post([this] { on_batches_skipped(); });
+  }
+  batch.with_previous = previous_wanted_.load() > 0;
+  for (kv::ChangeEvent& event : applied.events) {
+    if (batch.with_previous && event.previous_revision.main != 0) {
+      const auto read = kv::read_previous(store_->engine(), applied.compacted, event);
+      batch.with_previous = read.ok();
+    }
+    batch.bytes += size_of(event);
+  }
+  batch.events = std::move(applied.events);
+  events_pending_ += batch.events.size();
+  pending_bytes_ += batch.bytes;
+  post([this, batch = std::move(batch)]() mutable { on_batch(batch); });
+}
+
+// ---- On the event loop
+
+void WatchHub::post(Task task) { mailbox_.put(std::move(task), *actor_); }
+
+WatchHub::StreamId WatchHub::open(Stream stream) {
+  if (!is_open_.exchange(true)) {  // the store has sent no batches while no stream was open
+    revision_ = std::max(revision_, reported_revision_.load());
+  }
+  streams_[++last_stream_].stream = std::move(stream);
+  return last_stream_;
+}
+
+void WatchHub::handle_request(StreamId stream, ClientIdentity who, const pb::WatchRequest& request,
+                              rpc::Reply reply) {
+  enqueue({stream, std::move(who), request, std::move(reply)});
+}
+
+void WatchHub::half_close(StreamId stream) { enqueue({stream, {}, std::nullopt}); }
+
+void WatchHub::close(StreamId stream) {
+  std::erase_if(early_requests_, [&](const EarlyRequest& asked) { return asked.id == stream; });
+  // Larger streams are removed in later turns, because a connection can close thousands at once.
+  if (!remove_stream(stream, 1)) {
+    closed_streams_.push_back(stream);
+    actor_->wake();
+  }
+}
+
+// Removes at most `max_watches` watches of a closed stream. If none remain, also removes the
+// stream, and returns true.
+bool WatchHub::remove_stream(StreamId stream, std::size_t max_watches) {
+  const auto open = streams_.find(stream);
+  if (open == streams_.end()) {
+    return true;
+  }
+  const auto& watches = open->second.watches;
+  for (std::size_t removed = 0; !watches.empty(); ++removed) {
+    if (removed == max_watches) {
+      return false;
+    }
+    forget(watches.begin()->second);
+  }
+  streams_.erase(open);
+  if (streams_.empty()) {
+    is_open_ = false;
+    forget_recent();
+  }
+  return true;
+}
+
+void WatchHub::end_all(const rpc::Status& why) {
+  for (auto& [id, open] : streams_) {
+    open.stream.reply.finish(why);
+    open.half_closed = false;
+    for (const auto& [watch_id, key] : std::exchange(open.watches, {})) {
+      forget(key);
+    }
+  }
+}
+
+void WatchHub::enqueue(EarlyRequest asked) {
+  actor_->wake();
+  const auto at = streams_.find(asked.id);
+  if (at == streams_.end()) {
+    return;
+  }
+  if (is_store_ready_) {
+    return answer(asked, at->second);
+  }
+  if (early_requests_.size() >= kMostEarly) {
+    return at->second.stream.reply.finish(status_of(fault::kTooManyWatches));
+  }
+  early_requests_.push_back(std::move(asked));
+  wait_for_store();
+}
+
+// ---- A turn
+
+void WatchHub::work() {
+  mailbox_.take(tasks_);
+  for (const Task& task : tasks_) {
+    task();
+  }
+  tasks_.clear();
+  if (!closed_streams_.empty() && remove_stream(closed_streams_.front(), kWatchesAtOnce)) {
+    closed_streams_.pop_front();
+  }
+  const bool more = catch_up_some() || !closed_streams_.empty();
+  ask_store();
+  for (auto& [id, open] : streams_) {
+    report_progress(open);
+    finish_if_done(open);
+  }
+  const Instant now = env_.now();
+  notify_idle(now);
+  const bool idle = behind_.empty() && waiting_.empty() && !rules_changed_;
+  const Instant soon = idle ? kNever : now + kRetryInterval;
+  actor_->alarm(more ? now : std::min(soon, watches_.empty() ? kNever : next_notice_));
+}
+
+void WatchHub::ask_store() {
+  if (env_.now() < next_look_) {
+    return;
+  }
+  if (rules_changed_) {
+    check_permissions();
+  }
+  read_store_for_waiting();
+}
+
+// Processes some of the watches that have fallen behind. Returns whether others remain for the next
+// turn.
+bool WatchHub::catch_up_some() {
+  if (rules_changed_ || rules_unknown_ > 0) {
+    return false;
+  }
+  const Instant until = env_.now() + kCatchesUp;
+  std::size_t left = behind_.size();
+  for (bool first = true; left > 0 && (first || env_.now() < until); --left, first = false) {
+    const WatchKey key = behind_.front();
+    behind_.pop_front();
+    const auto at = watches_.find(key);
+    if (at != watches_.end() && !at->second.live) {
+      catch_up(key, at->second);
+    }
+  }
+  return left > 0;
+}
+
+void WatchHub::answer(EarlyRequest& asked, OpenStream& open) {
+  if (!asked.request) {
+    open.half_closed = true;
+  } else if (asked.request->has_create_request()) {
+    if (asked.who.status.ok()) {
+      open.stream.who = std::move(asked.who);
+      create(asked.id, open, asked.request->create_request());
+    } else {
+      refuse_in_turn(asked.id, reason_of(asked.who.status));
+    }
+    waiting_.back().reply = std::move(asked.reply);  // both cases have queued a response
+  } else if (asked.request->has_cancel_request()) {
+    const auto watch = open.watches.find(asked.request->cancel_request().watch_id());
+    if (watch != open.watches.end()) {
+      open.was_cancelled = true;
+      end(watch->second, {});
+    }
+  } else if (asked.request->has_progress_request()) {
+    open.progress_wanted = true;
+  }
+}
+
+// Waits until the store contains all changes from before the restart. Until then, all requests wait
+// in one queue, because clients match responses to requests by their order.
+void WatchHub::wait_for_store() {
+  if (!std::exchange(is_checking_store_, true)) {
+    context_.backend.read_store(Freshness::kLocal, [this](const rpc::Status& status, kv::Store*) {
+      post([this, status] { on_store_ready(status); });
+    });
+  }
+}
+
+void WatchHub::on_store_ready(const rpc::Status& status) {
+  const bool nobody_leads =
+      status == status_of(fault::kNoLeader) || status == status_of(fault::kTimedOut);
+  if (nobody_leads) {
+    is_checking_store_ = false;
+    return early_requests_.empty() ? void() : wait_for_store();
+  }
+  for (std::size_t i = 0; i < kWatchesAtOnce && !early_requests_.empty(); ++i) {
+    EarlyRequest asked = std::move(early_requests_.front());
+    early_requests_.pop_front();
+    answer(asked, streams_.at(asked.id));
+  }
+  is_store_ready_ = early_requests_.empty();  // if false, new requests wait behind the early ones
+  if (!is_store_ready_) {
+    post([this, status] { on_store_ready(status); });
+  }
+}
+
+// ---- Creating and ending watches
+
+void WatchHub::create(StreamId stream, OpenStream& open, const pb::WatchCreateRequest& request) {
+  if (request.start_revision() < 0) {
+    return refuse_in_turn(stream, status_of(kv::StoreRefusal::kCompacted).message);
+  }
+  if (holds_nothing(request.key(), request.range_end())) {
+    return refuse_in_turn(stream, status_of(fault::kWatchRangeEmpty).message);
+  }
+  std::int64_t id = request.watch_id();
+  if (std::max(watches_.size(), key_bytes_ / kKeyBytesPerWatch) >= settings_.max_watches) {
+    return refuse_in_turn(stream, reason_of(status_of(fault::kTooManyWatches)));
+  }
+  if (id == 0) {
+    while (open.watches.contains(open.last_id)) {
+      ++open.last_id;
+    }
+    id = open.last_id++;
+  } else if (open.watches.contains(id)) {
+    return refuse_in_turn(stream, status_of(fault::kWatchIdTaken).message);
+  }
+  const WatchKey key = ++last_key_;
+  Watch& watch = watches_[key];
+  watch.stream = stream;
+  watch.id = id;
+  watch.key = request.key().empty() ? std::string(1, '\0') : request.key();
+  watch.range_end =
+      request.key().empty() && request.range_end().empty() ? std::string{} : request.range_end();
+  watch.next = {request.start_revision(), 0};
+  watch.prev_kv = request.prev_kv();
+  watch.fragment = request.fragment();
+  watch.notify = request.progress_notify();
+  for (const int filter : request.filters()) {
+    watch.no_put = watch.no_put || filter == pb::WatchCreateRequest::NOPUT;
+    watch.no_delete = watch.no_delete || filter == pb::WatchCreateRequest::NODELETE;
+  }
+  open.watches[id] = key;
+  key_bytes_ += watch.key.size() + watch.range_end.size();
+  table_.add({watch.key, watch.range_end}, key);
+  previous_wanted_.fetch_add(watch.prev_kv ? 1 : 0);
+  request_snapshot(key, watch);
+}
+
+pb::WatchResponse WatchHub::response_of(std::int64_t id) const {
+  pb::WatchResponse response;
+  context_.fill(*response.mutable_header(), revision_);
+  response.set_watch_id(id);
+  return response;
+}
+
+void WatchHub::refuse_in_turn(StreamId stream, std::string reason) {
+  ++streams_.at(stream).refusals;
+  waiting_.push_back({stream, {}, std::move(reason)});
+}
+
+void WatchHub::refuse(OpenStream& open, const std::string& reason) {
+  pb::WatchResponse response = response_of(kNoWatch);
+  response.set_created(true);
+  response.set_canceled(true);
+  response.set_cancel_reason(reason);
+  open.stream.reply.send(rpc::encode(response));
+}
+
+// Reports the end of a watch to its client. If the history was compacted, the header has no
+// revision, as in etcd.
+void WatchHub::cancel(WatchKey key, std::int64_t compacted, const std::string& reason) {
+  const Watch& watch = watches_.at(key);
+  pb::WatchResponse response = response_of(watch.id);
+  response.set_canceled(true);
+  response.set_cancel_reason(reason);
+  if (compacted != 0) {
+    response.mutable_header()->clear_revision();
+    response.set_compact_revision(compacted);
+  }
+  streams_.at(watch.stream).stream.reply.send(rpc::encode(response));
+  forget(key);
+}
+
+void WatchHub::end(WatchKey key, const std::string& reason) {
+  Watch& watch = watches_.at(key);
+  watch.announced ? cancel(key, 0, reason) : static_cast<void>(watch.ended_for = reason);
+}
+
+void WatchHub::forget(WatchKey key) {
+  const auto at = watches_.find(key);
+  if (at == watches_.end()) {
+    return;
+  }
+  const Watch& watch = at->second;
+  previous_wanted_.fetch_sub(watch.prev_kv ? 1 : 0);
+  key_bytes_ -= watch.key.size() + watch.range_end.size();
+  table_.remove({watch.key, watch.range_end}, key);
+  streams_.at(watch.stream).watches.erase(watch.id);
+  watches_.erase(at);
+}
+
+// ---- Catching up
+
+void WatchHub::request_snapshot(WatchKey key, Watch& watch) {
+  waiting_.push_back({watch.stream, key, {}});
+}
+
+// Reads the store once for many waiting watches. Only one read runs at a time, so the responses
+// keep their order, even if a read must be repeated because the member was too busy.
+void WatchHub::read_store_for_waiting() {
+  if (is_reading_store_ || waiting_.empty()) {
+    return;
+  }
+  is_reading_store_ = true;
+  std::vector<WaitingWatch> viewers(std::min(waiting_.size(), kWatchesAtOnce));
+  for (std::size_t i = 0; i < viewers.size(); ++i) {
+    if (const auto at = watches_.find(waiting_[i].watch); at != watches_.end()) {
+      const Watch& watch = at->second;
+      viewers[i] = {
+          streams_.at(watch.stream).stream.who, watch.key, watch.range_end, watch.next, {}};
+    }
+  }
+  context_.backend.read_store(
+      Freshness::kLocal,
+      [this, viewers = std::move(viewers)](const rpc::Status& status, kv::Store* store) mutable {
+        post([this, viewed = check_waiting(std::move(viewers), status, store)] {
+          on_snapshot(viewed);
+        });
+      });
+}
+
+// Creates a snapshot, and checks the permissions of the waiting watches. Runs on the applier, which
+// has already sent all earlier batches to the hub. So the hub misses no change between these
+// batches and the snapshot.
+WatchHub::SnapshotResult WatchHub::check_waiting(std::vector<WaitingWatch> viewers,
+                                                 const rpc::Status& status, kv::Store* store) {
+  SnapshotResult viewed{status, {}, std::move(viewers)};
+  if (!status.ok()) {
+    return viewed;
+  }
+  auto snapshot = store->view();
+  if (!snapshot) {
+    viewed.status = context_.backend.report_store_failure(snapshot.error());
+    return viewed;
+  }
+  viewed.view = std::move(snapshot.value());
+  for (WaitingWatch& each : viewed.viewers) {
+    each.status = status_of(still_permitted(store->auth(), each.who, {each.first, each.end},
+                                            kv::PermissionKind::kRead));
+    if (each.status.ok() && each.end.empty() &&
+        is_unchanged(store->keys(), each.first, each.next)) {
+      each.next = {viewed.view.revision + 1, 0};
+    }
+  }
+  return viewed;
+}
+
+void WatchHub::on_snapshot(const SnapshotResult& viewed) {
+  is_reading_store_ = false;
+  if (is_busy(viewed.status)) {
+    next_look_ = env_.now() + kRetryInterval;
+    return;
+  }
+  if (!viewed.status.ok()) {
+    waiting_.clear();
+    return end_all(viewed.status);
+  }
+  revision_ = std::max(revision_, viewed.view.revision);
+  for (const WaitingWatch& viewer : viewed.viewers) {
+    const PendingResponse first = std::move(waiting_.front());
+    waiting_.pop_front();
+    if (watches_.contains(first.watch)) {
+      start_watch(first.watch, viewer, viewed.view);
+    } else if (const auto open = streams_.find(first.stream);
+               first.watch == 0 && open != streams_.end()) {
+      --open->second.refusals;
+      refuse(open->second, first.reason);
+    }
+  }
+}
+
+void WatchHub::start_watch(WatchKey key, const WaitingWatch& viewer, const kv::StoreView& view) {
+  Watch& watch = watches_.at(key);
+  OpenStream& open = streams_.at(watch.stream);
+  if (!viewer.status.ok() && !watch.announced) {
+    refuse(open, reason_of(viewer.status));
+    return forget(key);
+  }
+  if (!viewer.status.ok()) {
+    return cancel(key, 0, reason_of(viewer.status));
+  }
+  if (!watch.announced) {
+    pb::WatchResponse response = response_of(watch.id);
+    response.set_created(true);
+    open.stream.reply.send(rpc::encode(response));
+    watch.announced = true;
+    if (watch.ended_for) {
+      return cancel(key, 0, *watch.ended_for);
+    }
+    watch.last_sent = env_.now();
+    if (watch.next.main == 0) {
+      watch.next = {revision_ + 1, 0};  // the first revision after the one in the response's header
+    }
+  }
+  watch.next = std::max(watch.next, viewer.next);
+  const bool lacks_nothing = watch.next.main > revision_;
+  if (lacks_nothing && !rules_changed_ && rules_unknown_ == 0) {
+    watch.live = true;  // it lacks nothing, so it need not wait in `behind_`
+    return;
+  }
+  watch.view = view;
+  behind_.push_back(key);
+}
+
+bool WatchHub::is_slow(const Watch& watch) const {
+  const rpc::Reply& reply = streams_.at(watch.stream).stream.reply;
+  return reply.unsent_bytes() > kSlowBytes || !reply.has_room();
+}
+
+void WatchHub::catch_up(WatchKey key, Watch& watch) {
+  if (is_slow(watch)) {
+    watch.view.reset();  // the client may take long, and a snapshot keeps compacted data alive
+    behind_.push_back(key);
+  } else if (!std::exchange(watch.may_join, false) || !join(watch)) {
+    watch.view ? read_history(key, watch) : request_snapshot(key, watch);
+  }
+}
+
+void WatchHub::read_history(WatchKey key, Watch& watch) {
+  ++reads_;
+  kv::HistoryRequest request = history_from(watch.next);
+  request.no_put = watch.no_put, request.no_delete = watch.no_delete;
+  request.prev_kv = watch.prev_kv;
+  reader_.run(
+      [this, key, request, first = watch.key, end = watch.range_end, view = *watch.view]() mutable {
+        request.key = first, request.range_end = end;
+        post([this, read = HistoryResult{key, kv::read_history(view, request)}] {
+          on_history_read(read);
+        });
+      });
+}
+
+// Sends a chunk of history to the client. If the auth rules have changed meanwhile, discards the
+// chunk and reads it again, because the client may no longer be allowed to see it.
+void WatchHub::on_history_read(const HistoryResult& read) {
+  --reads_;
+  const WatchKey key = read.key;
+  const auto at = watches_.find(key);
+  if (at == watches_.end()) {
+    return;
+  }
+  Watch& watch = at->second;
+  if (rules_changed_ || rules_unknown_ > 0) {
+    behind_.push_back(key);
+    return;
+  }
+  const auto& chunk = read.chunk;
+  if (!chunk) {
+    return end_all(context_.backend.report_store_failure(chunk.error()));
+  }
+  if (chunk.value().compacted) {
+    return cancel(key, watch.view->compacted, {});
+  }
+  Events events;
+  for (const kv::ChangeEvent& event : chunk.value().events) {
+    events.push_back(&event);
+  }
+  send(watch, answers_of(watch, events), events.size());
+  watch.next = std::max(watch.next, chunk.value().next);
+  if (chunk.value().done) {
+    watch.view.reset();
+    watch.may_join = true;
+  }
+  behind_.push_back(key);
+}
+
+// Sends a watch the recent batches that it lacks, and makes it live. Returns false if `recent_`
+// does not contain all of them.
+bool WatchHub::join(Watch& watch) {
+  if (watch.next.main <= revision_) {
+    if (recent_.empty() || recent_.front().before >= watch.next.main ||
+        recent_.back().revision < revision_) {
+      return false;
+    }
+    Events events;
+    const auto first = std::ranges::lower_bound(recent_, watch.next.main, {}, &Batch::revision);
+    for (auto batch = first; batch != recent_.end(); ++batch) {
+      if (watch.prev_kv && !batch->with_previous) {
+        return false;
+      }
+      for (const kv::ChangeEvent& event : batch->events) {
+        if (matches(watch, event)) {
+          events.push_back(&event);
+        }
+      }
+    }
+    send(watch, answers_of(watch, events), events.size());
+    watch.next = {revision_ + 1, 0};
+  }
+  watch.live = true;
+  return true;
+}
+
+void WatchHub::fall_behind(WatchKey key, Watch& watch, std::int64_t has_all_to) {
+  watch.live = false;
+  watch.next = std::max(watch.next, kv::Revision{has_all_to + 1, 0});
+  behind_.push_back(key);
+}
+
+// Makes all live watches fall behind. They continue with the recent batches in later turns.
+void WatchHub::pause_live_watches(std::int64_t has_all_to) {
+  for (auto& [key, watch] : watches_) {
+    if (watch.live) {
+      watch.may_join = true;
+      fall_behind(key, watch, has_all_to);
+    }
+  }
+}
+
+// ---- Auth rules
+
+void WatchHub::check_permissions() {
+  rules_changed_ = false;
+  ++rules_unknown_;
+  struct PermissionQuery {
+    WatchKey key;
+    std::string user;
+    std::string first;
+    std::string end;
+  };
+  std::vector<PermissionQuery> questions;
+  for (const auto& [key, watch] : watches_) {
+    questions.push_back(
+        {key, streams_.at(watch.stream).stream.who.user, watch.key, watch.range_end});
+  }
+  context_.backend.read_store(Freshness::kImmediate, [this, questions = std::move(questions)](
+                                                         const rpc::Status& status,
+                                                         kv::Store* store) {
+    PermissionResult ruled{status, {}};
+    for (const PermissionQuery& each : questions) {
+      if (status.ok() && store->auth().enabled() &&
+          !store->auth().has_access(each.user, {each.first, each.end}, kv::PermissionKind::kRead)) {
+        ruled.denied.push_back(each.key);
+      }
+    }
+    post([this, ruled = std::move(ruled)] { on_permissions_checked(ruled); });
+  });
+}
+
+void WatchHub::on_permissions_checked(const PermissionResult& ruled) {
+  --rules_unknown_;
+  if (is_busy(ruled.status)) {
+    rules_changed_ = true;
+    next_look_ = env_.now() + kRetryInterval;
+    return;
+  }
+  if (!ruled.status.ok()) {
+    return end_all(ruled.status);
+  }
+  const std::string reason = reason_of(status_of(kv::StoreRefusal::kPermissionDenied));
+  for (const WatchKey key : ruled.denied) {
+    if (watches_.contains(key)) {
+      end(key, reason);
+    }
+  }
+}
+
+}  // namespace quorate::server

@@ -1,0 +1,302 @@
+// WatchHub: manages all open watches of this member. It runs on the event loop.
+//
+//     created -> catching up (a worker reads history, chunk by chunk) -> live
+//                   ^----------- the client reads too slowly -----------'
+//
+// While a stream is open, the store sends each applied batch to the hub, and the hub sends the
+// events of the batch to the live watches.
+//
+// A new watch first reads history from a snapshot of the store, in chunks of limited size. Then it
+// needs the changes since the snapshot. The hub keeps recent batches for a short time, and sends
+// them to the watch. If they are not sufficient, the watch reads another snapshot.
+//
+// If a client reads too slowly, its watch falls behind. The hub then keeps no events for it, but
+// only the revision at which the watch continues later. If the hub cannot keep up with the store,
+// all watches fall behind. So each watch receives each event once and in order, and the events of
+// one revision together.
+//
+// Watches also fall behind if one batch has too many events for too many watches. They then receive
+// it over several turns, so that other work can run in between.
+//
+// When the auth rules change, all watches pause until their permissions have been checked again. So
+// a client never receives changes that were made after it lost its read permission.
+//
+// The hub sends all responses of a stream, so a progress notification never overtakes events.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "env/env.h"
+#include "env/mailbox.h"
+#include "env/worker.h"
+#include "server/backend/service_context.h"
+#include "server/grpc/async_reply.h"
+#include "server/proto/watch.pb.h"
+#include "server/store/apply_listener.h"
+#include "server/store/watch_history.h"
+#include "server/watch/watch_table.h"
+
+namespace quorate::server {
+
+class WatchHub {
+ public:
+  // A client's stream of watch requests.
+  struct Stream {
+    rpc::Reply reply;
+    ClientIdentity who;  // the user who created the newest accepted watch
+  };
+  using StreamId = std::uint64_t;
+
+  struct Settings {
+    std::size_t max_watches = 1'000'000;  // further watches are refused
+    // Interval of the progress notifications for idle watches that requested them.
+    Duration between_notices = std::chrono::minutes{10};
+    // If the events in the hub's mailbox exceed this size, the store sends no more events, and all
+    // watches read history.
+    std::size_t max_pending_bytes = std::size_t{512} << 20U;
+  };
+
+  // Reads history on `reader`. Requires: `context` and `reader` outlive this object.
+  WatchHub(env::Env& env, ServiceContext& context, env::Worker& reader, Settings settings);
+  ~WatchHub();
+  WatchHub(const WatchHub&) = delete;
+  WatchHub& operator=(const WatchHub&) = delete;
+
+  void end_actor() { actor_->end(); }
+
+  // Receives the effects of a batch, and reads the previous values if a watch needs them. Called by
+  // the applier.
+  void applied(kv::AppliedBatch& applied);
+  // Sets the store from which applied() reads previous values. Called by the applier.
+  void begin(kv::Store& store);
+
+  // ---- Only from the event loop
+
+  StreamId open(Stream stream);
+  // Handles a request of the client. `who` is the client as identified when the request arrived. If
+  // its token is no longer valid, the hub refuses a new watch, but the stream stays open.
+  // The hub keeps `reply` while the request waits, so that it counts as pending for its client.
+  void handle_request(StreamId stream, ClientIdentity who, const pb::WatchRequest& request,
+                      rpc::Reply reply = {});
+  // Called when the client has closed its sending side. The stream ends when it has no watch left.
+  void half_close(StreamId stream);
+  // Removes the stream of a client that has left.
+  void close(StreamId stream);
+  // Ends all streams, because this member stops, has had no leader for too long, or cannot read its
+  // store. Clients then continue their watches on another member. If only the watches were
+  // canceled, clients would not change to another member.
+  void end_all(const rpc::Status& why);
+  struct Sizes {
+    std::size_t streams = 0;
+    std::size_t watches = 0;
+    std::size_t behind = 0;     // watches that are not live
+    std::uint64_t events = 0;   // events sent so far, counted for each watch
+    std::uint64_t pending = 0;  // events received from the store, but not sent yet
+  };
+  [[nodiscard]] Sizes sizes() const {
+    return {streams_.size(), watches_.size(), behind_.size() + waiting_.size() + reads_,
+            events_sent_, events_pending_.load()};
+  }
+
+ private:
+  struct Watch {
+    StreamId stream = 0;
+    std::int64_t id = 0;
+    std::string key;
+    std::string range_end;
+    kv::Revision next;  // the first change that was not sent yet
+    bool no_put = false;
+    bool no_delete = false;
+    bool prev_kv = false;
+    bool fragment = false;
+    bool notify = false;
+    bool live = false;
+    bool may_join = false;                 // `recent_` may contain all that the watch lacks
+    bool announced = false;                // the client knows that the watch exists
+    std::optional<std::string> ended_for;  // the reason, if the watch ended before `announced`
+    std::optional<kv::StoreView> view;
+    Instant last_sent;
+  };
+  using WatchKey = WatchTable::WatchKey;  // unique in the hub
+  using Events = std::vector<const kv::ChangeEvent*>;
+  static constexpr std::int64_t kNoWatch = -1;  // the id in responses that belong to no watch
+
+  struct OpenStream {
+    Stream stream;
+    std::map<std::int64_t, WatchKey> watches;
+    std::int64_t last_id = 0;
+    bool progress_wanted = false;
+    WatchKey delays_progress = 0;  // the watch for which the progress request has last waited
+    std::size_t refusals = 0;      // refused requests in `waiting_`
+    bool was_cancelled = false;    // the client has canceled a watch
+    bool half_closed = false;
+  };
+
+  struct Batch {
+    std::int64_t before = 0;  // the store's revision before the batch
+    std::int64_t revision = 0;
+    bool with_previous = false;
+    bool auth_changed = false;
+    bool replaced = false;
+    std::size_t bytes = 0;
+    std::vector<kv::ChangeEvent> events;
+  };
+
+  // A watch or a refused request that waits for a read of the store. The responses are sent in the
+  // order of `waiting_`.
+  struct PendingResponse {
+    StreamId stream{};
+    WatchKey watch{};    // 0: the request was refused
+    std::string reason;  // why the request was refused
+    rpc::Reply reply = {};
+  };
+  // A waiting watch for which the applier reads the store.
+  struct WaitingWatch {
+    ClientIdentity who;
+    std::string first;
+    std::string end;
+    kv::Revision next;   // the first change that the watch may lack
+    rpc::Status status;  // whether the user may read the range
+  };
+
+  struct EarlyRequest {
+    StreamId id{};
+    ClientIdentity who;
+    std::optional<pb::WatchRequest> request;  // nullopt: the client has closed its sending side
+    rpc::Reply reply = {};
+  };
+
+  // ---- Results of the applier and of the reader
+
+  // The result of a read of the store for waiting watches.
+  struct SnapshotResult {
+    rpc::Status status;
+    kv::StoreView view;
+    std::vector<WaitingWatch> viewers;  // for the first elements of `waiting_`, in order
+  };
+  // The result of a check of the permissions of all watches.
+  struct PermissionResult {
+    rpc::Status status;
+    std::vector<WatchKey> denied;
+  };
+  // The result of a read of history for a watch.
+  struct HistoryResult {
+    WatchKey key{};
+    Result<kv::HistoryChunk> chunk;
+  };
+
+  // Runs a task on the event loop, after those that were posted before. Thread-safe.
+  using Task = std::function<void()>;
+  void post(Task task);
+  void work();
+  // Starts reads of the store, unless the member was too busy a moment ago.
+  void ask_store();
+  bool catch_up_some();
+  // Handles the first read of the store after the start. `status` is ok if the store has recovered
+  // all changes from before the restart.
+  void on_store_ready(const rpc::Status& status);
+  void on_snapshot(const SnapshotResult& viewed);
+  void on_permissions_checked(const PermissionResult& ruled);
+  void on_history_read(const HistoryResult& read);
+  void on_batch(Batch& batch);
+  // Called when the hub was so far behind that the store has stopped sending batches.
+  void on_batches_skipped();
+
+  void enqueue(EarlyRequest asked);
+  void wait_for_store();
+  void answer(EarlyRequest& asked, OpenStream& open);
+  void create(StreamId stream, OpenStream& open, const pb::WatchCreateRequest& request);
+  // Refuses a request after the responses to earlier requests, because clients match responses to
+  // requests by their order.
+  void refuse_in_turn(StreamId stream, std::string reason);
+  void refuse(OpenStream& open, const std::string& reason);
+  void cancel(WatchKey key, std::int64_t compacted, const std::string& reason);
+  // Cancels a watch, but not before the client was notified of its creation.
+  void end(WatchKey key, const std::string& reason);
+  void forget(WatchKey key);
+  bool remove_stream(StreamId stream, std::size_t max_watches);
+  void request_snapshot(WatchKey key, Watch& watch);
+  void read_store_for_waiting();
+  SnapshotResult check_waiting(std::vector<WaitingWatch> viewers, const rpc::Status& status,
+                               kv::Store* store);
+  void start_watch(WatchKey key, const WaitingWatch& viewer, const kv::StoreView& view);
+  void pause_live_watches(std::int64_t has_all_to);
+  void check_permissions();
+  void catch_up(WatchKey key, Watch& watch);
+  void read_history(WatchKey key, Watch& watch);
+  bool join(Watch& watch);
+  // Returns the approximate size of an event in memory.
+  static std::size_t size_of(const kv::ChangeEvent& event);
+  // Returns the events of a batch that each live watch should receive, or nullopt if this would
+  // take too long.
+  [[nodiscard]] std::optional<std::map<WatchKey, Events>> wanted_of(const Batch& batch) const;
+  void deliver(const Batch& batch);
+  void send(Watch& watch, const std::vector<Bytes>& answers, std::size_t events);
+  [[nodiscard]] std::vector<Bytes> answers_of(const Watch& watch, const Events& events) const;
+  void add_part(const Watch& watch, std::span<const kv::ChangeEvent* const> events,
+                std::vector<Bytes>& answers) const;
+  // Returns whether two watches receive the same bytes for the same events.
+  static bool have_same_responses(const Watch& one, const Watch& other);
+  // Makes all live watches read history, because the hub has not received the next changes.
+  void make_all_fall_behind();
+  void fall_behind(WatchKey key, Watch& watch, std::int64_t has_all_to);
+  void remember(Batch batch);
+  void forget_recent();
+  [[nodiscard]] bool may_report_progress(const Watch& watch) const;
+  void report_progress(OpenStream& open);
+  static void finish_if_done(OpenStream& open);
+  void notify_idle(Instant now);
+  [[nodiscard]] bool is_slow(const Watch& watch) const;
+  [[nodiscard]] bool matches(const Watch& watch, const kv::ChangeEvent& event) const;
+  pb::WatchResponse response_of(std::int64_t id) const;
+
+  env::Env& env_;
+  ServiceContext& context_;
+  env::Worker& reader_;
+  const Settings settings_;
+  kv::Store* store_ = nullptr;  // used only by the applier
+  std::atomic<std::int64_t> previous_wanted_{0};
+  std::atomic<std::int64_t> reported_revision_{0};  // the last revision that the store has reported
+  std::atomic<std::uint64_t> events_pending_{0};
+  std::atomic<std::size_t> pending_bytes_{0};  // size of the events in `events_pending_`
+  std::atomic<bool> skips_batches_{false};     // no batches are sent until on_batches_skipped()
+  std::atomic<bool> is_open_{false};           // a stream is open; otherwise no batches are sent
+
+  env::Mailbox<Task> mailbox_;
+  std::vector<Task> tasks_;
+  std::int64_t revision_ = 0;  // live watches have received all changes up to this one
+  std::deque<Batch> recent_;
+  std::size_t recent_bytes_ = 0;
+  StreamId last_stream_ = 0;
+  std::map<StreamId, OpenStream> streams_;
+  std::deque<StreamId> closed_streams_;  // their watches are not all removed yet
+  std::uint64_t events_sent_ = 0;
+  bool is_store_ready_ = false;              // the store was read successfully since the start
+  bool is_checking_store_ = false;           // the first read of the store is running
+  std::deque<EarlyRequest> early_requests_;  // requests that arrived before the store was ready
+  WatchKey last_key_ = 0;
+  std::map<WatchKey, Watch> watches_;
+  std::size_t key_bytes_ = 0;            // of all watches
+  WatchTable table_;                     // all watches, live or not
+  std::deque<WatchKey> behind_;          // watches that can read history now
+  std::size_t reads_ = 0;                // watches that are reading history
+  std::deque<PendingResponse> waiting_;  // requests that wait for a read of the store
+  bool is_reading_store_ = false;        // a read of the store for `waiting_` is running
+  // The earliest time of the next read of the store. Set when the member was too busy.
+  Instant next_look_ = Instant::min();
+  bool rules_changed_ = false;     // the auth rules have changed, and permissions must be checked
+  std::size_t rules_unknown_ = 0;  // number of running checks of permissions
+  Instant next_notice_ = Instant::min();
+  std::unique_ptr<env::Actor> actor_;
+};
+
+}  // namespace quorate::server

@@ -1,0 +1,29 @@
+# The library. cmake/modules.cmake explains quorate_module().
+
+quorate_module(base FOLDERS base)
+quorate_module(raft FOLDERS raft DEPS base)
+# These files are compiled separately, because GCC inlines fewer hot functions of the core in a very large file.
+set_source_files_properties(raft/message.cc raft/configuration.cc raft/entry.cc raft/log.cc raft/term_runs.cc
+  PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+quorate_module(wire FOLDERS wire DEPS raft base LINK quorate_xxhash)
+if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
+  set_source_files_properties(wire/checksum_avx2.cc PROPERTIES
+    COMPILE_OPTIONS -mavx2 SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
+endif()
+quorate_module(env FOLDERS env DEPS base LINK Threads::Threads)
+quorate_module(env_posix FOLDERS env/posix THREADS DEPS env base LINK Threads::Threads)
+quorate_module(env_tls FOLDERS env/tls DEPS env base LINK ssl crypto)
+quorate_module(wal FOLDERS wal DEPS wire raft env base)
+quorate_module(transport FOLDERS transport DEPS wire raft env base)
+quorate_module(runtime FOLDERS runtime DEPS raft wal transport wire env base)
+quorate_module(library
+  FOLDERS machine node client c conformance
+  THREADS
+  DEPS wire transport env_tls env_posix env base runtime raft)
+
+if(NOT QUORATE_FUZZ)  # the fuzz targets have a precompiled header, which needs the same flags for all code
+  quorate_library()
+endif()
+if(QUORATE_INSTALL)
+  quorate_install()
+endif()

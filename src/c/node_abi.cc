@@ -1,0 +1,401 @@
+// The functions of the C ABI for nodes and state machines. They check arguments and catch
+// exceptions. Node does the rest.
+#include <exception>
+#include <map>
+#include <memory>
+#include <new>
+#include <string>
+#include <thread>
+#include <utility>
+
+#include "c/abi_helpers.h"
+#include "c/abi_structs.h"
+#include "c/foreign_machine.h"
+#include "quorate/bytes.h"
+#include "quorate/conformance.h"
+#include "quorate/node.h"
+#include "quorate/quorate.h"
+#include "runtime/user_callback.h"
+
+namespace quorate::abi {
+namespace {
+
+using NodeHandles = Handles<quorate_node, Node>;
+
+AbiOutcome no_such_node(quorate_node node) {
+  return refused(QUORATE_BAD_HANDLE,
+                 node.handle == 0 ? "node: the handle is 0; open a node with quorate_node_open"
+                                  : "node: the handle is invalid; the node was closed, or never "
+                                    "opened by quorate_node_open");
+}
+
+template <class Call>
+quorate_status on_node(quorate_node handle, quorate_error* error, Call call) {
+  return guarded(error, [&] {
+    const std::shared_ptr<Node> node = NodeHandles::instance().find(handle);
+    return node ? call(*node) : no_such_node(handle);
+  });
+}
+
+// Calls a function that waits for the node. Refuses a call from a callback, because the node would
+// wait for itself.
+template <class Call>
+quorate_status waiting_on_node(quorate_node handle, const char* name, quorate_error* error,
+                               Call call) {
+  if (UserCallbackScope::is_active()) {
+    return guarded(error, [&] {
+      return refused(QUORATE_IN_CALLBACK,
+                     std::string{name} +
+                         ": called from within a callback of a node, which would wait for itself; "
+                         "call it from another thread");
+    });
+  }
+  return on_node(handle, error, std::move(call));
+}
+
+// An outcome that the caller owns, and the data to which it points.
+struct OwnedOutcome : quorate_outcome {
+  Outcome settled;
+};
+
+// Sends a request, and waits for its outcome. Allocates the caller's struct first, because a lack
+// of memory must not hide the outcome.
+template <class Request>
+AbiOutcome return_outcome(quorate_outcome** where, Request request) {
+  auto owned = std::make_unique<OwnedOutcome>();
+  owned->settled = request();
+  AbiOutcome how = outcome_of_request(owned->settled);
+  if (how.ok() && where != nullptr) {
+    static_cast<quorate_outcome&>(*owned) = outcome_in_c(owned->settled);
+    *where = owned.release();
+  }
+  return how;
+}
+
+AbiOutcome open_node(const quorate_node_config& config, quorate_node& handle) {
+  if (AbiOutcome known = check_node_config(config); !known.ok()) {
+    return known;
+  }
+  if (UserCallbackScope::is_active()) {
+    return refused(QUORATE_IN_CALLBACK,
+                   "quorate_node_open: called from within a callback of a node; call it from "
+                   "another thread");
+  }
+  auto options = node_options(config);
+  if (!options) {
+    return refused(options.error());
+  }
+  if (config.on_event != nullptr) {
+    options.value().on_event = [tell = config.on_event,
+                                context = config.event_context](const NodeEvent& event) {
+      const quorate_event foreign = event_of(event);
+      tell(context, &foreign);
+    };
+  }
+  auto opened = Node::open(options.value(), [functions = *config.machine](GroupId group) {
+    return std::make_unique<ForeignMachine>(functions, group);
+  });
+  if (!opened) {
+    return outcome_of_error(opened.error());
+  }
+  handle = NodeHandles::instance().add(std::make_shared<Node>(std::move(opened.value())));
+  return {};
+}
+
+// Prepares a C state machine for the conformance suite. The suite gives each instance its own
+// folder, but the C functions receive a group id. So each folder gets its own group id.
+conformance::MachineUnderTest tested(const quorate_machine& functions, const char* scratch) {
+  conformance::MachineUnderTest tested;
+  tested.make = [functions, groups = std::map<std::string, GroupId>{}](
+                    const std::string& folder) mutable -> std::unique_ptr<StateMachine> {
+    const auto group = groups.emplace(folder, groups.size() + 1).first->second;
+    return std::make_unique<ForeignMachine>(functions, group);
+  };
+  tested.scratch = scratch;
+  return tested;
+}
+
+AbiOutcome try_machine(const conformance::MachineUnderTest& tested, quorate_failure failed,
+                       void* context) {
+  const auto failures = conformance::check_state_machine(tested);
+  for (const conformance::Failure& failure : failures) {
+    if (failed != nullptr) {
+      failed(context, failure.check.c_str(), failure.seen.c_str());
+    }
+  }
+  return failures.empty() ? AbiOutcome{}
+                          : refused(QUORATE_INVALID, "machine: " + describe(failures.front()));
+}
+
+// Passes the query to the state machine. All state machines of a node that was opened by the C ABI
+// are of the type ForeignMachine.
+Outcome ask_machine(Outcome outcome, const StateMachine* machine, quorate_query query,
+                    void* context) {
+  const auto* foreign = dynamic_cast<const ForeignMachine*>(machine);
+  if (!outcome.done() || foreign == nullptr) {
+    return outcome;
+  }
+  auto answer = foreign->ask(query, context);
+  if (!answer) {
+    Outcome failed = outcome;
+    failed.fate = Fate::kFailed;
+    failed.detail = answer.error().message;
+    return failed;
+  }
+  outcome.result = std::move(answer.value());
+  return outcome;
+}
+
+Result<ReadKind> read_kind(std::uint32_t kind) {
+  switch (kind) {
+    case QUORATE_READ_LINEARIZABLE:
+      return ReadKind::kLinearizable;
+    case QUORATE_READ_LEASE:
+      return ReadKind::kLease;
+    case QUORATE_READ_LOCAL:
+      return ReadKind::kLocal;
+    default:
+      return invalid("kind: " + std::to_string(kind) + "; must be a quorate_read_kind");
+  }
+}
+
+Result<std::string_view> command_of(const void* bytes, std::size_t size) {
+  const auto right = check_bytes("bytes", bytes, size);
+  return right ? Result<std::string_view>{{static_cast<const char*>(bytes), size}} : right.error();
+}
+
+AbiOutcome put_result(quorate_sink sink, Result<std::string> result) {
+  Sink* const open = Sink::of(sink);
+  if (open == nullptr) {
+    return refused(QUORATE_BAD_HANDLE, "sink");
+  }
+  return open->put(std::move(result)) ? AbiOutcome{} : refused(QUORATE_INVALID, "sink");
+}
+
+}  // namespace
+}  // namespace quorate::abi
+
+using namespace quorate::abi;  // NOLINT(google-build-using-namespace): C has no namespaces
+using quorate::GroupId;
+using quorate::Node;
+using quorate::NodeId;
+using quorate::Outcome;
+
+quorate_status quorate_put(quorate_sink sink, const void* bytes, size_t size) {
+  return guarded(nullptr, [&] {
+    const auto result = command_of(bytes, size);
+    return result ? put_result(sink, std::string{result.value()}) : refused(result.error());
+  });
+}
+
+quorate_status quorate_reject(quorate_sink sink, const char* reason) {
+  return guarded(nullptr, [&] {
+    return reason == nullptr ? missing("reason") : put_result(sink, quorate::invalid(reason));
+  });
+}
+
+quorate_status quorate_set_error(quorate_sink sink, const char* text) {
+  return guarded(nullptr, [&]() -> AbiOutcome {
+    Sink* const open = Sink::of(sink);
+    if (open == nullptr || text == nullptr) {
+      return refused(open == nullptr ? QUORATE_BAD_HANDLE : QUORATE_INVALID, "");
+    }
+    open->complain(text);
+    return {};
+  });
+}
+
+quorate_status quorate_node_config_defaults(quorate_node_config* config, uint32_t version,
+                                            size_t size) {
+  return guarded(nullptr, [&]() -> AbiOutcome {
+    if (config == nullptr) {
+      return missing("config");
+    }
+    if (AbiOutcome known = check_node_config_version(version, size); !known.ok()) {
+      return known;
+    }
+    *config = {};
+    config->version = version;
+    config->size = static_cast<uint32_t>(size);
+    return {};
+  });
+}
+
+quorate_status quorate_check_machine(const quorate_machine* machine,
+                                     const quorate_command* commands, size_t count,
+                                     const char* scratch, quorate_failure failed, void* context,
+                                     quorate_error* error) {
+  return guarded(error, [&] {
+    if (AbiOutcome known = check_machine("machine", machine); !known.ok()) {
+      return known;
+    }
+    if (commands == nullptr || scratch == nullptr) {
+      return missing(commands == nullptr ? "commands" : "scratch");
+    }
+    if (auto right = check_list("commands", commands, count, sizeof(quorate_command)); !right) {
+      return refused(right.error());
+    }
+    auto suite = tested(*machine, scratch);
+    for (std::size_t i = 0; i < count; ++i) {
+      if (auto checked = check_bytes("commands[].bytes", commands[i].bytes, commands[i].size);
+          !checked) {
+        return refused(checked.error());
+      }
+      suite.commands.emplace_back(reinterpret_cast<const char*>(commands[i].bytes),
+                                  commands[i].size);
+    }
+    return try_machine(suite, failed, context);
+  });
+}
+
+quorate_status quorate_node_open(const quorate_node_config* config, quorate_node* node,
+                                 quorate_error* error) {
+  set_output(node, quorate_node{});
+  return guarded(error, [&] {
+    return config == nullptr || node == nullptr ? missing(config == nullptr ? "config" : "node")
+                                                : open_node(*config, *node);
+  });
+}
+
+quorate_status quorate_node_close(quorate_node node, quorate_error* error) {
+  if (node.handle == 0) {
+    fill(error, "");
+    return QUORATE_OK;
+  }
+  return waiting_on_node(node, "quorate_node_close", error, [&](Node& open) -> AbiOutcome {
+    // If several threads close the node at the same time, only one of them can remove the handle.
+    // The others fail.
+    const std::shared_ptr<Node> closed = NodeHandles::instance().remove(node);
+    if (closed == nullptr) {
+      return no_such_node(node);
+    }
+    const auto stopped = open.stop();
+    // Waits until all other calls with this handle have returned. This takes little time, because a
+    // stopped node refuses requests. Two references to the node belong to this call.
+    constexpr long kOurs = 2;
+    while (closed.use_count() > kOurs) {
+      std::this_thread::yield();
+    }
+    return stopped ? AbiOutcome{} : outcome_of_error(stopped.error());
+  });
+}
+
+quorate_status quorate_node_propose(quorate_node node, uint64_t group, const void* bytes,
+                                    size_t size, quorate_outcome** outcome, quorate_error* error) {
+  set_output<quorate_outcome*>(outcome, nullptr);
+  return waiting_on_node(node, "quorate_node_propose", error, [&](Node& open) {
+    const auto command = command_of(bytes, size);
+    return command ? return_outcome(
+                         outcome,
+                         [&] { return open.group(GroupId{group}).propose(command.value()).get(); })
+                   : refused(command.error());
+  });
+}
+
+quorate_status quorate_node_propose_async(quorate_node node, uint64_t group, const void* bytes,
+                                          size_t size, quorate_done done, void* context,
+                                          quorate_error* error) {
+  return on_node(node, error, [&](Node& open) -> AbiOutcome {
+    if (done == nullptr) {
+      return missing("done");
+    }
+    const auto command = command_of(bytes, size);
+    if (!command) {
+      return refused(command.error());
+    }
+    open.group(GroupId{group}).propose(command.value(), [done, context](const Outcome& settled) {
+      const AbiOutcome how = outcome_of_request(settled);
+      const quorate_outcome outcome = outcome_in_c(settled);
+      quorate_error failure;
+      fill(&failure, how.message, how.leader, how.index);
+      done(context, how.status, how.ok() ? &outcome : nullptr, &failure);
+    });
+    return {};
+  });
+}
+
+quorate_status quorate_node_read(quorate_node node, uint64_t group, uint32_t kind,
+                                 quorate_query query, void* context, quorate_outcome** outcome,
+                                 quorate_error* error) {
+  set_output<quorate_outcome*>(outcome, nullptr);
+  return waiting_on_node(node, "quorate_node_read", error, [&](Node& open) {
+    const auto how = read_kind(kind);
+    if (!how || query == nullptr) {
+      return how ? missing("query") : refused(how.error());
+    }
+    return return_outcome(outcome, [&] {
+      auto promise = std::make_shared<std::promise<Outcome>>();
+      auto future = promise->get_future();
+      open.group(GroupId{group})
+          .read(how.value(), [promise = std::move(promise), query, context](
+                                 const Outcome& settled, const quorate::StateMachine* machine) {
+            promise->set_value(ask_machine(settled, machine, query, context));
+          });
+      return future.get();
+    });
+  });
+}
+
+quorate_status quorate_node_add(quorate_node node, uint64_t group, const quorate_member* member,
+                                quorate_error* error) {
+  return waiting_on_node(node, "quorate_node_add", error, [&](Node& open) {
+    auto added = member_of("member", member);
+    return added
+               ? outcome_of_request(open.group(GroupId{group}).add(std::move(added.value())).get())
+               : refused(added.error());
+  });
+}
+
+quorate_status quorate_node_remove(quorate_node node, uint64_t group, uint64_t member,
+                                   quorate_error* error) {
+  return waiting_on_node(node, "quorate_node_remove", error, [&](Node& open) {
+    return outcome_of_request(open.group(GroupId{group}).remove(NodeId{member}).get());
+  });
+}
+
+quorate_status quorate_node_transfer(quorate_node node, uint64_t group, uint64_t target,
+                                     quorate_error* error) {
+  return waiting_on_node(node, "quorate_node_transfer", error, [&](Node& open) {
+    return outcome_of_request(open.group(GroupId{group}).transfer(NodeId{target}).get());
+  });
+}
+
+quorate_status quorate_node_snapshot(quorate_node node, uint64_t group, uint64_t* index,
+                                     quorate_error* error) {
+  set_output<uint64_t>(index, 0);
+  return waiting_on_node(node, "quorate_node_snapshot", error, [&](Node& open) {
+    const Outcome taken = open.group(GroupId{group}).snapshot().get();
+    set_output(index, taken.position.index.value());
+    return outcome_of_request(taken);
+  });
+}
+
+quorate_status quorate_node_skip_failed_command(quorate_node node, uint64_t group, uint64_t index,
+                                                quorate_error* error) {
+  return waiting_on_node(node, "quorate_node_skip_failed_command", error, [&](Node& open) {
+    return outcome_of_request(
+        open.group(GroupId{group}).skip_failed_command(quorate::Index{index}).get());
+  });
+}
+
+quorate_status quorate_node_status(quorate_node node, uint64_t group, quorate_group_status** status,
+                                   quorate_error* error) {
+  set_output<quorate_group_status*>(status, nullptr);
+  return waiting_on_node(node, "quorate_node_status", error, [&](Node& open) {
+    if (status == nullptr) {
+      return missing("status");
+    }
+    const auto standing = open.group(GroupId{group}).status().get();
+    if (!standing) {
+      return outcome_of_error(standing.error());
+    }
+    *status = owned_status(standing.value()).release();
+    return AbiOutcome{};
+  });
+}
+
+void quorate_outcome_free(quorate_outcome* outcome) { delete static_cast<OwnedOutcome*>(outcome); }
+
+void quorate_group_status_free(quorate_group_status* status) {
+  delete static_cast<OwnedStatus*>(status);
+}

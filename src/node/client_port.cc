@@ -1,0 +1,317 @@
+#include "node/client_port.h"
+
+#include <sys/resource.h>
+
+#include <algorithm>
+#include <future>
+#include <optional>
+#include <utility>
+#include <variant>
+
+#include "machine/session_codec.h"
+#include "node/member_requests.h"
+#include "node/node_implementation.h"
+#include "node/runtime_options.h"
+#include "transport/frame_stream.h"
+
+namespace quorate {
+namespace {
+
+// The port closes a connection if more bytes than this wait for the client to read them.
+constexpr std::size_t kMaxUnread = std::size_t{64} << 20U;
+// An estimate of the memory that a running request needs in addition to its bytes.
+constexpr std::size_t kRequestOverhead = 1024;
+
+Outcome port_is_busy() {
+  return refused(Refusal::kBusy, "the running requests of clients need too much memory");
+}
+
+// Returns the maximum number of connections. Half of the file descriptors remain for the log, the
+// snapshots and the peers.
+std::size_t max_callers(std::size_t max_clients) {
+  rlimit files{};
+  ::getrlimit(RLIMIT_NOFILE, &files);
+  return std::min<std::size_t>(files.rlim_cur / 2, max_clients);
+}
+
+// Returns why this program cannot execute a request, or nullopt. Without this check, a client of
+// another version could put a command into the log that stops every member's state machine.
+std::optional<std::string> find_problem(const ClientRequest& request,
+                                        detail::TypedMachineBase::CommandCheck check) {
+  std::string_view command = request.bytes;
+  if (request.kind == ClientRequestKind::kCommand) {
+    const auto decoded = session::decode_command(request.bytes);
+    if (!decoded) {
+      return decoded.error().message;
+    }
+    const auto* open = std::get_if<session::OpenSession>(&decoded.value());
+    if (open != nullptr && std::cmp_greater(open->lifetime, kSessionLifetime.count())) {
+      return "the lifetime of a session must be at most " +
+             std::to_string(kSessionLifetime.count()) + " microseconds";
+    }
+    const auto* run = std::get_if<session::RunInSession>(&decoded.value());
+    if (run == nullptr) {
+      return std::nullopt;
+    }
+    command = run->payload;
+  }
+  try {
+    check(command);
+    return std::nullopt;
+  } catch (const std::exception& error) {
+    return std::string{"the node cannot decode the command: "} + error.what();
+  }
+}
+
+}  // namespace
+
+// The connection of one client.
+class ClientPort::Caller final : private net::FrameStream::Owner {
+ public:
+  Caller(ClientPort& port, std::uint64_t id, std::unique_ptr<env::Stream> stream)
+      : port_(port), id_(id) {
+    frames_.begin(std::move(stream));
+    frames_.set_max_body(kMaxClientRequest);
+  }
+
+  void respond(const ClientResponse& response) {
+    --running_;
+    last_active_ = ++port_.activity_;
+    if (frames_.is_open() && frames_.unsent() > kMaxUnread) {
+      close();
+    } else if (frames_.is_open()) {
+      frames_.send_frame(kClientResponseFrame, false, encode_client_message(response));
+      count_buffers();
+    }
+  }
+  // Returns the value that ClientPort::activity_ had when this connection was last active, or
+  // UINT64_MAX while a request is running. The lower the value, the longer the idle time.
+  [[nodiscard]] std::uint64_t idle_since() const {
+    return running_ == 0 ? last_active_ : UINT64_MAX;
+  }
+  // Returns whether no request has arrived yet. Such a client may not even have a certificate.
+  [[nodiscard]] bool is_new() const { return is_new_; }
+  [[nodiscard]] Instant deadline() const { return deadline_; }
+  [[nodiscard]] std::size_t buffered() const { return buffered_; }
+  void close() {
+    frames_.close();
+    port_.buffered_bytes_ -= std::exchange(buffered_, 0);
+    port_.closed_.push_back(id_);
+    port_.actor_->wake();
+  }
+
+ private:
+  void line_opened() override {}
+  void line_drained() override { count_buffers(); }
+  void line_lost(const Error& /*why*/) override { close(); }
+  void line_corrupt(const Error& /*why*/) override { close(); }
+  void line_received(net::Frame frame) override {
+    const auto request = decode_client_message<ClientRequest>(frame, kClientRequestFrame);
+    if (!request || ++running_ > 2 * kMaxClientRequests) {
+      return close();
+    }
+    is_new_ = false;
+    deadline_ = kNever;
+    port_.serve(id_, request.value());
+  }
+  void line_consumed() override {
+    if (frames_.reserved() > 0 && deadline_ == kNever) {
+      deadline_ = port_.env_.now() + port_.limits_.receive_timeout;
+    }
+    count_buffers();
+  }
+  // Updates the port's sum of all buffers, which may close this connection or others. Responses
+  // count only up to kMaxUnread, so that a single result of any size can be sent.
+  void count_buffers() {
+    port_.buffered_bytes_ -= buffered_;
+    buffered_ = frames_.reserved() + std::min(frames_.unsent(), kMaxUnread);
+    port_.buffered_bytes_ += buffered_;
+    port_.limit_buffers();
+  }
+
+  ClientPort& port_;
+  const std::uint64_t id_;
+  net::FrameStream frames_{*this};
+  std::uint64_t running_ = 0;
+  std::uint64_t last_active_ = id_;
+  bool is_new_ = true;
+  std::size_t buffered_ = 0;
+  // When the current request must be complete, or kNever between two requests.
+  Instant deadline_ = port_.env_.now() + port_.limits_.receive_timeout;
+};
+
+ClientPort::ClientPort(env::Env& env, NodeImplementation& node, const NodeOptions& options,
+                       env::StreamLayer layer, const ClientPortLimits& limits)
+    : env_(env),
+      node_(node),
+      limits_(limits),
+      layer_(std::move(layer)),
+      max_clients_(options.max_clients),
+      clients_manage_members_(options.clients_manage_members) {}
+
+ClientPort::~ClientPort() { end(); }
+
+Result<std::unique_ptr<ClientPort>> ClientPort::open(env::Env& env, const NodeOptions& options,
+                                                     NodeImplementation& node, NodeTls& tls,
+                                                     const ClientPortLimits& limits) {
+  if (options.client_address.empty()) {
+    return std::unique_ptr<ClientPort>{};
+  }
+  if (!options.tls.certificate.empty() && options.client_tls.certificate.empty()) {
+    return invalid("client_tls: empty, although `tls` is set; every program could send commands");
+  }
+  if (options.max_clients == 0) {
+    return invalid("max_clients: 0; leave `client_address` empty if the node has no clients");
+  }
+  const auto address = env::Address::parse(options.client_address);
+  auto layer = tls.open("client_tls", options.client_tls, kClientProtocol);
+  if (!address || !layer) {
+    return address ? layer.error() : invalid("client_address: " + address.error().message);
+  }
+  std::unique_ptr<ClientPort> port{
+      new ClientPort{env, node, options, std::move(layer.value()), limits}};
+  const auto listening = std::make_shared<std::promise<Result<void>>>();
+  port->start_listening_ = [self = port.get(), listening, at = address.value()] {
+    auto opened = self->actor_->listen(
+        at, [self](std::unique_ptr<env::Stream> stream) { self->accept(std::move(stream)); });
+    self->listener_ = opened ? std::move(opened.value()) : nullptr;
+    listening->set_value(opened ? Result<void>{}
+                                : invalid("client_address: " + opened.error().message));
+  };
+  port->actor_ = env.start_actor("clients", [self = port.get()] { self->work(); });
+  port->actor_->wake();
+  const Result<void> listens = listening->get_future().get();
+  return listens ? Result<std::unique_ptr<ClientPort>>{std::move(port)} : listens.error();
+}
+
+void ClientPort::end() {
+  if (actor_ != nullptr) {
+    actor_->end([this] {
+      listener_.reset();
+      callers_.clear();
+    });
+  }
+}
+
+void ClientPort::accept(std::unique_ptr<env::Stream> stream) {
+  if (is_serving_ && (callers_.size() < max_callers(max_clients_) || make_room())) {
+    const std::uint64_t id = ++activity_;
+    callers_[id] = std::make_unique<Caller>(*this, id, layer_.accept(std::move(stream)));
+    actor_->wake();  // the next turn sets the alarm for the deadline
+  }
+}
+
+// Closes the connection that has been idle for the longest time. Returns false if none is idle.
+// Without this, connections of vanished or silent clients could occupy the port forever.
+//
+// If more than an eighth of the connections are new, closes the oldest new one instead, so that
+// strangers cannot push out accepted clients. Below this share, new connections do not replace each
+// other, so that they can complete their handshakes at a full port.
+bool ClientPort::make_room() {
+  const auto is_new = [](const auto& each) { return each.second->is_new(); };
+  const auto idle_since = [](const auto& each) { return each.second->idle_since(); };
+  const bool many_are_new =
+      std::cmp_greater(std::ranges::count_if(callers_, is_new), callers_.size() / 8);
+  const auto oldest = many_are_new ? std::ranges::find_if(callers_, is_new)
+                                   : std::ranges::min_element(callers_, {}, idle_since);
+  if (oldest == callers_.end() || oldest->second->idle_since() == UINT64_MAX) {
+    return false;
+  }
+  oldest->second->close();
+  callers_.erase(oldest);
+  return true;
+}
+
+// Closes the connections with the largest buffers until the others fit into the limit. Among equal
+// ones, closes the newest, so that clients that connect again cannot keep each other from
+// finishing.
+void ClientPort::limit_buffers() {
+  while (buffered_bytes_ > limits_.buffered_bytes) {
+    const auto largest = std::ranges::max_element(callers_, {}, [](const auto& each) {
+      return std::pair{each.second->buffered(), each.first};
+    });
+    largest->second->close();
+  }
+}
+
+// Closes the connections whose deadline has passed. Checks them only ten times within the timeout,
+// because there may be thousands.
+void ClientPort::close_late_callers() {
+  const Instant now = env_.now();
+  if (now >= next_deadline_check_) {
+    next_deadline_check_ = now + limits_.receive_timeout / 10;
+    for (const auto& [id, caller] : callers_) {
+      if (caller->deadline() <= now) {
+        caller->close();
+      }
+    }
+  }
+  actor_->alarm(callers_.empty() ? kNever : next_deadline_check_);
+}
+
+void ClientPort::work() {
+  if (start_listening_) {
+    std::exchange(start_listening_, nullptr)();
+  }
+  std::vector<AddressedResponse> responses;
+  responses_.take(responses);
+  for (const auto& [caller, response, cost] : responses) {
+    running_bytes_ -= cost;
+    if (const auto found = callers_.find(caller); found != callers_.end()) {
+      found->second->respond(response);
+    }
+  }
+  close_late_callers();
+  for (const std::uint64_t caller : std::exchange(closed_, {})) {
+    callers_.erase(caller);
+  }
+}
+
+void ClientPort::serve(std::uint64_t caller, const ClientRequest& request) {
+  const std::size_t cost = kRequestOverhead + request.bytes.size();
+  const auto respond = [this, caller, cost, number = request.number](Outcome outcome) {
+    const std::size_t result_size = outcome.result.size();
+    running_bytes_ += result_size;
+    responses_.put({caller, {number, node_.id(), std::move(outcome)}, cost + result_size}, *actor_);
+  };
+  running_bytes_ += cost;
+  if (running_bytes_ > limits_.running_bytes) {
+    return respond(port_is_busy());
+  }
+  if (request.kind == ClientRequestKind::kMembers) {
+    return clients_manage_members_
+               ? serve_members_request(node_.group(request.group), request.bytes, respond)
+               : respond(refused(Refusal::kInvalid,
+                                 "this node does not let clients manage its members; set "
+                                 "NodeOptions::clients_manage_members"));
+  }
+  const auto check = node_.command_check(request.group);
+  if (check == nullptr) {
+    return respond(refused(Refusal::kNotReady,
+                           "this node has no typed state machine for " + describe(request.group)));
+  }
+  if (auto problem = find_problem(request, check)) {
+    return respond(refused(Refusal::kInvalid, std::move(*problem)));
+  }
+  const auto route = request.may_forward ? RequestRoute::kThroughLeader : RequestRoute::kThisMember;
+  if (request.kind == ClientRequestKind::kCommand) {
+    const std::string command = detail::timed_head(detail::TimedKind::kInSession) += request.bytes;
+    return node_.propose(request.group, command, route, true, {}, respond);
+  }
+  node_.read(
+      request.group, ReadKind::kLinearizable, route, {},
+      [this, respond, bytes = std::string{request.bytes}](const Outcome& outcome,
+                                                          const StateMachine* machine) {
+        if (running_bytes_ > limits_.running_bytes) {  // small queries can have large results
+          return respond(port_is_busy());
+        }
+        const auto query = [&](const detail::TypedMachineBase& typed) {
+          return typed.query(bytes);
+        };
+        auto response = detail::run_query<detail::TypedMachineBase>(query, outcome, machine);
+        response.outcome.result = std::move(response.value).value_or(std::string{});
+        respond(std::move(response.outcome));
+      });
+}
+
+}  // namespace quorate

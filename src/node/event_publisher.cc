@@ -1,0 +1,232 @@
+#include "node/event_publisher.h"
+
+#include <optional>
+#include <utility>
+
+#include "runtime/user_callback.h"
+
+namespace quorate {
+namespace {
+
+using Kind = NodeEvent::Kind;
+
+// Returns the kind of event for a state change, or nullopt if it causes no event for the user.
+std::optional<Kind> kind_of(StateChange what) {
+  switch (what) {
+    case StateChange::kBecameFollower:
+    case StateChange::kBecamePreCandidate:
+    case StateChange::kBecameCandidate:
+    case StateChange::kBecameLeader:
+    case StateChange::kSteppedDownNoQuorum:
+    case StateChange::kSteppedDownSlowDisk:
+    case StateChange::kSteppedDownRemoved:
+      return Kind::kRole;
+    case StateChange::kSnapshotInstalled:
+      return Kind::kSnapshotInstalled;
+    case StateChange::kRemoved:
+      return Kind::kRemoved;
+    case StateChange::kBecameQuiescent:
+      return Kind::kQuiescent;
+    case StateChange::kWokeUp:
+      return Kind::kAwake;
+    case StateChange::kTruncated:
+      return std::nullopt;
+  }
+  return std::nullopt;
+}
+
+// Returns the health of a group after an event. Returns nullopt if the event does not change it.
+std::optional<Health> health_after(Kind kind) {
+  switch (kind) {
+    case Kind::kFenced:
+      return Health::kFenced;
+    case Kind::kRepaired:
+      return Health::kHealthy;
+    case Kind::kMachineFailed:
+      return Health::kMachineFailed;
+    case Kind::kDiskFailed:
+      return Health::kDiskFailed;
+    case Kind::kInternalError:
+      return Health::kInternalError;
+    default:
+      return std::nullopt;
+  }
+}
+
+}  // namespace
+
+void EventPublisher::remember(const NodeEvent& event) {
+  if (const auto health = health_after(event.kind)) {
+    const std::scoped_lock lock{mutex_};
+    troubles_[event.group] = {*health, *health == Health::kHealthy ? std::string{} : event.text};
+  }
+}
+
+EventPublisher::Trouble EventPublisher::trouble_of(GroupId group) const {
+  const std::scoped_lock lock{mutex_};
+  for (const GroupId whose : {group, GroupId{}}) {
+    const auto found = troubles_.find(whose);
+    if (found != troubles_.end() && found->second.health != Health::kHealthy) {
+      return found->second;
+    }
+  }
+  return {};
+}
+
+void EventPublisher::forget_trouble(GroupId group) {
+  const std::scoped_lock lock{mutex_};
+  troubles_.erase(group);
+}
+
+std::vector<GroupId> EventPublisher::fenced() const {
+  const std::scoped_lock lock{mutex_};
+  std::vector<GroupId> groups;
+  for (const auto& [group, trouble] : troubles_) {
+    if (trouble.health == Health::kFenced) {
+      groups.push_back(group);
+    }
+  }
+  return groups;
+}
+
+void EventPublisher::on_state_change(GroupId group, const BasicStatus& at, StateChange what) {
+  elections_won_ += what == StateChange::kBecameLeader ? 1U : 0U;
+  const auto kind = kind_of(what);
+  if (!kind) {
+    return;
+  }
+  NodeEvent event;
+  event.kind = *kind;
+  event.group = group;
+  event.node = at.leader;
+  event.role = at.role;
+  event.term = at.term;
+  event.text = describe(what);
+  on_event(event);
+}
+
+void EventPublisher::on_hash(GroupId group, Index applied, std::uint64_t hash) {
+  if (hash == 0 && !reported_missing_hash_.exchange(true)) {
+    quorate::log_note(
+        this, group,
+        "compare_every has no effect, because the state machine has no hash() or returns "
+        "0: differences between members are not detected");
+  }
+  if (comparison_ != nullptr) {
+    comparison_->on_hash(group, applied, hash);
+  }
+}
+
+void EventPublisher::on_leader_change(GroupId group, NodeId leader, Term term) {
+  NodeEvent event;
+  event.kind = Kind::kLeader;
+  event.group = group;
+  event.node = leader;
+  event.term = term;
+  event.text = leader == kNoNode ? "no leader is known"
+                                 : "n" + std::to_string(leader.value()) + " leads in term " +
+                                       std::to_string(term.value());
+  on_event(event);
+}
+
+void EventPublisher::on_leader_ready(GroupId group, Term term) {
+  NodeEvent event;
+  event.kind = Kind::kLeaderReady;
+  event.group = group;
+  event.role = Role::kLeader;
+  event.term = term;
+  event.text = "this node leads in term " + std::to_string(term.value()) +
+               ", and has applied all earlier entries";
+  on_event(event);
+}
+
+void EventPublisher::note(const std::string& text) {
+  NodeEvent event;
+  event.text = text;
+  on_event(event);
+}
+
+// Counts the event, and passes it to the user's function. If the user's function throws, only
+// counts the exception, because no caller in this thread could handle it.
+void EventPublisher::on_event(const NodeEvent& event) {
+  ++events_[static_cast<std::size_t>(event.kind)];
+  remember(event);
+  if (!on_event_) {
+    return;
+  }
+  const UserCallbackScope inside;
+  try {
+    on_event_(event);
+  } catch (...) {
+    ++events_[static_cast<std::size_t>(Kind::kNote)];
+  }
+}
+
+const char* describe(Health health) {
+  switch (health) {
+    case Health::kHealthy:
+      return "well";
+    case Health::kFenced:
+      return "fenced";
+    case Health::kMachineFailed:
+      return "machine_failed";
+    case Health::kDiskFailed:
+      return "disk_failed";
+    case Health::kInternalError:
+      return "poisoned";
+  }
+  return "?";
+}
+
+const char* describe(NodeEvent::Kind kind) {
+  switch (kind) {
+    case Kind::kRole:
+      return "role";
+    case Kind::kLeader:
+      return "leader";
+    case Kind::kSnapshotMade:
+      return "snapshot_made";
+    case Kind::kSnapshotInstalled:
+      return "snapshot_installed";
+    case Kind::kRemoved:
+      return "removed";
+    case Kind::kFenced:
+      return "fenced";
+    case Kind::kRepaired:
+      return "repaired";
+    case Kind::kPeerUp:
+      return "peer_up";
+    case Kind::kPeerDown:
+      return "peer_down";
+    case Kind::kDiskFull:
+      return "disk_full";
+    case Kind::kDiskHasSpace:
+      return "disk_well";
+    case Kind::kDiskFailed:
+      return "disk_failed";
+    case Kind::kMachineFailed:
+      return "machine_failed";
+    case Kind::kInternalError:
+      return "poisoned";
+    case Kind::kDiverged:
+      return "diverged";
+    case Kind::kNote:
+      return "note";
+    case Kind::kLeaderReady:
+      return "leader_ready";
+    case Kind::kMembers:
+      return "members";
+    case Kind::kQuiescent:
+      return "quiescent";
+    case Kind::kAwake:
+      return "awake";
+  }
+  return "?";
+}
+
+std::string describe(const NodeEvent& event) {
+  return (event.group == GroupId{} ? "" : describe(event.group) + ": ") + describe(event.kind) +
+         ": " + event.text;
+}
+
+}  // namespace quorate

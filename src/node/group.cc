@@ -1,0 +1,355 @@
+#include "quorate/group.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "node/node_implementation.h"
+#include "node/runtime_options.h"
+#include "quorate/bytes.h"
+#include "runtime/user_callback.h"
+
+namespace quorate {
+namespace {
+
+using RequestKind = EventPublisher::RequestKind;
+
+std::string name_of(NodeId node) { return "n" + std::to_string(node.value()); }
+
+// Returns the configuration `now` with `member` as a new learner. Adds the member's address to the
+// addresses that the configuration contains.
+Result<Configuration> with_learner(const Configuration& now, const Member& member, bool promote) {
+  const auto added = locations_of({member});
+  auto known = Members::decode(now.context);
+  if (!added || !known) {
+    return !added ? added.error() : known.error();
+  }
+  if (now.contains(member.id)) {
+    return invalid(name_of(member.id) + " is a member already");
+  }
+  Location location = added.value().all().front();
+  location.promote = promote;
+  if (const auto placed = add_member(known.value(), std::move(location)); !placed) {
+    return placed.error();
+  }
+  Configuration target = now.final_form();
+  target.learners.insert(std::ranges::upper_bound(target.learners, member.id), member.id);
+  target.context = known.value().encode();
+  return target;
+}
+
+Result<Configuration> with_voter(const Configuration& now, NodeId learner) {
+  Configuration target = now.final_form();
+  if (std::erase(target.learners, learner) == 0) {
+    return invalid(name_of(learner) + " is not a learner");
+  }
+  target.voters.insert(std::ranges::upper_bound(target.voters, learner), learner);
+  return target;
+}
+
+// Refuses to promote a learner that lacks more than a tenth of the committed entries, or does not
+// reply. As a voter, it could leave the group without a quorum, and then nothing could undo the
+// change.
+std::optional<Outcome> not_caught_up(const Status& leader, NodeId learner) {
+  const Index committed = leader.at.committed;
+  const auto peer = std::ranges::find(leader.peers, learner, &PeerStatus::id);
+  if (peer == leader.peers.end() || peer->voter ||
+      (peer->pace == ProgressState::kReplicate &&
+       peer->match.value() * 10 >= committed.value() * 9)) {
+    return std::nullopt;
+  }
+  return refused(Refusal::kNotReady,
+                 name_of(learner) + " has not caught up: it has the log up to " +
+                     std::to_string(peer->match.value()) + " of " +
+                     std::to_string(committed.value()) +
+                     (peer->pace == ProgressState::kReplicate ? "" : ", and is silent"));
+}
+
+Result<Configuration> without(const Configuration& now, NodeId member) {
+  Configuration target = now.final_form();
+  if (std::erase(target.voters, member) + std::erase(target.learners, member) == 0) {
+    return invalid(name_of(member) + " is not a member");
+  }
+  if (target.voters.empty()) {
+    return invalid(name_of(member) + " is the last voter; a group without one cannot go on");
+  }
+  return with_revised_members(target, [&](Members& members) { members.remove(member); });
+}
+
+Result<Configuration> configuration_of(const MembershipTarget& wanted, const Configuration& now) {
+  Configuration target;
+  std::vector<Member> all = wanted.voters;
+  all.insert(all.end(), wanted.learners.begin(), wanted.learners.end());
+  auto located = locations_of(all);
+  const auto known = Members::decode(now.context);
+  if (!located || !known) {
+    return !located ? located.error() : known.error();
+  }
+  for (const Member& member : all) {
+    const Location* before = known.value().find(member.id);
+    if (before != nullptr && before->is_witness != member.witness) {
+      return invalid(name_of(member.id) + " cannot change its role; set Member::witness to " +
+                     (before->is_witness ? "true" : "false"));
+    }
+  }
+  for (const LogPosition& command : known.value().skipped_commands()) {
+    located.value().skip_command(command);
+  }
+  located.value().set_read_only(known.value().is_read_only());
+  for (const Member& member : wanted.voters) {
+    target.voters.push_back(member.id);
+  }
+  for (const Member& member : wanted.learners) {
+    target.learners.push_back(member.id);
+  }
+  std::ranges::sort(target.voters);
+  std::ranges::sort(target.learners);
+  target.context = located.value().encode();
+  return target;
+}
+
+void change_members(NodeImplementation& node, GroupId group, Done&& done,
+                    const RequestOptions& options, const ReviseConfiguration& revise) {
+  node.request(
+      RequestKind::kOther, std::move(done),
+      [&](Runtime& runtime, Done answer) {
+        runtime.change(group, revise, std::move(answer), conditions_of(options));
+      },
+      options);
+}
+
+}  // namespace
+
+Group::Group(std::shared_ptr<NodeImplementation> node, GroupId id)
+    : node_(std::move(node)), id_(id) {}
+Group::Group(const Group& other) = default;
+Group& Group::operator=(const Group& other) = default;
+Group::~Group() = default;
+
+void Group::submit(std::string_view command, bool is_timed, const RequestOptions& options,
+                   Callback<Outcome>&& done) const {
+  node_->propose(id_, command, node_->route(), is_timed, options, std::move(done));
+}
+
+void Group::read(ReadKind kind, Query query, const RequestOptions& options) const {
+  node_->read(id_, kind, node_->route(), options, std::move(query));
+}
+
+void Group::read_log(Index first, Callback<Result<std::vector<LoggedCommand>>> done) const {
+  node_->read_log(id_, first, std::move(done));
+}
+
+// ---- Members
+
+void Group::add(Member member, Callback<Outcome> done, const RequestOptions& options) const {
+  change_members(*node_, id_, std::move(done), options,
+                 [member = std::move(member)](const Configuration& now) {
+                   return with_learner(now, member, true);
+                 });
+}
+
+void Group::add_learner(Member member, Callback<Outcome> done,
+                        const RequestOptions& options) const {
+  change_members(*node_, id_, std::move(done), options,
+                 [member = std::move(member)](const Configuration& now) {
+                   return with_learner(now, member, false);
+                 });
+}
+
+void Group::promote(NodeId learner, Callback<Outcome> done, const RequestOptions& options) const {
+  node_->request(
+      RequestKind::kOther, std::move(done),
+      [&](Runtime& runtime, Done answer) {
+        runtime.status(id_, [&runtime, id = id_, learner, conditions = conditions_of(options),
+                             answer = std::move(answer)](const Result<Status>& status) {
+          // Only a leader knows the progress of its peers. On other members, not_caught_up()
+          // returns nullopt, and change() returns the error.
+          if (const auto early = status ? not_caught_up(status.value(), learner) : std::nullopt) {
+            return answer(*early);
+          }
+          runtime.change(
+              id, [learner](const Configuration& now) { return with_voter(now, learner); }, answer,
+              conditions);
+        });
+      },
+      options);
+}
+
+void Group::remove(NodeId member, Callback<Outcome> done, const RequestOptions& options) const {
+  change_members(*node_, id_, std::move(done), options,
+                 [member](const Configuration& now) { return without(now, member); });
+}
+
+void Group::change(MembershipTarget target, Callback<Outcome> done,
+                   const RequestOptions& options) const {
+  change_members(*node_, id_, std::move(done), options,
+                 [target = std::move(target)](const Configuration& now) {
+                   return configuration_of(target, now);
+                 });
+}
+
+// ---- Other requests
+
+void Group::transfer(NodeId target, Callback<Outcome> done, const RequestOptions& options) const {
+  node_->request(
+      RequestKind::kOther, std::move(done),
+      [&](Runtime& runtime, Done answer) {
+        runtime.transfer(id_, target, std::move(answer), options.term);
+      },
+      options);
+}
+
+void Group::set_read_only(bool read_only, Callback<Outcome> done,
+                          const RequestOptions& options) const {
+  change_members(*node_, id_, std::move(done), options, [read_only](const Configuration& now) {
+    return with_revised_members(now, [&](Members& members) { members.set_read_only(read_only); });
+  });
+}
+
+void Group::pause(Callback<Outcome> done) const {
+  node_->request(RequestKind::kOther, std::move(done), [&](Runtime& runtime, Done answer) {
+    runtime.set_paused(id_, true, std::move(answer));
+  });
+}
+
+void Group::resume(Callback<Outcome> done) const {
+  node_->request(RequestKind::kOther, std::move(done), [&](Runtime& runtime, Done answer) {
+    runtime.set_paused(id_, false, std::move(answer));
+  });
+}
+
+void Group::skip_failed_command(Index index, Callback<Outcome> done) const {
+  node_->request(RequestKind::kOther, std::move(done), [&](Runtime& runtime, Done answer) {
+    runtime.skip_failed_command(id_, index, std::move(answer));
+  });
+}
+
+void Group::snapshot(Callback<Outcome> done) const {
+  node_->request(RequestKind::kOther, std::move(done),
+                 [&](Runtime& runtime, Done answer) { runtime.snapshot(id_, std::move(answer)); });
+}
+
+void Group::status(Callback<Result<GroupStatus>> done) const {
+  const auto told = std::make_shared<Result<GroupStatus>>(
+      Error{ErrorCode::kNotFound, describe(id_) + ": the node was closed"});
+  node_->request(
+      RequestKind::kOther,
+      [told, done = std::move(done)](const Outcome&) { done(std::move(*told)); },
+      [&](Runtime& runtime, Done answer) {
+        runtime.status(id_, [node = node_.get(), id = id_, told,
+                             answer = std::move(answer)](const auto& status) {
+          const bool fenced = !status && node->publisher().trouble_of(id).health == Health::kFenced;
+          *told = status || fenced
+                      ? Result<GroupStatus>{node->status_of(id, status ? &status.value() : nullptr)}
+                      : Result<GroupStatus>{status.error()};
+          answer(done_at({}));
+        });
+      });
+}
+
+void Group::set_options(GroupOptions options, Callback<Outcome> done) const {
+  node_->request(RequestKind::kOther, std::move(done), [&](Runtime& runtime, Done answer) {
+    const auto valid = check_group_options(options);
+    valid ? runtime.set_options(id_, options, std::move(answer))
+          : answer(refused(Refusal::kInvalid, valid.error().message));
+  });
+}
+
+// ---- The same requests with futures
+
+Future<Outcome> Group::propose(std::string_view command, const RequestOptions& options) const {
+  return Future<Outcome>::of([&](auto done) { propose(command, options, std::move(done)); });
+}
+
+Future<Outcome> Group::add(Member member, const RequestOptions& options) const {
+  return Future<Outcome>::of([&](auto done) { add(std::move(member), std::move(done), options); });
+}
+
+Future<Outcome> Group::add_learner(Member member, const RequestOptions& options) const {
+  return Future<Outcome>::of(
+      [&](auto done) { add_learner(std::move(member), std::move(done), options); });
+}
+
+Future<Outcome> Group::promote(NodeId learner, const RequestOptions& options) const {
+  return Future<Outcome>::of([&](auto done) { promote(learner, std::move(done), options); });
+}
+
+Future<Outcome> Group::remove(NodeId member, const RequestOptions& options) const {
+  return Future<Outcome>::of([&](auto done) { remove(member, std::move(done), options); });
+}
+
+Future<Outcome> Group::change(MembershipTarget target, const RequestOptions& options) const {
+  return Future<Outcome>::of(
+      [&](auto done) { change(std::move(target), std::move(done), options); });
+}
+
+Future<Outcome> Group::transfer(NodeId target, const RequestOptions& options) const {
+  return Future<Outcome>::of([&](auto done) { transfer(target, std::move(done), options); });
+}
+
+Future<Result<std::vector<LoggedCommand>>> Group::read_log(Index first) const {
+  return Future<Result<std::vector<LoggedCommand>>>::of(
+      [&](auto done) { read_log(first, std::move(done)); });
+}
+
+Future<Outcome> Group::set_read_only(bool read_only, const RequestOptions& options) const {
+  return Future<Outcome>::of(
+      [&](auto done) { set_read_only(read_only, std::move(done), options); });
+}
+
+Future<Outcome> Group::pause() const {
+  return Future<Outcome>::of([&](auto done) { pause(std::move(done)); });
+}
+
+Future<Outcome> Group::resume() const {
+  return Future<Outcome>::of([&](auto done) { resume(std::move(done)); });
+}
+
+Future<Outcome> Group::snapshot() const {
+  return Future<Outcome>::of([&](auto done) { snapshot(std::move(done)); });
+}
+
+Future<Outcome> Group::skip_failed_command(Index index) const {
+  return Future<Outcome>::of([&](auto done) { skip_failed_command(index, std::move(done)); });
+}
+
+Future<Result<GroupStatus>> Group::status() const {
+  return Future<Result<GroupStatus>>::of([&](auto done) { status(std::move(done)); });
+}
+
+Future<Outcome> Group::set_options(GroupOptions options) const {
+  return Future<Outcome>::of([&](auto done) { set_options(options, std::move(done)); });
+}
+
+// ---- Helpers of the headers
+
+bool detail::may_wait() { return !UserCallbackScope::is_active(); }
+
+Outcome detail::cannot_wait() {
+  return unknown(
+      "a callback or a state machine of a node cannot wait for a future; use then(), co_await, or "
+      "another thread");
+}
+
+Outcome detail::query_failed(std::string detail) {
+  return refused(Refusal::kInvalid, std::move(detail));
+}
+
+std::string describe(const GroupStatus& status) {
+  std::string text = describe(status.group) + " " + describe(status.role) + " t" +
+                     std::to_string(status.term.value()) +
+                     " commit=" + std::to_string(status.committed.value()) +
+                     " applied=" + std::to_string(status.applied.value()) +
+                     " last=" + std::to_string(status.last.value());
+  if (status.leader != kNoNode) {
+    text += ", " + name_of(status.leader) + " leads";
+  }
+  if (status.read_only) {
+    text += ", read-only";
+  }
+  if (status.health != Health::kHealthy) {
+    text += std::string{", "} + describe(status.health) + ": " + status.trouble;
+  }
+  return text;
+}
+
+}  // namespace quorate

@@ -1,0 +1,152 @@
+#include "quorate/node.h"
+
+#include <memory>
+#include <utility>
+
+#include "env/posix/files.h"
+#include "env/posix/system.h"
+#include "node/metrics.h"
+#include "node/node_implementation.h"
+#include "node/runtime_options.h"
+#include "runtime/force_new_cluster.h"
+#include "runtime/user_callback.h"
+
+namespace quorate {
+namespace {
+
+// Returns `node`, or a closed node if the Node object was moved from.
+const std::shared_ptr<NodeImplementation>& node_or_closed(
+    const std::shared_ptr<NodeImplementation>& node) {
+  return node != nullptr ? node : NodeImplementation::closed_one();
+}
+
+// Returns the future of a request. `ask` receives the runtime, and the callback for the answer.
+template <class Ask>
+Future<Outcome> future_of_request(const std::shared_ptr<NodeImplementation>& node, Ask ask) {
+  return Future<Outcome>::of([&](auto done) {
+    node_or_closed(node)->request(EventPublisher::RequestKind::kOther, std::move(done), ask);
+  });
+}
+
+// Closes the node in a new thread, because a thread of the node cannot wait for its own end.
+void close_elsewhere(const std::shared_ptr<NodeImplementation>& node) {
+  env::start_thread("quorate-close", [node] { node->close(); }).detach();
+}
+
+}  // namespace
+
+Result<Node> Node::open(const NodeOptions& options, Machines machines, const HeaderLayout& layout) {
+  if (layout.version.major != kHeaderVersion.major ||
+      layout.version.minor != kHeaderVersion.minor) {
+    return invalid("this program was compiled with the headers of Quorate " +
+                   describe(layout.version) + ", but runs with the library of " +
+                   describe(library_version()) +
+                   "; compile it again, or load the matching library");
+  }
+  if (layout.options_size != sizeof(NodeOptions)) {
+    return invalid("in this program NodeOptions takes " + std::to_string(layout.options_size) +
+                   " bytes, and in the library " + std::to_string(sizeof(NodeOptions)) +
+                   ": compile both with the same flags, such as -D_GLIBCXX_DEBUG");
+  }
+  auto opened = NodeImplementation::open(options, std::move(machines));
+  return opened ? Result<Node>{Node{std::move(opened.value())}} : Result<Node>{opened.error()};
+}
+
+Node::Node(std::shared_ptr<NodeImplementation> implementation)
+    : implementation_(std::move(implementation)) {}
+Node::Node(Node&& other) noexcept = default;
+
+Node& Node::operator=(Node&& other) noexcept {
+  Node taken{std::move(other)};
+  std::swap(implementation_, taken.implementation_);
+  return *this;
+}
+
+Node::~Node() {
+  if (implementation_ == nullptr) {
+    return;
+  }
+  if (UserCallbackScope::is_active()) {
+    close_elsewhere(implementation_);
+    return;
+  }
+  implementation_->close();
+}
+
+Result<std::vector<GroupId>> Node::force_new_cluster(const std::string& directory) {
+  env::PosixFiles files;
+  const auto forced = quorate::force_new_cluster(files, directory);
+  if (!forced) {
+    return forced.error();
+  }
+  std::vector<GroupId> groups;
+  for (const ForcedGroup& each : forced.value()) {
+    groups.push_back(each.group);
+  }
+  return groups;
+}
+
+NodeId Node::id() const { return node_or_closed(implementation_)->id(); }
+
+Group Node::group(GroupId id) const { return Group{node_or_closed(implementation_), id}; }
+
+Future<Outcome> Node::create(GroupId group, const std::vector<Member>& members) {
+  return future_of_request(implementation_, [&](Runtime& runtime, Done answer) {
+    const auto locations = locations_of(members);
+    locations ? runtime.create(group, locations.value(), std::move(answer))
+              : answer(refused(Refusal::kInvalid, locations.error().message));
+  });
+}
+
+Future<Outcome> Node::join(GroupId group) {
+  return future_of_request(implementation_, [group](Runtime& runtime, Done answer) {
+    runtime.join(group, std::move(answer));
+  });
+}
+
+Future<Outcome> Node::remove(GroupId group, Removal removal) {
+  return future_of_request(implementation_, [&](Runtime& runtime, Done answer) {
+    runtime.remove(
+        group, removal == Removal::kAllMembers,
+        [node = implementation_.get(), group, answer = std::move(answer)](Outcome outcome) {
+          outcome.done() ? node->forget(group) : void();
+          answer(std::move(outcome));
+        });
+  });
+}
+
+Future<Result<std::vector<GroupStatus>>> Node::status() const {
+  return Future<Result<std::vector<GroupStatus>>>::of(
+      [&](auto done) { node_or_closed(implementation_)->statuses(std::move(done)); });
+}
+
+Future<Result<std::string>> Node::metrics() const {
+  return Future<Result<std::string>>::of([&](const auto& done) {
+    const auto& node = node_or_closed(implementation_);
+    node->statuses([done, node](const Result<std::vector<GroupStatus>>& all) {
+      done(all ? Result<std::string>{metrics_text(node->id(), node->publisher(), all.value())}
+               : Result<std::string>{all.error()});
+    });
+  });
+}
+
+Future<Result<std::vector<MetricValue>>> Node::metric_values() const {
+  using Values = Result<std::vector<MetricValue>>;
+  return Future<Values>::of([&](const auto& done) {
+    metrics().then([done](const Result<std::string>& text) {
+      done(text ? Values{parse_metrics(text.value())} : Values{text.error()});
+    });
+  });
+}
+
+Result<void> Node::stop() {
+  if (UserCallbackScope::is_active()) {
+    return invalid(
+        "stop: called from a callback or a state machine of a node, which would wait for itself; "
+        "call it from another thread");
+  }
+  node_or_closed(implementation_)->close();
+  return {};
+}
+
+}  // namespace quorate

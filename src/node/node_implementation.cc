@@ -1,0 +1,434 @@
+#include "node/node_implementation.h"
+
+#include <algorithm>
+#include <system_error>
+#include <utility>
+
+#include "node/bootstrap.h"
+#include "node/runtime_options.h"
+#include "runtime/user_callback.h"
+
+namespace quorate {
+namespace {
+
+// Calls `ask` with a callback, and returns the value that the callback receives.
+template <class Value, class Ask>
+Value wait_for(Ask ask) {
+  auto promise = std::make_shared<std::promise<Value>>();
+  auto future = promise->get_future();
+  ask([promise](Value value) { promise->set_value(std::move(value)); });
+  return future.get();
+}
+
+// Returns the result of Group::read_log(). An outdated `status` is harmless, because entries that
+// are committed and durable on this node never change.
+Result<std::vector<LoggedCommand>> committed_commands(Runtime& runtime, GroupId group, Index first,
+                                                      const Status& status) {
+  const BasicStatus& at = status.at;
+  if (first != Index{} && first <= at.base) {
+    return Error{ErrorCode::kNotFound, "a snapshot has replaced the entries up to " +
+                                           std::to_string(at.base.value()) + " of " +
+                                           describe(group)};
+  }
+  const auto members = Members::decode(status.configuration.context);
+  if (!members) {
+    return members.error();
+  }
+  std::vector<LoggedCommand> commands;
+  const Index last = std::min(at.committed, at.stable);
+  for (Index next = std::max(first, at.base.next()); commands.empty() && next <= last;) {
+    const auto read = runtime.read_log(group, next, last);
+    if (!read || read->entries.empty()) {
+      return !read ? read.error()
+                   : corrupt("entry " + std::to_string(next.value()) +
+                             " is corrupt; read it at another member");
+    }
+    for (const Entry& entry : read->entries) {
+      const bool is_skipped = std::ranges::count(members->skipped_commands(), entry.position()) > 0;
+      if (entry.kind == EntryKind::kCommand && !is_skipped) {
+        commands.push_back({entry.position(), std::string{entry.payload.text()}});
+      }
+    }
+    next = read->entries.back().index.next();
+  }
+  return commands;
+}
+
+}  // namespace
+
+RequestConditions conditions_of(const RequestOptions& options, bool is_timed) {
+  return {Interrupter::deadline_of(options), options.cancel, options.term, options.min_index,
+          is_timed};
+}
+
+Result<std::shared_ptr<NodeImplementation>> NodeImplementation::open(const NodeOptions& options,
+                                                                     Node::Machines machines) {
+  if (!machines) {
+    return invalid("machines: empty; give a function that creates a state machine for a group");
+  }
+  try {
+    std::shared_ptr<NodeImplementation> node{new NodeImplementation{options}};
+    if (auto started = node->start(options, std::move(machines)); !started) {
+      Error why = started.error();
+      if (why.code == ErrorCode::kNotFound && options.start == Start::kAgain) {
+        why.message +=
+            ". On the very first start set `start`: Start::kNewCluster, or kJoin (in C "
+            "QUORATE_START_NEW, or QUORATE_START_JOIN)";
+      }
+      return why;
+    }
+    if (const auto begun = node->begin_groups(options); !begun) {
+      node->close();
+      return begun.error();
+    }
+    if (node->client_port_ != nullptr) {
+      node->client_port_->begin();
+    }
+    return node;
+  } catch (const std::system_error& refusal) {
+    return Error{ErrorCode::kExhausted,
+                 std::string{refusal.what()} +
+                     ": the system allows this process, or its user, no more; "
+                     "raise the limit (ulimit -n, ulimit -u)"};
+  }
+}
+
+// This node is never destroyed, because a thread may still use it when main() ends.
+const std::shared_ptr<NodeImplementation>& NodeImplementation::closed_one() {
+  static const auto& closed = *new std::shared_ptr<NodeImplementation>{[] {
+    std::shared_ptr<NodeImplementation> node{new NodeImplementation{{}}};
+    node->close();
+    return node;
+  }()};
+  return closed;
+}
+
+// Starts the runtime, and waits until it listens on its port. An actor of the runtime opens the
+// port, so a callback reports the error.
+Result<void> NodeImplementation::start(const NodeOptions& options, Node::Machines machines) {
+  const auto log = [this](const std::string& text) { log_note(publisher_.get(), text); };
+  peer_tls_ = std::make_unique<NodeTls>(env_, log);
+  client_tls_ = std::make_unique<NodeTls>(env_, log);
+  // Opens the client port first, so that an error there leaves the disk unchanged.
+  auto port = ClientPort::open(env_, options, *this, *client_tls_);
+  if (!port) {
+    return port.error();
+  }
+  client_port_ = std::move(port.value());
+  const auto layer = peer_tls_->open("tls", options.tls, kPeerProtocol);
+  auto settings = layer ? runtime_options_of(options, env_, layer.value()) : layer.error();
+  if (!settings) {
+    return settings.error();
+  }
+  id_ = settings.value().id;
+  cluster_ = settings.value().cluster;
+  make_comparison();
+  worker_ = std::make_unique<env::Worker>(env_);
+  interrupter_ = std::make_unique<Interrupter>(env_);
+  const auto listening = std::make_shared<std::promise<Result<env::Address>>>();
+  settings.value().listening = [listening](Result<env::Address> at) {
+    listening->set_value(std::move(at));
+  };
+  const auto remember_check = [this, machines = std::move(machines)](GroupId group) {
+    auto machine = machines(group);
+    const auto* typed = dynamic_cast<const detail::TypedMachineBase*>(machine.get());
+    const std::scoped_lock lock{groups_mutex_};
+    command_checks_[group] = typed != nullptr ? typed->command_check() : nullptr;
+    return machine;
+  };
+  auto opened = Runtime::open(env_, settings.value(), remember_check, publisher_.get());
+  if (!opened) {
+    return opened.error();
+  }
+  runtime_ = std::move(opened.value());
+  attached_.store(runtime_.get());
+  runtime_->handle<CompareHash>(
+      [this](NodeId from, const CompareHash& request, const auto& respond) {
+        respond(comparison_->compare(from, request));
+      });
+  if (auto at = listening->get_future().get(); !at) {
+    runtime_.reset();
+    return at.error();
+  }
+  return {};
+}
+
+// The state machines may compute hashes before Runtime::open() has returned. These hashes are not
+// compared, because attached_ is still null.
+void NodeImplementation::make_comparison() {
+  ConsistencyChecker::CheckerCallbacks callbacks;
+  callbacks.self = id_;
+  callbacks.members = [this](GroupId group, auto done) {
+    if (Runtime* const runtime = attached_.load(); runtime != nullptr) {
+      runtime->status(group, [done = std::move(done)](const Result<Status>& status) {
+        done(status ? status.value().configuration.members() : std::vector<NodeId>{});
+      });
+    }
+  };
+  callbacks.send = [this](NodeId to, const CompareHash& request, auto done) {
+    attached_.load()->ask(
+        to, request, [done = std::move(done)](const Outcome& outcome, const Difference& known) {
+          outcome.done() ? done(known) : void();
+        });
+  };
+  callbacks.report_difference = [this](GroupId group, NodeId other, const Difference& known) {
+    differs(group, other, known);
+  };
+  comparison_ = std::make_unique<ConsistencyChecker>(std::move(callbacks));
+  publisher_->set_comparison(comparison_.get());
+}
+
+void NodeImplementation::differs(GroupId group, NodeId other, const Difference& known) {
+  NodeEvent event;
+  event.kind = NodeEvent::Kind::kDiverged;
+  event.group = group;
+  event.node = other;
+  event.index = known.differ;
+  event.text =
+      "after entry " + std::to_string(known.differ.value()) +
+      " the state machine of this node differs from that of n" + std::to_string(other.value()) +
+      (known.agreed == Index{}
+           ? std::string{"; whether they were ever equal is not known"}
+           : "; after entry " + std::to_string(known.agreed.value()) + " they were equal") +
+      ". A command up to there was executed differently. Correct the state machine, and replace "
+      "the member that is wrong by a new one";
+  publisher_->on_event(event);
+}
+
+Result<void> NodeImplementation::begin_groups(const NodeOptions& options) {
+  auto members = locations_of(options.members);
+  if (!members) {
+    return members.error();
+  }
+  for (const GroupId group : options.groups) {
+    if (std::ranges::find(runtime_->groups(), group) != runtime_->groups().end() ||
+        runtime_->was_removed(group)) {
+      continue;
+    }
+    if (options.start == Start::kAgain) {
+      return Error{ErrorCode::kNotFound,
+                   options.directory + ": holds no " + describe(group) +
+                       "; if the first start was interrupted, repeat it with the same `start`; "
+                       "create later groups with Node::create()"};
+    }
+    if (options.start == Start::kNewCluster &&
+        cluster_ != cluster_of(options.cluster, members.value())) {
+      return invalid("members: not those that " + options.directory +
+                     " was made for, and it holds no " + describe(group) +
+                     "; repeat the first start with the same members, or with an empty directory");
+    }
+    const auto begun = wait_for<Outcome>([&](Done done) {
+      if (options.start == Start::kNewCluster) {
+        runtime_->create(group, members.value(), std::move(done));
+      } else {
+        runtime_->join(group, std::move(done));
+      }
+    });
+    if (!begun.done()) {
+      return invalid("cannot begin " + describe(group) + ": " + describe(begun));
+    }
+  }
+  return {};
+}
+
+Outcome NodeImplementation::closed() { return refused(Refusal::kShutDown, "the node was closed"); }
+
+// Refuses a command that does not fit into a frame, because the leader could never replicate it.
+// Copies the command first: if there is no memory for the copy, throws and does not call `done`.
+void NodeImplementation::propose(GroupId group, std::string_view command, RequestRoute route,
+                                 bool is_timed, const RequestOptions& options, Done&& done) {
+  const bool fits = command.size() <= kMaxCommandBytes;
+  Bytes copy = fits ? Bytes::copy_of(command) : Bytes{};
+  const auto ask = [&](Runtime& runtime, auto answer) {
+    if (!fits) {
+      return answer(refused(Refusal::kInvalid, "command: " + std::to_string(command.size()) +
+                                                   " bytes; at most " +
+                                                   std::to_string(kMaxCommandBytes)));
+    }
+    runtime.propose(
+        group, std::move(copy), route,
+        [answer = std::move(answer)](Outcome&& outcome, StateMachine*) {
+          answer(std::move(outcome));
+        },
+        conditions_of(options, is_timed));
+  };
+  request(EventPublisher::RequestKind::kCommand, std::move(done), ask, options);
+}
+
+// Serves a read with `max_staleness` locally if another such read recently contacted the leader.
+// This member has then applied all writes that were acknowledged before that earlier read began.
+// The clocks of the members need not be synchronized.
+void NodeImplementation::read(GroupId group, ReadKind kind, RequestRoute route,
+                              const RequestOptions& options, Group::Query query) {
+  using Once = OnceCallback<const StateMachine*>;
+  const auto once =
+      std::make_shared<Once>(std::move(query), *publisher_, EventPublisher::RequestKind::kRead);
+  if (kind > ReadKind::kLocal) {
+    return once->answer(
+        refused(Refusal::kInvalid, "kind: " + std::to_string(static_cast<int>(kind)) +
+                                       "; there are kLinearizable, kLease and kLocal"),
+        nullptr);
+  }
+  if (kind == ReadKind::kLocal && options.term != Term{}) {
+    return once->answer(
+        refused(Refusal::kInvalid, "term: cannot be combined with ReadKind::kLocal"), nullptr);
+  }
+  const bool refreshes =
+      kind == ReadKind::kLocal && options.max_staleness && !is_fresh(group, *options.max_staleness);
+  const Instant began = refreshes ? env_.now() : kNever;
+  const auto answer = [this, once, group, began](const Outcome& outcome, StateMachine* machine) {
+    if (began != kNever && outcome.done()) {
+      const std::scoped_lock lock{groups_mutex_};
+      fresh_at_[group] = std::max(fresh_at_[group], began);
+    }
+    const auto asked = call_user_code("query_target()", [&] {
+      return Result<const StateMachine*>{machine != nullptr ? &machine->query_target() : nullptr};
+    });
+    asked ? once->answer(outcome, asked.value())
+          : once->answer(refused(Refusal::kInvalid, asked.error().message), nullptr);
+  };
+  const bool open = with_runtime([&](Runtime& runtime) {
+    interrupter_->watch(once, options);
+    runtime.read(group, refreshes ? ReadKind::kLinearizable : kind, route, answer,
+                 conditions_of(options));
+  });
+  if (!open) {
+    once->answer(closed(), nullptr);
+  }
+}
+
+void NodeImplementation::read_log(GroupId group, Index first,
+                                  std::function<void(Result<std::vector<LoggedCommand>>)> done) {
+  const auto told = std::make_shared<Result<std::vector<LoggedCommand>>>(
+      Error{ErrorCode::kNotFound, "the node was closed"});
+  const auto read = [this, group, first, told](const Result<Status>& status) {
+    with_runtime([&](Runtime& runtime) {
+      *told = status ? committed_commands(runtime, group, first, status.value()) : status.error();
+    });
+  };
+  request(
+      EventPublisher::RequestKind::kOther,
+      [told, done = std::move(done)](const Outcome&) { done(std::move(*told)); },
+      [&](Runtime& runtime, Done answer) {
+        runtime.status(group,
+                       [this, read, answer = std::move(answer)](const Result<Status>& status) {
+                         worker_->run([read, answer, status] {
+                           read(status);
+                           answer(done_at({}));
+                         });
+                       });
+      });
+}
+
+bool NodeImplementation::is_fresh(GroupId group, std::chrono::milliseconds max_staleness) {
+  const std::scoped_lock lock{groups_mutex_};
+  const auto found = fresh_at_.find(group);
+  return found != fresh_at_.end() &&
+         std::chrono::ceil<std::chrono::milliseconds>(env_.now() - found->second) <= max_staleness;
+}
+
+void NodeImplementation::forget(GroupId group) {
+  publisher_->forget_trouble(group);
+  const std::scoped_lock lock{groups_mutex_};
+  fresh_at_.erase(group);
+  command_checks_.erase(group);
+}
+
+detail::TypedMachineBase::CommandCheck NodeImplementation::command_check(GroupId group) {
+  const std::scoped_lock lock{groups_mutex_};
+  const auto found = command_checks_.find(group);
+  return found != command_checks_.end() ? found->second : nullptr;
+}
+
+// Passes the statuses of all groups to `done`, or an error if the node stops first.
+void NodeImplementation::statuses(std::function<void(Result<std::vector<GroupStatus>>)> done) {
+  const auto told = std::make_shared<Result<std::vector<GroupStatus>>>(
+      Error{ErrorCode::kNotFound, "the node was closed"});
+  request(
+      EventPublisher::RequestKind::kOther,
+      [told, done = std::move(done)](const Outcome&) { done(std::move(*told)); },
+      [this, told](Runtime& runtime, Done answer) {
+        runtime.statuses([this, told, answer = std::move(answer)](auto all) {
+          // `all` does not contain fenced groups, because they have no core. The list of fenced
+          // groups is read here, and not later on the worker. Otherwise, a group that is repaired
+          // in between would be in neither list.
+          std::vector<GroupId> fenced = publisher_->fenced();
+          for (const auto& [group, status] : all) {
+            std::erase(fenced, group);
+          }
+          std::vector<GroupStatus> here;
+          for (const GroupId group : fenced) {
+            here.push_back(status_of(group, nullptr));
+          }
+          worker_->run(
+              [this, told, answer, all = std::move(all), here = std::move(here)]() mutable {
+                for (const auto& [group, status] : all) {
+                  here.push_back(status_of(group, &status));
+                }
+                std::ranges::sort(here, {}, &GroupStatus::group);
+                *told = std::move(here);
+                answer(done_at({}));
+              });
+        });
+      });
+}
+
+void NodeImplementation::close() {
+  const std::lock_guard hold{closing_};
+  gate_.close();
+  if (client_port_ != nullptr) {
+    client_port_->end();
+  }
+  if (runtime_ == nullptr) {
+    return;
+  }
+  wait_for<bool>([&](const auto& stopped) { runtime_->stop([stopped] { stopped(true); }); });
+  runtime_.reset();
+  worker_.reset();
+  interrupter_.reset();
+  client_port_.reset();
+  client_tls_.reset();
+  peer_tls_.reset();
+}
+
+GroupStatus NodeImplementation::status_of(GroupId group, const Status* status) const {
+  GroupStatus told;
+  told.group = group;
+  EventPublisher::Trouble trouble = publisher_->trouble_of(group);
+  told.health = trouble.health;
+  told.trouble = std::move(trouble.text);
+  told.diverged_at =
+      comparison_->diverged_at(group, status == nullptr ? nullptr : &status->configuration);
+  if (status == nullptr) {
+    return told;
+  }
+  const BasicStatus& at = status->at;
+  if (!at.stopped) {  // otherwise, the last role and leader are outdated
+    told.role = at.role;
+    told.leader = at.leader;
+  }
+  told.term = at.term;
+  told.committed = at.committed;
+  told.applied = at.applied;
+  told.last = at.last.index;
+  told.snapshot = at.snapshot;
+  told.asleep = at.asleep;
+  told.removed = at.removed;
+  told.configuration_index = at.configuration_index;
+  told.voters = status->configuration.voters;
+  told.old_voters = status->configuration.old_voters;
+  told.learners = status->configuration.learners;
+  if (const auto members = Members::decode(status->configuration.context)) {
+    told.read_only = members.value().is_read_only();
+    for (const Location& member : members.value().all()) {
+      told.members.push_back({member.id, env::describe(member.address), member.data,
+                              member.priority, member.is_witness});
+    }
+  }
+  for (const PeerStatus& peer : status->peers) {
+    told.peers.push_back({peer.id, peer.match, peer.voter});
+  }
+  return told;
+}
+
+}  // namespace quorate

@@ -1,0 +1,134 @@
+// NodeImplementation: the part of a node that the objects of the public API share. It contains the
+// runtime, and stops it when the node is closed.
+#pragma once
+
+#include <atomic>
+#include <functional>
+#include <future>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/result.h"
+#include "env/posix/env.h"
+#include "env/worker.h"
+#include "node/client_port.h"
+#include "node/event_publisher.h"
+#include "node/node_tls.h"
+#include "node/once_callback.h"
+#include "node/shutdown_gate.h"
+#include "quorate/detail/typed_machine.h"
+#include "quorate/group.h"
+#include "quorate/group_status.h"
+#include "quorate/node.h"
+#include "quorate/outcome.h"
+#include "runtime/consistency_checker.h"
+#include "runtime/request_outcome.h"
+#include "runtime/runtime.h"
+#include "runtime/user_callback.h"
+
+namespace quorate {
+
+// Returns the conditions that the runtime checks for a request.
+RequestConditions conditions_of(const RequestOptions& options, bool is_timed = false);
+
+class NodeImplementation : public std::enable_shared_from_this<NodeImplementation> {
+ public:
+  static Result<std::shared_ptr<NodeImplementation>> open(const NodeOptions& options,
+                                                          Node::Machines machines);
+  // Returns a node that was never open and refuses all requests. It replaces a node that was moved
+  // from.
+  static const std::shared_ptr<NodeImplementation>& closed_one();
+
+  [[nodiscard]] NodeId id() const { return id_; }
+  [[nodiscard]] Group group(GroupId id) { return Group{shared_from_this(), id}; }
+  [[nodiscard]] EventPublisher& publisher() { return *publisher_; }
+  // Returns whether this node forwards requests to the leader, or refuses them while another member
+  // is the leader (NodeOptions::forward).
+  [[nodiscard]] RequestRoute route() const { return route_; }
+  // Returns the status for the public API. `status` is null while the group waits for the repair of
+  // its log (rule 12).
+  [[nodiscard]] GroupStatus status_of(GroupId group, const Status* status) const;
+
+  // Calls `use` with the runtime. Returns false if the node is closed.
+  template <class Use>
+  bool with_runtime(Use use) {
+    const ShutdownGate::Pass pass{gate_};
+    if (!pass) {
+      return false;
+    }
+    use(*runtime_);
+    return true;
+  }
+  // Sends a request that is answered exactly once. `ask` receives the runtime, and the callback for
+  // the answer.
+  template <class Ask>
+  void request(EventPublisher::RequestKind what, Done&& done, Ask ask,
+               const RequestOptions& options = {}) {
+    const auto once = std::make_shared<OnceCallback<>>(std::move(done), *publisher_, what);
+    const bool open = with_runtime([&](Runtime& runtime) {
+      if (options.deadline || options.cancel.stop_possible()) {
+        interrupter_->watch(once, options);
+      }
+      ask(runtime, [once](Outcome outcome) { once->answer(std::move(outcome)); });
+    });
+    if (!open) {
+      once->answer(closed());
+    }
+  }
+  void propose(GroupId group, std::string_view command, RequestRoute route, bool is_timed,
+               const RequestOptions& options, Done&& done);
+  void read(GroupId group, ReadKind kind, RequestRoute route, const RequestOptions& options,
+            Group::Query query);
+  void read_log(GroupId group, Index first,
+                std::function<void(Result<std::vector<LoggedCommand>>)> done);
+  // Deletes the information about a group that was removed.
+  void forget(GroupId group);
+  // Returns the function that checks the commands of a group, or null if the group has no typed
+  // state machine on this node.
+  [[nodiscard]] detail::TypedMachineBase::CommandCheck command_check(GroupId group);
+  void statuses(std::function<void(Result<std::vector<GroupStatus>>)> done);
+
+  // Stops the runtime and destroys it. A second caller waits until the first one has finished.
+  void close();
+
+ private:
+  explicit NodeImplementation(const NodeOptions& options)
+      : publisher_(std::make_unique<EventPublisher>(env_, options.on_event,
+                                                    options.compare_every.has_value())),
+        id_(options.id),
+        route_(options.forward ? RequestRoute::kThroughLeader : RequestRoute::kThisMember) {}
+  // Creates the ConsistencyChecker, which compares the states of this node and its peers.
+  void make_comparison();
+  void differs(GroupId group, NodeId other, const Difference& known);
+
+  Result<void> start(const NodeOptions& options, Node::Machines machines);
+  Result<void> begin_groups(const NodeOptions& options);
+  static Outcome closed();
+  bool is_fresh(GroupId group, std::chrono::milliseconds max_staleness);
+
+  env::PosixEnv env_;
+  std::unique_ptr<EventPublisher> publisher_;
+  NodeId id_;
+  RequestRoute route_;
+  ClusterId cluster_;
+  ShutdownGate gate_;
+  std::mutex closing_;
+  std::unique_ptr<ConsistencyChecker> comparison_;
+  std::unique_ptr<env::Worker> worker_;  // prepares statuses, and reads the log
+  std::unique_ptr<Interrupter> interrupter_;
+  std::mutex groups_mutex_;  // guards the next two members
+  // For each group, the start time of the last `max_staleness` read that contacted the leader.
+  std::map<GroupId, Instant> fresh_at_;
+  std::map<GroupId, detail::TypedMachineBase::CommandCheck> command_checks_;
+  std::unique_ptr<NodeTls> peer_tls_;
+  std::unique_ptr<NodeTls> client_tls_;
+  std::unique_ptr<ClientPort> client_port_;
+  std::unique_ptr<Runtime> runtime_;
+  std::atomic<Runtime*> attached_{nullptr};  // copy of runtime_ that actors can read
+};
+
+}  // namespace quorate

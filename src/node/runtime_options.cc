@@ -1,0 +1,297 @@
+#include "node/runtime_options.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <string>
+#include <system_error>
+#include <utility>
+
+#include "node/bootstrap.h"
+#include "runtime/witness.h"
+
+namespace quorate {
+namespace {
+
+// The default number of entries between two comparisons of the members' hashes.
+constexpr std::uint64_t kDefaultHashInterval = 1024;
+
+Result<env::Address> parse_address(const std::string& field, const std::string& text) {
+  if (text.empty()) {
+    return invalid(field + ": empty; write HOST:PORT");
+  }
+  if (text.find('\0') != std::string::npos) {
+    return invalid(field + ": has a zero byte in it; write HOST:PORT");
+  }
+  auto address = env::Address::parse(text);
+  if (!address) {
+    return invalid(field + ": " + address.error().message);
+  }
+  if (address.value().port == 0) {
+    return invalid(field + ": '" + text + "' has port 0, so that no other node can connect");
+  }
+  const bool everywhere = address.value().host.find_first_not_of("0.:") == std::string::npos;
+  if (field != "listen" && everywhere) {
+    return invalid(field + ": '" + text +
+                   "' stands for every interface, so that no other node can connect to it; use it "
+                   "only for `listen`");
+  }
+  return address;
+}
+
+// Returns the address on which the node listens: its own address if this is an IP address or
+// localhost, and all interfaces if this is a host name. A host name may be unknown on this machine,
+// or belong to an interface that other machines cannot reach. With IPv6, `::` includes IPv4.
+env::Address listen_at(const env::Address& address, env::Env& env) {
+  const bool number = address.host.find(':') != std::string::npos ||
+                      address.host.find_first_not_of("0123456789.") == std::string::npos;
+  if (number || address.host == "localhost") {
+    return address;
+  }
+  const env::Address both{"::", address.port};
+  return env.can_listen(both) ? both : env::Address{"0.0.0.0", address.port};
+}
+
+// Returns the id of this node: the configured id, the owner of the directory at a restart, or the
+// member with the address `self` at the first start. At a restart, the address is no proof, because
+// the node may have moved to the former address of another node.
+Result<NodeId> identify(const NodeOptions& options, const env::Address& self,
+                        const Members& members, env::Env& env) {
+  if (options.id != kNoNode) {
+    return options.id;
+  }
+  const auto owner = Runtime::owner_of(env, options.directory);
+  if (owner && options.start == Start::kAgain) {
+    return owner.value().node;
+  }
+  for (const Location& member : members.all()) {
+    if (member.address == self) {
+      return member.id;
+    }
+  }
+  if (options.start == Start::kAgain) {
+    return owner.error();
+  }
+  return invalid("address: no member has " + options.address +
+                 "; give the address that `members` contains for this node, or set `id`");
+}
+
+Result<void> check_numbers(const NodeOptions& options) {
+  using std::chrono::milliseconds;
+  constexpr std::uint32_t kPage = 4096;
+  constexpr std::uint32_t kLargestSegment = std::uint32_t{1} << 30U;
+  const struct {
+    const char* name;
+    milliseconds value;
+    milliseconds least;
+  } times[] = {
+      {"heartbeat_interval", options.heartbeat_interval, milliseconds{1}},
+      {"election_timeout", options.election_timeout, milliseconds{1}},
+      {"request_deadline", options.request_deadline, milliseconds{1}},
+      {"quiesce_after", options.quiesce_after, milliseconds{0}},
+  };
+  for (const auto& each : times) {
+    if (each.value < each.least || each.value > kMaxConfigurableTime) {
+      return invalid(std::string{each.name} + ": " + std::to_string(each.value.count()) +
+                     " ms; at least " + std::to_string(each.least.count()) + ", and at most a day");
+    }
+  }
+  for (const auto& [group, own] : options.group_options) {
+    if (const auto valid = check_group_options(own); !valid) {
+      return invalid("the options of " + describe(group) + ": " + valid.error().message);
+    }
+  }
+  if (options.max_waiting_requests == 0) {
+    return invalid("max_waiting_requests: 0; must be at least 1, or every request is refused");
+  }
+  if (options.segment_bytes < 4 * kPage || options.segment_bytes > kLargestSegment ||
+      options.segment_bytes % kPage != 0) {
+    return invalid("segment_bytes: " + std::to_string(options.segment_bytes) +
+                   "; at least 16384, at most 1 GiB, and a multiple of 4096");
+  }
+  return {};
+}
+
+// Checks that the list of members contains this node with its address. Only a new cluster requires
+// this, because the list may be outdated later.
+Result<void> check_new(const NodeOptions& options, NodeId self, const Members& members) {
+  const Location* const listed = members.find(self);
+  const std::string name = "n" + std::to_string(self.value());
+  if (listed == nullptr) {
+    return invalid("members: " + name + " is not among them; list all members of a new cluster");
+  }
+  if (listed->address != env::Address::parse(options.address).value()) {
+    return invalid("address: " + options.address + ", but `members` has " + name + " at " +
+                   describe(listed->address) + "; use the same address in both, or correct `id`");
+  }
+  return {};
+}
+
+Result<void> check_start(const NodeOptions& options, NodeId self, const Members& members) {
+  if (options.start > Start::kJoin) {
+    return invalid("start: " + std::to_string(static_cast<int>(options.start)) +
+                   "; must be kAgain, kNewCluster or kJoin");
+  }
+  if (options.start == Start::kNewCluster) {
+    if (auto right = check_new(options, self, members); !right) {
+      return right;
+    }
+  }
+  if (options.lease_reads && options.quiesce_after.count() > 0) {
+    return invalid(
+        "lease_reads: cannot be combined with quiesce_after; a sleeping leader has no lease");
+  }
+  for (const GroupId group : options.groups) {
+    if (group == GroupId{}) {
+      return invalid("groups: 0 is not a valid group; the first one is 1");
+    }
+    if (std::ranges::count(options.groups, group) > 1) {
+      return invalid("groups: " + std::to_string(group.value()) + " is named twice");
+    }
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<void> check_group_options(const GroupOptions& options) {
+  NodeOptions same;
+  same.heartbeat_interval = options.heartbeat_interval.value_or(same.heartbeat_interval);
+  same.election_timeout = options.election_timeout.value_or(same.election_timeout);
+  same.quiesce_after = options.quiesce_after.value_or(same.quiesce_after);
+  return check_numbers(same);
+}
+
+Result<NodeOptions> options_from_arguments(int count, const char* const* arguments) {
+  const std::vector<std::string> words(arguments, arguments + count);
+  const Error usage = invalid(
+      "usage: " + (words.empty() ? "PROGRAM" : words[0]) +
+      " DIRECTORY ADDRESS [--new] [--listen ADDRESS] [--tls FOLDER NAME]\n"
+      "         [--clients ADDRESS [--client-tls FOLDER NAME] [--manage]] MEMBER...\n"
+      "  ADDRESS and each MEMBER are HOST:PORT. Use --new only at the first start of a cluster.");
+  if (words.size() < 4) {
+    return usage;
+  }
+  NodeOptions options{.directory = words[1], .address = words[2], .members = {}, .forward = true};
+  for (std::size_t i = 3; i < words.size(); ++i) {
+    if (words[i] == "--new") {
+      options.start = Start::kNewCluster;
+    } else if (words[i] == "--manage") {
+      options.clients_manage_members = true;
+    } else if (words[i] == "--listen" && i + 1 < words.size()) {
+      options.listen = words[++i];
+    } else if (words[i] == "--clients" && i + 1 < words.size()) {
+      options.client_address = words[++i];
+    } else if ((words[i] == "--tls" || words[i] == "--client-tls") && i + 2 < words.size()) {
+      const std::string name = words[i + 1] + "/" + words[i + 2];
+      // Without this variable, g++ 12 crashes with -O1.
+      TlsFiles& files = words[i] == "--tls" ? options.tls : options.client_tls;
+      files = {name + ".pem", name + ".key", words[i + 1] + "/ca.pem"};
+      i += 2;
+    } else if (words[i].starts_with('-')) {
+      return usage;
+    } else {
+      options.members.push_back({NodeId{options.members.size() + 1}, words[i]});
+    }
+  }
+  return options;
+}
+
+Result<void> add_member(Members& members, Location location) {
+  const auto other = std::ranges::find(members.all(), location.address, &Location::address);
+  if (other != members.all().end()) {
+    return invalid("members: n" + std::to_string(other->id.value()) + " is at " +
+                   describe(location.address) + " already, so n" +
+                   std::to_string(location.id.value()) + " cannot have this address");
+  }
+  members.set(std::move(location));
+  return {};
+}
+
+Result<Members> locations_of(const std::vector<Member>& members) {
+  Members locations;
+  for (const Member& member : members) {
+    const std::string name = "members: n" + std::to_string(member.id.value());
+    if (member.id == kNoNode) {
+      return invalid("members: 0 is not a valid id; number the members from 1");
+    }
+    if (locations.find(member.id) != nullptr) {
+      return invalid(name + " is named twice");
+    }
+    auto address = parse_address(name, member.address);
+    if (!address) {
+      return address.error();
+    }
+    Location location{
+        member.id,     std::move(address.value()), false, {}, member.priority, member.data,
+        member.witness};
+    if (const auto placed = add_member(locations, std::move(location)); !placed) {
+      return placed.error();
+    }
+  }
+  return locations;
+}
+
+Result<RuntimeOptions> runtime_options_of(const NodeOptions& options, env::Env& env,
+                                          env::StreamLayer peer_layer) {
+  if (options.directory.empty()) {
+    return invalid("directory: empty; name the directory for this node's data");
+  }
+  if (options.directory.find('\0') != std::string::npos) {
+    return invalid("directory: has a zero byte in it, which would end the name");
+  }
+  if (const auto right = check_numbers(options); !right) {
+    return right.error();
+  }
+  const auto address = parse_address("address", options.address);
+  const auto listen = options.listen.empty() && address ? listen_at(address.value(), env)
+                                                        : parse_address("listen", options.listen);
+  const auto members = locations_of(options.members);
+  for (const Error* wrong :
+       {address ? nullptr : &address.error(), listen ? nullptr : &listen.error(),
+        members ? nullptr : &members.error()}) {
+    if (wrong != nullptr) {
+      return *wrong;
+    }
+  }
+  const auto self = identify(options, address.value(), members.value(), env);
+  if (!self) {
+    return self.error();
+  }
+  if (const auto right = check_start(options, self.value(), members.value()); !right) {
+    return right.error();
+  }
+  const auto cluster = find_cluster(options, self.value(), members.value(), env, peer_layer);
+  if (!cluster) {
+    return cluster.error();
+  }
+  RuntimeOptions settings;
+  settings.cluster = cluster.value();
+  settings.id = self.value();
+  std::error_code nowhere;  // the path is absolute, because the program may change its directory
+  settings.directory = std::filesystem::absolute(options.directory, nowhere).string();
+  settings.create = options.start != Start::kAgain;
+  settings.listen = listen.value();
+  settings.advertised = address.value();
+  settings.peer_layer = std::move(peer_layer);
+  settings.log.segment_bytes = options.segment_bytes;
+  settings.hashes = options.compare_every ? HashPolicy{*options.compare_every, false}
+                                          : HashPolicy{kDefaultHashInterval, true};
+  settings.snapshots.after_bytes = options.snapshot_after_bytes;
+  settings.snapshots.bytes_per_second = options.snapshot_bytes_per_second;
+  settings.limits.max_requests = options.max_waiting_requests;
+  settings.deadline = options.request_deadline;
+  settings.core.set_timeouts(options.heartbeat_interval, options.election_timeout);
+  settings.core.quiesce_after = options.quiesce_after;
+  settings.core.lease_reads = options.lease_reads;
+  settings.group_options = options.group_options;
+  const Location* const listed = members.value().find(settings.id);
+  settings.is_witness = listed != nullptr
+                            ? listed->is_witness
+                            : env.files().exists(env::join(settings.directory, kWitnessFile));
+  for (const Location& member : members.value().all()) {
+    settings.contacts[member.id] = member.address;
+  }
+  return settings;
+}
+
+}  // namespace quorate

@@ -1,0 +1,148 @@
+// Tests that this version reads the data of all earlier formats. For each format, tests/formats
+// contains the data directory of a node (docs/testing.md). The commands and snapshots in these
+// directories have the types below, so change these types only as docs/upgrades.md permits.
+#include <gtest/gtest.h>
+
+#include <deque>
+#include <list>
+#include <set>
+
+#include "quorate/client.h"
+#include "runtime/members.h"
+#include "tests/support/typed_fixture.h"
+
+namespace quorate::testing {
+namespace {
+
+using namespace std::chrono_literals;
+using namespace std::string_literals;
+
+// A command with every kind of field.
+struct Record {
+  std::string name;
+  std::tuple<std::int64_t, std::uint64_t, bool, char, float, double> numbers = {};
+  std::tuple<Fate, NodeId, std::chrono::seconds, Timestamp> wrapped_numbers = {};
+  std::map<std::string, std::list<int>> map = {};
+  std::tuple<std::vector<bool>, std::deque<short>, std::set<unsigned>> containers = {};
+  std::variant<std::monostate, std::array<int, 2>> choice = {};
+  std::optional<int> maybe = {};
+  bool operator==(const Record&) const = default;
+};
+struct RecordLater {
+  Record record;
+};
+struct Archive {
+  using Commands = quorate::Commands<Record, RecordLater>;
+  static constexpr int kVersion = 3;
+
+  void apply(Record record, Timestamp now) {
+    if (record.name.empty()) {
+      throw Rejected{"the record has no name"};
+    }
+    records.push_back(std::move(record));
+    last_change = now;
+  }
+  void apply(const RecordLater& later, Timers<Archive>& timers) { timers.start(2s, later.record); }
+
+  std::vector<Record> records;
+  Timestamp last_change;
+};
+
+Record full_record(std::string name) {
+  return {std::move(name),
+          {-300, std::uint64_t{1} << 63U, true, '\xff', 1.5F, -0.25},
+          {Fate::kFailed, NodeId{7}, 90s, Timestamp{123456us}},
+          {{"a\0b"s, {1, -2}}},
+          {{true, false}, {-5}, {8, 9}},
+          std::array{3, -4},
+          0};
+}
+
+class StoredFormats : public TypedApiTest {
+ protected:
+  StoredFormats() {
+    members_ = {new_member(1)};
+    client_ports_ = {new_member(1).address};
+    options_ = account_options(0);
+    options_.segment_bytes = 128U << 10U;
+  }
+
+  // Checks the state that DISABLED_WriteTheCurrentFormat has left in the node's directory.
+  void expect_written_state() {
+    options_.start = Start::kAgain;
+    const auto archive = quorate::open<Archive>(options_);
+    ASSERT_TRUE(archive.ok()) << archive.error().message;
+    const auto state = archive->read([](const Archive& whole) { return whole; }).get();
+    ASSERT_TRUE(state) << describe(state.outcome);
+    const std::vector<Record> expected{full_record("in the snapshot"), Record{"timer"},
+                                       full_record("in a session"), full_record("in the log")};
+    EXPECT_TRUE(state->records == expected);
+    EXPECT_GT(state->last_change, Timestamp{std::chrono::years{50}});
+    const GroupStatus status = archive->group().status().get().value();
+    EXPECT_GT(status.snapshot, Index{});
+    EXPECT_EQ(status.members.at(0).data, "zone a");
+    EXPECT_TRUE(archive->propose(Record{"new"}).get());
+  }
+
+  NodeOptions options_;
+};
+
+TEST_F(StoredFormats, TheSnapshotAndTheLogOfEachFormatAreReplayed) {
+  ASSERT_TRUE(std::filesystem::exists("tests/formats/1"));
+  for (const auto& stored : std::filesystem::directory_iterator{"tests/formats"}) {
+    SCOPED_TRACE(stored.path());
+    std::filesystem::remove_all(options_.directory);
+    std::filesystem::copy(stored, options_.directory, std::filesystem::copy_options::recursive);
+    expect_written_state();
+  }
+}
+
+// Writes tests/formats/new. Its snapshot contains a timer and a session, and the commands in its
+// log need both.
+TEST_F(StoredFormats, DISABLED_WriteTheCurrentFormat) {
+  {
+    const auto archive = quorate::open<Archive>(options_).value();
+    const Client<Archive> client{client_ports_};
+    ASSERT_TRUE(client.call(full_record("in the snapshot")).get());
+    ASSERT_TRUE(archive.propose(RecordLater{{"timer"}}).get());
+    ASSERT_TRUE(archive.group().snapshot().get().done());
+    wait_until([&] { return archive.read(&Archive::records).get()->size() == 2; });
+    ASSERT_TRUE(client.call(full_record("in a session")).get());
+    ASSERT_FALSE(archive.propose(Record{}).get());
+    members_[0].data = "zone a";
+    ASSERT_TRUE(archive.group().change({members_, {}}).get().done());
+    ASSERT_TRUE(archive.propose(full_record("in the log")).get());
+  }
+  std::filesystem::copy(options_.directory, "tests/formats/new",
+                        std::filesystem::copy_options::recursive);
+  expect_written_state();
+}
+
+// The directories contain only some versions of this format (runtime/members.h).
+TEST(StoredMembers, EachVersionIsReadable) {
+  const auto decoded = [](const std::string& bytes) {
+    return Members::decode(Bytes::copy_of(bytes)).value();
+  };
+  const std::string member = "\x01\x07\x01\x50\x01h"s;  // one member: n7 at h:80, to be promoted
+  Location location{NodeId{7}, {"h", 80}, true};
+  Members expected;
+  expected.set(location);
+  EXPECT_EQ(decoded("\x01" + member), expected);
+  const std::string others = "\x01\x51\x01i"s;
+  location.others = {{"i", 81}};
+  expected.set(location);
+  EXPECT_EQ(decoded("\x02" + member + others), expected);
+  const std::string skipped = "\x01\x09\x02"s;
+  expected.skip_command({Index{9}, Term{2}});
+  EXPECT_EQ(decoded("\x03" + member + others + skipped), expected);
+  const std::string priority_and_data = "\x05\x01z"s;
+  location.priority = 5;
+  location.data = "z";
+  expected.set(location);
+  EXPECT_EQ(decoded("\x04" + member + others + priority_and_data + skipped), expected);
+  expected.set_read_only(true);
+  EXPECT_EQ(decoded("\x05" + member + others + priority_and_data + skipped + "\x01"), expected);
+}
+
+}  // namespace
+}  // namespace quorate::testing

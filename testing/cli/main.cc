@@ -1,6 +1,0 @@
-// `quorate-lab`: simulates, tests and measures Quorate.
-#include "testing/cli/commands.h"
-
-int main(int argc, char** argv) {
-  return quorate::cli::main_with(quorate::cli::lab_program(), argc, argv);
-}

@@ -1,0 +1,13 @@
+# The compiled tests that cover several folders. steps/CMakeLists.txt lists the tests of whole programs.
+
+quorate_module(server_connections
+  FOLDERS server/connections
+  THREADS
+  DEPS ctl grpc_client server_http server_proto env_posix)
+quorate_module(sim_wal FOLDERS simulated/wal DEPS wal sim_env env_posix)
+quorate_module(sim_nodes FOLDERS simulated/nodes THREADS DEPS sim_runtime env_posix)
+
+if(QUORATE_HAVE_TESTS)
+  quorate_c_programs()
+  quorate_repair_model()
+endif()

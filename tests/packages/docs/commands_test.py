@@ -1,0 +1,129 @@
+"""Runs every shell command in README.md and docs/. Each page has its own folder, in which its commands run one by one.
+
+Ports are replaced by free ones. A command that runs for a long time is stopped after a second. It passes if it has not
+failed until then. The commands in LONG are not run, because CI and the nightly tests run them (tests/steps).
+"""
+
+import os
+import re
+import signal
+import subprocess
+import tempfile
+import time
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from blocks import BUILD, ROOT, blocks, pages, run
+from lib.ports import free_port, free_ports
+from serving import Member, kill, until
+
+# The nightly tests run each command until it ends, and one page at a time, so that benchmarks are not disturbed.
+WHOLE = "QUORATE_WHOLE_TUTORIAL" in os.environ
+SECONDS = 900 if WHOLE else 1
+# docs_test.py runs the commands on these pages.
+ELSEWHERE = ("docs/tutorial.md", "docs/c-abi.md")
+LISTED = re.compile(r"\./dev (battery|mutants)\b")
+LONG = re.compile(r"\./dev (fuzz|night|test|transcripts)\b")
+CLIENT = re.compile(r"^(etcdctl|quorate ctl|quorate top) ", re.M)
+# When a server has printed one of these lines, it has created its directory and can be restarted.
+BEGUN = re.compile(b"ready to serve client requests|cannot connect to")
+# Files that the commands use, and that a reader would have.
+FILES = {"random-7.transcript": "nodes 3\ncampaign 1\n", "Makefile": "deploy:\n\ttrue\n",
+         **{f"{name}.trace": f'{{"at":0,"kind":"member","name":"{name}","node":{ord(name)}}}\n' for name in "abc"}}
+
+
+class CommandsTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        folder = tempfile.TemporaryDirectory(prefix="quorate-docs-")
+        cls.addClassCleanup(folder.cleanup)
+        cls.home = Path(folder.name)
+        names = ("a", "b", "c")
+        cls.ports = dict(zip((2379, 2380, 2479, 2480, 2579, 2580), free_ports(6)))
+        peers = ",".join(f"{name}=http://127.0.0.1:{cls.ports[2380 + 100 * at]}" for at, name in enumerate(names))
+        cls.members = [Member(BUILD / "quorate", cls.home, name, cls.ports[2379 + 100 * at], cls.ports[2380 + 100 * at], peers)
+                       for at, name in enumerate(names)]
+        cls.addClassCleanup(kill, cls.members)
+        serving = [member.start() for member in cls.members]
+        assert all(until(serves) for serves in serving)
+
+    def test_no_command_fails(self):
+        with ThreadPoolExecutor(1 if WHOLE else 4) as pool:
+            failures = list(pool.map(self.run_page, [page for page in pages() if page not in ELSEWHERE]))
+        if any(failures):
+            self.fail("".join(failures))
+
+    def run_page(self, page):
+        """Runs the commands of a page. Returns a description of each one that failed."""
+        folder = self.home / page.replace("/", "-")
+        folder.mkdir()
+        (folder / "build").symlink_to(BUILD)
+        for name, text in FILES.items():
+            (folder / name).write_text(text)
+        environment = self.environment()
+        failures = []
+        for number, text in blocks(page, "sh")[page == "README.md":]:  # docs_test.py runs the first block of README.md
+            ports = dict(self.ports) if CLIENT.search(text) else {}
+            text = re.sub(r"(?<=127\.0\.0\.1:)\d+", lambda found: str(ports.setdefault(int(found[0]), free_port())), text)
+            for line in text.replace("\\\n", "").splitlines():
+                failure = self.failure_of(line, folder, environment)
+                failures += [f"{page}:{number}: {line}\n{failure}\n"] if failure else []
+        return "".join(failures)
+
+    def failure_of(self, line, folder, environment):
+        """Runs a line. Returns the reason if it failed."""
+        if line.startswith("make "):
+            return None  # test_make
+        if found := LONG.match(line):
+            return None if (ROOT / "scripts/dev" / found[1]).exists() else "there is no such command"
+        if LISTED.match(line):
+            line, folder = re.sub(r" *(#|$)", r" --list \1", line, count=1), ROOT
+        # Skips the build, which ./dev does first.
+        line = line.replace("./dev bench etcd", "build/quorate-lab bench etcd")
+        # A client's command can fail in the first seconds after a server has started, so it is repeated.
+        end = time.monotonic() + (10 if CLIENT.match(line) else 0)
+        while (failure := self.run_line(line, folder, environment)) and time.monotonic() < end:
+            time.sleep(0.5)
+        return failure
+
+    def run_line(self, line, folder, environment):
+        """Runs a line until it ends, or for a limited time. Returns its exit code and its output if it failed."""
+        with tempfile.TemporaryFile("w+", dir=self.home) as out:
+            process = subprocess.Popen(["bash", "-o", "pipefail", "-c", line], cwd=folder, env=environment,
+                                       stdin=subprocess.DEVNULL, stdout=out, stderr=out, start_new_session=True)
+            if "quorate serve" in line:
+                until(lambda: process.poll() is not None or BEGUN.search(os.pread(out.fileno(), 1 << 20, 0)))
+            try:
+                ends = CLIENT.match(line) or LISTED.match(line)
+                code = process.wait(None if ends else 1 if "serve" in line else SECONDS)
+            except subprocess.TimeoutExpired:
+                os.killpg(process.pid, signal.SIGKILL)
+                process.wait()
+                return None
+            out.seek(0)
+            return f"ended with {code}\n{out.read()}" if code != 0 else None
+
+    def environment(self):
+        """Returns the variables of a new terminal. They also replace the default ports of a server by free ones."""
+        client, peer = (f"http://127.0.0.1:{port}" for port in free_ports(2))
+        mine = {name: text for name, text in os.environ.items() if not name.startswith(("ETCD", "QUORATE_"))}
+        return mine | {
+            "PATH": f"{BUILD}:{mine['PATH']}", "HOME": str(self.home), "TMPDIR": str(self.home),
+            "ETCDCTL_API": "3", "ETCDCTL_ENDPOINTS": f"127.0.0.1:{self.ports[2379]}",
+            "QUORATE_LISTEN_CLIENT_URLS": client, "QUORATE_ADVERTISE_CLIENT_URLS": client,
+            "QUORATE_LISTEN_PEER_URLS": peer, "QUORATE_INITIAL_ADVERTISE_PEER_URLS": peer}
+
+    def test_make(self):
+        """Checks that the `make` commands on all pages exist, and that CI runs the scripts behind them."""
+        typed = {line.split("#")[0].strip() for page in pages() for _, text in blocks(page, "sh") for line in text.splitlines()}
+        done = {"make build": "scripts/dev/build", "make run": "scripts/run", "make test": ".ci/run"}
+        self.assertLessEqual({line for line in typed if line.startswith("make")}, set(done))
+        for line, by in done.items():
+            self.assertIn(by.removeprefix("scripts/"), run(*line.split(), "-n", cwd=ROOT).replace("dev build", "dev/build"))
+        self.assertIn('"scripts" / "run"', (ROOT / "tests/server/run.py").read_text())
+        self.assertIn("tests/server/run.py", (ROOT / "tests/steps/CMakeLists.txt").read_text())
+
+
+if __name__ == "__main__":
+    unittest.main()

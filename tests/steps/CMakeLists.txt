@@ -1,0 +1,151 @@
+# The steps of CI (`./dev test`) and of the nightly tests (`./dev night`) as tests of ctest. `./dev test battery` runs
+# one of them. They are a separate project, because some steps are builds with their own tests.
+cmake_minimum_required(VERSION 3.25)
+project(quorate_steps LANGUAGES NONE)
+enable_testing()
+
+set(JOBS 2 CACHE STRING "The number of processes that a step may use")
+cmake_path(SET ROOT NORMALIZE "${CMAKE_CURRENT_SOURCE_DIR}/../..")
+# The nightly tests use new seeds each time.
+string(TIMESTAMP SEED "%s" UTC)
+
+# The steps of CI keep their files in memory if there is room, because a slow sync of a shared disk causes elections that
+# most tests do not expect. The battery and the nightly tests tolerate such elections, so they use the disk.
+execute_process(RESULT_VARIABLE memory_is_unusable
+  COMMAND sh -c "test -w /dev/shm && ! findmnt -O noexec /dev/shm && test $(df -m --output=avail /dev/shm | tail -1) -gt 4000")
+
+# step(<label> <kind> <name> <command>...)
+#   busy   keeps all processors busy: one such step at a time, with a lower priority
+#   waits  leaves the processors idle for at least half of its time, and runs at the same time as other steps
+#   alone  measures time, and runs without other steps
+# A command may end with the line `N passed, M failed`; otherwise it counts as one test.
+function(step label kind name)
+  set(processors 1)
+  set(niceness 0)
+  if(kind STREQUAL "busy")
+    set(processors ${JOBS})
+    set(niceness 10)
+  endif()
+  add_test(NAME ${name} COMMAND nice -n ${niceness} ${ARGN} WORKING_DIRECTORY "${ROOT}")
+  # ctest starts tests with a high COST first. Otherwise, steps that wait could occupy all processors.
+  set_tests_properties(${name} PROPERTIES
+    LABELS ${label}
+    PROCESSORS ${processors}
+    COST ${processors}
+    RUN_SERIAL $<STREQUAL:${kind},alone>
+    TIMEOUT $<IF:$<STREQUAL:${label},night>,20000,3600>
+    FIXTURES_REQUIRED release)
+  if(label STREQUAL "ci" AND NOT name STREQUAL "battery" AND NOT memory_is_unusable)
+    set_tests_properties(${name} PROPERTIES ENVIRONMENT TMPDIR=/dev/shm)
+  endif()
+endfunction()
+
+set(quorate build/quorate)
+set(quorate_lab build/quorate-lab)
+set(python /usr/bin/python3)  # Debian's Python has the packages that scripts/setup installs
+set(with_etcd scripts/with-etcd)  # puts etcd, etcdctl and etcdutl of Debian 13 into PATH
+
+add_test(NAME lint COMMAND scripts/dev/lint WORKING_DIRECTORY "${ROOT}")
+add_test(NAME release_build COMMAND scripts/dev/build release WORKING_DIRECTORY "${ROOT}")
+set_tests_properties(lint release_build PROPERTIES LABELS ci TIMEOUT 7200)
+set_tests_properties(release_build PROPERTIES FIXTURES_SETUP release PROCESSORS ${JOBS})
+
+# The unit tests. MALLOC_PERTURB_ overwrites freed memory. Running all unit tests with sanitizers takes half an hour,
+# so CI repeats only the library's tests with ThreadSanitizer.
+step(ci busy unit_tests env MALLOC_PERTURB_=165 scripts/ctest build -j ${JOBS})
+step(ci busy tsan_library sh -c "scripts/dev/build tsan library_test && build/tsan/bin/library_test --gtest_brief=1")
+
+# Model checking and simulations.
+step(ci busy check ${quorate_lab} check --jobs ${JOBS})
+step(ci busy check_random ${quorate_lab} check --random 1..2000 --jobs ${JOBS} --output build/random-failure.transcript)
+step(ci busy sim ${quorate_lab} sim --seeds 1..1000 --jobs ${JOBS})
+step(ci busy sim_server ${quorate_lab} sim --server --seeds 1..60 --for 30s --jobs ${JOBS})
+step(ci busy sim_tls sh -c
+  "${quorate_lab} sim --tls --seeds 97..104 --jobs ${JOBS} && ${quorate_lab} sim --tls --server --seeds 99..100 --jobs ${JOBS}")
+step(ci busy lab ${quorate_lab} lab --runs 200 --jobs ${JOBS})
+step(ci busy lab_elections ${quorate_lab} lab Election --runs 10000 --jobs ${JOBS})
+step(ci busy lab_table bash -o pipefail -c
+  "${quorate_lab} lab --runs 20 --jobs ${JOBS} --table | (! grep -vxFf docs/lab-suite.md)")
+step(ci waits lab_processes ${quorate_lab} lab 2A 2B Persist --on processes --jobs 8)
+step(ci waits mutants_fit scripts/dev/mutants --list)
+step(ci busy fuzz scripts/dev/fuzz 5)
+
+# Tests with real processes: kill -9, SIGSTOP, partitions, full disks.
+step(ci waits battery scripts/dev/battery --at-once 4)
+
+# Tests of the server with etcd's clients, and comparisons with etcd (docs/server.md).
+step(ci waits rpcs ${with_etcd} ${python} tests/server/rpcs/run.py ${quorate})
+step(ci waits random ${with_etcd} ${python} tests/server/random_requests.py ${quorate})
+step(ci waits clients ${with_etcd} ${python} tests/server/clients.py ${quorate})
+step(ci waits ctl ${with_etcd} ${python} tests/server/ctl/side_by_side.py ${quorate})
+step(ci waits restore ${with_etcd} ${python} tests/server/restore.py ${quorate})
+step(ci waits members ${with_etcd} ${python} tests/server/members.py ${quorate})
+step(ci waits tls ${with_etcd} ${python} tests/server/tls.py ${quorate})
+step(ci waits access ${with_etcd} ${python} tests/server/access.py ${quorate})
+step(ci alone abuse ${with_etcd} ${python} tests/server/abuse.py ${quorate})
+step(ci busy costly_requests ${python} tests/server/costly_requests.py ${quorate})
+step(ci waits operate ${with_etcd} ${python} tests/server/operate.py ${quorate})
+step(ci waits make_run ${with_etcd} ${python} tests/server/run.py ${quorate})
+step(ci alone stalled ${with_etcd} ${python} tests/server/stalled.py ${quorate} 64 20)
+
+# The web pages in a browser, and the core in WebAssembly against the native core. web_check runs first, because it
+# installs the packages of npm.
+add_test(NAME web_check COMMAND scripts/dev/web check WORKING_DIRECTORY "${ROOT}")
+set_tests_properties(web_check PROPERTIES LABELS ci FIXTURES_SETUP web)
+foreach(test IN ITEMS playground timeline console wasm)
+  step(ci waits web_${test} scripts/dev/web test ${test})
+  set_property(TEST web_${test} APPEND PROPERTY FIXTURES_REQUIRED web)
+endforeach()
+
+# Benchmarks. bench_core fails if the core needs too many instructions or allocations. bench_etcd only has to work.
+step(ci busy bench_core scripts/dev/bench instructions)
+step(ci alone bench_etcd ${with_etcd} ${python} tests/server/bench_etcd.py ${quorate_lab})
+
+# Tests of the examples, the packages, and the code and commands in README.md and docs/.
+step(ci busy examples ${python} tests/run_python.py packages/examples)
+step(ci waits packages ${python} tests/run_python.py packages)
+step(ci waits docs ${with_etcd} ${python} tests/run_python.py packages/docs)
+
+# The nightly tests: CI's tests in other builds, and long runs with new seeds.
+math(EXPR LAST_RANDOM "${SEED} + 200000")
+# 60 simulated days of nodes, and 5 of servers
+math(EXPR LAST_SIM "${SEED} + 60 * 1440")
+math(EXPR LAST_SERVER "${SEED} + 5 * 1440")
+math(EXPR LAST_TLS "${SEED} + 500")
+step(night busy asan scripts/dev/test asan)
+step(night busy asan_long scripts/dev/test asan -L long)
+step(night busy tsan scripts/dev/test tsan)
+step(night busy coverage scripts/dev/coverage)
+step(night busy tidy scripts/dev/tidy)
+step(night busy check_large ${quorate_lab} check --night --states 12000000)
+step(night busy check_random_many ${quorate_lab} check --random ${SEED}..${LAST_RANDOM} --jobs ${JOBS})
+step(night busy repair_model sh -c "scripts/dev/build release repair_model && build/bin/repair_model --night")
+step(night busy sim_many ${quorate_lab} sim --seeds ${SEED}..${LAST_SIM} --for 1m --jobs ${JOBS})
+step(night busy sim_server_many ${quorate_lab} sim --server --seeds ${SEED}..${LAST_SERVER} --for 1m --jobs ${JOBS})
+step(night busy sim_disk_faults ${quorate_lab} sim --disk-faults --quiet --seeds ${SEED}..${LAST_SIM} --for 1m --jobs ${JOBS})
+step(night busy sim_server_disk_faults
+  ${quorate_lab} sim --server --disk-faults --quiet --seeds ${SEED}..${LAST_SERVER} --for 1m --jobs ${JOBS})
+step(night busy sim_tls_many ${quorate_lab} sim --tls --seeds ${SEED}..${LAST_TLS} --jobs ${JOBS})
+step(night busy mutants_all scripts/dev/mutants)
+step(night busy web_stories_many env QUORATE_SEEDS=100 ONLY=seeds scripts/dev/web test playground)
+step(night busy web_wasm_rebuilt sh -c
+  "scripts/setup wasm && lab/playground/wasm/build.py build && QUORATE_WASM=${ROOT}/build/playground.wasm scripts/dev/web test wasm")
+step(night busy fuzz_long scripts/dev/fuzz 240)
+step(night busy costly_requests_search ${python} tests/server/costly_requests.py ${quorate} --seconds 2400 --seed ${SEED})
+step(night busy rocks_killed env QUORATE_CRASH_ROUNDS=1000 QUORATE_CRASH_FIRST=${SEED}
+  build/bin/store_rocks_test --gtest_filter=RocksCrash.*)
+step(night waits lab_whole ${quorate_lab} lab --on processes --seed ${SEED} --jobs 6)
+step(night busy lab_whole_tsan sh -c
+  "scripts/dev/build tsan quorate-lab && build/tsan/quorate-lab lab --on processes --seed ${SEED} --jobs 6")
+step(night waits rpcs_newest ${with_etcd} --newest ${python} tests/server/rpcs/run.py ${quorate} --live)
+step(night waits random_newest ${with_etcd} --newest ${python} tests/server/random_requests.py ${quorate})
+step(night waits battery_long scripts/dev/battery --minutes 180 --seed ${SEED})
+step(night waits patroni sh -c "scripts/setup night && exec ${with_etcd} ${python} tests/server/patroni.py ${quorate}")
+step(night waits etcd_suite sh -c "scripts/setup night && exec ${python} tests/server/etcd_suite.py ${quorate}")
+step(night waits clients_newest ${with_etcd} --newest ${python} tests/server/clients.py ${quorate})
+step(night waits ctl_newest ${with_etcd} --newest ${python} tests/server/ctl/side_by_side.py ${quorate})
+step(night alone kubeadm sh -c
+  "scripts/setup night && exec ${with_etcd} --newest ${python} tests/server/kubeadm.py ${quorate}")
+step(night busy packages_whole env QUORATE_WHOLE_PACKAGES=1 ${python} tests/run_python.py packages)
+step(night waits docs_whole env QUORATE_WHOLE_TUTORIAL=1 ${with_etcd} ${python} tests/run_python.py packages/docs)
+step(night alone stalled_large ${with_etcd} ${python} tests/server/stalled.py ${quorate} 1024 100)
