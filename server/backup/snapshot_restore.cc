@@ -17,7 +17,7 @@
 #include "wal/snapshot_store.h"
 #include "wal/wal.h"
 
-namespace quorate::cli {
+namespace quorate::server {
 namespace {
 
 constexpr std::uint64_t kMultiple = 512;  // the size of an archive is a multiple of this
@@ -41,7 +41,7 @@ Result<std::string> read_at(env::File& file, std::uint64_t at, std::size_t bytes
 }
 
 Result<std::string> digest_of(env::File& file, std::uint64_t bytes) {
-  server::Sha256 digest;
+  Sha256 digest;
   for (std::uint64_t at = 0; at < bytes;) {
     const auto part = read_at(
         file, at, static_cast<std::size_t>(std::min<std::uint64_t>(kReadBytes, bytes - at)));
@@ -72,7 +72,7 @@ Result<void> check_kind(SnapshotFile& snapshot) {
 
 Result<void> check_size(SnapshotFile& snapshot, bool check_digest) {
   const std::uint64_t rest = snapshot.size % kMultiple;
-  const bool has_digest = rest == server::kDigestBytes;
+  const bool has_digest = rest == kDigestBytes;
   if (rest != 0 && !has_digest) {
     return corrupt(
         "it is cut short, or data was added to it: its size of " + std::to_string(snapshot.size) +
@@ -96,7 +96,7 @@ Result<void> check_content(SnapshotFile& snapshot, bool check_digest) {
   if (!check_digest) {
     return {};
   }
-  const auto stored = read_at(*snapshot.file, snapshot.archive_bytes, server::kDigestBytes);
+  const auto stored = read_at(*snapshot.file, snapshot.archive_bytes, kDigestBytes);
   if (!stored) {
     return stored.error();
   }
@@ -109,7 +109,7 @@ Result<void> check_content(SnapshotFile& snapshot, bool check_digest) {
 }  // namespace
 
 Result<SnapshotFile> open_snapshot(env::Files& files, const std::string& path, bool check_digest) {
-  if (auto offered = server::check_hash_functions(); !offered) {
+  if (auto offered = check_hash_functions(); !offered) {
     return offered.error();
   }
   SnapshotFile snapshot;
@@ -269,7 +269,7 @@ Result<void> create_node_directory(env::Env& env, const ServerConfig& config,
   }
   const SnapshotMeta meta = meta_of(config);
   wal::SnapshotStore snapshots{env.files(), directory.value().snapshots()};
-  const auto folder = snapshots.begin(server::kStoreGroup, meta.last);
+  const auto folder = snapshots.begin(kStoreGroup, meta.last);
   if (!folder) {
     return folder.error();
   }
@@ -280,7 +280,7 @@ Result<void> create_node_directory(env::Env& env, const ServerConfig& config,
   if (auto finished = finish.value()(); !finished) {
     return finished;
   }
-  if (const auto sealed = snapshots.seal(server::kStoreGroup, meta); !sealed) {
+  if (const auto sealed = snapshots.seal(kStoreGroup, meta); !sealed) {
     return sealed.error();
   }
   auto opened = wal::Wal::open(env.files(), std::move(directory.value()), log);
@@ -288,7 +288,7 @@ Result<void> create_node_directory(env::Env& env, const ServerConfig& config,
     return opened.error();
   }
   wal::GroupWrite write;
-  write.group = server::kStoreGroup;
+  write.group = kStoreGroup;
   write.hard_state = HardState{kSnapshotPosition.term, kNoNode};
   write.received_snapshot = meta;
   wal::Wal& wal = *opened.value().wal;
@@ -389,4 +389,4 @@ Result<RestoredMember> restore_snapshot(env::Env& env, const RestoreOptions& opt
   return RestoredMember{data_dir, config.value().self, config.value().cluster, revision.value()};
 }
 
-}  // namespace quorate::cli
+}  // namespace quorate::server

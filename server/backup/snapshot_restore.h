@@ -20,7 +20,7 @@
 #include "quorate/types.h"
 #include "server/store/backup_archive.h"
 
-namespace quorate::cli {
+namespace quorate::server {
 
 // A snapshot file that a client has saved: an archive of the store (server/store/backup_archive.h),
 // followed by its SHA-256.
@@ -74,4 +74,4 @@ struct RestoredMember {
 // error, the directory does not exist.
 Result<RestoredMember> restore_snapshot(env::Env& env, const RestoreOptions& options);
 
-}  // namespace quorate::cli
+}  // namespace quorate::server

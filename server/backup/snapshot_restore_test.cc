@@ -17,7 +17,7 @@
 #include "wal/data_directory.h"
 #include "wal/snapshot_store.h"
 
-namespace quorate::cli {
+namespace quorate::server {
 namespace {
 
 using testing::HasSubstr;
@@ -56,7 +56,7 @@ class SnapshotTest : public testing::Test {
     return all;
   }
   void save(const std::string& archive, bool with_digest = true) const {
-    server::Sha256 digest;
+    Sha256 digest;
     digest.add(archive);
     std::ofstream out{file, std::ios::binary | std::ios::trunc};
     out << archive << (with_digest ? digest.finish() : std::string{});
@@ -227,4 +227,4 @@ TEST_F(SnapshotTest, AnExistingDirectoryIsNotOverwritten) {
 }
 
 }  // namespace
-}  // namespace quorate::cli
+}  // namespace quorate::server

@@ -13,7 +13,8 @@
 namespace quorate::cli {
 namespace {
 
-// Passes the raw arguments to run_server(), because CLI11 cannot parse all forms of etcd's flags.
+// Passes the raw arguments to server::run_server(), because CLI11 cannot parse all forms of etcd's
+// flags.
 void add_serve_command(CLI::App& app, int& exit_code) {
   CLI::App* command =
       app.add_subcommand("serve", "Run a server for etcd's clients, with etcd's flags");

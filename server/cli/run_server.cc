@@ -33,7 +33,7 @@
 #include "server/member/member.h"
 #include "server/member/membership_checks.h"
 
-namespace quorate::cli {
+namespace quorate::server {
 
 Result<void> notify(std::string_view socket, std::string_view state) {
   if (socket.empty()) {
@@ -294,7 +294,7 @@ int serve(ServeOptions options, ServeLog& log) {
   callbacks.should_stop = has_pending_stop_signal;
   auto member = ServeMember::start(env, log, options, config.value(), callbacks);
   if (!member) {
-    log.write(Severity::kError, server::with_hexadecimal_ids(member.error().message));
+    log.write(Severity::kError, with_hexadecimal_ids(member.error().message));
     return 1;
   }
   const auto waited = wait_for_stop_signal(signals, log, *member.value());
@@ -354,4 +354,4 @@ int run_server(const std::vector<std::string>& words) {
   return serve(options.value(), *log.value());
 }
 
-}  // namespace quorate::cli
+}  // namespace quorate::server

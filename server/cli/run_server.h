@@ -7,7 +7,7 @@
 
 #include "base/result.h"
 
-namespace quorate::cli {
+namespace quorate::server {
 
 // Sends a state such as "READY=1" to systemd (sd_notify(3)). `socket` is the value of the variable
 // NOTIFY_SOCKET. If it is empty, systemd expects no notification, and nothing is sent.
@@ -17,4 +17,4 @@ Result<void> notify(std::string_view socket, std::string_view state);
 // `quorate serve`. Returns the exit code of the process.
 int run_server(const std::vector<std::string>& words);
 
-}  // namespace quorate::cli
+}  // namespace quorate::server

@@ -25,7 +25,7 @@ struct StatusArguments {
 
 int print(const StatusArguments& words) {
   env::PosixFiles files;
-  const auto status = status_of_snapshot(files, words.file);
+  const auto status = server::status_of_snapshot(files, words.file);
   if (!status) {
     return print_error("quorate snapshot", status.error());
   }
@@ -37,9 +37,9 @@ int print(const StatusArguments& words) {
   return 0;
 }
 
-int restore(const RestoreOptions& options) {
+int restore(const server::RestoreOptions& options) {
   env::PosixEnv env;
-  const auto restored = restore_snapshot(env, options);
+  const auto restored = server::restore_snapshot(env, options);
   if (!restored) {
     return print_error("quorate snapshot", restored.error());
   }
@@ -62,7 +62,7 @@ void add_status(CLI::App& command, int& exit_code) {
 void add_restore(CLI::App& command, int& exit_code) {
   CLI::App* subcommand = command.add_subcommand(
       "restore", "Create a member's data directory from a snapshot, the same for all members");
-  auto options = std::make_shared<RestoreOptions>();
+  auto options = std::make_shared<server::RestoreOptions>();
   subcommand->add_option("FILE", options->file, "The file from `etcdctl snapshot save`")
       ->required();
   subcommand->add_option("--data-dir", options->data_dir,
@@ -87,7 +87,7 @@ void add_restore(CLI::App& command, int& exit_code) {
 
 }  // namespace
 
-Result<std::string> status_text(const SnapshotStatus& status, std::string_view form) {
+Result<std::string> status_text(const server::SnapshotStatus& status, std::string_view form) {
   const std::string hash = hex_of_number(status.hash);
   const std::string revision = std::to_string(status.revision);
   const std::string keys = std::to_string(status.total_keys);

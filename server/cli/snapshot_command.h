@@ -10,6 +10,6 @@
 namespace quorate::cli {
 
 // Formats a snapshot's status as etcdutl does. `form` is `simple`, `json`, `table` or `fields`.
-Result<std::string> status_text(const SnapshotStatus& status, std::string_view form);
+Result<std::string> status_text(const server::SnapshotStatus& status, std::string_view form);
 
 }  // namespace quorate::cli

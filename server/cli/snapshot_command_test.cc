@@ -8,8 +8,8 @@ namespace {
 
 using ::testing::HasSubstr;
 
-TEST(SnapshotStatus, IsPrintedInTheFormatsOfEtcdutl) {
-  const SnapshotStatus status{0xfe01cf57, 10, 7, 2109440};
+TEST(server::SnapshotStatus, IsPrintedInTheFormatsOfEtcdutl) {
+  const server::SnapshotStatus status{0xfe01cf57, 10, 7, 2109440};
   EXPECT_EQ(status_text(status, "simple").value(), "fe01cf57, 10, 7, 2.1 MB\n");
   EXPECT_EQ(status_text(status, "json").value(),
             "{\"hash\":4261531479,\"revision\":10,\"totalKey\":7,\"totalSize\":2109440}\n");

@@ -10,7 +10,7 @@
 #include <cstddef>
 #include <string>
 
-namespace quorate::cli {
+namespace quorate::server {
 namespace {
 
 using testing::HasSubstr;
@@ -59,4 +59,4 @@ TEST(ServeNotify, ReturnsTheReasonForAFailure) {
 }
 
 }  // namespace
-}  // namespace quorate::cli
+}  // namespace quorate::server

@@ -9,7 +9,7 @@
 #include "base/text.h"
 #include "server/config/flag_table.h"
 
-namespace quorate::cli {
+namespace quorate::server {
 namespace {
 
 using FlagValues = std::vector<std::pair<std::string, std::string>>;
@@ -133,4 +133,4 @@ Result<FlagValues> read_config(const std::string& path) {
   return settings;
 }
 
-}  // namespace quorate::cli
+}  // namespace quorate::server

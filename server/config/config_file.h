@@ -13,10 +13,10 @@
 
 #include "base/result.h"
 
-namespace quorate::cli {
+namespace quorate::server {
 
 // Returns the names of flags and their values, in the order of the file. Keys without a value are
 // left out. The error names the file, and the line or the key.
 Result<std::vector<std::pair<std::string, std::string>>> read_config(const std::string& path);
 
-}  // namespace quorate::cli
+}  // namespace quorate::server

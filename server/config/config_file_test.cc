@@ -9,7 +9,7 @@
 
 #include "server/config/serve_options.h"
 
-namespace quorate::cli {
+namespace quorate::server {
 namespace {
 
 using testing::ElementsAre;
@@ -82,4 +82,4 @@ TEST_F(ConfigFileTest, OtherFlagsAndVariablesAreIgnored) {
 }
 
 }  // namespace
-}  // namespace quorate::cli
+}  // namespace quorate::server

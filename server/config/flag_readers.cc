@@ -7,7 +7,7 @@
 
 #include "base/text.h"
 
-namespace quorate::cli {
+namespace quorate::server {
 
 std::vector<std::string> split(const std::string& text) {
   std::vector<std::string> parts;
@@ -39,4 +39,4 @@ Result<bool> read_bool(const std::string& text) {
   return value ? Result<bool>{*value} : invalid("'" + text + "' is neither true nor false");
 }
 
-}  // namespace quorate::cli
+}  // namespace quorate::server

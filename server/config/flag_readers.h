@@ -14,7 +14,7 @@
 #include "server/backend/cluster_version.h"
 #include "server/config/serve_options.h"
 
-namespace quorate::cli {
+namespace quorate::server {
 
 // Splits the text at commas. Removes spaces around the parts, and drops empty parts.
 std::vector<std::string> split(const std::string& text);
@@ -33,7 +33,7 @@ Result<void> text(ServeOptions& options, const std::string& value) {
 // Accepts a version such as 3.5 or 3.5.21.
 template <auto Field>
 Result<void> version(ServeOptions& options, const std::string& value) {
-  if (!server::parse_version(value)) {
+  if (!parse_version(value)) {
     return invalid("'" + value + "' is not a version such as 3.5.21");
   }
   return text<Field>(options, value);
@@ -110,4 +110,4 @@ Result<void> duration(ServeOptions& options, const std::string& value) {
 
 }  // namespace reader
 
-}  // namespace quorate::cli
+}  // namespace quorate::server

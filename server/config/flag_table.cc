@@ -7,7 +7,7 @@
 #include "server/config/flag_readers.h"
 #include "server/store/cluster_settings.h"
 
-namespace quorate::cli {
+namespace quorate::server {
 namespace {
 
 // The maximum size of a request: half of the largest frame between members (Options::max_frame).
@@ -53,7 +53,7 @@ Result<void> token_kind(ServeOptions& options, const std::string& value) {
   if (parts.front() != "jwt") {
     return invalid("'" + parts.front() + "' is neither simple nor jwt");
   }
-  server::JwtOptions& jwt = options.signed_tokens;
+  JwtOptions& jwt = options.signed_tokens;
   for (std::size_t i = 1; i < parts.size(); ++i) {
     const std::size_t equals = parts[i].find('=');
     if (equals == std::string::npos) {
@@ -563,4 +563,4 @@ Result<void> apply_flag(const ServeFlag& flag, const std::string& value, ServeOp
   return apply_setting(flag, "--" + std::string{flag.name}, value, options);
 }
 
-}  // namespace quorate::cli
+}  // namespace quorate::server

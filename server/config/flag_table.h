@@ -9,7 +9,7 @@
 #include "base/result.h"
 #include "server/config/serve_options.h"
 
-namespace quorate::cli {
+namespace quorate::server {
 
 struct ServeFlag {
   enum class FlagType : std::uint8_t {
@@ -43,4 +43,4 @@ std::vector<std::string_view> names_of_flags();
 // names the flag.
 Result<void> apply_flag(const ServeFlag& flag, const std::string& value, ServeOptions& options);
 
-}  // namespace quorate::cli
+}  // namespace quorate::server

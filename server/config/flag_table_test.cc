@@ -12,7 +12,7 @@
 
 #include "server/config/server_config.h"
 
-namespace quorate::cli {
+namespace quorate::server {
 namespace {
 
 using testing::HasSubstr;
@@ -202,4 +202,4 @@ TEST(EtcdSettings, TheHelpStatesTheDefaultTimingOfBothServers) {
 }
 
 }  // namespace
-}  // namespace quorate::cli
+}  // namespace quorate::server

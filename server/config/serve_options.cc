@@ -11,7 +11,7 @@
 #include "server/config/config_file.h"
 #include "server/config/flag_table.h"
 
-namespace quorate::cli {
+namespace quorate::server {
 namespace {
 
 std::optional<std::int64_t> whole_number(std::string_view text) {
@@ -267,4 +267,4 @@ std::string serve_help() {
   return text;
 }
 
-}  // namespace quorate::cli
+}  // namespace quorate::server

@@ -26,7 +26,7 @@
 #include "server/http/options.h"
 #include "server/log/server_log.h"
 
-namespace quorate::cli {
+namespace quorate::server {
 
 // The values of --auto-compaction-mode and --auto-compaction-retention.
 struct AutoCompaction {
@@ -69,7 +69,7 @@ struct ServeOptions : http::HttpOptions {
   std::string auto_compaction_retention;
   AutoCompaction auto_compaction;  // parsed from the two texts above
   bool lease_checkpoints = false;
-  server::JwtOptions signed_tokens;  // `method` is empty if tokens are not signed
+  JwtOptions signed_tokens;  // `method` is empty if tokens are not signed
   std::uint64_t auth_token_ttl_seconds = 300;
   std::uint64_t bcrypt_cost = 10;
   bool anonymous_member_list_and_keepalive = false;
@@ -112,4 +112,4 @@ Result<ServeOptions> parse_serve_flags(const std::vector<std::string>& words,
 // Returns the help text, with one line for each flag that has an effect.
 std::string serve_help();
 
-}  // namespace quorate::cli
+}  // namespace quorate::server

@@ -9,7 +9,7 @@
 
 #include "server/store/cluster_settings.h"
 
-namespace quorate::cli {
+namespace quorate::server {
 namespace {
 
 using testing::ElementsAre;
@@ -227,4 +227,4 @@ TEST(ServeRetention, InvalidDurationsAreRefused) {
 
 }  // namespace
 
-}  // namespace quorate::cli
+}  // namespace quorate::server

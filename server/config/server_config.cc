@@ -14,7 +14,7 @@
 #include "server/services/services.h"
 #include "wal/data_directory.h"
 
-namespace quorate::cli {
+namespace quorate::server {
 namespace {
 
 using Urls = std::vector<std::string>;
@@ -88,7 +88,7 @@ Result<void> resolve_new_cluster(const std::map<std::string, Urls>& members,
                                  const ServeOptions& options, ServerConfig& config) {
   std::vector<NodeId> ids;
   for (const auto& [name, urls] : members) {
-    const NodeId id = server::initial_member_id(urls, options.initial_cluster_token);
+    const NodeId id = initial_member_id(urls, options.initial_cluster_token);
     auto addresses = addresses_of("--initial-cluster", urls);
     if (!addresses) {
       return addresses.error();
@@ -96,13 +96,13 @@ Result<void> resolve_new_cluster(const std::map<std::string, Urls>& members,
     if (config.members.find(id) != nullptr) {
       return invalid("--initial-cluster: '" + name + "' has the peer URLs of another member");
     }
-    config.members.set(server::location_of(id, std::move(addresses.value())));
+    config.members.set(location_of(id, std::move(addresses.value())));
     ids.push_back(id);
     if (name == options.name) {
       config.self = id;
     }
   }
-  config.cluster = server::cluster_id(ids);
+  config.cluster = cluster_id(ids);
   return {};
 }
 
@@ -455,7 +455,7 @@ Result<void> load_token_keys(const ServeOptions& options, ServerConfig& config) 
   if (options.signed_tokens.method.empty()) {
     return {};
   }
-  auto keys = server::JsonWebTokens::load(options.signed_tokens);
+  auto keys = JsonWebTokens::load(options.signed_tokens);
   if (!keys) {
     return invalid("--auth-token: " + keys.error().message);
   }
@@ -518,7 +518,7 @@ Result<void> store_member_name(const std::string& folder, const std::string& nam
 
 Result<ServerConfig> make_server_config(const ServeOptions& options, env::Env& env) {
   ServerConfig config;
-  if (auto checked = server::check_hash_functions(); !checked) {
+  if (auto checked = check_hash_functions(); !checked) {
     return checked.error();
   }
   if (auto checked = refuse_etcd_directory(options, env.files()); !checked) {
@@ -594,11 +594,11 @@ http::HttpOptions http_options_of(const ServeOptions& options) {
   return served;
 }
 
-server::Services::ServicesSettings service_settings_of(const ServeOptions& options) {
-  server::Services::ServicesSettings served;
+Services::ServicesSettings service_settings_of(const ServeOptions& options) {
+  Services::ServicesSettings served;
   served.limits = {options.max_request_bytes, options.max_txn_ops,
                    static_cast<unsigned>(options.bcrypt_cost),
-                   server::shortest_lease(options.election_timeout)};
+                   shortest_lease(options.election_timeout)};
   served.version = options.emulated_etcd_version;
   served.date = [] { return static_cast<std::int64_t>(std::time(nullptr)); };
   served.token_lifetime = std::chrono::seconds{options.auth_token_ttl_seconds};
@@ -617,4 +617,4 @@ server::Services::ServicesSettings service_settings_of(const ServeOptions& optio
   return served;
 }
 
-}  // namespace quorate::cli
+}  // namespace quorate::server

@@ -14,7 +14,7 @@
 #include "server/http/options.h"
 #include "server/services/services.h"
 
-namespace quorate::cli {
+namespace quorate::server {
 
 // An address to listen on, from a URL that begins with `http://` or `https://`.
 struct ListenUrl {
@@ -39,9 +39,9 @@ struct ServerConfig {
   std::vector<env::Address> listen_peers;  // at least one
   std::vector<ListenUrl> listen_clients;
   std::vector<ListenUrl> listen_metrics;
-  std::shared_ptr<const tls::Credentials> client_tls;          // null: no listen URL uses TLS
-  std::shared_ptr<const tls::Credentials> peer_tls;            // null: members connect without TLS
-  std::shared_ptr<const server::JsonWebTokens> signed_tokens;  // null: tokens are random texts
+  std::shared_ptr<const tls::Credentials> client_tls;  // null: no listen URL uses TLS
+  std::shared_ptr<const tls::Credentials> peer_tls;    // null: members connect without TLS
+  std::shared_ptr<const JsonWebTokens> signed_tokens;  // null: tokens are random texts
   // The result of describe_certificate_files() before the files were read. The member compares it
   // with later results to notice changes.
   std::string certificate_files;
@@ -83,6 +83,6 @@ Result<void> store_removal_marker(const ServeOptions& options, const ServerConfi
 // Converts the flags to the settings of the HTTP server.
 http::HttpOptions http_options_of(const ServeOptions& options);
 // Converts the flags to the settings of the services. The caller adds the callbacks.
-server::Services::ServicesSettings service_settings_of(const ServeOptions& options);
+Services::ServicesSettings service_settings_of(const ServeOptions& options);
 
-}  // namespace quorate::cli
+}  // namespace quorate::server

@@ -14,7 +14,7 @@
 #include "server/config/serve_options.h"
 #include "wal/data_directory.h"
 
-namespace quorate::cli {
+namespace quorate::server {
 namespace {
 
 class ServerConfigTest : public testing::Test {
@@ -136,4 +136,4 @@ TEST(ServeSettings, TheServicesReceiveTheirFlags) {
 
 }  // namespace
 
-}  // namespace quorate::cli
+}  // namespace quorate::server

@@ -13,7 +13,7 @@
 
 #include "base/text.h"
 
-namespace quorate::cli {
+namespace quorate::server {
 namespace {
 
 constexpr std::array<const char*, 4> kNames{"debug", "info", "warn", "error"};
@@ -124,4 +124,4 @@ Severity ServeLog::reduce_verbosity() {
   return least_.load();
 }
 
-}  // namespace quorate::cli
+}  // namespace quorate::server

@@ -13,7 +13,7 @@
 
 #include "base/result.h"
 
-namespace quorate::cli {
+namespace quorate::server {
 
 enum class Severity : unsigned char { kDebug, kInfo, kWarn, kError };
 
@@ -60,4 +60,4 @@ class ServeLog {
   std::vector<int> outputs_;  // file descriptors; the destructor closes those above standard error
 };
 
-}  // namespace quorate::cli
+}  // namespace quorate::server

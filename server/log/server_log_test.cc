@@ -9,7 +9,7 @@
 #include <iterator>
 #include <string>
 
-namespace quorate::cli {
+namespace quorate::server {
 namespace {
 
 using testing::ContainsRegex;
@@ -61,4 +61,4 @@ TEST_F(ServeLogTest, TheErrorNamesAnOutputThatCannotBeOpened) {
 }
 
 }  // namespace
-}  // namespace quorate::cli
+}  // namespace quorate::server

@@ -10,7 +10,7 @@
 
 #include "base/trace_record.h"
 
-namespace quorate::cli {
+namespace quorate::server {
 
 Result<std::unique_ptr<TraceFile>> TraceFile::open(env::Env& env, const ServeLog& log,
                                                    const std::string& path, NodeId member,
@@ -77,4 +77,4 @@ void TraceFile::write_waiting() {
   }
 }
 
-}  // namespace quorate::cli
+}  // namespace quorate::server

@@ -16,7 +16,7 @@
 #include "quorate/types.h"
 #include "server/log/server_log.h"
 
-namespace quorate::cli {
+namespace quorate::server {
 
 class TraceFile {
  public:
@@ -51,4 +51,4 @@ class TraceFile {
   std::unique_ptr<env::Actor> writer_;
 };
 
-}  // namespace quorate::cli
+}  // namespace quorate::server

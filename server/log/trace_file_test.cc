@@ -11,7 +11,7 @@
 
 #include "env/posix/env.h"
 
-namespace quorate::cli {
+namespace quorate::server {
 namespace {
 
 std::string read_until_closed(int file) {
@@ -62,4 +62,4 @@ TEST(TraceFile, AnErrorNamesTheFlagAndTheFile) {
 }
 
 }  // namespace
-}  // namespace quorate::cli
+}  // namespace quorate::server

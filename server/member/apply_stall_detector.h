@@ -8,7 +8,7 @@
 #include "quorate/time.h"
 #include "quorate/types.h"
 
-namespace quorate::cli {
+namespace quorate::server {
 
 class ApplyStallDetector {
  public:
@@ -30,4 +30,4 @@ class ApplyStallDetector {
   Instant since_ = kNever;
 };
 
-}  // namespace quorate::cli
+}  // namespace quorate::server

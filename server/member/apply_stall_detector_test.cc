@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace quorate::cli {
+namespace quorate::server {
 namespace {
 
 using std::chrono::seconds;
@@ -31,4 +31,4 @@ TEST(ApplyStallDetector, IsNotReportedIfTheStoreIsSlowOrIdle) {
 }
 
 }  // namespace
-}  // namespace quorate::cli
+}  // namespace quorate::server

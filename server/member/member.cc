@@ -19,7 +19,7 @@ namespace quorate::web {
 std::string_view console_page();  // quorate_embed() in CMakeLists.txt defines it
 }  // namespace quorate::web
 
-namespace quorate::cli {
+namespace quorate::server {
 namespace {
 
 // The backend waits this much longer than the runtime, so that the client gets the runtime's error,
@@ -67,7 +67,7 @@ bool keeps_snapshots(const ServeOptions& options) { return options.wal_dir.empty
 
 // Returns the rule for clients without a login. The log names the flag if it is set, and otherwise
 // when the first client would have needed it.
-server::AnonymousCalls anonymous_calls_of(const ServeOptions& options, const ServeLog& log) {
+AnonymousCalls anonymous_calls_of(const ServeOptions& options, const ServeLog& log) {
   if (options.anonymous_member_list_and_keepalive) {
     log.write(Severity::kWarn,
               "--anonymous-member-list-and-keepalive is set, so every client can list the members "
@@ -121,7 +121,7 @@ ServeMember::~ServeMember() {
 }
 
 void ServeMember::make_backend() {
-  server::ClusterBackend::BackendSettings settings;
+  ClusterBackend::BackendSettings settings;
   settings.cluster = config_.cluster;
   settings.self = config_.self;
   settings.deadline = request_deadline(options_) + kExtraDeadline;
@@ -142,12 +142,12 @@ void ServeMember::make_backend() {
   settings.keeps_snapshots = keeps_snapshots(options_);
   settings.patience.request = options_.slow_request;
   settings.patience.heartbeat = options_.heartbeat_interval;
-  settings.patience.tell = [this](const server::SlowOperation& slow) { log_slow_request(slow); };
-  backend_ = std::make_unique<server::ClusterBackend>(env_, loop_, std::move(settings));
+  settings.patience.tell = [this](const SlowOperation& slow) { log_slow_request(slow); };
+  backend_ = std::make_unique<ClusterBackend>(env_, loop_, std::move(settings));
 }
 
 void ServeMember::make_services() {
-  server::Services::ServicesSettings served = service_settings_of(options_);
+  Services::ServicesSettings served = service_settings_of(options_);
   served.peers_use_tls = config_.peer_tls != nullptr;
   served.strict_reconfig_check = options_.strict_reconfig_check;
   if (callbacks_.audit_log != nullptr) {
@@ -161,7 +161,7 @@ void ServeMember::make_services() {
                "a member's keys differ from this leader's; the CORRUPT alarm is raised",
                {{"member", hex_of_number(other.value())}});
   };
-  services_ = std::make_unique<server::Services>(env_, loop_, *backend_, served);
+  services_ = std::make_unique<Services>(env_, loop_, *backend_, served);
   services_->add_to(router_);
   if (callbacks_.trace) {
     router_.intercept([this](const rpc::Method& method) -> rpc::Method::Begin {
@@ -202,11 +202,11 @@ void ServeMember::log_event(const NodeEvent& event) {
       (event.kind == NodeEvent::Kind::kMachineFailed && event.group != GroupId{})) {
     failed_ = true;
   }
-  log_.write(severity_of(event.kind), server::with_hexadecimal_ids(event.text));
+  log_.write(severity_of(event.kind), with_hexadecimal_ids(event.text));
 }
 
 // Collects the records of one turn of the event loop, so that they need only one system call.
-void ServeMember::audit(const server::AuditRecord& record) {
+void ServeMember::audit(const AuditRecord& record) {
   if (audit_lines_.empty()) {
     loop_.post([this] { write_audit_lines(); });
   }
@@ -231,7 +231,7 @@ void ServeMember::write_audit_lines() {
   }
 }
 
-void ServeMember::log_slow_request(const server::SlowOperation& slow) {
+void ServeMember::log_slow_request(const SlowOperation& slow) {
   if (slow_requests_.admits(env_.now())) {
     log_.write(Severity::kWarn, slow.text,
                {{"took", in_milliseconds(slow.took)},
@@ -449,8 +449,8 @@ void ServeMember::transfer_leadership() {
 // this member to the group, so the leader will contact it.
 Outcome ServeMember::create_or_join_group() {
   return wait_for([this](Done done) {
-    config_.joins ? runtime_->join(server::kStoreGroup, std::move(done))
-                  : runtime_->create(server::kStoreGroup, config_.members, std::move(done));
+    config_.joins ? runtime_->join(kStoreGroup, std::move(done))
+                  : runtime_->create(kStoreGroup, config_.members, std::move(done));
   });
 }
 
@@ -458,7 +458,7 @@ Outcome ServeMember::create_or_join_group() {
 // member has caught up. If no leader is found before the deadline of a request, leaves the
 // comparison to run_periodic_checks().
 Result<void> ServeMember::check_keys() {
-  const auto promise = std::make_shared<std::promise<server::KeyComparison>>();
+  const auto promise = std::make_shared<std::promise<KeyComparison>>();
   services_->compare_with_members([promise](const auto& result) { promise->set_value(result); });
   auto future = promise->get_future();
   while (future.wait_for(kPollInterval) != std::future_status::ready) {
@@ -466,7 +466,7 @@ Result<void> ServeMember::check_keys() {
       return {};
     }
   }
-  const server::KeyComparison comparison = future.get();
+  const KeyComparison comparison = future.get();
   const std::string flag = "InitialCorruptCheck: ";
   if (!comparison.different.empty()) {
     const std::string difference = flag + "the keys in " + options_.data_dir +
@@ -529,11 +529,10 @@ void ServeMember::raise_version(std::function<void(const rpc::Status&)> done) {
   if (backend_->leader() != config_.self || raises_version_.exchange(true)) {
     return done({});
   }
-  server::raise_cluster_version(*backend_,
-                                [this, done = std::move(done)](const rpc::Status& status) {
-                                  raises_version_.store(false);
-                                  done(status);
-                                });
+  raise_cluster_version(*backend_, [this, done = std::move(done)](const rpc::Status& status) {
+    raises_version_.store(false);
+    done(status);
+  });
 }
 
 Result<Status> ServeMember::standing() {
@@ -596,20 +595,20 @@ Result<void> ServeMember::open_port() {
 // Writes this member's name and client URLs to the log. First waits until there is a leader, and
 // the store has applied all earlier entries. If this fails, run_periodic_checks() tries again.
 void ServeMember::publish() {
-  backend_->read_store(server::Freshness::kLinearizable,
+  backend_->read_store(Freshness::kLinearizable,
                        [this](const rpc::Status& status, kv::Store* /*store*/) {
                          status.ok() ? log_attributes() : retry_publishing(status);
                        });
 }
 
 void ServeMember::log_attributes() {
-  const auto version = server::parse_version(options_.emulated_etcd_version);
-  const server::MemberAttributes attributes{options_.name,
-                                            options_.advertise_client_urls,
-                                            {version->major, version->minor, kv::kCommandVersion}};
-  const std::string name = server::attributes_fact(config_.self);
-  const std::string value = server::encode(attributes);
-  backend_->propose({server::server_itself(), kv::FactRequest{name, value}},
+  const auto version = parse_version(options_.emulated_etcd_version);
+  const MemberAttributes attributes{options_.name,
+                                    options_.advertise_client_urls,
+                                    {version->major, version->minor, kv::kCommandVersion}};
+  const std::string name = attributes_fact(config_.self);
+  const std::string value = encode(attributes);
+  backend_->propose({server_itself(), kv::FactRequest{name, value}},
                     [this](const rpc::Status& status, const kv::StoreOutcome& /*outcome*/) {
                       if (!status.ok()) {
                         return retry_publishing(status);
@@ -626,7 +625,7 @@ void ServeMember::log_quota() {
   if (!options_.quota_bytes) {
     return announce_ready();
   }
-  backend_->propose({server::server_itself(), kv::QuotaRequest{*options_.quota_bytes}},
+  backend_->propose({server_itself(), kv::QuotaRequest{*options_.quota_bytes}},
                     [this](const rpc::Status& status, const kv::StoreOutcome& /*outcome*/) {
                       status.ok() ? announce_ready() : retry_publishing(status);
                     });
@@ -688,4 +687,4 @@ void ServeMember::stop() {
   runtime_.reset();
 }
 
-}  // namespace quorate::cli
+}  // namespace quorate::server

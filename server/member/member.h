@@ -27,7 +27,7 @@
 #include "server/member/apply_stall_detector.h"
 #include "server/services/services.h"
 
-namespace quorate::cli {
+namespace quorate::server {
 
 // Limits the number of similar log lines. Thread-safe.
 class LogLimit {
@@ -101,9 +101,9 @@ class ServeMember {
   void make_services();
   void trace_call(std::string_view method, rpc::Call& call);
   void log_event(const NodeEvent& event);
-  void audit(const server::AuditRecord& record);
+  void audit(const AuditRecord& record);
   void write_audit_lines();
-  void log_slow_request(const server::SlowOperation& slow);
+  void log_slow_request(const SlowOperation& slow);
   void transfer_leadership();
   Outcome create_or_join_group();
   Result<void> open_runtime();
@@ -153,10 +153,10 @@ class ServeMember {
   std::shared_ptr<tls::TlsPort> client_tls_;  // null: no listen URL uses TLS
   std::shared_ptr<tls::TlsPort> peer_tls_;    // null: members connect without TLS
   rpc::Router router_;
-  std::unique_ptr<server::ClusterBackend> backend_;
-  std::unique_ptr<server::Services> services_;
+  std::unique_ptr<ClusterBackend> backend_;
+  std::unique_ptr<Services> services_;
   std::unique_ptr<http::Server> port_;
   std::unique_ptr<Runtime> runtime_;
 };
 
-}  // namespace quorate::cli
+}  // namespace quorate::server

@@ -11,7 +11,7 @@
 #include "server/backend/cluster_backend.h"
 #include "server/backend/membership_rules.h"
 
-namespace quorate::cli {
+namespace quorate::server {
 namespace {
 
 constexpr Duration kQueryTimeout = std::chrono::seconds{1};
@@ -19,7 +19,7 @@ constexpr Duration kQueryTimeout = std::chrono::seconds{1};
 Result<std::vector<env::Address>> all_of(const std::vector<std::vector<std::string>>& members) {
   std::vector<env::Address> all;
   for (const auto& urls : members) {
-    auto addresses = server::addresses_of(urls);
+    auto addresses = addresses_of(urls);
     if (!addresses) {
       return invalid("--initial-cluster: " + addresses.error().message);
     }
@@ -60,7 +60,7 @@ std::string text_of_members(const Members& members, bool with_tls) {
   std::string text;
   for (const Location& member : members.all()) {
     text += text.empty() ? "" : ", ";
-    for (const std::string& url : server::urls_of(member, with_tls)) {
+    for (const std::string& url : urls_of(member, with_tls)) {
       text += (text.empty() || text.ends_with(' ') ? "" : "+") + url;
     }
   }
@@ -164,7 +164,7 @@ Result<void> find_identity(const ServeOptions& options, ServerConfig& config, en
     return whom.error();
   }
   return identify(options, config,
-                  request_reports(env, whom.value(), server::kStoreGroup, kDiscoveryTimeout,
+                  request_reports(env, whom.value(), kStoreGroup, kDiscoveryTimeout,
                                   tls::layer_of(config.peer_tls, config.peers_permit_plain_text)));
 }
 
@@ -246,8 +246,8 @@ std::vector<DiscoveryAnswer> query_members(const Configuration& known, const Ser
       whom.push_back(member.address);
     }
   }
-  return request_reports(env, known.voters.empty() ? named_others(config) : whom,
-                         server::kStoreGroup, kQueryTimeout,
+  return request_reports(env, known.voters.empty() ? named_others(config) : whom, kStoreGroup,
+                         kQueryTimeout,
                          tls::layer_of(config.peer_tls, config.peers_permit_plain_text));
 }
 
@@ -264,4 +264,4 @@ bool proves_removal(const std::vector<DiscoveryAnswer>& answers, const ServerCon
   });
 }
 
-}  // namespace quorate::cli
+}  // namespace quorate::server

@@ -12,7 +12,7 @@
 #include "server/config/serve_options.h"
 #include "server/config/server_config.h"
 
-namespace quorate::cli {
+namespace quorate::server {
 
 // Requests the id of a member that joins a cluster for the first time, and adds it to `config`. The
 // error contains the replies of the other members, and suggests a correction.
@@ -57,4 +57,4 @@ std::vector<DiscoveryAnswer> query_members(const Configuration& known, const Ser
 bool proves_removal(const std::vector<DiscoveryAnswer>& answers, const ServerConfig& config,
                     const Status& standing);
 
-}  // namespace quorate::cli
+}  // namespace quorate::server

@@ -8,7 +8,7 @@
 
 #include "runtime/members.h"
 
-namespace quorate::cli {
+namespace quorate::server {
 namespace {
 
 using testing::HasSubstr;
@@ -176,4 +176,4 @@ TEST_F(ServeJoinUnnamed, AMajorityWithTheSameLatestConfigurationProvesItsRemoval
 }
 
 }  // namespace
-}  // namespace quorate::cli
+}  // namespace quorate::server
