@@ -12,10 +12,9 @@
 #include <vector>
 
 #include "base/result.h"
+#include "server/log/logger.h"
 
 namespace quorate::server {
-
-enum class Severity : unsigned char { kDebug, kInfo, kWarn, kError };
 
 // Parses `debug`, `info`, `warn` or `error`. etcd's `panic` and `fatal` count as errors.
 std::optional<Severity> severity_of(std::string_view name);
