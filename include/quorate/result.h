@@ -2,8 +2,8 @@
 // cause a failure. Bugs cause exceptions instead.
 #pragma once
 
-#include <optional>
 #include <string>
+#include <type_traits>
 #include <utility>
 #include <variant>
 
@@ -29,63 +29,105 @@ struct Error {
 // Internal: throws std::logic_error with this message.
 [[noreturn, gnu::cold]] QUORATE_API void fail_result(const std::string& message);
 
-// A value or an Error. Requires: the caller checks ok() first. value() throws std::logic_error if
-// there is an error, and error() throws it if there is a value.
+// A value or an Error, with the interface of std::expected<T, Error>. T may be void. Unlike there,
+// an Error converts to a Result directly, and every access is checked: value(), * and -> throw
+// std::logic_error if there is an error, and error() throws it if there is a value.
 template <class T>
 class [[nodiscard]] Result {
+  using Value = std::conditional_t<std::is_void_v<T>, std::monostate, T>;
+
  public:
-  Result(T value) : state_(std::move(value)) {}      // NOLINT(google-explicit-constructor)
+  using value_type = T;
+  using error_type = Error;
+
+  Result()
+    requires std::is_void_v<T>
+      : state_(Value{}) {}
+  Result(Value value) : state_(std::move(value)) {}  // NOLINT(google-explicit-constructor)
   Result(Error error) : state_(std::move(error)) {}  // NOLINT(google-explicit-constructor)
 
-  [[nodiscard]] bool ok() const { return std::holds_alternative<T>(state_); }
-  explicit operator bool() const { return ok(); }
+  [[nodiscard]] bool has_value() const { return state_.index() == 0; }
+  [[nodiscard]] bool ok() const { return has_value(); }
+  explicit operator bool() const { return has_value(); }
 
-  // Returns the value. Throws std::logic_error if there is an Error instead.
-  T& value() {
+  Value& value() & {
     expect_value();
-    return *std::get_if<T>(&state_);
+    return *std::get_if<0>(&state_);
   }
-  const T& value() const {
+  const Value& value() const& {
     expect_value();
-    return *std::get_if<T>(&state_);
+    return *std::get_if<0>(&state_);
   }
-  T* operator->() { return &value(); }
-  const T* operator->() const { return &value(); }
+  Value&& value() && { return std::move(value()); }
+  Value& operator*() & { return value(); }
+  const Value& operator*() const& { return value(); }
+  Value&& operator*() && { return std::move(value()); }
+  Value* operator->() { return &value(); }
+  const Value* operator->() const { return &value(); }
+
   [[nodiscard]] const Error& error() const {
-    if (ok()) {
+    if (has_value()) {
       fail_result("it succeeded, and has no error");
     }
-    return *std::get_if<Error>(&state_);
+    return *std::get_if<1>(&state_);
   }
+
+  [[nodiscard]] Value value_or(Value fallback) const& { return has_value() ? value() : fallback; }
+  [[nodiscard]] Value value_or(Value fallback) && {
+    return std::move(has_value() ? value() : fallback);
+  }
+  [[nodiscard]] Error error_or(const Error& fallback) const {
+    return has_value() ? fallback : error();
+  }
+
+  // Returns the Result of `next(value)`, or this error.
+  auto and_then(auto&& next) const& { return and_then_of(*this, next); }
+  auto and_then(auto&& next) && { return and_then_of(std::move(*this), next); }
+  // Returns a Result with `convert(value)`, or this error.
+  auto transform(auto&& convert) const& { return and_then(returning_result(convert)); }
+  auto transform(auto&& convert) && { return std::move(*this).and_then(returning_result(convert)); }
+  // Returns this value, or the Result of `recover(error)`.
+  Result or_else(auto&& recover) const& { return Result{*this}.or_else(recover); }
+  Result or_else(auto&& recover) && {
+    if (has_value()) {
+      return std::move(*this);
+    }
+    return recover(error());
+  }
+  // Returns this value, or the Error that `convert(error)` returns.
+  Result transform_error(auto&& convert) const& { return or_else(convert); }
+  Result transform_error(auto&& convert) && { return std::move(*this).or_else(convert); }
 
  private:
   void expect_value() const {
-    if (!ok()) {
-      fail_result(std::get_if<Error>(&state_)->message);
+    if (!has_value()) {
+      fail_result(std::get_if<1>(&state_)->message);
     }
   }
 
-  std::variant<T, Error> state_;
-};
-
-// Success without a value, or an Error.
-template <>
-class [[nodiscard]] Result<void> {
- public:
-  Result() : error_(std::nullopt) {}
-  Result(Error error) : error_(std::move(error)) {}  // NOLINT(google-explicit-constructor)
-
-  [[nodiscard]] bool ok() const { return !error_.has_value(); }
-  explicit operator bool() const { return ok(); }
-  [[nodiscard]] const Error& error() const {
-    if (ok()) {
-      fail_result("it succeeded, and has no error");
+  template <class Self>
+  static auto and_then_of(Self&& self, auto& next) {
+    if constexpr (std::is_void_v<T>) {
+      return self ? next() : self.error();
+    } else {
+      return self ? next(*std::forward<Self>(self)) : self.error();
     }
-    return *error_;
   }
 
- private:
-  std::optional<Error> error_;
+  // Returns a function that calls `function`, and puts its return value into a Result.
+  static auto returning_result(auto& function) {
+    return [&function]<class... Values>(Values&&... values) {
+      using Converted = std::remove_cvref_t<decltype(function(std::forward<Values>(values)...))>;
+      if constexpr (std::is_void_v<Converted>) {
+        function(std::forward<Values>(values)...);
+        return Result<Converted>{};
+      } else {
+        return Result<Converted>{function(std::forward<Values>(values)...)};
+      }
+    };
+  }
+
+  std::variant<Value, Error> state_;
 };
 
 }  // namespace quorate

@@ -121,9 +121,7 @@ Result<std::unique_ptr<Child>> Child::start(const std::vector<std::string>& argu
   answers.value().write = env::Descriptor{};
   const Instant end = env::read_clock() + kToStart;
   while (std::ranges::find(child->news_, "ready") == child->news_.end()) {
-    if (const auto read = child->read_some(end - env::read_clock()); !read) {
-      return read.error();
-    }
+    QUORATE_RETURN_IF_ERROR(child->read_some(end - env::read_clock()));
   }
   return child;
 }
@@ -145,9 +143,7 @@ Result<std::string> Child::await(const std::string& tag, Duration patience) {
   const Instant end = env::read_clock() + patience;
   Result<std::string> answer{std::string{}};
   while (!answered(tag, answer)) {
-    if (const auto read = read_some(end - env::read_clock()); !read) {
-      return read.error();
-    }
+    QUORATE_RETURN_IF_ERROR(read_some(end - env::read_clock()));
   }
   return answer;
 }
@@ -228,9 +224,7 @@ Result<std::size_t> Child::first_to_answer(std::span<Child* const> children,
     for (std::size_t i = 0; i < children.size(); ++i) {
       Child& child = *children[i];
       if (events[i].revents != 0) {
-        if (const auto read = child.read_some(kSlice); !read) {
-          return read.error();
-        }
+        QUORATE_RETURN_IF_ERROR(child.read_some(kSlice));
       }
       Result<std::string> answer{std::string{}};
       if (child.answered(tags[i], answer) && answer) {

@@ -32,9 +32,7 @@ class ManyGroups {
     found_.text = "groups: " + std::to_string(groups_);
     for (const auto part :
          {&ManyGroups::begin, &ManyGroups::idle, &ManyGroups::busy, &ManyGroups::lose_one}) {
-      if (const auto done = (this->*part)(); !done) {
-        return done.error();
-      }
+      QUORATE_RETURN_IF_ERROR((this->*part)());
     }
     return found_;
   }

@@ -148,9 +148,7 @@ Result<void> LocalCluster::create(std::uint64_t first, std::uint64_t count) {
   }
   for (std::size_t i = 0; i < kSize; ++i) {
     if (runs(i)) {
-      if (const auto answer = at(i).await(tags[i], kPatience); !answer) {
-        return answer.error();
-      }
+      QUORATE_RETURN_IF_ERROR(at(i).await(tags[i], kPatience));
     }
   }
   return {};

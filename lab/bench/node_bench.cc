@@ -18,9 +18,7 @@ class Cell {
       : cluster_(cluster), baseline_(baseline), work_(work), result_(std::move(result)) {}
 
   Result<NodeResult> run() {
-    if (const auto warm = node(kWarmUp); !warm) {
-      return warm.error();
-    }
+    QUORATE_RETURN_IF_ERROR(node(kWarmUp));
     std::vector<Figures> nodes;
     std::vector<Figures> baselines;
     for (std::uint32_t round = 0; round < work_.rounds; ++round) {
@@ -66,12 +64,8 @@ Result<std::unique_ptr<LocalCluster>> start_trio(const Setting& setting) {
   if (!cluster) {
     return cluster.error();
   }
-  if (const auto started = cluster.value()->start_all(); !started) {
-    return started.error();
-  }
-  if (const auto created = cluster.value()->create(1, 1); !created) {
-    return created.error();
-  }
+  QUORATE_RETURN_IF_ERROR(cluster.value()->start_all());
+  QUORATE_RETURN_IF_ERROR(cluster.value()->create(1, 1));
   return cluster;
 }
 
@@ -113,9 +107,7 @@ Result<void> bench_node(const Setting& setting, const NodeWork& work,
   if (!cluster) {
     return cluster.error();
   }
-  if (const auto filled = fill_log(setting, *cluster.value()); !filled) {
-    return filled.error();
-  }
+  QUORATE_RETURN_IF_ERROR(fill_log(setting, *cluster.value()));
   std::unique_ptr<IoBaseline> baseline;
   if (work.baseline) {
     auto opened = IoBaseline::open(cluster.value()->directory());

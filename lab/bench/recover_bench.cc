@@ -46,27 +46,17 @@ class Recovery {
     const std::size_t follower = 1 - leader.value();
     cluster_.kill(follower);
     const Instant begun = env::read_clock();
-    if (const auto started = cluster_.start(follower); !started) {
-      return started.error();
-    }
+    QUORATE_RETURN_IF_ERROR(cluster_.start(follower));
     const double ready = seconds_since(begun);
-    if (const auto applied = wait_until_applied(follower); !applied) {
-      return applied.error();
-    }
+    QUORATE_RETURN_IF_ERROR(wait_until_applied(follower));
     return finding("recover-restart", seconds_since(begun), "ready_s", ready);
   }
 
   Result<Finding> catch_up(const char* work) {
     const Instant begun = env::read_clock();
-    if (const auto started = cluster_.start(kThird); !started) {
-      return started.error();
-    }
-    if (const auto created = cluster_.at(kThird).ask("create 1 1", kRecoverPatience); !created) {
-      return created.error();
-    }
-    if (const auto applied = wait_until_applied(kThird); !applied) {
-      return applied.error();
-    }
+    QUORATE_RETURN_IF_ERROR(cluster_.start(kThird));
+    QUORATE_RETURN_IF_ERROR(cluster_.at(kThird).ask("create 1 1", kRecoverPatience));
+    QUORATE_RETURN_IF_ERROR(wait_until_applied(kThird));
     const double seconds = seconds_since(begun);
     const double megabytes = static_cast<double>(work_.entries) * work_.payload / 1e6;
     return finding(work, seconds, "mb_per_s", megabytes / seconds);

@@ -116,9 +116,7 @@ class LargeState {
       if (env::read_clock() > give_up) {
         return Error{ErrorCode::kIo, "the restarted node executes no command: " + describe(first)};
       }
-      if (auto waited = pause(setting_, std::chrono::milliseconds{100}); !waited) {
-        return waited.error();
-      }
+      QUORATE_RETURN_IF_ERROR(pause(setting_, std::chrono::milliseconds{100}));
     }
     Histograms before = histograms_of(*map_.node());
     std::future<Outcome> snapshot;
@@ -135,13 +133,9 @@ class LargeState {
         next_snapshot = kNever;
         snapshot = map_.group().snapshot();
       }
-      if (const auto done = propose(random_.below(keys_), 1); !done) {
-        return done.error();
-      }
+      QUORATE_RETURN_IF_ERROR(propose(random_.below(keys_), 1));
     }
-    if (const auto done = settle(0); !done) {
-      return done.error();
-    }
+    QUORATE_RETURN_IF_ERROR(settle(0));
     return finding(env::read_clock() - begun, before);
   }
 

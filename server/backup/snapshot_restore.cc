@@ -109,9 +109,7 @@ Result<void> check_content(SnapshotFile& snapshot, bool check_digest) {
 }  // namespace
 
 Result<SnapshotFile> open_snapshot(env::Files& files, const std::string& path, bool check_digest) {
-  if (auto offered = check_hash_functions(); !offered) {
-    return offered.error();
-  }
+  QUORATE_RETURN_IF_ERROR(check_hash_functions());
   SnapshotFile snapshot;
   snapshot.path = path;
   auto file = files.open(path, env::OpenMode::kRead);
@@ -151,9 +149,7 @@ Result<kv::ArchiveReader> read_snapshot(SnapshotFile& snapshot,
     if (!more.value()) {
       return reader;
     }
-    if (auto done = each(batch); !done) {
-      return done.error();
-    }
+    QUORATE_RETURN_IF_ERROR(each(batch));
   }
 }
 
@@ -223,9 +219,7 @@ Result<kv::ArchiveHead> copy_records(kv::StorageEngine& map, SnapshotFile& snaps
   if (bump > 0) {
     kv::EngineBatch amend;
     raise_revision(head, bump, amend);
-    if (auto written = map.write(amend); !written) {
-      return written.error();
-    }
+    QUORATE_RETURN_IF_ERROR(map.write(amend));
     head.revision += bump;
   }
   return head;
@@ -235,9 +229,7 @@ Result<kv::ArchiveHead> copy_records(kv::StorageEngine& map, SnapshotFile& snaps
 // contains.
 Result<void> check_store(std::unique_ptr<kv::StorageEngine> map, const kv::ArchiveHead& head) {
   kv::Store store{std::move(map)};
-  if (const auto opened = store.open(); !opened) {
-    return opened.error();
-  }
+  QUORATE_RETURN_IF_ERROR(store.open());
   return store.keys().revision() == head.revision
              ? Result<void>{}
              : Result<void>{corrupt("its newest change has revision " +
@@ -280,9 +272,7 @@ Result<void> create_node_directory(env::Env& env, const ServerConfig& config,
   if (auto finished = finish.value()(); !finished) {
     return finished;
   }
-  if (const auto sealed = snapshots.seal(kStoreGroup, meta); !sealed) {
-    return sealed.error();
-  }
+  QUORATE_RETURN_IF_ERROR(snapshots.seal(kStoreGroup, meta));
   auto opened = wal::Wal::open(env.files(), std::move(directory.value()), log);
   if (!opened) {
     return opened.error();
@@ -317,17 +307,13 @@ Result<std::int64_t> make_directory(env::Env& env, const RestoreOptions& options
   kv::ArchiveHead head;
   {
     kv::RocksEngine map{scratch, fail_on_full_disk()};
-    if (auto opened = map.open(); !opened) {
-      return opened.error();
-    }
+    QUORATE_RETURN_IF_ERROR(map.open());
     auto filled = copy_records(map, snapshot, options.bump_revision);
     if (!filled) {
       return filled.error();
     }
     head = std::move(filled.value());
-    if (auto made = create_node_directory(env, config, map, env::join(path, "node")); !made) {
-      return made.error();
-    }
+    QUORATE_RETURN_IF_ERROR(create_node_directory(env, config, map, env::join(path, "node")));
   }
   auto map = std::make_unique<kv::RocksEngine>(scratch, fail_on_full_disk());
   if (auto checked = check_store(std::move(map), head); !checked) {
@@ -364,9 +350,7 @@ Result<RestoredMember> restore_snapshot(env::Env& env, const RestoreOptions& opt
   while (data_dir.size() > 1 && data_dir.ends_with('/')) {
     data_dir.pop_back();
   }
-  if (auto checked = check_options(env, options, data_dir); !checked) {
-    return checked.error();
-  }
+  QUORATE_RETURN_IF_ERROR(check_options(env, options, data_dir));
   auto snapshot = open_snapshot(env.files(), options.file, !options.skip_hash_check);
   if (!snapshot) {
     return snapshot.error();

@@ -63,9 +63,7 @@ Result<tls::KeyPair> find_or_create_ca(const std::string& directory) {
   }
   std::filesystem::create_directories(directory);
   auto made = tls::create_ca("Quorate CA", kDaysOfCa);
-  if (auto written = made ? write_pair(path, made.value()) : made.error(); !written) {
-    return written.error();
-  }
+  QUORATE_RETURN_IF_ERROR(made ? write_pair(path, made.value()) : made.error());
   std::printf("created the CA %s.pem; keep %s.key secret, because it can sign new certificates\n",
               path.c_str(), path.c_str());
   return made;

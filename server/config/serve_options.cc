@@ -216,9 +216,7 @@ Result<ServeOptions> parse_serve_flags(const std::vector<std::string>& words,
   ServeOptions options;
   for (const char* name : {"help", "version"}) {
     if (const auto asked = given.find(name); asked != given.end()) {
-      if (auto taken = apply_flag(*find_flag(name), asked->second, options); !taken) {
-        return taken.error();
-      }
+      QUORATE_RETURN_IF_ERROR(apply_flag(*find_flag(name), asked->second, options));
     }
   }
   if (options.show_help || options.show_version) {
@@ -238,9 +236,7 @@ Result<ServeOptions> parse_serve_flags(const std::vector<std::string>& words,
     return taken.error();
   }
   fill_election_timeout(options);
-  if (auto checked = check(options); !checked) {
-    return checked.error();
-  }
+  QUORATE_RETURN_IF_ERROR(check(options));
   const auto compaction =
       parse_auto_compaction(options.auto_compaction_mode, options.auto_compaction_retention);
   if (!compaction) {

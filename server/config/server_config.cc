@@ -518,19 +518,11 @@ Result<void> store_member_name(const std::string& folder, const std::string& nam
 
 Result<ServerConfig> make_server_config(const ServeOptions& options, env::Env& env) {
   ServerConfig config;
-  if (auto checked = check_hash_functions(); !checked) {
-    return checked.error();
-  }
-  if (auto checked = refuse_etcd_directory(options, env.files()); !checked) {
-    return checked.error();
-  }
-  if (auto checked = check_removal(options, env.files()); !checked) {
-    return checked.error();
-  }
+  QUORATE_RETURN_IF_ERROR(check_hash_functions());
+  QUORATE_RETURN_IF_ERROR(refuse_etcd_directory(options, env.files()));
+  QUORATE_RETURN_IF_ERROR(check_removal(options, env.files()));
   const auto planned = resolve_members(options, config);
-  if (auto found = resolve_directories(options, env, config); !found) {
-    return found.error();
-  }
+  QUORATE_RETURN_IF_ERROR(resolve_directories(options, env, config));
   // After the first start, errors in --initial-cluster are ignored: the members may have changed
   // since then.
   if (!planned && config.is_first_start) {
@@ -557,10 +549,7 @@ Result<ServerConfig> make_server_config(const ServeOptions& options, env::Env& e
     url.is_http_only = true;
     config.listen_clients.push_back(url);
   }
-  if (const auto advertised = parse_urls("--advertise-client-urls", options.advertise_client_urls);
-      !advertised) {
-    return advertised.error();
-  }
+  QUORATE_RETURN_IF_ERROR(parse_urls("--advertise-client-urls", options.advertise_client_urls));
   auto metrics = parse_urls("--listen-metrics-urls", options.listen_metrics_urls);
   if (!metrics) {
     return metrics.error();

@@ -88,9 +88,7 @@ class ArgumentParser {
         into_.words_.push_back(word);
         continue;
       }
-      if (auto taken = word[1] == '-' ? take_long(word) : take_short(word); !taken) {
-        return taken.error();
-      }
+      QUORATE_RETURN_IF_ERROR(word[1] == '-' ? take_long(word) : take_short(word));
     }
     return std::move(into_);
   }
@@ -216,9 +214,7 @@ Result<Arguments> parse_arguments(const std::vector<std::string>& words,
 Result<void> expect_flags(const std::vector<std::string>& words, const std::vector<Flag>& flags) {
   for (const std::string& word : words) {
     if (word.starts_with("--")) {
-      if (const auto found = find_long(flags, word); !found) {
-        return found.error();
-      }
+      QUORATE_RETURN_IF_ERROR(find_long(flags, word));
     }
   }
   return {};

@@ -41,9 +41,7 @@ const char* name_of(Severity severity) { return kNames.at(static_cast<std::size_
 Result<std::unique_ptr<ServeLog>> ServeLog::open(const LogSettings& settings) {
   std::unique_ptr<ServeLog> log{new ServeLog{settings.level, settings.as_json}};
   for (const std::string& output : settings.outputs) {
-    if (auto added = log->add_output(output); !added) {
-      return added.error();
-    }
+    QUORATE_RETURN_IF_ERROR(log->add_output(output));
   }
   return log;
 }

@@ -245,14 +245,10 @@ Result<std::unique_ptr<ServeMember>> ServeMember::start(env::Env& env, const Ser
                                                         const ServeOptions& options,
                                                         const ServerConfig& config,
                                                         Callbacks callbacks) {
-  if (auto checked = check_ports(config, env); !checked) {
-    return checked.error();
-  }
+  QUORATE_RETURN_IF_ERROR(check_ports(config, env));
   std::unique_ptr<ServeMember> member{
       new ServeMember{env, log, options, config, std::move(callbacks)}};
-  if (auto opened = member->open_runtime(); !opened) {
-    return opened.error();
-  }
+  QUORATE_RETURN_IF_ERROR(member->open_runtime());
   auto opened = options.initial_corrupt_check ? member->check_keys() : Result<void>{};
   opened = opened && !member->callbacks_.should_stop() ? member->open_port() : opened;
   if (!opened) {
@@ -367,9 +363,7 @@ RuntimeOptions ServeMember::runtime_options() {
 // Starts the runtime, waits until it listens on the peer port, and creates or joins the group.
 Result<void> ServeMember::open_runtime() {
   if (config_.is_first_start) {
-    if (auto made = create_data_directory(options_, config_, env_); !made) {
-      return made.error();
-    }
+    QUORATE_RETURN_IF_ERROR(create_data_directory(options_, config_, env_));
   }
   RuntimeOptions settings = runtime_options();
   const auto listening = std::make_shared<std::promise<Result<env::Address>>>();
@@ -394,9 +388,7 @@ Result<void> ServeMember::open_runtime() {
     runtime_->delete_spare_segments();
   }
   services_->resume();
-  if (auto noted = store_member_name(options_.data_dir, options_.name, env_.files()); !noted) {
-    return noted.error();
-  }
+  QUORATE_RETURN_IF_ERROR(store_member_name(options_.data_dir, options_.name, env_.files()));
   if (auto at = listening->get_future().get(); !at) {
     return invalid("--listen-peer-urls: " + at.error().message);
   }

@@ -82,9 +82,7 @@ Result<std::string> ArchiveWriter::next() {
   } else if (part_ == ArchivePart::kPairs) {
     std::string body;
     std::size_t pairs = 0;
-    if (auto collected = collect(body, pairs); !collected) {
-      return collected.error();
-    }
+    QUORATE_RETURN_IF_ERROR(collect(body, pairs));
     pairs_ += pairs;
     if (pairs > 0) {
       put_block(out, kPairsBlock, body);

@@ -95,9 +95,7 @@ Result<RangeResponse> OperationExecutor::range(const RangeRequest& request) {
   ++keys_.tally().ranges;
   const auto read = [this](Revision revision) { return keys_.record(revision); };
   RangePlan plan = plan_range(keys_.index(), request, revision());
-  if (const auto all = fetch_first(plan, budget_, read); !all) {
-    return all.error();
-  }
+  QUORATE_RETURN_IF_ERROR(fetch_first(plan, budget_, read));
   if (plan.missing.empty()) {
     return fetch_range(std::move(plan), read);
   }
@@ -239,9 +237,7 @@ class CommandExecutor {
     }
     OperationExecutor deleting = executor();
     for (const std::string& key : state_.leases.keys(request.id)) {
-      if (auto deleted = deleting.delete_range({.key = key, .range_end = {}}); !deleted) {
-        return deleted.error();
-      }
+      QUORATE_RETURN_IF_ERROR(deleting.delete_range({.key = key, .range_end = {}}));
     }
     state_.leases.remove(request.id);
     add_notice({LeaseNotice::NoticeKind::kRevoked, request.id, 0});

@@ -70,9 +70,7 @@ Result<bool> clean(Keyspace& keys, StorageEngine& engine, std::size_t budget) {
   // clean must not be stored as clean.
   wire::append(number, reached.sub == 0 ? reached.main : reached.main - 1);
   batch.put(std::string{kCleanedKey}, Bytes::copy_of(std::string_view{number}));
-  if (auto written = engine.write(batch); !written) {
-    return written.error();
-  }
+  QUORATE_RETURN_IF_ERROR(engine.write(batch));
   keys.set_cleaned(reached);
   keys.tally().cleaned += removed;
   return more;

@@ -90,9 +90,7 @@ Result<void> MemoryEngine::flush() {
 }
 
 Result<std::function<Result<void>()>> MemoryEngine::checkpoint(const std::string& folder) {
-  if (auto flushed = flush(); !flushed) {
-    return flushed.error();
-  }
+  QUORATE_RETURN_IF_ERROR(flush());
   return std::function<Result<void>()>{
       [files = files_, content = now_, path = folder + "/" + kCheckpointFile] {
         return files.replace(path, image_of(*content));

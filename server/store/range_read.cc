@@ -194,9 +194,7 @@ Result<bool> fetch_first(RangePlan& plan, ReadBudget& budget, ReadRecord read) {
 
 Result<RangeResponse> fetch_range(RangePlan plan, ReadRecord read) {
   ReadBudget whole{kAny, kAny};
-  if (const auto all = fetch_first(plan, whole, read); !all) {
-    return all.error();
-  }
+  QUORATE_RETURN_IF_ERROR(fetch_first(plan, whole, read));
   RangeResponse response = std::move(plan.response);
   if (plan.by_value != SortOrder::kNone) {
     sort_by(response.kvs, plan.by_value, [](const KeyValue& kv) { return kv.value.text(); });

@@ -17,3 +17,12 @@ namespace quorate {
 }
 
 }  // namespace quorate
+
+// Evaluates an expression of the type Result, and returns from the calling function if it has an
+// error.
+#define QUORATE_RETURN_IF_ERROR(...)                                   \
+  do {                                                                 \
+    if (const auto& quorate_result = (__VA_ARGS__); !quorate_result) { \
+      return quorate_result.error();                                   \
+    }                                                                  \
+  } while (false)

@@ -105,21 +105,15 @@ Result<TestOptions> options_of(const quorate_core_config& config) {
   if (config.id == 0) {
     return config_error("id", "0 is not a valid id; give each member its own number from 1 on");
   }
-  if (auto sane = check_switches(config); !sane) {
-    return sane.error();
-  }
+  QUORATE_RETURN_IF_ERROR(check_switches(config));
   TestOptions options;
   options.id = NodeId{config.id};
   options.seed = config.seed;
   options.pre_vote = config.pre_vote != 0;
   options.check_quorum = config.check_quorum != 0;
   options.empty_entry = config.empty_entry != 0;
-  if (auto set = set_times(config, options); !set) {
-    return set.error();
-  }
-  if (auto set = set_limits(config, options); !set) {
-    return set.error();
-  }
+  QUORATE_RETURN_IF_ERROR(set_times(config, options));
+  QUORATE_RETURN_IF_ERROR(set_limits(config, options));
   return options;
 }
 
@@ -130,10 +124,8 @@ Result<Configuration> members_of(const quorate_core_config& config) {
   if (config.peer_count == 0) {
     return members;
   }
-  if (auto right = check_list("config.peers", config.peers, config.peer_count, sizeof(uint64_t));
-      !right) {
-    return right.error();
-  }
+  QUORATE_RETURN_IF_ERROR(
+      check_list("config.peers", config.peers, config.peer_count, sizeof(uint64_t)));
   for (std::size_t i = 0; i < config.peer_count; ++i) {
     members.voters.emplace_back(config.peers[i]);
   }
@@ -230,9 +222,7 @@ Result<Instant> time_of(std::uint64_t microseconds) {
 }
 
 Result<Bytes> copy_input(const char* name, const void* bytes, std::size_t size) {
-  if (auto right = check_bytes(name, bytes, size); !right) {
-    return right.error();
-  }
+  QUORATE_RETURN_IF_ERROR(check_bytes(name, bytes, size));
   try {
     return size == 0 ? Bytes{} : Bytes::copy_of({static_cast<const std::byte*>(bytes), size});
   } catch (const std::bad_alloc&) {
@@ -267,9 +257,7 @@ Result<CoreSetup> core_setup(const quorate_core_config& config) {
   if (!restored) {
     return restored.error();
   }
-  if (auto sane = check_members(restored.value(), options.value().id, members.value()); !sane) {
-    return sane.error();
-  }
+  QUORATE_RETURN_IF_ERROR(check_members(restored.value(), options.value().id, members.value()));
   return CoreSetup{options.value(), std::move(restored.value()), std::move(storage.value()),
                    instant(static_cast<std::int64_t>(config.now))};
 }

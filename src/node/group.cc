@@ -28,9 +28,7 @@ Result<Configuration> with_learner(const Configuration& now, const Member& membe
   }
   Location location = added.value().all().front();
   location.promote = promote;
-  if (const auto placed = add_member(known.value(), std::move(location)); !placed) {
-    return placed.error();
-  }
+  QUORATE_RETURN_IF_ERROR(add_member(known.value(), std::move(location)));
   Configuration target = now.final_form();
   target.learners.insert(std::ranges::upper_bound(target.learners, member.id), member.id);
   target.context = known.value().encode();

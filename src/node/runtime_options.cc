@@ -224,9 +224,7 @@ Result<Members> locations_of(const std::vector<Member>& members) {
     Location location{
         member.id,     std::move(address.value()), false, {}, member.priority, member.data,
         member.witness};
-    if (const auto placed = add_member(locations, std::move(location)); !placed) {
-      return placed.error();
-    }
+    QUORATE_RETURN_IF_ERROR(add_member(locations, std::move(location)));
   }
   return locations;
 }
@@ -239,9 +237,7 @@ Result<RuntimeOptions> runtime_options_of(const NodeOptions& options, env::Env& 
   if (options.directory.find('\0') != std::string::npos) {
     return invalid("directory: has a zero byte in it, which would end the name");
   }
-  if (const auto right = check_numbers(options); !right) {
-    return right.error();
-  }
+  QUORATE_RETURN_IF_ERROR(check_numbers(options));
   const auto address = parse_address("address", options.address);
   const auto listen = options.listen.empty() && address ? listen_at(address.value(), env)
                                                         : parse_address("listen", options.listen);
@@ -257,9 +253,7 @@ Result<RuntimeOptions> runtime_options_of(const NodeOptions& options, env::Env& 
   if (!self) {
     return self.error();
   }
-  if (const auto right = check_start(options, self.value(), members.value()); !right) {
-    return right.error();
-  }
+  QUORATE_RETURN_IF_ERROR(check_start(options, self.value(), members.value()));
   const auto cluster = find_cluster(options, self.value(), members.value(), env, peer_layer);
   if (!cluster) {
     return cluster.error();

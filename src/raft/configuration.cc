@@ -116,9 +116,7 @@ Result<Configuration> Configuration::decode(const Bytes& bytes) {
     return corrupt("configuration entry: too short or too long");
   }
   result.context = Bytes::copy_of(in);
-  if (auto valid = result.validate(); !valid) {
-    return valid.error();
-  }
+  QUORATE_RETURN_IF_ERROR(result.validate());
   return result;
 }
 

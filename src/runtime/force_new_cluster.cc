@@ -94,9 +94,7 @@ Result<std::vector<ForcedGroup>> force_new_cluster(env::Files& files,
   if (!opened) {
     return opened.error();
   }
-  if (const auto whole = check_log(opened.value(), directory); !whole) {
-    return whole.error();
-  }
+  QUORATE_RETURN_IF_ERROR(check_log(opened.value(), directory));
   wal::Wal& log = *opened.value().wal;
   std::vector<ForcedGroup> forced;
   std::vector<wal::GroupWrite> writes;

@@ -192,9 +192,7 @@ Result<void> Runtime::Parts::open() {
   }
   std::erase(known, options.id);
   snapshots = std::make_unique<wal::SnapshotStore>(env.files(), directory.value().snapshots());
-  if (const auto readable = snapshots->check_versions(); !readable) {
-    return readable.error();
-  }
+  QUORATE_RETURN_IF_ERROR(snapshots->check_versions());
   auto opened = wal::Wal::open(env.files(), std::move(directory.value()), options.log);
   if (!opened) {
     return opened.error();
@@ -297,13 +295,9 @@ Result<void> Runtime::Parts::begin_groups() {
     }
     held.emplace(group, std::move(recovered.value()));
   }
-  if (const auto swept = snapshots->sweep(recorded); !swept) {
-    return swept.error();
-  }
+  QUORATE_RETURN_IF_ERROR(snapshots->sweep(recorded));
   for (auto& [group, recovered] : held) {
-    if (const auto begun = begin_group(group, std::move(recovered), tasks); !begun) {
-      return begun.error();
-    }
+    QUORATE_RETURN_IF_ERROR(begin_group(group, std::move(recovered), tasks));
   }
   // Sends all tasks only now, so that no group starts if another one cannot start. If a repair
   // began earlier, it could record that no losses are left before all groups are fenced, and
@@ -642,20 +636,14 @@ Result<std::unique_ptr<Runtime>> Runtime::open(env::Env& env, const RuntimeOptio
                                                MachineFactory machines, RuntimeObserver* observer) {
   auto parts = std::make_unique<Parts>(env, options, std::move(machines), observer);
   parts->options.core.id = options.id;
-  if (auto valid = parts->options.core.validate(); !valid) {
-    return valid.error();
-  }
+  QUORATE_RETURN_IF_ERROR(parts->options.core.validate());
   for (const auto& [group, own] : options.group_options) {
     if (auto valid = with_group_options(parts->options.core, own).validate(); !valid) {
       return invalid("the options of " + describe(group) + ": " + valid.error().message);
     }
   }
-  if (auto can = can_listen(env, options); !can) {
-    return can.error();
-  }
-  if (auto opened = parts->open(); !opened) {
-    return opened.error();
-  }
+  QUORATE_RETURN_IF_ERROR(can_listen(env, options));
+  QUORATE_RETURN_IF_ERROR(parts->open());
   parts->actor->wake();
   parts->log->begin();
   return std::unique_ptr<Runtime>{new Runtime{std::move(parts)}};

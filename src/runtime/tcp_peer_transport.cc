@@ -39,9 +39,7 @@ Result<std::unique_ptr<PeerTransport>> TcpPeerTransport::open(env::Env& env, env
     return address.error();
   }
   for (const env::Address& other : transport->settings_.also_listen) {
-    if (auto more = transport->transport_.listen(other); !more) {
-      return more.error();
-    }
+    QUORATE_RETURN_IF_ERROR(transport->transport_.listen(other));
   }
   transport->address_ = std::move(address.value());
   return std::unique_ptr<PeerTransport>{std::move(transport)};

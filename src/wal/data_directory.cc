@@ -168,9 +168,7 @@ Result<DataDirectory> DataDirectory::create(env::Files& files, const std::string
     return invalid("segment_bytes is " + std::to_string(segment_bytes) +
                    "; it must be a multiple of 4096, and at least 16384");
   }
-  if (auto made = files.make_directory(path); !made) {
-    return made.error();
-  }
+  QUORATE_RETURN_IF_ERROR(files.make_directory(path));
   auto lock = files.lock(env::join(path, "lock"));
   if (!lock) {
     return lock.error();
@@ -215,9 +213,7 @@ Result<DataDirectory> DataDirectory::open(env::Files& files, const std::string& 
     return found;
   };
   // Checks the identity before lock(), which would create a file even in an unrelated directory.
-  if (const auto identity = identify(); !identity) {
-    return identity.error();
-  }
+  QUORATE_RETURN_IF_ERROR(identify());
   auto lock = files.lock(env::join(path, "lock"));
   if (!lock) {
     return lock.error();
@@ -227,9 +223,7 @@ Result<DataDirectory> DataDirectory::open(env::Files& files, const std::string& 
     return identity.error();
   }
   // If the snapshot folder is missing, only snapshots are lost. Other members can send them.
-  if (auto made = files.make_directory(snapshots_of(path)); !made) {
-    return made.error();
-  }
+  QUORATE_RETURN_IF_ERROR(files.make_directory(snapshots_of(path)));
   return DataDirectory{path, identity.value(), std::move(lock.value())};
 }
 

@@ -83,9 +83,7 @@ Result<Recovery> Recovery::read(env::Files& files, const std::string& log, const
   }
   // Pages that could not be read were treated as corrupt. If one of them can be read now, the
   // result is wrong, and recovery fails.
-  if (auto same = recovery.retry_unreadable_pages(); !same) {
-    return same.error();
-  }
+  QUORATE_RETURN_IF_ERROR(recovery.retry_unreadable_pages());
   if (!done) {
     return done.error();
   }

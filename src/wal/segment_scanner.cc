@@ -103,9 +103,7 @@ Result<SegmentScanner::ScanStep> SegmentScanner::next() {
       return ScanStep{hole};
     }
   }
-  if (const auto checked = check(at_); !checked) {
-    return checked.error();
-  }
+  QUORATE_RETURN_IF_ERROR(check(at_));
   accept();
   return ScanStep{InBatch{}};
 }

@@ -70,9 +70,7 @@ Result<ManifestFile> measure(env::Files& files, const std::atomic<bool>& ending,
   }
   measured.checksum = checksum.value();
   if (and_sync) {
-    if (auto synced = file.value()->sync(); !synced) {
-      return synced.error();
-    }
+    QUORATE_RETURN_IF_ERROR(file.value()->sync());
   }
   return measured;
 }
@@ -136,9 +134,7 @@ Result<void> SnapshotStore::may_begin() {
 }
 
 Result<std::string> SnapshotStore::begin(GroupId group, const LogPosition& last, bool anew) {
-  if (auto may = may_begin(); !may) {
-    return may.error();
-  }
+  QUORATE_RETURN_IF_ERROR(may_begin());
   auto folder = empty_folder(group, staging_of(group, last));
   if (folder && !anew) {
     link_newest(group, env::join(staging_of(group, last), kBefore));
@@ -292,9 +288,7 @@ Result<void> SnapshotStore::sync_names(const std::string& path, const std::strin
 // ---- Receiving a snapshot
 
 Result<IncomingSnapshot> SnapshotStore::receive(const Manifest& manifest) {
-  if (auto may = may_begin(); !may) {
-    return may.error();
-  }
+  QUORATE_RETURN_IF_ERROR(may_begin());
   {
     const std::lock_guard guard{mutex_};
     const auto distrusted = marked_corrupt_.find(path_of(manifest.group, manifest.meta.last));
@@ -304,17 +298,11 @@ Result<IncomingSnapshot> SnapshotStore::receive(const Manifest& manifest) {
   }
   const std::string folder = arriving_of(manifest.group, manifest.meta.last);
   IncomingSnapshot incoming{files_, env::join(folder, kFiles), manifest};
-  if (auto removed = remove_unfinished(manifest.group, folder); !removed) {
-    return removed.error();
-  }
+  QUORATE_RETURN_IF_ERROR(remove_unfinished(manifest.group, folder));
   const auto earlier = read_manifest(files_, folder);
   if (!earlier || earlier.value() != manifest) {
-    if (auto begun = empty_folder(manifest.group, folder); !begun) {
-      return begun.error();
-    }
-    if (auto written = write_manifest(files_, folder, manifest); !written) {
-      return written.error();
-    }
+    QUORATE_RETURN_IF_ERROR(empty_folder(manifest.group, folder));
+    QUORATE_RETURN_IF_ERROR(write_manifest(files_, folder, manifest));
   }
   std::uint64_t missing = 0;
   for (const ManifestFile& file : manifest.files) {
@@ -419,9 +407,7 @@ Result<void> SnapshotStore::check_arrived(const IncomingSnapshot& incoming,
   for (const ManifestFile& file : incoming.manifest().files) {
     const std::string path = env::join(incoming.folder_, file.name);
     if (file.size == 0) {  // empty files have no pieces
-      if (auto made = files_.open(path, env::OpenMode::kOverwrite); !made) {
-        return made.error();
-      }
+      QUORATE_RETURN_IF_ERROR(files_.open(path, env::OpenMode::kOverwrite));
     }
     const auto measured = measure(files_, ending_, incoming.folder_, file.name, true, going_on);
     if (!measured) {
@@ -600,9 +586,7 @@ Result<void> SnapshotStore::check_files(const Manifest& manifest, const std::str
 Result<Manifest> SnapshotStore::verify(GroupId group, const LogPosition& last) {
   auto found = manifest(group, last);
   if (found) {
-    if (auto checked = check_files(found.value(), files_of(group, last)); !checked) {
-      return checked.error();
-    }
+    QUORATE_RETURN_IF_ERROR(check_files(found.value(), files_of(group, last)));
   }
   return found;
 }
@@ -693,9 +677,7 @@ Result<std::vector<std::string>> SnapshotStore::sweep(
       }
     }
     if (!kept) {
-      if (auto done = files_.remove(folder); !done) {
-        return done.error();
-      }
+      QUORATE_RETURN_IF_ERROR(files_.remove(folder));
     }
   }
   return removed;

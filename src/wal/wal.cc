@@ -23,18 +23,12 @@ Result<OpenedWal> Wal::open(env::Files& files, DataDirectory directory, const Wa
   Recovery& recovery = read.value();
   // The names of all segments must be durable before repair_disk() seals a segment, because a seal
   // states that the next segment exists.
-  if (auto kept = directory.sync_names(files); !kept) {
-    return kept.error();
-  }
-  if (auto mended = recovery.repair_disk(); !mended) {
-    return mended.error();
-  }
+  QUORATE_RETURN_IF_ERROR(directory.sync_names(files));
+  QUORATE_RETURN_IF_ERROR(recovery.repair_disk());
   OpenedWal opened;
   opened.wal = std::unique_ptr<Wal>{new Wal{files, std::move(directory), options}};
   Wal& wal = *opened.wal;
-  if (auto found = wal.find_spares(); !found) {
-    return found.error();
-  }
+  QUORATE_RETURN_IF_ERROR(wal.find_spares());
   Replay& replay = recovery.replay();
   opened.lost = replay.lost();
   opened.unknown = replay.unknown();

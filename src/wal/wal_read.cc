@@ -120,9 +120,7 @@ Result<ReadEntries> Wal::read(GroupId id, Index first, Index last, std::uint64_t
   ReadEntries answer;
   for (const Piece& piece : pinned.pieces()) {
     const std::size_t before = answer.entries.size();
-    if (auto done = read_piece(piece, max_bytes, answer); !done) {
-      return done.error();
-    }
+    QUORATE_RETURN_IF_ERROR(read_piece(piece, max_bytes, answer));
     if (answer.lost || answer.entries.size() - before < piece.extent.count) {
       break;
     }

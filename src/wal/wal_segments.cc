@@ -125,12 +125,8 @@ Result<Wal::Spare> Wal::make_spare(std::uint32_t size, std::uint64_t needed) {
   }
   const std::string unfinished = env::join(directory_.log(), unfinished_name(number));
   Spare spare{env::join(directory_.log(), spare_name(number)), size};
-  if (auto made = make_zeros(files_, unfinished, size); !made) {
-    return made.error();
-  }
-  if (auto renamed = files_.rename(unfinished, spare.path); !renamed) {
-    return renamed.error();
-  }
+  QUORATE_RETURN_IF_ERROR(make_zeros(files_, unfinished, size));
+  QUORATE_RETURN_IF_ERROR(files_.rename(unfinished, spare.path));
   return spare;
 }
 
@@ -326,9 +322,7 @@ Result<bool> Wal::rewrite_some(const SegmentPointer& oldest, GroupId id, std::ui
   }
   batch_.clear();
   batch_.add(RecordKind::kCopiedEntries, id, Term{}, some.entries);
-  if (auto done = commit(); !done) {
-    return done.error();
-  }
+  QUORATE_RETURN_IF_ERROR(commit());
   return true;
 }
 

@@ -51,9 +51,7 @@ Result<double> lose_leader(const Setting& setting, ServerCluster& cluster, bool 
     return leader.error();
   }
   ClientLoop idle_clients;
-  if (auto connected = cluster.connect_idle_clients(idle_clients); !connected) {
-    return connected.error();
-  }
+  QUORATE_RETURN_IF_ERROR(cluster.connect_idle_clients(idle_clients));
   AnySuccess success;
   ClientLoop loop;
   std::vector<GrpcConnection*> left;
@@ -87,9 +85,7 @@ Result<double> lose_leader(const Setting& setting, ServerCluster& cluster, bool 
       }
       next = now + kTryAgain;
     }
-    if (auto turned = loop.turn(next - now); !turned) {
-      return turned.error();
-    }
+    QUORATE_RETURN_IF_ERROR(loop.turn(next - now));
     if (setting.interrupted->load() || now > begun + kGiveUp) {
       return Error{ErrorCode::kIo, "no put succeeds after the leader was lost"};
     }
@@ -100,9 +96,7 @@ Result<double> lose_leader(const Setting& setting, ServerCluster& cluster, bool 
   } else if (auto started = cluster.start_again(leader.value()); !started) {
     return started.error();
   }
-  if (auto back = cluster.await_read(leader.value(), true); !back) {
-    return back.error();
-  }
+  QUORATE_RETURN_IF_ERROR(cluster.await_read(leader.value(), true));
   return milliseconds;
 }
 
@@ -177,9 +171,7 @@ Result<std::vector<Sample>> run_many_keys(const Setting& setting, ServerKind kin
     return before.error();
   }
   ClientLoop idle_clients;
-  if (auto connected = cluster.connect_idle_clients(idle_clients); !connected) {
-    return connected.error();
-  }
+  QUORATE_RETURN_IF_ERROR(cluster.connect_idle_clients(idle_clients));
   Instant begun = env::read_clock();
   const auto filled = fill(setting, cluster.port(leader.value()), keys);
   if (!filled) {

@@ -49,9 +49,7 @@ Result<Loaded> load_and_check(const BenchmarkContext& context, const ServerLoad&
     return done.error();
   }
   Loaded loaded{std::move(done.value()), context.cluster.cpu_us() - cpu_before};
-  if (auto proven = expect_revision(context.cluster, before.value(), loaded.done.puts); !proven) {
-    return proven.error();
-  }
+  QUORATE_RETURN_IF_ERROR(expect_revision(context.cluster, before.value(), loaded.done.puts));
   return loaded;
 }
 
@@ -88,9 +86,7 @@ Result<Sample> watch(const BenchmarkContext& context, const std::string& work,
   if (!done) {
     return done.error();
   }
-  if (auto proven = expect_revision(context.cluster, before.value(), done.value().puts); !proven) {
-    return proven.error();
-  }
+  QUORATE_RETURN_IF_ERROR(expect_revision(context.cluster, before.value(), done.value().puts));
   return load_sample(work, done.value().latencies, done.value().elapsed_us, done.value().cpu_us);
 }
 
@@ -112,9 +108,7 @@ Result<Sample> connect_and_read(const BenchmarkContext& context, const std::stri
   const Instant begun = env::read_clock();
   Instant now = begun;
   while (now < begun + context.length) {
-    if (auto read = context.cluster.await_read(context.leader, false); !read) {
-      return read.error();
-    }
+    QUORATE_RETURN_IF_ERROR(context.cluster.await_read(context.leader, false));
     const Instant before = std::exchange(now, env::read_clock());
     latencies.add(static_cast<double>((now - before).count()));
   }
@@ -159,9 +153,7 @@ Result<Sample> h2load(const BenchmarkContext& context, const std::string& work) 
   const std::string log = context.cluster.directory(0) + ".h2load";
   std::error_code unknown;
   std::filesystem::remove(log, unknown);
-  if (auto written = write_body(body); !written) {
-    return written.error();
-  }
+  QUORATE_RETURN_IF_ERROR(write_body(body));
   const auto before = context.cluster.revision();
   if (!before) {
     return before.error();
@@ -178,9 +170,7 @@ Result<Sample> h2load(const BenchmarkContext& context, const std::string& work) 
   if (!printed) {
     return printed.error();
   }
-  if (auto proven = expect_revision(context.cluster, before.value(), calls); !proven) {
-    return proven.error();
-  }
+  QUORATE_RETURN_IF_ERROR(expect_revision(context.cluster, before.value(), calls));
   Latencies latencies = read_log(log);
   if (latencies.count() != calls) {
     return Error{ErrorCode::kIo, "h2load made " + std::to_string(latencies.count()) +
@@ -251,9 +241,7 @@ Result<Sample> run_steady_work(const BenchmarkContext& context, const std::strin
   QUORATE_ASSERT(found != all_steady().end());
   ClientLoop idle_clients;
   if (work != kWithoutIdleClients) {
-    if (auto connected = context.cluster.connect_idle_clients(idle_clients); !connected) {
-      return connected.error();
-    }
+    QUORATE_RETURN_IF_ERROR(context.cluster.connect_idle_clients(idle_clients));
   }
   auto sample = found->run(context, work);
   if (!sample) {

@@ -191,9 +191,7 @@ Result<std::unique_ptr<ServerCluster>> ServerCluster::start(const Setting& setti
     return directory.error();
   }
   cluster->directory_ = std::move(directory.value());
-  if (auto made = setting.uses_tls ? cluster->create_certificates() : Result<void>{}; !made) {
-    return made.error();
-  }
+  QUORATE_RETURN_IF_ERROR(setting.uses_tls ? cluster->create_certificates() : Result<void>{});
   const auto ports = choose_ports(2 * kSize);
   if (!ports) {
     return ports.error();
@@ -201,14 +199,10 @@ Result<std::unique_ptr<ServerCluster>> ServerCluster::start(const Setting& setti
   std::copy_n(ports.value().begin(), kSize, cluster->client_ports_.begin());
   std::copy_n(ports.value().begin() + kSize, kSize, cluster->peer_ports_.begin());
   for (std::size_t i = 0; i < kSize; ++i) {
-    if (auto started = cluster->start_again(i); !started) {
-      return started.error();
-    }
+    QUORATE_RETURN_IF_ERROR(cluster->start_again(i));
   }
   for (std::size_t i = 0; i < kSize; ++i) {
-    if (auto serves = cluster->await_read(i, true); !serves) {
-      return serves.error();
-    }
+    QUORATE_RETURN_IF_ERROR(cluster->await_read(i, true));
   }
   return cluster;
 }
@@ -354,9 +348,7 @@ Result<std::size_t> ServerCluster::leader() {
     if (found != ids.end() && leaders[0] == leaders[1] && leaders[0] == leaders[2]) {
       return static_cast<std::size_t>(found - ids.begin());
     }
-    if (auto waited = pause(setting_, kBetweenTries); !waited) {
-      return waited.error();
-    }
+    QUORATE_RETURN_IF_ERROR(pause(setting_, kBetweenTries));
   }
   return Error{ErrorCode::kIo, "the members of " + name_of(kind_) + " have not found a leader"};
 }

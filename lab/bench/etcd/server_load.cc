@@ -70,9 +70,7 @@ class Loader {
       go_on(*caller, begun_);
     }
     while (busy_ > 0 || (!idle_.empty() && more(env::read_clock()))) {
-      if (auto turned = loop_.turn(patience()); !turned) {
-        return turned.error();
-      }
+      QUORATE_RETURN_IF_ERROR(loop_.turn(patience()));
       if (setting_.interrupted->load()) {
         return Error{ErrorCode::kIo, "interrupted"};
       }
@@ -248,9 +246,7 @@ Result<std::uint64_t> fill(const Setting& setting, const ClientPort& port, std::
     filler.begin_next();
   }
   while (!filler.is_over()) {
-    if (auto turned = loop.turn(kFillSlice); !turned) {
-      return turned.error();
-    }
+    QUORATE_RETURN_IF_ERROR(loop.turn(kFillSlice));
     if (setting.interrupted->load()) {
       return Error{ErrorCode::kIo, "interrupted"};
     }
@@ -310,9 +306,7 @@ Result<ListLoadDone> run_list_load(const Setting& setting, const ClientPort& por
   ListLoadDone done;
   const Instant begun = env::read_clock();
   do {
-    if (auto read = read_list(setting, loop, *connection.value(), load, done); !read) {
-      return read.error();
-    }
+    QUORATE_RETURN_IF_ERROR(read_list(setting, loop, *connection.value(), load, done));
   } while (env::read_clock() < begun + load.length);
   done.elapsed_us = static_cast<double>((env::read_clock() - begun).count());
   return done;

@@ -55,9 +55,7 @@ class WatchBenchmark {
       return putting.error();
     }
     putting_ = putting.value();
-    if (auto watching = watch(); !watching) {
-      return watching.error();
-    }
+    QUORATE_RETURN_IF_ERROR(watch());
     const double cpu_before = cluster_.cpu_us();
     const Instant begun = env::read_clock();
     end_ = begun + load_.length;

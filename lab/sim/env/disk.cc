@@ -150,9 +150,7 @@ Result<std::uint64_t> SimulatedDisk::begin_operation(Call call, const std::strin
     }
   }
   const std::uint64_t operation = operations_;
-  if (auto begun = begin(call, path); !begun) {
-    return begun.error();
-  }
+  QUORATE_RETURN_IF_ERROR(begin(call, path));
   return operation;
 }
 
@@ -213,9 +211,7 @@ bool SimulatedDisk::fits(const FileContent& content, std::uint64_t size) const {
 
 Result<std::size_t> SimulatedDisk::read(const std::string& path, const Inode& inode,
                                         std::uint64_t offset, std::span<std::byte> into) {
-  if (auto begun = begin(Call::kRead, path); !begun) {
-    return begun.error();
-  }
+  QUORATE_RETURN_IF_ERROR(begin(Call::kRead, path));
   wait(Call::kRead, into.size());
   if (!on_) {
     return off(path);

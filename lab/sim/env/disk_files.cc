@@ -125,9 +125,7 @@ Result<DirectoryTree::PathLookup> DiskFiles::parent(const std::string& path) {
 Result<InodePtr> DiskFiles::create(Call call, const std::string& path,
                                    const DirectoryTree::PathLookup& place) {
   InodePtr inode = disk_.tree_.make(false);
-  if (auto made = disk_.change_names(call, path, {{place, inode}}); !made) {
-    return made.error();
-  }
+  QUORATE_RETURN_IF_ERROR(disk_.change_names(call, path, {{place, inode}}));
   return inode;
 }
 
@@ -151,9 +149,7 @@ Result<std::unique_ptr<env::File>> DiskFiles::open(const std::string& path, env:
     }
     inode = made.value();
   } else if (how == env::OpenMode::kOverwrite) {
-    if (auto emptied = disk_.resize(path, *inode, 0); !emptied) {
-      return emptied.error();
-    }
+    QUORATE_RETURN_IF_ERROR(disk_.resize(path, *inode, 0));
   } else if (auto opened = disk_.begin_query(Call::kOpen, path); !opened) {
     return opened.error();
   }
@@ -166,9 +162,7 @@ Result<std::vector<env::DirectoryEntry>> DiskFiles::list(const std::string& dire
   if (!place) {
     return place.error();
   }
-  if (auto begun = disk_.begin_query(Call::kList, directory); !begun) {
-    return begun.error();
-  }
+  QUORATE_RETURN_IF_ERROR(disk_.begin_query(Call::kList, directory));
   const InodePtr inode = place.value().inode;
   if (!inode->directory) {
     return invalid(directory + ": is not a directory");
@@ -287,9 +281,7 @@ Result<std::unique_ptr<env::FileLock>> DiskFiles::lock(const std::string& path) 
 }
 
 Result<std::uint64_t> DiskFiles::free_bytes(const std::string& path) {
-  if (auto place = existing(path); !place) {
-    return place.error();
-  }
+  QUORATE_RETURN_IF_ERROR(existing(path));
   return disk_.free_bytes();
 }
 

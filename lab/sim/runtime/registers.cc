@@ -87,9 +87,7 @@ Result<std::string> Registers::open() {
   if (!bytes) {
     return bytes.error();
   }
-  if (const auto loaded = load(bytes.value()); !loaded) {
-    return loaded.error();
-  }
+  QUORATE_RETURN_IF_ERROR(load(bytes.value()));
   persisted_ = position_;
   return position_;
 }

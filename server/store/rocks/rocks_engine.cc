@@ -345,9 +345,7 @@ StorageEngine::Shrink RocksEngine::shrink() {
 // that is on another file system. Writes continue in the meantime.
 Result<std::function<Result<void>()>> RocksEngine::checkpoint(const std::string& folder) {
   const std::string beside = path_of(kCopy, ++copies_);
-  if (auto made = database_->checkpoint(beside); !made) {
-    return made.error();
-  }
+  QUORATE_RETURN_IF_ERROR(database_->checkpoint(beside));
   return std::function<Result<void>()>{[=, state = path_of(kState, live_), ending = ending_] {
     const fs::path known = fs::path{folder}.parent_path() / "before" / "files";
     auto done = Database::verify_checkpoint(beside, known.string(), state, ending);

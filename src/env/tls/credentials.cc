@@ -410,9 +410,7 @@ Result<std::shared_ptr<const Credentials>> Credentials::load(TlsOptions options)
   const std::shared_ptr<Credentials> loaded{new Credentials{std::move(options)}};
   const TlsOptions& from = loaded->options_;
   const bool checks_ca = !from.trusted_ca.empty() && previous == nullptr;
-  if (auto valid = checks_ca ? check_ca_dates(from.trusted_ca) : Result<void>{}; !valid) {
-    return valid.error();
-  }
+  QUORATE_RETURN_IF_ERROR(checks_ca ? check_ca_dates(from.trusted_ca) : Result<void>{});
   const bool is_same = from.client_certificate.empty();
   auto accepting = loaded->create_context(
       from.certificate, from.key, previous != nullptr ? previous->accepting_.get() : nullptr);
@@ -432,9 +430,7 @@ Result<std::shared_ptr<const Credentials>> Credentials::load(TlsOptions options)
   if (from.verifies_server) {
     SSL_CTX_set_verify(loaded->connecting_.get(), SSL_VERIFY_PEER, nullptr);
   }
-  if (auto revoked = loaded->load_revoked(); !revoked) {
-    return revoked.error();
-  }
+  QUORATE_RETURN_IF_ERROR(loaded->load_revoked());
   return std::shared_ptr<const Credentials>{loaded};
 }
 
@@ -469,12 +465,8 @@ Result<Credentials::Context> Credentials::create_context(const std::string& cert
     SSL_CTX_set_alpn_protos(made, list, static_cast<unsigned>(protocols_.size()));
     SSL_CTX_set_alpn_select_cb(made, choose_protocol, const_cast<Credentials*>(this));
   }
-  if (auto set = set_key_exchange_groups(made); !set) {
-    return set.error();
-  }
-  if (auto set = set_cipher_suites(made, options_); !set) {
-    return set.error();
-  }
+  QUORATE_RETURN_IF_ERROR(set_key_exchange_groups(made));
+  QUORATE_RETURN_IF_ERROR(set_cipher_suites(made, options_));
   const auto used = previous != nullptr    ? use_certificate_of(made, previous)
                     : options_.self_signed ? use_new_certificate(made, *options_.self_signed)
                     : certificate.empty()  ? Result<void>{}
