@@ -32,7 +32,7 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
 endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   # GCC's standard library calls its own deprecated functions. Clang's -Wconversion includes -Wsign-conversion.
-  add_compile_options(-Wno-deprecated-declarations -Wno-sign-conversion)
+  add_compile_options(-Wno-deprecated-declarations -Wno-sign-conversion -Wthread-safety)
 endif()
 
 # __FILE__ and stack traces contain paths relative to the checkout, such as src/raft/vote.cc.

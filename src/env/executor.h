@@ -28,7 +28,11 @@ class Executor {
   // Calls the function directly if the caller is on the event loop. Otherwise posts it.
   template <class F>
   void run(F function) {
-    env_.is_on_loop() ? function() : post(std::move(function));
+    if (env_.is_on_loop()) {
+      function();
+    } else {
+      post(std::move(function));
+    }
   }
   // Ends the actor. `last`, if it is set, runs as the last function. Functions that have not run
   // yet are dropped, and no timer fires any more. Requires: not called by the actor itself.
@@ -36,8 +40,11 @@ class Executor {
 
   // ---- Only for actors of the event loop
 
+  // Checks that the caller is such an actor.
+  void assert_on_loop() const { QUORATE_ASSERT(env_.is_on_loop()); }
   // Sets the time at which the timer fires. Replaces the previous time. kNever cancels the timer.
   void set(Timer& timer, Instant at) {
+    assert_on_loop();
     const Instant next = wheel_.next();
     wheel_.set(timer, at);
     if (wheel_.next() < next) {

@@ -4,11 +4,11 @@
 
 #include <cstddef>
 #include <iterator>
-#include <mutex>
 #include <utility>
 #include <vector>
 
 #include "env/actor.h"
+#include "env/mutex.h"
 
 namespace quorate::env {
 
@@ -17,9 +17,12 @@ class Mailbox {
  public:
   // Adds a task. Only the first put() after a take() wakes the receiver.
   void put(Task task, Actor& receiver) {
-    std::unique_lock hold{mutex_};
+    MutexLock lock{mutex_};
     tasks_.push_back(std::move(task));
-    wake(receiver, hold);
+    if (!std::exchange(woken_, true)) {
+      lock.unlock();
+      receiver.wake();
+    }
   }
   // Adds all values of `tasks` without values of other threads between them, and empties `tasks`.
   // Does nothing if there are none.
@@ -27,7 +30,7 @@ class Mailbox {
     if (tasks.empty()) {
       return;
     }
-    std::unique_lock hold{mutex_};
+    MutexLock lock{mutex_};
     if (tasks_.empty()) {
       tasks_.swap(tasks);
     } else {
@@ -35,32 +38,28 @@ class Mailbox {
                     std::make_move_iterator(tasks.end()));
     }
     tasks.clear();
-    wake(receiver, hold);
+    if (!std::exchange(woken_, true)) {
+      lock.unlock();
+      receiver.wake();
+    }
   }
   // Moves all values into `into`, in the order in which they arrived. Requires: `into` is empty.
   // The mailbox then reuses the memory of `into`.
   void take(std::vector<Task>& into) {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     tasks_.swap(into);
     woken_ = false;
   }
   [[nodiscard]] std::size_t size() const {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     return tasks_.size();
   }
 
  private:
-  void wake(Actor& receiver, std::unique_lock<std::mutex>& hold) {
-    const bool was_woken = std::exchange(woken_, true);
-    hold.unlock();
-    if (!was_woken) {
-      receiver.wake();
-    }
-  }
-
-  mutable std::mutex mutex_;
-  std::vector<Task> tasks_;
-  bool woken_ = false;  // the receiver was woken and has not called take() since
+  mutable Mutex mutex_;
+  std::vector<Task> tasks_ QUORATE_GUARDED_BY(mutex_);
+  // The receiver was woken, and has not called take() since.
+  bool woken_ QUORATE_GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace quorate::env
