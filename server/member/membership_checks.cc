@@ -34,7 +34,7 @@ Result<DiscoveryReport> latest(const std::vector<DiscoveryAnswer>& answers) {
   std::string failures;
   for (const DiscoveryAnswer& answer : answers) {
     if (!answer.report) {
-      failures += "; " + env::describe(answer.asked) + ": " + answer.report.error().message;
+      failures += "; " + env::describe(answer.address) + ": " + answer.report.error().message;
       continue;
     }
     const DiscoveryReport& report = answer.report.value();
@@ -192,7 +192,7 @@ Result<void> compare_clusters(const ServeOptions& options, const ServerConfig& c
              ? Result<void>{}
              : invalid("--data-dir: " + options.data_dir + " holds a member of cluster " +
                        hex_of_number(config.cluster.value()) + ", and " +
-                       env::describe(stranger->asked) + " of --initial-cluster is of cluster " +
+                       env::describe(stranger->address) + " of --initial-cluster is of cluster " +
                        hex_of_number(stranger->report.value().cluster.value()) +
                        "; give another --data-dir, or name the members of the directory's own "
                        "cluster");
@@ -214,7 +214,7 @@ Result<void> refuse_second_bootstrap(ServerConfig& config, env::Env& env) {
   for (const DiscoveryAnswer& answer : answers) {
     if (answer.report && answer.report.value().cluster != config.cluster) {
       return invalid(
-          "--initial-cluster-state=new: " + env::describe(answer.asked) +
+          "--initial-cluster-state=new: " + env::describe(answer.address) +
           " of --initial-cluster is of cluster " +
           hex_of_number(answer.report.value().cluster.value()) +
           " already, which began with other members or with another --initial-cluster-token. To "
@@ -229,7 +229,7 @@ Result<void> refuse_second_bootstrap(ServerConfig& config, env::Env& env) {
   if (witness != nullptr) {
     return invalid(
         "--initial-cluster-state=new: member " + hex_of_number(config.self.value()) +
-        " has already been bootstrapped, as " + env::describe(witness->asked) +
+        " has already been bootstrapped, as " + env::describe(witness->address) +
         " reports, but its data directory is missing. Remove the member and add it again "
         "(etcdctl member remove, member add), then start it with "
         "--initial-cluster-state=existing");

@@ -16,7 +16,7 @@ bool same_name(ClusterId a, ClusterId b) { return ((a.value() ^ b.value()) & kNa
 
 std::string name_of_sender(const DiscoveryAnswer& answer) {
   return "n" + std::to_string(answer.report.value().sender.value()) + " at " +
-         env::describe(answer.asked);
+         env::describe(answer.address);
 }
 
 Error other_name(const DiscoveryAnswer& answer) {
@@ -49,7 +49,7 @@ Result<ClusterId> cluster_to_join(ClusterId planned, const std::vector<Discovery
   std::string failures;
   for (const DiscoveryAnswer& answer : answers) {
     if (!answer.report) {
-      failures += "; " + env::describe(answer.asked) + ": " + answer.report.error().message;
+      failures += "; " + env::describe(answer.address) + ": " + answer.report.error().message;
     } else if (!same_name(answer.report.value().cluster, planned)) {
       return other_name(answer);
     } else if (told != nullptr && told->report.value().cluster != answer.report.value().cluster) {

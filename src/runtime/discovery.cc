@@ -18,19 +18,24 @@ constexpr std::size_t kMaxReportBytes = std::size_t{1} << 20U;
 // succeed, because the environment remembers late DNS answers and unresponsive addresses.
 constexpr Duration kDialTimeout = std::chrono::seconds{2};
 
-// A discovery request to one address.
-class DiscoveryRequest final : private net::FrameStream::Owner {
+}  // namespace
+
+// A discovery request to one address. It wakes the actor when it is over.
+class Discovery::Request final : private net::FrameStream::Owner {
  public:
-  DiscoveryRequest(env::Address whom, std::string question, const env::StreamLayer& layer)
-      : whom_(std::move(whom)), question_(std::move(question)), layer_(layer) {}
-  // Connects, unless the connection exists or an attempt is still running.
-  void dial(env::Actor& actor, Instant now) {
-    if (over() || reached_ || now < dial_again_) {
+  Request(env::Actor& actor, env::Address address, std::string question,
+          const env::StreamLayer& layer)
+      : actor_(actor),
+        address_(std::move(address)),
+        question_(std::move(question)),
+        layer_(layer) {}
+  // Begins a new attempt to connect, unless the connection exists.
+  void dial() {
+    if (over() || reached_) {
       return;
     }
-    dial_again_ = now + kDialTimeout;
     line_.close();
-    line_.begin(layer_.connect(actor.connect(whom_), whom_));
+    line_.begin(layer_.connect(actor_.connect(address_), address_));
     line_.set_max_body(kMaxReportBytes);
   }
   [[nodiscard]] bool over() const { return answer_.has_value(); }
@@ -39,7 +44,7 @@ class DiscoveryRequest final : private net::FrameStream::Owner {
       fail("no answer");
     }
   }
-  [[nodiscard]] DiscoveryAnswer take() { return {whom_, std::move(*answer_)}; }
+  [[nodiscard]] DiscoveryAnswer take() { return {address_, std::move(*answer_)}; }
 
  private:
   void line_opened() override {
@@ -48,73 +53,82 @@ class DiscoveryRequest final : private net::FrameStream::Owner {
   }
   void line_received(net::Frame frame) override {
     if (frame.type == net::FrameType::kReport) {
-      answer_ = decode_discovery_report(frame.body);
-      return line_.close();
-    }
-    if (frame.type == net::FrameType::kRefusal) {
+      finish(decode_discovery_report(frame.body));
+    } else if (frame.type == net::FrameType::kRefusal) {
       const auto refusal = net::decode_refusal(frame.body);
-      return fail(refusal ? refusal.value().text : refusal.error().message);
+      fail(refusal ? refusal->text : refusal.error().message);
+    } else {
+      fail("the answer has the unexpected frame type " +
+           std::to_string(static_cast<unsigned>(frame.type)));
     }
-    fail("the answer has the unexpected frame type " +
-         std::to_string(static_cast<unsigned>(frame.type)));
   }
   void line_drained() override {}
   void line_lost(const Error& why) override { fail(why.message); }
   void line_corrupt(const Error& why) override { fail(why.message); }
-  void fail(const std::string& why) {
-    answer_ = Error{ErrorCode::kIo, why};
+  void fail(const std::string& why) { finish(Error{ErrorCode::kIo, why}); }
+  void finish(Result<DiscoveryReport> answer) {
+    answer_ = std::move(answer);
     line_.close();
+    actor_.wake();
   }
 
-  const env::Address whom_;
+  env::Actor& actor_;
+  const env::Address address_;
   const std::string question_;
   const env::StreamLayer& layer_;
   net::FrameStream line_{*this};
-  Instant dial_again_ = Instant::min();
   bool reached_ = false;
   std::optional<Result<DiscoveryReport>> answer_;
 };
 
-}  // namespace
-
-std::vector<DiscoveryAnswer> request_reports(env::Env& env, const std::vector<env::Address>& whom,
-                                             GroupId group, Duration patience,
-                                             const env::StreamLayer& layer) {
-  const Instant until = env.now() + patience;
-  std::vector<std::unique_ptr<DiscoveryRequest>> asked;
-  for (const env::Address& each : whom) {
-    asked.push_back(
-        std::make_unique<DiscoveryRequest>(each, encode_discovery_request(group), layer));
+Discovery::Discovery(env::Env& env, const std::vector<env::Address>& addresses, GroupId group,
+                     Duration timeout, env::StreamLayer layer, OnAnswers done)
+    : env_(env),
+      deadline_(env.now() + timeout),
+      layer_(std::move(layer)),
+      done_(std::move(done)),
+      actor_(env.start_actor("discovery", [this] { work(); })) {
+  for (const env::Address& address : addresses) {
+    requests_.push_back(
+        std::make_unique<Request>(*actor_, address, encode_discovery_request(group), layer_));
   }
-  std::promise<void> done;
-  bool said = false;
-  std::unique_ptr<env::Actor> actor;
-  actor = env.start_actor("enquiry", [&] {
-    const Instant now = env.now();
-    const bool all = std::ranges::all_of(asked, [](const auto& each) { return each->over(); });
-    if ((all || now >= until) && !std::exchange(said, true)) {
-      done.set_value();
+  actor_->wake();
+}
+
+Discovery::~Discovery() {
+  actor_->end([this] { requests_.clear(); });
+}
+
+void Discovery::work() {
+  if (!done_) {
+    return;
+  }
+  const Instant now = env_.now();
+  if (now < deadline_ && !std::ranges::all_of(requests_, &Request::over)) {
+    if (now >= next_dial_) {
+      next_dial_ = now + kDialTimeout;
+      std::ranges::for_each(requests_, &Request::dial);
     }
-    for (const auto& each : asked) {
-      if (!said) {
-        each->dial(*actor, now);
-      }
-    }
-    // No event calls this function when an answer arrives, so the alarm calls it every kLook.
-    constexpr Duration kLook = std::chrono::milliseconds{5};
-    actor->alarm(said ? kNever : now + kLook);
-  });
-  actor->wake();
-  done.get_future().wait();
+    actor_->alarm(std::min(next_dial_, deadline_));
+    return;
+  }
   std::vector<DiscoveryAnswer> answers;
-  actor->end([&] {
-    for (const auto& each : asked) {
-      each->give_up();
-      answers.push_back(each->take());
-    }
-    asked.clear();
-  });
-  return answers;
+  for (const auto& request : requests_) {
+    request->give_up();
+    answers.push_back(request->take());
+  }
+  requests_.clear();
+  std::exchange(done_, nullptr)(std::move(answers));
+}
+
+std::vector<DiscoveryAnswer> request_reports(env::Env& env,
+                                             const std::vector<env::Address>& addresses,
+                                             GroupId group, Duration timeout,
+                                             const env::StreamLayer& layer) {
+  std::promise<std::vector<DiscoveryAnswer>> promise;
+  const auto done = [&promise](auto answers) { promise.set_value(std::move(answers)); };
+  const Discovery discovery{env, addresses, group, timeout, layer, done};
+  return promise.get_future().get();
 }
 
 const DiscoveryAnswer* find_answer_that_knows(NodeId node, ClusterId cluster,

@@ -6,6 +6,8 @@
 // with the larger `configuration_index` is newer.
 #pragma once
 
+#include <functional>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -45,17 +47,44 @@ std::string encode(const DiscoveryReport& report);
 Result<DiscoveryReport> decode_discovery_report(const Bytes& bytes);
 
 struct DiscoveryAnswer {
-  env::Address asked;
+  env::Address address;
   Result<DiscoveryReport> report;
 };
 // How long a node waits for answers at its first start. If the first DNS server is down, a DNS
 // lookup alone takes five seconds, or ten with a search domain.
 inline constexpr Duration kDiscoveryTimeout = std::chrono::seconds{12};
-// Sends the request to all addresses in parallel. Repeats unanswered attempts to connect. Blocks
-// until each address has answered or refused, but not longer than `patience`. Actors must not call
-// this.
-std::vector<DiscoveryAnswer> request_reports(env::Env& env, const std::vector<env::Address>& whom,
-                                             GroupId group, Duration patience,
+
+// Sends the request to all addresses in parallel, and repeats unanswered attempts to connect.
+class Discovery {
+ public:
+  using OnAnswers = std::function<void(std::vector<DiscoveryAnswer>)>;
+
+  // Calls `done` on the event loop when each address has answered or refused, or after `timeout`.
+  // `done` must not destroy this object.
+  Discovery(env::Env& env, const std::vector<env::Address>& addresses, GroupId group,
+            Duration timeout, env::StreamLayer layer, OnAnswers done);
+  Discovery(const Discovery&) = delete;
+  Discovery& operator=(const Discovery&) = delete;
+  // Cancels the requests.
+  ~Discovery();
+
+ private:
+  class Request;
+  void work();
+
+  env::Env& env_;
+  const Instant deadline_;
+  const env::StreamLayer layer_;
+  Instant next_dial_ = Instant::min();
+  OnAnswers done_;  // empty after its call
+  std::vector<std::unique_ptr<Request>> requests_;
+  std::unique_ptr<env::Actor> actor_;
+};
+
+// Runs a Discovery, and waits for its answers. Actors must not call this function.
+std::vector<DiscoveryAnswer> request_reports(env::Env& env,
+                                             const std::vector<env::Address>& addresses,
+                                             GroupId group, Duration timeout,
                                              const env::StreamLayer& layer = {});
 
 // Returns the first answer of a node in this cluster that knows `node`, or null.

@@ -63,8 +63,12 @@ class LonelyEnv final : public env::Env {
   struct TestActor final : env::Actor {
     TestActor(LonelyEnv& env, Work work) : env(env), work(std::move(work)) {}
     void wake() override {
-      for (next = env.now_; next != kNever;) {
-        env.now_ = next;
+      next = env.now_;
+      if (std::exchange(is_running, true)) {
+        return;
+      }
+      while (next != kNever) {
+        env.now_ = std::exchange(next, kNever);
         const int before = env.dials_;
         work();
         if (env.dials_ != before) {
@@ -72,7 +76,11 @@ class LonelyEnv final : public env::Env {
         }
       }
     }
-    void end(const Work& last) override { last ? last() : void(); }
+    void end(const Work& last) override {
+      if (last) {
+        last();
+      }
+    }
     void alarm(Instant at) override { next = at; }
     std::unique_ptr<env::Stream> connect(const env::Address& /*to*/) override {
       ++env.dials_;
@@ -85,6 +93,7 @@ class LonelyEnv final : public env::Env {
     LonelyEnv& env;
     Work work;
     Instant next = kNever;
+    bool is_running = false;
   };
 
   Dialled dialled_;
@@ -153,7 +162,7 @@ TEST(DiscoveryTest, AReportWithoutAGroupListsTheKnownNodes) {
   const std::vector<DiscoveryAnswer> answers{{{"a", 1}, Error{ErrorCode::kIo, "nobody there"}},
                                              {{"b", 1}, report}};
   ASSERT_NE(find_answer_that_knows(NodeId{9}, report.cluster, answers), nullptr);
-  EXPECT_EQ(find_answer_that_knows(NodeId{9}, report.cluster, answers)->asked.host, "b");
+  EXPECT_EQ(find_answer_that_knows(NodeId{9}, report.cluster, answers)->address.host, "b");
   EXPECT_EQ(find_answer_that_knows(NodeId{9}, ClusterId{78}, answers), nullptr);
   EXPECT_EQ(find_answer_that_knows(NodeId{4}, report.cluster, answers), nullptr);
 }
