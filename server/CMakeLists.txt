@@ -32,6 +32,6 @@ quorate_module(grpc_client FOLDERS grpc_client DEPS server_http server_grpc serv
 quorate_module(ctl FOLDERS ctl DEPS grpc_client server_proto env_tls env_posix env base)
 quorate_module(cli
   FOLDERS cli
-  DEPS member ctl server server_log server_http library runtime wal env_tls env_posix env raft wire base
+  DEPS member ctl server server_log server_http store_rocks library runtime wal env_tls env_posix env raft wire base
   LINK CLI11::CLI11)
 quorate_binary(quorate cli/main.cc cli)

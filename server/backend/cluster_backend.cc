@@ -244,7 +244,10 @@ std::map<NodeId, Duration> ClusterBackend::reached_for() const {
 
 // ---- RuntimeObserver
 
-void ClusterBackend::on_state_change(GroupId /*group*/, const BasicStatus& at, StateChange what) {
+void ClusterBackend::on_state_change(GroupId group, const BasicStatus& at, StateChange what) {
+  if (settings_.observer != nullptr) {
+    settings_.observer->on_state_change(group, at, what);
+  }
   term_.store(at.term.value());
   stats_.leaders().on_state_change(at.term, what);
   if (what == StateChange::kRemoved && settings_.on_removed) {
@@ -270,6 +273,9 @@ void ClusterBackend::on_event(const NodeEvent& event) {
   }
   if (event.kind == NodeEvent::Kind::kDiskFull || event.kind == NodeEvent::Kind::kDiskHasSpace) {
     stats_.log_full(event.kind == NodeEvent::Kind::kDiskFull);
+  }
+  if (settings_.observer != nullptr) {
+    settings_.observer->on_event(event);
   }
   if (settings_.on_event) {
     settings_.on_event(event);
@@ -297,9 +303,14 @@ void ClusterBackend::on_progress(GroupId /*group*/, Index committed, Index appli
   applied_.store(applied.value());
 }
 
-void ClusterBackend::on_step(GroupId /*group*/, Instant now, const BasicStatus& before,
+void ClusterBackend::on_step(GroupId group, Instant now, const BasicStatus& before,
                              const BasicStatus& after, const Event* event, const Output& output) {
-  settings_.trace(raft::trace(raft::TraceFormat::kJson, now, before, after, event, output));
+  if (settings_.observer != nullptr) {
+    settings_.observer->on_step(group, now, before, after, event, output);
+  }
+  if (settings_.trace) {
+    settings_.trace(raft::trace(raft::TraceFormat::kJson, now, before, after, event, output));
+  }
 }
 
 void ClusterBackend::on_configuration(GroupId /*group*/, const Configuration& configuration) {

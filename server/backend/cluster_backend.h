@@ -51,6 +51,8 @@ class ClusterBackend final : public Backend, public RuntimeObserver {
     SlowLimits patience;
     // Receives the JSON lines about each step of the core (raft/trace.h). May be empty.
     std::function<void(const std::vector<std::string>&)> trace;
+    // Also receives the events, state changes and steps of the runtime. May be null.
+    RuntimeObserver* observer = nullptr;
   };
 
   // `env` and `loop` must outlive this object.
@@ -109,7 +111,9 @@ class ClusterBackend final : public Backend, public RuntimeObserver {
   void on_leader_change(GroupId group, NodeId leader, Term term) override;
   void on_progress(GroupId group, Index committed, Index applied) override;
   void on_configuration(GroupId group, const Configuration& configuration) override;
-  [[nodiscard]] bool traces() const override { return settings_.trace != nullptr; }
+  [[nodiscard]] bool traces() const override {
+    return settings_.trace || (settings_.observer != nullptr && settings_.observer->traces());
+  }
   void on_step(GroupId group, Instant now, const BasicStatus& before, const BasicStatus& after,
                const Event* event, const Output& output) override;
   void on_sync(Duration took, std::uint64_t written, const Bytes* first) override;

@@ -23,15 +23,14 @@
 
 #include "base/text.h"
 #include "env/posix/env.h"
-#include "runtime/force_new_cluster.h"
-#include "server/backend/member_id.h"
+#include "server/cli/http_port.h"
 #include "server/config/serve_options.h"
 #include "server/config/server_config.h"
 #include "server/http/options.h"
 #include "server/log/server_log.h"
 #include "server/log/trace_file.h"
 #include "server/member/member.h"
-#include "server/member/membership_checks.h"
+#include "server/store/rocks/rocks_engine.h"
 
 namespace quorate::server {
 
@@ -63,7 +62,7 @@ Result<void> notify(std::string_view socket, std::string_view state) {
 namespace {
 
 // Blocks the signals for this thread and all threads that it starts, so that only
-// wait_for_stop_signal() receives them.
+// ServerProcess::run() receives them.
 sigset_t block_signals() {
   sigset_t signals;
   ::sigemptyset(&signals);
@@ -74,30 +73,6 @@ sigset_t block_signals() {
   return signals;
 }
 
-constexpr const char* kRemoved =
-    "the member has been permanently removed from the cluster; the data-dir used by this member "
-    "must be removed";
-
-// Waits for SIGINT or SIGTERM. Meanwhile, checks the member once a second, changes the log level on
-// SIGUSR1 and SIGUSR2, and loads the certificates again on SIGHUP. Returns an error if the member
-// can no longer take part in the cluster.
-Result<void> wait_for_stop_signal(const sigset_t& signals, ServeLog& log, ServeMember& member) {
-  const timespec second{1, 0};
-  while (true) {
-    const int told = ::sigtimedwait(&signals, nullptr, &second);
-    if (told == SIGUSR1 || told == SIGUSR2) {
-      const Severity least = told == SIGUSR1 ? log.increase_verbosity() : log.reduce_verbosity();
-      log.write(least, "the log's level was changed", {{"log-level", name_of(least)}});
-    } else if (told == SIGHUP) {
-      member.reload_certificates();
-    } else if (told > 0) {
-      return {};
-    } else if (auto belongs = member.run_periodic_checks(); !belongs) {
-      return belongs;
-    }
-  }
-}
-
 // Sets the size limit to 1 byte, because Linux ignores a limit of 0 if it pipes core dumps to a
 // program. If the hard limit is already 0, the call fails and the limit stays.
 void disable_core_dumps() {
@@ -106,43 +81,17 @@ void disable_core_dumps() {
 }
 
 // Notifies systemd (sd_notify). A failure is logged and otherwise ignored.
-void notify_systemd(const ServeLog& log, const char* state) {
+void notify_systemd(Logger& log, const char* state) {
   const char* socket = std::getenv("NOTIFY_SOCKET");
-  if (auto told = notify(socket != nullptr ? socket : "", state); !told) {
-    log.write(Severity::kWarn, "cannot notify systemd: " + told.error().message);
+  if (const auto sent = notify(socket != nullptr ? socket : "", state); !sent) {
+    log.warn("cannot notify systemd", {{"error", sent.error().message}});
   }
-}
-
-// Checks that this member may start. If it joins a cluster, requests its id from the other members.
-// If --force-new-cluster is set, removes the other members.
-Result<void> prepare(const ServeLog& log, const ServeOptions& options, ServerConfig& config,
-                     env::Env& env) {
-  if (!options.force_new_cluster) {
-    return !config.is_first_start ? check_cluster(options, config, env)
-           : config.joins         ? find_identity(options, config, env)
-                                  : refuse_second_bootstrap(config, env);
-  }
-  if (config.is_first_start) {
-    return invalid("--force-new-cluster: " + options.data_dir +
-                   " holds no member; to create a new cluster there, leave out the flag");
-  }
-  const auto forced = force_new_cluster(env.files(), config.node_directory);
-  if (!forced) {
-    return Error{forced.error().code, "--force-new-cluster: " + forced.error().message};
-  }
-  const std::size_t others = forced.value().front().before.members().size() - 1;
-  log.write(Severity::kWarn,
-            others == 0 ? "--force-new-cluster: this member was the only one already"
-                        : "--force-new-cluster: this member is the only one from now on; " +
-                              std::to_string(others) +
-                              " other members were removed, and must not be started again");
-  return {};
 }
 
 // Raises the limit of open files to the maximum that the system allows, as Go programs do. Returns
 // how many clients can connect. The store, the log and health checks need files as well, so some
 // are reserved for them.
-std::uint64_t allow_connections(const ServeLog& log, std::uint64_t wanted) {
+std::uint64_t allow_connections(Logger& log, std::uint64_t wanted) {
   const std::uint64_t own = 700 + http::HttpOptions{}.max_page_connections;
   rlimit files{};
   ::getrlimit(RLIMIT_NOFILE, &files);
@@ -151,11 +100,10 @@ std::uint64_t allow_connections(const ServeLog& log, std::uint64_t wanted) {
   const std::uint64_t all = files.rlim_max;
   const std::uint64_t left = all - std::min(own, all / 4 * 3);
   if (left < wanted) {
-    log.write(
-        Severity::kWarn,
+    log.warn(
         "--max-connections needs more open files than the system allows; raise LimitNOFILE of "
         "the service, or `ulimit -n`",
-        {{"files", std::to_string(all)}, {"connections", std::to_string(left)}});
+        {{"files", all}, {"connections", left}});
   }
   return std::min(left, wanted);
 }
@@ -172,31 +120,7 @@ Result<std::unique_ptr<ServeLog>> open_audit_log(const ServeOptions& options) {
                           "; name a file in a directory that exists, and that this user may write");
 }
 
-// Opens the file of --trace-file, and returns a function that writes to it. Without this flag, the
-// function is empty.
-Result<decltype(ServeMember::Callbacks::trace)> trace_writer(env::Env& env, const ServeLog& log,
-                                                             const ServeOptions& options,
-                                                             NodeId self) {
-  using Writer = decltype(ServeMember::Callbacks::trace);
-  if (options.trace_file.empty()) {
-    return Writer{};
-  }
-  auto opened = TraceFile::open(env, log, options.trace_file, self, options.name);
-  if (!opened) {
-    return opened.error();
-  }
-  const std::shared_ptr<TraceFile> file = std::move(opened.value());
-  return Writer{[file](const std::vector<std::string>& lines) { file->add(lines); }};
-}
-
-bool has_pending_stop_signal() {
-  sigset_t waiting;
-  ::sigpending(&waiting);
-  return ::sigismember(&waiting, SIGTERM) == 1 || ::sigismember(&waiting, SIGINT) == 1;
-}
-
-void warn_of_weak_protection(const ServeLog& log, const ServeOptions& options,
-                             const ServerConfig& config) {
+void warn_of_weak_protection(Logger& log, const ServeOptions& options, const ServerConfig& config) {
   const tls::TlsOptions& peer = options.peer_tls;
   const auto content_of = [](const std::string& path) {
     constexpr std::size_t kLargestCaFile = std::size_t{16} << 20U;
@@ -207,9 +131,9 @@ void warn_of_weak_protection(const ServeLog& log, const ServeOptions& options,
   if (!peer.trusted_ca.empty() &&
       content_of(peer.trusted_ca) == content_of(options.client_tls.trusted_ca) &&
       peer.allowed_common_names.empty() && peer.allowed_hosts.empty()) {
-    log.write(Severity::kWarn,
-              "clients and members have the same CA, so every client can connect as a member; set "
-              "--peer-cert-allowed-hostname or --peer-cert-allowed-cn, or use two CAs");
+    log.warn(
+        "clients and members have the same CA, so every client can connect as a member; set "
+        "--peer-cert-allowed-hostname or --peer-cert-allowed-cn, or use two CAs");
   }
   const auto own = tls::examine_certificate(peer.certificate, "", "");
   const auto has_host = [&peer](const std::string& host) {
@@ -220,27 +144,117 @@ void warn_of_weak_protection(const ServeLog& log, const ServeOptions& options,
       (!peer.allowed_common_names.empty() || !peer.allowed_hosts.empty()) &&
       std::ranges::count(peer.allowed_common_names, own.value().common_name) == 0 &&
       std::ranges::none_of(peer.allowed_hosts, has_host)) {
-    log.write(
-        Severity::kWarn,
-        peer.certificate + " contains none of the names that this member allows for members, " +
-            "so other members with the same flags will reject it; use a member's certificate");
+    log.warn(
+        "the peer certificate contains none of the names that this member allows for members, so "
+        "other members with the same flags will reject it; use a member's certificate",
+        {{"file", peer.certificate}});
   }
   if (config.peers_permit_plain_text ||
       std::ranges::any_of(config.listen_clients, &ListenUrl::permits_plain_text)) {
-    log.write(Severity::kWarn,
-              "connections without TLS are accepted, too; remove the http:// URLs of the flags "
-              "--listen-client-urls and --listen-peer-urls when all clients and members use TLS");
+    log.warn(
+        "connections without TLS are accepted, too; remove the http:// URLs of the flags "
+        "--listen-client-urls and --listen-peer-urls when all clients and members use TLS");
   } else if (config.client_tls &&
              !std::ranges::all_of(config.listen_clients, &ListenUrl::uses_tls)) {
-    log.write(
-        Severity::kWarn,
-        "some URLs of --listen-client-urls do not use TLS; their clients need no certificate");
+    log.warn("some URLs of --listen-client-urls do not use TLS; their clients need no certificate");
   }
 }
 
+// Runs a member with RocksDB and an HTTP server, and connects it to signals and to systemd.
+class ServerProcess final : private MemberHost {
+ public:
+  ServerProcess(env::Env& env, ServeLog& log, ServeLog& audit_log, const ServeOptions& options)
+      : env_(env), log_(log), audit_log_(audit_log), options_(options) {}
+
+  // Handles signals until the member has stopped. Returns the exit code.
+  int run(const ServerConfig& config, const sigset_t& signals) {
+    {
+      Member member{env_, log_, *this, options_, config};
+      int signal = 0;
+      while (::sigwait(&signals, &signal) == 0 && exit_code_ == kRunning) {
+        on_signal(signal, member);
+      }
+    }
+    if (exit_code_ == 0) {  // otherwise, the error remains the last line
+      log_.info("stopped");
+    }
+    return exit_code_;
+  }
+
+ private:
+  static constexpr int kRunning = -1;
+
+  void on_signal(int signal, Member& member) {
+    if (signal == SIGUSR1 || signal == SIGUSR2) {
+      const Severity level =
+          signal == SIGUSR1 ? log_.increase_verbosity() : log_.reduce_verbosity();
+      log_.write(level, "the log's level was changed",
+                 Logger::Fields{{"log-level", name_of(level)}});
+    } else if (signal == SIGHUP) {
+      member.reload_certificates();
+    } else {
+      log_.info("received a signal to stop; transferring leadership");
+      member.stop();
+    }
+  }
+
+  std::unique_ptr<kv::Store> make_store(const StoreSettings& settings) override {
+    kv::RocksOptions rocks;
+    rocks.disk_is_full = settings.on_disk_full;
+    return std::make_unique<kv::Store>(
+        std::make_unique<kv::RocksEngine>(settings.directory, rocks, settings.ending),
+        settings.listener);
+  }
+
+  Result<std::unique_ptr<ClientPort>> open_port(const ServerConfig& config,
+                                                const rpc::Router& router,
+                                                tls::TlsPort* tls) override {
+    return open_http_port(env_, options_, config, router, tls);
+  }
+
+  Result<TraceWriter> open_trace(NodeId self) override {
+    if (options_.trace_file.empty()) {
+      return TraceWriter{};
+    }
+    auto opened = TraceFile::open(env_, log_, options_.trace_file, self, options_.name);
+    QUORATE_RETURN_IF_ERROR(opened);
+    trace_file_ = std::move(*opened);
+    return TraceWriter{std::bind_front(&TraceFile::add, trace_file_.get())};
+  }
+
+  void audit(const AuditRecord& record) override {
+    const std::string line = audit_log_.format(Severity::kInfo, "audit",
+                                               Logger::Fields{{"method", record.method},
+                                                              {"user", record.user},
+                                                              {"remote-addr", record.peer},
+                                                              {"result", record.result},
+                                                              {"request", record.request}});
+    const bool had_failed = std::exchange(audit_fails_, !audit_log_.write_lines(line));
+    if (audit_fails_ && !had_failed) {
+      log_.error("cannot write the audit log, so records are lost; make room on its disk",
+                 {{"audit-log", options_.audit_log}});
+    }
+  }
+
+  void on_ready() override { notify_systemd(log_, "READY=1"); }
+  void on_stopping() override { notify_systemd(log_, "STOPPING=1"); }
+  void on_stopped(const Result<void>& result) override {
+    exit_code_ = result ? 0 : 1;
+    ::kill(::getpid(), SIGTERM);  // wakes run()
+  }
+
+  env::Env& env_;
+  ServeLog& log_;
+  ServeLog& audit_log_;
+  const ServeOptions& options_;
+  bool audit_fails_ = false;
+  std::unique_ptr<TraceFile> trace_file_;
+  std::atomic<int> exit_code_{kRunning};
+};
+
 // Logs an error that prevents the start, and returns the exit code.
-int fail(const ServeLog& log, const Error& error) {
-  log.write(Severity::kError, error.message);
+int fail(Logger& log, const Error& error) {
+  log.error("the member cannot start", {{"error", error.message}});
   return 1;
 }
 
@@ -248,7 +262,7 @@ int serve(ServeOptions options, ServeLog& log) {
   const sigset_t signals = block_signals();
   options.max_connections = allow_connections(log, options.max_connections);
   for (const std::string& warning : options.warnings) {
-    log.write(Severity::kWarn, warning);
+    log.warn("a flag needs attention", {{"reason", warning}});
   }
   env::PosixEnv env;
   if (!options.core_dumps) {
@@ -262,56 +276,13 @@ int serve(ServeOptions options, ServeLog& log) {
   if (!config) {
     return fail(log, config.error());
   }
-  config.value().certificate_files = describe_certificate_files(options);
   for (const auto load : {load_peer_certificates, load_client_certificates, load_token_keys}) {
     if (auto loaded = load(options, config.value()); !loaded) {
       return fail(log, loaded.error());
     }
   }
   warn_of_weak_protection(log, options, config.value());
-  if (auto prepared = prepare(log, options, config.value(), env); !prepared) {
-    return fail(log, prepared.error());
-  }
-  const auto trace = trace_writer(env, log, options, config.value().self);
-  if (!trace) {
-    return fail(log, trace.error());
-  }
-  log.write(Severity::kInfo, "starting",
-            {{"name", options.name},
-             {"data-dir", options.data_dir},
-             {"quorate-version", QUORATE_VERSION},
-             {"local-member-id", hex_of_number(config.value().self.value())},
-             {"cluster-id", hex_of_number(config.value().cluster.value())}});
-  std::atomic<bool> removed{false};
-  ServeMember::Callbacks callbacks;
-  callbacks.serving = [&log] { notify_systemd(log, "READY=1"); };
-  callbacks.removed = [&removed] {
-    removed.store(true);
-    ::kill(::getpid(), SIGTERM);
-  };
-  callbacks.audit_log = audit_log.value() ? audit_log.value().get() : &log;
-  callbacks.trace = trace.value();
-  callbacks.should_stop = has_pending_stop_signal;
-  auto member = ServeMember::start(env, log, options, config.value(), callbacks);
-  if (!member) {
-    log.write(Severity::kError, with_hexadecimal_ids(member.error().message));
-    return 1;
-  }
-  const auto waited = wait_for_stop_signal(signals, log, *member.value());
-  notify_systemd(log, "STOPPING=1");
-  if (removed.load()) {
-    log.write(Severity::kError, kRemoved);
-    if (const auto noted = store_removal_marker(options, config.value(), env); !noted) {
-      log.write(Severity::kError, noted.error().message);
-    }
-  } else if (!waited) {
-    log.write(Severity::kError, waited.error().message);
-  } else {
-    log.write(Severity::kInfo, "received a signal to stop; transferring leadership");
-  }
-  member.value()->stop();
-  log.write(Severity::kInfo, "stopped");
-  return waited ? 0 : 1;
+  return ServerProcess{env, log, *audit_log ? **audit_log : log, options}.run(*config, signals);
 }
 
 Variables environment() {

@@ -1,7 +1,6 @@
 #include "server/config/server_config.h"
 
 #include <algorithm>
-#include <ctime>
 #include <map>
 #include <string_view>
 #include <utility>
@@ -156,7 +155,7 @@ Result<void> make_directories(env::Files& files, const std::string& path) {
   return files.make_directory(path);
 }
 
-constexpr std::uint64_t kMostText = std::uint64_t{1} << 20U;
+constexpr std::uint64_t kMaxTextBytes = std::uint64_t{1} << 20U;
 
 std::string token_path(const ServeOptions& options) {
   return env::join(options.data_dir, "cluster-token");
@@ -170,7 +169,7 @@ Result<void> check_token(const ServeOptions& options, env::Files& files) {
   if (!options.given.contains("initial-cluster-token") || !files.exists(path)) {
     return {};
   }
-  const auto token = env::read_all(files, path, kMostText);
+  const auto token = env::read_all(files, path, kMaxTextBytes);
   if (!token) {
     return token.error();
   }
@@ -186,7 +185,7 @@ Result<void> check_token(const ServeOptions& options, env::Files& files) {
 // exchanged their directories, the others would look for both at the wrong address. A member may
 // still be renamed, because --initial-cluster then does not contain its old name.
 Result<void> check_owner(const ServeOptions& options, env::Files& files) {
-  const auto owner = env::read_all(files, name_path(options.data_dir), kMostText);
+  const auto owner = env::read_all(files, name_path(options.data_dir), kMaxTextBytes);
   const auto members = parse_cluster(options.initial_cluster);
   const bool mixed_up = owner && members && owner.value() != options.name &&
                         members.value().contains(owner.value()) &&
@@ -468,10 +467,6 @@ Result<void> load_token_keys(const ServeOptions& options, ServerConfig& config) 
   return {};
 }
 
-std::string describe_certificate_files(const ServeOptions& options) {
-  return tls::describe_files(options.client_tls) + tls::describe_files(options.peer_tls);
-}
-
 Result<void> check_ports(const ServerConfig& config, env::Env& env) {
   std::vector<std::pair<env::Address, std::string>> seen;
   std::vector<ListenUrl> peers;
@@ -511,7 +506,7 @@ Result<void> create_data_directory(const ServeOptions& options, const ServerConf
 
 Result<void> store_member_name(const std::string& folder, const std::string& name,
                                env::Files& files) {
-  const auto noted = env::read_all(files, name_path(folder), kMostText);
+  const auto noted = env::read_all(files, name_path(folder), kMaxTextBytes);
   return noted && noted.value() == name ? Result<void>{}
                                         : env::replace(files, name_path(folder), name);
 }
@@ -561,11 +556,47 @@ Result<ServerConfig> make_server_config(const ServeOptions& options, env::Env& e
 namespace {
 
 // How often the leader writes the remaining TTL of leases to the log. The same as in etcd.
-constexpr Duration kLeaseNotes = std::chrono::minutes{5};
+constexpr Duration kLeaseCheckpointInterval = std::chrono::minutes{5};
 // The resets that --max-stream-resets allows in this many seconds may also come in one burst.
 constexpr std::uint64_t kResetBurst = 5;
 
 }  // namespace
+
+RuntimeOptions runtime_options_of(const ServeOptions& options, const ServerConfig& config,
+                                  env::Files& files) {
+  RuntimeOptions runtime;
+  runtime.cluster = config.cluster;
+  runtime.id = config.self;
+  runtime.directory = config.node_directory;
+  runtime.create = config.is_first_start;
+  runtime.listen = config.listen_peers.front();
+  runtime.also_listen = {config.listen_peers.begin() + 1, config.listen_peers.end()};
+  // After the first start, the group's configuration contains this member's address. The flag is
+  // then needed only to change the address.
+  const bool is_given =
+      config.is_first_start || options.given.contains("initial-advertise-peer-urls");
+  if (is_given && !config.advertised.empty()) {
+    runtime.advertised = config.advertised.front();
+  }
+  runtime.core.set_timeouts(options.heartbeat_interval, options.election_timeout);
+  runtime.deadline = std::chrono::seconds{5} + 2 * Duration{options.election_timeout};
+  // The store cannot be opened on a full disk. So if the disk is almost full, the log deletes its
+  // unused segments first.
+  const auto free = files.free_bytes(config.node_directory);
+  if (free && free.value() < runtime.log.segment_bytes) {
+    runtime.log.spare_segments = 0;
+  }
+  if (!keeps_snapshots(options)) {
+    runtime.snapshots.after_bytes = 0;
+  }
+  // Only the first start needs these addresses. Later, they are in the group's configuration.
+  for (const Location& member : config.members.all()) {
+    if (config.is_first_start) {
+      runtime.contacts.emplace(member.id, member.address);
+    }
+  }
+  return runtime;
+}
 
 http::HttpOptions http_options_of(const ServeOptions& options) {
   http::HttpOptions served = static_cast<const http::HttpOptions&>(options);
@@ -589,11 +620,11 @@ Services::ServicesSettings service_settings_of(const ServeOptions& options) {
                    static_cast<unsigned>(options.bcrypt_cost),
                    shortest_lease(options.election_timeout)};
   served.version = options.emulated_etcd_version;
-  served.date = [] { return static_cast<std::int64_t>(std::time(nullptr)); };
   served.token_lifetime = std::chrono::seconds{options.auth_token_ttl_seconds};
   served.leader_timeout = 3 * Duration{options.election_timeout};
   served.retention = {options.auto_compaction.period, options.auto_compaction.revisions};
-  served.lease_checkpoint_interval = options.lease_checkpoints ? kLeaseNotes : Duration{0};
+  served.lease_checkpoint_interval =
+      options.lease_checkpoints ? kLeaseCheckpointInterval : Duration{0};
   served.limits.max_learners = options.max_learners;
   served.inspection.every = options.corrupt_check_time;
   if (options.compact_hash_check &&

@@ -10,6 +10,7 @@
 #include "env/env.h"
 #include "quorate/types.h"
 #include "runtime/members.h"
+#include "runtime/runtime.h"
 #include "server/config/serve_options.h"
 #include "server/http/options.h"
 #include "server/services/services.h"
@@ -42,9 +43,6 @@ struct ServerConfig {
   std::shared_ptr<const tls::Credentials> client_tls;  // null: no listen URL uses TLS
   std::shared_ptr<const tls::Credentials> peer_tls;    // null: members connect without TLS
   std::shared_ptr<const JsonWebTokens> signed_tokens;  // null: tokens are random texts
-  // The result of describe_certificate_files() before the files were read. The member compares it
-  // with later results to notice changes.
-  std::string certificate_files;
   bool peers_permit_plain_text = false;  // --listen-peer-urls has http:// and https://
 };
 
@@ -58,8 +56,6 @@ Result<void> load_peer_certificates(const ServeOptions& options, ServerConfig& c
 Result<void> load_client_certificates(const ServeOptions& options, ServerConfig& config);
 // Loads the keys of signed tokens, if --auth-token names any.
 Result<void> load_token_keys(const ServeOptions& options, ServerConfig& config);
-// Returns a text that changes when a certificate file changes.
-std::string describe_certificate_files(const ServeOptions& options);
 
 // Checks that the server can listen on all its addresses. Called before anything is written to
 // disk.
@@ -80,6 +76,14 @@ Result<void> store_member_name(const std::string& folder, const std::string& nam
 Result<void> store_removal_marker(const ServeOptions& options, const ServerConfig& config,
                                   env::Env& env);
 
+// Returns whether the member takes regular snapshots. A snapshot consists of hard links to the
+// store's files. With --wal-dir, snapshots are on another disk, so each would need a copy of the
+// whole store.
+inline bool keeps_snapshots(const ServeOptions& options) { return options.wal_dir.empty(); }
+
+// Converts the flags to the options of the runtime. The caller adds TLS and the callbacks.
+RuntimeOptions runtime_options_of(const ServeOptions& options, const ServerConfig& config,
+                                  env::Files& files);
 // Converts the flags to the settings of the HTTP server.
 http::HttpOptions http_options_of(const ServeOptions& options);
 // Converts the flags to the settings of the services. The caller adds the callbacks.

@@ -11,6 +11,7 @@
 #include <cstring>
 #include <ctime>
 
+#include "base/overloaded.h"
 #include "base/text.h"
 
 namespace quorate::server {
@@ -24,6 +25,16 @@ std::string text_of_now() {
   timespec now{};
   ::clock_gettime(CLOCK_REALTIME, &now);
   return fmt::format("{:%FT%T}.{:03}Z", fmt::gmtime(now.tv_sec), now.tv_nsec / 1'000'000);
+}
+
+std::string text_of(const LogField& field) {
+  return std::visit(Overloaded{[](NodeId member) { return hex_of_number(member.value()); },
+                               [](Duration time) {
+                                 return fmt::format("{}.{:03}ms", time.count() / 1000,
+                                                    time.count() % 1000);
+                               },
+                               [](auto value) { return fmt::format("{}", value); }},
+                    field.value);
 }
 
 }  // namespace
@@ -71,27 +82,26 @@ ServeLog::~ServeLog() {
   }
 }
 
-void ServeLog::write(Severity severity, std::string_view text,
-                     std::initializer_list<Field> fields) const {
+void ServeLog::write(Severity severity, std::string_view text, std::span<const LogField> fields) {
   if (severity >= least_.load(std::memory_order_relaxed)) {
     write_lines(format(severity, text, fields));
   }
 }
 
 std::string ServeLog::format(Severity severity, std::string_view text,
-                             std::initializer_list<Field> fields) const {
+                             std::span<const LogField> fields) const {
   std::string line;
   if (as_json_) {
     line = fmt::format(R"({{"level":"{}","ts":"{}","msg":{})", name_of(severity), text_of_now(),
                        json_quoted(text));
-    for (const auto& [name, value] : fields) {
-      line += fmt::format(R"(,"{}":{})", name, json_quoted(value));
+    for (const auto& field : fields) {
+      line += fmt::format(R"(,"{}":{})", field.name, json_quoted(text_of(field)));
     }
     line += '}';
   } else {
     line = fmt::format("{} {} {}", text_of_now(), name_of(severity), text);
-    for (const auto& [name, value] : fields) {
-      line += fmt::format(" {}={}", name, value);
+    for (const auto& field : fields) {
+      line += fmt::format(" {}={}", field.name, text_of(field));
     }
   }
   line += '\n';

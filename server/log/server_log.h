@@ -27,22 +27,20 @@ struct LogSettings {
   std::vector<std::string> outputs{"stderr"};
 };
 
-class ServeLog {
+class ServeLog final : public Logger {
  public:
-  using Field = std::pair<std::string_view, std::string_view>;
-
   static Result<std::unique_ptr<ServeLog>> open(const LogSettings& settings);
   ServeLog(const ServeLog&) = delete;
   ServeLog& operator=(const ServeLog&) = delete;
-  ~ServeLog();
+  ~ServeLog() override;
 
   // ---- Thread-safe functions
 
-  void write(Severity severity, std::string_view text,
-             std::initializer_list<Field> fields = {}) const;
+  [[nodiscard]] bool is_enabled(Severity severity) const override { return severity >= least_; }
+  void write(Severity severity, std::string_view text, std::span<const LogField> fields) override;
   // Returns a line, regardless of the log level.
   [[nodiscard]] std::string format(Severity severity, std::string_view text,
-                                   std::initializer_list<Field> fields) const;
+                                   std::span<const LogField> fields) const;
   // Writes the lines with one system call, so that they do not mix with lines of other threads and
   // processes. Returns false if a write has failed or was incomplete.
   bool write_lines(std::string_view lines) const;

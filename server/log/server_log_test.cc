@@ -33,22 +33,22 @@ class ServeLogTest : public testing::Test {
 };
 
 TEST_F(ServeLogTest, ALineIsJsonOrText) {
-  open(true)->write(Severity::kWarn, "a \"word\"", {{"name", "a\n"}});
+  open(true)->warn("a \"word\"", {{"name", "a\n"}});
   EXPECT_THAT(written(), ContainsRegex(R"(^\{"level":"warn","ts":"[^"]*Z","msg":"a \\"word\\"")"));
   EXPECT_THAT(written(), HasSubstr(R"("name":"a\u000a"})"));
-  open(false)->write(Severity::kError, "text", {{"name", "a"}});
+  open(false)->error("text", {{"name", "a"}});
   EXPECT_THAT(written(), ContainsRegex("Z error text name=a\n$")) << "new lines are appended";
 }
 
 TEST_F(ServeLogTest, TheLogLevelCanBeChangedWhileItRuns) {
   const auto log = open(false);
-  log->write(Severity::kDebug, "first");
+  log->debug("first");
   EXPECT_EQ(log->increase_verbosity(), Severity::kDebug);
   EXPECT_EQ(log->increase_verbosity(), Severity::kDebug);
-  log->write(Severity::kDebug, "second");
+  log->debug("second");
   EXPECT_EQ(log->reduce_verbosity(), Severity::kInfo);
   EXPECT_EQ(log->reduce_verbosity(), Severity::kWarn);
-  log->write(Severity::kInfo, "third");
+  log->info("third");
   EXPECT_THAT(written(), Not(HasSubstr("first")));
   EXPECT_THAT(written(), HasSubstr("second"));
   EXPECT_THAT(written(), Not(HasSubstr("third")));

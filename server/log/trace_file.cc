@@ -12,7 +12,7 @@
 
 namespace quorate::server {
 
-Result<std::unique_ptr<TraceFile>> TraceFile::open(env::Env& env, const ServeLog& log,
+Result<std::unique_ptr<TraceFile>> TraceFile::open(env::Env& env, Logger& log,
                                                    const std::string& path, NodeId member,
                                                    const std::string& name) {
   const int file = ::open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
@@ -26,7 +26,7 @@ Result<std::unique_ptr<TraceFile>> TraceFile::open(env::Env& env, const ServeLog
   return trace;
 }
 
-TraceFile::TraceFile(env::Env& env, const ServeLog& log, int file, NodeId member)
+TraceFile::TraceFile(env::Env& env, Logger& log, int file, NodeId member)
     : env_(env),
       log_(log),
       file_(file),
@@ -70,9 +70,8 @@ void TraceFile::write_waiting() {
       rest.remove_prefix(static_cast<std::size_t>(written));
     } else if (errno != EINTR) {
       has_failed_ = true;
-      log_.write(Severity::kWarn,
-                 "--trace-file cannot be written; the trace ends until the next start",
-                 {{"error", std::strerror(errno)}});
+      log_.warn("--trace-file cannot be written; the trace ends until the next start",
+                {{"error", std::strerror(errno)}});
     }
   }
 }

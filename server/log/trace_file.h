@@ -25,7 +25,7 @@ class TraceFile {
 
   // Opens the file, and appends the record that names the member. `env` and `log` must outlive the
   // result.
-  static Result<std::unique_ptr<TraceFile>> open(env::Env& env, const ServeLog& log,
+  static Result<std::unique_ptr<TraceFile>> open(env::Env& env, Logger& log,
                                                  const std::string& path, NodeId member,
                                                  const std::string& name);
   TraceFile(const TraceFile&) = delete;
@@ -37,11 +37,11 @@ class TraceFile {
   void add(const std::vector<std::string>& lines);
 
  private:
-  TraceFile(env::Env& env, const ServeLog& log, int file, NodeId member);
+  TraceFile(env::Env& env, Logger& log, int file, NodeId member);
   void write_waiting();
 
   env::Env& env_;
-  const ServeLog& log_;
+  Logger& log_;
   const int file_;
   const NodeId member_;
   bool has_failed_ = false;  // used only by write_waiting()

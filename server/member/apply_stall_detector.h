@@ -16,9 +16,9 @@ class ApplyStallDetector {
   // until it makes progress. Must be called about once a second.
   bool is_stalled(Index committed, Index applied, Instant now) {
     constexpr Duration kTooLong = std::chrono::seconds{5};
-    const bool stands = std::exchange(applied_, applied) == applied && applied < committed;
-    since_ = stands ? std::min(since_, now) : kNever;
-    if (!stands || now - since_ < kTooLong) {
+    const bool is_waiting = std::exchange(applied_, applied) == applied && applied < committed;
+    since_ = is_waiting ? std::min(since_, now) : kNever;
+    if (!is_waiting || now - since_ < kTooLong) {
       return false;
     }
     since_ = now;

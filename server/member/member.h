@@ -1,162 +1,142 @@
-// ServeMember: a running member of a cluster. It creates the runtime, the store on RocksDB, the
-// services and the client port. It starts them in order, and stops them in reverse order.
+// Member: the life cycle of one server. It creates the runtime, the services and the client port,
+// watches over them, and stops them in order. `quorate serve` and the simulator both run this
+// class.
 //
-// The member runs in threads of its own. The main thread calls start(), run_periodic_checks() and
-// stop().
+// The member is an actor that may wait for the disk. It never waits for another actor. Instead,
+// each state starts some work, and a callback of this work leads to the next state:
+//
+//     discovering -> opening -> checking keys -> publishing -> serving
+//          |            |             |               |           |      stop(), a removal or a
+//          failure
+//          +------------+-------------+---------------+-----------+
+//                                                                 v
+//                          stopped <- closing <- handing over <- draining
 #pragma once
 
-#include <atomic>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <stop_token>
-#include <string>
-#include <vector>
+#include <utility>
 
 #include "base/result.h"
 #include "env/executor.h"
-#include "env/tls/stream.h"
 #include "env/worker.h"
 #include "runtime/runtime.h"
 #include "server/backend/cluster_backend.h"
 #include "server/config/serve_options.h"
 #include "server/config/server_config.h"
-#include "server/grpc/router.h"
-#include "server/http/server.h"
-#include "server/log/server_log.h"
+#include "server/log/logger.h"
 #include "server/member/apply_stall_detector.h"
+#include "server/member/event_log.h"
+#include "server/member/key_check.h"
+#include "server/member/member_host.h"
+#include "server/member/member_tls.h"
+#include "server/member/membership_checks.h"
 #include "server/services/services.h"
 
 namespace quorate::server {
 
-// Limits the number of similar log lines. Thread-safe.
-class LogLimit {
+class Member {
  public:
-  // Returns false if ten lines were already admitted in this second.
-  bool admits(Instant now) {
-    constexpr int kLinesPerSecond = 10;
-    const std::int64_t second = micros(now) / 1'000'000;
-    if (second_.exchange(second) != second) {
-      lines_.store(0);
-    }
-    return lines_.fetch_add(1) < kLinesPerSecond;
-  }
+  // Starts the member. `env`, `log` and `host` must outlive it.
+  Member(env::Env& env, Logger& log, MemberHost& host, ServeOptions options, ServerConfig config);
+  Member(const Member&) = delete;
+  Member& operator=(const Member&) = delete;
+  // Before MemberHost::on_stopped(), this is like a crash: no acknowledged write is lost.
+  ~Member();
+
+  // Completes the pending requests, transfers leadership, and closes the client port. Thread-safe.
+  void stop();
+  // Loads all certificate files again. Thread-safe.
+  void reload_certificates() { tls_.request_reload(); }
+  // Requires: the member has opened its client port.
+  [[nodiscard]] Backend& backend();
 
  private:
-  std::atomic<std::int64_t> second_{0};
-  std::atomic<int> lines_{0};  // the number of lines in the current second
-};
-
-class ServeMember {
- public:
-  // Any thread may call these functions.
-  struct Callbacks {
-    std::function<void()> serving;        // this member serves clients, and has published its name
-    std::function<void()> removed;        // this member was removed from its cluster
-    const ServeLog* audit_log = nullptr;  // null: nothing is audited
-    // Writes lines to the file of --trace-file. May be empty.
-    std::function<void(const std::vector<std::string>&)> trace;
-    // Returns whether the process should end. Called repeatedly during a long start.
-    std::function<bool()> should_stop = [] { return false; };
+  enum class State : std::uint8_t {
+    kDiscovering,   // asks the other members whether it may start, and with which id
+    kOpening,       // opens the log, the store and the peer port, and creates or joins the group
+    kCheckingKeys,  // compares its keys with those of the others (InitialCorruptCheck)
+    kPublishing,    // serves clients, and writes its name and its URLs to the log
+    kServing,
+    kDraining,     // accepts no new calls, and completes the running ones
+    kHandingOver,  // transfers leadership, and stops the runtime
+    kClosing,      // ends the remaining calls with an error
+    kStopped,
   };
 
-  // Starts a member. The arguments that are references must outlive it. If the start fails, no
-  // thread keeps running, and the error suggests a correction.
-  static Result<std::unique_ptr<ServeMember>> start(env::Env& env, const ServeLog& log,
-                                                    const ServeOptions& options,
-                                                    const ServerConfig& config,
-                                                    Callbacks callbacks);
-  ServeMember(const ServeMember&) = delete;
-  ServeMember& operator=(const ServeMember&) = delete;
-  ~ServeMember();
+  void enter(State next);
+  [[nodiscard]] bool is_stopping() const { return state_ >= State::kDraining; }
+  // Returns a callback that any thread may call. It runs `step` on the member's actor.
+  template <class... Arguments>
+  auto on_actor(void (Member::*step)(Arguments...));
+  // Returns a callback like on_actor(), which skips `step` if the member is stopping by then. If
+  // `step` returns an error, the member stops.
+  template <class... Arguments>
+  auto while_running(Result<void> (Member::*step)(Arguments...));
+  void set_timer(env::Timer& timer, Duration delay);
 
-  // Does the member's periodic work. Must be called about once a second.
-  //
-  // - Publishes this member again if an earlier attempt failed.
-  // - If this member leads, raises the cluster version when all members support a newer one.
-  // - If this member leads and its store has stalled, transfers leadership.
-  // - If a certificate file has changed, loads all certificates again.
-  // - If no leader has been known for a while, queries the other members and waits for
-  //   their replies: this member may have been removed, or may belong to another cluster.
-  //
-  // Returns an error if the member must end: it belongs to another cluster, or its log or its store
-  // has failed permanently.
-  Result<void> run_periodic_checks();
-  // Loads all certificate files again. Existing connections continue, unless their certificate is
-  // revoked.
-  void reload_certificates();
-  // Called when the disk of the store becomes full, and when it has room again.
-  void on_store_disk_full(bool full);
-
-  // Transfers leadership, completes the pending requests, and closes the client port. Returns when
-  // this is done.
-  void stop();
-
- private:
-  ServeMember(env::Env& env, const ServeLog& log, const ServeOptions& options,
-              const ServerConfig& config, Callbacks callbacks);
-  // Runs the function on the event loop, and waits for it.
-  void run_on_loop(const std::function<void()>& what);
-  void make_backend();
-  void make_services();
-  void trace_call(std::string_view method, rpc::Call& call);
-  void log_event(const NodeEvent& event);
-  void audit(const AuditRecord& record);
-  void write_audit_lines();
-  void log_slow_request(const SlowOperation& slow);
-  void transfer_leadership();
-  Outcome create_or_join_group();
-  Result<void> open_runtime();
+  // ---- Starting, in this order
+  Result<void> discover();
+  Result<void> on_discovered(const Result<ServerConfig>& config);
+  Result<void> open();
+  void make_backend(Duration request_deadline, const MemberHost::TraceWriter& trace);
+  void make_services(const MemberHost::TraceWriter& trace);
+  Result<void> open_runtime(RuntimeOptions options);
+  Result<void> on_listening(const Result<env::Address>& address);
+  Result<void> on_group_created(const Outcome& outcome);
+  Result<void> check_keys_and_serve();
+  Result<void> on_keys_compared(const KeyComparison& comparison);
   Result<void> open_port();
-  Result<void> check_keys();
-  Result<Status> standing();
-  Result<void> check_membership(const Status& standing);
   void publish();
-  void log_attributes();
-  void raise_version(std::function<void(const rpc::Status&)> done);
-  void log_quota();
-  void retry_publishing(const rpc::Status& why);
-  void announce_ready();
-  [[nodiscard]] std::shared_ptr<tls::TlsPort> make_tls_port(
-      const std::shared_ptr<const tls::Credentials>& credentials, env::Worker& handshakes);
-  [[nodiscard]] RuntimeOptions runtime_options();
+  Result<void> on_published(const rpc::Status& status);
+
+  // ---- Running
+  Result<void> on_check_timer();
+  Result<void> run_checks(const Result<Status>& status);
+  Result<void> on_membership_checked(const Result<Membership>& membership);
+  Result<void> on_runtime_event(const NodeEvent& event);
+  Result<void> on_store_disk_full();
+  Result<void> on_removed();
+  void transfer_leadership();
+
+  // ---- Stopping, in this order
+  void fail(const Error& error);
+  void drain();
+  void on_drained();
+  void hand_over();
+  void close();
+  void finish();
 
   env::Env& env_;
-  const ServeLog& log_;
-  const ServeOptions& options_;
-  const ServerConfig& config_;
-  const Callbacks callbacks_;
-  Instant leaderless_since_ = kNever;  // used only by check_membership()
-  bool repeats_key_check_ = false;     // run_periodic_checks() must call check_keys() again
-  int failed_key_checks_ = 0;
-  ApplyStallDetector stall_detector_;  // used only by run_periodic_checks()
+  Logger& log_;
+  MemberHost& host_;
+  const ServeOptions options_;
+  EventLog events_{env_, log_};
 
-  std::atomic<bool> attached_{false};  // the backend can use the runtime
-  std::atomic<bool> stopping_{false};
-  std::atomic<bool> failed_{false};  // the log or the store has failed permanently
-  std::stop_source ending_;          // a stop request ends the store's wait for room on its disk
-  std::atomic<bool> unpublished_{false};
-  std::atomic<bool> raises_version_{false};
-  LogLimit slow_requests_;
-  LogLimit tls_events_;
-  ServerConfig reloaded_ = config_;     // has the newest certificates; used only by the main thread
-  Instant retries_reload_at_ = kNever;  // used only by the main thread
-  std::string certificate_files_;       // used only by run_periodic_checks()
-  std::string audit_lines_;             // not written yet; used only by the event loop
-  std::uint64_t traced_calls_ = 0;      // used only by the event loop
-  bool audit_fails_ = false;            // the latest write of audit_lines_ has failed
-  // Each of the following members uses those above it, so they must be destroyed in reverse order.
-  env::Executor loop_;  // event loop of the services
-  // These workers run the TLS handshakes. Members have their own, so clients cannot delay them.
-  env::Worker client_handshakes_;
-  env::Worker peer_handshakes_;
-  std::shared_ptr<tls::TlsPort> client_tls_;  // null: no listen URL uses TLS
-  std::shared_ptr<tls::TlsPort> peer_tls_;    // null: members connect without TLS
+  // ---- Only used by the member's actor
+  ServerConfig config_;  // does not change after kDiscovering
+  State state_ = State::kDiscovering;
+  Result<void> result_;              // the error that has stopped the member
+  bool has_storage_failed_ = false;  // the log or the store has failed permanently
+  bool is_publishing_ = false;       // publish() waits for its result
+  bool is_drained_ = true;           // no client has a running call
+  ApplyStallDetector stall_detector_;
+  KeyCheck key_check_{log_, options_.data_dir};
+  std::stop_source ending_;
+
+  // Each of the following fields uses those above it, so they must be destroyed in reverse order.
+  env::Worker actor_{env_, "member"};
+  env::Executor loop_{env_, "services"};
+  env::CallbackTimer check_timer_;
+  env::CallbackTimer drain_timer_;
+  MemberTls tls_{env_, loop_, events_, options_, config_};
+  MembershipChecks membership_{env_, actor_, options_, config_, tls_.peer_layer()};
   rpc::Router router_;
   std::unique_ptr<ClusterBackend> backend_;
   std::unique_ptr<Services> services_;
-  std::unique_ptr<http::Server> port_;
   std::unique_ptr<Runtime> runtime_;
+  std::unique_ptr<ClientPort> port_;
 };
 
 }  // namespace quorate::server

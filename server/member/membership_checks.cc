@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "base/text.h"
-#include "env/tls/stream.h"
+#include "runtime/force_new_cluster.h"
 #include "runtime/members.h"
 #include "server/backend/cluster_backend.h"
 #include "server/backend/membership_rules.h"
@@ -15,6 +15,8 @@ namespace quorate::server {
 namespace {
 
 constexpr Duration kQueryTimeout = std::chrono::seconds{1};
+// After this time without a leader, this member queries the others.
+constexpr Duration kLeaderlessBeforeQuery = std::chrono::seconds{3};
 
 Result<std::vector<env::Address>> all_of(const std::vector<std::vector<std::string>>& members) {
   std::vector<env::Address> all;
@@ -78,22 +80,24 @@ bool is_found_at(const Location& member, std::vector<env::Address> addresses) {
 // Returns the addresses of the other members in --initial-cluster.
 std::vector<env::Address> named_others(const ServerConfig& config) {
   const auto others = all_of(config.others);
-  std::vector<env::Address> whom = others ? others.value() : std::vector<env::Address>{};
+  std::vector<env::Address> addresses = others ? others.value() : std::vector<env::Address>{};
   for (const Location& member : config.members.all()) {
-    whom.push_back(member.address);
+    addresses.push_back(member.address);
   }
-  std::erase_if(whom, [&](const env::Address& at) {
+  std::erase_if(addresses, [&](const env::Address& at) {
     return std::ranges::find(config.advertised, at) != config.advertised.end();
   });
-  return whom;
+  return addresses;
 }
 
-std::vector<DiscoveryAnswer> query_named_members(const ServerConfig& config, env::Env& env) {
-  const auto whom = named_others(config);
-  return whom.empty()
-             ? std::vector<DiscoveryAnswer>{}
-             : request_reports(env, whom, {}, kQueryTimeout,
-                               tls::layer_of(config.peer_tls, config.peers_permit_plain_text));
+std::vector<env::Address> addresses_except(NodeId self, const Members& members) {
+  std::vector<env::Address> addresses;
+  for (const Location& member : members.all()) {
+    if (member.id != self) {
+      addresses.push_back(member.address);
+    }
+  }
+  return addresses;
 }
 
 // Returns whether the latest configuration lacks this member, and a majority of the voters in this
@@ -130,23 +134,23 @@ Result<void> identify(const ServeOptions& options, ServerConfig& config,
   const auto& all = members.value().all();
   const auto self = std::ranges::find_if(
       all, [&](const Location& member) { return is_found_at(member, config.advertised); });
-  const std::string there_are =
+  const std::string member_list =
       "; its members are at " + text_of_members(members.value(), config.peer_tls != nullptr);
   if (self == all.end()) {
     return invalid(
         "--initial-advertise-peer-urls: the cluster has no member with these peer URLs (error "
         "validating peerURLs: unmatched member); add it first (etcdctl member add " +
-        options.name + " --peer-urls=...)" + there_are);
+        options.name + " --peer-urls=...)" + member_list);
   }
   if (all.size() != config.others.size() + 1) {
     return invalid("--initial-cluster names " + std::to_string(config.others.size() + 1) +
                    " members, and the cluster has " + std::to_string(all.size()) +
-                   " (error validating peerURLs: member count is unequal)" + there_are);
+                   " (error validating peerURLs: member count is unequal)" + member_list);
   }
-  const bool was_met = std::ranges::any_of(answers, [&](const DiscoveryAnswer& answer) {
+  const bool is_known = std::ranges::any_of(answers, [&](const DiscoveryAnswer& answer) {
     return answer.report && std::ranges::count(answer.report.value().known_nodes, self->id) > 0;
   });
-  if (was_met) {
+  if (is_known) {
     return invalid(
         "--data-dir: member " + hex_of_number(self->id.value()) +
         " has taken part already, with another data directory. If that directory is lost, remove "
@@ -158,59 +162,27 @@ Result<void> identify(const ServeOptions& options, ServerConfig& config,
   return {};
 }
 
-Result<void> find_identity(const ServeOptions& options, ServerConfig& config, env::Env& env) {
-  const auto whom = all_of(config.others);
-  if (!whom) {
-    return whom.error();
-  }
-  return identify(options, config,
-                  request_reports(env, whom.value(), kStoreGroup, kDiscoveryTimeout,
-                                  tls::layer_of(config.peer_tls, config.peers_permit_plain_text)));
-}
-
-Result<void> check_cluster(const ServeOptions& options, const ServerConfig& config, env::Env& env) {
-  return compare_clusters(options, config, query_named_members(config, env));
-}
-
-Result<void> check_cluster_at_runtime(const ServeOptions& options, const ServerConfig& config,
-                                      env::Env& env) {
-  const auto answers = query_named_members(config, env);
-  const bool all = std::ranges::all_of(answers, [](const auto& each) { return each.report.ok(); });
-  return all ? compare_clusters(options, config, answers) : Result<void>{};
-}
-
 Result<void> compare_clusters(const ServeOptions& options, const ServerConfig& config,
                               const std::vector<DiscoveryAnswer>& answers) {
-  const DiscoveryAnswer* stranger = nullptr;
+  const DiscoveryAnswer* foreign = nullptr;
   for (const DiscoveryAnswer& answer : answers) {
     if (answer.report && answer.report.value().cluster == config.cluster) {
       return {};
     }
-    stranger = answer.report ? &answer : stranger;
+    foreign = answer.report ? &answer : foreign;
   }
-  return stranger == nullptr
+  return foreign == nullptr
              ? Result<void>{}
              : invalid("--data-dir: " + options.data_dir + " holds a member of cluster " +
                        hex_of_number(config.cluster.value()) + ", and " +
-                       env::describe(stranger->address) + " of --initial-cluster is of cluster " +
-                       hex_of_number(stranger->report.value().cluster.value()) +
+                       env::describe(foreign->address) + " of --initial-cluster is of cluster " +
+                       hex_of_number(foreign->report.value().cluster.value()) +
                        "; give another --data-dir, or name the members of the directory's own "
                        "cluster");
 }
 
-Result<void> refuse_second_bootstrap(ServerConfig& config, env::Env& env) {
-  std::vector<env::Address> whom;
-  for (const Location& member : config.members.all()) {
-    if (member.id != config.self) {
-      whom.push_back(member.address);
-    }
-  }
-  if (whom.empty()) {
-    return {};
-  }
-  const auto answers =
-      request_reports(env, whom, GroupId{}, kDiscoveryTimeout,
-                      tls::layer_of(config.peer_tls, config.peers_permit_plain_text));
+Result<void> refuse_second_bootstrap(const ServerConfig& config,
+                                     const std::vector<DiscoveryAnswer>& answers) {
   for (const DiscoveryAnswer& answer : answers) {
     if (answer.report && answer.report.value().cluster != config.cluster) {
       return invalid(
@@ -224,12 +196,12 @@ Result<void> refuse_second_bootstrap(ServerConfig& config, env::Env& env) {
           "delete its data directory");
     }
   }
-  const DiscoveryAnswer* const witness =
+  const DiscoveryAnswer* const knowing =
       find_answer_that_knows(config.self, config.cluster, answers);
-  if (witness != nullptr) {
+  if (knowing != nullptr) {
     return invalid(
         "--initial-cluster-state=new: member " + hex_of_number(config.self.value()) +
-        " has already been bootstrapped, as " + env::describe(witness->address) +
+        " has already been bootstrapped, as " + env::describe(knowing->address) +
         " reports, but its data directory is missing. Remove the member and add it again "
         "(etcdctl member remove, member add), then start it with "
         "--initial-cluster-state=existing");
@@ -237,30 +209,122 @@ Result<void> refuse_second_bootstrap(ServerConfig& config, env::Env& env) {
   return {};
 }
 
-std::vector<DiscoveryAnswer> query_members(const Configuration& known, const ServerConfig& config,
-                                           env::Env& env) {
-  const auto members = Members::decode(known.context);
-  std::vector<env::Address> whom;
-  for (const Location& member : members ? members.value().all() : std::vector<Location>{}) {
-    if (member.id != config.self) {
-      whom.push_back(member.address);
-    }
-  }
-  return request_reports(env, known.voters.empty() ? named_others(config) : whom, kStoreGroup,
-                         kQueryTimeout,
-                         tls::layer_of(config.peer_tls, config.peers_permit_plain_text));
-}
-
 bool proves_removal(const std::vector<DiscoveryAnswer>& answers, const ServerConfig& config,
-                    const Status& standing) {
-  if (!standing.configuration.contains(config.self)) {
+                    const Status& status) {
+  if (!status.configuration.contains(config.self)) {
     return latest_lacks_member(config.self, config.cluster, answers);
   }
   return std::ranges::any_of(answers, [&](const DiscoveryAnswer& answer) {
     return answer.report && answer.report.value().cluster == config.cluster &&
            answer.report.value().committed &&
-           answer.report.value().configuration_index > standing.at.configuration_index &&
+           answer.report.value().configuration_index > status.at.configuration_index &&
            !answer.report.value().configuration.contains(config.self);
+  });
+}
+
+Result<void> remove_other_members(const ServeOptions& options, const ServerConfig& config,
+                                  env::Files& files, Logger& log) {
+  if (config.is_first_start) {
+    return invalid("--force-new-cluster: " + options.data_dir +
+                   " holds no member; to create a new cluster there, leave out the flag");
+  }
+  const auto forced = force_new_cluster(files, config.node_directory);
+  if (!forced) {
+    return Error{forced.error().code, "--force-new-cluster: " + forced.error().message};
+  }
+  const std::size_t others = forced->front().before.members().size() - 1;
+  if (others == 0) {
+    log.warn("--force-new-cluster: this member was the only one already");
+  } else {
+    log.warn(
+        "--force-new-cluster: this member is the only one from now on; the other members were "
+        "removed, and must not be started again",
+        {{"removed", others}});
+  }
+  return {};
+}
+
+// ---- MembershipChecks
+
+void MembershipChecks::query(const std::vector<env::Address>& addresses, GroupId group,
+                             Duration timeout, const OnAnswers& done) {
+  QUORATE_ASSERT(running_query_ == nullptr);
+  const auto on_answers = [this, done](const std::vector<DiscoveryAnswer>& answers) {
+    actor_.run([this, done, answers] {
+      running_query_.reset();
+      done(answers);
+    });
+  };
+  running_query_ = std::make_unique<Discovery>(env_, addresses, group, timeout, layer_, on_answers);
+}
+
+// A first start waits long for hosts that cannot be reached, but not for hosts that refuse the
+// connection. A restart ignores members that do not reply within a second.
+void MembershipChecks::check_start(const std::function<void(const Result<ServerConfig>&)>& done) {
+  const auto evaluate = [this, done](const std::vector<DiscoveryAnswer>& answers) {
+    ServerConfig config = config_;
+    Result<void> may_start;
+    if (!config.is_first_start) {
+      may_start = compare_clusters(options_, config, answers);
+    } else if (config.joins) {
+      may_start = identify(options_, config, answers);
+    } else {
+      may_start = refuse_second_bootstrap(config, answers);
+    }
+    done(may_start.transform([&config] { return config; }));
+  };
+  if (!config_.is_first_start) {
+    query(named_others(config_), GroupId{}, kQueryTimeout, evaluate);
+  } else if (!config_.joins) {
+    query(addresses_except(config_.self, config_.members), GroupId{}, kDiscoveryTimeout, evaluate);
+  } else if (const auto others = all_of(config_.others)) {
+    query(*others, kStoreGroup, kDiscoveryTimeout, evaluate);
+  } else {
+    done(others.error());
+  }
+}
+
+// Also queries the others if this member's own configuration has not contained it for a while. It
+// may have been removed before it learned that it was added.
+void MembershipChecks::check_membership(
+    const Status& status, bool has_leader,
+    const std::function<void(const Result<Membership>&)>& done) {
+  const Configuration& known = status.configuration;
+  if (has_leader && known.contains(config_.self)) {
+    leaderless_since_ = kNever;
+    return;
+  }
+  const Instant now = env_.now();
+  leaderless_since_ = std::min(leaderless_since_, now);
+  if (running_query_ || now - leaderless_since_ < kLeaderlessBeforeQuery) {
+    return;
+  }
+  leaderless_since_ = now;
+  const auto addresses =
+      known.voters.empty()
+          ? named_others(config_)
+          : addresses_except(config_.self, Members::decode(known.context).value_or({}));
+  query(addresses, kStoreGroup, kQueryTimeout, [this, status, done](const auto& answers) {
+    if (proves_removal(answers, config_, status)) {
+      done(Membership::kRemoved);
+    } else {
+      check_cluster_again(done);
+    }
+  });
+}
+
+// Repeats the check of a restart, because the other members may have started later. All of them
+// must reply, because a member that does not reply may belong to the same cluster as this one.
+void MembershipChecks::check_cluster_again(
+    const std::function<void(const Result<Membership>&)>& done) {
+  query(named_others(config_), GroupId{}, kQueryTimeout, [this, done](const auto& answers) {
+    const auto has_replied = [](const DiscoveryAnswer& each) { return each.report.has_value(); };
+    const Result<void> belongs = compare_clusters(options_, config_, answers);
+    if (!belongs && std::ranges::all_of(answers, has_replied)) {
+      done(belongs.error());
+    } else {
+      done(Membership::kUnchanged);
+    }
   });
 }
 

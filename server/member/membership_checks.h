@@ -3,49 +3,78 @@
 // others can identify it by its peer URLs.
 #pragma once
 
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <utility>
 #include <vector>
 
 #include "base/result.h"
 #include "env/env.h"
+#include "env/worker.h"
 #include "runtime/discovery.h"
 #include "server/backend/backend.h"
 #include "server/config/serve_options.h"
 #include "server/config/server_config.h"
+#include "server/log/logger.h"
 
 namespace quorate::server {
 
-// Requests the id of a member that joins a cluster for the first time, and adds it to `config`. The
-// error contains the replies of the other members, and suggests a correction.
-Result<void> find_identity(const ServeOptions& options, ServerConfig& config, env::Env& env);
+enum class Membership : std::uint8_t { kUnchanged, kRemoved };
 
-// Does the work of find_identity() with replies that were already received.
+// Queries the other members. All functions and callbacks run on `actor`.
+class MembershipChecks {
+ public:
+  // The arguments that are references must outlive this object. `layer` adds TLS.
+  MembershipChecks(env::Env& env, env::Worker& actor, const ServeOptions& options,
+                   const ServerConfig& config, env::StreamLayer layer)
+      : env_(env), actor_(actor), options_(options), config_(config), layer_(std::move(layer)) {}
+
+  // Checks that this member may start, and passes its configuration to `done`. A member that joins
+  // a cluster receives its id in this way.
+  void check_start(const std::function<void(const Result<ServerConfig>&)>& done);
+  // Must be called about once a second. Usually does nothing. After some seconds without a leader,
+  // queries the other members, and then calls `done`: this member may have been removed. The result
+  // is an error if this member belongs to another cluster.
+  void check_membership(const Status& status, bool has_leader,
+                        const std::function<void(const Result<Membership>&)>& done);
+
+ private:
+  using OnAnswers = std::function<void(const std::vector<DiscoveryAnswer>&)>;
+
+  void query(const std::vector<env::Address>& addresses, GroupId group, Duration timeout,
+             const OnAnswers& done);
+  void check_cluster_again(const std::function<void(const Result<Membership>&)>& done);
+
+  env::Env& env_;
+  env::Worker& actor_;
+  const ServeOptions& options_;
+  const ServerConfig& config_;
+  const env::StreamLayer layer_;
+  Instant leaderless_since_ = kNever;
+  std::unique_ptr<Discovery> running_query_;
+};
+
+// Makes this member the only one of its cluster (--force-new-cluster).
+Result<void> remove_other_members(const ServeOptions& options, const ServerConfig& config,
+                                  env::Files& files, Logger& log);
+
+// ---- The rules for the replies
+
+// Finds the id of a member that joins a cluster for the first time, and adds it to `config`. The
+// error contains the replies of the other members, and suggests a correction.
 Result<void> identify(const ServeOptions& options, ServerConfig& config,
                       const std::vector<DiscoveryAnswer>& answers);
 
 // Returns an error if another member already knows this one, or belongs to a different cluster. A
-// known member that starts without data has lost its disk (rule 13). Waits for hosts that cannot be
-// reached, but not for hosts that refuse the connection.
-Result<void> refuse_second_bootstrap(ServerConfig& config, env::Env& env);
+// known member that starts without data has lost its disk (rule 13).
+Result<void> refuse_second_bootstrap(const ServerConfig& config,
+                                     const std::vector<DiscoveryAnswer>& answers);
 
-// Refuses a data directory if all members of --initial-cluster that reply belong to another
-// cluster. The directory is then a leftover, and its keys would appear in the wrong cluster.
-// Members that do not reply within a second are ignored.
-Result<void> check_cluster(const ServeOptions& options, const ServerConfig& config, env::Env& env);
-
-// Repeats check_cluster() in a running member that knows no leader, because the other members may
-// have started later. Returns an error only if all of them reply, because a member that does not
-// reply may belong to the same cluster as this one.
-Result<void> check_cluster_at_runtime(const ServeOptions& options, const ServerConfig& config,
-                                      env::Env& env);
-
-// Returns an error if there are replies, and none is from the member's own cluster.
+// Returns an error if there are replies, and none is from the member's own cluster. Its data
+// directory is then a leftover, and its keys would appear in the wrong cluster.
 Result<void> compare_clusters(const ServeOptions& options, const ServerConfig& config,
                               const std::vector<DiscoveryAnswer>& answers);
-
-// Requests the current configuration from the members in `known`, or from those in
-// --initial-cluster if `known` is empty.
-std::vector<DiscoveryAnswer> query_members(const Configuration& known, const ServerConfig& config,
-                                           env::Env& env);
 
 // Returns whether the replies prove that this member was removed. They do if they contain a
 // committed configuration that lacks this member, and that is later than every configuration that
@@ -55,6 +84,6 @@ std::vector<DiscoveryAnswer> query_members(const Configuration& known, const Ser
 // may not know it either. In this case, a majority of the voters must report the same latest
 // configuration without this member.
 bool proves_removal(const std::vector<DiscoveryAnswer>& answers, const ServerConfig& config,
-                    const Status& standing);
+                    const Status& status);
 
 }  // namespace quorate::server

@@ -10,8 +10,6 @@
 namespace quorate {
 namespace {
 
-constexpr Duration kBetweenFileChecks = std::chrono::seconds{1};
-
 tls::TlsOptions tls_options_of(const TlsFiles& files, const std::string& protocol) {
   return {.certificate = files.certificate,
           .key = files.key,
@@ -48,39 +46,43 @@ Result<std::shared_ptr<const tls::Credentials>> load_tls_files(const std::string
 }
 
 NodeTls::NodeTls(env::Env& env, Log log)
-    : log_(std::move(log)),
-      next_check_([this](Instant /*now*/) { worker_.run([this] { reload_if_changed(); }); }),
-      loop_(env, "tls"),
-      worker_(env, "handshakes") {}
+    : env_(env), log_(std::move(log)), loop_(env, "tls"), worker_(env, "handshakes") {}
 
 NodeTls::~NodeTls() {
   worker_.end_actor();
-  loop_.end([this] { next_check_.cancel(); });
+  loop_.end();
 }
 
 Result<env::StreamLayer> NodeTls::open(const std::string& field, TlsFiles files,
                                        const std::string& protocol) {
-  file_versions_ = tls::describe_files(tls_options_of(files, protocol));
-  const auto credentials = load_tls_files(field, files, protocol);
-  if (!credentials || credentials.value() == nullptr) {
-    return credentials ? Result<env::StreamLayer>{env::StreamLayer{}} : credentials.error();
-  }
   // Makes the paths absolute, because the program may change its working directory.
   for (std::string* path : {&files.certificate, &files.key, &files.trusted_ca}) {
-    std::error_code ignored;
-    *path = std::filesystem::absolute(*path, ignored).string();
+    std::error_code error;
+    const auto absolute = std::filesystem::absolute(*path, error);
+    if (!error && !path->empty()) {
+      *path = absolute.string();
+    }
+  }
+  // A node has no revocation list, so it reloads all of its files or none.
+  const auto load = [=](const tls::Credentials* /*previous*/) {
+    return load_tls_files(field, files, protocol);
+  };
+  const auto credentials = load(nullptr);
+  QUORATE_RETURN_IF_ERROR(credentials);
+  if (*credentials == nullptr) {
+    return env::StreamLayer{};
   }
   field_ = field;
-  files_ = std::move(files);
-  protocol_ = protocol;
   tls::TlsPortOptions options;
   options.offload = tls::offload_to(worker_, loop_);
   options.on_rejection = [this](const std::string& peer, const std::string& why) {
     loop_.post([this, peer, why] { log_rejection(peer, why); });
   };
-  port_ = std::make_shared<tls::TlsPort>(credentials.value(), std::move(options));
-  worker_.run([this] { reload_if_changed(); });
-  return port_->layer();
+  const auto port = std::make_shared<tls::TlsPort>(*credentials, std::move(options));
+  reloader_ = std::make_unique<tls::Reloader>(
+      env_, std::vector<tls::Reloader::Port>{{field, port, *credentials, load}},
+      std::chrono::seconds{1}, std::bind_front(&NodeTls::log_reload, this));
+  return port->layer();
 }
 
 // Logs at most one rejection per second, so that an attacker cannot fill the log.
@@ -91,25 +93,15 @@ void NodeTls::log_rejection(const std::string& peer, const std::string& why) {
   }
 }
 
-// Runs on the worker, because it reads files. Schedules its own next call. After an error, it tries
-// again, because a certificate may become valid later.
-void NodeTls::reload_if_changed() {
-  const std::string versions = tls::describe_files(tls_options_of(files_, protocol_));
-  if (versions != file_versions_) {
-    const auto loaded = load_tls_files(field_, files_, protocol_);
-    if (loaded) {
-      file_versions_ = versions;
-      last_error_.clear();
-      loop_.post([this, credentials = loaded.value()] {
-        port_->replace(credentials);
-        log_(field_ + ": the node has reloaded its certificates");
-      });
-    } else if (std::exchange(last_error_, loaded.error().message) != loaded.error().message) {
-      loop_.post(
-          [this, why = last_error_] { log_(why + "; the node keeps its previous certificates"); });
-    }
+// Logs an error only once, although the reloader keeps trying.
+void NodeTls::log_reload(const std::vector<tls::Reloader::Failure>& failures) {
+  if (failures.empty()) {
+    last_error_.clear();
+    log_(field_ + ": the node has reloaded its certificates");
+  } else if (failures.front().error != last_error_) {
+    last_error_ = failures.front().error;
+    log_(last_error_ + "; the node keeps its previous certificates");
   }
-  loop_.post([this] { loop_.set(next_check_, loop_.now() + kBetweenFileChecks); });
 }
 
 }  // namespace quorate

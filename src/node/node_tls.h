@@ -8,7 +8,7 @@
 
 #include "base/result.h"
 #include "env/executor.h"
-#include "env/tls/stream.h"
+#include "env/tls/reloader.h"
 #include "env/worker.h"
 #include "quorate/options.h"
 
@@ -39,19 +39,16 @@ class NodeTls {
 
  private:
   void log_rejection(const std::string& peer, const std::string& why);
-  void reload_if_changed();
+  void log_reload(const std::vector<tls::Reloader::Failure>& failures);
 
+  env::Env& env_;
   const Log log_;
   std::string field_;
-  TlsFiles files_;
-  std::string protocol_;
-  std::string file_versions_;  // changes when one of the files changes
   std::string last_error_;
   Instant next_rejection_log_ = Instant::min();
-  std::shared_ptr<tls::TlsPort> port_;
-  env::CallbackTimer next_check_;
   env::Executor loop_;
   env::Worker worker_;
+  std::unique_ptr<tls::Reloader> reloader_;
 };
 
 }  // namespace quorate

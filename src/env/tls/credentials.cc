@@ -376,10 +376,11 @@ Result<void> check_key_permissions(const std::string& path) {
                        "; run `chmod o= " + path + "`");
 }
 
-std::string describe_files(const TlsOptions& options) {
+std::string Credentials::current_file_versions() const {
   std::string text;
-  for (const std::string* file : {&options.certificate, &options.key, &options.client_certificate,
-                                  &options.client_key, &options.trusted_ca, &options.revoked}) {
+  for (const std::string* file :
+       {&options_.certificate, &options_.key, &options_.client_certificate, &options_.client_key,
+        &options_.trusted_ca, &options_.revoked}) {
     struct stat status{};
     const bool found = !file->empty() && ::stat(file->c_str(), &status) == 0;
     for (const std::int64_t each :

@@ -70,6 +70,11 @@ class Credentials {
   // Returns the user that the certificate of the client names, or an empty string.
   [[nodiscard]] std::string user_of(SSL& connection) const;
 
+  // Returns a text that changes when one of the files is replaced or modified.
+  [[nodiscard]] std::string current_file_versions() const;
+  // Returns this text as it was just before the files were read.
+  [[nodiscard]] const std::string& loaded_file_versions() const { return file_versions_; }
+
  private:
   struct Deleter {
     void operator()(SSL_CTX* context) const { SSL_CTX_free(context); }
@@ -89,6 +94,7 @@ class Credentials {
                              const unsigned char* offered, unsigned int offered_size, void* self);
 
   const TlsOptions options_;
+  const std::string file_versions_ = current_file_versions();
   std::string protocols_;  // in the format of ALPN
   Context accepting_;
   Context connecting_;
@@ -113,8 +119,6 @@ Result<void> check_dates(const X509* certificate);
 int no_password(char* buffer, int size, int is_writing, void* is_encrypted);
 // Returns an error if every user of this machine can access the file of a private key.
 Result<void> check_key_permissions(const std::string& path);
-// Returns a text that changes when one of the files is replaced or modified.
-std::string describe_files(const TlsOptions& options);
 // Returns whether the certificate is valid for this host name or IP address.
 bool has_host(X509* certificate, const std::string& host);
 

@@ -1,0 +1,60 @@
+// EventLog: turns the events of a member's parts into log lines.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "env/env.h"
+#include "env/tls/reloader.h"
+#include "quorate/event.h"
+#include "server/backend/server_stats.h"
+#include "server/config/server_config.h"
+#include "server/log/logger.h"
+
+namespace quorate::server {
+
+// Limits the number of similar log lines. Thread-safe.
+class LogLimit {
+ public:
+  // Returns false if ten lines were already admitted in this second.
+  bool admits(Instant now) {
+    constexpr int kLinesPerSecond = 10;
+    const std::int64_t second = micros(now) / 1'000'000;
+    if (second_.exchange(second) != second) {
+      lines_.store(0);
+    }
+    return lines_.fetch_add(1) < kLinesPerSecond;
+  }
+
+ private:
+  std::atomic<std::int64_t> second_{0};
+  std::atomic<int> lines_{0};  // the number of lines in the current second
+};
+
+// All functions are thread-safe.
+class EventLog {
+ public:
+  EventLog(env::Env& env, Logger& log) : env_(env), log_(log) {}
+
+  void starting(const ServeOptions& options, const ServerConfig& config);
+  void ready(const ServeOptions& options, const ServerConfig& config);
+  void failure(const Error& error, bool has_started);
+  void runtime_event(const NodeEvent& event);
+  void leader_change(NodeId leader, Term term);
+  void slow_operation(const SlowOperation& slow);
+  void anonymous_call_refused();
+  void rejected_connection(const std::string& peer, const std::string& reason);
+  void plain_text_connection(const std::string& peer);
+  void certificate_reload(const std::vector<tls::Reloader::Failure>& failures);
+
+ private:
+  env::Env& env_;
+  Logger& log_;
+  LogLimit slow_operations_;
+  LogLimit connections_;
+  std::atomic<bool> has_logged_anonymous_call_{false};
+};
+
+}  // namespace quorate::server

@@ -1,0 +1,64 @@
+#include "server/member/publishing.h"
+
+#include <string>
+
+#include "server/auth/credentials.h"
+#include "server/backend/cluster_version.h"
+#include "server/backend/member_attributes.h"
+
+namespace quorate::server {
+
+namespace {
+
+// Returns a callback that continues with `next`, or passes an error to `done`.
+auto if_ok(const std::function<void()>& next, const OnPublished& done) {
+  return [next, done](const rpc::Status& status, const auto&... /*result*/) {
+    if (status.ok()) {
+      next();
+    } else {
+      done(status);
+    }
+  };
+}
+
+// All members share the quota. A member without --quota-backend-bytes does not change it.
+void publish_quota(Backend& backend, const ServeOptions& options, const OnPublished& done) {
+  if (!options.quota_bytes) {
+    done({});
+    return;
+  }
+  backend.propose({server_itself(), kv::QuotaRequest{*options.quota_bytes}},
+                  [done](const rpc::Status& status, const kv::StoreOutcome&) { done(status); });
+}
+
+void publish_attributes(Backend& backend, const ServeOptions& options, const OnPublished& done) {
+  const auto version = parse_version(options.emulated_etcd_version);
+  const MemberAttributes attributes{options.name,
+                                    options.advertise_client_urls,
+                                    {version->major, version->minor, kv::kCommandVersion}};
+  const std::string name = attributes_fact(backend.self());
+  const std::string value = encode(attributes);
+  backend.propose({server_itself(), kv::FactRequest{name, value}},
+                  [done](const rpc::Status& status, const kv::StoreOutcome&) { done(status); });
+}
+
+}  // namespace
+
+void publish_member(Backend& backend, const ServeOptions& options, const OnPublished& done) {
+  const auto quota = [&, done] { publish_quota(backend, options, done); };
+  const auto version = [&, done, quota] { publish_cluster_version(backend, if_ok(quota, done)); };
+  const auto attributes = [&, done, version] {
+    publish_attributes(backend, options, if_ok(version, done));
+  };
+  backend.read_store(Freshness::kLinearizable, if_ok(attributes, done));
+}
+
+void publish_cluster_version(Backend& backend, const OnPublished& done) {
+  if (backend.leader() == backend.self()) {
+    raise_cluster_version(backend, done);
+  } else {
+    done({});
+  }
+}
+
+}  // namespace quorate::server

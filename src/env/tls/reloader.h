@@ -1,0 +1,62 @@
+// Reloader: gives TLS ports new credentials when their certificate files change. Existing
+// connections continue, unless the new credentials refuse them.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "env/executor.h"
+#include "env/tls/stream.h"
+#include "env/worker.h"
+
+namespace quorate::tls {
+
+class Reloader {
+ public:
+  struct Port {
+    std::string name;
+    std::shared_ptr<TlsPort> port;
+    std::shared_ptr<const Credentials> credentials;  // that the port uses now
+    // Reads and checks the files. The argument is the value for TlsOptions::keeps_certificates_of.
+    std::function<Result<std::shared_ptr<const Credentials>>(const Credentials*)> load;
+  };
+  // A port that keeps its previous certificate.
+  struct Failure {
+    std::string port;
+    std::string error;
+    bool has_reloaded_other_files = false;  // the CAs and the revocation list
+  };
+  // Called on the event loop when a reload has taken effect.
+  using OnReload = std::function<void(const std::vector<Failure>&)>;
+
+  // Checks the files once a second. Repeats a failed reload after `retry_interval`, because a
+  // certificate can become valid although its file does not change.
+  Reloader(env::Env& env, std::vector<Port> ports, Duration retry_interval, OnReload on_reload);
+  Reloader(const Reloader&) = delete;
+  Reloader& operator=(const Reloader&) = delete;
+  ~Reloader();
+
+  // Reloads the files even if they have not changed. Thread-safe.
+  void request_reload();
+
+ private:
+  // These functions run on the worker, because they wait for the disk.
+  void check_files();
+  void reload();
+
+  const Duration retry_interval_;
+  const OnReload on_reload_;
+  // ---- Only used by the worker
+  std::vector<Port> ports_;
+  std::string file_versions_;  // of all ports, at the latest attempt to load them
+  Instant retries_at_ = kNever;
+
+  env::CallbackTimer next_check_;
+  env::Executor loop_;
+  env::Worker worker_;
+};
+
+}  // namespace quorate::tls
