@@ -120,14 +120,14 @@ struct CoreEvent {
 };
 // Adds the replica of a group that the log already contains, after a start or a repair.
 struct AddReplica {
-  std::shared_ptr<Replica> group;
+  std::shared_ptr<Replica> replica;
 };
-// Starts a group that is new on this node. `begin` creates its replica when the log durably
+// Starts a group that is new on this node. `make_replica` creates its replica when the log durably
 // contains the group.
 struct CreateReplica {
   GroupId group;
   Configuration members;
-  std::function<std::shared_ptr<Replica>()> begin;
+  std::function<std::shared_ptr<Replica>()> make_replica;
   Done done;
   std::optional<HardState> hard_state = {};  // from the tombstone of the group, if there is one
 };

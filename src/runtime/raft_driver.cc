@@ -3,398 +3,238 @@
 #include <algorithm>
 #include <tuple>
 #include <utility>
+#include <variant>
 
-#include "base/assert.h"
 #include "base/overloaded.h"
 #include "base/vector_reuse.h"
-#include "runtime/applier.h"
-#include "runtime/disk_reader.h"
-#include "runtime/log_writer.h"
-#include "runtime/snapshotter.h"
+#include "raft/text_of.h"
+#include "runtime/witness.h"
 
 namespace quorate {
-RaftDriver::RaftDriver(env::Env& env, NodeId self, DriverLimits limits, Duration election_timeout,
-                       RuntimeObserver* observer)
-    : env_(env),
-      self_(self),
-      limits_(limits),
-      election_timeout_(election_timeout),
-      observer_(observer),
-      sent_(env.random() / 2),
-      repairs_(self) {
-  turn_.env = &env;
+
+RaftDriver::RaftDriver(const DriverContext& context, std::uint64_t first_request_number)
+    : context_(context),
+      forwarder_(context_, turn_, state_, groups_, gate_, retries_, first_request_number) {
+  turn_.env = &context_.env;
 }
 
-void RaftDriver::connect(DriverActors actors, Send send, MembershipCallbacks membership_callbacks) {
-  actors_ = actors;
-  send_ = std::move(send);
-  membership_callbacks_ = std::move(membership_callbacks);
+// ---- Requests
+
+bool RaftDriver::is_overloaded() const {
+  return context_.inbox.size() >= context_.limits.max_requests ||
+         context_.inbox.command_bytes() >= context_.limits.max_command_bytes;
+}
+
+bool RaftDriver::accept(ProposeTask& request, bool is_on_event_loop) {
+  if (is_overloaded()) {
+    return false;
+  }
+  context_.inbox.add_command_bytes(request.payload.size());
+  if (is_on_event_loop && !turn_.is_running) {
+    direct_bytes_ += request.payload.size();
+    turn_.now = context_.env.now();
+    clients_.on_propose(request);
+    context_.inbox.wake();
+  } else {
+    context_.inbox.post(std::move(request));
+  }
+  return true;
+}
+
+bool RaftDriver::accept(ReadTask& request, bool is_on_event_loop) {
+  if (is_overloaded()) {
+    return false;
+  }
+  if (is_on_event_loop && !turn_.is_running) {
+    turn_.now = context_.env.now();
+    clients_.on_read(request);
+    context_.inbox.wake();
+  } else {
+    context_.inbox.post(std::move(request));
+  }
+  return true;
+}
+
+void RaftDriver::handle_kind(std::uint64_t kind, PeerRequests::RequestHandler handler) {
+  assert_on_loop();
+  forwarder_.handle_kind(kind, std::move(handler));
 }
 
 // ---- A turn
 
 Instant RaftDriver::work() {
-  in_turn_ = true;
-  mailbox_.take(tasks_);
-  queued_command_bytes_ -= std::exchange(direct_bytes_, 0);
-  now_ = env_.now();  // not earlier than any event in the tasks
+  assert_on_loop();
+  turn_.is_running = true;
+  context_.inbox.take(tasks_);
+  context_.inbox.remove_command_bytes(std::exchange(direct_bytes_, 0));
+  turn_.now = context_.env.now();  // not earlier than any event in the tasks
   for (DriverTask& task : tasks_) {
     run_task(task);
   }
   recycle(tasks_);
-  if (sent_.deadline() <= now_) {
-    sent_.expire(now_);
+  if (forwarder_.deadline() <= turn_.now) {
+    forwarder_.expire(turn_.now);
   }
-  if (!waiting_requests_.empty() && retry_at_ <= now_) {
+  if (retries_.due_at() <= turn_.now) {
     retry_waiting();
   }
-  run_due_timers();
-  const Instant next_loss = find_lost_peers();
-  if (stopping_ && !stopped_) {
+  groups_.run_due_timers();
+  const Instant next_loss = peers_.find_lost_peers(turn_.now);
+  if (state_.is_stopping() && !state_.is_stopped()) {
     continue_stop();
   }
   run_scheduled_replicas();
-  drop_removed_replicas();
-  const Instant repairs_want = repair();
+  lifecycle_.drop_removed_replicas();
+  const Instant next_repair = repairs_.work();
   send_output();
-  in_turn_ = false;
-  return std::min({next_turn(), next_loss, repairs_want, release_memory_when_idle()});
+  turn_.is_running = false;
+  const Instant next_release = groups_.release_memory_when_idle();
+  return std::min({groups_.next_timer(), forwarder_.deadline(), retries_.due_at(),
+                   state_.stop_deadline(), next_loss, next_repair, next_release});
 }
 
 void RaftDriver::run_task(DriverTask& task) {
-  if (const auto* ask = std::get_if<ProposeTask>(&task)) {
-    queued_command_bytes_ -= ask->payload.size();
+  if (const auto* proposal = std::get_if<ProposeTask>(&task)) {
+    context_.inbox.remove_command_bytes(proposal->payload.size());
   }
-  std::visit(Overloaded{[&](ProposeTask& it) { on_propose(it); },
-                        [&](ReadTask& it) { on_read(it); },
-                        [&](PeerRequestTask& it) { on_peer_request(it); },
-                        [&](PeerResponseTask& it) { on_peer_response(it); },
-                        [&](CallFunction& it) { on_call_function(it); },
-                        [&](ChangeMembershipTask& it) { on_change_membership(it); },
-                        [&](TransferLeadershipTask& it) { on_transfer_leadership(it); },
-                        [&](SkipCommandTask& it) { on_skip_command(it); },
-                        [&](StatusTask& it) { on_status(it); },
-                        [&](AllStatusesTask& it) { on_all_statuses(it); },
-                        [&](RequestSnapshotTask& it) { on_request_snapshot(it); },
+  std::visit(Overloaded{[&](ProposeTask& it) { clients_.on_propose(it); },
+                        [&](ReadTask& it) { clients_.on_read(it); },
+                        [&](PeerRequestTask& it) { forwarder_.on_request_task(it); },
+                        [&](PeerResponseTask& it) { forwarder_.on_response_task(it); },
+                        [&](CallFunction& it) { it.function(); },
+                        [&](ChangeMembershipTask& it) { admin_.on_change_membership(it); },
+                        [&](TransferLeadershipTask& it) { admin_.on_transfer_leadership(it); },
+                        [&](SkipCommandTask& it) { admin_.on_skip_command(it); },
+                        [&](StatusTask& it) { admin_.on_status(it); },
+                        [&](AllStatusesTask& it) { admin_.on_all_statuses(it); },
+                        [&](RequestSnapshotTask& it) { admin_.on_request_snapshot(it); },
                         [&](CoreEvent& it) { on_core_event(it); },
-                        [&](AddReplica& it) { on_add_replica(it); },
-                        [&](CreateReplica& it) { on_create_replica(it); },
+                        [&](AddReplica& it) { lifecycle_.start(std::move(it.replica)); },
+                        [&](CreateReplica& it) { lifecycle_.on_create_replica(it); },
                         [&](DiskStatus& it) { on_disk_status(it); },
                         [&](MachineFailed& it) { on_machine_failed(it); },
-                        [&](ApplierBlocked& it) { hand_over(find(it.group)); },
+                        [&](ApplierBlocked& it) { hand_over(groups_.find(it.group)); },
                         [&](MachineReplaced& it) { on_machine_replaced(it); },
-                        [&](FenceReplica& it) { on_fence_replica(it); },
-                        [&](CorruptEntryFound& it) { on_corrupt_entry_found(it); },
-                        [&](CorruptSnapshotFound& it) { on_corrupt_snapshot_found(it); },
-                        [&](RepairCompleted& it) { on_repair_completed(it); },
-                        [&](AnswerMissingEntry& it) { on_answer_missing_entry(it); },
-                        [&](SendToPeer& it) { on_send_to_peer(it); },
-                        [&](RemoveGroupTask& it) { on_remove_group(it); },
+                        [&](FenceReplica& it) { repairs_.on_fence_replica(it); },
+                        [&](CorruptEntryFound& it) { repairs_.on_corrupt_entry_found(it); },
+                        [&](CorruptSnapshotFound& it) { repairs_.on_corrupt_snapshot_found(it); },
+                        [&](RepairCompleted& it) { repairs_.on_repair_completed(it); },
+                        [&](AnswerMissingEntry& it) { repairs_.on_answer_missing_entry(it); },
+                        [&](SendToPeer& it) {
+                          context_.peers.send(it.to, it.channel, std::move(it.body));
+                        },
+                        [&](RemoveGroupTask& it) { lifecycle_.on_remove_group(it); },
                         [&](SetCommandTimer& it) { on_set_command_timer(it); },
                         [&](StopDriver& it) { on_stop_driver(it); }},
              task);
 }
 
-// Gives a turn to each group whose timer has expired.
-void RaftDriver::run_due_timers() {
-  while (!timers_.empty() && timers_.top().at <= now_) {
-    const GroupTimer timer = timers_.top();
-    timers_.pop();
-    Replica* group = find(timer.group);
-    if (group != nullptr && group->timer_at == timer.at) {
-      group->timer_at = kNever;
-      schedule(*group);
-      if (observer_ != nullptr && group->raft().basic_status().role == Role::kLeader) {
-        // If the group has postponed its wake-up since the timer was set, the later time counts.
-        observer_->on_timer_delay(now_ - std::max(timer.at, group->wake_at()));
-      }
-    }
+void RaftDriver::retry_waiting() {
+  for (DriverTask& task : retries_.take_batch()) {
+    run_task(task);
   }
 }
 
 void RaftDriver::run_scheduled_replicas() {
-  turn_.now = now_;
-  turn_.timestamp.reset();
-  // A turn of one group schedules no other group, so `scheduled_` does not change in this loop.
-  for (Replica* group : scheduled_) {
-    group->is_scheduled = false;
-    const Index before = group->configuration_index();
-    const bool poisoned = group->poisoned();
-    const NodeId leader = group->leader();
-    group->turn(turn_);
-    if (group->leader() != leader) {
-      sent_.on_leader_change(group->id());
-      retry_at_ = now_;
-      offer_leadership(group->id(), 0);
+  groups_.run_scheduled([this](Replica& replica) {
+    const Index before = replica.configuration_index();
+    const bool poisoned = replica.poisoned();
+    const NodeId leader = replica.leader();
+    replica.turn(turn_);
+    if (replica.leader() != leader) {
+      forwarder_.on_leader_change(replica.id());
+      retries_.expedite();
+      offer_leadership(replica.id(), 0);
     }
-    if (group->poisoned() && !poisoned) {
-      report_event(observer_, NodeEvent::Kind::kInternalError, group->id(),
-                   "a bug has stopped this replica: " + group->report());
+    if (replica.poisoned() && !poisoned) {
+      report_event(context_.observer, NodeEvent::Kind::kInternalError, replica.id(),
+                   "a bug has stopped this replica: " + replica.report());
     }
-    if (group->configuration_index() != before) {
-      report_addresses(group->members());
-      report_departed_nodes();
+    if (replica.configuration_index() != before) {
+      peers_.add_members(replica.members());
+      if (repairs_.idle()) {
+        peers_.retire_departed_nodes();
+      }
     }
-    set_timer(*group);
-  }
-  turn_.event_queues.clear();
-  recycle(scheduled_);
-}
-
-void RaftDriver::set_timer(Replica& group) {
-  const Instant wanted = group.wake_at();
-  if (wanted == kNever || group.poisoned()) {
-    ++newly_quiescent_;
-    last_quiescent_ = now_;
-    return;
-  }
-  // If a group wakes soon, for example to send a delayed append, its timer is rounded to 1 ms.
-  constexpr std::int64_t kFine = 1000;
-  const bool soon = wanted < now_ + limits_.timer_precision;
-  const auto timer_precision =
-      soon ? std::min(limits_.timer_precision.count(), kFine) : limits_.timer_precision.count();
-  const Instant at = instant((std::max(micros(wanted), micros(now_) + 1) + timer_precision - 1) /
-                             timer_precision * timer_precision);
-  if (at < group.timer_at) {
-    group.timer_at = at;
-    timers_.push({at, group.id()});
-  }
-}
-
-// Returns memory to the operating system after many groups have become quiescent. The allocator
-// does not do this by itself while nearby memory is in use. The disk reader does the work, which
-// can take a second, so that heartbeats do not wait.
-Instant RaftDriver::release_memory_when_idle() {
-  constexpr std::size_t kMany = 256;
-  constexpr Duration kCalm = std::chrono::seconds{1};
-  if (newly_quiescent_ < kMany) {
-    return kNever;
-  }
-  if (now_ < last_quiescent_ + kCalm) {
-    return last_quiescent_ + kCalm;
-  }
-  newly_quiescent_ = 0;
-  actors_.reader->put({GroupId{}, ReleaseMemory{}});
-  return kNever;
+  });
 }
 
 // Sends the results of the turn. Messages go first, because the disk and the state machines take
 // longer. Responses to forwarded proposals go before the messages on the same channel: a member
 // must know the position of its entry before it receives the entry.
 void RaftDriver::send_output() {
-  for (PeerResponseTask& response : std::exchange(turn_.responses, {})) {
-    if (!respond_on(Channel::kLog, response)) {
-      // Tries the other channel, and tries again later if there is no connection.
-      on_peer_response(response);
-    }
-  }
-  turn_.outbox.flush(send_);
-  actors_.log->put_all(turn_.writes);
-  actors_.machine->put_all(turn_.machine);
-  actors_.log->repair_all(repair_tasks_);
-  actors_.reader->put_all(turn_.reader);
-  actors_.snapshots->put_all(turn_.snapshots);
+  forwarder_.send_command_responses();
+  turn_.outbox.flush([this](NodeId to, Channel channel, Bytes body) {
+    return context_.peers.send(to, channel, std::move(body));
+  });
+  context_.workers.post_all(turn_);
 }
 
-Instant RaftDriver::next_turn() const {
-  const Instant next = std::min({timers_.empty() ? kNever : timers_.top().at, sent_.deadline(),
-                                 waiting_requests_.empty() ? kNever : retry_at_});
-  return stopping_ && !stopped_ ? std::min(next, stop_by_) : next;
-}
-
-void RaftDriver::schedule(Replica& group) {
-  if (!std::exchange(group.is_scheduled, true)) {
-    scheduled_.push_back(&group);
-  }
-}
-
-Replica* RaftDriver::find(GroupId group) {
-  const auto at = groups_.find(group);
-  return at != groups_.end() ? at->second.get() : nullptr;
-}
-
-// ---- Tasks
+// ---- Reports of other actors
 
 void RaftDriver::on_core_event(CoreEvent& task) {
-  Replica* group = find(task.group);
+  Replica* replica = groups_.find(task.group);
   const auto* received = std::get_if<Received>(&task.event);
-  if (group != nullptr && !stopped_) {
+  if (replica != nullptr && !state_.is_stopped()) {
     if (received != nullptr && received->message.term == Term{}) {
       return;  // the message belongs to a repair that has ended
     }
-    group->add_event(std::move(task.event));
-    schedule(*group);
+    groups_.add_event(*replica, std::move(task.event));
   } else if (received != nullptr) {
     if (const auto* install = std::get_if<InstallSnapshot>(&received->message.body)) {
-      repairs_.on_snapshot(task.group, install->snapshot, actions_);
+      repairs_.on_snapshot(task.group, install->snapshot);
     }
-  } else if (const auto removed = removing_.find(task.group); removed != removing_.end()) {
-    // Only the write that deletes the group's log has no number. When it is durable, the applier
-    // continues the removal.
-    const auto* persisted = std::get_if<Persisted>(&task.event);
-    if (persisted != nullptr && persisted->number == WriteNumber{}) {
-      turn_.machine.push_back({task.group, std::move(removed->second)});
-      removing_.erase(removed);
-    }
-  } else if (std::holds_alternative<Persisted>(task.event) && !stopped_) {
-    auto created = creating_.extract(task.group);  // the log contains the new group now
-    QUORATE_ASSERT(!created.empty());
-    adopt(created.mapped().begin());
-    created.mapped().done(done_at({}));
+  } else if (const auto* persisted = std::get_if<Persisted>(&task.event)) {
+    lifecycle_.on_persisted(task.group, persisted->number);
   }
-}
-
-void RaftDriver::on_add_replica(AddReplica& adopt) { this->adopt(std::move(adopt.group)); }
-
-void RaftDriver::adopt(std::shared_ptr<Replica> group) {
-  Replica& adopted = *group;
-  const bool is_new = groups_.emplace(adopted.id(), std::move(group)).second;
-  QUORATE_ASSERT(is_new);
-  replicas_.push_back(&adopted);
-  adopted.set_event_queues(turn_.event_queues);
-  if (restarting_.erase(adopted.id()) > 0) {
-    report_event(observer_, NodeEvent::Kind::kRepaired, adopted.id(),
-                 "the repair is complete, and the replica starts");
-  }
-  now_ = env_.now();  // the core may have been created after this turn had begun
-  report_addresses(adopted.members());
-  if (stopped_) {
-    adopted.add_event(Stop{});  // the repair has ended after the node had stopped
-  }
-  schedule(adopted);
-}
-
-void RaftDriver::on_create_replica(CreateReplica& begin) {
-  if (stopping_) {
-    return begin.done(refused(Refusal::kShutDown, "the node is stopping"));
-  }
-  if (groups_.contains(begin.group) || creating_.contains(begin.group) ||
-      repairs_.fenced(begin.group) || restarting_.contains(begin.group)) {
-    return begin.done(
-        refused(Refusal::kInvalid, describe(begin.group) + " is on this node already"));
-  }
-  SnapshotMeta before_all;
-  before_all.configuration = begin.members;
-  Persist record;
-  record.taken_snapshot = std::move(before_all);
-  record.hard_state = begin.hard_state;
-  turn_.writes.push_back({std::move(record), begin.group});
-  creating_.emplace(begin.group, std::move(begin));
-}
-
-void RaftDriver::on_remove_group(RemoveGroupTask& remove) {
-  if (const auto rejection = rejection_for(remove.group)) {
-    return remove.done(*rejection);
-  }
-  Replica& group = *find(remove.group);
-  const Raft& raft = group.raft();
-  const BasicStatus at = raft.basic_status();
-  // The group needs this node until a configuration without it is committed. A leader that sends to
-  // this node may have added it again.
-  const bool is_needed =
-      !at.removed && (raft.configuration().contains(self_) || at.leader != kNoNode ||
-                      at.configuration_index > at.committed);
-  if (is_needed && !remove.ends_everywhere) {
-    return remove.done(refused(Refusal::kInvalid,
-                               "this node is still a member of " + describe(remove.group) +
-                                   "; first remove it with Group::remove() at the leader, or end "
-                                   "the group with Removal::kAllMembers"));
-  }
-  if (removing_.contains(remove.group) ||
-      std::ranges::count(repairs_.running(), remove.group) > 0) {
-    return remove.done(refused(Refusal::kNotReady, "the group is being removed or repaired"));
-  }
-  if (const HardState now{at.term, at.vote}; std::exchange(remove.recorded, now) != now) {
-    const auto record = [this, remove, tombstone = Tombstone{now, at.last}] {
-      const auto written = remove.tombstones->write(remove.group, tombstone);
-      written ? post(remove) : remove.done(refused(Refusal::kNotReady, written.error().message));
-    };
-    return actors_.snapshots->put({remove.group, CallFunction{record}});
-  }
-  group.add_event(Stop{});
-  schedule(group);
-  removing_.emplace(remove.group, std::move(remove));
-}
-
-// Destroys the replicas that on_remove_group() has stopped, and lets the log writer delete their
-// logs. Requires: no replica is scheduled.
-void RaftDriver::drop_removed_replicas() {
-  for (const auto& [id, remove] : removing_) {
-    if (const auto removed = groups_.extract(id)) {
-      std::erase(replicas_, removed.mapped().get());
-      removed.mapped()->abandon("the group was removed from this node");
-      wal::GroupWrite& write = turn_.writes.emplace_back();
-      write.group = id;
-      write.forget = true;
-    }
-  }
-}
-
-Outcome RaftDriver::set_durations(GroupId group, const Options& options) {
-  if (const auto rejection = rejection_for(group)) {
-    return *rejection;
-  }
-  const auto changed = find(group)->set_durations(options);
-  schedule(*find(group));
-  return changed ? done_at({}) : refused(Refusal::kInvalid, changed.error().message);
-}
-
-void RaftDriver::set_paused(GroupId group, bool paused, Done done) {
-  if (const auto rejection = rejection_for(group)) {
-    return done(*rejection);
-  }
-  find(group)->set_paused(paused);
-  schedule(*find(group));
-  log_note(observer_, group, paused ? "the state machine is paused" : "the state machine resumes");
-  turn_.machine.push_back({group, RunQuery{without_machine(std::move(done))}});
 }
 
 void RaftDriver::on_set_command_timer(SetCommandTimer& timer) {
-  if (Replica* group = find(timer.group)) {
-    group->set_command_timer(timer.due);
-    schedule(*group);
+  if (Replica* replica = groups_.find(timer.group)) {
+    replica->set_command_timer(timer.due);
+    groups_.schedule(*replica);
   }
 }
 
-void RaftDriver::on_disk_status(DiskStatus& disk) {
-  disk_ = std::move(disk);
-  switch (disk_.state) {
+void RaftDriver::on_disk_status(const DiskStatus& disk) {
+  state_.set_disk(disk);
+  switch (disk.state) {
     case DiskStatus::DiskState::kHealthy:
-      report_event(observer_, NodeEvent::Kind::kDiskHasSpace, {}, "the disk has room again");
+      report_event(context_.observer, NodeEvent::Kind::kDiskHasSpace, {},
+                   "the disk has room again");
       break;
     case DiskStatus::DiskState::kFull:
-      report_event(observer_, NodeEvent::Kind::kDiskFull, {},
-                   "the disk is full, proposals are refused: " + disk_.why);
+      report_event(context_.observer, NodeEvent::Kind::kDiskFull, {},
+                   "the disk is full, proposals are refused: " + disk.why);
       break;
     case DiskStatus::DiskState::kBroken:
-      report_event(observer_, NodeEvent::Kind::kDiskFailed, {},
-                   "the disk has failed, this node stops: " + disk_.why);
+      report_event(context_.observer, NodeEvent::Kind::kDiskFailed, {},
+                   "the disk has failed, this node stops: " + disk.why);
       break;
   }
-  if (disk_.state == DiskStatus::DiskState::kBroken) {
-    stopping_ = true;
-    stop_all("the disk of this node has failed: " + disk_.why);
+  if (disk.state == DiskStatus::DiskState::kBroken) {
+    stop_all("the disk of this node has failed: " + disk.why);
   }
 }
 
 void RaftDriver::on_machine_failed(MachineFailed& failed) {
   if (failed.lacks && !repairs_.is_lost_everywhere(failed.group, *failed.lacks)) {
-    return log_note(observer_, failed.group,
-                    "its state machine needs entry " + std::to_string(failed.lacks->value()) +
-                        ", which is corrupt here, and no other member has sent it yet; if the "
-                        "unreachable members do not return, restart this node");
+    log_note(context_.observer, failed.group,
+             "its state machine needs entry " + std::to_string(failed.lacks->value()) +
+                 ", which is corrupt here, and no other member has sent it yet; if the "
+                 "unreachable members do not return, restart this node");
+    return;
   }
   const std::string why = "the state machine of this node has failed: " + failed.why;
-  report_event(observer_, NodeEvent::Kind::kMachineFailed, failed.group, why);
-  Replica* group = find(failed.group);
-  if (group == nullptr) {
+  report_event(context_.observer, NodeEvent::Kind::kMachineFailed, failed.group, why);
+  Replica* replica = groups_.find(failed.group);
+  if (replica == nullptr) {
     return;
   }
   if (failed.command == LogPosition{}) {
-    group->add_event(Stop{});
-    schedule(*group);
+    groups_.add_event(*replica, Stop{});
   }
-  group->end(why, failed.command);
+  replica->end(why, failed.command);
   offer_leadership(failed.group, 0);
 }
 
@@ -403,230 +243,165 @@ void RaftDriver::on_machine_failed(MachineFailed& failed) {
 // other, beginning with the position `voter` in the configuration. A voter whose state machine has
 // failed, too, ignores the request (Replica::end).
 void RaftDriver::offer_leadership(GroupId id, std::size_t voter) {
-  const Replica* group = find(id);
-  if (group == nullptr || group->failed_command() == LogPosition{} || group->leader() != self_) {
+  const Replica* replica = groups_.find(id);
+  if (replica == nullptr || replica->failed_command() == LogPosition{} ||
+      replica->leader() != context_.self) {
     return;
   }
-  const std::vector<NodeId>& voters = group->raft().configuration().voters;
+  const std::vector<NodeId>& voters = replica->raft().configuration().voters;
   if (voter >= voters.size()) {
     return;
   }
-  if (voters[voter] == self_) {
-    return offer_leadership(id, voter + 1);
+  if (voters[voter] == context_.self) {
+    offer_leadership(id, voter + 1);
+    return;
   }
-  post(TransferLeadershipTask{id, voters[voter], [this, id, voter](const Outcome& outcome) {
-                                if (!outcome.done()) {
-                                  offer_leadership(id, voter + 1);
-                                }
-                              }});
+  context_.inbox.post(
+      TransferLeadershipTask{id, voters[voter], [this, id, voter](const Outcome& outcome) {
+                               if (!outcome.done()) {
+                                 offer_leadership(id, voter + 1);
+                               }
+                             }});
 }
 
 void RaftDriver::on_machine_replaced(MachineReplaced& replaced) {
-  if (Replica* group = find(replaced.group)) {
-    group->resume();
+  if (Replica* replica = groups_.find(replaced.group)) {
+    replica->resume();
   }
-  report_event(observer_, NodeEvent::Kind::kRepaired, replaced.group,
+  report_event(context_.observer, NodeEvent::Kind::kRepaired, replaced.group,
                "the state machine continues without the skipped commands");
 }
 
-void RaftDriver::on_send_to_peer(SendToPeer& post) {
-  send_(post.to, post.channel, std::move(post.body));
-}
+// ---- Messages and connections of other nodes
 
-// ---- Fenced groups
-
-void RaftDriver::on_fence_replica(FenceReplica& fence) {
-  for (const auto& [index, configuration] : fence.replica.configurations) {
-    report_member_addresses(configuration);
-  }
-  restarting_.erase(fence.group);
-  std::visit([&](const auto& what) { repairs_.fence(fence.group, what, fence.replica); },
-             fence.what);
-  report_event(observer_, NodeEvent::Kind::kFenced, fence.group, repairs_.describe(fence.group),
-               self_);
-}
-
-void RaftDriver::on_corrupt_entry_found(CorruptEntryFound& rot) {
-  Replica* group = find(rot.lost.group);
-  if (group != nullptr && !group->poisoned()) {
-    repairs_.fetch(rot.lost, group->raft().configuration());
-    auto held = group->raft().entry_at(rot.lost.position.index);
-    log_note(observer_, rot.lost.group,
-             wal::describe(rot.lost) + (held ? "; it is still in memory, so it is written again"
-                                             : "; it is fetched from other members"));
-    if (held) {
-      repairs_.on_entry_found({rot.lost.group, std::move(*held)}, actions_);
-    }
-  }
-}
-
-// Lets the applier replace a corrupt snapshot. If the group is not running, does nothing: the
-// snapshot is verified when the group starts.
-void RaftDriver::on_corrupt_snapshot_found(CorruptSnapshotFound& rotten) {
-  const auto& [id, last] = rotten.snapshot;
-  const Replica* group = find(id);
-  if (group != nullptr && !group->poisoned()) {
-    turn_.machine.push_back({id, RemakeSnapshot{last}});
-  }
-}
-
-void RaftDriver::report_member_addresses(const Configuration& configuration) {
-  if (const auto members = Members::decode(configuration.context)) {
-    report_addresses(members.value());
-  }
-}
-
-void RaftDriver::report_addresses(const Members& members) {
-  for (const Location& member : members.all()) {
-    known_nodes_.insert(member.id);
-  }
-  membership_callbacks_.members_changed(members);
-}
-
-// Reports the nodes that are no longer members of any group on this node. Reports none while a
-// group is being repaired, because its latest configuration may be lost.
-void RaftDriver::report_departed_nodes() {
-  if (!repairs_.idle()) {
+void RaftDriver::received(NodeId from, const Bytes& body) {
+  assert_on_loop();
+  context_.inbox.wake();
+  received_.clear();
+  if (const auto decoded = decode(body, received_); !decoded) {
+    report_invalid(from, decoded.error().message);
     return;
   }
-  std::erase_if(known_nodes_, [this](NodeId node) {
-    const bool departed = std::ranges::none_of(replicas_, [node](const Replica* group) {
-      return group->raft().configuration().contains(node);
-    });
-    if (departed) {
-      membership_callbacks_.departed(node);
-    }
-    return departed;
-  });
+  for (PeerMessage& received : received_) {
+    std::visit(
+        Overloaded{[&](GroupMessage& it) { on_group_message(from, it); },
+                   [&](SnapshotOffer& it) { on_snapshot_offer(from, it); },
+                   [&](SnapshotPieceRequest& it) { on_snapshot_piece_request(from, it); },
+                   [&](SnapshotPiece& it) { on_snapshot_piece(from, it); },
+                   [&](SnapshotGone& it) { on_snapshot_gone(from, it); },
+                   [&](LostEntryRequest& it) { repairs_.on_lost_entry_request(from, it); },
+                   [&](SnapshotOfferRequest& it) { repairs_.on_snapshot_offer_request(from, it); },
+                   [&](EntryFound& it) { repairs_.on_entry_found(it); },
+                   [&](EntryMissing& it) { repairs_.on_entry_missing(from, it); },
+                   [&](LogEndRequest& it) { repairs_.on_log_end_request(from, it); },
+                   [&](LeaderLogEnd& it) { repairs_.on_leader_log_end(it); },
+                   [&](PeerRequest& it) { forwarder_.on_peer_request(from, it); },
+                   [&](PeerResponse& it) { forwarder_.on_peer_response(from, it); }},
+        received);
+  }
+  received_.clear();
 }
 
-void RaftDriver::on_repair_completed(RepairCompleted& completed) {
-  repairs_.on_change_completed(completed.group, completed.change, completed.done, actions_);
+void RaftDriver::report_invalid(NodeId from, const std::string& why) const {
+  log_note(context_.observer, text_of(from) + " has sent an invalid message, which is ignored: " +
+                                  why + "; check which program runs there, and its version");
 }
 
-namespace {
-
-// Returns why a running group cannot send an entry. Entries that are only in memory count as
-// present, because they may become durable soon. A stopped core answers `kNotNow`, because it may
-// have lost entries that it had acknowledged (Replica::fence).
-EntryMissing why_missing(const Replica& group, const LogPosition& asked) {
-  EntryMissing missing{group.id(), asked, EntryMissing::Why::kNotNow};
-  if (group.poisoned()) {
-    return missing;
+void RaftDriver::on_group_message(NodeId from, GroupMessage& received) {
+  if (received.message.from != from || received.message.to != context_.self) {
+    report_invalid(from, "it has sent a message from " + text_of(received.message.from) + " to " +
+                             text_of(received.message.to));
+    return;
   }
-  const BasicStatus at = group.raft().basic_status();
-  if (asked.index <= at.base) {
-    missing.why = EntryMissing::Why::kCompacted;
-  } else if (!at.stopped && group.raft().term_at(asked.index) != asked.term) {
-    missing.why = EntryMissing::Why::kLacking;
-    missing.last_term = at.last.term;
+  Replica* replica = groups_.find(received.group);
+  if (replica == nullptr) {
+    repairs_.on_message_from(received.group, from);
+    return;
   }
-  return missing;
-}
-
-}  // namespace
-
-// Answers another node that has lost an entry. The disk reader has not found the entry in this
-// node's log either.
-void RaftDriver::on_answer_missing_entry(AnswerMissingEntry& judge) {
-  EntryMissing& missing = judge.missing;
-  Replica* group = find(missing.group);
-  if (group != nullptr) {
-    missing = why_missing(*group, missing.position);
-    if (is_witness_ && missing.why == EntryMissing::Why::kCompacted) {
-      // After kCompacted, the other node would request a snapshot, which a witness cannot provide.
-      missing.why = EntryMissing::Why::kNotNow;
-    }
-  } else if (!repairs_.fenced(missing.group) || repairs_.has_unknown_losses(missing.group)) {
-    missing = {missing.group, missing.position, EntryMissing::Why::kNotNow};
+  if (auto* append = context_.is_witness ? std::get_if<Append>(&received.message.body) : nullptr) {
+    std::ranges::for_each(append->entries, remove_command);
+    received.entries = {};
   }
-  send_(judge.to, Channel::kBulk, encode(missing));
-  const bool is_fenced = judge.term != Term{};
-  if (group != nullptr && is_fenced && missing.why == EntryMissing::Why::kLacking) {
-    help_to_find_leader(*group, judge.to, judge.term);
+  if (std::holds_alternative<VoteAnswer>(received.message.body)) {
+    // If this vote elects this node, the waiting commands share the first write and the first
+    // messages of its term. This saves a sync and a round trip.
+    retries_.expedite();
+  }
+  if (std::holds_alternative<StaleTerm>(received.message.body)) {
+    // The peer may have rejected a snapshot that this node offered in an earlier term. The disk
+    // reader must not wait until the peer has installed that snapshot.
+    context_.workers.interrupt_transfers(from);
+  }
+  if (!state_.is_stopped()) {
+    replica->add_event(Received{std::move(received.message)}, {}, {}, std::move(received.entries));
+    groups_.schedule(*replica);
   }
 }
 
-Instant RaftDriver::repair() {
-  const bool was_repairing = std::exchange(repairing_, !repairs_.idle());
-  if (stopped_ || (!repairing_ && !was_repairing)) {
-    return kNever;
+void RaftDriver::on_snapshot_offer(NodeId from, SnapshotOffer& offer) {
+  if (offer.install.from != from || offer.install.to != context_.self) {
+    report_invalid(from, "it has offered a snapshot in the name of another node");
+    return;
   }
-  if (!repairing_) {
-    report_departed_nodes();
-  }
-  for (const GroupId group : repairs_.running()) {
-    if (const Replica* here = find(group)) {
-      repairs_.compacted(group, here->raft().basic_status().base, actions_);
-    }
-  }
-  const Instant next = repairs_.work(now_, actions_);
-  for (const auto& [group, text] : actions_.notes) {
-    log_note(observer_, group, text);
-  }
-  for (const Configuration& configuration : actions_.configurations) {
-    report_member_addresses(configuration);
-  }
-  for (const auto& [to, ask] : actions_.entry_requests) {
-    send_(to, Channel::kBulk, encode(ask));
-  }
-  for (const auto& [to, ask] : actions_.snapshot_requests) {
-    send_(to, Channel::kBulk, encode(ask));
-  }
-  for (const auto& [to, ask] : actions_.log_end_requests) {
-    send_(to, Channel::kBulk, encode(ask));
-  }
-  for (const auto& [group, reaching] : actions_.snapshot) {
-    if (const Replica* here = find(group);
-        here && here->raft().basic_status().snapshot < reaching) {
-      RequestSnapshotTask wanted{group, [](const Outcome&) {}, reaching};
-      on_request_snapshot(wanted);
-    }
-  }
-  for (auto& [group, entry] : actions_.rewrite) {
-    repair_tasks_.push_back({group, std::move(entry)});
-  }
-  for (const auto& [group, cut] : actions_.cut) {
-    repair_tasks_.push_back({group, cut});
-  }
-  for (const Repairs::LogReplacement& replacement : actions_.replace) {
-    repair_tasks_.push_back({replacement.group, replacement});
-  }
-  if (actions_.must_mark_losses_repaired) {
-    repair_tasks_.push_back({GroupId{}, MarkLossesRepaired{}});
-  }
-  for (const GroupId group : actions_.repaired) {
-    restarting_.insert(group);
-    turn_.reader.push_back({group, RestartReplica{}});
-  }
-  actions_ = {};
-  return next;
+  const GroupId group = offer.group;
+  context_.workers.post_to_snapshotter({group, SnapshotOffered{from, std::move(offer)}});
+}
+
+void RaftDriver::on_snapshot_piece_request(NodeId from, SnapshotPieceRequest& request) {
+  context_.workers.post_to_reader({request.snapshot.group, SendSnapshotPiece{from, request}});
+}
+
+void RaftDriver::on_snapshot_piece(NodeId from, SnapshotPiece& piece) {
+  const GroupId group = piece.snapshot.group;
+  context_.workers.post_to_snapshotter({group, SnapshotPieceReceived{from, std::move(piece)}});
+}
+
+void RaftDriver::on_snapshot_gone(NodeId from, SnapshotGone& gone) {
+  context_.workers.post_to_snapshotter(
+      {gone.snapshot.group, OfferedSnapshotGone{from, gone.snapshot}});
+}
+
+void RaftDriver::connected(NodeId peer) {
+  assert_on_loop();
+  peers_.connected(peer);
+}
+
+void RaftDriver::disconnected(NodeId peer, const std::string& why) {
+  assert_on_loop();
+  peers_.disconnected(peer, why);
+}
+
+void RaftDriver::on_traffic(NodeId peer, const Traffic& traffic) {
+  assert_on_loop();
+  peers_.on_traffic(peer, traffic);
+}
+
+void RaftDriver::on_messages_lost(NodeId peer) {
+  assert_on_loop();
+  context_.workers.interrupt_transfers(peer);
+  forwarder_.on_connection_lost(peer);
+  peers_.on_messages_lost(peer);
 }
 
 // ---- Stopping
 
 void RaftDriver::on_stop_driver(StopDriver& stop) {
-  if (stopped_) {
-    return stop.done();
-  }
-  when_stopped_.push_back(std::move(stop.done));
-  if (std::exchange(stopping_, true)) {
+  if (!state_.request_stop(turn_.now + context_.limits.transfer_timeout, std::move(stop.done))) {
     return;
   }
-  stop_by_ = now_ + limits_.transfer_timeout;
-  for (Replica* group : replicas_) {
-    hand_over(group);
+  for (Replica* replica : groups_.all()) {
+    hand_over(replica);
   }
 }
 
-// Transfers the leadership of a group to the best other voter. Does nothing if `group` is null, or
-// if this node does not lead.
-void RaftDriver::hand_over(Replica* group) {
-  if (group == nullptr) {
+// Transfers the leadership of a group to the best other voter. Does nothing if `replica` is null,
+// or if this node does not lead.
+void RaftDriver::hand_over(Replica* replica) {
+  if (replica == nullptr) {
     return;
   }
-  const Status status = group->raft().status();
-  const Members members = group->members();
+  const Status status = replica->raft().status();
+  const Members members = replica->members();
   const PeerStatus* best = nullptr;
   for (const PeerStatus& peer : status.peers) {
     // Prefers members that answer, then those with a high priority, then those with many entries.
@@ -641,46 +416,40 @@ void RaftDriver::hand_over(Replica* group) {
     }
   }
   if (best != nullptr) {
-    group->add_event(TransferLeadership{{}, best->id},
-                     {[](const Outcome&, StateMachine*) {}, kNever});
-    schedule(*group);
+    replica->add_event(TransferLeadership{{}, best->id},
+                       {[](const Outcome&, StateMachine*) {}, kNever});
+    groups_.schedule(*replica);
   }
 }
 
 // Stops the groups when this node no longer leads any other member, or when the time for the
 // handover has passed.
 void RaftDriver::continue_stop() {
-  const bool leads = std::ranges::any_of(replicas_, [](const Replica* group) {
-    const Raft& raft = group->raft();
+  const bool leads = std::ranges::any_of(groups_.all(), [](const Replica* replica) {
+    const Raft& raft = replica->raft();
     return raft.basic_status().role == Role::kLeader && raft.configuration().voters.size() > 1;
   });
-  if (!leads || stop_by_ <= now_) {
+  if (!leads || state_.stop_deadline() <= turn_.now) {
     stop_all("the node was stopped");
   }
 }
 
 void RaftDriver::stop_all(const std::string& why) {
-  if (std::exchange(stopped_, true)) {
+  if (state_.is_stopped()) {
     return;
   }
-  for (Replica* group : replicas_) {
-    group->add_event(Stop{});
-    schedule(*group);
+  state_.set_stopped();
+  for (Replica* replica : groups_.all()) {
+    groups_.add_event(*replica, Stop{});
   }
   run_scheduled_replicas();
-  for (Replica* group : replicas_) {
-    group->abandon(why);
+  for (Replica* replica : groups_.all()) {
+    replica->abandon(why);
   }
-  sent_.expire(kNever);
+  forwarder_.expire(kNever);
   retry_waiting();  // refuses the requests, because this node is stopping
-  for (auto& [id, begin] : creating_) {
-    begin.done(unknown(why));
-  }
-  creating_.clear();
-  for (const auto& done : when_stopped_) {
-    done();
-  }
-  when_stopped_.clear();
+  lifecycle_.abandon_creations(why);
+  state_.notify_stopped();
 }
 
 }  // namespace quorate

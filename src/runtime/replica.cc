@@ -337,7 +337,7 @@ void Replica::serve_read(Completion completion, Index index, DriverTurn& turn) {
     pending_work_->ready_reads.emplace(index, std::move(completion));
     return;
   }
-  turn.machine.push_back({id_, RunQuery{std::move(completion.callback)}});
+  turn.applier.push_back({id_, RunQuery{std::move(completion.callback)}});
 }
 
 void Replica::serve_ready_reads(DriverTurn& turn) {
@@ -517,6 +517,12 @@ void Replica::send(Message& message, DriverTurn& turn) {
   turn.output.give_back(std::move(message));
 }
 
+void Replica::request_snapshot(Index reaching, Done done, DriverTurn& turn) const {
+  const Index index = raft().basic_status().snapshot;
+  const LogPosition newest{index, raft().term_at(index).value_or(Term{})};
+  turn.applier.push_back({id_, TakeSnapshot{newest, std::move(done), reaching}});
+}
+
 void Replica::set_paused(bool paused) {
   if (paused && pause_ == nullptr) {
     pause_ = std::make_unique<Pause>();
@@ -553,11 +559,11 @@ void Replica::deliver(DriverTurn& turn) {
   if (output.restore_snapshot) {
     delivered_ = output.restore_snapshot->last.index;
     pending_work_->proposals.on_snapshot(delivered_);
-    turn.machine.push_back({id_, RestoreSnapshot{std::move(*output.restore_snapshot)}});
+    turn.applier.push_back({id_, RestoreSnapshot{std::move(*output.restore_snapshot)}});
   }
   if (has_new_skips_ && configuration_index_ <= pending_work_->ready) {
     has_new_skips_ = false;
-    turn.machine.push_back({id_, SkipCommands{members().skipped_commands()}});
+    turn.applier.push_back({id_, SkipCommands{members().skipped_commands()}});
   }
   if (!output.committed.empty()) {
     ApplyBatch batch;
@@ -565,7 +571,7 @@ void Replica::deliver(DriverTurn& turn) {
     delivered_ = output.committed.back().index;
     batch.entries = std::exchange(output.committed, {});
     output.committed.reserve(batch.entries.size());
-    turn.machine.push_back({id_, std::move(batch)});
+    turn.applier.push_back({id_, std::move(batch)});
   }
   serve_ready_reads(turn);
 }

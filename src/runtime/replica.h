@@ -131,6 +131,8 @@ struct DriverTurn {
   Timestamp wall_clock() { return timestamp ? *timestamp : timestamp.emplace(env->wall_clock()); }
 
   env::Env* env = nullptr;
+  // True during a turn. Also true before the first turn, because no group exists yet.
+  bool is_running = true;
   Instant now;
   std::optional<Timestamp> timestamp;
   EventQueues event_queues;
@@ -138,7 +140,8 @@ struct DriverTurn {
   EncodedEntries encoded;  // reused for each group
   Outbox outbox;
   std::vector<wal::GroupWrite> writes;
-  std::vector<ApplierTask> machine;
+  std::vector<RepairTask> repairs;
+  std::vector<ApplierTask> applier;
   std::vector<DiskReaderTask> reader;
   std::vector<SnapshotterTask> snapshots;
   std::vector<PeerResponseTask> responses;  // sent before the messages that contain the entries
@@ -170,6 +173,8 @@ class Replica {
     pending_work();
     serve_read(std::move(completion), index, turn);
   }
+  // Lets the applier take a snapshot (RequestSnapshotTask).
+  void request_snapshot(Index reaching, Done done, DriverTurn& turn) const;
   Result<void> set_durations(const Options& options) { return core_.set_durations(options); }
   // Stops or continues passing committed entries and received snapshots to the applier.
   void set_paused(bool paused);

@@ -46,7 +46,7 @@ class OneMemberTest : public ::testing::Test {
     turn_.now = now_;
     group_.turn(turn_);
     turn_.event_queues.clear();
-    for (ApplierTask& task : std::exchange(turn_.machine, {})) {
+    for (ApplierTask& task : std::exchange(turn_.applier, {})) {
       if (auto* query = std::get_if<RunQuery>(&task.what)) {
         query->callback(done_at({}), nullptr);
       } else if (auto* batch = std::get_if<ApplyBatch>(&task.what)) {

@@ -4,7 +4,7 @@
 // entries never reach another member:
 //
 //   - it never campaigns (raft::Options::may_lead),
-//   - it sends no entries and no snapshots to a replica under repair (raft_driver_messages.cc), and
+//   - it sends no entries and no snapshots to a replica under repair (repair_coordinator.cc), and
 //   - a file in its directory prevents a start as an ordinary node.
 #pragma once
 

@@ -1,7 +1,6 @@
-// The options of the cores that a node runs (runtime.h).
-#include <chrono>
+#include "runtime/runtime_options.h"
 
-#include "runtime/runtime.h"
+#include <chrono>
 
 namespace quorate {
 

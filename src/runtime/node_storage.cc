@@ -1,0 +1,62 @@
+#include "runtime/node_storage.h"
+
+#include <utility>
+
+#include "runtime/witness.h"
+
+namespace quorate {
+namespace {
+
+Result<wal::DataDirectory> take_directory(env::Env& env, const RuntimeOptions& options) {
+  auto directory =
+      wal::DataDirectory::open(env.files(), options.directory, options.cluster, options.id);
+  if (directory || directory.error().code != ErrorCode::kNotFound || !options.create) {
+    return directory;
+  }
+  const wal::Identity identity{options.cluster, options.id, Incarnation{env.random() | 1U}};
+  return wal::DataDirectory::create(env.files(), options.directory, identity,
+                                    options.log.segment_bytes);
+}
+
+}  // namespace
+
+Result<NodeStorage> NodeStorage::open(env::Env& env, const RuntimeOptions& options,
+                                      RuntimeObserver* observer) {
+  auto directory = take_directory(env, options);
+  if (!directory) {
+    return directory.error();
+  }
+  // Reads the other files first, so that an invalid one stops the start before the log changes.
+  auto known_peers =
+      KnownPeers::load(env.files(), env::join(directory.value().path(), kKnownPeersFile));
+  if (!known_peers) {
+    return known_peers.error();
+  }
+  NodeStorage storage;
+  storage.known_peers = std::move(*known_peers);
+  storage.snapshots =
+      std::make_unique<wal::SnapshotStore>(env.files(), directory.value().snapshots());
+  QUORATE_RETURN_IF_ERROR(storage.snapshots->check_versions());
+  auto opened = wal::Wal::open(env.files(), std::move(directory.value()), options.log);
+  if (!opened) {
+    return opened.error();
+  }
+  if (!opened.value().unknown.empty()) {
+    storage.unknown_loss = wal::describe(opened.value().unknown.front());
+    log_note(observer, "the log is corrupt: " + storage.unknown_loss);
+  }
+  storage.lost = std::move(opened->lost);
+  if (opened.value().torn) {
+    log_note(observer, "the last write of the log was torn by a crash, and is removed: " +
+                           wal::describe(*opened.value().torn));
+  }
+  storage.wal = std::move(opened.value().wal);
+  storage.groups = std::move(opened.value().groups);
+  QUORATE_RETURN_IF_ERROR(
+      check_role(env.files(), options.directory, options.is_witness, storage.groups.empty()));
+  storage.tombstones = std::make_unique<Tombstones>(env.files(), options.directory);
+  QUORATE_RETURN_IF_ERROR(storage.tombstones->load());
+  return storage;
+}
+
+}  // namespace quorate

@@ -1,0 +1,207 @@
+#include "runtime/replica_starter.h"
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "base/assert.h"
+#include "runtime/user_callback.h"
+
+namespace quorate {
+namespace {
+
+// How many events of all groups are kept for a bug report.
+constexpr std::size_t kRememberedEvents = 512;
+// How many bytes of the newest entries of each group are loaded at the start. Peers need these
+// entries most often.
+constexpr std::uint64_t kTailBytes = 1U << 20U;
+
+}  // namespace
+
+ReplicaStarter::ReplicaStarter(env::Env& env, const RuntimeOptions& options,
+                               const MachineFactory& machines, NodeStorage& storage,
+                               Applier& applier, DriverMailbox& driver, RuntimeObserver* observer)
+    : env_(env),
+      options_(options),
+      machines_(machines),
+      storage_(storage),
+      applier_(applier),
+      driver_(driver),
+      observer_(observer),
+      fences_(storage, options, observer),
+      history_(std::make_shared<FlightRecorder>(kRememberedEvents)),
+      reserved_groups_(storage.groups.begin(), storage.groups.end()) {}
+
+Result<void> ReplicaStarter::start_all() {
+  std::map<GroupId, wal::RecoveredGroup> intact;
+  std::map<GroupId, LogPosition> recorded;
+  DriverTasks tasks;
+  const auto damaged = fences_.groups_with_losses();
+  if (!damaged) {
+    return damaged.error();
+  }
+  for (const GroupId group : storage_.groups) {
+    if (damaged.value().contains(group)) {
+      auto fence = fences_.fence_for_losses(group);
+      QUORATE_RETURN_IF_ERROR(fence);
+      if (fence->snapshot) {
+        recorded[group] = *fence->snapshot;
+      }
+      tasks.emplace_back(std::move(fence->task));
+      continue;
+    }
+    auto recovered = storage_.wal->recover(group, kTailBytes);
+    if (!recovered) {
+      return recovered.error();
+    }
+    if (recovered.value().snapshot) {
+      recorded[group] = recovered.value().snapshot->last;
+    }
+    intact.emplace(group, std::move(recovered.value()));
+  }
+  QUORATE_RETURN_IF_ERROR(storage_.snapshots->sweep(recorded));
+  for (auto& [group, recovered] : intact) {
+    QUORATE_RETURN_IF_ERROR(start_group(group, std::move(recovered), tasks));
+  }
+  // Sends all tasks only now, so that no group starts if another one cannot start. If a repair
+  // began earlier, it could record that no losses are left before all groups are fenced, and
+  // sweep() could delete a snapshot that the repair has just received.
+  driver_.post_all(tasks);
+  return {};
+}
+
+// Starts the replica of a group, or fences it if its snapshot is corrupt.
+Result<void> ReplicaStarter::start_group(GroupId group, wal::RecoveredGroup recovered,
+                                         DriverTasks& tasks) {
+  auto machine = make_machine(machines_, group);
+  if (!machine) {
+    return machine.error();
+  }
+  auto replica =
+      recover(group, std::move(machine.value()), std::move(recovered), *storage_.snapshots);
+  if (!replica) {
+    return replica.error();
+  }
+  if (!replica.value().snapshot_error.empty()) {
+    auto fence = fences_.fence_for_snapshot(group, replica->snapshot_error);
+    QUORATE_RETURN_IF_ERROR(fence);
+    tasks.emplace_back(std::move(fence->task));
+    return {};
+  }
+  // Counts the commands from before the restart. Otherwise, the log of a node that restarts often
+  // would never be compacted.
+  Applier::OpenMachine& open_machine = replica.value().open_machine;
+  open_machine.bytes_since_snapshot = storage_.wal->bytes_between(
+      group, replica.value().core.snapshot.last.index, open_machine.at.last.index);
+  tasks.emplace_back(AddReplica{make_replica(group, std::move(replica.value()))});
+  return {};
+}
+
+bool ReplicaStarter::restart_replica(GroupId group) {
+  DriverTasks tasks;
+  auto recovered = storage_.wal->recover(group, kTailBytes);
+  if (!recovered && recovered.error().code == ErrorCode::kCorrupt) {
+    if (auto fence = fences_.fence_for_log(group, recovered.error().message)) {
+      driver_.post(std::move(fence->task));
+      return true;
+    }
+  }
+  auto started = recovered ? start_group(group, std::move(recovered.value()), tasks)
+                           : Result<void>{recovered.error()};
+  if (!started) {
+    const std::string why = "cannot start: " + started.error().message;
+    if (started.error().code != ErrorCode::kCorrupt) {
+      log_note(observer_, group, why);
+      return false;
+    }
+    report_event(observer_, NodeEvent::Kind::kMachineFailed, group, why);
+    return true;
+  }
+  driver_.post_all(tasks);
+  return true;
+}
+
+Result<Applier::OpenMachine> ReplicaStarter::reopen_machine(GroupId group) {
+  auto recovered = storage_.wal->recover(group, 0);
+  QUORATE_RETURN_IF_ERROR(recovered);
+  auto machine = make_machine(machines_, group);
+  if (!machine) {
+    return machine.error();
+  }
+  auto replica =
+      recover(group, std::move(machine.value()), std::move(recovered.value()), *storage_.snapshots);
+  QUORATE_RETURN_IF_ERROR(replica);
+  if (!replica->snapshot_error.empty()) {
+    return corrupt(replica->snapshot_error);
+  }
+  return std::move(replica.value().open_machine);
+}
+
+void ReplicaStarter::create(GroupId group, Configuration members, Done done) {
+  if (group == GroupId{}) {
+    done(refused(Refusal::kInvalid, "group 0 is invalid; the first group is 1"));
+    return;
+  }
+  const std::optional<Tombstone> removed = storage_.tombstones->find(group);
+  if (removed && !members.voters.empty()) {
+    done(refused(Refusal::kInvalid, describe(group) + " has existed before; use join()"));
+    return;
+  }
+  if (!reserve_group(group)) {
+    done(refused(Refusal::kInvalid, describe(group) + " is on this node already"));
+    return;
+  }
+  done = [this, group, done = std::move(done)](Outcome outcome) {
+    if (outcome.fate == Fate::kRefused) {
+      release_group(group);
+    }
+    done(std::move(outcome));
+  };
+  auto machine = make_machine(machines_, group);
+  auto replica = machine ? begin_new_replica(std::move(machine.value()), members)
+                         : Result<RecoveredReplica>{machine.error()};
+  if (!replica) {
+    done(refused(Refusal::kInvalid, replica.error().message));
+    return;
+  }
+  const auto initial = std::make_shared<RecoveredReplica>(std::move(replica.value()));
+  initial->core.hard_state = removed.value_or(Tombstone{}).hard_state;
+  driver_.post(
+      CreateReplica{group, std::move(members),
+                    [this, group, initial] { return make_replica(group, std::move(*initial)); },
+                    std::move(done), removed ? std::optional{removed->hard_state} : std::nullopt});
+}
+
+std::shared_ptr<Replica> ReplicaStarter::make_replica(GroupId id, RecoveredReplica replica) {
+  const auto found = options_.group_options.find(id);
+  const GroupOptions own = found != options_.group_options.end() ? found->second : GroupOptions{};
+  Options core = with_group_options(options_.core, own);
+  core.id = options_.id;
+  core.may_lead = !options_.is_witness;
+  core.deleted_log_end = storage_.tombstones->find(id).value_or(Tombstone{}).last;
+  core.run_id = env_.random() | 1U;
+  core.seed = env_.random();
+  auto raft = Raft::create(core, std::move(replica.core), env_.now());
+  QUORATE_ASSERT(raft.ok(), raft.error().message);
+  applier_.add_group(id, std::move(replica.open_machine));
+  if (own.snapshot_after_bytes) {
+    applier_.put({id, SetSnapshotInterval{*own.snapshot_after_bytes}});
+  }
+  return std::make_shared<Replica>(id, std::move(raft.value()), history_, observer_,
+                                   options_.is_witness);
+}
+
+bool ReplicaStarter::reserve_group(GroupId group) {
+  const MutexLock lock{mutex_};
+  return reserved_groups_.insert(group).second;
+}
+
+void ReplicaStarter::release_group(GroupId group) {
+  const MutexLock lock{mutex_};
+  reserved_groups_.erase(group);
+}
+
+}  // namespace quorate

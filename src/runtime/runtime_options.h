@@ -1,0 +1,64 @@
+// RuntimeOptions: the settings of a Runtime (runtime.h).
+#pragma once
+
+#include <chrono>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "env/env.h"
+#include "quorate/options.h"
+#include "quorate/raft/options.h"
+#include "runtime/applier.h"
+#include "runtime/driver_context.h"
+#include "runtime/peer_transport.h"
+#include "wal/wal.h"
+
+namespace quorate {
+
+// Returns the default options of the core, with these changes. Small appends are delayed briefly,
+// because each message wakes the peer. Lost appends can be sent again from memory. Snapshots have
+// practically no timeout, because the disk reader reports lost transfers.
+Options core_options();
+
+// Returns `core`, overridden by the fields that are set in `group`.
+Options with_group_options(Options core, const GroupOptions& group);
+
+struct RuntimeOptions {
+  ClusterId cluster;
+  NodeId id;
+  std::string directory;  // used by this node only
+  // Creates the directory if it does not exist. Set this only for a node that is not in any group
+  // yet. Otherwise a missing directory is an error, because a node that has lost its disk must not
+  // continue under its old id (rule 13).
+  bool create = false;
+  env::Address listen;
+  std::vector<env::Address> also_listen;
+  env::StreamLayer peer_layer;  // adds TLS to the connections with other nodes
+  // The address under which other nodes find this one. The default is the address in the
+  // configurations of the groups or, if they have none, `listen`.
+  std::optional<env::Address> advertised;
+  // Creates the transport to other nodes. The default is TCP.
+  std::function<Result<std::unique_ptr<PeerTransport>>(env::Actor&, PeerTransportEvents&)>
+      transport;
+  Options core = core_options();  // for every group; the node sets id, run_id and seed
+  std::map<GroupId, GroupOptions> group_options;  // overrides `core` and `snapshots` per group
+  bool is_witness = false;                        // see witness.h
+  wal::WalOptions log;
+  SnapshotPolicy snapshots;
+  HashPolicy hashes;  // after which entries the observer receives the hash of the state machine
+  DriverLimits limits;
+  // A request ends after this time. Its outcome is unknown if it may have taken effect.
+  Duration deadline = std::chrono::seconds{5};
+  // Known addresses of other nodes. They are needed until a configuration lists these nodes. After
+  // that, this node tries them in addition to the listed addresses, because a node may have moved.
+  std::map<NodeId, env::Address> contacts;
+  // Called once, with the address on which the node listens, or with the reason why it cannot.
+  std::function<void(Result<env::Address>)> listening;
+};
+
+}  // namespace quorate
