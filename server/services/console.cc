@@ -27,7 +27,7 @@ struct ReportRequest {
   using Response = std::string;  // an encoded MemberReport
   static constexpr std::uint64_t kKind = kMemberReportRequest;
   static constexpr bool kRepeatable = true;
-  static constexpr Duration kPatience = std::chrono::seconds{2};
+  static constexpr Duration kTimeout = std::chrono::seconds{2};
   std::uint32_t max_age = 0;
 };
 void layout(auto& io, Is<ReportRequest> auto& v) { io("max_age", v.max_age); }

@@ -53,7 +53,7 @@ struct KeyHashRequest {
   using Response = KeyHash;
   static constexpr std::uint64_t kKind = kKeyHashRequest;
   static constexpr bool kRepeatable = true;
-  static constexpr Duration kPatience = std::chrono::minutes{10};
+  static constexpr Duration kTimeout = std::chrono::minutes{10};
 
   std::int64_t revision = 0;
 };

@@ -252,7 +252,7 @@ struct TakeSnapshot {
 };
 // Takes a new snapshot in place of one that is corrupt or was deleted.
 struct RemakeSnapshot {
-  LogPosition rotten;
+  LogPosition last;
 };
 // Replaces SnapshotPolicy::after_bytes for one group.
 struct SetSnapshotInterval {
@@ -279,7 +279,7 @@ struct SendSnapshotPiece {
 };
 struct SendLostEntry {
   NodeId to;
-  LostEntryRequest ask;
+  LostEntryRequest request;
 };
 struct OfferNewestSnapshot {
   NodeId to;

@@ -35,7 +35,7 @@ bool knows_members(const SnapshotMeta& at) { return !at.configuration.voters.emp
 // Returns the commands that the configuration of this state lists as skipped.
 std::vector<LogPosition> skipped_commands(const SnapshotMeta& at) {
   const auto members = Members::decode(at.configuration.context);
-  return members ? members.value().skipped_commands() : std::vector<LogPosition>{};
+  return members ? members->skipped_commands() : std::vector<LogPosition>{};
 }
 
 bool contains(const std::vector<LogPosition>& positions, const LogPosition& position) {
@@ -148,25 +148,27 @@ void Applier::replace_machine(GroupId group, GroupState& state) {
   SkipCommands skip{std::move(state.skipped)};
   state.open_machine.machine.reset();  // before the new instance uses the same files
   auto opened = reopen_(group);
-  begin(state, opened ? std::move(opened.value()) : OpenMachine{});
+  begin(state, opened ? std::move(*opened) : OpenMachine{});
   state.delivered = std::max(state.delivered, delivered);
   on_skip_commands(group, state, skip);
   if (!opened || std::exchange(state.is_outdated, false)) {
-    return fail(group, state,
-                opened ? "its stored state contains a command that the group has skipped. Remove "
-                         "this node from the group, and add a new one with an empty directory"
-                       : opened.error().message);
+    fail(group, state,
+         opened ? "its stored state contains a command that the group has skipped. Remove "
+                  "this node from the group, and add a new one with an empty directory"
+                : opened.error().message);
+    return;
   }
   const LogPosition& last = state.open_machine.at.last;
   while (state.failure.empty() && last.index < state.delivered) {
     auto read = log_->read(group, last.index.next(), state.delivered, kReplayBytes);
-    if (!read || read.value().entries.empty()) {
-      return fail(group, state,
-                  read ? "the entry after " + describe(last) + " is corrupt; restart this node"
-                       : read.error().message);
+    if (!read || read->entries.empty()) {
+      fail(group, state,
+           read ? "the entry after " + describe(last) + " is corrupt; restart this node"
+                : read.error().message);
+      return;
     }
     DueProposals none;
-    apply(group, state, {std::move(read.value().entries), {}}, none);
+    apply(group, state, {std::move(read->entries), {}}, none);
   }
   if (state.failure.empty()) {
     driver_.post(MachineReplaced{group});
@@ -247,7 +249,8 @@ bool Applier::apply_commands(GroupId group, GroupState& state, DueProposals& due
 // MemoryMachine forks for both, and a fork takes several times as long while another child exists.
 void Applier::begin_hash(GroupId group, GroupState& state) {
   if (state.hashing) {
-    return state.hashes.skip();
+    state.hashes.skip();
+    return;
   }
   if (state.snapshotting && state.hashes_in_background) {
     return;
@@ -264,7 +267,8 @@ void Applier::begin_hash(GroupId group, GroupState& state) {
   }
   report_work(MachineWork::kPause, since);
   if (state.hashing) {
-    return finish_({group, CompleteHash{at, since, std::move(finish.value())}});
+    finish_({group, CompleteHash{at, since, std::move(*finish)}});
+    return;
   }
   report_hash(group, state, ended);
 }
@@ -288,9 +292,10 @@ void Applier::report_hash(GroupId group, GroupState& state, const HashEnded& end
   report_work(MachineWork::kHash, ended.begun);
   if (!ended.hash) {
     state.hashes = HashSchedule{{}, ended.begun};
-    return log_note(observer_, group,
-                    "the state machine is no longer compared with other members: at " +
-                        describe(ended.applied) + ": " + ended.hash.error().message);
+    log_note(observer_, group,
+             "the state machine is no longer compared with other members: at " +
+                 describe(ended.applied) + ": " + ended.hash.error().message);
+    return;
   }
   if (observer_ != nullptr) {
     observer_->on_hash(group, ended.applied.index, ended.hash.value());
@@ -311,8 +316,7 @@ void Applier::complete_proposals(const GroupState& state, DueProposals& due) {
     } else if (command == commands_.size() || commands_[command].index != position.index) {
       due.front().callback(done_at(position), state.open_machine.machine.get());
     } else if (Result<std::string>& result = results_[command]; result) {
-      due.front().callback(done_at(position, std::move(result.value())),
-                           state.open_machine.machine.get());
+      due.front().callback(done_at(position, std::move(*result)), state.open_machine.machine.get());
     } else {
       Outcome rejected = refused(Refusal::kInvalid, result.error().message);
       rejected.position = position;
@@ -328,17 +332,18 @@ void Applier::on_restore_snapshot(GroupId group, GroupState& state, RestoreSnaps
   const auto folder = snapshots_.files_of(group, restore.snapshot.last);
   // The snapshot was valid when it arrived, but may have become corrupt since then.
   if (const auto verified = snapshots_.verify(group, restore.snapshot.last); !verified) {
-    return fail(group, state,
-                verified.error().message + "; restart this node to fetch another snapshot");
+    fail(group, state, verified.error().message + "; restart this node to fetch another snapshot");
+    return;
   }
   const Result<void> restored = call_user_code("restore()", [&] {
     return state.open_machine.machine->restore(folder, encode_applied_state(restore.snapshot));
   });
   if (!restored) {
-    const bool rotten = restored.error().code == ErrorCode::kCorrupt;
-    return fail(group, state,
-                "restoring " + folder + ": " + restored.error().message +
-                    (rotten ? "; restart this node to fetch another snapshot" : ""));
+    const bool is_corrupt = restored.error().code == ErrorCode::kCorrupt;
+    fail(group, state,
+         "restoring " + folder + ": " + restored.error().message +
+             (is_corrupt ? "; restart this node to fetch another snapshot" : ""));
+    return;
   }
   finish_({group, DeleteOlderSnapshots{restore.snapshot.last}});
   state.open_machine.at = std::move(restore.snapshot);
@@ -349,7 +354,8 @@ void Applier::on_restore_snapshot(GroupId group, GroupState& state, RestoreSnaps
 
 void Applier::on_run_query(GroupId /*group*/, GroupState& state, RunQuery& query) {
   if (!state.failure.empty()) {
-    return query.callback(refused(Refusal::kShutDown, machine_failed(state.failure)), nullptr);
+    query.callback(refused(Refusal::kShutDown, machine_failed(state.failure)), nullptr);
+    return;
   }
   // The outcome contains the position of the state that the read sees.
   query.callback(done_at(state.open_machine.at.last), state.open_machine.machine.get());
@@ -381,55 +387,64 @@ void Applier::on_snapshot_ended(GroupId group, GroupState& state, SnapshotEnded&
 // Takes a snapshot, unless one is being written or the newest snapshot has the current state.
 void Applier::on_take_snapshot(GroupId group, GroupState& state, TakeSnapshot& take) {
   if (!state.failure.empty()) {
-    return take.done(refused(Refusal::kShutDown, machine_failed(state.failure)));
+    take.done(refused(Refusal::kShutDown, machine_failed(state.failure)));
+    return;
   }
   if (state.snapshotting) {
-    return take.done(refused(Refusal::kBusy, "another snapshot is being written"));
+    take.done(refused(Refusal::kBusy, "another snapshot is being written"));
+    return;
   }
   // A snapshot without the requested entry is useless to a replica under repair. It would also
   // delay the transfers of other snapshots, which the group may need for a majority.
   if (state.open_machine.at.last.index < take.reaching) {
-    return take.done(refused(Refusal::kBusy, "the requested entry is not applied yet"));
+    take.done(refused(Refusal::kBusy, "the requested entry is not applied yet"));
+    return;
   }
   if (state.snapshot == state.open_machine.at.last) {
-    return take.done(done_at(*state.snapshot));
+    take.done(done_at(*state.snapshot));
+    return;
   }
   const bool covered = state.open_machine.at.last.index <= take.newest.index;
   // The newest snapshot can also be one that was received, or taken before the restart.
   if (covered && snapshots_.manifest(group, take.newest)) {
-    return take.done(done_at(take.newest));
+    take.done(done_at(take.newest));
+    return;
   }
   // Without automatic snapshots, other members request most snapshots, and immediately repeat a
   // refused request. The pause after a failure prevents an attempt for each of these requests.
   if (state.after_bytes == 0 && env_.now() < state.next_snapshot) {
-    return take.done(refused(Refusal::kBusy, "the last snapshot has failed; try again later"));
+    take.done(refused(Refusal::kBusy, "the last snapshot has failed; try again later"));
+    return;
   }
   if (state.hashing) {
-    return state.waiting_snapshots.push_back(std::move(take));
+    state.waiting_snapshots.push_back(std::move(take));
+    return;
   }
   if (const auto begun = begin_snapshot(group, state); !begun) {
-    return take.done(refused(Refusal::kInvalid, begun.error().message));
+    take.done(refused(Refusal::kInvalid, begun.error().message));
+    return;
   }
   state.snapshot_callbacks.push_back(std::move(take.done));
 }
 
-// Replaces the snapshot `remake.rotten`, which is corrupt or was deleted, by a new one. Does
+// Replaces the snapshot `remake.last`, which is corrupt or was deleted, by a new one. Does
 // nothing if a newer snapshot exists or is being written, if an attempt has just failed, or if the
-// state machine has not restored `remake.rotten` yet.
+// state machine has not restored `remake.last` yet.
 void Applier::on_remake_snapshot(GroupId group, GroupState& state, RemakeSnapshot& remake) {
   state.without_links = true;
-  const Index rotten = remake.rotten.index;
-  const bool newer = state.snapshot && state.snapshot->index > rotten;
+  const Index corrupt_index = remake.last.index;
+  const bool newer = state.snapshot && state.snapshot->index > corrupt_index;
   const bool waits = state.snapshotting || env_.now() < state.next_snapshot;
-  if (!state.failure.empty() || waits || newer || state.open_machine.at.last.index < rotten) {
+  if (!state.failure.empty() || waits || newer ||
+      state.open_machine.at.last.index < corrupt_index) {
     return;
   }
   // If the snapshot has no files, it is only a flushed state (see flush_if_due), and another member
   // needs a snapshot with files. If it has files, they are corrupt.
   const auto kept = snapshots_.list(group);
-  const bool was_there = kept && std::ranges::count(kept.value(), remake.rotten) > 0;
+  const bool was_there = kept && std::ranges::count(kept.value(), remake.last) > 0;
   log_note(observer_, group,
-           "the snapshot at " + describe(remake.rotten) +
+           "the snapshot at " + describe(remake.last) +
                (was_there ? " is corrupt" : " was requested by another member") +
                "; a new one is taken");
   static_cast<void>(begin_snapshot(group, state));
@@ -445,7 +460,8 @@ void Applier::snapshot_if_due(GroupId group, GroupState& state) {
     return;
   }
   if (state.after_bytes == 0) {
-    return flush_if_due(group, state);
+    flush_if_due(group, state);
+    return;
   }
   if (state.snapshotting || state.hashing ||
       state.open_machine.bytes_since_snapshot < state.snapshot_after) {
@@ -469,12 +485,13 @@ void Applier::flush_if_due(GroupId group, GroupState& state) {
                             : Result<std::string>{flushed.error()};
   const auto at = kept ? decode_applied_state(kept.value()) : Result<SnapshotMeta>{kept.error()};
   if (!at) {
-    return fail(group, state,
-                "flushing the state machine at " + describe(state.open_machine.at.last) + ": " +
-                    at.error().message);
+    fail(group, state,
+         "flushing the state machine at " + describe(state.open_machine.at.last) + ": " +
+             at.error().message);
+    return;
   }
-  if (at.value().last.index > Index{}) {
-    driver_.post(CoreEvent{group, SnapshotTaken{at.value().last.index}});
+  if (at->last.index > Index{}) {
+    driver_.post(CoreEvent{group, SnapshotTaken{at->last.index}});
   }
 }
 
@@ -505,7 +522,7 @@ Result<void> Applier::begin_snapshot(GroupId group, GroupState& state) {
   }
   state.snapshotting = true;
   state.without_links = false;
-  finish_({group, CompleteSnapshot{state.open_machine.at, std::move(finish.value())}});
+  finish_({group, CompleteSnapshot{state.open_machine.at, std::move(*finish)}});
   return {};
 }
 

@@ -22,10 +22,10 @@ void ConsistencyChecker::on_hash(GroupId group, Index applied, std::uint64_t has
     return;
   }
   {
-    const std::scoped_lock lock{mutex_};
+    const MutexLock lock{mutex_};
     auto& own = groups_[group].own;
     own[applied] = hash;
-    if (own.size() > kKept) {
+    if (own.size() > kMaxHashes) {
       own.erase(own.begin());
     }
   }
@@ -34,7 +34,7 @@ void ConsistencyChecker::on_hash(GroupId group, Index applied, std::uint64_t has
       if (member == callbacks_.self) {
         continue;
       }
-      std::unique_lock lock{mutex_};
+      MutexLock lock{mutex_};
       const Difference known = groups_[group].others[member].known;
       lock.unlock();
       callbacks_.send(member, {group, applied, hash, known},
@@ -56,15 +56,18 @@ Difference ConsistencyChecker::merge_results(GroupId group, NodeId from, const D
   Difference known;
   bool is_new = false;
   {
-    const std::scoped_lock lock{mutex_};
+    const MutexLock lock{mutex_};
     ComparedGroup& compared = groups_[group];
     ComparedMember& other = compared.others[from];
     record_equal(other.known, theirs.agreed);
     record_difference(other.known, theirs.differ);
     const auto own = hash != nullptr ? compared.own.find(hash->applied) : compared.own.end();
     if (own != compared.own.end()) {
-      own->second == hash->hash ? record_equal(other.known, hash->applied)
-                                : record_difference(other.known, hash->applied);
+      if (own->second == hash->hash) {
+        record_equal(other.known, hash->applied);
+      } else {
+        record_difference(other.known, hash->applied);
+      }
     }
     known = other.known;
     is_new = std::exchange(other.reported, known.differ) != known.differ && known.differ != Index{};
@@ -76,14 +79,16 @@ Difference ConsistencyChecker::merge_results(GroupId group, NodeId from, const D
 }
 
 Index ConsistencyChecker::diverged_at(GroupId group, const Configuration* members) const {
-  const std::scoped_lock lock{mutex_};
+  const MutexLock lock{mutex_};
   const auto found = groups_.find(group);
   Index first;
   if (found != groups_.end()) {
     for (const auto& [id, other] : found->second.others) {
       const Index differ = other.known.differ;
       const bool counts = differ != Index{} && (members == nullptr || members->contains(id));
-      first = counts && (first == Index{} || differ < first) ? differ : first;
+      if (counts && (first == Index{} || differ < first)) {
+        first = differ;
+      }
     }
   }
   return first;

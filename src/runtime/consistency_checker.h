@@ -12,9 +12,9 @@
 #include <cstdint>
 #include <functional>
 #include <map>
-#include <mutex>
 #include <vector>
 
+#include "env/mutex.h"
 #include "quorate/raft/configuration.h"
 #include "quorate/types.h"
 #include "raft/using_raft.h"
@@ -57,7 +57,7 @@ class ConsistencyChecker {
     std::function<void(GroupId, NodeId other, const Difference&)> report_difference;
   };
   // The number of recent hashes of this member that are kept for each group.
-  static constexpr std::size_t kKept = 256;
+  static constexpr std::size_t kMaxHashes = 256;
 
   explicit ConsistencyChecker(CheckerCallbacks callbacks) : callbacks_(std::move(callbacks)) {}
 
@@ -87,8 +87,8 @@ class ConsistencyChecker {
                            const CompareHash* hash);
 
   CheckerCallbacks callbacks_;
-  mutable std::mutex mutex_;
-  std::map<GroupId, ComparedGroup> groups_;
+  mutable Mutex mutex_;
+  std::map<GroupId, ComparedGroup> groups_ QUORATE_GUARDED_BY(mutex_);
 };
 
 }  // namespace quorate

@@ -13,17 +13,18 @@ namespace {
 
 // The largest piece of a snapshot. It is large enough to be efficient, and small enough not to
 // delay other messages for long.
-constexpr std::uint64_t kLargestPiece = 1U << 20U;
+constexpr std::uint64_t kMaxPieceBytes = 1U << 20U;
 // If a peer requests no piece for this time after the offer of a snapshot, the offer was lost or
 // the peer has failed.
-constexpr Duration kSilence = std::chrono::seconds{2};
-// If the connection breaks during a transfer, the transfer can still continue for kLongSilence.
-// Until then, this node offers the snapshot again every kOfferIntervalWhileAway.
-constexpr Duration kLongSilence = std::chrono::seconds{60};
+constexpr Duration kOfferTimeout = std::chrono::seconds{2};
+// If the connection breaks during a transfer, the transfer can still continue for
+// kStalledTransferTimeout. Until then, this node offers the snapshot again every
+// kOfferIntervalWhileAway.
+constexpr Duration kStalledTransferTimeout = std::chrono::seconds{60};
 constexpr Duration kOfferIntervalWhileAway = std::chrono::milliseconds{200};
 // While a peer verifies a snapshot that it has received completely, it sends regular reports. If no
 // report arrives for this time, the transfer has failed.
-constexpr Duration kInstallSilence = std::chrono::seconds{10};
+constexpr Duration kInstallTimeout = std::chrono::seconds{10};
 // The pause before the next attempt to restart a repaired replica.
 constexpr Duration kRestartInterval = std::chrono::milliseconds{500};
 // After this many failed reads, a snapshot counts as corrupt.
@@ -64,9 +65,9 @@ void DiskReader::work() {
   }
   recycle(tasks_);
   const Instant next = std::min({check_transfers(), restart_replicas(), inspect()});
-  if (const auto tidied = snapshots_.finish_removals(); !tidied) {
+  if (const auto removed = snapshots_.finish_removals(); !removed) {
     log_note(observer_, "an old snapshot could not be deleted, and is kept until the next start: " +
-                            tidied.error().message);
+                            removed.error().message);
   }
   actor_->alarm(next);
 }
@@ -99,21 +100,22 @@ Instant DiskReader::check_transfers() {
   for (auto at = transfers_.begin(); at != transfers_.end();) {
     auto& [to, transfer] = *at;
     const bool under_way = transfer.install && transfer.begun && !transfer.whole;
-    const Duration patience = transfer.whole ? kInstallSilence : kSilence;
-    const Instant given_up = transfer.heard + (under_way ? kLongSilence : patience);
-    if (given_up <= now || (transfer.interrupted && !under_way)) {
+    const Duration timeout = transfer.whole ? kInstallTimeout : kOfferTimeout;
+    const Instant deadline =
+        transfer.last_activity + (under_way ? kStalledTransferTimeout : timeout);
+    if (deadline <= now || (transfer.interrupted && !under_way)) {
       driver_.post(CoreEvent{to.first, SnapshotFailed{to.second}});
       at = transfers_.erase(at);
       continue;
     }
-    next = std::min(next, given_up);
+    next = std::min(next, deadline);
     if (under_way) {
-      const Duration pause = transfer.interrupted ? kOfferIntervalWhileAway : kSilence;
-      if (std::max(transfer.heard, transfer.offered) + pause <= now) {
+      const Duration pause = transfer.interrupted ? kOfferIntervalWhileAway : kOfferTimeout;
+      if (std::max(transfer.last_activity, transfer.offered) + pause <= now) {
         transfer.offered = now;
         send_offer(to.first, transfer, *transfer.install);
       }
-      next = std::min(next, std::max(transfer.heard, transfer.offered) + pause);
+      next = std::min(next, std::max(transfer.last_activity, transfer.offered) + pause);
     }
     ++at;
   }
@@ -126,11 +128,11 @@ void DiskReader::on_read_entries(const DiskReaderTask& task, ReadEntries& read) 
   EntriesLoaded answer{wanted.reader, wanted.first, std::vector<Entry>{}};
   if (!found) {
     answer.entries = found.error();
-  } else if (found.value().entries.empty()) {
+  } else if (found->entries.empty()) {
     answer.entries = corrupt("entry " + std::to_string(wanted.first.value()) + " is corrupt");
-    driver_.post(CorruptEntryFound{*found.value().lost});
+    driver_.post(CorruptEntryFound{*found->lost});
   } else {
-    answer.entries = std::move(found.value().entries);
+    answer.entries = std::move(found->entries);
   }
   const bool for_peer = wanted.reader != wal_.directory().identity().node;
   if (for_peer && !answer.entries && answer.entries.error().code == ErrorCode::kCorrupt) {
@@ -215,7 +217,7 @@ void DiskReader::report_corrupt(const SnapshotName& snapshot, const Error& error
 void DiskReader::offer(const DiskReaderTask& task, Message install, wal::OutgoingSnapshot files) {
   const Instant now = env_.now();
   SnapshotTransfer& transfer = transfers_[{task.group, install.to}];
-  transfer = {.heard = now, .files = std::move(files), .offered = now};
+  transfer = {.last_activity = now, .files = std::move(files), .offered = now};
   send_offer(task.group, transfer, install);
   if (install.term != Term{}) {  // without a term, the peer itself repeats its request
     transfer.install = std::move(install);
@@ -237,7 +239,7 @@ void DiskReader::on_offer_snapshot(const DiskReaderTask& task, OfferSnapshot& of
     driver_.post(CoreEvent{task.group, SnapshotFailed{to}});
     return;
   }
-  this->offer(task, std::move(offer.install), std::move(files.value()));
+  this->offer(task, std::move(offer.install), std::move(*files));
 }
 
 // Offers the newest snapshot to a replica under repair. The message has no term, because it does
@@ -254,19 +256,19 @@ void DiskReader::on_offer_newest_snapshot(const DiskReaderTask& task, OfferNewes
   if (!there) {
     return;
   }
-  if (there.value().empty() || there.value().back().index < offer.reaching) {
+  if (there->empty() || there->back().index < offer.reaching) {
     driver_.post(RequestSnapshotTask{task.group, [](const Outcome&) {}, offer.reaching});
     return;
   }
-  auto files = open({task.group, there.value().back()});
+  auto files = open({task.group, there->back()});
   if (!files) {
     return;
   }
   Message install;
   install.from = wal_.directory().identity().node;
   install.to = offer.to;
-  install.body.emplace<InstallSnapshot>().snapshot = files.value().manifest().meta;
-  this->offer(task, std::move(install), std::move(files.value()));
+  install.body.emplace<InstallSnapshot>().snapshot = files->manifest().meta;
+  this->offer(task, std::move(install), std::move(*files));
 }
 
 void DiskReader::on_send_snapshot_piece(const DiskReaderTask& task, SendSnapshotPiece& piece) {
@@ -277,29 +279,28 @@ void DiskReader::on_send_snapshot_piece(const DiskReaderTask& task, SendSnapshot
   if (was_before) {
     return;  // an old request: this node has already offered a newer snapshot
   }
-  transfer.heard = env_.now();
+  transfer.last_activity = env_.now();
   transfer.begun = true;
   transfer.interrupted = false;
-  const bool the_same =
-      transfer.files && transfer.files->manifest().meta.last == want.snapshot.last;
+  const bool is_same = transfer.files && transfer.files->manifest().meta.last == want.snapshot.last;
   if (want.size == 0) {
-    transfer.whole = transfer.whole || the_same;
-    if (the_same) {
+    transfer.whole = transfer.whole || is_same;
+    if (is_same) {
       transfer.files.reset();  // closes the files, so that the snapshot can be deleted
     }
     return;
   }
   transfer.whole = false;
   Result<std::string> bytes = Error{ErrorCode::kNotFound, "the snapshot was deleted"};
-  if (!the_same) {
+  if (!is_same) {
     // The peer continues the transfer of another snapshot than the one that was offered last.
     auto files = snapshots_.send(task.group, want.snapshot.last);
-    transfer.files = files ? std::optional{std::move(files.value())} : std::nullopt;
+    transfer.files = files ? std::optional{std::move(*files)} : std::nullopt;
     transfer.install.reset();  // the message belongs to another snapshot
   }
   if (transfer.files) {
-    bytes = transfer.files->read(want.file, want.offset, std::min(want.size, kLargestPiece));
-    transfer.heard = env_.now();  // a slow read does not count as silence of the peer
+    bytes = transfer.files->read(want.file, want.offset, std::min(want.size, kMaxPieceBytes));
+    transfer.last_activity = env_.now();  // a slow read does not count as silence of the peer
   }
   if (bytes) {
     driver_.post(SendToPeer{piece.to, Channel::kBulk,
@@ -331,7 +332,7 @@ Instant DiskReader::inspect() {
     inspection_.left.pop_front();
     auto files = snapshots_.send(next.group, next.last);
     if (files) {
-      inspection_.files = std::move(files.value());
+      inspection_.files = std::move(*files);
       inspection_.file = 0;
       inspection_.offset = 0;
     } else if (files.error().code != ErrorCode::kNotFound) {
@@ -347,10 +348,10 @@ Instant DiskReader::inspect() {
 
 void DiskReader::find_snapshots() {
   const auto groups = snapshots_.groups();
-  for (std::size_t i = 0; groups && i < groups.value().size(); ++i) {
+  for (std::size_t i = 0; groups && i < groups->size(); ++i) {
     const auto there = snapshots_.list(groups.value()[i]);
-    if (there && !there.value().empty()) {
-      inspection_.left.push_back({groups.value()[i], there.value().back()});
+    if (there && !there->empty()) {
+      inspection_.left.push_back({groups.value()[i], there->back()});
     }
   }
 }
@@ -361,14 +362,14 @@ void DiskReader::verify_piece() {
     inspection_.files.reset();
     return;
   }
-  const auto read = inspection_.files->read(inspection_.file, inspection_.offset, kLargestPiece);
+  const auto read = inspection_.files->read(inspection_.file, inspection_.offset, kMaxPieceBytes);
   if (!read) {
     const SnapshotName name{manifest.group, manifest.meta.last};
     report_corrupt(name, read.error());
     inspection_.files.reset();
     return;
   }
-  inspection_.offset += read.value().size();
+  inspection_.offset += read->size();
   if (inspection_.offset >= manifest.files[inspection_.file].size) {
     ++inspection_.file;
     inspection_.offset = 0;
@@ -378,17 +379,16 @@ void DiskReader::verify_piece() {
 // ---- Entries
 
 void DiskReader::on_send_lost_entry(const DiskReaderTask& task, SendLostEntry& entry) {
-  const Index index = entry.ask.position.index;
+  const Index index = entry.request.position.index;
   auto found = wal_.read(task.group, index, index, 1);
-  const bool here = found && !found.value().entries.empty() &&
-                    found.value().entries.front().position() == entry.ask.position;
+  const bool here = found && !found->entries.empty() &&
+                    found->entries.front().position() == entry.request.position;
   if (here) {
-    driver_.post(
-        SendToPeer{entry.to, Channel::kBulk,
-                   encode(EntryFound{task.group, std::move(found.value().entries.front())})});
+    driver_.post(SendToPeer{entry.to, Channel::kBulk,
+                            encode(EntryFound{task.group, std::move(found->entries.front())})});
   } else {
-    driver_.post(
-        AnswerMissingEntry{entry.to, entry.ask.term, why_missing(task.group, entry.ask.position)});
+    driver_.post(AnswerMissingEntry{entry.to, entry.request.term,
+                                    why_missing(task.group, entry.request.position)});
   }
 }
 
@@ -396,33 +396,33 @@ void DiskReader::on_send_lost_entry(const DiskReaderTask& task, SendLostEntry& e
 // the log lacks the entry, and ends in the term `last_term`. Because of this answer, the other
 // replica may delete the entry. So both facts must be true at the same moment, and look_up() reads
 // them together.
-EntryMissing DiskReader::why_missing(GroupId group, const LogPosition& asked) const {
+EntryMissing DiskReader::why_missing(GroupId group, const LogPosition& requested) const {
   // The reason remains kNotNow if this log has lost the entry, too, or does not know the group.
-  EntryMissing missing{group, asked, EntryMissing::Why::kNotNow};
-  const auto found = wal_.look_up(group, asked.index);
-  if (found && asked.index <= found->base.index) {
+  EntryMissing missing{group, requested, EntryMissing::Why::kNotNow};
+  const auto found = wal_.look_up(group, requested.index);
+  if (found && requested.index <= found->base.index) {
     missing.why = EntryMissing::Why::kCompacted;
-  } else if (found && found->term != asked.term) {
+  } else if (found && found->term != requested.term) {
     missing.why = EntryMissing::Why::kLacking;
     missing.last_term = found->last.term;
   }
   return missing;
 }
 
-void DiskReader::on_restart_replica(const DiskReaderTask& task, RestartReplica& /*revive*/) {
+void DiskReader::on_restart_replica(const DiskReaderTask& task, RestartReplica& /*restart*/) {
   restarting_[task.group] = Instant::min();
 }
 
-void DiskReader::on_maintain_log(const DiskReaderTask& /*task*/, MaintainLog& /*tend*/) {
-  if (env_.now() < tend_again_) {
+void DiskReader::on_maintain_log(const DiskReaderTask& /*task*/, MaintainLog& /*maintain*/) {
+  if (env_.now() < next_maintenance_) {
     return;
   }
-  const auto tended = wal_.maintain();
-  if (!tended && tended.error().code == ErrorCode::kExhausted) {
+  const auto maintained = wal_.maintain();
+  if (!maintained && maintained.error().code == ErrorCode::kExhausted) {
     // A full disk is not reported here, because the log writer reports it.
-    tend_again_ = env_.now() + kFullDiskRetry;
-  } else if (!tended) {
-    log_note(observer_, "the maintenance of the log has failed: " + tended.error().message);
+    next_maintenance_ = env_.now() + kFullDiskRetry;
+  } else if (!maintained) {
+    log_note(observer_, "the maintenance of the log has failed: " + maintained.error().message);
   }
 }
 

@@ -47,7 +47,7 @@ class DiskReader {
 
  private:
   struct SnapshotTransfer {
-    Instant heard;
+    Instant last_activity;
     std::optional<wal::OutgoingSnapshot> files{};
     std::optional<Message> install{};  // the leader's message, which is part of each offer
     Instant offered{};
@@ -87,8 +87,8 @@ class DiskReader {
   void on_send_snapshot_piece(const DiskReaderTask& task, SendSnapshotPiece& piece);
   void on_send_lost_entry(const DiskReaderTask& task, SendLostEntry& entry);
   void on_offer_newest_snapshot(const DiskReaderTask& task, OfferNewestSnapshot& offer);
-  [[nodiscard]] EntryMissing why_missing(GroupId group, const LogPosition& asked) const;
-  void on_maintain_log(const DiskReaderTask& task, MaintainLog& tend);
+  [[nodiscard]] EntryMissing why_missing(GroupId group, const LogPosition& requested) const;
+  void on_maintain_log(const DiskReaderTask& task, MaintainLog& maintain);
   void on_restart_replica(const DiskReaderTask& task, RestartReplica& restart_replica);
   void on_verify_snapshots(const DiskReaderTask& task, VerifySnapshots& inspect);
   void on_save_known_peers(const DiskReaderTask& task, SaveKnownPeers& peers);
@@ -109,7 +109,7 @@ class DiskReader {
   std::map<GroupId, ReadFailures> failures_;          // of snapshots
   std::map<GroupId, ReadFailures> applier_failures_;  // of entries that the applier needs
   SnapshotInspection inspection_;
-  Instant tend_again_ = Instant::min();
+  Instant next_maintenance_ = Instant::min();
   std::unique_ptr<env::Actor> actor_;
 };
 

@@ -66,13 +66,11 @@ Result<std::set<GroupId>> FencePlanner::groups_with_losses() {
       continue;
     }
     const auto outline = storage_.wal->outline(group);
-    if (!outline) {
-      return outline.error();
-    }
-    const SnapshotMeta snapshot = outline.value().snapshot.value_or(SnapshotMeta{});
+    QUORATE_RETURN_IF_ERROR(outline);
+    const SnapshotMeta snapshot = outline->snapshot.value_or(SnapshotMeta{});
     wal::GroupWrite write;
     write.group = group;
-    if (has_unknown_losses && outline.value().hard_state.term == Term{}) {
+    if (has_unknown_losses && outline->hard_state.term == Term{}) {
       write.received_snapshot = snapshot;  // a replica without a term has acknowledged nothing
     } else if (!has_unknown_losses) {
       // Entries that the snapshot covers are not needed. The snapshot itself is verified later.
@@ -153,14 +151,12 @@ Result<FencePlanner::PlannedFence> FencePlanner::fence_for_log(GroupId group,
 Result<FencePlanner::PlannedFence> FencePlanner::fence(GroupId group, const std::string& why,
                                                        const DescribeLoss& missing) {
   auto outline = storage_.wal->outline(group);
-  if (!outline) {
-    return outline.error();
-  }
-  const auto& snapshot = outline.value().snapshot;
+  QUORATE_RETURN_IF_ERROR(outline);
+  const auto& snapshot = outline->snapshot;
   const auto snapshot_end = snapshot ? std::optional{snapshot->last} : std::nullopt;
-  const Term term = outline.value().hard_state.term;
+  const Term term = outline->hard_state.term;
   FenceReplica fence{
-      group, missing(outline.value()), {term, std::move(outline.value().configurations), {}}};
+      group, missing(outline.value()), {term, std::move(outline->configurations), {}}};
   if (!names_others(fence, self_)) {
     if (known_nodes_.empty() || !may_have_named_others(fence)) {
       return unrepairable(describe(group) + ": " + why);

@@ -23,25 +23,22 @@ Configuration latest_of(const wal::RecoveredGroup& held) {
 
 Result<Configuration> without_others(const Configuration& before, NodeId self) {
   auto members = Members::decode(before.context);
-  if (!members) {
-    return members.error();
-  }
+  QUORATE_RETURN_IF_ERROR(members);
   for (const NodeId other : before.members()) {
     if (other != self) {
-      members.value().remove(other);
+      members->remove(other);
     }
   }
   Configuration configuration;
   configuration.voters = {self};
-  configuration.context = members.value().encode();
+  configuration.context = members->encode();
   return configuration;
 }
 
 // Returns whether the group still needs the lost entry. It does not if a snapshot covers the entry.
 bool needs(wal::Wal& log, const wal::LostEntry& lost) {
   const auto outline = log.outline(lost.group);
-  return !outline || !outline.value().snapshot ||
-         outline.value().snapshot->last.index < lost.position.index;
+  return !outline || !outline->snapshot || outline->snapshot->last.index < lost.position.index;
 }
 
 Result<void> check_log(const wal::OpenedWal& opened, const std::string& directory) {
@@ -61,17 +58,15 @@ Result<void> exclude_others(env::Files& files, const std::string& directory, Nod
                             const std::vector<ForcedGroup>& forced) {
   const std::string path = env::join(directory, kKnownPeersFile);
   auto known_peers = KnownPeers::load(files, path);
-  if (!known_peers) {
-    return known_peers.error();
-  }
+  QUORATE_RETURN_IF_ERROR(known_peers);
   for (const ForcedGroup& group : forced) {
     for (const NodeId member : group.before.members()) {
       if (member != self) {
-        known_peers.value().exclude(member);
+        known_peers->exclude(member);
       }
     }
   }
-  return KnownPeers::save(files, path, known_peers.value().text());
+  return KnownPeers::save(files, path, known_peers->text());
 }
 
 }  // namespace
@@ -79,30 +74,22 @@ Result<void> exclude_others(env::Files& files, const std::string& directory, Nod
 Result<std::vector<ForcedGroup>> force_new_cluster(env::Files& files,
                                                    const std::string& directory) {
   const auto identity = wal::DataDirectory::read_identity(files, directory);
-  if (!identity) {
-    return identity.error();
-  }
+  QUORATE_RETURN_IF_ERROR(identity);
   if (files.exists(env::join(directory, kWitnessFile))) {
     return invalid(directory + " belongs to a witness, which has no commands; use another member");
   }
-  const NodeId self = identity.value().node;
-  auto taken = wal::DataDirectory::open(files, directory, identity.value().cluster, self);
-  if (!taken) {
-    return taken.error();
-  }
-  auto opened = wal::Wal::open(files, std::move(taken.value()), {});
-  if (!opened) {
-    return opened.error();
-  }
+  const NodeId self = identity->node;
+  auto taken = wal::DataDirectory::open(files, directory, identity->cluster, self);
+  QUORATE_RETURN_IF_ERROR(taken);
+  auto opened = wal::Wal::open(files, std::move(*taken), {});
+  QUORATE_RETURN_IF_ERROR(opened);
   QUORATE_RETURN_IF_ERROR(check_log(opened.value(), directory));
-  wal::Wal& log = *opened.value().wal;
+  wal::Wal& log = *opened->wal;
   std::vector<ForcedGroup> forced;
   std::vector<wal::GroupWrite> writes;
-  for (const GroupId group : opened.value().groups) {
+  for (const GroupId group : opened->groups) {
     const auto held = log.recover(group, 0);
-    if (!held) {
-      return held.error();
-    }
+    QUORATE_RETURN_IF_ERROR(held);
     const Configuration before = latest_of(held.value());
     if (!before.contains(self)) {
       continue;  // the node was removed, or was never added
@@ -113,12 +100,12 @@ Result<std::vector<ForcedGroup>> force_new_cluster(env::Files& files,
     }
     // The node votes for itself in a new term, so that it is a valid leader of the new
     // configuration.
-    const Index last = held.value().last;
-    const Term term = held.value().hard_state.term.next();
+    const Index last = held->last;
+    const Term term = held->hard_state.term.next();
     wal::GroupWrite& write = writes.emplace_back();
     write.group = group;
     write.hard_state = HardState{term, self};
-    write.entries.push_back({term, last.next(), EntryKind::kConfiguration, after.value().encode()});
+    write.entries.push_back({term, last.next(), EntryKind::kConfiguration, after->encode()});
     forced.push_back({group,
                       before,
                       {last, log.term_at(group, last).value_or(Term{})},
@@ -128,9 +115,7 @@ Result<std::vector<ForcedGroup>> force_new_cluster(env::Files& files,
     return invalid(directory + ": this node is not a member of any group");
   }
   for (const auto& done : {log.write(writes), log.sync(), log.append_end_marker()}) {
-    if (!done) {
-      return done.error();
-    }
+    QUORATE_RETURN_IF_ERROR(done);
   }
   const auto excluded = exclude_others(files, directory, self, forced);
   return excluded ? Result<std::vector<ForcedGroup>>{std::move(forced)} : excluded.error();

@@ -26,7 +26,7 @@ class HashSchedule {
   }
   // Doubles the interval, because the next hash is due while the previous one is still being
   // computed.
-  void skip() { times_ *= times_ < kRarest ? 2 : 1; }
+  void skip() { times_ *= times_ < kMaxFactor ? 2 : 1; }
   // Records how long a hash took, and adapts the interval. The interval is only doubled or halved,
   // so that members with different intervals still hash after some common entries.
   void record_duration(Index applied, Instant begun, Instant done) {
@@ -38,14 +38,14 @@ class HashSchedule {
     const Duration wanted = kShare * (done - begun);
     Duration pause = begun - last_ + Duration{1};
     last_ = done;
-    for (; pause < wanted && times_ < kRarest; pause *= 2) {
+    for (; pause < wanted && times_ < kMaxFactor; pause *= 2) {
       times_ *= 2;
     }
     times_ /= times_ > 1 && pause > 4 * wanted ? 2 : 1;
   }
 
  private:
-  static constexpr std::uint64_t kRarest = std::uint64_t{1} << 40U;
+  static constexpr std::uint64_t kMaxFactor = std::uint64_t{1} << 40U;
 
   // Returns whether the index is a power of two, and hashing has taken little time so far. Hashes
   // after these entries allow comparisons in groups with few entries.

@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::string_view kAnyTitle = "quorate peers ";
 constexpr std::string_view kTitle = "quorate peers 1\n";
-constexpr std::uint64_t kLargest = 1U << 20U;
+constexpr std::uint64_t kMaxFileBytes = 1U << 20U;
 constexpr int kBase = 16;
 
 std::optional<std::uint64_t> take_number(std::string_view& rest, char behind) {
@@ -32,11 +32,9 @@ Result<KnownPeers> KnownPeers::load(env::Files& files, const std::string& path) 
   if (!files.exists(path)) {
     return KnownPeers{};
   }
-  const auto text = env::read_all(files, path, kLargest);
-  if (!text) {
-    return text.error();
-  }
-  if (text.value().starts_with(kAnyTitle) && !text.value().starts_with(kTitle)) {
+  const auto text = env::read_all(files, path, kMaxFileBytes);
+  QUORATE_RETURN_IF_ERROR(text);
+  if (text->starts_with(kAnyTitle) && !text->starts_with(kTitle)) {
     return invalid(path + " has an unknown format; use the version of Quorate that wrote it");
   }
   auto known_peers = parse(text.value());
@@ -49,7 +47,8 @@ Result<KnownPeers> KnownPeers::parse(std::string_view text) {
   const Error broken = corrupt("the list of known nodes is corrupt");
   const std::size_t last_line =
       text.size() < 2 ? std::string_view::npos : text.rfind('\n', text.size() - 2);
-  if (!text.starts_with(kTitle) || last_line == std::string_view::npos || text.size() > kLargest) {
+  if (!text.starts_with(kTitle) || last_line == std::string_view::npos ||
+      text.size() > kMaxFileBytes) {
     return broken;
   }
   std::string_view sum = text.substr(last_line + 1);

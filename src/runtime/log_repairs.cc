@@ -8,7 +8,7 @@ namespace quorate {
 namespace {
 
 // The maximum number of lost entries that are requested together.
-constexpr std::size_t kAtOnce = 64;
+constexpr std::size_t kMaxRequestedEntries = 64;
 constexpr Duration kBetweenRounds = std::chrono::milliseconds{100};
 constexpr Duration kBetweenOffers = std::chrono::seconds{5};
 constexpr Duration kBetweenRequests = std::chrono::milliseconds{500};  // for a snapshot
@@ -127,7 +127,7 @@ void Repairs::on_entry_found(const EntryFound& found, RepairActions& actions) {
   loss->being_written = true;
   if (found.entry.kind == EntryKind::kConfiguration) {
     if (auto held = Configuration::decode(found.entry.payload)) {
-      loss->held = std::move(held.value());
+      loss->held = std::move(*held);
     }
   }
   actions.rewrite.emplace_back(found.group, found.entry);
@@ -195,7 +195,7 @@ void Repairs::on_log_end(const LeaderLogEnd& end) {
   const bool counts = wanted.replaces_log && end.term >= wanted.term;
   if (counts && (!wanted.reaching || end.last < *wanted.reaching)) {
     wanted.reaching = end.last;
-    fence->second.ask_offer_at = Instant::min();
+    fence->second.next_offer_request_at = Instant::min();
   }
 }
 
@@ -300,7 +300,7 @@ void Repairs::rewritten(GroupRepair& fence, Index index, bool done, RepairAction
   std::erase_if(fence.losses,
                 [&](const LossState& each) { return each.what.position.index == index; });
   if (std::ranges::none_of(fence.losses, &LossState::being_written)) {
-    fence.ask_at = Instant::min();  // the next entries can be requested
+    fence.next_request_at = Instant::min();  // the next entries can be requested
   }
 }
 
@@ -320,59 +320,61 @@ bool Repairs::is_unavailable(const GroupRepair& fence) {
 Instant Repairs::work(Instant now, RepairActions& actions) {
   Instant next = kNever;
   for (auto& [group, fence] : repairs_) {
-    if (fence.ask_at <= now) {
-      const bool helps_itself = fence.runs && is_unavailable(fence);
-      fence.ask_at = now + (helps_itself ? kBetweenOffers : kBetweenRounds);
+    if (fence.next_request_at <= now) {
+      const bool takes_own_snapshot = fence.runs && is_unavailable(fence);
+      fence.next_request_at = now + (takes_own_snapshot ? kBetweenOffers : kBetweenRounds);
       if (fence.wanted) {
-        ask_for_snapshot(group, fence, now, actions);
+        request_snapshot(group, fence, now, actions);
       } else {
-        ask(group, fence, actions);
+        request_entries(group, fence, actions);
       }
-      if (helps_itself) {
+      if (takes_own_snapshot) {
         actions.snapshot.emplace_back(group, fence.losses.front().what.position.index);
-      } else if (fence.compacted != kNoNode && fence.ask_offer_at <= now) {
-        fence.ask_offer_at = now + kBetweenOffers;
+      } else if (fence.compacted != kNoNode && fence.next_offer_request_at <= now) {
+        fence.next_offer_request_at = now + kBetweenOffers;
         actions.snapshot_requests.emplace_back(
             fence.compacted,
             SnapshotOfferRequest{group, fence.losses.front().what.position.index, {}});
       }
     }
-    next = std::min(next, fence.ask_at);
+    next = std::min(next, fence.next_request_at);
   }
   return next;
 }
 
-NodeId Repairs::next_to_ask(GroupRepair& fence) {
-  const auto after = fence.members.upper_bound(fence.asked);
-  fence.asked = after == fence.members.end() ? *fence.members.begin() : *after;
-  return fence.asked;
+NodeId Repairs::next_member(GroupRepair& fence) {
+  QUORATE_ASSERT(!fence.members.empty());
+  const auto after = fence.members.upper_bound(fence.last_requested);
+  fence.last_requested = after == fence.members.end() ? *fence.members.begin() : *after;
+  return fence.last_requested;
 }
 
 // Requests a snapshot from another member. If the member has none that reaches far enough, it takes
 // one, and offers it after the next request.
-void Repairs::ask_for_snapshot(GroupId group, GroupRepair& fence, Instant now,
+void Repairs::request_snapshot(GroupId group, GroupRepair& fence, Instant now,
                                RepairActions& actions) {
   const std::optional<Index> reaching = fence.wanted->reaching;
-  if (fence.being_changed || fence.members.empty() || (reaching && now < fence.ask_offer_at)) {
+  if (fence.being_changed || fence.members.empty() ||
+      (reaching && now < fence.next_offer_request_at)) {
     return;
   }
-  const NodeId to = next_to_ask(fence);
+  const NodeId to = next_member(fence);
   if (fence.wanted->replaces_log) {
     actions.log_end_requests.emplace_back(to, LogEndRequest{group, fence.wanted->term});
   }
   if (reaching) {
-    fence.ask_offer_at = now + kBetweenRequests;
+    fence.next_offer_request_at = now + kBetweenRequests;
     actions.snapshot_requests.emplace_back(
         to, SnapshotOfferRequest{group, *reaching, fence.wanted->committed});
   }
 }
 
-void Repairs::ask(GroupId group, GroupRepair& fence, RepairActions& actions) {
+void Repairs::request_entries(GroupId group, GroupRepair& fence, RepairActions& actions) {
   if (fence.being_changed || fence.members.empty()) {
     return;
   }
-  const NodeId to = next_to_ask(fence);
-  std::size_t left = kAtOnce;
+  const NodeId to = next_member(fence);
+  std::size_t left = kMaxRequestedEntries;
   for (const LossState& loss : fence.losses) {
     if (left-- == 0) {
       break;

@@ -150,19 +150,19 @@ class Repairs {
     std::optional<RequiredSnapshot> wanted;  // if set, `losses` is empty
     FencedReplica replica;                   // only for fenced groups
     std::set<NodeId> members;                // without this node
-    NodeId asked;                            // the member that was asked last
-    Instant ask_at = Instant::min();
+    NodeId last_requested;                   // the member that was asked last
+    Instant next_request_at = Instant::min();
     NodeId compacted;  // a member that has a snapshot in place of a lost entry
-    Instant ask_offer_at = Instant::min();
+    Instant next_offer_request_at = Instant::min();
     bool being_changed = false;  // the log is being truncated or replaced
     bool runs = false;           // the group is running, and not fenced
   };
 
   GroupRepair& begin_fence(GroupId group, FencedReplica replica);
-  static void ask(GroupId group, GroupRepair& fence, RepairActions& actions);
-  static void ask_for_snapshot(GroupId group, GroupRepair& fence, Instant now,
+  static void request_entries(GroupId group, GroupRepair& fence, RepairActions& actions);
+  static void request_snapshot(GroupId group, GroupRepair& fence, Instant now,
                                RepairActions& actions);
-  static NodeId next_to_ask(GroupRepair& fence);
+  static NodeId next_member(GroupRepair& fence);
   static bool helps(const GroupRepair& fence, const SnapshotMeta& snapshot);
   static LossState* loss_at(GroupRepair& fence, Index index);
   static void cut_or_replaced(GroupRepair& fence, const LogChange& change);

@@ -5,6 +5,7 @@
 #include <span>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/vector_reuse.h"
 
 namespace quorate {
@@ -72,10 +73,12 @@ void LogWriter::work() {
   }
   if (waiting_.empty()) {
     recycle(waiting_);
-    return append_end_marker();
+    append_end_marker();
+    return;
   }
   if (env_.now() < retry_at_) {
-    return actor_->alarm(retry_at_);
+    actor_->alarm(retry_at_);
+    return;
   }
   const Instant before = env_.now();
   const std::size_t durable = write();
@@ -91,8 +94,8 @@ void LogWriter::work() {
     waiting_.erase(waiting_.begin(), waiting_.begin() + static_cast<std::ptrdiff_t>(durable));
     actor_->alarm(env_.now());
   }
-  if (const auto rot = wal_.take_corrupt_entry()) {
-    driver_.post(CorruptEntryFound{*rot});
+  if (const auto lost = wal_.take_corrupt_entry()) {
+    driver_.post(CorruptEntryFound{*lost});
   }
   if (wal_.needs_maintenance()) {
     request_maintenance_();
@@ -175,13 +178,15 @@ void LogWriter::run_repairs() {
     done = std::visit([&](const auto& what) { return repair(task.group, what, completed.change); },
                       task.what);
     if (!done && wal_.failed()) {
-      return stop_writing(done.error());
+      stop_writing(done.error());
+      return;
     }
     completed.done = done.ok();
   }
   done = wal_.sync();
   if (!done && wal_.failed()) {
-    return stop_writing(done.error());
+    stop_writing(done.error());
+    return;
   }
   for (std::size_t i = 0; i < results.size(); ++i) {
     results[i].done = results[i].done && done.ok();
@@ -201,11 +206,9 @@ Result<void> LogWriter::repair(GroupId group, const Repairs::Truncation& cut,
   // the Raft driver needs this value after an error, too
   change = {Repairs::LogChange::RepairKind::kCut, cut.first, cut.term};
   const auto outline = wal_.outline(group);
-  if (!outline) {
-    return outline.error();
-  }
+  QUORATE_RETURN_IF_ERROR(outline);
   // An earlier attempt may have written a higher term, and then failed because the disk was full.
-  change.term = std::max(outline.value().hard_state.term, cut.term);
+  change.term = std::max(outline->hard_state.term, cut.term);
   wal::GroupWrite write;
   write.group = group;
   write.hard_state = HardState{change.term, kNoNode};
@@ -221,13 +224,11 @@ Result<void> LogWriter::repair(GroupId group, const Repairs::LogReplacement& by,
   const SnapshotMeta& snapshot = by.snapshot;
   change = {Repairs::LogChange::RepairKind::kReplaced, snapshot.last.index};
   const auto outline = wal_.outline(group);
-  if (!outline) {
-    return outline.error();
-  }
-  change.term = std::max(outline.value().hard_state.term, snapshot.last.term);
+  QUORATE_RETURN_IF_ERROR(outline);
+  change.term = std::max(outline->hard_state.term, snapshot.last.term);
   wal::GroupWrite write;
   write.group = group;
-  if (outline.value().hard_state.term < snapshot.last.term) {
+  if (outline->hard_state.term < snapshot.last.term) {
     write.hard_state = HardState{snapshot.last.term, kNoNode};
   }
   if (!by.replaces_log && wal_.term_at(group, snapshot.last.index) == snapshot.last.term) {
@@ -235,7 +236,7 @@ Result<void> LogWriter::repair(GroupId group, const Repairs::LogReplacement& by,
     write.compact = snapshot.last.index;
   } else {
     write.received_snapshot = snapshot;
-    change.index = std::max(snapshot.last.index, outline.value().last);
+    change.index = std::max(snapshot.last.index, outline->last);
   }
   return wal_.write({&write, 1});
 }
@@ -254,6 +255,7 @@ void LogWriter::stop_writing(const Error& error) {
 }
 
 void LogWriter::report_durable(std::size_t count) {
+  QUORATE_ASSERT(count <= waiting_.size());
   for (const wal::GroupWrite& write : std::span{waiting_}.first(count)) {
     completed_.emplace_back(CoreEvent{write.group, Persisted{write.number}});
   }

@@ -23,35 +23,27 @@ Result<wal::DataDirectory> take_directory(env::Env& env, const RuntimeOptions& o
 Result<NodeStorage> NodeStorage::open(env::Env& env, const RuntimeOptions& options,
                                       RuntimeObserver* observer) {
   auto directory = take_directory(env, options);
-  if (!directory) {
-    return directory.error();
-  }
+  QUORATE_RETURN_IF_ERROR(directory);
   // Reads the other files first, so that an invalid one stops the start before the log changes.
-  auto known_peers =
-      KnownPeers::load(env.files(), env::join(directory.value().path(), kKnownPeersFile));
-  if (!known_peers) {
-    return known_peers.error();
-  }
+  auto known_peers = KnownPeers::load(env.files(), env::join(directory->path(), kKnownPeersFile));
+  QUORATE_RETURN_IF_ERROR(known_peers);
   NodeStorage storage;
   storage.known_peers = std::move(*known_peers);
-  storage.snapshots =
-      std::make_unique<wal::SnapshotStore>(env.files(), directory.value().snapshots());
+  storage.snapshots = std::make_unique<wal::SnapshotStore>(env.files(), directory->snapshots());
   QUORATE_RETURN_IF_ERROR(storage.snapshots->check_versions());
-  auto opened = wal::Wal::open(env.files(), std::move(directory.value()), options.log);
-  if (!opened) {
-    return opened.error();
-  }
-  if (!opened.value().unknown.empty()) {
-    storage.unknown_loss = wal::describe(opened.value().unknown.front());
+  auto opened = wal::Wal::open(env.files(), std::move(*directory), options.log);
+  QUORATE_RETURN_IF_ERROR(opened);
+  if (!opened->unknown.empty()) {
+    storage.unknown_loss = wal::describe(opened->unknown.front());
     log_note(observer, "the log is corrupt: " + storage.unknown_loss);
   }
   storage.lost = std::move(opened->lost);
-  if (opened.value().torn) {
+  if (opened->torn) {
     log_note(observer, "the last write of the log was torn by a crash, and is removed: " +
-                           wal::describe(*opened.value().torn));
+                           wal::describe(*opened->torn));
   }
-  storage.wal = std::move(opened.value().wal);
-  storage.groups = std::move(opened.value().groups);
+  storage.wal = std::move(opened->wal);
+  storage.groups = std::move(opened->groups);
   QUORATE_RETURN_IF_ERROR(
       check_role(env.files(), options.directory, options.is_witness, storage.groups.empty()));
   storage.tombstones = std::make_unique<Tombstones>(env.files(), options.directory);

@@ -21,7 +21,7 @@ static Message decode_message(wire::Decoder& decoder, const Bytes& encoded) {
     decoder.fail(message.error().message, message.error().code);
     return {};
   }
-  return std::move(message.value());
+  return std::move(*message);
 }
 
 // Never called, because FrameBodyBuilder encodes group messages. encode() needs it to compile.
@@ -126,7 +126,8 @@ template <std::size_t I>
 void decode_one(std::uint8_t type, wire::Decoder& decoder, std::vector<PeerMessage>& received) {
   if constexpr (I < std::variant_size_v<PeerMessage>) {
     if (type != I + 1) {
-      return decode_one<I + 1>(type, decoder, received);
+      decode_one<I + 1>(type, decoder, received);
+      return;
     }
     std::variant_alternative_t<I, PeerMessage> content;
     layout(decoder, content);

@@ -17,13 +17,13 @@ void PeerNetwork::begin_turn() {
 void PeerNetwork::open_transport() {
   auto opened = std::exchange(open_, nullptr)();
   if (options_.listening) {
-    options_.listening(opened ? Result<env::Address>{opened.value()->address()} : opened.error());
+    options_.listening(opened ? Result<env::Address>{(*opened)->address()} : opened.error());
   }
   if (!opened) {
     log_note(observer_, "cannot connect to other nodes: " + opened.error().message);
     return;
   }
-  transport_ = std::move(opened.value());
+  transport_ = std::move(*opened);
   for (const auto& [node, address] : options_.contacts) {
     if (node != options_.id) {
       transport_->set_address(node, address);

@@ -52,7 +52,9 @@ void SentRequests::expire(Instant now) {
   end_all(unknown("the request was sent to another member, and no response arrived in time"),
           [this, now](const SentRequest& sent) {
             const bool late = sent.deadline <= now;
-            deadline_ = late ? deadline_ : std::min(deadline_, sent.deadline);
+            if (!late) {
+              deadline_ = std::min(deadline_, sent.deadline);
+            }
             return late;
           });
 }

@@ -4,6 +4,7 @@
 //       using Response = Time;
 //       static constexpr std::uint64_t kKind = kGetTime;    // a PeerRequestKind
 //       static constexpr bool kRepeatable = true;           // may be carried out several times
+//       static constexpr Duration kTimeout = 2s;            // optional
 //       std::int64_t lease = 0;
 //     };
 //     void layout(auto& io, Is<GetTime> auto& v) { io("lease", v.lease); }    // wire/encoder.h
@@ -56,7 +57,7 @@ struct PeerRequestTask {
   std::uint64_t kind = 0;
   Bytes body;
   bool repeatable = false;  // the request may be carried out several times
-  Duration patience{0};     // the time until the outcome is unknown; 0: RuntimeOptions::deadline
+  Duration timeout{0};      // the time until the outcome is unknown; 0: RuntimeOptions::deadline
   Done done;
   Instant deadline{};  // set by the runtime
 };
@@ -81,14 +82,14 @@ class PeerRequests {
 
   template <class Request, class Answered>
   void ask(NodeId member, const Request& request, Answered done) {
-    ask_as(member, {}, request, std::move(done));
+    send_typed(member, {}, request, std::move(done));
   }
   // Sends the request to the leader of the group, which can be this member. If no leader accepts
   // the request, repeats it until the deadline. A repeatable request is also sent again if the
   // leader changes or a connection is lost.
   template <class Request, class Answered>
   void ask_leader(GroupId group, const Request& request, Answered done) {
-    ask_as(kNoNode, group, request, std::move(done));
+    send_typed(kNoNode, group, request, std::move(done));
   }
   // Sets the handler of a request type. The handler receives the sender, the request, and a
   // function that sends the response. An empty response means that the request had no effect and
@@ -100,7 +101,8 @@ class PeerRequests {
                                                                Respond respond) {
       Request request;
       if (const auto read = unpack(body.text(), request); !read) {
-        return respond(refused(Refusal::kInvalid, read.error().message));
+        respond(refused(Refusal::kInvalid, read.error().message));
+        return;
       }
       handler(from, request,
               [respond = std::move(respond)](const std::optional<Response>& response) {
@@ -124,17 +126,17 @@ class PeerRequests {
     return decoder.failed() ? Result<void>{decoder.error()} : Result<void>{};
   }
   template <class Request, class Answered>
-  void ask_as(NodeId member, GroupId group, const Request& request, Answered done) {
-    PeerRequestTask ask;
-    ask.member = member;
-    ask.group = group;
-    ask.kind = Request::kKind;
-    ask.body = Bytes::copy_of(std::string_view{pack(request)});
-    ask.repeatable = Request::kRepeatable;
-    if constexpr (requires { Request::kPatience; }) {
-      ask.patience = Request::kPatience;
+  void send_typed(NodeId member, GroupId group, const Request& request, Answered done) {
+    PeerRequestTask task;
+    task.member = member;
+    task.group = group;
+    task.kind = Request::kKind;
+    task.body = Bytes::copy_of(std::string_view{pack(request)});
+    task.repeatable = Request::kRepeatable;
+    if constexpr (requires { Request::kTimeout; }) {
+      task.timeout = Request::kTimeout;
     }
-    ask.done = [done = std::move(done)](Outcome outcome) {
+    task.done = [done = std::move(done)](Outcome outcome) {
       typename Request::Response response{};
       if (outcome.done()) {
         if (const auto read = unpack(outcome.result, response); !read) {
@@ -143,7 +145,7 @@ class PeerRequests {
       }
       done(outcome, response);
     };
-    ask_peer(std::move(ask));
+    ask_peer(std::move(task));
   }
 };
 

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "base/assert.h"
 #include "env/actor.h"
 #include "quorate/bytes.h"
 #include "quorate/time.h"
@@ -50,6 +51,7 @@ class PeerTransport {
   // Sets the addresses of a node that has several. Requires: there is at least one. A transport
   // that uses only one address takes the first.
   virtual void set_addresses(NodeId node, const std::vector<env::Address>& addresses) {
+    QUORATE_ASSERT(!addresses.empty());
     set_address(node, addresses.front());
   }
   // Sets the address of this node, which it sends to other nodes when it connects.

@@ -9,8 +9,7 @@ namespace quorate {
 namespace {
 
 bool is_joint(const Entry& entry) {
-  return entry.kind == EntryKind::kConfiguration &&
-         Configuration::decode(entry.payload).value().joint();
+  return entry.kind == EntryKind::kConfiguration && Configuration::decode(entry.payload)->joint();
 }
 
 }  // namespace

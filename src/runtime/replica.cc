@@ -108,12 +108,14 @@ Replica::PendingWork& Replica::pending_work() {
 // the entry before it learns the position. The result of the command is then lost.
 void Replica::await(LogPosition position, Completion completion) {
   if (end_reason_ != nullptr) {
-    return completion.callback(unknown(*end_reason_, position), nullptr);
+    completion.callback(unknown(*end_reason_, position), nullptr);
+    return;
   }
   if (position.index <= delivered_ || core_.poisoned()) {
-    return completion.callback(
+    completion.callback(
         unknown("this member may have applied the entry before it learned its position", position),
         nullptr);
+    return;
   }
   pending_work().proposals.wait(position, completion.deadline, std::move(completion.callback));
 }
@@ -189,7 +191,8 @@ void Replica::step(ReplicaEvent& pending, DriverTurn& turn) {
     if (request) {
       turn.output.answers.push_back({id, Refused{Refusal::kShutDown, {}, *end_reason_}});
     }
-    return handle_answers(pending, id, turn);
+    handle_answers(pending, id, turn);
+    return;
   }
   if (pending.term != Term{}) {
     if (const BasicStatus at = raft().basic_status();
@@ -198,13 +201,15 @@ void Replica::step(ReplicaEvent& pending, DriverTurn& turn) {
           "this node does not lead in term " + std::to_string(pending.term.value());
       turn.output.answers.push_back(
           {id, Refused{Refusal::kNotLeader, at.leader != at.id ? at.leader : kNoNode, why}});
-      return handle_answers(pending, id, turn);
+      handle_answers(pending, id, turn);
+      return;
     }
   }
   if (is_read_only_ && std::holds_alternative<Propose>(pending.event) &&
       raft().basic_status().role == Role::kLeader) {
     turn.output.answers.push_back({id, Refused{Refusal::kInvalid, {}, "the group is read-only"}});
-    return handle_answers(pending, id, turn);
+    handle_answers(pending, id, turn);
+    return;
   }
   if (pending.is_timed) {
     write_timestamp(std::get<Propose>(pending.event).payload, turn.wall_clock());
@@ -412,7 +417,8 @@ Instant Replica::next_leader_duty() const {
 
 void Replica::set_command_timer(std::optional<Timestamp> due) {
   if (!due) {
-    return command_timer_.reset();
+    command_timer_.reset();
+    return;
   }
   if (command_timer_ == nullptr) {
     command_timer_ = std::make_unique<CommandTimer>();
@@ -566,6 +572,7 @@ void Replica::deliver(DriverTurn& turn) {
     turn.applier.push_back({id_, SkipCommands{members().skipped_commands()}});
   }
   if (!output.committed.empty()) {
+    QUORATE_ASSERT(output.committed.front().index == delivered_.next());
     ApplyBatch batch;
     pending_work_->proposals.take_applied(output.committed, batch.due);
     delivered_ = output.committed.back().index;
@@ -625,7 +632,7 @@ void Replica::promote_learners(DriverTurn& turn) {
 // Decodes the members in each call. Calls are rare, and a copy would need memory in every group.
 Members Replica::members() const {
   auto members = Members::decode(core_.raft().configuration().context);
-  return members ? std::move(members.value()) : Members{};
+  return members ? std::move(*members) : Members{};
 }
 
 void Replica::update_configuration() {
@@ -635,20 +642,20 @@ void Replica::update_configuration() {
     log_note(observer_, id_,
              "the configuration has no valid addresses: " + members.error().message);
   }
-  has_new_skips_ = members && !members.value().skipped_commands().empty();
-  is_read_only_ = members && members.value().is_read_only();
+  has_new_skips_ = members && !members->skipped_commands().empty();
+  is_read_only_ = members && members->is_read_only();
   has_learners_to_promote_ =
       std::ranges::any_of(core_.raft().configuration().learners, [&](NodeId id) {
-        const Location* member = members ? members.value().find(id) : nullptr;
+        const Location* member = members ? members->find(id) : nullptr;
         return member != nullptr && member->promote;
       });
-  const Location* self = members ? members.value().find(raft().basic_status().id) : nullptr;
+  const Location* self = members ? members->find(raft().basic_status().id) : nullptr;
   const bool has_better_leader =
-      self != nullptr && std::ranges::any_of(members.value().all(), [self](const Location& other) {
+      self != nullptr && std::ranges::any_of(members->all(), [self](const Location& other) {
         return other.priority > self->priority;
       });
   handover_ = has_better_leader ? std::make_unique<Handover>() : nullptr;
-  core_.set_witnesses(members ? members.value().witnesses() : std::vector<NodeId>{});
+  core_.set_witnesses(members ? members->witnesses() : std::vector<NodeId>{});
   if (observer_ != nullptr) {
     observer_->on_configuration(id_, core_.raft().configuration());
   }

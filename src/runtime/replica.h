@@ -15,6 +15,7 @@
 #include <variant>
 #include <vector>
 
+#include "base/assert.h"
 #include "base/ring.h"
 #include "base/vector_reuse.h"
 #include "env/env.h"
@@ -74,8 +75,10 @@ class EventQueues {
   // Calls `take` with each event of a queue, in order. Requires: nothing is added meanwhile.
   template <class Take>
   void each(const Queue& queue, Take take) {
+    const std::size_t count = links_.size();
     for (std::uint32_t at = queue.first; at != kNone; at = links_[at].next) {
       take(links_[at].event);
+      QUORATE_ASSERT(links_.size() == count);
     }
   }
   void clear() { recycle(links_); }
@@ -97,6 +100,7 @@ class EncodedEntries {
   void clear() { *this = {}; }
   // Stores the encoded form of these entries, in place of earlier ones.
   void set(std::span<const Entry> entries, Bytes bytes) {
+    QUORATE_ASSERT(!entries.empty());
     first_ = entries.front().index;
     last_ = entries.back().position();
     bytes_ = std::move(bytes);
@@ -159,7 +163,10 @@ class Replica {
   [[nodiscard]] std::string report() const { return core_.report(); }
 
   // Sets where events are queued. Requires: no event was added yet.
-  void set_event_queues(EventQueues& event_queues) { event_queues_ = &event_queues; }
+  void set_event_queues(EventQueues& event_queues) {
+    QUORATE_ASSERT(events_.first == EventQueues::kNone);
+    event_queues_ = &event_queues;
+  }
 
   // Adds an event, which the next turn() handles. If the event is a request, the caller passes
   // `completion`, or `by` if another member has forwarded the request. Each request is completed

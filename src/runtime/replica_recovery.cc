@@ -15,8 +15,8 @@ bool unreadable(const Result<wal::Manifest>& read) {
 
 // Verifies the snapshot, and repeats this a few times if the disk reports read errors, which may be
 // temporary.
-Result<wal::Manifest> verify_with_patience(wal::SnapshotStore& snapshots, GroupId id,
-                                           const LogPosition& last) {
+Result<wal::Manifest> verify_with_retries(wal::SnapshotStore& snapshots, GroupId id,
+                                          const LogPosition& last) {
   constexpr int kAttempts = 3;
   auto verified = snapshots.verify(id, last);
   for (int i = 1; i < kAttempts && unreadable(verified); ++i) {
@@ -39,8 +39,8 @@ Result<RecoveredReplica> recover(GroupId id, std::unique_ptr<StateMachine> machi
     return Error{at.error().code, group + "the state machine's position: " + at.error().message};
   }
   const SnapshotMeta snapshot = recovered.snapshot.value_or(SnapshotMeta{});
-  if (at.value().last.index < snapshot.last.index) {
-    if (const auto verified = verify_with_patience(snapshots, id, snapshot.last); !verified) {
+  if (at->last.index < snapshot.last.index) {
+    if (const auto verified = verify_with_retries(snapshots, id, snapshot.last); !verified) {
       const Error& error = verified.error();
       const bool others_have_one = snapshot.configuration.members().size() > 1;
       const bool lost = error.code == ErrorCode::kCorrupt || error.code == ErrorCode::kNotFound ||
@@ -61,11 +61,11 @@ Result<RecoveredReplica> recover(GroupId id, std::unique_ptr<StateMachine> machi
     }
     at.value() = snapshot;
   }
-  if (at.value().last.index == Index{}) {
+  if (at->last.index == Index{}) {
     at.value() = snapshot;  // nothing was applied, so the members are those of the group's creation
   }
-  if (at.value().last.index > recovered.last) {
-    return corrupt(group + "the state machine has applied " + describe(at.value().last) +
+  if (at->last.index > recovered.last) {
+    return corrupt(group + "the state machine has applied " + describe(at->last) +
                    ", but the log ends at " + std::to_string(recovered.last.value()) +
                    ": one of them belongs to another node, or was restored from a backup. Remove "
                    "this node from the group, and add it again with an empty directory");
@@ -80,18 +80,16 @@ Result<RecoveredReplica> recover(GroupId id, std::unique_ptr<StateMachine> machi
     replica.core.configurations.push_back({index, std::move(configuration)});
   }
   replica.core.tail = std::move(recovered.tail);
-  replica.core.applied = at.value().last.index;
-  replica.open_machine = {std::move(machine), std::move(at.value())};
+  replica.core.applied = at->last.index;
+  replica.open_machine = {std::move(machine), std::move(*at)};
   return replica;
 }
 
 Result<RecoveredReplica> begin_new_replica(std::unique_ptr<StateMachine> machine,
                                            Configuration members) {
   const auto blob = call_user_code("open()", [&] { return machine->open(); });
-  if (!blob) {
-    return blob.error();
-  }
-  if (!blob.value().empty()) {
+  QUORATE_RETURN_IF_ERROR(blob);
+  if (!blob->empty()) {
     return invalid("the state machine is not empty, but the group is new");
   }
   RecoveredReplica replica;

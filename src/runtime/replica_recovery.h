@@ -24,7 +24,7 @@ struct RecoveredReplica {
 // than the snapshot contains.
 Result<RecoveredReplica> recover(GroupId group, std::unique_ptr<StateMachine> machine,
                                  wal::RecoveredGroup recovered, wal::SnapshotStore& snapshots);
-// Prepares a replica of a new group. Requires: the state machine has no state.
+// Prepares a replica of a new group. Returns an error if the state machine has a state.
 Result<RecoveredReplica> begin_new_replica(std::unique_ptr<StateMachine> machine,
                                            Configuration members);
 

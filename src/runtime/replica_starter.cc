@@ -40,11 +40,9 @@ Result<void> ReplicaStarter::start_all() {
   std::map<GroupId, LogPosition> recorded;
   DriverTasks tasks;
   const auto damaged = fences_.groups_with_losses();
-  if (!damaged) {
-    return damaged.error();
-  }
+  QUORATE_RETURN_IF_ERROR(damaged);
   for (const GroupId group : storage_.groups) {
-    if (damaged.value().contains(group)) {
+    if (damaged->contains(group)) {
       auto fence = fences_.fence_for_losses(group);
       QUORATE_RETURN_IF_ERROR(fence);
       if (fence->snapshot) {
@@ -54,13 +52,11 @@ Result<void> ReplicaStarter::start_all() {
       continue;
     }
     auto recovered = storage_.wal->recover(group, kTailBytes);
-    if (!recovered) {
-      return recovered.error();
+    QUORATE_RETURN_IF_ERROR(recovered);
+    if (recovered->snapshot) {
+      recorded[group] = recovered->snapshot->last;
     }
-    if (recovered.value().snapshot) {
-      recorded[group] = recovered.value().snapshot->last;
-    }
-    intact.emplace(group, std::move(recovered.value()));
+    intact.emplace(group, std::move(*recovered));
   }
   QUORATE_RETURN_IF_ERROR(storage_.snapshots->sweep(recorded));
   for (auto& [group, recovered] : intact) {
@@ -77,15 +73,10 @@ Result<void> ReplicaStarter::start_all() {
 Result<void> ReplicaStarter::start_group(GroupId group, wal::RecoveredGroup recovered,
                                          DriverTasks& tasks) {
   auto machine = make_machine(machines_, group);
-  if (!machine) {
-    return machine.error();
-  }
-  auto replica =
-      recover(group, std::move(machine.value()), std::move(recovered), *storage_.snapshots);
-  if (!replica) {
-    return replica.error();
-  }
-  if (!replica.value().snapshot_error.empty()) {
+  QUORATE_RETURN_IF_ERROR(machine);
+  auto replica = recover(group, std::move(*machine), std::move(recovered), *storage_.snapshots);
+  QUORATE_RETURN_IF_ERROR(replica);
+  if (!replica->snapshot_error.empty()) {
     auto fence = fences_.fence_for_snapshot(group, replica->snapshot_error);
     QUORATE_RETURN_IF_ERROR(fence);
     tasks.emplace_back(std::move(fence->task));
@@ -93,10 +84,10 @@ Result<void> ReplicaStarter::start_group(GroupId group, wal::RecoveredGroup reco
   }
   // Counts the commands from before the restart. Otherwise, the log of a node that restarts often
   // would never be compacted.
-  Applier::OpenMachine& open_machine = replica.value().open_machine;
+  Applier::OpenMachine& open_machine = replica->open_machine;
   open_machine.bytes_since_snapshot = storage_.wal->bytes_between(
-      group, replica.value().core.snapshot.last.index, open_machine.at.last.index);
-  tasks.emplace_back(AddReplica{make_replica(group, std::move(replica.value()))});
+      group, replica->core.snapshot.last.index, open_machine.at.last.index);
+  tasks.emplace_back(AddReplica{make_replica(group, std::move(*replica))});
   return {};
 }
 
@@ -109,7 +100,7 @@ bool ReplicaStarter::restart_replica(GroupId group) {
       return true;
     }
   }
-  auto started = recovered ? start_group(group, std::move(recovered.value()), tasks)
+  auto started = recovered ? start_group(group, std::move(*recovered), tasks)
                            : Result<void>{recovered.error()};
   if (!started) {
     const std::string why = "cannot start: " + started.error().message;
@@ -128,16 +119,13 @@ Result<Applier::OpenMachine> ReplicaStarter::reopen_machine(GroupId group) {
   auto recovered = storage_.wal->recover(group, 0);
   QUORATE_RETURN_IF_ERROR(recovered);
   auto machine = make_machine(machines_, group);
-  if (!machine) {
-    return machine.error();
-  }
-  auto replica =
-      recover(group, std::move(machine.value()), std::move(recovered.value()), *storage_.snapshots);
+  QUORATE_RETURN_IF_ERROR(machine);
+  auto replica = recover(group, std::move(*machine), std::move(*recovered), *storage_.snapshots);
   QUORATE_RETURN_IF_ERROR(replica);
   if (!replica->snapshot_error.empty()) {
     return corrupt(replica->snapshot_error);
   }
-  return std::move(replica.value().open_machine);
+  return std::move(replica->open_machine);
 }
 
 void ReplicaStarter::create(GroupId group, Configuration members, Done done) {
@@ -161,13 +149,13 @@ void ReplicaStarter::create(GroupId group, Configuration members, Done done) {
     done(std::move(outcome));
   };
   auto machine = make_machine(machines_, group);
-  auto replica = machine ? begin_new_replica(std::move(machine.value()), members)
+  auto replica = machine ? begin_new_replica(std::move(*machine), members)
                          : Result<RecoveredReplica>{machine.error()};
   if (!replica) {
     done(refused(Refusal::kInvalid, replica.error().message));
     return;
   }
-  const auto initial = std::make_shared<RecoveredReplica>(std::move(replica.value()));
+  const auto initial = std::make_shared<RecoveredReplica>(std::move(*replica));
   initial->core.hard_state = removed.value_or(Tombstone{}).hard_state;
   driver_.post(
       CreateReplica{group, std::move(members),
@@ -185,13 +173,12 @@ std::shared_ptr<Replica> ReplicaStarter::make_replica(GroupId id, RecoveredRepli
   core.run_id = env_.random() | 1U;
   core.seed = env_.random();
   auto raft = Raft::create(core, std::move(replica.core), env_.now());
-  QUORATE_ASSERT(raft.ok(), raft.error().message);
+  QUORATE_ASSERT(raft.has_value(), raft.error().message);
   applier_.add_group(id, std::move(replica.open_machine));
   if (own.snapshot_after_bytes) {
     applier_.put({id, SetSnapshotInterval{*own.snapshot_after_bytes}});
   }
-  return std::make_shared<Replica>(id, std::move(raft.value()), history_, observer_,
-                                   options_.is_witness);
+  return std::make_shared<Replica>(id, std::move(*raft), history_, observer_, options_.is_witness);
 }
 
 bool ReplicaStarter::reserve_group(GroupId group) {

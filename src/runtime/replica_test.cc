@@ -31,9 +31,9 @@ constexpr Term kTerm{1};
 class OneMemberTest : public ::testing::Test {
  protected:
   OneMemberTest(NodeId id, InitialState restored)
-      : group_(kFollowed, core(id, std::move(restored)), std::make_shared<FlightRecorder>(),
-               nullptr) {
-    group_.set_event_queues(turn_.event_queues);
+      : replica_(kFollowed, core(id, std::move(restored)), std::make_shared<FlightRecorder>(),
+                 nullptr) {
+    replica_.set_event_queues(turn_.event_queues);
   }
 
   static Raft core(NodeId id, InitialState restored) {
@@ -44,7 +44,7 @@ class OneMemberTest : public ::testing::Test {
   }
   void turn() {
     turn_.now = now_;
-    group_.turn(turn_);
+    replica_.turn(turn_);
     turn_.event_queues.clear();
     for (ApplierTask& task : std::exchange(turn_.applier, {})) {
       if (auto* query = std::get_if<RunQuery>(&task.what)) {
@@ -59,12 +59,12 @@ class OneMemberTest : public ::testing::Test {
 
   // Passes on a command that `peer` has forwarded in its request `number`.
   void add_forwarded(NodeId peer, std::uint64_t number) {
-    group_.add_event(Propose{{}, Bytes::copy_of("x"), peer}, {}, {peer, number});
+    replica_.add_event(Propose{{}, Bytes::copy_of("x"), peer}, {}, {peer, number});
   }
 
   Instant now_;
   DriverTurn turn_;
-  Replica group_;
+  Replica replica_;
 };
 
 // Runs a follower that knows its leader.
@@ -77,7 +77,7 @@ class ReplicaTest : public OneMemberTest {
   }
 
   void hear(MessageBody received) {
-    group_.add_event(Received{Message{kLeading, kFollowing, kTerm, std::move(received)}});
+    replica_.add_event(Received{Message{kLeading, kFollowing, kTerm, std::move(received)}});
     turn();
   }
 
@@ -90,8 +90,8 @@ TEST_F(ReplicaTest, AMessageIsSentInTheTurnInWhichItsWriteBecomesDurable) {
   turn_.outbox.flush(read);
   EXPECT_THAT(received, IsEmpty());  // the first answer waits until the term is durable
   ASSERT_THAT(turn_.writes, SizeIs(1));
-  group_.add_event(Received{Message{kLeading, kFollowing, kTerm, Append{}}});
-  group_.add_event(Persisted{turn_.writes[0].number});
+  replica_.add_event(Received{Message{kLeading, kFollowing, kTerm, Append{}}});
+  replica_.add_event(Persisted{turn_.writes[0].number});
   turn();
   turn_.outbox.flush(read);
   EXPECT_THAT(received, SizeIs(2));
@@ -103,7 +103,7 @@ TEST_F(ReplicaTest, OnlyTheNewestAnswersAreKeptWhileTheDiskHangs) {
     hear(Append{{}, {}, Round{i}, {}});
   }
   ASSERT_THAT(turn_.writes, SizeIs(1));
-  group_.add_event(Persisted{turn_.writes[0].number});
+  replica_.add_event(Persisted{turn_.writes[0].number});
   turn();
   std::vector<PeerMessage> received;
   turn_.outbox.flush(
@@ -114,14 +114,14 @@ TEST_F(ReplicaTest, OnlyTheNewestAnswersAreKeptWhileTheDiskHangs) {
 }
 
 TEST_F(ReplicaTest, AReadIsRefusedAtItsDeadlineIfItsEntriesDoNotArrive) {
-  group_.add_event(Read{{}, ReadKind::kLinearizable},
-                   {[this](const Outcome& outcome, const StateMachine*) {
-                      answers_.push_back(describe(outcome));
-                    },
-                    now_ + seconds{5}});
+  replica_.add_event(Read{{}, ReadKind::kLinearizable},
+                     {[this](const Outcome& outcome, const StateMachine*) {
+                        answers_.push_back(describe(outcome));
+                      },
+                      now_ + seconds{5}});
   turn();
   hear(ReadIndexAnswer{{Options{}.run_id, 1}, Index{7}});
-  EXPECT_LE(group_.wake_at(), now_ + seconds{5});
+  EXPECT_LE(replica_.wake_at(), now_ + seconds{5});
   now_ += seconds{4};
   turn();
   EXPECT_THAT(answers_, IsEmpty());
@@ -133,17 +133,17 @@ TEST_F(ReplicaTest, AReadIsRefusedAtItsDeadlineIfItsEntriesDoNotArrive) {
 // The leader has appended this member's proposal at index 1.
 TEST_F(ReplicaTest, AForwardedProposalIsDoneWhenThisMemberAppliesItsEntry) {
   const auto await = [this](std::uint64_t term) {
-    group_.await({Index{1}, Term{term}}, {[this](const Outcome& outcome, StateMachine*) {
-                                            answers_.push_back(describe(outcome));
-                                          },
-                                          now_ + seconds{5}});
+    replica_.await({Index{1}, Term{term}}, {[this](const Outcome& outcome, StateMachine*) {
+                                              answers_.push_back(describe(outcome));
+                                            },
+                                            now_ + seconds{5}});
   };
   await(1);
   await(7);
   const Entry entry{kTerm, Index{1}, EntryKind::kCommand, Bytes::copy_of("x")};
   hear(Append{{}, Index{1}, {}, {entry}});
   EXPECT_THAT(answers_, IsEmpty()) << "the entry is not durable here";
-  group_.add_event(Persisted{turn_.writes.back().number});
+  replica_.add_event(Persisted{turn_.writes.back().number});
   turn();
   EXPECT_THAT(answers_, ElementsAre(StartsWith("failed at 1/7"), "done at 1/1"));
   answers_.clear();
@@ -152,12 +152,12 @@ TEST_F(ReplicaTest, AForwardedProposalIsDoneWhenThisMemberAppliesItsEntry) {
 }
 
 TEST_F(ReplicaTest, AForwardedProposalWhoseEntryDoesNotArriveIsUnknownAtItsDeadline) {
-  group_.await({Index{1}, kTerm}, {[this](const Outcome& outcome, StateMachine*) {
-                                     answers_.push_back(describe(outcome));
-                                   },
-                                   now_ + seconds{5}});
+  replica_.await({Index{1}, kTerm}, {[this](const Outcome& outcome, StateMachine*) {
+                                       answers_.push_back(describe(outcome));
+                                     },
+                                     now_ + seconds{5}});
   turn();
-  EXPECT_LE(group_.wake_at(), now_ + seconds{5});
+  EXPECT_LE(replica_.wake_at(), now_ + seconds{5});
   now_ += seconds{5};
   turn();
   EXPECT_THAT(answers_, ElementsAre(StartsWith("unknown at 1/1")));
@@ -198,13 +198,13 @@ class PromotionTest : public OneMemberTest {
   }
   void write() {
     for (const wal::GroupWrite& task : std::exchange(turn_.writes, {})) {
-      group_.add_event(Persisted{task.number});
+      replica_.add_event(Persisted{task.number});
     }
     turn();
   }
   void learner_says(MessageBody received) {
-    const Term term = group_.raft().basic_status().term;
-    group_.add_event(Received{Message{kFollowing, kLeading, term, std::move(received)}});
+    const Term term = replica_.raft().basic_status().term;
+    replica_.add_event(Received{Message{kFollowing, kLeading, term, std::move(received)}});
     turn();
   }
   // Commits an entry. Then the learner acknowledges all entries except the last `behind` ones.
@@ -214,22 +214,24 @@ class PromotionTest : public OneMemberTest {
     write();
     now_ += milliseconds{50};
     learner_says(
-        AppendAccepted{Index{group_.raft().basic_status().committed.value() - behind}, Round{1}});
+        AppendAccepted{Index{replica_.raft().basic_status().committed.value() - behind}, Round{1}});
   }
   // The learner receives the last entry right after the leader has checked its progress. Then the
   // group becomes quiescent.
   void catch_up_and_fall_asleep() {
     write();
     write();
-    const Index last = group_.raft().basic_status().last.index;
-    group_.add_event(Applied{last});
+    const Index last = replica_.raft().basic_status().last.index;
+    replica_.add_event(Applied{last});
     now_ += seconds{1};
     learner_says(HeartbeatAnswer{Round{1}});
     now_ += milliseconds{1};
     learner_says(AppendAccepted{last, Round{1}});
-    ASSERT_TRUE(group_.raft().basic_status().asleep);
+    ASSERT_TRUE(replica_.raft().basic_status().asleep);
   }
-  [[nodiscard]] bool promoted() const { return group_.raft().configuration().is_voter(kFollowing); }
+  [[nodiscard]] bool promoted() const {
+    return replica_.raft().configuration().is_voter(kFollowing);
+  }
 };
 
 TEST_F(PromotionTest, ALeaderRespondsWithThePositionInTheTurnInWhichItAppends) {
@@ -237,7 +239,7 @@ TEST_F(PromotionTest, ALeaderRespondsWithThePositionInTheTurnInWhichItAppends) {
   turn();
   ASSERT_THAT(turn_.responses, SizeIs(1));
   EXPECT_TRUE(turn_.responses[0].outcome.done());
-  EXPECT_EQ(turn_.responses[0].outcome.position, group_.raft().basic_status().last);
+  EXPECT_EQ(turn_.responses[0].outcome.position, replica_.raft().basic_status().last);
 }
 
 TEST_F(PromotionTest, ALearnerThatIsAlwaysALittleBehindBecomesAVoter) {
@@ -258,8 +260,8 @@ TEST_F(PromotionTest, ALearnerThatFallsBehindDoesNotBecomeAVoter) {
 
 TEST_F(PromotionTest, ALearnerThatCatchesUpAsItsGroupBecomesQuiescentBecomesAVoter) {
   catch_up_and_fall_asleep();
-  ASSERT_LT(group_.wake_at(), now_ + seconds{1});
-  now_ = group_.wake_at();
+  ASSERT_LT(replica_.wake_at(), now_ + seconds{1});
+  now_ = replica_.wake_at();
   turn();
   EXPECT_TRUE(promoted());
 }
@@ -271,7 +273,7 @@ class LearnerForGoodTest : public PromotionTest {
 
 TEST_F(LearnerForGoodTest, DoesNotKeepItsGroupAwake) {
   catch_up_and_fall_asleep();
-  EXPECT_EQ(group_.wake_at(), kNever);
+  EXPECT_EQ(replica_.wake_at(), kNever);
   EXPECT_FALSE(promoted());
 }
 
@@ -281,7 +283,7 @@ TEST_F(PromotionTest, ANewLeaderPromotesNoLearnerBeforeItsFirstCommit) {
   write();
   now_ += milliseconds{500};
   turn();
-  EXPECT_GT(group_.raft().basic_status().committed, Index{100});
+  EXPECT_GT(replica_.raft().basic_status().committed, Index{100});
   EXPECT_FALSE(promoted());
 }
 

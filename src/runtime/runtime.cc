@@ -136,7 +136,9 @@ Result<std::unique_ptr<PeerTransport>> Runtime::Parts::open_transport() {
   settings.also_listen = options.also_listen;
   settings.layer = options.peer_layer;
   settings.advertised = options.advertised.value_or(options.listen);
-  settings.enquired = [this](const Bytes& request) { return answer_discovery(request); };
+  settings.on_discovery_request = [this](const Bytes& request) {
+    return answer_discovery(request);
+  };
   settings.note = [this](const std::string& text) { log_note(observer, text); };
   settings.remember = [this](std::string text) {
     workers.post_to_reader({GroupId{}, SaveKnownPeers{std::move(text)}});
@@ -146,9 +148,7 @@ Result<std::unique_ptr<PeerTransport>> Runtime::Parts::open_transport() {
 
 Result<std::string> Runtime::Parts::answer_discovery(const Bytes& request) const {
   const auto group = decode_discovery_request(request);
-  if (!group) {
-    return group.error();
-  }
+  QUORATE_RETURN_IF_ERROR(group);
   DiscoveryReport report;
   report.cluster = options.cluster;
   report.sender = options.id;
@@ -293,7 +293,7 @@ void Runtime::change(GroupId group, ReviseConfiguration revise, Done done,
 
 void Runtime::ask_peer(PeerRequestTask request) {
   request.deadline =
-      request.patience > Duration{0} ? parts_->env.now() + request.patience : parts_->deadline();
+      request.timeout > Duration{0} ? parts_->env.now() + request.timeout : parts_->deadline();
   parts_->inbox.post(std::move(request));
 }
 

@@ -16,7 +16,7 @@ constexpr std::uint64_t kPieceBytes = 256U << 10U;
 constexpr std::uint64_t kMaxRequestedPieces = 4;
 // With a low bandwidth limit, the pieces become smaller, so that this many fit into a second.
 // Otherwise, the long pauses between them would look like a stalled transfer.
-constexpr std::uint64_t kLeastPiecesPerSecond = 20;
+constexpr std::uint64_t kMinPiecesPerSecond = 20;
 // If no piece arrives for kPieceTimeout, this node requests the missing pieces again. If none
 // arrives for kTransferTimeout, it ends the transfer, and the sender's core starts another one.
 constexpr Duration kPieceTimeout = std::chrono::seconds{1};
@@ -62,23 +62,23 @@ void Snapshotter::work() {
 
 // ---- Snapshots of this node
 
-void Snapshotter::on_complete_snapshot(const SnapshotterTask& task, CompleteSnapshot& making) {
-  Result<void> made = call_user_code("finishing the snapshot", making.finish);
+void Snapshotter::on_complete_snapshot(const SnapshotterTask& task, CompleteSnapshot& complete) {
+  Result<void> made = call_user_code("finishing the snapshot", complete.finish);
   if (made) {
-    const auto sealed = snapshots_.seal(task.group, making.snapshot);
+    const auto sealed = snapshots_.seal(task.group, complete.snapshot);
     made = sealed ? Result<void>{} : Result<void>{sealed.error()};
   }
   if (!made && snapshots_.is_ending()) {
     return;  // the next start deletes the unfinished files
   }
   if (!made) {
-    snapshots_.discard(task.group, making.snapshot.last);
+    snapshots_.discard(task.group, complete.snapshot.last);
     log_note(observer_, task.group,
-             "no snapshot at " + describe(making.snapshot.last) + ": " + made.error().message);
+             "no snapshot at " + describe(complete.snapshot.last) + ": " + made.error().message);
   }
   SnapshotEnded ended;
   if (made) {
-    ended.made = std::move(making.snapshot);
+    ended.made = std::move(complete.snapshot);
   } else {
     ended.why = made.error().message;
   }
@@ -94,7 +94,7 @@ void Snapshotter::on_delete_older_snapshots(const SnapshotterTask& task,
                                             DeleteOlderSnapshots& keep) {
   auto there = snapshots_.list(task.group);
   Result<void> done = there ? Result<void>{} : Result<void>{there.error()};
-  for (std::size_t i = 0; done && i < there.value().size(); ++i) {
+  for (std::size_t i = 0; done && i < there->size(); ++i) {
     if (there.value()[i].index < keep.last.index) {
       done = snapshots_.remove(task.group, there.value()[i]);
     }
@@ -124,7 +124,7 @@ void Snapshotter::on_remove_group(const SnapshotterTask& task, RemoveGroupTask& 
 bool Snapshotter::must_continue(IncomingTransfer& transfer, SnapshotOffered& offered) {
   Message& install = offered.offer.install;
   if (install.term == Term{}) {
-    return env_.now() < transfer.heard + kRecentPiece;
+    return env_.now() < transfer.last_activity + kRecentPiece;
   }
   if (install.term < transfer.install.term) {
     return true;
@@ -151,15 +151,15 @@ void Snapshotter::on_snapshot_offered(const SnapshotterTask& task, SnapshotOffer
   }
   auto files = open(task.group, install.snapshot, offered.offer.manifest);
   if (!files) {
-    return log_note(observer_, task.group,
-                    "the snapshot " + describe(last) + " that n" +
-                        std::to_string(offered.from.value()) +
-                        " offers is refused: " + files.error().message);
+    log_note(observer_, task.group,
+             "the snapshot " + describe(last) + " that n" + std::to_string(offered.from.value()) +
+                 " offers is refused: " + files.error().message);
+    return;
   }
   const Instant now = env_.now();
   transfers_.erase(task.group);
-  IncomingTransfer transfer{offered.from, std::move(offered.offer.install),
-                            std::move(files.value()), now, now};
+  IncomingTransfer transfer{offered.from, std::move(offered.offer.install), std::move(*files), now,
+                            now};
   request_missing_pieces(task.group,
                          transfers_.emplace(task.group, std::move(transfer)).first->second);
 }
@@ -168,36 +168,34 @@ void Snapshotter::on_snapshot_offered(const SnapshotterTask& task, SnapshotOffer
 Result<wal::IncomingSnapshot> Snapshotter::open(GroupId group, const SnapshotMeta& wanted,
                                                 const Bytes& text) {
   auto manifest = wal::Manifest::decode(text.text());
-  if (!manifest) {
-    return manifest.error();
-  }
-  if (manifest.value().group != group || manifest.value().meta != wanted) {
+  QUORATE_RETURN_IF_ERROR(manifest);
+  if (manifest->group != group || manifest->meta != wanted) {
     return invalid("the files belong to another snapshot");
   }
   if (is_witness_) {
-    manifest.value().files.clear();
+    manifest->files.clear();
   }
   return snapshots_.receive(manifest.value());
 }
 
 void Snapshotter::on_snapshot_piece_received(const SnapshotterTask& task,
-                                             SnapshotPieceReceived& came) {
+                                             SnapshotPieceReceived& received) {
   const auto at = transfers_.find(task.group);
   if (at == transfers_.end()) {
     return;
   }
   IncomingTransfer& transfer = at->second;
   const auto& install = std::get<InstallSnapshot>(transfer.install.body);
-  if (came.from != transfer.from || came.piece.snapshot.last != install.snapshot.last) {
+  if (received.from != transfer.from || received.piece.snapshot.last != install.snapshot.last) {
     return;
   }
-  transfer.heard = env_.now();  // a repeated piece also proves that the connection works
-  if (came.piece.file >= transfer.files.manifest().files.size() ||
-      came.piece.offset != transfer.files.received(came.piece.file)) {
+  transfer.last_activity = env_.now();  // a repeated piece also proves that the connection works
+  if (received.piece.file >= transfer.files.manifest().files.size() ||
+      received.piece.offset != transfer.files.received(received.piece.file)) {
     return;  // the piece was requested twice
   }
   const auto written =
-      transfer.files.write(came.piece.file, came.piece.offset, came.piece.bytes.text());
+      transfer.files.write(received.piece.file, received.piece.offset, received.piece.bytes.text());
   if (!written) {
     log_note(observer_, task.group,
              "receiving the snapshot " + describe(install.snapshot.last) + ": " +
@@ -220,12 +218,13 @@ void Snapshotter::on_offered_snapshot_gone(const SnapshotterTask& task, OfferedS
 
 void Snapshotter::request_pieces(GroupId group, IncomingTransfer& transfer) {
   if (transfer.files.complete()) {
-    return complete_transfer(group, transfer);
+    complete_transfer(group, transfer);
+    return;
   }
   const auto& install = std::get<InstallSnapshot>(transfer.install.body);
   const auto& files = transfer.files.manifest().files;
   const std::uint64_t limited_piece =
-      bytes_per_second_ == 0 ? kPieceBytes : bytes_per_second_ / kLeastPiecesPerSecond + 1;
+      bytes_per_second_ == 0 ? kPieceBytes : bytes_per_second_ / kMinPiecesPerSecond + 1;
   while (transfer.under_way < transfer.window && transfer.file < files.size()) {
     // Skips pieces that have arrived after an earlier request.
     transfer.offset = std::max(transfer.offset, transfer.files.received(transfer.file));
@@ -283,10 +282,10 @@ void Snapshotter::report_all_received(NodeId from, const SnapshotName& snapshot)
 
 void Snapshotter::complete_transfer(GroupId group, IncomingTransfer& transfer) {
   const auto& install = std::get<InstallSnapshot>(transfer.install.body);
-  Instant said = Instant::min();
+  Instant reported_at = Instant::min();
   const auto report_progress = [&] {
-    if (said + kProgressInterval <= env_.now()) {
-      said = env_.now();
+    if (reported_at + kProgressInterval <= env_.now()) {
+      reported_at = env_.now();
       report_all_received(transfer.from, {group, install.snapshot.last});
     }
   };
@@ -307,7 +306,7 @@ void Snapshotter::repeat_requests() {
   for (auto at = transfers_.begin(); at != transfers_.end();) {
     const auto here = at++;  // the transfer may end below
     auto& [group, transfer] = *here;
-    if (transfer.heard + kTransferTimeout <= now) {
+    if (transfer.last_activity + kTransferTimeout <= now) {
       log_note(observer_, group,
                "the transfer of a snapshot from n" + std::to_string(transfer.from.value()) +
                    " has timed out");
@@ -315,12 +314,15 @@ void Snapshotter::repeat_requests() {
       continue;
     }
     if (transfer.reserved <= now) {
-      transfer.asked = now;
+      transfer.requested_at = now;
       request_pieces(group, transfer);
     }
-    const bool late = std::max(transfer.heard, transfer.asked) + kPieceTimeout <= now;
-    transfer.asked = late ? now : transfer.asked;
-    next = std::min(next, std::max(transfer.heard, transfer.asked) + kPieceTimeout);
+    const bool late =
+        std::max(transfer.last_activity, transfer.requested_at) + kPieceTimeout <= now;
+    if (late) {
+      transfer.requested_at = now;
+    }
+    next = std::min(next, std::max(transfer.last_activity, transfer.requested_at) + kPieceTimeout);
     if (late) {
       // This does not erase the transfer from `transfers_`, because pieces are still missing.
       request_missing_pieces(group, transfer);

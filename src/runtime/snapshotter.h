@@ -27,7 +27,7 @@ class Snapshotter {
               DriverMailbox& driver, RuntimeObserver* observer);
 
   // Sets the function that notifies the applier of a finished or failed snapshot or hash.
-  void set_applier(std::function<void(ApplierTask)> tell) { to_applier_ = std::move(tell); }
+  void set_applier(std::function<void(ApplierTask)> notify) { to_applier_ = std::move(notify); }
   // Makes the snapshotter omit all files of received snapshots (witness.h).
   void become_witness() { is_witness_ = true; }
   void put(SnapshotterTask task) { mailbox_.put(std::move(task), *actor_); }
@@ -39,8 +39,8 @@ class Snapshotter {
     NodeId from;
     Message install;
     wal::IncomingSnapshot files;
-    Instant heard;
-    Instant asked;
+    Instant last_activity;
+    Instant requested_at;
     // Several pieces are requested at a time. Otherwise each piece would wait for a network round
     // trip.
     std::uint64_t window = 1;     // the limit of outstanding requests, which grows with each piece
@@ -54,7 +54,7 @@ class Snapshotter {
   void on_complete_snapshot(const SnapshotterTask& task, CompleteSnapshot& finish);
   void on_complete_hash(const SnapshotterTask& task, CompleteHash& finish);
   void on_snapshot_offered(const SnapshotterTask& task, SnapshotOffered& offered);
-  void on_snapshot_piece_received(const SnapshotterTask& task, SnapshotPieceReceived& came);
+  void on_snapshot_piece_received(const SnapshotterTask& task, SnapshotPieceReceived& received);
   void on_offered_snapshot_gone(const SnapshotterTask& task, OfferedSnapshotGone& gone);
   void on_remove_group(const SnapshotterTask& task, RemoveGroupTask& remove);
   void on_delete_older_snapshots(const SnapshotterTask& task, DeleteOlderSnapshots& keep);

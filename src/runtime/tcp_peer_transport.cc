@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include "base/assert.h"
 
 namespace quorate {
 namespace {
@@ -32,16 +33,15 @@ Result<std::unique_ptr<PeerTransport>> TcpPeerTransport::open(env::Env& env, env
                                                               TcpTransportSettings settings,
                                                               KnownPeers& known_peers,
                                                               PeerTransportEvents& events) {
+  QUORATE_ASSERT(env.is_on_loop());
   std::unique_ptr<TcpPeerTransport> transport{
       new TcpPeerTransport{env, actor, std::move(settings), known_peers, events}};
   auto address = transport->transport_.listen(transport->settings_.listen);
-  if (!address) {
-    return address.error();
-  }
+  QUORATE_RETURN_IF_ERROR(address);
   for (const env::Address& other : transport->settings_.also_listen) {
     QUORATE_RETURN_IF_ERROR(transport->transport_.listen(other));
   }
-  transport->address_ = std::move(address.value());
+  transport->address_ = std::move(*address);
   return std::unique_ptr<PeerTransport>{std::move(transport)};
 }
 
@@ -57,28 +57,30 @@ TcpPeerTransport::TcpPeerTransport(env::Env& env, env::Actor& actor, TcpTranspor
 // Sets the addresses of a node, and keeps earlier ones. The new addresses come from the
 // configuration of one group, and another group may already have reported newer ones.
 void TcpPeerTransport::set_addresses(NodeId node, const std::vector<env::Address>& addresses) {
+  QUORATE_ASSERT(!addresses.empty());
   retired_.erase(node);
-  std::vector<env::Address> places = addresses;
+  std::vector<env::Address> candidates = addresses;
   for (env::Address& earlier : transport_.addresses_of(node)) {
-    if (places.size() < kMaxAddresses && std::ranges::find(places, earlier) == places.end()) {
-      places.push_back(std::move(earlier));
+    if (candidates.size() < kMaxAddresses &&
+        std::ranges::find(candidates, earlier) == candidates.end()) {
+      candidates.push_back(std::move(earlier));
     }
   }
-  set_peer_addresses(node, std::move(places));
+  set_peer_addresses(node, std::move(candidates));
 }
 
 // Sets the addresses of a node, except for this node's own address. This node may have taken over a
 // former address of the peer, and would connect to itself.
-void TcpPeerTransport::set_peer_addresses(NodeId node, std::vector<env::Address> places) {
-  std::erase(places, settings_.advertised);
-  if (places.empty()) {
+void TcpPeerTransport::set_peer_addresses(NodeId node, std::vector<env::Address> candidates) {
+  std::erase(candidates, settings_.advertised);
+  if (candidates.empty()) {
     const std::string peer = "n" + std::to_string(node.value());
-    return settings_.note("this node does not connect to " + peer +
-                          ", because both have the address " + describe(settings_.advertised) +
-                          "; unless this node has replaced " + peer +
-                          ", give each node its own address");
+    settings_.note("this node does not connect to " + peer + ", because both have the address " +
+                   describe(settings_.advertised) + "; unless this node has replaced " + peer +
+                   ", give each node its own address");
+    return;
   }
-  transport_.set_peer(node, places);
+  transport_.set_peer(node, candidates);
 }
 
 void TcpPeerTransport::advertise(const env::Address& address) {
@@ -89,6 +91,7 @@ void TcpPeerTransport::advertise(const env::Address& address) {
 void TcpPeerTransport::retire_peer(NodeId node) { retired_[node] = env_.now() + kRetirementTime; }
 
 Instant TcpPeerTransport::turn() {
+  QUORATE_ASSERT(env_.is_on_loop());
   const Instant next = remove_retired_peers();
   return std::min(next, transport_.turn());
 }
@@ -122,17 +125,16 @@ bool TcpPeerTransport::send(NodeId to, Channel channel, Bytes body) {
 }
 
 Result<void> TcpPeerTransport::admit(const net::Hello& peer) {
-  const auto met = known_peers_.check_or_add(peer.from, peer.incarnation);
-  if (!met) {
-    return met.error();
-  }
-  if (met.value()) {
+  const auto is_new = known_peers_.check_or_add(peer.from, peer.incarnation);
+  QUORATE_RETURN_IF_ERROR(is_new);
+  if (is_new.value()) {
     share_known_peers();
   }
   if (const env::Address socket{peer.address}; socket.is_path()) {
     add_reported_address(peer.from, socket);
-  } else if (const auto says = env::Address::parse(peer.address); says && says.value().port != 0) {
-    add_reported_address(peer.from, says.value());
+  } else if (const auto reported = env::Address::parse(peer.address);
+             reported && reported->port != 0) {
+    add_reported_address(peer.from, reported.value());
   }
   return {};
 }
@@ -141,16 +143,16 @@ Result<void> TcpPeerTransport::admit(const net::Hello& peer) {
 // lack the entry with its new address. This node also uses this address to answer nodes outside all
 // configurations, such as removed members.
 void TcpPeerTransport::add_reported_address(NodeId peer, const env::Address& address) {
-  std::vector<env::Address> places = transport_.addresses_of(peer);
-  if (std::ranges::find(places, address) != places.end()) {
+  std::vector<env::Address> candidates = transport_.addresses_of(peer);
+  if (std::ranges::find(candidates, address) != candidates.end()) {
     return;
   }
-  if (places.empty()) {
+  if (candidates.empty()) {
     retire_peer(peer);
   }
-  places.resize(std::min(places.size(), kMaxAddresses - 1));
-  places.push_back(address);
-  set_peer_addresses(peer, std::move(places));
+  candidates.resize(std::min(candidates.size(), kMaxAddresses - 1));
+  candidates.push_back(address);
+  set_peer_addresses(peer, std::move(candidates));
 }
 
 // Saves the known peers and sends them to all nodes, because a node was added.
@@ -169,8 +171,9 @@ void TcpPeerTransport::send_known_peers(NodeId peer) {
 void TcpPeerTransport::on_known_peers(NodeId peer, const Bytes& text) {
   const auto others = KnownPeers::parse(text.text());
   if (!others) {
-    return settings_.note("n" + std::to_string(peer.value()) +
-                          " has sent an invalid message: " + others.error().message);
+    settings_.note("n" + std::to_string(peer.value()) +
+                   " has sent an invalid message: " + others.error().message);
+    return;
   }
   if (known_peers_.merge(others.value())) {
     share_known_peers();

@@ -27,7 +27,7 @@ class TcpPeerTransport final : public PeerTransport, private net::TransportEvent
     std::function<void(std::string text)> remember;  // saves the known peers
     env::Address advertised;                         // the address of this node for others
     // Answers the request of a node that is not a member yet (discovery.h).
-    std::function<Result<std::string>(const Bytes& question)> enquired;
+    std::function<Result<std::string>(const Bytes& request)> on_discovery_request;
   };
   // Opens the ports. Requires: called by `actor`. `known_peers` and `events` outlive the result.
   static Result<std::unique_ptr<PeerTransport>> open(env::Env& env, env::Actor& actor,
@@ -51,8 +51,8 @@ class TcpPeerTransport final : public PeerTransport, private net::TransportEvent
                    KnownPeers& known_peers, PeerTransportEvents& events);
 
   Result<void> admit(const net::Hello& peer) override;
-  Result<std::string> on_discovery_request(const Bytes& question) override {
-    return settings_.enquired(question);
+  Result<std::string> on_discovery_request(const Bytes& request) override {
+    return settings_.on_discovery_request(request);
   }
   void connected(NodeId peer, Channel channel, Incarnation incarnation) override;
   void disconnected(NodeId peer, Channel channel, const Error& why) override;
@@ -63,7 +63,7 @@ class TcpPeerTransport final : public PeerTransport, private net::TransportEvent
 
   Instant remove_retired_peers();
   void add_reported_address(NodeId peer, const env::Address& address);
-  void set_peer_addresses(NodeId node, std::vector<env::Address> places);
+  void set_peer_addresses(NodeId node, std::vector<env::Address> candidates);
   void share_known_peers();
   void send_known_peers(NodeId peer);
   void on_known_peers(NodeId peer, const Bytes& text);

@@ -8,13 +8,13 @@
 #pragma once
 
 #include <map>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <utility>
 
 #include "base/result.h"
 #include "env/files.h"
+#include "env/mutex.h"
 #include "quorate/raft/configuration.h"
 #include "quorate/types.h"
 
@@ -40,8 +40,8 @@ class Tombstones {
  private:
   env::Files& files_;
   const std::string directory_;
-  mutable std::mutex mutex_;
-  std::map<GroupId, Tombstone> tombstones_;
+  mutable Mutex mutex_;
+  std::map<GroupId, Tombstone> tombstones_ QUORATE_GUARDED_BY(mutex_);
 };
 
 }  // namespace quorate

@@ -11,8 +11,8 @@
 namespace quorate::wal {
 namespace {
 
-constexpr std::size_t kMostPadding = kPage + kAlignment;
-constexpr std::array<char, kMostPadding> kZeros{};
+constexpr std::size_t kMaxPadding = kPage + kAlignment;
+constexpr std::array<char, kMaxPadding> kZeros{};
 
 // Returns the table line of the entry, and removes its encoded form from the front of `encoded`.
 EntryLine take_line(const Entry& entry, std::string_view& encoded) {
@@ -31,9 +31,11 @@ void BatchBuilder::clear() {
   bytes_ = 0;
   records_.clear();
   state_ = false;
+  is_finished_ = false;
 }
 
 void BatchBuilder::add_fixed(const Record& record) {
+  QUORATE_ASSERT(!is_finished_);
   put64(control_, record.group.value());
   put64(control_, record.index.value());
   put64(control_, record.term.value());
@@ -94,11 +96,13 @@ void BatchBuilder::add_run(RecordKind kind, GroupId group, Term before,
   records_.back().bytes = static_cast<std::uint32_t>(bytes_ - start);
 }
 
-std::uint64_t BatchBuilder::most() const {
+std::uint64_t BatchBuilder::max_bytes() const {
   return 2 * round_up(control_.size(), kAlignment) + bytes_ + kAlignment + unit();
 }
 
 std::span<const std::string_view> BatchBuilder::finish(BatchHead head, std::uint64_t key) {
+  QUORATE_ASSERT(!is_finished_);
+  is_finished_ = true;
   const std::size_t second = second_copy_at(head.offset, control_.size(), bytes_, unit());
   head.control = static_cast<std::uint32_t>(control_.size());
   head.size = static_cast<std::uint32_t>(batch_size(second, control_.size()));

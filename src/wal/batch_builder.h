@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/assert.h"
 #include "quorate/bytes.h"
 #include "quorate/raft/codec.h"
 #include "quorate/raft/configuration.h"
@@ -33,17 +34,24 @@ class BatchBuilder {
   [[nodiscard]] bool empty() const { return records_.empty(); }
   [[nodiscard]] const std::vector<Record>& records() const { return records_; }
   // Returns the maximum size of the batch in bytes. The actual size depends on where it begins.
-  [[nodiscard]] std::uint64_t most() const;
+  [[nodiscard]] std::uint64_t max_bytes() const;
 
   // Completes the batch, and returns its bytes as buffers to write one after another, followed by
   // zeros up to the end of the page. The zeros spare the system a read: before it changes a part of
   // a page that is not in its cache, it reads the page from the disk. Sets `control` and `size` of
   // the head. No record can be added before the next clear().
   std::span<const std::string_view> finish(BatchHead head, std::uint64_t key);
-  // ---- Requires: finish() was called
-  [[nodiscard]] const BatchHead& head() const { return head_; }
-  [[nodiscard]] std::uint64_t checksum() const { return checksum_; }
+  // Returns the control section. Its head is valid only after finish().
   [[nodiscard]] std::string_view control() const { return control_; }
+  // ---- Requires: finish() was called
+  [[nodiscard]] const BatchHead& head() const {
+    QUORATE_ASSERT(is_finished_);
+    return head_;
+  }
+  [[nodiscard]] std::uint64_t checksum() const {
+    QUORATE_ASSERT(is_finished_);
+    return checksum_;
+  }
 
  private:
   // Returns the size of a disk block that must not contain parts of both control sections: a
@@ -60,6 +68,7 @@ class BatchBuilder {
   std::vector<Record> records_;
   bool state_ = false;
 
+  bool is_finished_ = false;
   BatchHead head_;
   std::uint64_t checksum_ = 0;
   std::string second_;

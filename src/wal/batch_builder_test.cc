@@ -66,7 +66,7 @@ TEST(BatchBuilder, EveryRecordIsDecodedAsItWasEncoded) {
   head.offset = kFirstBatch;
   const std::string bytes = bytes_of(batch, head, key);
   ASSERT_EQ(bytes.size(), batch.head().size);
-  EXPECT_LE(bytes.size(), batch.most());
+  EXPECT_LE(bytes.size(), batch.max_bytes());
   ControlSection control;
   const std::size_t size = control_size(bytes, key, Copy::kFirst);
   ASSERT_TRUE(decode_control(std::string_view{bytes}.substr(0, size), key, Copy::kFirst, control));
@@ -91,15 +91,16 @@ TEST(BatchBuilder, EveryRecordIsDecodedAsItWasEncoded) {
 
 // Returns true if no block of `unit` bytes on the disk contains parts of both control sections,
 // wherever the batch begins.
-bool stand_apart(BatchBuilder& batch, std::size_t unit) {
+bool stand_apart(const BatchBuilder& unfinished, std::size_t unit) {
   for (std::uint32_t offset = kFirstBatch; offset < kFirstBatch + 2 * kPage; offset += kAlignment) {
     BatchHead head;
     head.offset = offset;
+    BatchBuilder batch = unfinished;
     batch.finish(head, 1);
     const std::size_t first_end = offset + batch.head().control - 1;
     const std::size_t second =
         offset + batch.head().size - round_up(batch.head().control, kAlignment);
-    if (first_end / unit == second / unit || batch.head().size > batch.most()) {
+    if (first_end / unit == second / unit || batch.head().size > batch.max_bytes()) {
       return false;
     }
   }

@@ -23,9 +23,10 @@ std::string describe(const UnknownLoss& unknown) {
          std::to_string(unknown.last_sequence) + "; their content is unknown";
 }
 
-std::string describe(const DamagedCopy& scar) {
-  return place(scar.segment, scar.offset) + ": corrupt: one of the two control sections of batch " +
-         std::to_string(scar.sequence) + "; nothing is lost";
+std::string describe(const DamagedCopy& damaged) {
+  return place(damaged.segment, damaged.offset) +
+         ": corrupt: one of the two control sections of batch " + std::to_string(damaged.sequence) +
+         "; nothing is lost";
 }
 
 std::string describe(const TornWrite& tail) {

@@ -59,7 +59,7 @@ struct TornWrite {
 
 std::string describe(const LostEntry& lost);
 std::string describe(const UnknownLoss& unknown);
-std::string describe(const DamagedCopy& scar);
+std::string describe(const DamagedCopy& damaged);
 std::string describe(const TornWrite& tail);
 
 }  // namespace quorate::wal

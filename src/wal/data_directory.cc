@@ -12,7 +12,7 @@
 namespace quorate::wal {
 namespace {
 
-constexpr std::uint64_t kMostIdentity = 4096;
+constexpr std::uint64_t kMaxIdentity = 4096;
 constexpr std::string_view kIdentityHeading = "quorate directory, version 1\n";
 
 std::string identity_text(const Identity& identity) {
@@ -68,9 +68,7 @@ Result<void> write_unfinished_identity(env::Files& files, const std::string& pat
 // they belong to a node, even if the identity is missing.
 Result<std::string> in_use(env::Files& files, const std::string& path) {
   const auto there = files.list(path);
-  if (!there) {
-    return there.error();
-  }
+  QUORATE_RETURN_IF_ERROR(there);
   const bool broken_off = files.exists(env::join(path, kUnfinished));
   for (const env::DirectoryEntry& entry : there.value()) {
     const bool left = entry.name == "log" || entry.name == "snapshots" || entry.name == kUnfinished;
@@ -83,9 +81,7 @@ Result<std::string> in_use(env::Files& files, const std::string& path) {
 
 Result<void> clear_leftovers(env::Files& files, const std::string& path) {
   const auto used = in_use(files, path);
-  if (!used) {
-    return used.error();
-  }
+  QUORATE_RETURN_IF_ERROR(used);
   if (used.value() == "identity") {
     return invalid(path + " already belongs to a node; open it, or choose an empty directory");
   }
@@ -94,15 +90,13 @@ Result<void> clear_leftovers(env::Files& files, const std::string& path) {
                    used.value() +
                    " of a node. Restore the file, or choose an empty directory for a new node");
   }
-  if (!used.value().empty()) {
+  if (!used->empty()) {
     return invalid(path + " is not empty (it contains " + used.value() +
                    "); choose an empty directory");
   }
   for (const std::string& folder :
        {DataDirectory::log_of(path), DataDirectory::snapshots_of(path)}) {
-    if (auto removed = remove_all(files, folder); !removed) {
-      return removed;
-    }
+    QUORATE_RETURN_IF_ERROR(remove_all(files, folder));
   }
   return {};
 }
@@ -110,9 +104,7 @@ Result<void> clear_leftovers(env::Files& files, const std::string& path) {
 Result<void> make_first_segment(env::Files& files, const std::string& log, const Identity& identity,
                                 std::uint32_t size) {
   const std::string spare = env::join(log, spare_name(1));
-  if (auto made = make_zeros(files, spare, size); !made) {
-    return made;
-  }
+  QUORATE_RETURN_IF_ERROR(make_zeros(files, spare, size));
   BatchBuilder checkpoint;
   checkpoint.add(RecordKind::kCheckpoint, GroupId{}, Index{}, Term{});
   BatchHead head;
@@ -127,9 +119,7 @@ Result<void> make_content(env::Files& files, const std::string& path, const Iden
                           std::uint32_t segment_bytes) {
   for (const std::string& folder :
        {DataDirectory::log_of(path), DataDirectory::snapshots_of(path)}) {
-    if (auto made = files.make_directory(folder); !made) {
-      return made;
-    }
+    QUORATE_RETURN_IF_ERROR(files.make_directory(folder));
   }
   return make_first_segment(files, DataDirectory::log_of(path), identity, segment_bytes);
 }
@@ -138,7 +128,7 @@ Result<void> make_content(env::Files& files, const std::string& path, const Iden
 
 Result<Identity> DataDirectory::read_identity(env::Files& files, const std::string& path) {
   const std::string name = env::join(path, "identity");
-  const auto text = read_all(files, name, kMostIdentity);
+  const auto text = read_all(files, name, kMaxIdentity);
   if (text) {
     return identity_in(text.value(), name);
   }
@@ -156,7 +146,7 @@ bool DataDirectory::is_unused(env::Files& files, const std::string& path) {
     return true;
   }
   const auto used = in_use(files, path);
-  return used && used.value().empty();
+  return used && used->empty();
 }
 
 Result<DataDirectory> DataDirectory::create(env::Files& files, const std::string& path,
@@ -170,9 +160,7 @@ Result<DataDirectory> DataDirectory::create(env::Files& files, const std::string
   }
   QUORATE_RETURN_IF_ERROR(files.make_directory(path));
   auto lock = files.lock(env::join(path, "lock"));
-  if (!lock) {
-    return lock.error();
-  }
+  QUORATE_RETURN_IF_ERROR(lock);
   Result<void> done = clear_leftovers(files, path);
   if (done) {
     files.make_private(path);
@@ -195,17 +183,15 @@ Result<DataDirectory> DataDirectory::create(env::Files& files, const std::string
   if (done) {
     done = files.sync_directory(env::parent_of(path));
   }
-  if (!done) {
-    return done.error();
-  }
-  return DataDirectory{path, identity, std::move(lock.value())};
+  QUORATE_RETURN_IF_ERROR(done);
+  return DataDirectory{path, identity, std::move(*lock)};
 }
 
 Result<DataDirectory> DataDirectory::open(env::Files& files, const std::string& path,
                                           ClusterId cluster, NodeId node) {
   const auto identify = [&]() -> Result<Identity> {
     auto found = read_identity(files, path);
-    if (found && (found.value().cluster != cluster || found.value().node != node)) {
+    if (found && (found->cluster != cluster || found->node != node)) {
       return invalid(path + " belongs to " + describe(found.value()) + ", not to node " +
                      std::to_string(node.value()) + " of cluster " +
                      std::to_string(cluster.value()) + "; use the directory of that node");
@@ -215,23 +201,17 @@ Result<DataDirectory> DataDirectory::open(env::Files& files, const std::string& 
   // Checks the identity before lock(), which would create a file even in an unrelated directory.
   QUORATE_RETURN_IF_ERROR(identify());
   auto lock = files.lock(env::join(path, "lock"));
-  if (!lock) {
-    return lock.error();
-  }
+  QUORATE_RETURN_IF_ERROR(lock);
   const auto identity = identify();
-  if (!identity) {
-    return identity.error();
-  }
+  QUORATE_RETURN_IF_ERROR(identity);
   // If the snapshot folder is missing, only snapshots are lost. Other members can send them.
   QUORATE_RETURN_IF_ERROR(files.make_directory(snapshots_of(path)));
-  return DataDirectory{path, identity.value(), std::move(lock.value())};
+  return DataDirectory{path, identity.value(), std::move(*lock)};
 }
 
 Result<void> DataDirectory::sync_names(env::Files& files) const {
   for (const std::string& directory : {env::parent_of(path_), path_, log()}) {
-    if (auto synced = files.sync_directory(directory); !synced) {
-      return synced;
-    }
+    QUORATE_RETURN_IF_ERROR(files.sync_directory(directory));
   }
   return {};
 }

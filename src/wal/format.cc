@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/assert.h"
 #include "quorate/bytes.h"
 #include "wal/little_endian.h"
 #include "wire/checksum.h"
@@ -182,6 +183,7 @@ EntryLine line_at(std::string_view control, std::size_t at) {
 }
 
 std::uint32_t control_size(std::string_view bytes, std::uint64_t key, Copy copy) {
+  QUORATE_ASSERT(bytes.size() >= kHeadBytes);
   return get64(bytes, 0) == key_for(key, copy) ? get32(bytes, 56) : 0;
 }
 

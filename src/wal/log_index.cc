@@ -265,7 +265,8 @@ void LogIndex::apply(const Record& record, std::string_view control, std::uint32
     case RecordKind::kEntries: {
       GroupLog& group = at(record.group);
       group.append(extent_of_record(record, segment, offset), live_);
-      return note_configurations(group, record, control);
+      note_configurations(group, record, control);
+      return;
     }
     case RecordKind::kCopiedEntries:
       if (GroupLog* group = find(record.group)) {
@@ -283,14 +284,18 @@ void LogIndex::apply(const Record& record, std::string_view control, std::uint32
       GroupLog& group = at(record, control);
       group.note_snapshot(snapshot_of(record, control));
       group.known_since = batch_of(control);
-      return group.reset(position, live_);
+      group.reset(position, live_);
+      return;
     }
     case RecordKind::kCompact:
-      return at(record.group).compact(position, live_);
+      at(record.group).compact(position, live_);
+      return;
     case RecordKind::kTruncate:
-      return at(record.group).truncate_from(record.index, live_);
+      at(record.group).truncate_from(record.index, live_);
+      return;
     case RecordKind::kRemoveGroup:
-      return forget(record.group);
+      forget(record.group);
+      return;
     case RecordKind::kCheckpoint:
     case RecordKind::kLogEnd:
     case RecordKind::kLossesRepaired:

@@ -64,35 +64,35 @@ struct RecordCounts {
   std::uint64_t bytes = 0;
 };
 
-void say_damage(Recovery& recovery, const Say& say) {
+void print_damage(Recovery& recovery, const Say& print) {
   for (const LostEntry& lost : recovery.replay().lost()) {
-    say(describe(lost));
+    print(describe(lost));
   }
   for (const UnknownLoss& unknown : recovery.replay().unknown()) {
-    say(describe(unknown));
+    print(describe(unknown));
   }
-  for (const DamagedCopy& scar : recovery.scars()) {
-    say(describe(scar));
+  for (const DamagedCopy& damaged : recovery.damaged_copies()) {
+    print(describe(damaged));
   }
   for (const BrokenHeader& header : recovery.broken_headers()) {
-    say("segment " + text(header.segment) + " offset " + text(header.first ? 0 : kPage) +
-        ": corrupt: " + (header.first && header.second ? "both copies" : "one of two copies") +
-        " of the header");
+    print("segment " + text(header.segment) + " offset " + text(header.first ? 0 : kPage) +
+          ": corrupt: " + (header.first && header.second ? "both copies" : "one of two copies") +
+          " of the header");
   }
   if (recovery.torn()) {
-    say(describe(*recovery.torn()));
+    print(describe(*recovery.torn()));
   }
 }
 
 // Returns true if nothing is damaged. A torn write is not damage.
 bool is_whole(Recovery& recovery) {
   return recovery.replay().lost().empty() && recovery.replay().unknown().empty() &&
-         recovery.scars().empty() && recovery.broken_headers().empty();
+         recovery.damaged_copies().empty() && recovery.broken_headers().empty();
 }
 
 // Returns the identity of the node that owns the log. If the identity file is damaged, reports
 // this, and reads the identity from a segment's header.
-Result<Identity> identify(env::Files& files, const std::string& directory, const Say& say,
+Result<Identity> identify(env::Files& files, const std::string& directory, const Say& print,
                           bool& whole) {
   auto identity = DataDirectory::read_identity(files, directory);
   if (identity || identity.error().code != ErrorCode::kCorrupt) {
@@ -111,7 +111,7 @@ Result<Identity> identify(env::Files& files, const std::string& directory, const
     FileWindow view{*file.value()};
     const auto pages = view.at(0, kFirstBatch);
     if (const auto found = pages ? decode_header(pages.value()) : std::nullopt) {
-      say(identity.error().message);
+      print(identity.error().message);
       whole = false;
       return found->header.identity;
     }
@@ -121,7 +121,7 @@ Result<Identity> identify(env::Files& files, const std::string& directory, const
 
 // Verifies the newest snapshot of each group. Returns false if one is damaged.
 Result<bool> verify_snapshots(env::Files& files, const std::string& directory, LogIndex& groups,
-                              const Say& say) {
+                              const Say& print) {
   SnapshotStore snapshots{files, DataDirectory::snapshots_of(directory)};
   bool whole = true;
   for (const auto& [id, group] : groups.all()) {
@@ -131,8 +131,8 @@ Result<bool> verify_snapshots(env::Files& files, const std::string& directory, L
     }
     const auto verified = snapshots.verify(id, snapshot->last);
     if (!verified) {
-      say("snapshot " + quorate::describe(snapshot->last) + " of group " + text(id.value()) + ": " +
-          verified.error().message);
+      print("snapshot " + quorate::describe(snapshot->last) + " of group " + text(id.value()) +
+            ": " + verified.error().message);
       whole = false;
     }
   }
@@ -141,43 +141,38 @@ Result<bool> verify_snapshots(env::Files& files, const std::string& directory, L
 
 }  // namespace
 
-Result<bool> dump(env::Files& files, const std::string& directory, const Say& say) {
+Result<bool> dump(env::Files& files, const std::string& directory, const Say& print) {
   bool identified = true;
-  const auto identity = identify(files, directory, say, identified);
-  if (!identity) {
-    return identity.error();
-  }
-  say(directory + ": " + describe(identity.value()));
-  say(line("%8s %10s %10s  %-13s %8s  %s", "segment", "offset", "batch", "record", "group",
-           "content"));
+  const auto identity = identify(files, directory, print, identified);
+  QUORATE_RETURN_IF_ERROR(identity);
+  print(directory + ": " + describe(identity.value()));
+  print(line("%8s %10s %10s  %-13s %8s  %s", "segment", "offset", "batch", "record", "group",
+             "content"));
   auto recovery = Recovery::read(
       files, DataDirectory::log_of(directory), identity.value(), env::OpenMode::kRead,
       [&](const Segment& segment, const FoundBatch& batch) {
         const BatchHead& head = batch.control.head;
-        say(line("%8u %10u %10llu  %-13s %8s  %u bytes, durable up to %llu, boot %u",
-                 segment.number, head.offset, static_cast<unsigned long long>(head.sequence),
-                 "batch", "", head.size, static_cast<unsigned long long>(head.synced), head.boot));
+        print(line("%8u %10u %10llu  %-13s %8s  %u bytes, durable up to %llu, boot %u",
+                   segment.number, head.offset, static_cast<unsigned long long>(head.sequence),
+                   "batch", "", head.size, static_cast<unsigned long long>(head.synced),
+                   head.boot));
         for (const Record& record : batch.control.records) {
-          say(line("%8s %10s %10s  %-13s %8s  %s", "", "", "", describe(record.kind),
-                   record.group == GroupId{} ? "" : text(record.group.value()).c_str(),
-                   content(record).c_str()));
+          print(line("%8s %10s %10s  %-13s %8s  %s", "", "", "", describe(record.kind),
+                     record.group == GroupId{} ? "" : text(record.group.value()).c_str(),
+                     content(record).c_str()));
         }
       });
-  if (!recovery) {
-    return recovery.error();
-  }
-  say_damage(recovery.value(), say);
-  say("ends in segment " + text(recovery.value().segments().back().number) + " at offset " +
-      text(recovery.value().tip().offset));
+  QUORATE_RETURN_IF_ERROR(recovery);
+  print_damage(recovery.value(), print);
+  print("ends in segment " + text(recovery->segments().back().number) + " at offset " +
+        text(recovery->tip().offset));
   return identified && is_whole(recovery.value());
 }
 
-Result<bool> verify(env::Files& files, const std::string& directory, const Say& say) {
+Result<bool> verify(env::Files& files, const std::string& directory, const Say& print) {
   bool identified = true;
-  const auto identity = identify(files, directory, say, identified);
-  if (!identity) {
-    return identity.error();
-  }
+  const auto identity = identify(files, directory, print, identified);
+  QUORATE_RETURN_IF_ERROR(identity);
   RecordCounts counts;
   auto read = Recovery::read(files, DataDirectory::log_of(directory), identity.value(),
                              env::OpenMode::kRead, [&](const Segment&, const FoundBatch& batch) {
@@ -187,16 +182,12 @@ Result<bool> verify(env::Files& files, const std::string& directory, const Say& 
                                  counts.entries += record.bytes == 0 ? 0 : record.count;
                                }
                              });
-  if (!read) {
-    return read.error();
-  }
+  QUORATE_RETURN_IF_ERROR(read);
   Recovery& recovery = read.value();
-  say_damage(recovery, say);
-  const auto snapshots = verify_snapshots(files, directory, recovery.replay().groups(), say);
-  if (!snapshots) {
-    return snapshots.error();
-  }
-  say(line(
+  print_damage(recovery, print);
+  const auto snapshots = verify_snapshots(files, directory, recovery.replay().groups(), print);
+  QUORATE_RETURN_IF_ERROR(snapshots);
+  print(line(
       "%s: %zu segments, %llu batches of %llu bytes, %llu entries, %zu groups", directory.c_str(),
       recovery.segments().size(), static_cast<unsigned long long>(counts.batches),
       static_cast<unsigned long long>(counts.bytes),

@@ -13,10 +13,10 @@ namespace quorate::wal {
 using Say = std::function<void(const std::string& line)>;
 
 // Prints a line for each valid batch and each record. Returns true if nothing is damaged.
-Result<bool> dump(env::Files& files, const std::string& directory, const Say& say);
+Result<bool> dump(env::Files& files, const std::string& directory, const Say& print);
 
 // Prints a line for each damaged place, and a summary. Returns true if nothing is damaged. A torn
 // write is not damage, because it was never durable.
-Result<bool> verify(env::Files& files, const std::string& directory, const Say& say);
+Result<bool> verify(env::Files& files, const std::string& directory, const Say& print);
 
 }  // namespace quorate::wal

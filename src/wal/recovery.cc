@@ -84,9 +84,7 @@ Result<Recovery> Recovery::read(env::Files& files, const std::string& log, const
   // Pages that could not be read were treated as corrupt. If one of them can be read now, the
   // result is wrong, and recovery fails.
   QUORATE_RETURN_IF_ERROR(recovery.retry_unreadable_pages());
-  if (!done) {
-    return done.error();
-  }
+  QUORATE_RETURN_IF_ERROR(done);
   return recovery;
 }
 
@@ -136,9 +134,7 @@ Result<void> Recovery::open_segments(env::Files& files, const std::string& log,
       return corrupt(
           missing(log, segments_.back().number + 1, "there are older and newer segments"));
     }
-    if (auto opened = open_segment(files, log, number, identity, how); !opened) {
-      return opened;
-    }
+    QUORATE_RETURN_IF_ERROR(open_segment(files, log, number, identity, how));
   }
   if (newest_sealed_) {
     return corrupt(missing(log, segments_.back().number + 1,
@@ -156,14 +152,10 @@ Result<void> Recovery::open_segment(env::Files& files, const std::string& log, s
   segment.number = number;
   segment.path = env::join(log, segment_name(number));
   auto file = files.open(segment.path, how);
-  if (!file) {
-    return file.error();
-  }
-  segment.file = std::move(file.value());
+  QUORATE_RETURN_IF_ERROR(file);
+  segment.file = std::move(*file);
   segment.key = key_of(identity, number);
-  if (auto read = read_headers(identity, segment); !read) {
-    return read;
-  }
+  QUORATE_RETURN_IF_ERROR(read_headers(identity, segment));
   segments_.push_back(std::move(segment));
   return {};
 }
@@ -177,8 +169,8 @@ Result<void> Recovery::read_headers(const Identity& identity, Segment& segment) 
   }
   note_unreadable(segment, view);
   const auto found = decode_header(pages.value());
-  const std::uint64_t most = std::numeric_limits<std::uint32_t>::max() / kPage * kPage;
-  segment.size = static_cast<std::uint32_t>(std::min(size.value(), most));
+  const std::uint64_t max_size = std::numeric_limits<std::uint32_t>::max() / kPage * kPage;
+  segment.size = static_cast<std::uint32_t>(std::min(size.value(), max_size));
   newest_sealed_ = sealed(pages.value(), segment.key);
   headers_.emplace_back();
   if (!found || found->first_broken || found->second_broken) {
@@ -217,9 +209,7 @@ Result<void> Recovery::read_headers(const Identity& identity, Segment& segment) 
 Result<void> Recovery::rebuild_header(const Identity& identity, const Segment& segment) {
   SegmentScanner scanner{*segment.file, segment.key, segment.size};
   const auto there = scanner.read_batch_at(kFirstBatch);
-  if (!there) {
-    return there.error();
-  }
+  QUORATE_RETURN_IF_ERROR(there);
   if (there.value()) {
     const BatchHead& first = scanner.batch().control.head;
     headers_.back() = {identity,    segment.number, first.sequence - 1,
@@ -242,10 +232,10 @@ SegmentScanner Recovery::scanner_of(std::size_t at) {
 void Recovery::add_batch(const Segment& segment, const FoundBatch& batch, const Witness& witness) {
   const BatchHead& head = batch.control.head;
   if (batch.first_broken) {
-    scars_.push_back({segment.number, head.offset, head.offset, head.sequence});
+    damaged_copies_.push_back({segment.number, head.offset, head.offset, head.sequence});
   }
   if (batch.second_broken) {
-    scars_.push_back({segment.number, second_copy_of(head), head.offset, head.sequence});
+    damaged_copies_.push_back({segment.number, second_copy_of(head), head.offset, head.sequence});
   }
   advance(tip_, batch);
   replay_.apply_batch(batch, segment.number);
@@ -271,9 +261,7 @@ Result<void> Recovery::read_closed(std::size_t at, const Witness& witness) {
   while (!next || scanner.sequence() <= next->last_sequence) {
     const std::uint64_t expected = scanner.sequence();
     const auto step = scanner.next();
-    if (!step) {
-      return step.error();
-    }
+    QUORATE_RETURN_IF_ERROR(step);
     const auto* hole = std::get_if<Hole>(&step.value());
     if (std::holds_alternative<SegmentScanner::InBatch>(step.value())) {
       add_batch(segment, scanner.batch(), witness);
@@ -300,9 +288,7 @@ Result<void> Recovery::find_end() {
   std::vector<Seen> window;  // batches and holes that are not proved to be durable
   for (;;) {
     const auto step = scanner.next();
-    if (!step) {
-      return step.error();
-    }
+    QUORATE_RETURN_IF_ERROR(step);
     if (std::holds_alternative<End>(step.value())) {
       break;
     }
@@ -364,9 +350,7 @@ void Recovery::cut(std::vector<Seen>& window) {
 
 Result<void> Recovery::read_newest(const Witness& witness) {
   const LogEnd beginning = tip_;
-  if (auto found = find_end(); !found) {
-    return found;
-  }
+  QUORATE_RETURN_IF_ERROR(find_end());
   const LogEnd end = tip_;
   tip_ = beginning;
   Segment& segment = segments_.back();
@@ -374,9 +358,7 @@ Result<void> Recovery::read_newest(const Witness& witness) {
   std::uint64_t broken = 0;  // the newest batch with damage
   while (scanner.sequence() < end.sequence) {
     const auto step = scanner.next();
-    if (!step) {
-      return step.error();
-    }
+    QUORATE_RETURN_IF_ERROR(step);
     if (const auto* hole = std::get_if<Hole>(&step.value())) {
       add_hole(segment, *hole);
       broken = hole->next_sequence - 1;
@@ -408,33 +390,23 @@ Result<void> Recovery::repair_disk() {
   // of a page, but a disk can replace an unreadable page only as a whole.
   for (const Unreadable& each : unreadable_) {
     if (each.segment == newest.number && each.page > tip_.offset) {
-      if (auto written = newest.file->write(each.page, std::string(kPage, '\0')); !written) {
-        return written;
-      }
+      QUORATE_RETURN_IF_ERROR(newest.file->write(each.page, std::string(kPage, '\0')));
     }
   }
   if (auto wiped = tail_is_proof_ ? Result<void>{} : erase_torn_tail(newest); !wiped) {
     return wiped;
   }
-  if (auto written = rewrite_unproved(newest); !written) {
-    return written;
-  }
-  for (const DamagedCopy& scar : scars_) {
-    touch(scar.segment);
-    if (auto mended = repair_copy(scar); !mended) {
-      return mended;
-    }
+  QUORATE_RETURN_IF_ERROR(rewrite_unproved(newest));
+  for (const DamagedCopy& damaged : damaged_copies_) {
+    touch(damaged.segment);
+    QUORATE_RETURN_IF_ERROR(repair_copy(damaged));
   }
   for (const BrokenHeader& broken : broken_headers_) {
     touch(broken.segment);
-    if (auto mended = repair_header(broken); !mended) {
-      return mended;
-    }
+    QUORATE_RETURN_IF_ERROR(repair_header(broken));
   }
   for (const auto& [segment, file] : touched) {
-    if (auto synced = file->sync(); !synced) {
-      return synced;
-    }
+    QUORATE_RETURN_IF_ERROR(file->sync());
   }
   return {};
 }
@@ -445,9 +417,7 @@ Result<void> Recovery::erase_torn_tail(const Segment& newest) {
     const auto second =
         seen.offset + seen.size - static_cast<std::uint32_t>(round_up(seen.control, kAlignment));
     for (const std::uint32_t at : {seen.offset, second}) {
-      if (auto written = newest.file->write(at, nothing); !written) {
-        return written;
-      }
+      QUORATE_RETURN_IF_ERROR(newest.file->write(at, nothing));
     }
   }
   return {};
@@ -458,35 +428,29 @@ Result<void> Recovery::rewrite_unproved(const Segment& newest) {
   FileWindow view{*newest.file};
   for (std::uint32_t at = unproved_from_; at < tip_.offset; at += kChunk) {
     const auto bytes = view.at(at, std::min(kChunk, tip_.offset - at));
-    if (!bytes) {
-      return bytes.error();
-    }
+    QUORATE_RETURN_IF_ERROR(bytes);
     if (!view.unreadable().empty()) {
       return unreadable_end();
     }
-    if (auto written = newest.file->write(at, bytes.value()); !written) {
-      return written;
-    }
+    QUORATE_RETURN_IF_ERROR(newest.file->write(at, bytes.value()));
   }
   return {};
 }
 
-Result<void> Recovery::repair_copy(const DamagedCopy& scar) {
-  const Segment& segment = segments_[scar.segment - segments_.front().number];
+Result<void> Recovery::repair_copy(const DamagedCopy& damaged) {
+  const Segment& segment = segments_[damaged.segment - segments_.front().number];
   SegmentScanner scanner{*segment.file, segment.key, segment.size};
-  const auto there = scanner.read_batch_at(scar.batch);
-  if (!there) {
-    return there.error();
-  }
+  const auto there = scanner.read_batch_at(damaged.batch);
+  QUORATE_RETURN_IF_ERROR(there);
   if (!there.value()) {
     return {};  // both copies are damaged by now; the next recovery reports it
   }
-  if (scanner.view().unreadable(scar.offset, scar.offset + scanner.batch().bytes.size())) {
+  if (scanner.view().unreadable(damaged.offset, damaged.offset + scanner.batch().bytes.size())) {
     return {};  // the page can only be overwritten as a whole, and the rest of it is unknown
   }
   std::string control{scanner.batch().bytes};
-  patch64(control, 0, scar.offset == scar.batch ? segment.key : ~segment.key);
-  return segment.file->write(scar.offset, control);
+  patch64(control, 0, damaged.offset == damaged.batch ? segment.key : ~segment.key);
+  return segment.file->write(damaged.offset, control);
 }
 
 Result<void> Recovery::repair_header(const BrokenHeader& broken) {

@@ -63,7 +63,7 @@ class Recovery {
   [[nodiscard]] Replay& replay() { return replay_; }
   [[nodiscard]] std::vector<Segment>& segments() { return segments_; }
   [[nodiscard]] const LogEnd& tip() const { return tip_; }
-  [[nodiscard]] const std::vector<DamagedCopy>& scars() const { return scars_; }
+  [[nodiscard]] const std::vector<DamagedCopy>& damaged_copies() const { return damaged_copies_; }
   [[nodiscard]] const std::vector<BrokenHeader>& broken_headers() const { return broken_headers_; }
   [[nodiscard]] const std::optional<TornWrite>& torn() const { return torn_; }
 
@@ -95,7 +95,7 @@ class Recovery {
   SegmentScanner scanner_of(std::size_t at);
   void add_batch(const Segment& segment, const FoundBatch& batch, const Witness& witness);
   void add_hole(const Segment& segment, const Hole& hole);
-  Result<void> repair_copy(const DamagedCopy& scar);
+  Result<void> repair_copy(const DamagedCopy& damaged);
   Result<void> erase_torn_tail(const Segment& newest);
   Result<void> rewrite_unproved(const Segment& newest);
   Result<void> repair_header(const BrokenHeader& broken);
@@ -111,7 +111,7 @@ class Recovery {
   // In the newest segment, batches from this offset on are not proved to be durable.
   std::uint32_t unproved_from_ = kFirstBatch;
   std::vector<Unreadable> unreadable_;
-  std::vector<DamagedCopy> scars_;
+  std::vector<DamagedCopy> damaged_copies_;
   std::vector<BrokenHeader> broken_headers_;
   std::optional<TornWrite> torn_;
   std::vector<Seen> cut_off_;

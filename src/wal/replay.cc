@@ -11,7 +11,7 @@ namespace quorate::wal {
 namespace {
 
 // The largest valid index. This limit prevents overflows.
-constexpr std::uint64_t kMostIndex = std::uint64_t{1} << 62U;
+constexpr std::uint64_t kMaxIndex = std::uint64_t{1} << 62U;
 
 bool has_index(RecordKind kind) {
   return kind != RecordKind::kHardState && kind != RecordKind::kLossesRepaired;
@@ -51,7 +51,7 @@ void Replay::apply_batch(const FoundBatch& batch, std::uint32_t segment) {
 // Returns false if the content of the record is impossible. A valid checksum does not exclude this:
 // a bug may have written a wrong record.
 bool Replay::is_plausible(const Record& record, std::string_view control) const {
-  if (has_index(record.kind) && record.index.value() > kMostIndex) {
+  if (has_index(record.kind) && record.index.value() > kMaxIndex) {
     return false;
   }
   if (record.kind == RecordKind::kSnapshot || record.kind == RecordKind::kInstall) {
@@ -85,9 +85,11 @@ void Replay::apply(const Record& record, const FoundBatch& batch, std::uint32_t 
       connect(record);
       break;
     case RecordKind::kCheckpoint:
-      return begin_checkpoint(batch.control);
+      begin_checkpoint(batch.control);
+      return;
     case RecordKind::kLogEnd:
-      return check_last(record);
+      check_last(record);
+      return;
     case RecordKind::kTruncate:
       if (record.index <= groups_.at(record.group).base().index) {
         return;

@@ -55,12 +55,10 @@ std::optional<std::uint32_t> number_of(std::string_view name, std::string_view p
 
 Result<void> make_zeros(env::Files& files, const std::string& path, std::uint32_t size) {
   auto file = files.open(path, env::OpenMode::kOverwrite);
-  if (!file) {
-    return file.error();
-  }
+  QUORATE_RETURN_IF_ERROR(file);
   auto written = write_zeros(*file.value(), size);
   if (!written) {
-    file.value().reset();
+    file->reset();
     // If this fails, the next Wal::open() deletes the file.
     static_cast<void>(files.remove(path));
   }
@@ -71,13 +69,11 @@ Result<Segment> start_segment(env::Files& files, const std::string& directory,
                               const std::string& spare, const SegmentHeader& header,
                               std::span<const std::string_view> checkpoint) {
   auto file = files.open(spare, env::OpenMode::kWrite);
-  if (!file) {
-    return file.error();
-  }
+  QUORATE_RETURN_IF_ERROR(file);
   Segment segment;
   segment.number = static_cast<std::uint32_t>(header.segment);
   segment.path = env::join(directory, segment_name(segment.number));
-  segment.file = std::move(file.value());
+  segment.file = std::move(*file);
   segment.size = header.size;
   segment.key = key_of(header.identity, header.segment);
   auto done = segment.file->write(0, encode(header));
@@ -105,9 +101,7 @@ Result<Segment> start_segment(env::Files& files, const std::string& directory,
 Result<void> seal(Segment& segment) {
   const std::string bytes = encode_seal(segment.key);
   for (const std::size_t at : kSealAt) {
-    if (auto written = segment.file->write(at, bytes); !written) {
-      return written;
-    }
+    QUORATE_RETURN_IF_ERROR(segment.file->write(at, bytes));
   }
   return segment.file->sync();
 }

@@ -18,7 +18,7 @@ constexpr int kAttempts = 3;
 Result<std::string_view> FileWindow::at(std::uint64_t offset, std::size_t count) {
   if (offset < start_ || offset + count > start_ + window_.size()) {
     window_.resize(std::max(count, ahead_));
-    ahead_ = std::min(ahead_ * 4, kMostAhead);
+    ahead_ = std::min(ahead_ * 4, kMaxAhead);
     start_ = offset;
     auto read = file_.read(offset, std::as_writable_bytes(std::span{window_}));
     if (!read && read.error().code == ErrorCode::kIo) {
@@ -62,10 +62,10 @@ Result<std::size_t> FileWindow::read_page(std::uint64_t offset, std::span<std::b
   if (read || read.error().code != ErrorCode::kIo) {
     return read;
   }
-  if (!known && unreadable_.size() == most_unreadable_) {
+  if (!known && unreadable_.size() == max_unreadable_) {
     return Error{
         ErrorCode::kIo,
-        read.error().message + "; " + std::to_string(most_unreadable_) +
+        read.error().message + "; " + std::to_string(max_unreadable_) +
             " other pages cannot be read either. Start the node again when the disk has "
             "recovered, or remove the node and add it as a new one with an empty directory"};
   }
@@ -81,15 +81,11 @@ bool FileWindow::unreadable(std::uint64_t from, std::uint64_t to) const {
 
 Result<SegmentScanner::ScanStep> SegmentScanner::next() {
   auto first = control_at(at_, Copy::kFirst, candidate_);
-  if (!first) {
-    return first.error();
-  }
+  QUORATE_RETURN_IF_ERROR(first);
   if (!first.value() || candidate_.head.offset != at_ || candidate_.head.sequence != sequence_ ||
       candidate_.head.chain != chain_) {
     const auto found = find(at_);
-    if (!found) {
-      return found.error();
-    }
+    QUORATE_RETURN_IF_ERROR(found);
     if (!found.value()) {
       return ScanStep{End{at_}};
     }
@@ -111,9 +107,7 @@ Result<SegmentScanner::ScanStep> SegmentScanner::next() {
 Result<bool> SegmentScanner::read_batch_at(std::uint32_t offset) {
   for (std::uint32_t at = offset; at + kHeadBytes <= size_; at += kAlignment) {
     const auto found = control_at(at, at == offset ? Copy::kFirst : Copy::kSecond, candidate_);
-    if (!found) {
-      return found.error();
-    }
+    QUORATE_RETURN_IF_ERROR(found);
     if (found.value() && candidate_.head.offset == offset) {
       const auto checked = check(offset);
       return checked ? Result<bool>{true} : checked.error();
@@ -124,9 +118,7 @@ Result<bool> SegmentScanner::read_batch_at(std::uint32_t offset) {
 
 Result<bool> SegmentScanner::may_be_unreadable_at(std::uint32_t offset) {
   const auto head = view_.at(offset, kHeadBytes);
-  if (!head) {
-    return head.error();
-  }
+  QUORATE_RETURN_IF_ERROR(head);
   const std::string_view bytes = head.value();
   const bool begun = bytes.size() == kHeadBytes && control_size(bytes, key_, Copy::kFirst) > 0;
   // The batch's size according to its head.
@@ -145,10 +137,8 @@ Result<bool> SegmentScanner::control_at(std::uint32_t offset, Copy copy, Control
     return false;
   }
   const auto head = view_.at(offset, kHeadBytes);
-  if (!head) {
-    return head.error();
-  }
-  if (head.value().size() < kHeadBytes) {
+  QUORATE_RETURN_IF_ERROR(head);
+  if (head->size() < kHeadBytes) {
     return false;
   }
   const std::uint32_t size = control_size(head.value(), key_, copy);
@@ -156,10 +146,8 @@ Result<bool> SegmentScanner::control_at(std::uint32_t offset, Copy copy, Control
     return false;
   }
   const auto bytes = view_.at(offset, size);
-  if (!bytes) {
-    return bytes.error();
-  }
-  return bytes.value().size() == size && decode_control(bytes.value(), key_, copy, control) &&
+  QUORATE_RETURN_IF_ERROR(bytes);
+  return bytes->size() == size && decode_control(bytes.value(), key_, copy, control) &&
          plausible(control, offset);
 }
 
@@ -176,9 +164,7 @@ Result<std::optional<std::uint32_t>> SegmentScanner::find(std::uint32_t from) {
   for (std::uint32_t at = from; at + kHeadBytes <= size_; at += kAlignment) {
     for (const Copy copy : {Copy::kFirst, Copy::kSecond}) {
       const auto found = control_at(at, copy, candidate_);
-      if (!found) {
-        return found.error();
-      }
+      QUORATE_RETURN_IF_ERROR(found);
       if (!found.value() || candidate_.head.offset < at_) {
         continue;
       }
@@ -196,9 +182,7 @@ Result<std::optional<std::uint32_t>> SegmentScanner::find(std::uint32_t from) {
 Result<void> SegmentScanner::check(std::uint32_t offset) {
   const BatchHead head = candidate_.head;
   const auto read = view_.at(offset, head.size);
-  if (!read) {
-    return read.error();
-  }
+  QUORATE_RETURN_IF_ERROR(read);
   const std::string_view bytes = read.value();
   if (bytes.size() < head.size) {
     return corrupt("the file became shorter while it was read");

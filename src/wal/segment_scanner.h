@@ -25,10 +25,10 @@ namespace quorate::wal {
 // then finds no valid data there, and treats the page as corrupt.
 class FileWindow {
  public:
-  // at() returns an error if more than `most_unreadable` pages cannot be read, because the whole
+  // at() returns an error if more than `max_unreadable` pages cannot be read, because the whole
   // disk has then probably failed, perhaps temporarily.
-  explicit FileWindow(env::File& file, std::size_t most_unreadable = 16)
-      : file_(file), most_unreadable_(most_unreadable) {}
+  explicit FileWindow(env::File& file, std::size_t max_unreadable = 16)
+      : file_(file), max_unreadable_(max_unreadable) {}
 
   // Returns `count` bytes from `offset` on, or fewer at the end of the file. They are valid until
   // the next call.
@@ -43,10 +43,10 @@ class FileWindow {
   Result<std::size_t> read_page(std::uint64_t offset, std::span<std::byte> into);
 
   static constexpr std::size_t kFirstAhead = std::size_t{4} << 10U;
-  static constexpr std::size_t kMostAhead = std::size_t{256} << 10U;
+  static constexpr std::size_t kMaxAhead = std::size_t{256} << 10U;
 
   env::File& file_;
-  const std::size_t most_unreadable_;
+  const std::size_t max_unreadable_;
   std::size_t ahead_ = kFirstAhead;
   std::string window_;
   std::uint64_t start_ = 0;

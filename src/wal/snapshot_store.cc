@@ -8,12 +8,12 @@
 namespace quorate::wal {
 namespace {
 
-constexpr std::uint64_t kMostManifest = std::uint64_t{64} << 20U;
+constexpr std::uint64_t kMaxManifest = std::uint64_t{64} << 20U;
 constexpr std::size_t kPiece = std::size_t{1} << 20U;
 // The maximum number of bytes of a received file that are not synced yet.
-constexpr std::uint64_t kMostUnsynced = std::uint64_t{8} << 20U;
+constexpr std::uint64_t kMaxUnsynced = std::uint64_t{8} << 20U;
 // One call of OutgoingSnapshot::read() reads at most this many skipped bytes for the checksum.
-constexpr std::uint64_t kMostSummed = std::uint64_t{64} << 20U;
+constexpr std::uint64_t kMaxSummed = std::uint64_t{64} << 20U;
 constexpr std::string_view kManifest = "manifest";
 constexpr std::string_view kFiles = "files";
 constexpr std::string_view kBefore = "before";       // state machines also use this name
@@ -42,22 +42,18 @@ Error broken_off() { return {ErrorCode::kIo, "this node is stopping"}; }
 // Computes the size and the checksum of a file, and optionally syncs it.
 Result<ManifestFile> measure(env::Files& files, const std::atomic<bool>& ending,
                              const std::string& folder, const std::string& name, bool and_sync,
-                             const std::function<void()>& going_on = {}) {
+                             const std::function<void()>& on_progress = {}) {
   auto file =
       files.open(env::join(folder, name), and_sync ? env::OpenMode::kWrite : env::OpenMode::kRead);
-  if (!file) {
-    return file.error();
-  }
+  QUORATE_RETURN_IF_ERROR(file);
   ManifestFile measured{name, 0, 0};
   wire::RunningChecksum checksum;
   std::string piece(kPiece, '\0');
   for (;;) {
-    const auto read = file.value()->read(measured.size, std::as_writable_bytes(std::span{piece}));
-    if (!read) {
-      return read.error();
-    }
-    if (going_on) {
-      going_on();
+    const auto read = (*file)->read(measured.size, std::as_writable_bytes(std::span{piece}));
+    QUORATE_RETURN_IF_ERROR(read);
+    if (on_progress) {
+      on_progress();
     }
     if (ending) {
       return broken_off();
@@ -70,7 +66,7 @@ Result<ManifestFile> measure(env::Files& files, const std::atomic<bool>& ending,
   }
   measured.checksum = checksum.value();
   if (and_sync) {
-    QUORATE_RETURN_IF_ERROR(file.value()->sync());
+    QUORATE_RETURN_IF_ERROR((*file)->sync());
   }
   return measured;
 }
@@ -97,10 +93,8 @@ Result<void> write_manifest(env::Files& files, const std::string& folder,
 
 Result<Manifest> read_manifest(env::Files& files, const std::string& folder) {
   const std::string path = env::join(folder, kManifest);
-  const auto text = read_all(files, path, kMostManifest);
-  if (!text) {
-    return text.error();
-  }
+  const auto text = read_all(files, path, kMaxManifest);
+  QUORATE_RETURN_IF_ERROR(text);
   auto manifest = Manifest::decode(text.value());
   return manifest ? std::move(manifest)
                   : Error{manifest.error().code, path + ": " + manifest.error().message};
@@ -129,14 +123,15 @@ std::string SnapshotStore::files_of(GroupId group, const LogPosition& last) cons
 // ---- Taking a snapshot
 
 Result<void> SnapshotStore::may_begin() {
-  const std::lock_guard guard{mutex_};
+  const MutexLock lock{mutex_};
   return broken_.empty() ? Result<void>{} : Error{ErrorCode::kIo, broken_};
 }
 
-Result<std::string> SnapshotStore::begin(GroupId group, const LogPosition& last, bool anew) {
+Result<std::string> SnapshotStore::begin(GroupId group, const LogPosition& last,
+                                         bool without_links) {
   QUORATE_RETURN_IF_ERROR(may_begin());
   auto folder = empty_folder(group, staging_of(group, last));
-  if (folder && !anew) {
+  if (folder && !without_links) {
     link_newest(group, env::join(staging_of(group, last), kBefore));
   }
   return folder;
@@ -146,10 +141,10 @@ Result<std::string> SnapshotStore::begin(GroupId group, const LogPosition& last,
 // snapshot is deleted meanwhile. Ignores errors: without the links, seal() reads all files.
 void SnapshotStore::link_newest(GroupId group, const std::string& to) {
   const auto there = list(group);
-  if (!there || there.value().empty()) {
+  if (!there || there->empty()) {
     return;
   }
-  const LogPosition& newest = there.value().back();
+  const LogPosition& newest = there->back();
   const auto known = manifest(group, newest);
   if (!known) {
     return;
@@ -159,7 +154,7 @@ void SnapshotStore::link_newest(GroupId group, const std::string& to) {
   if (done) {
     done = files_.make_directory(inside);
   }
-  for (const ManifestFile& file : known.value().files) {
+  for (const ManifestFile& file : known->files) {
     if (done) {
       done =
           files_.link(env::join(files_of(group, newest), file.name), env::join(inside, file.name));
@@ -188,9 +183,7 @@ Result<Manifest> SnapshotStore::seal(GroupId group, const SnapshotMeta& meta) {
   const std::string staging = staging_of(group, meta.last);
   const std::string inside = env::join(staging, kFiles);
   const auto entries = files_.list(inside);
-  if (!entries) {
-    return entries.error();
-  }
+  QUORATE_RETURN_IF_ERROR(entries);
   const std::string before = env::join(staging, kBefore);
   const auto known =
       files_.exists(before) ? read_manifest(files_, before) : Result<Manifest>{Manifest{}};
@@ -203,7 +196,7 @@ Result<Manifest> SnapshotStore::seal(GroupId group, const SnapshotMeta& meta) {
       return invalid(env::join(inside, entry.name) +
                      " is a folder; a snapshot can only contain files");
     }
-    const auto& files = known.value().files;
+    const auto& files = known->files;
     const auto old = std::ranges::lower_bound(files, entry.name, {}, &ManifestFile::name);
     if (old != files.end() && old->name == entry.name &&
         files_.same(env::join(env::join(before, kFiles), entry.name),
@@ -212,10 +205,8 @@ Result<Manifest> SnapshotStore::seal(GroupId group, const SnapshotMeta& meta) {
       continue;
     }
     auto measured = measure(files_, ending_, inside, entry.name, true);
-    if (!measured) {
-      return measured.error();
-    }
-    manifest.files.push_back(std::move(measured.value()));
+    QUORATE_RETURN_IF_ERROR(measured);
+    manifest.files.push_back(std::move(*measured));
   }
   auto done = remove_all(files_, before);
   if (done) {
@@ -248,20 +239,20 @@ Result<void> SnapshotStore::finish(const Manifest& manifest, const std::string& 
     return broken_off();  // verify() was interrupted, so the result is unknown
   }
   if (there && !serves) {
-    const std::string aside = env::join(folder_of(manifest.group), "rotten-" + name_of(last));
-    done = remove_all(files_, aside);
+    const std::string trash = env::join(folder_of(manifest.group), "rotten-" + name_of(last));
+    done = remove_all(files_, trash);
     if (done) {
-      done = files_.rename(path, aside);
+      done = files_.rename(path, trash);
     }
     if (done) {
-      done = remove_all(files_, aside);
+      done = remove_all(files_, trash);
     }
   }
   if (done) {
     done = serves ? remove_all(files_, staging) : files_.rename(staging, path);
   }
   if (done) {
-    const std::lock_guard guard{mutex_};
+    const MutexLock lock{mutex_};
     marked_corrupt_.erase(path);
   }
   return done ? sync_names(path, serves ? path : staging) : done;
@@ -276,7 +267,7 @@ Result<void> SnapshotStore::sync_names(const std::string& path, const std::strin
     done = files_.sync_directory(directory_);
   }
   if (!done) {
-    const std::lock_guard guard{mutex_};
+    const MutexLock lock{mutex_};
     if (done.error().code != ErrorCode::kExhausted) {
       broken_ = "no snapshot can be stored until this node restarts: " + done.error().message;
     }
@@ -290,10 +281,10 @@ Result<void> SnapshotStore::sync_names(const std::string& path, const std::strin
 Result<IncomingSnapshot> SnapshotStore::receive(const Manifest& manifest) {
   QUORATE_RETURN_IF_ERROR(may_begin());
   {
-    const std::lock_guard guard{mutex_};
-    const auto distrusted = marked_corrupt_.find(path_of(manifest.group, manifest.meta.last));
-    if (distrusted != marked_corrupt_.end() && distrusted->second.files == manifest.files) {
-      return corrupt("it is the same as the corrupt one on this node: " + distrusted->second.why);
+    const MutexLock lock{mutex_};
+    const auto marked = marked_corrupt_.find(path_of(manifest.group, manifest.meta.last));
+    if (marked != marked_corrupt_.end() && marked->second.files == manifest.files) {
+      return corrupt("it is the same as the corrupt one on this node: " + marked->second.why);
     }
   }
   const std::string folder = arriving_of(manifest.group, manifest.meta.last);
@@ -307,10 +298,8 @@ Result<IncomingSnapshot> SnapshotStore::receive(const Manifest& manifest) {
   std::uint64_t missing = 0;
   for (const ManifestFile& file : manifest.files) {
     const auto there = files_.open(env::join(incoming.folder_, file.name), env::OpenMode::kRead);
-    const auto size = there ? there.value()->size() : Result<std::uint64_t>{0};
-    if (!size) {
-      return size.error();
-    }
+    const auto size = there ? (*there)->size() : Result<std::uint64_t>{0};
+    QUORATE_RETURN_IF_ERROR(size);
     incoming.received_.push_back(size.value());
     missing += file.size - std::min(file.size, size.value());
   }
@@ -324,8 +313,8 @@ Result<IncomingSnapshot> SnapshotStore::receive(const Manifest& manifest) {
   return incoming;
 }
 
-// Deletes abandoned transfers, which would fill the disk. `but` is the active one, if any.
-Result<void> SnapshotStore::remove_unfinished(GroupId group, const std::string& but) {
+// Deletes abandoned transfers, which would fill the disk. `except` is the active one, if any.
+Result<void> SnapshotStore::remove_unfinished(GroupId group, const std::string& except) {
   const auto entries = files_.list(folder_of(group));
   if (!entries) {
     return entries.error().code == ErrorCode::kNotFound ? Result<void>{} : entries.error();
@@ -333,7 +322,7 @@ Result<void> SnapshotStore::remove_unfinished(GroupId group, const std::string& 
   Result<void> done;
   for (const env::DirectoryEntry& entry : entries.value()) {
     const std::string path = env::join(folder_of(group), entry.name);
-    if (done && entry.name.starts_with(kArriving) && path != but) {
+    if (done && entry.name.starts_with(kArriving) && path != except) {
       done = remove_all(files_, path);
     }
   }
@@ -351,16 +340,14 @@ Result<void> IncomingSnapshot::write(std::size_t file, std::uint64_t offset,
     const std::string path = env::join(folder_, manifest_.files[file].name);
     auto opened =
         files_->open(path, received_[file] > 0 ? env::OpenMode::kWrite : env::OpenMode::kOverwrite);
-    if (!opened) {
-      return opened.error();
-    }
-    open_ = std::move(opened.value());
+    QUORATE_RETURN_IF_ERROR(opened);
+    open_ = std::move(*opened);
     open_number_ = file;
     unsynced_ = 0;
   }
   auto written = open_->write(offset, bytes);
   unsynced_ += bytes.size();
-  if (written && unsynced_ >= kMostUnsynced) {
+  if (written && unsynced_ >= kMaxUnsynced) {
     unsynced_ = 0;
     written = open_->sync();
   }
@@ -384,7 +371,8 @@ bool IncomingSnapshot::complete() const {
   return true;
 }
 
-Result<void> SnapshotStore::seal(IncomingSnapshot incoming, const std::function<void()>& going_on) {
+Result<void> SnapshotStore::seal(IncomingSnapshot incoming,
+                                 const std::function<void()>& on_progress) {
   const Manifest& manifest = incoming.manifest();
   if (!incoming.complete()) {
     return invalid("a snapshot of group " + std::to_string(manifest.group.value()) +
@@ -392,7 +380,7 @@ Result<void> SnapshotStore::seal(IncomingSnapshot incoming, const std::function<
   }
   incoming.open_.reset();
   const std::string folder = arriving_of(manifest.group, manifest.meta.last);
-  auto done = check_arrived(incoming, going_on);
+  auto done = check_arrived(incoming, on_progress);
   if (done) {
     done = finish(manifest, folder);
   }
@@ -403,16 +391,14 @@ Result<void> SnapshotStore::seal(IncomingSnapshot incoming, const std::function<
 }
 
 Result<void> SnapshotStore::check_arrived(const IncomingSnapshot& incoming,
-                                          const std::function<void()>& going_on) {
+                                          const std::function<void()>& on_progress) {
   for (const ManifestFile& file : incoming.manifest().files) {
     const std::string path = env::join(incoming.folder_, file.name);
     if (file.size == 0) {  // empty files have no pieces
       QUORATE_RETURN_IF_ERROR(files_.open(path, env::OpenMode::kOverwrite));
     }
-    const auto measured = measure(files_, ending_, incoming.folder_, file.name, true, going_on);
-    if (!measured) {
-      return measured.error();
-    }
+    const auto measured = measure(files_, ending_, incoming.folder_, file.name, true, on_progress);
+    QUORATE_RETURN_IF_ERROR(measured);
     if (measured.value() != file) {
       return corrupt(path +
                      " does not match the manifest: it was corrupted in transit or at its source");
@@ -426,7 +412,7 @@ Result<void> SnapshotStore::check_arrived(const IncomingSnapshot& incoming,
 Result<OutgoingSnapshot> SnapshotStore::send(GroupId group, const LogPosition& last) {
   std::shared_ptr<void> hold;
   {
-    const std::lock_guard guard{mutex_};
+    const MutexLock lock{mutex_};
     Sent& sent = sent_[path_of(group, last)];
     hold = sent.by.lock();
     if (hold == nullptr) {
@@ -435,21 +421,19 @@ Result<OutgoingSnapshot> SnapshotStore::send(GroupId group, const LogPosition& l
     }
   }
   auto found = manifest(group, last);
-  return found ? Result<OutgoingSnapshot>{OutgoingSnapshot{*this, std::move(found.value()),
-                                                           std::move(hold)}}
-               : found.error();
+  return found
+             ? Result<OutgoingSnapshot>{OutgoingSnapshot{*this, std::move(*found), std::move(hold)}}
+             : found.error();
 }
 
 // Continues the checksum of a file. Returns true at the end of the file. One call reads only a part
 // of a large file, so that the actor can do other work, and the peer's request does not time out.
 Result<bool> OutgoingSnapshot::sum_up(env::File& file, std::uint64_t size, Summed& summed) {
-  const std::uint64_t until = std::min(size, summed.size + kMostSummed);
+  const std::uint64_t until = std::min(size, summed.size + kMaxSummed);
   std::string piece(summed.size < until ? kPiece : 0, '\0');
   while (summed.size < until) {
     const auto read = file.read(summed.size, std::as_writable_bytes(std::span{piece}));
-    if (!read) {
-      return read.error();
-    }
+    QUORATE_RETURN_IF_ERROR(read);
     if (snapshots_->ending_) {
       return broken_off();
     }
@@ -474,10 +458,8 @@ Result<std::string> OutgoingSnapshot::read(std::size_t number, std::uint64_t off
     return cannot_open(path, opened.error());
   }
   std::string bytes(size, '\0');
-  const auto read = opened.value()->read(offset, std::as_writable_bytes(std::span{bytes}));
-  if (!read) {
-    return read.error();
-  }
+  const auto read = (*opened)->read(offset, std::as_writable_bytes(std::span{bytes}));
+  QUORATE_RETURN_IF_ERROR(read);
   bytes.resize(read.value());
   Summed& summed = summed_[number];
   if (offset == summed.size) {
@@ -487,9 +469,7 @@ Result<std::string> OutgoingSnapshot::read(std::size_t number, std::uint64_t off
     return bytes;
   }
   const auto whole = sum_up(*opened.value(), file.size, summed);
-  if (!whole) {
-    return whole.error();
-  }
+  QUORATE_RETURN_IF_ERROR(whole);
   if (!whole.value()) {
     return std::string{};
   }
@@ -501,14 +481,10 @@ Result<std::string> OutgoingSnapshot::read(std::size_t number, std::uint64_t off
 
 Result<void> SnapshotStore::check_versions() {
   const auto found = groups();
-  if (!found) {
-    return found.error();
-  }
+  QUORATE_RETURN_IF_ERROR(found);
   for (const GroupId group : found.value()) {
     const auto snapshots = list(group);
-    if (!snapshots) {
-      return snapshots.error();
-    }
+    QUORATE_RETURN_IF_ERROR(snapshots);
     for (const LogPosition& last : snapshots.value()) {
       const auto read = manifest(group, last);
       if (!read && read.error().code == ErrorCode::kInvalid) {
@@ -521,9 +497,7 @@ Result<void> SnapshotStore::check_versions() {
 
 Result<std::vector<GroupId>> SnapshotStore::groups() {
   const auto entries = files_.list(directory_);
-  if (!entries) {
-    return entries.error();
-  }
+  QUORATE_RETURN_IF_ERROR(entries);
   std::vector<GroupId> found;
   for (const env::DirectoryEntry& entry : entries.value()) {
     std::uint64_t group = 0;
@@ -555,14 +529,14 @@ Result<std::vector<LogPosition>> SnapshotStore::list(GroupId group) {
 
 Result<Manifest> SnapshotStore::manifest(GroupId group, const LogPosition& last) {
   {
-    const std::lock_guard guard{mutex_};
-    const auto distrusted = marked_corrupt_.find(path_of(group, last));
-    if (distrusted != marked_corrupt_.end()) {
-      return corrupt(distrusted->second.why);
+    const MutexLock lock{mutex_};
+    const auto marked = marked_corrupt_.find(path_of(group, last));
+    if (marked != marked_corrupt_.end()) {
+      return corrupt(marked->second.why);
     }
   }
   auto found = read_manifest(files_, path_of(group, last));
-  if (found && (found.value().group != group || found.value().meta.last != last)) {
+  if (found && (found->group != group || found->meta.last != last)) {
     return corrupt(path_of(group, last) + " contains another snapshot, according to its manifest");
   }
   return found;
@@ -576,9 +550,7 @@ Result<void> SnapshotStore::check_file(const ManifestFile& file, const std::stri
 
 Result<void> SnapshotStore::check_files(const Manifest& manifest, const std::string& folder) {
   for (const ManifestFile& file : manifest.files) {
-    if (auto checked = check_file(file, folder); !checked) {
-      return checked;
-    }
+    QUORATE_RETURN_IF_ERROR(check_file(file, folder));
   }
   return {};
 }
@@ -594,28 +566,28 @@ Result<Manifest> SnapshotStore::verify(GroupId group, const LogPosition& last) {
 void SnapshotStore::mark_corrupt(GroupId group, const LogPosition& last, const std::string& why) {
   const std::string path = path_of(group, last);
   const auto manifest = read_manifest(files_, path);
-  const std::lock_guard guard{mutex_};
-  marked_corrupt_[path] = {why, manifest ? manifest.value().files : std::vector<ManifestFile>{}};
+  const MutexLock lock{mutex_};
+  marked_corrupt_[path] = {why, manifest ? manifest->files : std::vector<ManifestFile>{}};
 }
 
 Result<void> SnapshotStore::remove(GroupId group, const LogPosition& last) {
   const std::string path = path_of(group, last);
-  const std::string aside = staging_of(group, last);
+  const std::string trash = staging_of(group, last);
   {
-    const std::lock_guard guard{mutex_};
+    const MutexLock lock{mutex_};
     const auto sent = sent_.find(path);
     if (sent != sent_.end() && !sent->second.by.expired()) {
-      sent->second.remove_to = aside;
+      sent->second.remove_to = trash;
       return {};
     }
   }
-  return remove_now(path, aside);
+  return remove_now(path, trash);
 }
 
 Result<void> SnapshotStore::finish_removals() {
   std::map<std::string, Sent> ended;
   {
-    const std::lock_guard guard{mutex_};
+    const MutexLock lock{mutex_};
     for (auto at = sent_.begin(); at != sent_.end();) {
       const auto here = at++;
       if (here->second.by.expired()) {
@@ -634,35 +606,31 @@ Result<void> SnapshotStore::finish_removals() {
 
 // Renames the folder before deleting its files, so that an incomplete snapshot never has a final
 // name.
-Result<void> SnapshotStore::remove_now(const std::string& path, const std::string& aside) {
+Result<void> SnapshotStore::remove_now(const std::string& path, const std::string& trash) {
   if (!files_.exists(path)) {
     return {};
   }
-  auto done = remove_all(files_, aside);
+  auto done = remove_all(files_, trash);
   if (done) {
-    done = files_.rename(path, aside);
+    done = files_.rename(path, trash);
   }
   if (done) {
     done = files_.sync_directory(path.substr(0, path.rfind('/')));
   }
-  return done ? remove_all(files_, aside) : done;
+  return done ? remove_all(files_, trash) : done;
 }
 
 Result<std::vector<std::string>> SnapshotStore::sweep(
     const std::map<GroupId, LogPosition>& recorded) {
   std::vector<std::string> removed;
   const auto groups = files_.list(directory_);
-  if (!groups) {
-    return groups.error();
-  }
+  QUORATE_RETURN_IF_ERROR(groups);
   for (const env::DirectoryEntry& entry : groups.value()) {
     const std::string folder = env::join(directory_, entry.name);
     const auto known = std::ranges::find_if(
         recorded, [&](const auto& pair) { return folder_of(pair.first) == folder; });
     const auto inside = files_.list(folder);
-    if (!inside) {
-      return inside.error();
-    }
+    QUORATE_RETURN_IF_ERROR(inside);
     bool kept = false;
     for (const env::DirectoryEntry& snapshot : inside.value()) {
       if (known != recorded.end() && snapshot.name == name_of(known->second)) {
@@ -672,9 +640,7 @@ Result<std::vector<std::string>> SnapshotStore::sweep(
       removed.push_back(env::join(folder, snapshot.name));
       auto done =
           snapshot.directory ? remove_all(files_, removed.back()) : files_.remove(removed.back());
-      if (!done) {
-        return done.error();
-      }
+      QUORATE_RETURN_IF_ERROR(done);
     }
     if (!kept) {
       QUORATE_RETURN_IF_ERROR(files_.remove(folder));

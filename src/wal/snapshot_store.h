@@ -30,7 +30,6 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <span>
 #include <string>
@@ -40,6 +39,7 @@
 
 #include "base/result.h"
 #include "env/files.h"
+#include "env/mutex.h"
 #include "quorate/raft/configuration.h"
 #include "quorate/types.h"
 #include "raft/using_raft.h"
@@ -144,8 +144,8 @@ class SnapshotStore {
 
   // Creates an empty folder for the files of the state machine, which can reuse files of the newest
   // snapshot: the folder `before` next to it contains hard links to them. If that snapshot may be
-  // corrupt, the caller sets `anew` to omit the links.
-  Result<std::string> begin(GroupId group, const LogPosition& last, bool anew = false);
+  // corrupt, the caller sets `without_links` to omit the links.
+  Result<std::string> begin(GroupId group, const LogPosition& last, bool without_links = false);
   // Completes the snapshot and makes it durable. The caller then records it in the log. If a file
   // is a hard link to a file of the newest snapshot, its checksum is not computed again.
   Result<Manifest> seal(GroupId group, const SnapshotMeta& meta);
@@ -158,11 +158,11 @@ class SnapshotStore {
   // other unfinished transfers of the group.
   Result<IncomingSnapshot> receive(const Manifest& manifest);
   // Compares all files with the manifest and completes the snapshot. Returns kCorrupt if a file
-  // does not match. After any error, deletes the received files. Calls `going_on` regularly while
-  // it reads the files, so that the caller can report progress.
-  Result<void> seal(IncomingSnapshot incoming, const std::function<void()>& going_on = {});
-  // Deletes unfinished transfers of a group, except for the folder `but`.
-  Result<void> remove_unfinished(GroupId group, const std::string& but = {});
+  // does not match. After any error, deletes the received files. Calls `on_progress` regularly
+  // while it reads the files, so that the caller can report progress.
+  Result<void> seal(IncomingSnapshot incoming, const std::function<void()>& on_progress = {});
+  // Deletes unfinished transfers of a group, except for the folder `except`.
+  Result<void> remove_unfinished(GroupId group, const std::string& except = {});
 
   // ---- Sending a snapshot
 
@@ -207,10 +207,10 @@ class SnapshotStore {
   Result<void> finish(const Manifest& manifest, const std::string& staging);
   Result<void> sync_names(const std::string& path, const std::string& from);
   Result<void> check_arrived(const IncomingSnapshot& incoming,
-                             const std::function<void()>& going_on);
+                             const std::function<void()>& on_progress);
   Result<void> check_file(const ManifestFile& file, const std::string& folder);
   Result<void> check_files(const Manifest& manifest, const std::string& folder);
-  Result<void> remove_now(const std::string& path, const std::string& aside);
+  Result<void> remove_now(const std::string& path, const std::string& trash);
 
   friend class OutgoingSnapshot;
   struct Sent {
@@ -228,10 +228,11 @@ class SnapshotStore {
   env::Files& files_;
   std::string directory_;
   std::atomic<bool> ending_ = false;
-  std::mutex mutex_;
-  std::map<std::string, Sent> sent_;                     // by path
-  std::map<std::string, MarkedCorrupt> marked_corrupt_;  // by path
-  std::string broken_;  // why no snapshot can be created: the sync of a directory has failed
+  Mutex mutex_;
+  std::map<std::string, Sent> sent_ QUORATE_GUARDED_BY(mutex_);                     // by path
+  std::map<std::string, MarkedCorrupt> marked_corrupt_ QUORATE_GUARDED_BY(mutex_);  // by path
+  // Why no snapshot can be created: the sync of a directory has failed.
+  std::string broken_ QUORATE_GUARDED_BY(mutex_);
 };
 
 }  // namespace quorate::wal

@@ -9,7 +9,7 @@ namespace quorate::wal {
 namespace {
 
 // The maximum size of a batch, because offsets and sizes have 32 bits.
-constexpr std::uint64_t kMostBatch = std::uint64_t{1} << 31U;
+constexpr std::uint64_t kMaxBatch = std::uint64_t{1} << 31U;
 
 }  // namespace
 
@@ -17,9 +17,7 @@ constexpr std::uint64_t kMostBatch = std::uint64_t{1} << 31U;
 
 Result<OpenedWal> Wal::open(env::Files& files, DataDirectory directory, const WalOptions& options) {
   auto read = Recovery::read(files, directory.log(), directory.identity(), env::OpenMode::kWrite);
-  if (!read) {
-    return read.error();
-  }
+  QUORATE_RETURN_IF_ERROR(read);
   Recovery& recovery = read.value();
   // The names of all segments must be durable before repair_disk() seals a segment, because a seal
   // states that the next segment exists.
@@ -36,7 +34,7 @@ Result<OpenedWal> Wal::open(env::Files& files, DataDirectory directory, const Wa
     wal.unrepaired_.first_sequence = opened.unknown.front().first_sequence;
     wal.unrepaired_.last_sequence = opened.unknown.back().last_sequence;
   }
-  opened.scars = recovery.scars();
+  opened.damaged_copies = recovery.damaged_copies();
   opened.torn = recovery.torn();
   for (const auto& [id, group] : replay.groups().all()) {
     opened.groups.push_back(id);
@@ -57,28 +55,29 @@ Result<OpenedWal> Wal::open(env::Files& files, DataDirectory directory, const Wa
 // Finds unused segment files of earlier runs, and deletes unfinished ones.
 Result<void> Wal::find_spares() {
   const auto entries = files_.list(directory_.log());
-  if (!entries) {
-    return entries.error();
-  }
+  QUORATE_RETURN_IF_ERROR(entries);
+  std::vector<std::string> spares;
+  std::uint32_t next_spare = 1;
   for (const env::DirectoryEntry& entry : entries.value()) {
     const std::string path = env::join(directory_.log(), entry.name);
     const auto spare = number_of(entry.name, kSparePrefix);
     if (!spare && !number_of(entry.name, kUnfinishedPrefix)) {
       continue;
     }
-    if (spare && spares_.size() < options_.spare_segments) {
+    if (spare && spares.size() < options_.spare_segments) {
       const auto file = files_.open(path, env::OpenMode::kRead);
-      const auto size = file ? file.value()->size() : Result<std::uint64_t>{file.error()};
+      const auto size = file ? (*file)->size() : Result<std::uint64_t>{file.error()};
       if (size && size.value() == options_.segment_bytes) {
-        next_spare_ = std::max(next_spare_, *spare + 1);
-        spares_.push_back(path);
+        next_spare = std::max(next_spare, *spare + 1);
+        spares.push_back(path);
         continue;
       }
     }
-    if (auto removed = files_.remove(path); !removed) {
-      return removed;
-    }
+    QUORATE_RETURN_IF_ERROR(files_.remove(path));
   }
+  const MutexLock lock{mutex_};
+  spares_ = std::move(spares);
+  next_spare_ = next_spare;
   return {};
 }
 
@@ -110,7 +109,8 @@ void Wal::add(const GroupWrite& write) {
   QUORATE_ASSERT(write.group != GroupId{});
   if (write.forget) {
     batch_.add(RecordKind::kRemoveGroup, write.group, Index{}, Term{});
-    return note_pending(write.group, batch_.records().size() - 1);
+    note_pending(write.group, batch_.records().size() - 1);
+    return;
   }
   const std::size_t first = batch_.records().size();
   if (write.hard_state) {
@@ -172,13 +172,11 @@ std::optional<Term> Wal::term_before(GroupId id, Index first) const {
 }
 
 Result<void> Wal::commit() {
-  if (batch_.most() > kMostBatch) {
+  if (batch_.max_bytes() > kMaxBatch) {
     return invalid("a batch exceeds 2 GiB; write less at a time");
   }
-  if (begin_segment_first_ || tip_.offset + batch_.most() > segments_.rbegin()->second->size) {
-    if (auto rolled = begin_segment(batch_.most()); !rolled) {
-      return rolled;
-    }
+  if (begin_segment_first_ || tip_.offset + batch_.max_bytes() > segments_.rbegin()->second->size) {
+    QUORATE_RETURN_IF_ERROR(begin_segment(batch_.max_bytes()));
   }
   Segment& segment = *segments_.rbegin()->second;
   const auto parts = batch_.finish(next_head(), segment.key);
@@ -188,7 +186,7 @@ Result<void> Wal::commit() {
     return written.error().code == ErrorCode::kExhausted ? written : fail(written.error());
   }
   {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     for (const Record& record : batch_.records()) {
       groups_.apply(record, batch_.control(), segment.number, tip_.offset);
     }
@@ -210,6 +208,7 @@ BatchHead Wal::next_head() const {
 }
 
 void Wal::advance(const BatchBuilder& batch) {
+  QUORATE_ASSERT(batch.head().sequence == tip_.sequence);
   if (std::ranges::any_of(batch.records(), [](const Record& r) { return is_state(r.kind); })) {
     tip_.state = tip_.sequence;
   }
@@ -300,20 +299,17 @@ Result<void> Wal::repair(GroupId id, const Entry& entry) {
     return *failed_;
   }
   const auto found = read(id, entry.index, entry.index, 0);
-  if (!found) {
-    return found.error();
-  }
+  QUORATE_RETURN_IF_ERROR(found);
   const std::string what = describe(entry) + " of group " + std::to_string(id.value());
-  if (!found.value().lost) {
+  if (!found->lost) {
     // The disk has returned the intact entry this time.
     corrupt_entry_.reset();
-    return found.value().entries.front() == entry ? Result<void>{}
-                                                  : invalid(what + " is not corrupt");
+    return found->entries.front() == entry ? Result<void>{} : invalid(what + " is not corrupt");
   }
   batch_.clear();
   batch_.add(RecordKind::kCopiedEntries, id, Term{}, std::span{&entry, 1});
   const EntryLine line = line_at(batch_.control(), batch_.records().front().body);
-  const LostEntry& lost = *found.value().lost;
+  const LostEntry& lost = *found->lost;
   if (entry.term != lost.position.term || line.kind != lost.kind || line.size != lost.size ||
       line.checksum != lost.checksum) {
     return invalid(what + " is not the corrupt entry; " + describe(lost));

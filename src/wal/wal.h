@@ -31,7 +31,6 @@
 #include <cstdint>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <span>
 #include <string>
@@ -40,6 +39,7 @@
 
 #include "base/result.h"
 #include "env/files.h"
+#include "env/mutex.h"
 #include "quorate/raft/configuration.h"
 #include "quorate/raft/entry.h"
 #include "quorate/raft/output.h"
@@ -117,11 +117,11 @@ struct ReadEntries {
 class Wal;
 struct OpenedWal {
   std::unique_ptr<Wal> wal;
-  std::vector<GroupId> groups;       // in order
-  std::vector<LostEntry> lost;       // corrupt entries that are still needed
-  std::vector<UnknownLoss> unknown;  // any group may have lost entries (rule 12)
-  std::vector<DamagedCopy> scars;    // damage without a loss, already repaired
-  std::optional<TornWrite> torn;     // a torn write, already cut off
+  std::vector<GroupId> groups;              // in order
+  std::vector<LostEntry> lost;              // corrupt entries that are still needed
+  std::vector<UnknownLoss> unknown;         // any group may have lost entries (rule 12)
+  std::vector<DamagedCopy> damaged_copies;  // damage without a loss, already repaired
+  std::optional<TornWrite> torn;            // a torn write, already cut off
 };
 
 class Wal {
@@ -282,13 +282,17 @@ class Wal {
   std::uint32_t skipped_segment_ = 0;
 
   // ---- Guarded by the mutex, which is never locked during file operations
-  mutable std::mutex mutex_;
-  LogIndex groups_;                                   // modified only by the log writer
-  std::map<std::uint32_t, SegmentPointer> segments_;  // modified only by the log writer
-  std::vector<SegmentPointer> retired_;  // segments that are not needed any more, the oldest first
-  std::vector<std::string> spares_;      // paths of unused segments of `segment_bytes`
-  std::uint32_t next_spare_ = 1;         // number for the name of the next spare file
-  bool maintaining_ = false;
+  mutable Mutex mutex_;
+  // Only the log writer modifies these two fields, so it may read them without the mutex. An
+  // annotation cannot express this.
+  LogIndex groups_;
+  std::map<std::uint32_t, SegmentPointer> segments_;
+  // The segments that are not needed any more, the oldest first.
+  std::vector<SegmentPointer> retired_ QUORATE_GUARDED_BY(mutex_);
+  // The paths of unused segments of `segment_bytes`, and the number in the name of the next one.
+  std::vector<std::string> spares_ QUORATE_GUARDED_BY(mutex_);
+  std::uint32_t next_spare_ QUORATE_GUARDED_BY(mutex_) = 1;
+  bool maintaining_ QUORATE_GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace quorate::wal

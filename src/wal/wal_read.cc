@@ -12,7 +12,7 @@
 namespace quorate::wal {
 namespace {
 
-constexpr std::uint64_t kLeastCost = 32;  // Entry::cost of an empty entry
+constexpr std::uint64_t kMinCost = 32;  // Entry::cost of an empty entry
 // Entry::cost exceeds the size of the encoded entry by at most this number.
 constexpr std::uint64_t kCostOverSize = 24;
 
@@ -58,10 +58,10 @@ std::vector<EntryLocation> places_in(const Extent& extent, std::string_view tabl
 // Returns the entry if the bytes are intact.
 std::optional<Entry> entry_in(const Bytes& bytes, const EntryLine& line, LogPosition position) {
   auto entry = raft::decode_entry(bytes);
-  if (!entry || entry.value().position() != position || entry.value().kind != line.kind) {
+  if (!entry || entry->position() != position || entry->kind != line.kind) {
     return std::nullopt;
   }
-  return std::move(entry.value());
+  return std::move(*entry);
 }
 
 void charge(std::uint64_t& budget, const Entry& entry) { budget -= std::min(budget, entry.cost()); }
@@ -75,8 +75,9 @@ class Wal::Pinned {
   Pinned(const Pinned&) = delete;
   Pinned& operator=(const Pinned&) = delete;
   ~Pinned() {
-    const std::lock_guard hold{wal_.mutex_};
+    const MutexLock lock{wal_.mutex_};
     for (const Piece& piece : pieces_) {
+      QUORATE_ASSERT(piece.segment->readers > 0);
       --piece.segment->readers;
     }
   }
@@ -97,17 +98,17 @@ class Wal::Pinned {
 Result<ReadEntries> Wal::read(GroupId id, Index first, Index last, std::uint64_t max_bytes) {
   Pinned pinned{*this};
   {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     const GroupLog* group = groups_.find(id);
     if (group == nullptr || first <= group->base().index || first > group->last().index) {
       return Error{ErrorCode::kNotFound, "group " + std::to_string(id.value()) + " has no entry " +
                                              std::to_string(first.value())};
     }
     last = std::min(last, group->last().index);
-    const std::uint64_t most = max_bytes / kLeastCost + 1;  // maximum number of entries
+    const std::uint64_t max_entries = max_bytes / kMinCost + 1;  // maximum number of entries
     for (std::size_t i = group->extent_of(first); i < group->extents().size(); ++i) {
       Extent extent = group->extents()[i];
-      if (extent.first > last || extent.first >= first + most) {
+      if (extent.first > last || extent.first >= first + max_entries) {
         break;
       }
       const Index from = std::max(first, extent.first);
@@ -177,11 +178,9 @@ Result<void> Wal::read_with_control_section(const Piece& piece, std::uint64_t& b
   const Extent& extent = piece.extent;
   SegmentScanner scanner{*piece.segment->file, piece.segment->key, piece.segment->size};
   const auto there = scanner.read_batch_at(extent.batch);
-  if (!there) {
-    return there.error();
-  }
+  QUORATE_RETURN_IF_ERROR(there);
   if (!scanner.view().unreadable().empty()) {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     piece.segment->has_read_errors = true;
   }
   const FoundBatch& batch = scanner.batch();
@@ -218,7 +217,7 @@ Result<RecoveredGroup> Wal::recover(GroupId id, std::uint64_t tail_bytes) {
   std::vector<Index> configurations;
   std::vector<Extent> extents;
   {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     const GroupLog* group = groups_.find(id);
     if (group == nullptr) {
       return Error{ErrorCode::kNotFound,
@@ -241,10 +240,8 @@ Result<RecoveredGroup> Wal::recover(GroupId id, std::uint64_t tail_bytes) {
   for (const Index at : configurations) {
     if (at > snapshot) {
       auto configuration = configuration_at(id, at);
-      if (!configuration) {
-        return configuration.error();
-      }
-      found.configurations.push_back({at, std::move(configuration.value())});
+      QUORATE_RETURN_IF_ERROR(configuration);
+      found.configurations.push_back({at, std::move(*configuration)});
     }
   }
   auto done = add_tail(id, extents, tail_bytes, found.tail);
@@ -255,7 +252,7 @@ Result<GroupOutline> Wal::outline(GroupId id) {
   GroupOutline outline;
   std::vector<Index> configurations;
   {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     const GroupLog* group = groups_.find(id);
     if (group == nullptr) {
       return Error{ErrorCode::kNotFound,
@@ -272,7 +269,7 @@ Result<GroupOutline> Wal::outline(GroupId id) {
   }
   for (const Index at : configurations) {
     if (auto configuration = configuration_at(id, at)) {
-      outline.configurations[at] = std::move(configuration.value());
+      outline.configurations[at] = std::move(*configuration);
     } else if (configuration.error().code != ErrorCode::kCorrupt) {
       return configuration.error();
     }
@@ -281,7 +278,7 @@ Result<GroupOutline> Wal::outline(GroupId id) {
 }
 
 std::optional<TermLookup> Wal::look_up(GroupId id, Index index) const {
-  const std::lock_guard hold{mutex_};
+  const MutexLock lock{mutex_};
   const GroupLog* group = groups_.find(id);
   return group == nullptr
              ? std::nullopt
@@ -289,27 +286,25 @@ std::optional<TermLookup> Wal::look_up(GroupId id, Index index) const {
 }
 
 std::optional<Term> Wal::term_at(GroupId id, Index index) const {
-  const std::lock_guard hold{mutex_};
+  const MutexLock lock{mutex_};
   const GroupLog* group = groups_.find(id);
   return group == nullptr ? std::nullopt : group->term_at(index);
 }
 
 std::uint64_t Wal::bytes_between(GroupId id, Index after, Index last) const {
-  const std::lock_guard hold{mutex_};
+  const MutexLock lock{mutex_};
   const GroupLog* group = groups_.find(id);
   return group == nullptr ? 0 : group->bytes_between(after, last);
 }
 
 Result<Configuration> Wal::configuration_at(GroupId id, Index index) {
   auto found = read(id, index, index, 0);
-  if (!found) {
-    return found.error();
-  }
-  if (found.value().lost) {
-    return corrupt(describe(*found.value().lost) +
+  QUORATE_RETURN_IF_ERROR(found);
+  if (found->lost) {
+    return corrupt(describe(*found->lost) +
                    "; it is a configuration, and must be repaired before the group can start");
   }
-  return Configuration::decode(found.value().entries.front().payload);
+  return Configuration::decode(found->entries.front().payload);
 }
 
 // Reads the newest entries: from the last extent backwards, until they have `bytes` bytes or an
@@ -322,13 +317,11 @@ Result<void> Wal::add_tail(GroupId id, const std::vector<Extent>& extents, std::
   for (auto extent = extents.rbegin(); extent != extents.rend() && !gap && total < bytes;
        ++extent) {
     auto some = read_after_loss(id, extent->first, extent->last(), gap);
-    if (!some) {
-      return some.error();
-    }
+    QUORATE_RETURN_IF_ERROR(some);
     for (const Entry& entry : some.value()) {
       total += entry.cost();
     }
-    pieces.push_back(std::move(some.value()));
+    pieces.push_back(std::move(*some));
   }
   for (std::vector<Entry>& piece : std::views::reverse(pieces)) {
     std::ranges::move(piece, std::back_inserter(tail));
@@ -347,14 +340,12 @@ Result<std::vector<Entry>> Wal::read_after_loss(GroupId id, Index first, Index l
   std::vector<Entry> entries;
   while (first <= last) {
     auto some = read(id, first, last, std::numeric_limits<std::uint64_t>::max());
-    if (!some) {
-      return some.error();
-    }
-    std::ranges::move(some.value().entries, std::back_inserter(entries));
-    if (some.value().lost) {
+    QUORATE_RETURN_IF_ERROR(some);
+    std::ranges::move(some->entries, std::back_inserter(entries));
+    if (some->lost) {
       gap = true;
       entries.clear();
-      first = some.value().lost->position.index.next();
+      first = some->lost->position.index.next();
     } else {
       first = entries.back().index.next();
     }

@@ -30,12 +30,10 @@ void Wal::add_checkpoint(BatchBuilder& batch) const {
 
 Result<void> Wal::begin_segment(std::uint64_t room) {
   // This segment must be durable, because the next segment's header states that it is.
-  if (auto done = sync_segment(); !done) {
-    return done;
-  }
+  QUORATE_RETURN_IF_ERROR(sync_segment());
   BatchBuilder checkpoint;
   add_checkpoint(checkpoint);
-  const std::uint64_t state = checkpoint.most();
+  const std::uint64_t state = checkpoint.max_bytes();
   std::uint64_t size =
       std::max<std::uint64_t>(options_.segment_bytes, round_up(kFirstBatch + state + room, kPage));
   // A segment becomes larger if the state of all groups would take more than a quarter of it.
@@ -54,11 +52,11 @@ Result<void> Wal::begin_segment(std::uint64_t room) {
                        tip_.sequence - 1,
                        tip_.chain,
                        tip_.state,
-                       spare.value().size};
+                       spare->size};
   skipped_segment_ = 0;
   const std::uint32_t here = std::exchange(tip_.offset, static_cast<std::uint32_t>(kFirstBatch));
   const auto parts = checkpoint.finish(next_head(), key_of(header.identity, header.segment));
-  auto started = start_segment(files_, directory_.log(), spare.value().path, header, parts);
+  auto started = start_segment(files_, directory_.log(), spare->path, header, parts);
   if (!started) {
     tip_.offset = here;
     return started.error().code == ErrorCode::kExhausted ? started.error() : fail(started.error());
@@ -69,10 +67,10 @@ Result<void> Wal::begin_segment(std::uint64_t room) {
       !done && done.error().code != ErrorCode::kExhausted) {
     return fail(done.error());
   }
-  const std::uint32_t number = started.value().number;
+  const std::uint32_t number = started->number;
   {
-    const std::lock_guard hold{mutex_};
-    segments_.emplace(number, std::make_shared<Segment>(std::move(started.value())));
+    const MutexLock lock{mutex_};
+    segments_.emplace(number, std::make_shared<Segment>(std::move(*started)));
   }
   synced_ = tip_.sequence;
   advance(checkpoint);
@@ -85,7 +83,7 @@ Result<void> Wal::begin_segment(std::uint64_t room) {
 
 Result<Wal::Spare> Wal::take_spare(std::uint32_t size) {
   const auto take = [&]() -> std::optional<Spare> {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     if (size != options_.segment_bytes || spares_.empty()) {
       return std::nullopt;
     }
@@ -99,9 +97,7 @@ Result<Wal::Spare> Wal::take_spare(std::uint32_t size) {
   if (begin_maintenance()) {
     auto done = recycle_segments();
     end_maintenance();
-    if (!done) {
-      return done.error();
-    }
+    QUORATE_RETURN_IF_ERROR(done);
     if (auto spare = take()) {
       return *spare;
     }
@@ -120,7 +116,7 @@ Result<Wal::Spare> Wal::make_spare(std::uint32_t size, std::uint64_t needed) {
   }
   std::uint32_t number = 0;
   {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     number = next_spare_++;
   }
   const std::string unfinished = env::join(directory_.log(), unfinished_name(number));
@@ -135,10 +131,11 @@ Result<Wal::Spare> Wal::make_spare(std::uint32_t size, std::uint64_t needed) {
 // Removes the segments that no group needs any more. Requires: all batches are durable, because the
 // newest ones may be the reason why a segment is not needed any more.
 void Wal::retire() {
+  QUORATE_ASSERT(synced());
   if (unrepaired_.last_sequence > 0 && !is_in_checkpoint_) {
     return;
   }
-  const std::lock_guard hold{mutex_};
+  const MutexLock lock{mutex_};
   while (segments_.size() > 1 && groups_.live().of(segments_.begin()->first) == 0) {
     groups_.live().drop(segments_.begin()->first);
     retired_.push_back(std::move(segments_.begin()->second));
@@ -153,7 +150,7 @@ Result<void> Wal::recycle_segments() {
     SegmentPointer oldest;
     std::string spare;
     {
-      const std::lock_guard hold{mutex_};
+      const MutexLock lock{mutex_};
       if (retired_.empty() || retired_.front()->readers > 0) {
         return {};
       }
@@ -176,7 +173,8 @@ Result<void> Wal::recycle_segments() {
     if (!done) {
       return done;
     }
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
+    QUORATE_ASSERT(maintaining_ && retired_.front() == oldest);
     retired_.erase(retired_.begin());
     if (!spare.empty()) {
       spares_.push_back(spare);
@@ -185,18 +183,19 @@ Result<void> Wal::recycle_segments() {
 }
 
 bool Wal::begin_maintenance() {
-  const std::lock_guard hold{mutex_};
+  const MutexLock lock{mutex_};
   return !std::exchange(maintaining_, true);
 }
 void Wal::end_maintenance() {
-  const std::lock_guard hold{mutex_};
+  const MutexLock lock{mutex_};
+  QUORATE_ASSERT(maintaining_);
   maintaining_ = false;
 }
 
 bool Wal::needs_maintenance() const {
-  const std::lock_guard hold{mutex_};
-  const bool aside = !retired_.empty() && retired_.front()->readers == 0;
-  return !maintaining_ && (aside || spares_.empty());
+  const MutexLock lock{mutex_};
+  const bool can_recycle = !retired_.empty() && retired_.front()->readers == 0;
+  return !maintaining_ && (can_recycle || spares_.empty());
 }
 
 Result<void> Wal::maintain() {
@@ -206,15 +205,15 @@ Result<void> Wal::maintain() {
   auto done = recycle_segments();
   bool enough = false;
   {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     enough = !spares_.empty();
   }
   if (done && !enough) {
     // Leaves space for the state machines, which may need it earlier than the log.
     auto spare = make_spare(options_.segment_bytes, std::uint64_t{2} * options_.segment_bytes);
     if (spare) {
-      const std::lock_guard hold{mutex_};
-      spares_.push_back(spare.value().path);
+      const MutexLock lock{mutex_};
+      spares_.push_back(spare->path);
     } else {
       done = spare.error();
     }
@@ -226,19 +225,21 @@ Result<void> Wal::maintain() {
 Result<void> Wal::delete_spares() {
   std::vector<std::string> spares;
   {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     spares.swap(spares_);
   }
   Result<void> done;
   for (const std::string& spare : spares) {
     const auto removed = files_.remove(spare);
-    done = done ? removed : done;
+    if (done) {
+      done = removed;
+    }
   }
   return done;
 }
 
 std::size_t Wal::segments() const {
-  const std::lock_guard hold{mutex_};
+  const MutexLock lock{mutex_};
   return segments_.size();
 }
 
@@ -293,18 +294,18 @@ bool Wal::needs(const LostEntry& lost) const {
 Result<bool> Wal::rewrite_some(const SegmentPointer& oldest, GroupId id, std::uint64_t& budget) {
   const GroupLog* group = groups_.find(id);
   const std::size_t end = group == nullptr ? 0 : group->extents().size();
-  const auto stands_there = [&](std::size_t i) {
+  const auto is_in_oldest = [&](std::size_t i) {
     return group->extents()[i].segment == oldest->number;
   };
   std::size_t i = 0;
-  while (i < end && !stands_there(i)) {
+  while (i < end && !is_in_oldest(i)) {
     ++i;
   }
   if (i == end) {
     return false;
   }
   ReadEntries some;
-  for (bool all = true; all && i < end && stands_there(i); ++i) {
+  for (bool all = true; all && i < end && is_in_oldest(i); ++i) {
     const Extent& extent = group->extents()[i];
     const std::size_t before = some.entries.size();
     const auto done = read_piece({id, extent, oldest}, budget, some);

@@ -95,7 +95,7 @@ TEST_F(WalCorruption, DamageToOneByteIsHarmlessOrReportedWithItsPlaceAndRepaired
     const auto opened = open_changed(other, flip(offset));
     ASSERT_TRUE(opened.ok()) << when << ": " << error_of(opened);
     ASSERT_THAT(other.opened.unknown, IsEmpty()) << when;
-    scars += static_cast<int>(other.opened.scars.size());
+    scars += static_cast<int>(other.opened.damaged_copies.size());
     if (!other.opened.lost.empty()) {
       ++lost;
       ASSERT_THAT(other.opened.lost, SizeIs(1)) << when;
