@@ -15,6 +15,7 @@
 #include <variant>
 #include <vector>
 
+#include "base/assert.h"
 #include "base/ring.h"
 #include "base/vector_reuse.h"
 #include "env/env.h"
@@ -74,8 +75,10 @@ class EventQueues {
   // Calls `take` with each event of a queue, in order. Requires: nothing is added meanwhile.
   template <class Take>
   void each(const Queue& queue, Take take) {
+    const std::size_t count = links_.size();
     for (std::uint32_t at = queue.first; at != kNone; at = links_[at].next) {
       take(links_[at].event);
+      QUORATE_ASSERT(links_.size() == count);
     }
   }
   void clear() { recycle(links_); }
@@ -97,6 +100,7 @@ class EncodedEntries {
   void clear() { *this = {}; }
   // Stores the encoded form of these entries, in place of earlier ones.
   void set(std::span<const Entry> entries, Bytes bytes) {
+    QUORATE_ASSERT(!entries.empty());
     first_ = entries.front().index;
     last_ = entries.back().position();
     bytes_ = std::move(bytes);
@@ -131,6 +135,8 @@ struct DriverTurn {
   Timestamp wall_clock() { return timestamp ? *timestamp : timestamp.emplace(env->wall_clock()); }
 
   env::Env* env = nullptr;
+  // True during a turn. Also true before the first turn, because no group exists yet.
+  bool is_running = true;
   Instant now;
   std::optional<Timestamp> timestamp;
   EventQueues event_queues;
@@ -138,7 +144,8 @@ struct DriverTurn {
   EncodedEntries encoded;  // reused for each group
   Outbox outbox;
   std::vector<wal::GroupWrite> writes;
-  std::vector<ApplierTask> machine;
+  std::vector<RepairTask> repairs;
+  std::vector<ApplierTask> applier;
   std::vector<DiskReaderTask> reader;
   std::vector<SnapshotterTask> snapshots;
   std::vector<PeerResponseTask> responses;  // sent before the messages that contain the entries
@@ -156,7 +163,10 @@ class Replica {
   [[nodiscard]] std::string report() const { return core_.report(); }
 
   // Sets where events are queued. Requires: no event was added yet.
-  void set_event_queues(EventQueues& event_queues) { event_queues_ = &event_queues; }
+  void set_event_queues(EventQueues& event_queues) {
+    QUORATE_ASSERT(events_.first == EventQueues::kNone);
+    event_queues_ = &event_queues;
+  }
 
   // Adds an event, which the next turn() handles. If the event is a request, the caller passes
   // `completion`, or `by` if another member has forwarded the request. Each request is completed
@@ -170,6 +180,8 @@ class Replica {
     pending_work();
     serve_read(std::move(completion), index, turn);
   }
+  // Lets the applier take a snapshot (RequestSnapshotTask).
+  void request_snapshot(Index reaching, Done done, DriverTurn& turn) const;
   Result<void> set_durations(const Options& options) { return core_.set_durations(options); }
   // Stops or continues passing committed entries and received snapshots to the applier.
   void set_paused(bool paused);
