@@ -4,34 +4,12 @@
 #include <array>
 #include <charconv>
 #include <cmath>
-#include <cstring>
 #include <utility>
 
 namespace quorate {
 namespace {
 
 constexpr std::string_view kDigits = "0123456789abcdef";
-
-// The encoding of one byte in a JSON string.
-struct JsonCharacter {
-  std::array<char, 7> text;
-  std::uint8_t size;
-};
-
-constexpr auto kJsonCharacters = [] {
-  std::array<JsonCharacter, 256> table{};
-  for (std::size_t byte = 0; byte < table.size(); ++byte) {
-    const auto c = static_cast<char>(byte);
-    if (byte < ' ') {
-      table[byte] = {{'\\', 'u', '0', '0', kDigits[byte / 16], kDigits[byte % 16]}, 6};
-    } else if (c == '"' || c == '\\') {
-      table[byte] = {{'\\', c}, 2};
-    } else {
-      table[byte] = {{c}, 1};
-    }
-  }
-  return table;
-}();
 
 }  // namespace
 
@@ -65,22 +43,23 @@ std::optional<std::string> bytes_of_hex(std::string_view hex) {
   return hex.size() % 2 == 0 ? std::optional{bytes} : std::nullopt;
 }
 
-std::string json_quoted(std::string_view text) {
-  std::string out(max_json_quoted_size(text), '\0');
-  out.resize(static_cast<std::size_t>(write_json_quoted(out.data(), text) - out.data()));
-  return out;
+std::string node_label(NodeId node) {
+  const std::uint64_t id = node.value();
+  return id >> 32U == 0 ? "n" + std::to_string(id) : hex_of_number(id);
 }
 
-char* write_json_quoted(char* out, std::string_view text) {
-  *out++ = '"';
-#pragma GCC unroll 4
+std::string json_quoted(std::string_view text) {
+  std::string out = "\"";
   for (const char c : text) {
-    const JsonCharacter& encoded = kJsonCharacters[static_cast<unsigned char>(c)];
-    // Copies 8 bytes. Those after `encoded.size` are overwritten, or lie beyond the result.
-    std::memcpy(out, &encoded, sizeof(encoded));
-    out += encoded.size;
+    if (static_cast<unsigned char>(c) < ' ') {
+      out += "\\u00" + hex_of_bytes({&c, 1});
+    } else if (c == '"' || c == '\\') {
+      out += {'\\', c};
+    } else {
+      out += c;
+    }
   }
-  *out++ = '"';
+  out += '"';
   return out;
 }
 

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "quorate/time.h"
+#include "quorate/types.h"
 
 namespace quorate {
 
@@ -22,12 +23,12 @@ std::string hex_of_bytes(std::string_view bytes);
 // digits.
 std::optional<std::string> bytes_of_hex(std::string_view hex);
 
+// Returns the name of a node for errors and events, such as `n3`. An id with more than 32 bits is
+// usually a hash, and is shown in hexadecimal digits, as etcd's tools show it.
+std::string node_label(NodeId node);
+
 // Returns the text as a JSON string, with quotes and escapes.
 std::string json_quoted(std::string_view text);
-// Writes the same string to `out`, and returns its end. Requires: `out` has room for
-// max_json_quoted_size() bytes.
-char* write_json_quoted(char* out, std::string_view text);
-constexpr std::size_t max_json_quoted_size(std::string_view text) { return 6 * text.size() + 4; }
 
 // Returns the number that fills the whole text, or nullopt if there is none or it does not fit.
 template <class Integer>
