@@ -17,7 +17,10 @@ quorate_module(server_http
   DEPS server_grpc server_proto env base
   LINK quorate_nghttp2 nlohmann_json::nlohmann_json absl::strings)
 
-quorate_module(server_log FOLDERS log DEPS env_posix env base LINK fmt::fmt)
+quorate_module(server_log
+  FOLDERS log
+  DEPS env_posix env base
+  LINK spdlog::spdlog fmt::fmt absl::strings absl::time nlohmann_json::nlohmann_json ZLIB::ZLIB)
 quorate_module(server
   FOLDERS api auth backend watch lease lock services
   DEPS server_log server_grpc server_proto runtime store wire raft env base

@@ -1,5 +1,6 @@
 #include "server/auth/audit_log.h"
 
+#include <fmt/format.h>
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/message.h>
 #include <google/protobuf/text_format.h>
@@ -22,12 +23,14 @@ using google::protobuf::Message;
 using google::protobuf::MessageFactory;
 
 // These limits keep a client without permission from writing much to the log.
-constexpr std::size_t kLongestRefusedRequest = 1000;
-constexpr int kLongestUncheckedString = 200;
-constexpr int kLongestString = 16 << 10;
-constexpr int kLongestListOfNumbers = 16;
+constexpr std::size_t kMaxRefusedRequestBytes = 1000;
+constexpr int kMaxUncheckedStringBytes = 200;
+constexpr int kMaxStringBytes = 16 << 10;
+constexpr int kMaxNumbersInList = 16;
 // A longer request for keys is not parsed if it lacks a required login.
-constexpr std::size_t kLongestAnonymousRequest = std::size_t{16} << 10U;
+constexpr std::size_t kMaxAnonymousRequestBytes = std::size_t{16} << 10U;
+// After this many records of a stream, requests that lack a required login are only counted.
+constexpr std::uint64_t kMaxAnonymousRecords = 3;
 
 // The records omit the fields with these names, because they can contain secrets or be large.
 constexpr std::array<std::string_view, 5> kHidden{"value", "password", "hashedPassword", "token",
@@ -60,8 +63,8 @@ bool accesses_keys(std::string_view path) {
 bool revokes_lease(std::string_view path) { return path.ends_with("/LeaseRevoke"); }
 
 std::string shortened(const std::string& text) {
-  return text.size() > kLongestRefusedRequest ? text.substr(0, kLongestRefusedRequest) + "..."
-                                              : text;
+  return text.size() > kMaxRefusedRequestBytes ? text.substr(0, kMaxRefusedRequestBytes) + "..."
+                                               : text;
 }
 
 // Returns whether the range from `key` to `end` contains a key with one of the prefixes.
@@ -91,7 +94,7 @@ void redact(Message& message, std::vector<const Message*>& all) {
     if (std::ranges::find(kHidden, field->name()) != kHidden.end()) {
       reflection.ClearField(&message, field);
     } else if (field->is_packable()) {
-      while (reflection.FieldSize(message, field) > kLongestListOfNumbers) {
+      while (reflection.FieldSize(message, field) > kMaxNumbersInList) {
         reflection.RemoveLast(&message, field);
       }
     } else if (field->message_type() != nullptr && field->is_repeated()) {
@@ -109,8 +112,8 @@ std::string text_of_request(const Message& request, bool shortens_strings) {
   google::protobuf::TextFormat::Printer printer;
   printer.SetSingleLineMode(true);
   printer.SetHideUnknownFields(true);
-  printer.SetTruncateStringFieldLongerThan(shortens_strings ? kLongestUncheckedString
-                                                            : kLongestString);
+  printer.SetTruncateStringFieldLongerThan(shortens_strings ? kMaxUncheckedStringBytes
+                                                            : kMaxStringBytes);
   std::string text;
   printer.PrintToString(request, &text);
   if (text.empty()) {
@@ -148,8 +151,10 @@ class AuditLog::RecordedCall final : public rpc::Handler {
     user_ = needs_user ? log_.tokens_.identify(call_.metadata()).user : call_.metadata().user;
     const bool is_anonymous = needs_user && user_.empty();
     const std::unique_ptr<Message> request{method_.empty_request.New()};
-    if (is_anonymous && !method_.records_all && bytes.size() > kLongestAnonymousRequest) {
-      record("an unread request of " + std::to_string(bytes.size()) + " bytes");
+    if (is_anonymous && records_ >= kMaxAnonymousRecords) {
+      skip_request();
+    } else if (is_anonymous && !method_.records_all && bytes.size() > kMaxAnonymousRequestBytes) {
+      record(fmt::format("an unread request of {} bytes", bytes.size()));
     } else if (rpc::decode(bytes, *request)) {
       std::vector<const Message*> parts;
       redact(*request, parts);
@@ -183,9 +188,20 @@ class AuditLog::RecordedCall final : public rpc::Handler {
     return overlaps(string_field(message, "key"), string_field(message, "range_end"), prefixes);
   }
 
+  // Counts a request, which the server refuses anyway. The end of the stream records the number.
+  void skip_request() {
+    if (++skipped_ == 1) {
+      call_.on_end([this](rpc::Code /*code*/) {
+        write(fmt::format("{} more requests without a login", skipped_), "Requested");
+      });
+    }
+  }
+
   void record(std::string text) {
+    ++records_;
     if (method_.method.client_streams) {
-      return write(text, "Requested");
+      write(text, "Requested");
+      return;
     }
     if (method_.method.server_streams) {
       write(shortened(text), "Requested");
@@ -195,9 +211,10 @@ class AuditLog::RecordedCall final : public rpc::Handler {
       // that the client has abandoned, may still take effect, so they are logged in full.
       if (code == rpc::Code::kUnauthenticated || code == rpc::Code::kPermissionDenied ||
           code == rpc::Code::kInvalidArgument) {
-        return write(shortened(text), rpc::name_of(code));
+        write(shortened(text), rpc::name_of(code));
+      } else {
+        write(text, rpc::name_of(code));
       }
-      write(text, rpc::name_of(code));
     });
   }
 
@@ -211,6 +228,8 @@ class AuditLog::RecordedCall final : public rpc::Handler {
   const std::unique_ptr<rpc::Handler> inner_;
   const std::string peer_;
   std::string user_;
+  std::uint64_t records_ = 0;
+  std::uint64_t skipped_ = 0;
 };
 
 void AuditLog::observe(rpc::Router& router) {

@@ -94,20 +94,40 @@ Result<void> logger(ServeOptions& options, const std::string& value) {
   if (value != "zap" && value != "capnslog" && value != "text") {
     return invalid("'" + value + "' is neither zap (JSON) nor text");
   }
-  options.log.as_json = value == "zap";
+  if (value != "zap") {
+    options.log.format = LogFormat::kText;
+  } else if (!options.log.format) {
+    options.log.format = LogFormat::kJson;
+  }
   return {};
 }
 Result<void> log_format(ServeOptions& options, const std::string& value) {
   if (value != "json" && value != "console" && value != "text") {
     return invalid("'" + value + "' is neither json nor text");
   }
-  options.log.as_json = value == "json";
+  options.log.format = value == "json" ? LogFormat::kJson : LogFormat::kText;
   return {};
 }
 Result<void> log_outputs(ServeOptions& options, const std::string& value) {
   options.log.outputs = split(value);
   return options.log.outputs.empty() ? invalid("name at least one, such as stderr")
                                      : Result<void>{};
+}
+Result<void> audit_output(ServeOptions& options, const std::string& value) {
+  options.log.audit_output = value;
+  return {};
+}
+Result<void> enable_log_rotation(ServeOptions& options, const std::string& value) {
+  const auto is_enabled = read_bool(value);
+  QUORATE_RETURN_IF_ERROR(is_enabled);
+  options.log.rotates = *is_enabled;
+  return {};
+}
+Result<void> log_rotation(ServeOptions& options, const std::string& value) {
+  const auto rotation = parse_log_rotation(value.empty() ? "{}" : value);
+  QUORATE_RETURN_IF_ERROR(rotation);
+  options.log.rotation = *rotation;
+  return {};
 }
 
 Result<void> metrics(ServeOptions& options, const std::string& value) {
@@ -428,13 +448,19 @@ const ServeFlag kFlags[] = {
     // ---- Logs and metrics
     {"log-level", kSupported, kValue, "debug, info, warn or error", log_level},
     {"debug", kSupported, kSwitch, "the same as --log-level debug", debug},
-    {"log-format", kSupported, kValue, "json or text", log_format},
+    {"log-format", kSupported, kValue, "json or text; default: text on a terminal, otherwise json",
+     log_format},
     {"logger", kSupported, kValue, "zap (JSON) or text", logger},
     {"log-outputs", kSupported, kValue, "stderr, stdout or paths of files, with commas",
      log_outputs},
+    {"enable-log-rotation", kSupported, kSwitch,
+     "rotate the files of --log-outputs and --audit-log", enable_log_rotation},
+    {"log-rotation-config-json", kSupported, kValue,
+     "JSON object with maxsize (MiB), maxage (days), maxbackups, localtime and compress",
+     log_rotation},
     {"audit-log", kSupported, kValue,
      "file for records of logins, administration and access to --audit-keys; default: the log",
-     reader::text<&O::audit_log>},
+     audit_output},
     {"audit-keys", kSupported, kValue,
      "prefixes of keys whose reads and writes are recorded, with commas",
      reader::list<&O::audit_keys>},
@@ -482,8 +508,8 @@ constexpr std::string_view kIgnoredFlags[] = {
     "discovery-insecure-skip-tls-verify!", "discovery-insecure-transport!",
     "discovery-keepalive-time", "discovery-keepalive-timeout", "discovery-key",
     "discovery-password", "discovery-proxy", "discovery-request-timeout", "discovery-srv-name",
-    "discovery-user", "log-rotation-config-json", "proxy-dial-timeout", "proxy-failure-wait",
-    "proxy-read-timeout", "proxy-refresh-interval", "proxy-write-timeout",
+    "discovery-user", "proxy-dial-timeout", "proxy-failure-wait", "proxy-read-timeout",
+    "proxy-refresh-interval", "proxy-write-timeout",
     // etcd 3.7 has removed these flags, or ignores them, too.
     "cluster-active-size!", "cluster-remove-delay!", "cluster-sync-interval!", "config!",
     "enable-v2!", "experimental-enable-v2v3", "force!", "max-result-buffer!", "max-retry-attempts!",
@@ -507,8 +533,6 @@ constexpr UnsupportedFlag kUnsupportedFlags[] = {
     {"discovery-endpoints", kNoDiscovery},
     {"discovery-srv", kNoDiscovery},
     {"discovery-token", kNoDiscovery},
-    {"enable-log-rotation!",
-     "Quorate does not rotate its log files; use logrotate with copytruncate, or log to stderr"},
     {"proxy",
      "Quorate has no proxy; let clients name the members, or forward their connections by any TCP "
      "proxy",
@@ -559,7 +583,7 @@ std::vector<std::string_view> names_of_flags() {
 }
 
 Result<void> apply_flag(const ServeFlag& flag, const std::string& value, ServeOptions& options) {
-  options.given.emplace(flag.name);
+  options.given[std::string{flag.name}] = value;
   return apply_setting(flag, "--" + std::string{flag.name}, value, options);
 }
 

@@ -38,7 +38,7 @@ constexpr const char* kEtcdFlagsThatWork = R"(
     peer-crl-file=x peer-key-file=x peer-skip-client-san-verification peer-trusted-ca-file=x
     quota-backend-bytes=1 self-signed-cert-validity=1 strict-reconfig-check tls-max-version=TLS1.3
     tls-min-version=TLS1.2 trusted-ca-file=x wal-dir=x warning-apply-duration=5s
-    watch-progress-notify-interval=5s)";
+    watch-progress-notify-interval=5s enable-log-rotation log-rotation-config-json={})";
 constexpr const char* kEtcdFlagsThatAreIgnored = R"(
     backend-batch-interval=5s backend-batch-limit=1 backend-bbolt-freelist-type=x
     bootstrap-defrag-threshold-megabytes=1 client-cert-file=x client-key-file=x
@@ -59,15 +59,14 @@ constexpr const char* kEtcdFlagsThatAreIgnored = R"(
     experimental-enable-v2v3=x experimental-memory-mlock experimental-snapshot-catchup-entries=1
     experimental-stop-grpc-service-on-defrag experimental-txn-mode-write-with-shared-buffer
     experimental-warning-unary-request-duration=5s force initial-election-tick-advance
-    log-rotation-config-json=x max-result-buffer max-retry-attempts max-snapshots=1 max-wals=1
+    max-result-buffer max-retry-attempts max-snapshots=1 max-wals=1
     memory-mlock peer-election-timeout peer-heartbeat-interval pre-vote proxy-dial-timeout=1
     proxy-failure-wait=1 proxy-read-timeout=1 proxy-refresh-interval=1 proxy-write-timeout=1
     raft-read-timeout=5s raft-write-timeout=5s retry-interval snapshot snapshot-catchup-entries=1
     snapshot-count=1 socket-reuse-address socket-reuse-port test.coverprofile test.outputdir
     unsafe-no-fsync v v2-deprecation=x vv warning-unary-request-duration=5s)";
 constexpr const char* kEtcdFlagsThatAreRefused = R"(
-    discovery=x discovery-endpoints=x discovery-srv=x discovery-token=x enable-log-rotation
-    proxy=on)";
+    discovery=x discovery-endpoints=x discovery-srv=x discovery-token=x proxy=on)";
 
 // Returns `works`, `ignored` or `refused`, or the text of an unexpected error or warning.
 std::string treatment_of(const Result<ServeOptions>& options) {
@@ -109,7 +108,7 @@ void expect_treatment(const std::string& flags, const std::string& expected) {
     }
     const Variables variables{{"ETCD_ADVERTISE_CLIENT_URLS", "x"}, {variable, value}};
     EXPECT_EQ(treatment_of(parse_serve_flags({}, variables)), expected);
-    EXPECT_EQ(treatment_of_yaml(name + ": " + value), expected);
+    EXPECT_EQ(treatment_of_yaml(name + ": " + (value == "{}" ? "'{}'" : value)), expected);
   }
 }
 

@@ -15,7 +15,6 @@
 #include <cstdint>
 #include <map>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -24,7 +23,7 @@
 #include "quorate/time.h"
 #include "server/auth/json_web_tokens.h"
 #include "server/http/options.h"
-#include "server/log/server_log.h"
+#include "server/log/log_settings.h"
 
 namespace quorate::server {
 
@@ -86,7 +85,6 @@ struct ServeOptions : http::HttpOptions {
   std::uint64_t max_watches = 1'000'000;
 
   LogSettings log;
-  std::string audit_log;                // a file for the records of the audit log; default: the log
   std::vector<std::string> audit_keys;  // prefixes of keys whose reads and writes are recorded
   std::string trace_file;               // a file for the trace of the core; empty: none
   bool core_dumps = false;
@@ -98,8 +96,8 @@ struct ServeOptions : http::HttpOptions {
   bool show_version = false;
   bool show_help = false;
 
-  std::set<std::string> given;        // names of the flags that were set, by any source
-  std::vector<std::string> warnings;  // to be logged, for example about ignored flags
+  std::map<std::string, std::string> given;  // the flags that any source has set, with values
+  std::vector<std::string> warnings;         // to be logged, for example about ignored flags
 };
 
 // The environment: names of variables and their values.

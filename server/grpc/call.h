@@ -90,6 +90,8 @@ struct MethodCounts {
   // Called with the duration and the code of each call that has ended. Requires: added before the
   // first call starts.
   std::vector<std::function<void(Duration, Code)>> observers;
+  // Called when the server ends a call with an error. Requires: set before the first call starts.
+  std::function<void(const Call&, const Status&)> on_failure;
 };
 
 struct Method {

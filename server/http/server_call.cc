@@ -166,6 +166,10 @@ void ServerCall::finish(const rpc::Status& status) {
     end(rpc::Code::kInternal);
     return put_end({rpc::Code::kInternal, method_.path + " ended without a response"});
   }
+  if (!status.ok()) {
+    fail(status);
+    return;
+  }
   end(status.code);
   put_end(status);
 }
@@ -173,6 +177,9 @@ void ServerCall::finish(const rpc::Status& status) {
 void ServerCall::fail(const rpc::Status& status) {
   if (over_) {
     return;
+  }
+  if (method_.counts->on_failure) {
+    method_.counts->on_failure(*this, status);
   }
   end(status.code);
   put_end(status);

@@ -31,6 +31,12 @@ struct LogField {
   std::variant<std::string_view, std::int64_t, Duration, NodeId> value;
 };
 
+// The numbers of lines that blocked or failing outputs have lost.
+struct DroppedLines {
+  std::uint64_t events = 0;
+  std::uint64_t audit_records = 0;
+};
+
 // All functions are thread-safe, and none of them blocks.
 class Logger {
  public:
@@ -60,6 +66,9 @@ class Logger {
   // Logs the event if its severity is enabled.
   virtual void write(Severity severity, std::string_view message,
                      std::span<const LogField> fields) = 0;
+  // Sets the name that later events show beside the id of a member.
+  virtual void set_member_name(NodeId /*member*/, std::string_view /*name*/) {}
+  [[nodiscard]] virtual DroppedLines dropped() const { return {}; }
 };
 
 }  // namespace quorate::server

@@ -1,135 +1,194 @@
 #include "server/log/server_log.h"
 
-#include <fcntl.h>
-#include <fmt/chrono.h>
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <array>
-#include <cerrno>
-#include <cstring>
-#include <ctime>
-
-#include "base/overloaded.h"
-#include "base/text.h"
+#include <cstdlib>
+#include <utility>
 
 namespace quorate::server {
 namespace {
 
-constexpr std::array<const char*, 4> kNames{"debug", "info", "warn", "error"};
-constexpr std::array<std::string_view, 3> kFatal{"dpanic", "panic", "fatal"};
-
-// Returns the current time, such as 2026-11-21T21:37:54.123Z.
-std::string text_of_now() {
-  timespec now{};
-  ::clock_gettime(CLOCK_REALTIME, &now);
-  return fmt::format("{:%FT%T}.{:03}Z", fmt::gmtime(now.tv_sec), now.tv_nsec / 1'000'000);
+std::string canonical_output(const std::string& name) {
+  // systemd forwards standard error to its journal.
+  if (name == "default" || name == "systemd/journal" || name == "/dev/stderr") {
+    return "stderr";
+  }
+  return name == "/dev/stdout" ? "stdout" : name;
 }
 
-std::string text_of(const LogField& field) {
-  return std::visit(Overloaded{[](NodeId member) { return hex_of_number(member.value()); },
-                               [](Duration time) {
-                                 return fmt::format("{}.{:03}ms", time.count() / 1000,
-                                                    time.count() % 1000);
-                               },
-                               [](auto value) { return fmt::format("{}", value); }},
-                    field.value);
+bool is_file_output(const std::string& name) {
+  const std::string output = canonical_output(name);
+  return !output.empty() && output != "stderr" && output != "stdout";
+}
+
+LogFormat choose_format(std::optional<LogFormat> wanted, const LogSink& sink) {
+  if (!sink.is_terminal() || wanted == LogFormat::kJson) {
+    return wanted.value_or(LogFormat::kJson);
+  }
+  const char* const terminal = std::getenv("TERM");
+  const bool has_colors = std::getenv("NO_COLOR") == nullptr && terminal != nullptr &&
+                          std::string_view{terminal} != "dumb";
+  return has_colors ? LogFormat::kColoredText : LogFormat::kText;
 }
 
 }  // namespace
 
-std::optional<Severity> severity_of(std::string_view name) {
-  if (const auto at = std::ranges::find(kNames, name); at != kNames.end()) {
-    return static_cast<Severity>(at - kNames.begin());
+Result<std::unique_ptr<ServerLog>> ServerLog::open(const LogSettings& settings) {
+  if (settings.rotates && std::ranges::none_of(settings.outputs, is_file_output) &&
+      !is_file_output(settings.audit_output)) {
+    return invalid("--enable-log-rotation needs a file; name one in --log-outputs or --audit-log");
   }
-  return std::ranges::find(kFatal, name) != kFatal.end() ? std::optional{Severity::kError}
-                                                         : std::nullopt;
-}
-
-const char* name_of(Severity severity) { return kNames.at(static_cast<std::size_t>(severity)); }
-
-Result<std::unique_ptr<ServeLog>> ServeLog::open(const LogSettings& settings) {
-  std::unique_ptr<ServeLog> log{new ServeLog{settings.level, settings.as_json}};
+  std::unique_ptr<ServerLog> log{new ServerLog{settings}};
   for (const std::string& output : settings.outputs) {
-    QUORATE_RETURN_IF_ERROR(log->add_output(output));
+    QUORATE_RETURN_IF_ERROR(log->add_destination(canonical_output(output), LogChannel::kEvents));
+  }
+  if (!settings.audit_output.empty()) {
+    QUORATE_RETURN_IF_ERROR(
+        log->add_destination(canonical_output(settings.audit_output), LogChannel::kAudit));
+    log->add(LogChannel::kAudit, log->make_line(Severity::kInfo, "audit log opened", {}));
   }
   return log;
 }
 
-Result<void> ServeLog::add_output(const std::string& name) {
-  // systemd forwards standard error to its journal.
-  if (name == "stderr" || name == "default" || name == "systemd/journal") {
-    outputs_.push_back(STDERR_FILENO);
-  } else if (name == "stdout") {
-    outputs_.push_back(STDOUT_FILENO);
-  } else {
-    const int file = ::open(name.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
-    if (file < 0) {
-      return invalid("--log-outputs: " + name + ": " + std::strerror(errno) +
-                     "; name stderr, stdout or a writable file");
-    }
-    outputs_.push_back(file);
+// If the flags name an output twice, it gets only one thread, so that lines do not mix.
+Result<void> ServerLog::add_destination(const std::string& name, LogChannel channel) {
+  const bool is_audit = channel == LogChannel::kAudit;
+  Destination& destination = destinations_[name];
+  destination.has_events |= !is_audit;
+  destination.has_audit |= is_audit || settings_.audit_output.empty();
+  if (destination.output != nullptr) {
+    return {};
   }
+  auto sink =
+      open_log_sink(name, settings_.rotates ? std::optional{settings_.rotation} : std::nullopt);
+  if (!sink) {
+    return invalid(fmt::format("{}: {}: {}; name stderr, stdout or a writable file",
+                               is_audit ? "--audit-log" : "--log-outputs", name,
+                               sink.error().message));
+  }
+  const LogFormat format = is_audit ? LogFormat::kJson : choose_format(settings_.format, **sink);
+  destination.output = std::make_unique<LogOutput>(std::move(*sink), format);
   return {};
 }
 
-ServeLog::~ServeLog() {
-  for (const int output : outputs_) {
-    if (output > STDERR_FILENO) {
-      ::close(output);
+void ServerLog::write(Severity severity, std::string_view message,
+                      std::span<const LogField> fields) {
+  if (is_enabled(severity)) {
+    add(LogChannel::kEvents, make_line(severity, message, fields));
+  }
+}
+
+void ServerLog::audit(Fields fields) {
+  add(LogChannel::kAudit, make_line(Severity::kInfo, "audit", fields));
+}
+
+void ServerLog::mark_end_of_audit() {
+  if (!settings_.audit_output.empty()) {
+    add(LogChannel::kAudit, make_line(Severity::kInfo, "audit log closed", {}));
+  }
+}
+
+void ServerLog::add(LogChannel channel, const std::shared_ptr<const LogLine>& line,
+                    const Destination* except) {
+  for (const auto& [name, destination] : destinations_) {
+    const bool has_channel =
+        channel == LogChannel::kAudit ? destination.has_audit : destination.has_events;
+    if (has_channel && &destination != except) {
+      destination.output->add(channel, line);
     }
   }
 }
 
-void ServeLog::write(Severity severity, std::string_view text, std::span<const LogField> fields) {
-  if (severity >= least_.load(std::memory_order_relaxed)) {
-    write_lines(format(severity, text, fields));
+std::shared_ptr<const LogLine> ServerLog::make_line(Severity severity, std::string_view message,
+                                                    std::span<const LogField> fields) {
+  LogLine line{severity, std::string{message}};
+  line.fields.reserve(fields.size());
+  for (const LogField& field : fields) {
+    line.fields.push_back(copy_of(field));
   }
+  return std::make_shared<const LogLine>(std::move(line));
 }
 
-std::string ServeLog::format(Severity severity, std::string_view text,
-                             std::span<const LogField> fields) const {
-  std::string line;
-  if (as_json_) {
-    line = fmt::format(R"({{"level":"{}","ts":"{}","msg":{})", name_of(severity), text_of_now(),
-                       json_quoted(text));
-    for (const auto& field : fields) {
-      line += fmt::format(R"(,"{}":{})", field.name, json_quoted(text_of(field)));
-    }
-    line += '}';
+LogLine::Field ServerLog::copy_of(const LogField& field) {
+  LogLine::Field copy{std::string{field.name}, {}};
+  if (const auto* text = std::get_if<std::string_view>(&field.value)) {
+    copy.value = *text;
+  } else if (const auto* number = std::get_if<std::int64_t>(&field.value)) {
+    copy.value = fmt::to_string(*number);
+    copy.is_number = true;
+  } else if (const auto* time = std::get_if<Duration>(&field.value)) {
+    copy.value = fmt::format("{}ms", std::chrono::duration<double, std::milli>{*time}.count());
   } else {
-    line = fmt::format("{} {} {}", text_of_now(), name_of(severity), text);
-    for (const auto& field : fields) {
-      line += fmt::format(" {}={}", field.name, text_of(field));
+    const NodeId member = std::get<NodeId>(field.value);
+    copy.value = fmt::format("{:x}", member.value());
+    const MutexLock lock{mutex_};
+    if (const auto name = member_names_.find(member); name != member_names_.end()) {
+      copy.member_name = name->second;
     }
   }
-  line += '\n';
-  return line;
+  return copy;
 }
 
-bool ServeLog::write_lines(std::string_view lines) const {
+void ServerLog::set_member_name(NodeId member, std::string_view name) {
+  const MutexLock lock{mutex_};
+  member_names_[member] = name;
+}
+
+DroppedLines ServerLog::dropped() const {
+  DroppedLines sum;
+  for (const auto& [name, destination] : destinations_) {
+    const DroppedLines dropped = destination.output->dropped();
+    sum.events += dropped.events;
+    sum.audit_records += dropped.audit_records;
+  }
+  return sum;
+}
+
+void ServerLog::report_drops(Instant now) {
+  for (auto& [name, destination] : destinations_) {
+    const DroppedLines dropped = destination.output->dropped();
+    const std::uint64_t sum = dropped.events + dropped.audit_records;
+    if (sum == destination.reported_drops || now < destination.next_report) {
+      continue;
+    }
+    destination.reported_drops = sum;
+    destination.next_report = now + std::chrono::minutes{1};
+    std::string reason = destination.output->error();
+    if (reason.empty()) {
+      reason = "the output is blocked or too slow";
+    }
+    const Fields fields{{"output", name},
+                        {"dropped-lines", dropped.events},
+                        {"dropped-audit-records", dropped.audit_records},
+                        {"error", reason}};
+    add(LogChannel::kEvents,
+        make_line(Severity::kError, "cannot write to a log output, so lines are lost", fields),
+        &destination);
+  }
+}
+
+bool ServerLog::close(Duration timeout) {
+  const auto deadline = LogOutput::Deadline::clock::now() + timeout;
   bool is_complete = true;
-  for (const int output : outputs_) {
-    is_complete &= ::write(output, lines.data(), lines.size()) == std::ssize(lines);
+  for (const auto& [name, destination] : destinations_) {
+    is_complete &= destination.output->close(deadline);
   }
   return is_complete;
 }
 
-Severity ServeLog::increase_verbosity() {
-  const Severity now = least_.load();
-  if (now > Severity::kDebug) {
-    least_.store(static_cast<Severity>(static_cast<int>(now) - 1));
+Severity ServerLog::increase_verbosity() {
+  if (const Severity level = level_.load(); level > Severity::kDebug) {
+    level_.store(static_cast<Severity>(static_cast<int>(level) - 1));
   }
-  return least_.load();
+  return level_.load();
 }
 
-Severity ServeLog::reduce_verbosity() {
-  const Severity now = least_.load();
-  if (now < Severity::kError) {
-    least_.store(static_cast<Severity>(static_cast<int>(now) + 1));
+Severity ServerLog::reduce_verbosity() {
+  if (const Severity level = level_.load(); level < Severity::kError) {
+    level_.store(static_cast<Severity>(static_cast<int>(level) + 1));
   }
-  return least_.load();
+  return level_.load();
 }
 
 }  // namespace quorate::server

@@ -61,7 +61,7 @@ def metric(port, name):
 
 
 # A minimal HTTP/2 client, which can send too many requests.
-HEADERS, RESET, SETTINGS, GOAWAY = 1, 3, 4, 7
+DATA, HEADERS, RESET, SETTINGS, GOAWAY = 0, 1, 3, 4, 7
 A_RANGE = b"\x83\x86\x04\x16/etcdserverpb.KV/Range\x0f\x10\x10application/grpc"
 
 
@@ -480,9 +480,10 @@ client-transport-security:
             for member in members:
                 self.assertEqual(ask(member.client, "/v3/kv/range", {"key": encoded("k")})[0], 200)
                 self.assertEqual(ask(member.client, "/v3/maintenance/defragment", {})[0], 200)  # writes the key to a file
+            self.assertTrue(until(lambda: "a snapshot was taken" in members[-1].log.read_text().split('"starting"')[-1]))
             for member in members:
                 member.end(signal.SIGKILL)  # a transfer of the leadership would add entries
-            return re.findall(r"a snapshot at (\S+) was taken", members[-1].log.read_text())[-1]
+            return re.findall(r'a snapshot was taken","snapshot":"(.*?)"', members[-1].log.read_text())[-1]
 
         # c needs a store with the same position in the log, but another value. The position depends on the first election,
         # so the cluster is created again until a position repeats.
@@ -583,6 +584,7 @@ client-transport-security:
     def test_slow_requests_are_logged_and_counted(self):
         member = self.alone("--experimental-warning-apply-duration", "1us")
         put(member.client, "slow-key", "value")
+        self.assertTrue(until(lambda: "slow-key" in member.log.read_text()))
         lines = [json.loads(line) for line in member.log.read_text().splitlines() if "too long" in line]
         self.assertTrue(any('put:<key:"slow-key" value_size:5 >' in line["request"] for line in lines), lines)
         self.assertGreater(metric(member.client, "etcd_server_slow_apply_total"), 0)
@@ -749,8 +751,12 @@ class Bounds(Folder):
         self.assertTrue(until(refused), "the fourth connection is closed immediately")
 
 
-if __name__ == "__main__":
+def run_tests():
     result = unittest.main(exit=False, verbosity=1).result
     failed = len(result.failures) + len(result.errors)
     print(f"{result.testsRun - len(result.skipped) - failed} passed, {failed} failed")
     sys.exit(1 if failed else 0)
+
+
+if __name__ == "__main__":
+    run_tests()

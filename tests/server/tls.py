@@ -642,7 +642,7 @@ def check_audit_and_secrets(trial, setup):
             post("auth/user/changepw", token, name="root", password=password + "-new")
             metrics = run("curl", "-sk", f"https://127.0.0.1:{member.client}/metrics")
             member.end()
-        records = [json.loads(line) for line in audit.read_text().splitlines()]
+        records = [json.loads(line) for line in audit.read_text().splitlines() if '"msg":"audit"' in line]
         trial.check("--audit-keys records who accessed a key, and the result", [
             (each["method"], each["user"], each["result"]) for each in records if "/audited/a" in each["request"]] == [
             (f"KV/{method}", *who) for who in (("root", "OK"), ("", "Unauthenticated")) for method in ("Put", "Txn", "Range")],
