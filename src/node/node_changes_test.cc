@@ -235,7 +235,7 @@ TEST_F(ApiTest, AFailedSnapshotCausesAnErrorAndAnEvent) {
   auto text = told.get_future();
   ASSERT_EQ(text.wait_for(std::chrono::seconds{10}), std::future_status::ready);
   const std::string note = text.get();
-  EXPECT_THAT(note, HasSubstr("group 1: no snapshot at "));
+  EXPECT_THAT(note, HasSubstr("group 1: no snapshot could be taken"));
   EXPECT_THAT(note, HasSubstr(": snapshot() threw: no copy"));
   nodes_.clear();
 }

@@ -106,7 +106,7 @@ const std::shared_ptr<NodeImplementation>& NodeImplementation::closed_one() {
 // Starts the runtime, and waits until it listens on its port. An actor of the runtime opens the
 // port, so a callback reports the error.
 Result<void> NodeImplementation::start(const NodeOptions& options, Node::Machines machines) {
-  const auto log = [this](const std::string& text) { log_note(publisher_.get(), text); };
+  const auto log = [this](const std::string& text) { publisher_->note(text); };
   peer_tls_ = std::make_unique<NodeTls>(env_, log);
   client_tls_ = std::make_unique<NodeTls>(env_, log);
   // Opens the client port first, so that an error there leaves the disk unchanged.

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/result.h"
+#include "base/text.h"
 #include "raft/core.h"
 
 namespace quorate::raft {
@@ -13,8 +14,8 @@ namespace {
 std::string number(std::uint64_t value) { return std::to_string(value); }
 
 [[gnu::cold]] Result<void> wrong(const Message& message, const std::string& what) {
-  return invalid(std::string{message_name(message.body)} + " from n" +
-                 number(message.from.value()) + ": " + what);
+  return invalid(std::string{message_name(message.body)} + " from " + node_label(message.from) +
+                 ": " + what);
 }
 
 [[gnu::cold]] Result<void> wrong_index(const Message& message, const char* field, Index index) {
@@ -178,8 +179,7 @@ LogPosition position_in(const Append& append, Index index) {
       (core.configuration().contains(message.from) && core.configuration().contains(known))) {
     return {};
   }
-  return wrong(message, "from: in term " + number(core.term().value()) + " n" +
-                            number(known.value()) +
+  return wrong(message, "from: in term " + number(core.term().value()) + " " + node_label(known) +
                             " leads already, and one of the two is not a member here");
 }
 
@@ -319,8 +319,8 @@ bool may_be_of_term_0(const MessageBody& body) {
 
 [[gnu::cold]] Result<void> wrong_envelope(const Core& core, const Message& message) {
   if (message.to != core.self()) {
-    return wrong(message, "to: n" + number(message.to.value()) + ", but this is n" +
-                              number(core.self().value()));
+    return wrong(message,
+                 "to: " + node_label(message.to) + ", but this is " + node_label(core.self()));
   }
   if (message.term.value() >= kEndOfCounts) {
     return wrong(message, "term: " + number(message.term.value()) + " is out of range");

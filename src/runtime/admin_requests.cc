@@ -111,8 +111,11 @@ void AdminRequests::set_paused(GroupId group, bool paused, Done done) {
   }
   groups_.find(group)->set_paused(paused);
   groups_.schedule(*groups_.find(group));
-  log_note(context_.observer, group,
-           paused ? "the state machine is paused" : "the state machine resumes");
+  if (paused) {
+    log_note(context_.observer, group, "the state machine is paused");
+  } else {
+    log_note(context_.observer, group, "the state machine resumes");
+  }
   turn_.applier.push_back({group, RunQuery{without_machine(std::move(done))}});
 }
 

@@ -292,9 +292,8 @@ void Applier::report_hash(GroupId group, GroupState& state, const HashEnded& end
   report_work(MachineWork::kHash, ended.begun);
   if (!ended.hash) {
     state.hashes = HashSchedule{{}, ended.begun};
-    log_note(observer_, group,
-             "the state machine is no longer compared with other members: at " +
-                 describe(ended.applied) + ": " + ended.hash.error().message);
+    log_note(observer_, group, "the state machine is no longer compared with other members",
+             {{"entry", describe(ended.applied)}, {"error", ended.hash.error().message}});
     return;
   }
   if (observer_ != nullptr) {
@@ -365,8 +364,8 @@ void Applier::on_snapshot_ended(GroupId group, GroupState& state, SnapshotEnded&
   state.snapshotting = false;
   if (ended.made) {
     report_work(MachineWork::kSnapshot, state.snapshot_begun);
-    quorate::report_event(observer_, NodeEvent::Kind::kSnapshotMade, group,
-                          "a snapshot at " + describe(ended.made->last) + " was taken");
+    quorate::report_event(observer_, NodeEvent::Kind::kSnapshotMade, group, "a snapshot was taken",
+                          {{"snapshot", describe(ended.made->last)}});
     driver_.post(CoreEvent{group, SnapshotTaken{ended.made->last.index}});
   }
   for (const Done& done : std::exchange(state.snapshot_callbacks, {})) {
@@ -443,10 +442,13 @@ void Applier::on_remake_snapshot(GroupId group, GroupState& state, RemakeSnapsho
   // needs a snapshot with files. If it has files, they are corrupt.
   const auto kept = snapshots_.list(group);
   const bool was_there = kept && std::ranges::count(kept.value(), remake.last) > 0;
-  log_note(observer_, group,
-           "the snapshot at " + describe(remake.last) +
-               (was_there ? " is corrupt" : " was requested by another member") +
-               "; a new one is taken");
+  const RuntimeEvent::Fields fields{{"snapshot", describe(remake.last)}};
+  if (was_there) {
+    log_note(observer_, group, "a snapshot is corrupt; a new one is taken", fields);
+  } else {
+    log_note(observer_, group,
+             "another member has requested a missing snapshot; a new one is taken", fields);
+  }
   static_cast<void>(begin_snapshot(group, state));
 }
 
@@ -517,7 +519,8 @@ Result<void> Applier::begin_snapshot(GroupId group, GroupState& state) {
   report_work(MachineWork::kPause, state.snapshot_begun);
   if (!finish) {
     snapshots_.discard(group, last);
-    log_note(observer_, group, "no snapshot at " + describe(last) + ": " + finish.error().message);
+    log_note(observer_, group, "no snapshot could be taken",
+             {{"snapshot", describe(last)}, {"error", finish.error().message}});
     return finish.error();
   }
   state.snapshotting = true;

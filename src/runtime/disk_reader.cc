@@ -66,8 +66,8 @@ void DiskReader::work() {
   recycle(tasks_);
   const Instant next = std::min({check_transfers(), restart_replicas(), inspect()});
   if (const auto removed = snapshots_.finish_removals(); !removed) {
-    log_note(observer_, "an old snapshot could not be deleted, and is kept until the next start: " +
-                            removed.error().message);
+    log_note(observer_, "an old snapshot could not be deleted, and is kept until the next start",
+             {{"error", removed.error().message}});
   }
   actor_->alarm(next);
 }
@@ -104,6 +104,10 @@ Instant DiskReader::check_transfers() {
     const Instant deadline =
         transfer.last_activity + (under_way ? kStalledTransferTimeout : timeout);
     if (deadline <= now || (transfer.interrupted && !under_way)) {
+      if (under_way) {
+        log_progress(observer_, to.first, "stopped sending a snapshot",
+                     {{"peer", to.second}, {"error", "the peer requests no more pieces"}});
+      }
       driver_.post(CoreEvent{to.first, SnapshotFailed{to.second}});
       at = transfers_.erase(at);
       continue;
@@ -136,7 +140,8 @@ void DiskReader::on_read_entries(const DiskReaderTask& task, ReadEntries& read) 
   }
   const bool for_peer = wanted.reader != wal_.directory().identity().node;
   if (for_peer && !answer.entries && answer.entries.error().code == ErrorCode::kCorrupt) {
-    log_note(observer_, task.group, answer.entries.error().message + "; a snapshot replaces it");
+    log_note(observer_, task.group, "a peer gets a snapshot instead of a corrupt entry",
+             {{"peer", wanted.reader}, {"error", answer.entries.error().message}});
     driver_.post(RequestSnapshotTask{task.group, [](const Outcome&) {}});
   } else if (!for_peer && !answer.entries && answer.entries.error().code == ErrorCode::kCorrupt) {
     on_applier_entry_lost(task, wanted.first, answer.entries.error(), found.ok());
@@ -193,7 +198,9 @@ bool DiskReader::counts_as_corrupt(const SnapshotName& snapshot, const Error& er
     failures = {snapshot.last, 0};
   }
   if (++failures.count == kMaxReadFailures) {
-    log_note(observer_, snapshot.group, error.message + ", repeatedly, so it counts as corrupt");
+    log_note(observer_, snapshot.group,
+             "reading a snapshot has failed repeatedly, so it counts as corrupt",
+             {{"snapshot", describe(snapshot.last)}, {"error", error.message}});
   }
   return failures.count >= kMaxReadFailures;
 }
@@ -279,6 +286,10 @@ void DiskReader::on_send_snapshot_piece(const DiskReaderTask& task, SendSnapshot
   if (was_before) {
     return;  // an old request: this node has already offered a newer snapshot
   }
+  if (!transfer.begun && want.size > 0) {
+    log_progress(observer_, task.group, "sending a snapshot",
+                 {{"peer", piece.to}, {"snapshot", describe(want.snapshot.last)}});
+  }
   transfer.last_activity = env_.now();
   transfer.begun = true;
   transfer.interrupted = false;
@@ -286,6 +297,8 @@ void DiskReader::on_send_snapshot_piece(const DiskReaderTask& task, SendSnapshot
   if (want.size == 0) {
     transfer.whole = transfer.whole || is_same;
     if (is_same) {
+      log_progress(observer_, task.group, "sent a snapshot",
+                   {{"peer", piece.to}, {"snapshot", describe(want.snapshot.last)}});
       transfer.files.reset();  // closes the files, so that the snapshot can be deleted
     }
     return;
@@ -311,6 +324,8 @@ void DiskReader::on_send_snapshot_piece(const DiskReaderTask& task, SendSnapshot
   if (transfer.files) {
     report_corrupt(want.snapshot, bytes.error());
   }
+  log_progress(observer_, task.group, "stopped sending a snapshot",
+               {{"peer", piece.to}, {"error", bytes.error().message}});
   transfers_.erase({task.group, piece.to});
   driver_.post(SendToPeer{piece.to, Channel::kBulk, encode(SnapshotGone{want.snapshot})});
   driver_.post(CoreEvent{task.group, SnapshotFailed{piece.to}});
@@ -422,14 +437,16 @@ void DiskReader::on_maintain_log(const DiskReaderTask& /*task*/, MaintainLog& /*
     // A full disk is not reported here, because the log writer reports it.
     next_maintenance_ = env_.now() + kFullDiskRetry;
   } else if (!maintained) {
-    log_note(observer_, "the maintenance of the log has failed: " + maintained.error().message);
+    log_note(observer_, "the maintenance of the log has failed",
+             {{"error", maintained.error().message}});
   }
 }
 
 void DiskReader::on_save_known_peers(const DiskReaderTask& /*task*/, SaveKnownPeers& peers) {
   const std::string path = env::join(wal_.directory().path(), kKnownPeersFile);
   if (const auto saved = KnownPeers::save(env_.files(), path, peers.text); !saved) {
-    log_note(observer_, "the list of known nodes could not be saved: " + saved.error().message);
+    log_note(observer_, "the list of known nodes could not be saved",
+             {{"error", saved.error().message}});
   }
 }
 

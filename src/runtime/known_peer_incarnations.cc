@@ -76,12 +76,12 @@ Result<void> KnownPeers::save(env::Files& files, const std::string& path, const 
 Result<bool> KnownPeers::check_or_add(NodeId node, Incarnation incarnation) {
   const auto [at, is_new] = known_.try_emplace(node, incarnation);
   if (at->second == Incarnation{}) {
-    return invalid("n" + std::to_string(node.value()) +
+    return invalid(node_label(node) +
                    " was excluded when a member was forced to continue alone. Add it again with an "
                    "empty directory and an id that was never used");
   }
   if (at->second != incarnation) {
-    return invalid("n" + std::to_string(node.value()) + " has lost its disk: its incarnation is " +
+    return invalid(node_label(node) + " has lost its disk: its incarnation is " +
                    hex_of_number(incarnation.value()) + ", and was " +
                    hex_of_number(at->second.value()) +
                    " before. Remove it from its groups, and add it again with an id that was never "

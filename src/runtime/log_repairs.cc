@@ -250,15 +250,16 @@ void Repairs::on_change_completed(GroupId group, const LogChange& change, bool d
         cut_or_replaced(fence, change);
       }
       if (done && change.kind == LogChange::RepairKind::kCut) {
-        actions.notes.emplace_back(
-            group, "entry " + std::to_string(change.index.value()) +
-                       " was corrupt, and is deleted with all entries after it: another member's "
-                       "log proves that no quorum relied on them");
+        actions.notes.push_back(
+            {"a corrupt entry is deleted with all entries after it, because another member's log "
+             "proves that no quorum relied on them",
+             {{"index", change.index.value()}},
+             group});
       }
       break;
   }
   if (fence.losses.empty() && !fence.wanted) {
-    actions.notes.emplace_back(group, "the log is repaired");
+    actions.notes.push_back({"the log is repaired", {}, group});
     if (!fence.runs) {
       actions.repaired.push_back(group);
     }

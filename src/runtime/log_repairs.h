@@ -39,6 +39,7 @@
 #include "quorate/time.h"
 #include "quorate/types.h"
 #include "runtime/peer_messages.h"
+#include "runtime/runtime_event.h"
 #include "wal/corruption.h"
 
 namespace quorate {
@@ -94,7 +95,7 @@ class Repairs {
     std::vector<GroupId> repaired;  // groups that are repaired
     // Whether the log must record that all losses of entries with unknown positions are repaired.
     bool must_mark_losses_repaired = false;
-    std::vector<std::pair<GroupId, std::string>> notes;
+    std::vector<RuntimeEvent> notes;
   };
   // Returns whether nothing is lost.
   [[nodiscard]] bool idle() const { return repairs_.empty(); }

@@ -162,7 +162,7 @@ Result<void> LogWriter::sync(std::span<const wal::GroupWrite> writes) {
   }
   if (took > election_timeout_ / 2 && before >= next_warning_) {
     next_warning_ = before + kBetweenWarnings;
-    log_long_delay(observer_, "a disk sync of the log", took, election_timeout_);
+    log_long_delay(observer_, {{"operation", "disk sync of the log"}}, took, election_timeout_);
   }
   return done;
 }

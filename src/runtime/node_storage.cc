@@ -35,12 +35,12 @@ Result<NodeStorage> NodeStorage::open(env::Env& env, const RuntimeOptions& optio
   QUORATE_RETURN_IF_ERROR(opened);
   if (!opened->unknown.empty()) {
     storage.unknown_loss = wal::describe(opened->unknown.front());
-    log_note(observer, "the log is corrupt: " + storage.unknown_loss);
+    log_note(observer, "the log is corrupt", {{"error", storage.unknown_loss}});
   }
   storage.lost = std::move(opened->lost);
   if (opened->torn) {
-    log_note(observer, "the last write of the log was torn by a crash, and is removed: " +
-                           wal::describe(*opened->torn));
+    log_note(observer, "the last write of the log was torn by a crash, and is removed",
+             {{"error", wal::describe(*opened->torn)}});
   }
   storage.wal = std::move(opened->wal);
   storage.groups = std::move(opened->groups);

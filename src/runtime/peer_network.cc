@@ -20,7 +20,7 @@ void PeerNetwork::open_transport() {
     options_.listening(opened ? Result<env::Address>{(*opened)->address()} : opened.error());
   }
   if (!opened) {
-    log_note(observer_, "cannot connect to other nodes: " + opened.error().message);
+    log_note(observer_, "cannot connect to other nodes", {{"error", opened.error().message}});
     return;
   }
   transport_ = std::move(*opened);

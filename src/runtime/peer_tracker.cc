@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "raft/text_of.h"
-
 namespace quorate {
 
 void PeerTracker::add_members(const Members& members) {
@@ -36,8 +34,8 @@ void PeerTracker::retire_departed_nodes() {
 // Perhaps it was this node that was unreachable, and the other members have elected another leader
 // or removed this node.
 void PeerTracker::connected(NodeId peer) {
-  report_event(context_.observer, NodeEvent::Kind::kPeerUp, {}, text_of(peer) + " is connected",
-               peer);
+  report_event(context_.observer, NodeEvent::Kind::kPeerUp, {}, "a peer is connected",
+               {{"peer", peer}}, peer);
   if (unreachable_.erase(peer) == 0) {
     return;
   }
@@ -60,8 +58,8 @@ void PeerTracker::connected(NodeId peer) {
 void PeerTracker::disconnected(NodeId peer, const std::string& why) {
   unreachable_.try_emplace(peer, context_.env.now() + context_.election_timeout);
   context_.inbox.wake();
-  report_event(context_.observer, NodeEvent::Kind::kPeerDown, {},
-               text_of(peer) + " cannot be reached: " + why, peer);
+  report_event(context_.observer, NodeEvent::Kind::kPeerDown, {}, "a peer cannot be reached",
+               {{"peer", peer}, {"error", why}}, peer);
 }
 
 Instant PeerTracker::find_lost_peers(Instant now) {
@@ -103,8 +101,8 @@ void PeerTracker::on_traffic(NodeId peer, const Traffic& traffic) {
   }
   const Duration longest = context_.election_timeout / 2;
   if (traffic.round_trip > longest && slow_peers_.insert(peer).second) {
-    log_long_delay(context_.observer, "the round trip to " + text_of(peer), traffic.round_trip,
-                   context_.election_timeout);
+    log_long_delay(context_.observer, {{"operation", "round trip"}, {"peer", peer}},
+                   traffic.round_trip, context_.election_timeout);
   } else if (traffic.round_trip < longest / 2) {
     slow_peers_.erase(peer);
   }

@@ -6,8 +6,8 @@
 #include <variant>
 
 #include "base/overloaded.h"
+#include "base/text.h"
 #include "base/vector_reuse.h"
-#include "raft/text_of.h"
 #include "runtime/witness.h"
 
 namespace quorate {
@@ -148,7 +148,7 @@ void RaftDriver::run_scheduled_replicas() {
     }
     if (replica.poisoned() && !poisoned) {
       report_event(context_.observer, NodeEvent::Kind::kInternalError, replica.id(),
-                   "a bug has stopped this replica: " + replica.report());
+                   "a bug has stopped this replica", {{"error", replica.report()}});
     }
     if (replica.configuration_index() != before) {
       peers_.add_members(replica.members());
@@ -205,11 +205,11 @@ void RaftDriver::on_disk_status(const DiskStatus& disk) {
       break;
     case DiskStatus::DiskState::kFull:
       report_event(context_.observer, NodeEvent::Kind::kDiskFull, {},
-                   "the disk is full, proposals are refused: " + disk.why);
+                   "the disk is full, proposals are refused", {{"error", disk.why}});
       break;
     case DiskStatus::DiskState::kBroken:
       report_event(context_.observer, NodeEvent::Kind::kDiskFailed, {},
-                   "the disk has failed, this node stops: " + disk.why);
+                   "the disk has failed, this node stops", {{"error", disk.why}});
       break;
   }
   if (disk.state == DiskStatus::DiskState::kBroken) {
@@ -220,13 +220,15 @@ void RaftDriver::on_disk_status(const DiskStatus& disk) {
 void RaftDriver::on_machine_failed(MachineFailed& failed) {
   if (failed.lacks && !repairs_.is_lost_everywhere(failed.group, *failed.lacks)) {
     log_note(context_.observer, failed.group,
-             "its state machine needs entry " + std::to_string(failed.lacks->value()) +
-                 ", which is corrupt here, and no other member has sent it yet; if the "
-                 "unreachable members do not return, restart this node");
+             "the state machine needs an entry that is corrupt here, and no other member has sent "
+             "it yet",
+             {{"index", failed.lacks->value()},
+              {"advice", "if the unreachable members do not return, restart this node"}});
     return;
   }
   const std::string why = "the state machine of this node has failed: " + failed.why;
-  report_event(context_.observer, NodeEvent::Kind::kMachineFailed, failed.group, why);
+  report_event(context_.observer, NodeEvent::Kind::kMachineFailed, failed.group,
+               "the state machine of this node has failed", {{"error", failed.why}});
   Replica* replica = groups_.find(failed.group);
   if (replica == nullptr) {
     return;
@@ -303,14 +305,16 @@ void RaftDriver::received(NodeId from, const Bytes& body) {
 }
 
 void RaftDriver::report_invalid(NodeId from, const std::string& why) const {
-  log_note(context_.observer, text_of(from) + " has sent an invalid message, which is ignored: " +
-                                  why + "; check which program runs there, and its version");
+  log_note(context_.observer, "a peer has sent an invalid message, which is ignored",
+           {{"peer", from},
+            {"error", why},
+            {"advice", "check which program runs there, and its version"}});
 }
 
 void RaftDriver::on_group_message(NodeId from, GroupMessage& received) {
   if (received.message.from != from || received.message.to != context_.self) {
-    report_invalid(from, "it has sent a message from " + text_of(received.message.from) + " to " +
-                             text_of(received.message.to));
+    report_invalid(from, "it has sent a message from " + node_label(received.message.from) +
+                             " to " + node_label(received.message.to));
     return;
   }
   Replica* replica = groups_.find(received.group);

@@ -49,8 +49,8 @@ Instant RepairCoordinator::work() {
 }
 
 void RepairCoordinator::carry_out_actions() {
-  for (const auto& [group, text] : actions_.notes) {
-    log_note(context_.observer, group, text);
+  for (const RuntimeEvent& note : actions_.notes) {
+    report_event(context_.observer, note);
   }
   for (const Configuration& configuration : actions_.configurations) {
     peers_.add_members_of(configuration);
@@ -115,7 +115,8 @@ void RepairCoordinator::on_fence_replica(FenceReplica& fence) {
   std::visit([&](const auto& what) { repairs_.fence(fence.group, what, fence.replica); },
              fence.what);
   report_event(context_.observer, NodeEvent::Kind::kFenced, fence.group,
-               repairs_.describe(fence.group), context_.self);
+               "the replica waits for a repair", {{"error", repairs_.describe(fence.group)}},
+               context_.self);
 }
 
 void RepairCoordinator::on_corrupt_entry_found(CorruptEntryFound& task) {
@@ -123,9 +124,8 @@ void RepairCoordinator::on_corrupt_entry_found(CorruptEntryFound& task) {
   if (replica != nullptr && !replica->poisoned()) {
     repairs_.fetch(task.lost, replica->raft().configuration());
     auto entry = replica->raft().entry_at(task.lost.position.index);
-    log_note(context_.observer, task.lost.group,
-             wal::describe(task.lost) + (entry ? "; it is still in memory, so it is written again"
-                                               : "; it is fetched from other members"));
+    log_note(context_.observer, task.lost.group, "a corrupt entry is written again",
+             {{"source", entry ? "memory" : "other members"}, {"error", wal::describe(task.lost)}});
     if (entry) {
       repairs_.on_entry_found({task.lost.group, std::move(*entry)}, actions_);
     }

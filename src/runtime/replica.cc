@@ -82,6 +82,15 @@ class OutputMark {
   std::size_t send_after_persist_;
 };
 
+void report_if_vote_or_rejection(RuntimeObserver* observer, GroupId group, const Message& message) {
+  const bool is_reported = std::holds_alternative<raft::PreVoteAnswer>(message.body) ||
+                           std::holds_alternative<raft::VoteAnswer>(message.body) ||
+                           std::holds_alternative<raft::AppendRejected>(message.body);
+  if (is_reported && observer != nullptr) {
+    observer->on_vote_or_rejection(group, message);
+  }
+}
+
 }  // namespace
 
 Replica::Replica(GroupId id, Raft raft, std::shared_ptr<FlightRecorder> history,
@@ -226,9 +235,9 @@ void Replica::step(ReplicaEvent& pending, DriverTurn& turn) {
   }
   const bool lost = !result && result.error().code == ErrorCode::kCorrupt;
   if (!result && !request && !lost) {
-    log_note(observer_, id_,
-             "dropped an invalid message: " + result.error().message +
-                 "; check which program runs on its sender, and its version");
+    log_note(observer_, id_, "dropped an invalid message",
+             {{"error", result.error().message},
+              {"advice", "check which program runs on its sender, and its version"}});
   }
   handle_answers(pending, id, turn);
   if (lost) {
@@ -261,6 +270,9 @@ void Replica::check_own_role(Index leader_commit, DriverTurn& turn) {
 }
 
 Result<void> Replica::step_core(Event&& event, DriverTurn& turn) {
+  if (const auto* received = std::get_if<Received>(&event)) {
+    report_if_vote_or_rejection(observer_, id_, received->message);
+  }
   if (!traced_) {
     return core_.step(turn.now, std::move(event), turn.output);
   }
@@ -279,7 +291,8 @@ Result<void> Replica::step_core(Event&& event, DriverTurn& turn) {
 // again.
 void Replica::fence(const std::string& why, DriverTurn& turn) {
   is_fenced_ = true;
-  report_event(observer_, NodeEvent::Kind::kFenced, id_, why);
+  report_event(observer_, NodeEvent::Kind::kFenced, id_, "the replica has stopped",
+               {{"error", why}});
   ReplicaEvent stop{Stop{}};
   step(stop, turn);
   end(why);
@@ -392,8 +405,8 @@ void Replica::carry_out(DriverTurn& turn) {
     const Index before = configuration_index_;
     update_configuration();
     if (configuration_index_ != before) {
-      report_event(observer_, NodeEvent::Kind::kMembers, id_,
-                   "the members are " + describe(raft().configuration()));
+      report_event(observer_, NodeEvent::Kind::kMembers, id_, "the members have changed",
+                   {{"configuration", describe(raft().configuration())}});
     }
   }
   wake_at_ = std::min(output.wake_at, next_leader_duty());
@@ -514,6 +527,7 @@ void Replica::on_write_durable(WriteNumber number, DriverTurn& turn) {
 }
 
 void Replica::send(Message& message, DriverTurn& turn) {
+  report_if_vote_or_rejection(observer_, id_, message);
   if (std::holds_alternative<InstallSnapshot>(message.body)) {
     turn.reader.push_back({id_, OfferSnapshot{std::move(message)}});
     return;
@@ -639,8 +653,8 @@ void Replica::update_configuration() {
   configuration_index_ = core_.raft().configuration_index();
   const auto members = Members::decode(core_.raft().configuration().context);
   if (!members) {
-    log_note(observer_, id_,
-             "the configuration has no valid addresses: " + members.error().message);
+    log_note(observer_, id_, "the configuration has no valid addresses",
+             {{"error", members.error().message}});
   }
   has_new_skips_ = members && !members->skipped_commands().empty();
   is_read_only_ = members && members->is_read_only();

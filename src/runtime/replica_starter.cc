@@ -103,12 +103,13 @@ bool ReplicaStarter::restart_replica(GroupId group) {
   auto started = recovered ? start_group(group, std::move(*recovered), tasks)
                            : Result<void>{recovered.error()};
   if (!started) {
-    const std::string why = "cannot start: " + started.error().message;
+    const RuntimeEvent::Fields fields{{"error", started.error().message}};
     if (started.error().code != ErrorCode::kCorrupt) {
-      log_note(observer_, group, why);
+      log_note(observer_, group, "the replica cannot start", fields);
       return false;
     }
-    report_event(observer_, NodeEvent::Kind::kMachineFailed, group, why);
+    report_event(observer_, NodeEvent::Kind::kMachineFailed, group, "the replica cannot start",
+                 fields);
     return true;
   }
   driver_.post_all(tasks);

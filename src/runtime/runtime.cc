@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "base/text.h"
 #include "runtime/discovery.h"
 #include "runtime/node_storage.h"
 #include "runtime/peer_network.h"
@@ -139,7 +140,7 @@ Result<std::unique_ptr<PeerTransport>> Runtime::Parts::open_transport() {
   settings.on_discovery_request = [this](const Bytes& request) {
     return answer_discovery(request);
   };
-  settings.note = [this](const std::string& text) { log_note(observer, text); };
+  settings.note = [this](const RuntimeEvent& event) { report_event(observer, event); };
   settings.remember = [this](std::string text) {
     workers.post_to_reader({GroupId{}, SaveKnownPeers{std::move(text)}});
   };
@@ -158,8 +159,8 @@ Result<std::string> Runtime::Parts::answer_discovery(const Bytes& request) const
   }
   const Replica* replica = driver.find(group.value());
   if (replica == nullptr || replica->poisoned()) {
-    return invalid("n" + std::to_string(options.id.value()) + " does not run " +
-                   describe(group.value()) + " now; ask another member");
+    return invalid(node_label(options.id) + " does not run " + describe(group.value()) +
+                   " now; ask another member");
   }
   const Status status = replica->raft().status();
   report.configuration_index = status.at.configuration_index;
@@ -309,7 +310,8 @@ void Runtime::snapshot(GroupId group, Done done) {
 
 void Runtime::delete_spare_segments() {
   if (const auto deleted = parts_->storage.wal->delete_spares(); !deleted) {
-    log_note(parts_->observer, "an unused segment stays on the disk: " + deleted.error().message);
+    log_note(parts_->observer, "an unused segment stays on the disk",
+             {{"error", deleted.error().message}});
   }
 }
 

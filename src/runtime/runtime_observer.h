@@ -15,6 +15,7 @@
 #include "quorate/time.h"
 #include "quorate/types.h"
 #include "raft/using_raft.h"
+#include "runtime/runtime_event.h"
 
 namespace quorate {
 
@@ -58,8 +59,16 @@ class RuntimeObserver {
   virtual ~RuntimeObserver() = default;
   // The Raft driver reports a change of a group's state.
   virtual void on_state_change(GroupId group, const BasicStatus& at, StateChange what) = 0;
+  // Reports an event. Called by any actor. By default, passes its text to note() or on_event().
+  virtual void on_runtime_event(const RuntimeEvent& event) {
+    if (event.kind != NodeEvent::Kind::kNote) {
+      on_event(event.to_node_event());
+    } else if (event.topic != RuntimeEvent::Topic::kProgress) {
+      RuntimeObserver::on_event(event.to_node_event());
+    }
+  }
   // Reports a text for operators. Called by any actor.
-  virtual void note(const std::string& text) = 0;
+  virtual void note(const std::string& /*text*/) {}
   // Reports an event to programs. Only the kind, group, node and text of `event` are set. Called by
   // any actor.
   virtual void on_event(const NodeEvent& event) {
@@ -81,6 +90,9 @@ class RuntimeObserver {
   // Reports that another configuration is in effect, committed or not. Called by the Raft driver,
   // or by the thread that creates the replica.
   virtual void on_configuration(GroupId /*group*/, const Configuration& /*configuration*/) {}
+  // Reports a vote, a pre-vote or the rejection of an append, which this node sends or has
+  // received. Called by the Raft driver.
+  virtual void on_vote_or_rejection(GroupId /*group*/, const Message& /*message*/) {}
 
   // ---- For traces (raft/trace.h)
 
@@ -110,37 +122,44 @@ class RuntimeObserver {
 // Returns the name of a group for errors and log lines.
 inline std::string describe(GroupId group) { return "group " + std::to_string(group.value()); }
 
-// log_note() and report_event() do nothing if there is no observer.
-inline void log_note(RuntimeObserver* observer, const std::string& text) {
+// ---- These functions do nothing if there is no observer.
+
+inline void report_event(RuntimeObserver* observer, const RuntimeEvent& event) {
   if (observer != nullptr) {
-    observer->note(text);
+    observer->on_runtime_event(event);
   }
 }
 inline void report_event(RuntimeObserver* observer, NodeEvent::Kind kind, GroupId group,
-                         std::string text, NodeId node = {}) {
-  if (observer != nullptr) {
-    NodeEvent event;
-    event.kind = kind;
-    event.group = group;
-    event.node = node;
-    event.text = std::move(text);
-    observer->on_event(event);
-  }
+                         RuntimeEvent::Constant message, RuntimeEvent::Fields fields = {},
+                         NodeId node = {}) {
+  report_event(observer, {message, std::move(fields), group, kind, node});
 }
-inline void log_note(RuntimeObserver* observer, GroupId group, const std::string& text) {
-  log_note(observer, describe(group) + ": " + text);
+inline void log_note(RuntimeObserver* observer, GroupId group, RuntimeEvent::Constant message,
+                     RuntimeEvent::Fields fields = {}) {
+  report_event(observer, {message, std::move(fields), group});
 }
-// Logs that `what` takes so long that a short additional delay can cause an election.
-inline void log_long_delay(RuntimeObserver* observer, const std::string& what, Duration took,
+inline void log_note(RuntimeObserver* observer, RuntimeEvent::Constant message,
+                     RuntimeEvent::Fields fields = {}) {
+  report_event(observer, {message, std::move(fields)});
+}
+inline void log_progress(RuntimeObserver* observer, GroupId group, RuntimeEvent::Constant message,
+                         RuntimeEvent::Fields fields) {
+  report_event(observer, {.message = message,
+                          .fields = std::move(fields),
+                          .group = group,
+                          .topic = RuntimeEvent::Topic::kProgress});
+}
+// Logs that an operation takes so long that a short additional delay can cause an election.
+// `fields` name the operation.
+inline void log_long_delay(RuntimeObserver* observer, RuntimeEvent::Fields fields, Duration took,
                            Duration election_timeout) {
-  const auto in_ms = [](Duration d) {
-    return std::to_string(d / std::chrono::milliseconds{1}) + " ms";
-  };
-  log_note(observer, what + " takes " + in_ms(took) +
-                         ", which is long for an election timeout of " + in_ms(election_timeout) +
-                         ": a short additional delay can cause an election. If this continues, set "
-                         "the election timeout of all members to " +
-                         in_ms(5 * took));
+  fields.push_back({"took", took});
+  fields.push_back({"election-timeout", election_timeout});
+  fields.push_back({"advice",
+                    "a short additional delay can cause an election. If this continues, set the "
+                    "election timeout of all members to " +
+                        std::to_string(5 * took / std::chrono::milliseconds{1}) + " ms"});
+  log_note(observer, "a delay is long for the election timeout", std::move(fields));
 }
 
 }  // namespace quorate

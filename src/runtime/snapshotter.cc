@@ -73,8 +73,8 @@ void Snapshotter::on_complete_snapshot(const SnapshotterTask& task, CompleteSnap
   }
   if (!made) {
     snapshots_.discard(task.group, complete.snapshot.last);
-    log_note(observer_, task.group,
-             "no snapshot at " + describe(complete.snapshot.last) + ": " + made.error().message);
+    log_note(observer_, task.group, "no snapshot could be taken",
+             {{"snapshot", describe(complete.snapshot.last)}, {"error", made.error().message}});
   }
   SnapshotEnded ended;
   if (made) {
@@ -103,8 +103,8 @@ void Snapshotter::on_delete_older_snapshots(const SnapshotterTask& task,
     done = snapshots_.remove_unfinished(task.group);
   }
   if (!done) {
-    log_note(observer_, task.group,
-             "older snapshots could not be deleted: " + done.error().message);
+    log_note(observer_, task.group, "older snapshots could not be deleted",
+             {{"error", done.error().message}});
   }
 }
 
@@ -151,11 +151,17 @@ void Snapshotter::on_snapshot_offered(const SnapshotterTask& task, SnapshotOffer
   }
   auto files = open(task.group, install.snapshot, offered.offer.manifest);
   if (!files) {
-    log_note(observer_, task.group,
-             "the snapshot " + describe(last) + " that n" + std::to_string(offered.from.value()) +
-                 " offers is refused: " + files.error().message);
+    log_note(
+        observer_, task.group, "an offered snapshot is refused",
+        {{"peer", offered.from}, {"snapshot", describe(last)}, {"error", files.error().message}});
     return;
   }
+  std::uint64_t bytes = 0;
+  for (const wal::ManifestFile& file : files->manifest().files) {
+    bytes += file.size;
+  }
+  log_progress(observer_, task.group, "receiving a snapshot",
+               {{"peer", offered.from}, {"snapshot", describe(last)}, {"bytes", bytes}});
   const Instant now = env_.now();
   transfers_.erase(task.group);
   IncomingTransfer transfer{offered.from, std::move(offered.offer.install), std::move(*files), now,
@@ -197,9 +203,10 @@ void Snapshotter::on_snapshot_piece_received(const SnapshotterTask& task,
   const auto written =
       transfer.files.write(received.piece.file, received.piece.offset, received.piece.bytes.text());
   if (!written) {
-    log_note(observer_, task.group,
-             "receiving the snapshot " + describe(install.snapshot.last) + ": " +
-                 written.error().message);
+    log_note(observer_, task.group, "a piece of a snapshot cannot be written",
+             {{"peer", transfer.from},
+              {"snapshot", describe(install.snapshot.last)},
+              {"error", written.error().message}});
     transfers_.erase(at);
     return;
   }
@@ -291,11 +298,14 @@ void Snapshotter::complete_transfer(GroupId group, IncomingTransfer& transfer) {
   };
   report_progress();
   if (const auto sealed = snapshots_.seal(std::move(transfer.files), report_progress); sealed) {
+    log_progress(observer_, group, "received a snapshot",
+                 {{"peer", transfer.from}, {"snapshot", describe(install.snapshot.last)}});
     driver_.post(CoreEvent{group, Received{std::move(transfer.install)}});
   } else if (!snapshots_.is_ending()) {
-    log_note(observer_, group,
-             "the snapshot " + describe(install.snapshot.last) + " from n" +
-                 std::to_string(transfer.from.value()) + " is refused: " + sealed.error().message);
+    log_note(observer_, group, "a received snapshot is refused",
+             {{"peer", transfer.from},
+              {"snapshot", describe(install.snapshot.last)},
+              {"error", sealed.error().message}});
   }
   transfers_.erase(group);
 }
@@ -307,9 +317,8 @@ void Snapshotter::repeat_requests() {
     const auto here = at++;  // the transfer may end below
     auto& [group, transfer] = *here;
     if (transfer.last_activity + kTransferTimeout <= now) {
-      log_note(observer_, group,
-               "the transfer of a snapshot from n" + std::to_string(transfer.from.value()) +
-                   " has timed out");
+      log_note(observer_, group, "the transfer of a snapshot has timed out",
+               {{"peer", transfer.from}});
       transfers_.erase(here);
       continue;
     }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 #include "base/assert.h"
+#include "base/text.h"
 
 namespace quorate {
 namespace {
@@ -74,10 +75,11 @@ void TcpPeerTransport::set_addresses(NodeId node, const std::vector<env::Address
 void TcpPeerTransport::set_peer_addresses(NodeId node, std::vector<env::Address> candidates) {
   std::erase(candidates, settings_.advertised);
   if (candidates.empty()) {
-    const std::string peer = "n" + std::to_string(node.value());
-    settings_.note("this node does not connect to " + peer + ", because both have the address " +
-                   describe(settings_.advertised) + "; unless this node has replaced " + peer +
-                   ", give each node its own address");
+    settings_.note({"this node does not connect to a peer, because both have the same address",
+                    {{"peer", node},
+                     {"address", describe(settings_.advertised)},
+                     {"advice", "unless this node has replaced " + node_label(node) +
+                                    ", give each node its own address"}}});
     return;
   }
   transport_.set_peer(node, candidates);
@@ -171,8 +173,8 @@ void TcpPeerTransport::send_known_peers(NodeId peer) {
 void TcpPeerTransport::on_known_peers(NodeId peer, const Bytes& text) {
   const auto others = KnownPeers::parse(text.text());
   if (!others) {
-    settings_.note("n" + std::to_string(peer.value()) +
-                   " has sent an invalid message: " + others.error().message);
+    settings_.note({"a peer has sent an invalid message, which is ignored",
+                    {{"peer", peer}, {"error", others.error().message}}});
     return;
   }
   if (known_peers_.merge(others.value())) {
@@ -216,6 +218,19 @@ void TcpPeerTransport::refused(NodeId peer, Channel /*channel*/, const net::Hand
     traffic_.erase(peer);
     transport_.remove_peer(peer);
   }
+}
+
+void TcpPeerTransport::on_problem(net::Problem problem, NodeId peer, const std::string& text) {
+  RuntimeEvent event{.message = "a connection between nodes was closed", .node = peer};
+  if (problem == net::Problem::kUnreachable) {
+    event.message = RuntimeEvent::Constant{"a peer cannot be reached"};
+    event.topic = RuntimeEvent::Topic::kConnectFailed;
+  }
+  if (peer != kNoNode) {
+    event.fields.push_back({"peer", peer});
+  }
+  event.fields.push_back({"error", text});
+  settings_.note(event);
 }
 
 }  // namespace quorate

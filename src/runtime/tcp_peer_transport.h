@@ -11,6 +11,7 @@
 #include "env/env.h"
 #include "runtime/known_peer_incarnations.h"
 #include "runtime/peer_transport.h"
+#include "runtime/runtime_event.h"
 #include "transport/transport.h"
 #include "wal/data_directory.h"
 
@@ -23,7 +24,7 @@ class TcpPeerTransport final : public PeerTransport, private net::TransportEvent
     env::Address listen;
     std::vector<env::Address> also_listen;
     env::StreamLayer layer;  // adds TLS to the connections
-    std::function<void(const std::string&)> note;
+    std::function<void(const RuntimeEvent&)> note;
     std::function<void(std::string text)> remember;  // saves the known peers
     env::Address advertised;                         // the address of this node for others
     // Answers the request of a node that is not a member yet (discovery.h).
@@ -59,7 +60,7 @@ class TcpPeerTransport final : public PeerTransport, private net::TransportEvent
   void received(NodeId peer, Channel channel, net::Frame frame) override;
   void refused(NodeId peer, Channel channel, const net::HandshakeRefusal& why) override;
   void answered(NodeId peer, Channel channel, Duration round_trip) override;
-  void on_problem(const std::string& what) override { settings_.note(what); }
+  void on_problem(net::Problem problem, NodeId peer, const std::string& text) override;
 
   Instant remove_retired_peers();
   void add_reported_address(NodeId peer, const env::Address& address);

@@ -40,7 +40,7 @@ TEST(TcpPeerTransport, ANodeDoesNotConnectToItselfAtTheFormerAddressOfAPeer) {
   TcpPeerTransport::TcpTransportSettings settings;
   settings.identity.node = NodeId{2};
   settings.listen = settings.advertised = {"here", 7000};
-  settings.note = [&](const std::string& text) { notes.push_back(text); };
+  settings.note = [&](const RuntimeEvent& event) { notes.push_back(event.text()); };
   auto opened = TcpPeerTransport::open(env, *actor, std::move(settings), known_peers, events);
   ASSERT_TRUE(opened.ok());
   transport = std::move(opened.value());

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "raft/text_of.h"
+#include "base/text.h"
 #include "raft/using_raft.h"
 
 namespace quorate::net {
@@ -42,7 +42,7 @@ void OutboundConnection::set_state(OutboundState state, Instant due) {
 }
 
 std::string OutboundConnection::name() const {
-  return text_of(peer_) + " at " + env::describe(address());
+  return node_label(peer_) + " at " + env::describe(address());
 }
 
 // ---- Connecting
@@ -162,8 +162,8 @@ void OutboundConnection::refuse(const HandshakeRefusal& why) {
   const bool has_moved = why.reason == RefusalReason::kWrongNode && place_ != 0;
   // It is not a mistake if another node uses a former address of the peer, so it is not reported.
   if (!has_moved) {
-    context_.notice("refused " + text_of(peer_) + why.text,
-                    "the connection to " + name() + " is refused: " + why.text);
+    context_.notice(Problem::kRefused, peer_,
+                    "the connection to " + name() + " is refused: " + why.text, why.text);
   }
   const bool elsewhere = why.reason == RefusalReason::kWrongNode && place_ + 1 < addresses_.size();
   lose(Error{ErrorCode::kInvalid, why.text},
@@ -286,7 +286,7 @@ void OutboundConnection::line_lost(const Error& why) { fail(why); }
 
 void OutboundConnection::line_corrupt(const Error& why) {
   ++context_.counters.malformed;
-  context_.notice("malformed " + text_of(peer_),
+  context_.notice(Problem::kMalformed, peer_,
                   name() + " sent invalid data: " + why.message +
                       "; check which program runs there, and its version");
   lose(why, next_delay());
@@ -311,7 +311,7 @@ Duration OutboundConnection::next_delay() {
 
 void OutboundConnection::fail(const Error& why) {
   if (state_ != OutboundState::kUp) {
-    context_.notice("unreachable " + text_of(peer_), why.message);
+    context_.notice(Problem::kUnreachable, peer_, why.message);
   }
   lose(why, next_delay());
 }
@@ -434,8 +434,8 @@ void InboundConnection::welcome() {
 void InboundConnection::refuse(const HandshakeRefusal& why) {
   // This node does not report a wrong address, because the connecting node does so if necessary.
   if (why.reason != RefusalReason::kWrongNode) {
-    context_.notice("refused " + text_of(caller_.from) + why.text,
-                    "a connection from " + from_ + " is refused: " + why.text);
+    context_.notice(Problem::kRefused, caller_.from,
+                    "a connection from " + from_ + " is refused: " + why.text, why.text);
   }
   line_.send_frame(FrameType::kRefusal, false, encode(why));
   set_state(InboundState::kLeaving, context_.env.now() + context_.options.greeting_timeout);
@@ -446,8 +446,8 @@ void InboundConnection::refuse(const HandshakeRefusal& why) {
 void InboundConnection::give_up(const std::string& why) {
   ++context_.counters.malformed;
   const bool known = state_ == InboundState::kUp;
-  context_.notice("malformed " + (known ? text_of(caller_.from) : "stranger"),
-                  "a connection from " + (known ? text_of(caller_.from) + " at " : "") + from_ +
+  context_.notice(Problem::kMalformed, known ? caller_.from : kNoNode,
+                  "a connection from " + (known ? node_label(caller_.from) + " at " : "") + from_ +
                       " is closed: it sent " + why +
                       "; check which program runs there, and its version");
   end();

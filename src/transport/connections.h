@@ -7,6 +7,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -57,24 +58,24 @@ struct TransportContext {
     const auto interval = options.ping_interval.count();
     return instant((micros(now) / interval + 1) * interval);
   }
-  // Reports `text` to the owner, but each kind of event only once a minute. `what` identifies the
-  // kind.
-  void notice(const std::string& what, const std::string& text) {
+  // Reports `text` to the owner, but only once a minute for the same problem, peer and `reason`.
+  void notice(Problem problem, NodeId peer, const std::string& text,
+              const std::string& reason = {}) {
     constexpr Duration kQuiet = std::chrono::minutes{1};
     constexpr std::size_t kMostRemembered = 1000;
     const Instant now = env.now();
     if (said_.size() >= kMostRemembered) {
       said_.clear();
     }
-    const auto [found, is_new] = said_.try_emplace(what, now);
+    const auto [found, is_new] = said_.try_emplace({problem, peer, reason}, now);
     if (is_new || now - found->second >= kQuiet) {
       found->second = now;
-      events.on_problem(text);
+      events.on_problem(problem, peer, text);
     }
   }
 
  private:
-  std::map<std::string, Instant> said_;
+  std::map<std::tuple<Problem, NodeId, std::string>, Instant> said_;
 };
 
 // Keeps one channel to one peer connected, and sends its frames.

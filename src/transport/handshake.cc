@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/text.h"
-#include "raft/text_of.h"
 #include "raft/using_raft.h"
 #include "wire/decoder.h"
 #include "wire/encoder.h"
@@ -45,8 +44,8 @@ std::optional<HandshakeRefusal> check_versions(const Hello& mine, const Hello& o
     return std::nullopt;
   }
   return HandshakeRefusal{RefusalReason::kNoCommonVersion,
-                          text_of(other.from) + " supports " + text_of_versions(other.versions) +
-                              " of the protocol, " + text_of(mine.from) + " " +
+                          node_label(other.from) + " supports " + text_of_versions(other.versions) +
+                              " of the protocol, " + node_label(mine.from) + " " +
                               text_of_versions(mine.versions) +
                               "; upgrade the older one, one release at a time"};
 }
@@ -134,9 +133,9 @@ std::optional<HandshakeRefusal> check_connecting_node(const Hello& mine, const H
   if (caller.to != mine.from) {
     return HandshakeRefusal{
         RefusalReason::kWrongNode,
-        text_of(caller.from) + " tried to reach " + text_of(caller.to) + ", but this is " +
-            text_of(mine.from) + at(mine) + "; unless it has replaced " + text_of(caller.to) +
-            ", correct the address of " + text_of(caller.to) + " at " + text_of(caller.from)};
+        node_label(caller.from) + " tried to reach " + node_label(caller.to) + ", but this is " +
+            node_label(mine.from) + at(mine) + "; unless it has replaced " + node_label(caller.to) +
+            ", correct the address of " + node_label(caller.to) + " at " + node_label(caller.from)};
   }
   return check_versions(mine, caller);
 }
@@ -147,16 +146,16 @@ std::optional<HandshakeRefusal> check_accepting_node(const Hello& mine, const He
   }
   if (host.from != mine.to) {
     return HandshakeRefusal{RefusalReason::kWrongNode,
-                            text_of(mine.from) + " tried to reach " + text_of(mine.to) + ", but " +
-                                text_of(host.from) + " answered" + at(host) +
-                                "; unless it has replaced " + text_of(mine.to) +
-                                ", correct the address of " + text_of(mine.to)};
+                            node_label(mine.from) + " tried to reach " + node_label(mine.to) +
+                                ", but " + node_label(host.from) + " answered" + at(host) +
+                                "; unless it has replaced " + node_label(mine.to) +
+                                ", correct the address of " + node_label(mine.to)};
   }
   return check_versions(mine, host);
 }
 
 std::string describe(const Hello& hello) {
-  return text_of(hello.from) + " of cluster " + hex_of_number(hello.cluster.value());
+  return node_label(hello.from) + " of cluster " + hex_of_number(hello.cluster.value());
 }
 
 }  // namespace quorate::net

@@ -41,10 +41,11 @@ void Transport::accept(std::unique_ptr<env::Stream> stream) {
   if (guests_.size() >= context_->options.max_accepted ||
       ungreeted >= context_->options.max_ungreeted) {
     ++context_->counters.over_cap;
-    context_->notice("cap", "a connection from " + stream->peer() +
-                                " exceeds a limit, so one is closed: " +
-                                std::to_string(guests_.size()) + " connections are open, " +
-                                std::to_string(ungreeted) + " of them without a handshake");
+    context_->notice(Problem::kOverLimit, kNoNode,
+                     "a connection from " + stream->peer() +
+                         " exceeds a limit, so one is closed: " + std::to_string(guests_.size()) +
+                         " connections are open, " + std::to_string(ungreeted) +
+                         " of them without a handshake");
     if (guests_.size() >= context_->options.max_accepted) {
       return;
     }

@@ -77,6 +77,9 @@ enum class SendResult : std::uint8_t {
   kNotConnected,  // refused, because there is no connection
 };
 
+// Why a connection could not be established, or was closed.
+enum class Problem : std::uint8_t { kUnreachable, kRefused, kMalformed, kOverLimit };
+
 // Implemented by the owner of the transport.
 class TransportEvents {
  public:
@@ -105,8 +108,8 @@ class TransportEvents {
   // The peer has answered a ping on this channel after `round_trip`. Not every ping is measured.
   virtual void answered(NodeId /*peer*/, Channel /*channel*/, Duration /*round_trip*/) {}
   // Reports a problem and its solution as text for the log. Problems of the same kind are reported
-  // at most once a minute.
-  virtual void on_problem(const std::string& what) = 0;
+  // at most once a minute. `peer` is kNoNode if it is unknown.
+  virtual void on_problem(Problem problem, NodeId peer, const std::string& text) = 0;
 };
 
 struct TransportCounters {

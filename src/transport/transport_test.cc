@@ -84,7 +84,9 @@ class Node : public TransportEvents {
   void refused(NodeId peer, Channel channel, const HandshakeRefusal& why) override {
     refusals.push_back(at(peer, channel) + " " + why.text);
   }
-  void on_problem(const std::string& what) override { notices.push_back(what); }
+  void on_problem(Problem /*problem*/, NodeId /*peer*/, const std::string& what) override {
+    notices.push_back(what);
+  }
   void answered(NodeId /*peer*/, Channel channel, Duration round_trip) override {
     if (channel == Channel::kControl) {
       round_trips.push_back(round_trip);

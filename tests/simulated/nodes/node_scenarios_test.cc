@@ -155,12 +155,12 @@ TEST_F(NodeScenarios, NodesWarnOfRoundTripsAndSyncsThatComeNearTheElectionTimeou
   ASSERT_FALSE(noted(advice));
   world.network().link(machine(0), machine(1)).latency = {200ms, 200ms, 0};
   world.run_for(2s);
-  EXPECT_EQ(times_noted("the round trip to n2 takes 200 ms"), 1U);
+  EXPECT_EQ(times_noted("round trip, peer n2, took 200 ms"), 1U);
   machine(2).disk().behavior().sync = {150ms, 150ms, 0};
   put_until_done("k", "2");
   put_until_done("k", "3");
   world.run_for(1s);
-  EXPECT_EQ(times_noted("a disk sync of the log takes 150 ms"), 1U);
+  EXPECT_EQ(times_noted("disk sync of the log, took 150 ms"), 1U);
   EXPECT_TRUE(noted(advice + " 750 ms"));
 }
 

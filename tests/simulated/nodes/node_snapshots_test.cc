@@ -419,7 +419,7 @@ TEST_F(NodesWithoutSnapshots, ASnapshotIsNotRepeatedAtOnceIfTheDiskWasFull) {
   };
   EXPECT_EQ(ask(), Fate::kRefused);
   EXPECT_EQ(ask(), Fate::kRefused);
-  EXPECT_EQ(times_noted("no snapshot at"), 1U) << "it was tried again";
+  EXPECT_EQ(times_noted("no snapshot could be taken"), 1U) << "it was tried again";
   disk(first).set_quota(0);
   world.run_for(10s);
   EXPECT_EQ(ask(), Fate::kDone);
