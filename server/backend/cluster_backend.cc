@@ -14,7 +14,7 @@ ClusterBackend::ClusterBackend(env::Env& env, env::Executor& loop, BackendSettin
     : env_(env),
       loop_(loop),
       settings_(std::move(settings)),
-      stats_(settings_.patience),
+      stats_(settings_.slow_limits),
       deadline_timer_([this](Instant now) { end_overdue(now); }) {}
 
 // ---- Commands
@@ -26,13 +26,16 @@ void ClusterBackend::submit(const kv::StoreCommand& command, RequestRoute route,
     // These checks skip the server's own commands. They are few, and some of them remove clients
     // that have left from the queue of a lock.
     if (!by_server && stats_.disk_is_full()) {
-      return callback(status_of(fault::kDiskFull), {});
+      callback(status_of(fault::kDiskFull), {});
+      return;
     }
     if (!by_server && encoded.size() > settings_.max_command_bytes) {
-      return callback(status_of(fault::kRequestTooLarge), {});
+      callback(status_of(fault::kRequestTooLarge), {});
+      return;
     }
     if (runtime_.load(std::memory_order_acquire) == nullptr) {
-      return callback(status_of(fault::kStopped), {});
+      callback(status_of(fault::kStopped), {});
+      return;
     }
     const auto request = add_request(std::move(callback), nullptr);
     runtime().propose(kStoreGroup, Bytes::copy_of(std::string_view{encoded}), route,
@@ -50,10 +53,11 @@ void ClusterBackend::on_proposal_outcome(const std::shared_ptr<WaitingRequest>& 
                                          StateMachine* machine) {
   if (machine != nullptr) {
     auto result = static_cast<kv::Store*>(machine)->take_outcome(outcome.position.index);
-    return loop_.post([this, request, result = std::move(result)]() mutable {
+    loop_.post([this, request, result = std::move(result)]() mutable {
       const rpc::Status status = status_of(result.refusal);
       answer(*request, status, std::move(result));
     });
+    return;
   }
   // A node with a full disk refuses commands as busy, but the client should learn the real reason.
   const bool is_full =
@@ -70,7 +74,7 @@ void ClusterBackend::on_proposal_outcome(const std::shared_ptr<WaitingRequest>& 
 void ClusterBackend::on_sync(Duration took, std::uint64_t written, const Bytes* first) {
   stats_.synced(took, written, [first] {
     const auto command = kv::decode_command(first != nullptr ? first->text() : std::string_view{});
-    return command ? describe(command.value()) : std::string{"none: votes, terms or members"};
+    return command ? describe(*command) : std::string{"none: votes, terms or members"};
   });
 }
 
@@ -83,16 +87,18 @@ void ClusterBackend::read_store(Freshness freshness, StoreReader reader) {
   if (runtime_.load(std::memory_order_acquire) == nullptr) {
     // The runtime is still opening. It may already have restored the store, but cannot serve reads
     // yet.
-    return reader(status_of(fault::kStopped), nullptr);
+    reader(status_of(fault::kStopped), nullptr);
+    return;
   }
   if (freshness == Freshness::kImmediate ||
       (freshness == Freshness::kLocal && has_caught_up_.load())) {
-    return runtime().read(
+    runtime().read(
         kStoreGroup, ReadKind::kLocal, RequestRoute::kThisMember,
         [this, reader = std::move(reader)](const Outcome& outcome, StateMachine* machine) {
           reader(machine != nullptr ? rpc::Status{} : status_of(local_read_error(outcome)),
                  static_cast<kv::Store*>(machine));
         });
+    return;
   }
   loop_.run([this, reader = std::move(reader)]() mutable {
     const auto request = add_request(nullptr, std::move(reader));
@@ -113,7 +119,8 @@ void ClusterBackend::on_read_outcome(WaitingRequest& request, const Outcome& out
   }
   const StoreReader reader = std::exchange(request.reader, nullptr);
   if (machine != nullptr) {
-    return reader({}, static_cast<kv::Store*>(machine));
+    reader({}, static_cast<kv::Store*>(machine));
+    return;
   }
   // If the read was not refused, it has failed because the replica has stopped.
   rpc::Status status =
@@ -147,10 +154,8 @@ Fault ClusterBackend::local_read_error(const Outcome& outcome) const {
 rpc::Status ClusterBackend::report_store_failure(const Error& why) {
   const std::int64_t second = micros(env_.now()) / 1'000'000;
   if (failure_second_.exchange(second) != second) {
-    NodeEvent event;
-    event.kind = NodeEvent::Kind::kMachineFailed;
-    event.text = "the store has failed: " + why.message;
-    on_event(event);
+    report_event(this, NodeEvent::Kind::kMachineFailed, {}, "the store has failed",
+                 {{"error", why.message}});
   }
   return status_of(fault::kStoreFailed);
 }
@@ -159,6 +164,7 @@ rpc::Status ClusterBackend::report_store_failure(const Error& why) {
 
 std::shared_ptr<ClusterBackend::WaitingRequest> ClusterBackend::add_request(
     CommandCallback callback, StoreReader reader) {
+  loop_.assert_on_loop();
   while (!requests_.empty() && requests_.front()->is_answered.load()) {
     requests_.pop_front();
   }
@@ -186,7 +192,8 @@ void ClusterBackend::answer(WaitingRequest& request, const rpc::Status& status,
 void ClusterBackend::end_timed_out(WaitingRequest& request) {
   if (request.callback) {
     stats_.count(&ServerStats::Values::failed_proposals);
-    return answer(request, status_of(fault::kTimedOut), {});
+    answer(request, status_of(fault::kTimedOut), {});
+    return;
   }
   if (!request.is_answered.exchange(true)) {
     stats_.read_failed(true);
@@ -214,7 +221,8 @@ void ClusterBackend::answer_all() { end_overdue(kNever); }
 
 void ClusterBackend::raft_status(std::function<void(Result<Status>)> done) {
   if (runtime_.load(std::memory_order_acquire) == nullptr) {
-    return done(invalid("this member is still starting"));
+    done(invalid("this member is still starting"));
+    return;
   }
   runtime().status(kStoreGroup, std::move(done));
 }
@@ -228,9 +236,11 @@ void ClusterBackend::transfer(NodeId target, Done done) {
 }
 
 void ClusterBackend::snapshot(Done done) {
-  settings_.keeps_snapshots
-      ? runtime().snapshot(kStoreGroup, std::move(done))
-      : done(refused(Refusal::kInvalid, "a snapshot is made only for a member that needs one"));
+  if (settings_.keeps_snapshots) {
+    runtime().snapshot(kStoreGroup, std::move(done));
+  } else {
+    done(refused(Refusal::kInvalid, "a snapshot is made only for a member that needs one"));
+  }
 }
 
 std::map<NodeId, Duration> ClusterBackend::reached_for() const {
@@ -245,8 +255,8 @@ std::map<NodeId, Duration> ClusterBackend::reached_for() const {
 // ---- RuntimeObserver
 
 void ClusterBackend::on_state_change(GroupId group, const BasicStatus& at, StateChange what) {
-  if (settings_.observer != nullptr) {
-    settings_.observer->on_state_change(group, at, what);
+  for (RuntimeObserver* observer : settings_.observers) {
+    observer->on_state_change(group, at, what);
   }
   term_.store(at.term.value());
   stats_.leaders().on_state_change(at.term, what);
@@ -255,10 +265,17 @@ void ClusterBackend::on_state_change(GroupId group, const BasicStatus& at, State
   }
 }
 
-void ClusterBackend::note(const std::string& text) {
-  NodeEvent event;
-  event.text = text;
-  on_event(event);
+void ClusterBackend::on_runtime_event(const RuntimeEvent& event) {
+  for (RuntimeObserver* observer : settings_.observers) {
+    observer->on_runtime_event(event);
+  }
+  RuntimeObserver::on_runtime_event(event);
+}
+
+void ClusterBackend::on_vote_or_rejection(GroupId group, const Message& message) {
+  for (RuntimeObserver* observer : settings_.observers) {
+    observer->on_vote_or_rejection(group, message);
+  }
 }
 
 void ClusterBackend::on_event(const NodeEvent& event) {
@@ -266,16 +283,16 @@ void ClusterBackend::on_event(const NodeEvent& event) {
     stats_.set_fenced(event.kind == NodeEvent::Kind::kFenced);
   }
   if (event.kind == NodeEvent::Kind::kPeerUp || event.kind == NodeEvent::Kind::kPeerDown) {
-    event.kind == NodeEvent::Kind::kPeerUp
-        ? static_cast<void>(reached_since_.emplace(event.node, env_.now()))
-        : static_cast<void>(reached_since_.erase(event.node));
+    loop_.assert_on_loop();
+    if (event.kind == NodeEvent::Kind::kPeerUp) {
+      reached_since_.emplace(event.node, env_.now());
+    } else {
+      reached_since_.erase(event.node);
+    }
     stats_.reached(event.node, event.kind == NodeEvent::Kind::kPeerUp);
   }
   if (event.kind == NodeEvent::Kind::kDiskFull || event.kind == NodeEvent::Kind::kDiskHasSpace) {
     stats_.log_full(event.kind == NodeEvent::Kind::kDiskFull);
-  }
-  if (settings_.observer != nullptr) {
-    settings_.observer->on_event(event);
   }
   if (settings_.on_event) {
     settings_.on_event(event);
@@ -303,19 +320,26 @@ void ClusterBackend::on_progress(GroupId /*group*/, Index committed, Index appli
   applied_.store(applied.value());
 }
 
+bool ClusterBackend::traces() const {
+  return settings_.trace || std::ranges::any_of(settings_.observers, &RuntimeObserver::traces);
+}
+
 void ClusterBackend::on_step(GroupId group, Instant now, const BasicStatus& before,
                              const BasicStatus& after, const Event* event, const Output& output) {
-  if (settings_.observer != nullptr) {
-    settings_.observer->on_step(group, now, before, after, event, output);
+  for (RuntimeObserver* observer : settings_.observers) {
+    observer->on_step(group, now, before, after, event, output);
   }
   if (settings_.trace) {
     settings_.trace(raft::trace(raft::TraceFormat::kJson, now, before, after, event, output));
   }
 }
 
-void ClusterBackend::on_configuration(GroupId /*group*/, const Configuration& configuration) {
+void ClusterBackend::on_configuration(GroupId group, const Configuration& configuration) {
+  for (RuntimeObserver* observer : settings_.observers) {
+    observer->on_configuration(group, configuration);
+  }
   const auto members = Members::decode(configuration.context);
-  const auto learners = permanent_learners(configuration, members ? members.value() : Members{});
+  const auto learners = permanent_learners(configuration, members ? *members : Members{});
   is_learner_.store(std::ranges::count(learners, settings_.self) > 0);
   stats_.set_members(configuration.members());
 }

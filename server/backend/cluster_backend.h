@@ -37,7 +37,7 @@ class ClusterBackend final : public Backend, public RuntimeObserver {
     // The size limit of an encoded command of a client. It does not apply to the server's own
     // commands.
     std::size_t max_command_bytes = std::size_t{1536} << 10U;
-    // Receives the events that are to be logged.
+    // Receives all events except notes.
     std::function<void(const NodeEvent&)> on_event;
     // Called on the event loop when this member learns of a new leader, or loses the old one.
     std::function<void(NodeId leader, Term term)> on_leader_change;
@@ -48,11 +48,11 @@ class ClusterBackend final : public Backend, public RuntimeObserver {
     // Whether snapshot() takes a snapshot. Otherwise, snapshots are taken only for members that
     // need them.
     bool keeps_snapshots = true;
-    SlowLimits patience;
+    SlowLimits slow_limits;
     // Receives the JSON lines about each step of the core (raft/trace.h). May be empty.
     std::function<void(const std::vector<std::string>&)> trace;
-    // Also receives the events, state changes and steps of the runtime. May be null.
-    RuntimeObserver* observer = nullptr;
+    // These also receive the events, state changes, configurations, votes and steps of the runtime.
+    std::vector<RuntimeObserver*> observers;
   };
 
   // `env` and `loop` must outlive this object.
@@ -106,14 +106,13 @@ class ClusterBackend final : public Backend, public RuntimeObserver {
   // ---- RuntimeObserver
 
   void on_state_change(GroupId group, const BasicStatus& at, StateChange what) override;
-  void note(const std::string& text) override;
+  void on_runtime_event(const RuntimeEvent& event) override;
+  void on_vote_or_rejection(GroupId group, const Message& message) override;
   void on_event(const NodeEvent& event) override;
   void on_leader_change(GroupId group, NodeId leader, Term term) override;
   void on_progress(GroupId group, Index committed, Index applied) override;
   void on_configuration(GroupId group, const Configuration& configuration) override;
-  [[nodiscard]] bool traces() const override {
-    return settings_.trace || (settings_.observer != nullptr && settings_.observer->traces());
-  }
+  [[nodiscard]] bool traces() const override;
   void on_step(GroupId group, Instant now, const BasicStatus& before, const BasicStatus& after,
                const Event* event, const Output& output) override;
   void on_sync(Duration took, std::uint64_t written, const Bytes* first) override;

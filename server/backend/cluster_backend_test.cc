@@ -41,11 +41,11 @@ class ClusterBackendTest : public testing::Test {
 
 TEST_F(ClusterBackendTest, ReasonsForAFailedStoreAreLoggedOnceASecond) {
   std::vector<std::string> log;
-  ClusterBackend::BackendSettings told = settings();
-  told.on_event = [&](const NodeEvent& event) { log.push_back(event.text); };
-  ClusterBackend telling{env, loop, std::move(told)};
+  ClusterBackend::BackendSettings logging_settings = settings();
+  logging_settings.on_event = [&](const NodeEvent& event) { log.push_back(event.text); };
+  ClusterBackend logging_backend{env, loop, std::move(logging_settings)};
   const auto fail = [&] {
-    EXPECT_EQ(telling.report_store_failure({ErrorCode::kIo, "rot in a file"}),
+    EXPECT_EQ(logging_backend.report_store_failure({ErrorCode::kIo, "rot in a file"}),
               status_of(fault::kStoreFailed));
   };
   fail();

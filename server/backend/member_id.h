@@ -17,8 +17,4 @@ NodeId added_member_id(std::vector<std::string> peer_urls, std::int64_t seconds_
 // Returns the id of a cluster that starts with these members.
 ClusterId cluster_id(std::vector<NodeId> members);
 
-// Replaces the member ids in a message of the library by hexadecimal ones, as clients print them.
-// The library writes an id as `n` and a decimal number.
-std::string with_hexadecimal_ids(std::string_view text);
-
 }  // namespace quorate::server

@@ -26,15 +26,5 @@ TEST(Identity, TheDefaultClusterHasTheSameIdsAsInEtcd) {
   EXPECT_EQ(hex_of_number(cluster_id({member}).value()), "cdf818194e3a8c32");
 }
 
-TEST(Identity, IdsInMessagesOfTheLibraryBecomeHexadecimal) {
-  EXPECT_EQ(with_hexadecimal_ids("n14472638927791024576 cannot be reached: n14472638927791024577"),
-            "c8d9246ced7969c0 cannot be reached: c8d9246ced7969c1");
-  for (const std::string other :
-       {"n1:2380 refuses", "in14472638927791024576", "n14472638927791024576x", "n", "",
-        "n99999999999999999999 is no id"}) {
-    EXPECT_EQ(with_hexadecimal_ids(other), other);
-  }
-}
-
 }  // namespace
 }  // namespace quorate::server

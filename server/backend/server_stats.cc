@@ -1,5 +1,7 @@
 #include "server/backend/server_stats.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -13,102 +15,102 @@ void ServerStats::synced(Duration took, std::uint64_t written,
                          const std::function<std::string()>& first) {
   std::uint64_t bytes = 0;
   {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     values_.syncs.add(took);
     recent_syncs_.add(took);
     bytes = written - std::exchange(values_.logged_bytes, written);
   }
-  if (took > patience_.sync && patience_.tell) {
-    patience_.tell({"slow fdatasync", took, patience_.sync,
-                    std::to_string(bytes) + " bytes of the log", first()});
+  if (took > limits_.sync && limits_.report) {
+    limits_.report(
+        {"slow fdatasync", took, limits_.sync, fmt::format("{} bytes of the log", bytes), first()});
   }
 }
 
 void ServerStats::worked(MachineWork what, Duration took) {
-  const std::lock_guard hold{mutex_};
+  const MutexLock lock{mutex_};
   values_.machine_work[static_cast<std::size_t>(what)].add(took);
 }
 
 void ServerStats::wrote(Duration took) {
-  const std::lock_guard hold{mutex_};
+  const MutexLock lock{mutex_};
   values_.writes.add(took);
 }
 
 void ServerStats::heartbeat_delayed(Duration late) {
-  if (late > patience_.heartbeat) {
+  if (late > limits_.heartbeat) {
     count(&Values::late_heartbeats);
   }
 }
 
 void ServerStats::store_full(bool full) {
-  const std::lock_guard hold{mutex_};
+  const MutexLock lock{mutex_};
   values_.store_is_full = full;
 }
 
 bool ServerStats::store_is_full() const {
-  const std::lock_guard hold{mutex_};
+  const MutexLock lock{mutex_};
   return values_.store_is_full;
 }
 
 void ServerStats::log_full(bool full) {
-  const std::lock_guard hold{mutex_};
+  const MutexLock lock{mutex_};
   values_.log_is_full = full;
 }
 
 bool ServerStats::disk_is_full() const {
-  const std::lock_guard hold{mutex_};
+  const MutexLock lock{mutex_};
   return values_.store_is_full || values_.log_is_full;
 }
 
 void ServerStats::set_members(std::vector<NodeId> members) {
-  const std::lock_guard hold{mutex_};
+  const MutexLock lock{mutex_};
   members_ = std::move(members);
 }
 
-bool ServerStats::knows(NodeId peer) const {
-  return members_.empty() || std::ranges::count(members_, peer) > 0;
-}
-
 void ServerStats::measured(NodeId peer, const Traffic& traffic) {
-  const std::lock_guard hold{mutex_};
+  const MutexLock lock{mutex_};
   PeerStats& known = values_.peers[peer];
   known.round_trips.add(traffic.round_trip);
   known.traffic = traffic;
 }
 
 void ServerStats::reached(NodeId peer, bool reached) {
-  const std::lock_guard hold{mutex_};
+  const MutexLock lock{mutex_};
   PeerStats& known = values_.peers[peer];
   known.losses += known.reached && !reached ? 1 : 0;
   known.reached = reached;
 }
 
 void ServerStats::read_failed(bool late) {
-  const std::lock_guard hold{mutex_};
+  const MutexLock lock{mutex_};
   ++values_.failed_reads;
   values_.late_reads += late ? 1 : 0;
 }
 
 void ServerStats::was_slow(Duration took, const char* prefix, std::string request) {
   {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     ++values_.slow_requests;
   }
-  if (patience_.tell) {
-    patience_.tell(
-        {"apply request took too long", took, patience_.request, prefix, std::move(request)});
+  if (limits_.report) {
+    limits_.report(
+        {"apply request took too long", took, limits_.request, prefix, std::move(request)});
   }
 }
 
 ServerStats::Values ServerStats::values() const {
-  const std::lock_guard hold{mutex_};
+  const MutexLock lock{mutex_};
   Values shown = values_;
-  std::erase_if(shown.peers, [this](const auto& peer) { return !knows(peer.first); });
+  const std::vector<NodeId>& members = members_;
+  if (!members.empty()) {
+    std::erase_if(shown.peers,
+                  [&](const auto& peer) { return std::ranges::count(members, peer.first) == 0; });
+  }
   return shown;
 }
 
 Histogram ServerStats::take_recent_syncs() {
-  const std::lock_guard hold{mutex_};
+  const MutexLock lock{mutex_};
   return std::exchange(recent_syncs_, sample_histogram());
 }
 
@@ -119,7 +121,7 @@ void ApplyTimes::begins(std::string_view command) {
   if (!command_.empty()) {
     stats_.served(now - since_, "", [this] {
       const auto last = kv::decode_command(command_);
-      return last ? describe(last.value()) : std::string{"malformed"};
+      return last ? describe(*last) : std::string{"malformed"};
     });
   }
   command_ = command;

@@ -7,7 +7,6 @@
 #include <cstdint>
 #include <functional>
 #include <map>
-#include <mutex>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -15,6 +14,7 @@
 
 #include "base/histogram.h"
 #include "env/env.h"
+#include "env/mutex.h"
 #include "quorate/time.h"
 #include "quorate/types.h"
 #include "runtime/runtime_observer.h"
@@ -40,7 +40,7 @@ struct SlowLimits {
   // The limit for the delay of a leader's heartbeat.
   Duration heartbeat = std::chrono::milliseconds{100};
   // Called for each slow operation, from any thread.
-  std::function<void(const SlowOperation&)> tell;
+  std::function<void(const SlowOperation&)> report;
 };
 
 // Returns an empty histogram for one sample of the console. Its buckets range from 16 µs to 8 s.
@@ -76,7 +76,7 @@ class ServerStats {
     bool log_is_full = false;
   };
 
-  explicit ServerStats(SlowLimits patience = {}) : patience_(std::move(patience)) {}
+  explicit ServerStats(SlowLimits limits = {}) : limits_(std::move(limits)) {}
 
   // Records an fdatasync of the log. `written` is the size of all log writes since the start.
   // `first` returns the first request of this write, and is called only if the write was slow.
@@ -101,18 +101,17 @@ class ServerStats {
   void measured(NodeId peer, const Traffic& traffic);
   // Sets whether a peer is connected.
   void reached(NodeId peer, bool reached);
-  // Counts a command that was not applied or has an unknown outcome.
   // Counts a read that could not be confirmed. `late` means that it timed out.
   void read_failed(bool late);
   void count(std::uint64_t Values::* what) {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     ++(values_.*what);
   }
   // Records the duration of a request. `describe` returns the request as text, and is called only
   // if the request was slow.
   template <class Describe>
   void served(Duration took, const char* prefix, Describe describe) {
-    if (took > patience_.request) {
+    if (took > limits_.request) {
       was_slow(took, prefix, describe());
     }
   }
@@ -125,15 +124,14 @@ class ServerStats {
 
  private:
   void was_slow(Duration took, const char* prefix, std::string request);
-  [[nodiscard]] bool knows(NodeId peer) const;
 
-  const SlowLimits patience_;
+  const SlowLimits limits_;
   std::atomic<bool> is_fenced_ = false;
-  mutable std::mutex mutex_;
-  Values values_;
-  Histogram recent_syncs_ = sample_histogram();
+  mutable Mutex mutex_;
+  Values values_ QUORATE_GUARDED_BY(mutex_);
+  Histogram recent_syncs_ QUORATE_GUARDED_BY(mutex_) = sample_histogram();
   LeaderHistory leaders_;
-  std::vector<NodeId> members_;  // empty if they are unknown
+  std::vector<NodeId> members_ QUORATE_GUARDED_BY(mutex_);  // empty if they are unknown
 };
 
 // ApplyTimes: measures how long each command of a batch takes, and how long the write to the store

@@ -16,28 +16,28 @@ using std::chrono::seconds;
 using testing::ElementsAre;
 
 TEST(ServerStats, SlowOperationsAreReportedWithTheirRequests) {
-  std::vector<SlowOperation> told;
-  SlowLimits patience;
-  patience.tell = [&](const SlowOperation& slow) { told.push_back(slow); };
-  ServerStats stats{patience};
+  std::vector<SlowOperation> reported;
+  SlowLimits limits;
+  limits.report = [&](const SlowOperation& slow) { reported.push_back(slow); };
+  ServerStats stats{limits};
   stats.served(milliseconds{100}, "", [] { return std::string{"not asked for"}; });
   stats.served(milliseconds{101}, "read-only range ", [] { return std::string{"key:\"a\""}; });
   stats.synced(seconds{2}, 4096, [] { return std::string{"key:\"b\""}; });
-  ASSERT_EQ(told.size(), 2U);
-  EXPECT_EQ(told[0].text, "apply request took too long");
-  EXPECT_EQ(told[0].request, "key:\"a\"");
-  EXPECT_EQ(told[1].text, "slow fdatasync");
-  EXPECT_EQ(told[1].prefix, "4096 bytes of the log");
-  EXPECT_EQ(told[1].request, "key:\"b\"");
+  ASSERT_EQ(reported.size(), 2U);
+  EXPECT_EQ(reported[0].text, "apply request took too long");
+  EXPECT_EQ(reported[0].request, "key:\"a\"");
+  EXPECT_EQ(reported[1].text, "slow fdatasync");
+  EXPECT_EQ(reported[1].prefix, "4096 bytes of the log");
+  EXPECT_EQ(reported[1].request, "key:\"b\"");
   EXPECT_EQ(stats.values().slow_requests, 1U);
   EXPECT_EQ(stats.values().syncs.count(), 1U);
   EXPECT_EQ(stats.values().logged_bytes, 4096U);
 }
 
 TEST(ServerStats, AHeartbeatIsLateIfItsDelayExceedsTheLimit) {
-  SlowLimits patience;
-  patience.heartbeat = milliseconds{50};
-  ServerStats stats{patience};
+  SlowLimits limits;
+  limits.heartbeat = milliseconds{50};
+  ServerStats stats{limits};
   stats.heartbeat_delayed(milliseconds{50});
   EXPECT_EQ(stats.values().late_heartbeats, 0U);
   stats.heartbeat_delayed(milliseconds{51});
@@ -56,10 +56,10 @@ TEST(ServerStats, APeerIsShownOnceItIsKnownToBeAMember) {
 }
 
 TEST(ApplyTimes, OnlyTheSlowCommandOfABatchIsReported) {
-  std::vector<std::string> told;
-  SlowLimits patience;
-  patience.tell = [&](const SlowOperation& slow) { told.push_back(slow.request); };
-  ServerStats stats{patience};
+  std::vector<std::string> reported;
+  SlowLimits limits;
+  limits.report = [&](const SlowOperation& slow) { reported.push_back(slow.request); };
+  ServerStats stats{limits};
   SteppedEnv env;
   ApplyTimes times{env, stats};
   const std::string quick = kv::encode({{}, kv::PutRequest{"quick", "v"}});
@@ -71,7 +71,7 @@ TEST(ApplyTimes, OnlyTheSlowCommandOfABatchIsReported) {
   times.begins({});
   env.pass(milliseconds{3});
   times.applied();
-  EXPECT_THAT(told, ElementsAre("delete_range:<key:\"slow\" range_end:\"slox\" >"));
+  EXPECT_THAT(reported, ElementsAre("delete_range:<key:\"slow\" range_end:\"slox\" >"));
   EXPECT_EQ(stats.values().writes.sum(), milliseconds{3});
 }
 

@@ -19,6 +19,7 @@
 #include "server/grpc/call.h"
 #include "server/grpc/router.h"
 #include "server/grpc/typed_handlers.h"
+#include "server/log/logger.h"
 #include "server/proto/header.pb.h"
 
 namespace quorate::server {
@@ -52,6 +53,7 @@ struct ServiceContext {
   AnonymousCalls anonymous_calls = {};
   bool peers_use_tls = false;
   bool strict_reconfig_check = true;  // see LeaderView::is_strict
+  std::function<DroppedLines()> dropped_log_lines = [] { return DroppedLines{}; };
 
   void fill(pb::ResponseHeader& header, std::int64_t revision) const {
     header.set_cluster_id(backend.cluster().value());

@@ -24,6 +24,7 @@
 #include "base/text.h"
 #include "env/posix/env.h"
 #include "server/cli/http_port.h"
+#include "server/cli/run_with_log.h"
 #include "server/config/serve_options.h"
 #include "server/config/server_config.h"
 #include "server/http/options.h"
@@ -91,7 +92,8 @@ void notify_systemd(Logger& log, const char* state) {
 // Raises the limit of open files to the maximum that the system allows, as Go programs do. Returns
 // how many clients can connect. The store, the log and health checks need files as well, so some
 // are reserved for them.
-std::uint64_t allow_connections(Logger& log, std::uint64_t wanted) {
+std::uint64_t allow_connections(Logger& log, const ServeOptions& options) {
+  const std::uint64_t wanted = options.max_connections;
   const std::uint64_t own = 700 + http::HttpOptions{}.max_page_connections;
   rlimit files{};
   ::getrlimit(RLIMIT_NOFILE, &files);
@@ -99,7 +101,12 @@ std::uint64_t allow_connections(Logger& log, std::uint64_t wanted) {
   ::setrlimit(RLIMIT_NOFILE, &files);
   const std::uint64_t all = files.rlim_max;
   const std::uint64_t left = all - std::min(own, all / 4 * 3);
-  if (left < wanted) {
+  // Many systems allow fewer files than the default needs, but enough for most clusters.
+  constexpr std::uint64_t kEnoughConnections = 1000;
+  if (left < wanted && left >= kEnoughConnections && !options.given.contains("max-connections")) {
+    log.info("the limit of open files lowers --max-connections",
+             {{"files", all}, {"connections", left}});
+  } else if (left < wanted) {
     log.warn(
         "--max-connections needs more open files than the system allows; raise LimitNOFILE of "
         "the service, or `ulimit -n`",
@@ -108,25 +115,13 @@ std::uint64_t allow_connections(Logger& log, std::uint64_t wanted) {
   return std::min(left, wanted);
 }
 
-// Opens the file of --audit-log. Without this flag, returns null, and the records go to the
-// server's log.
-Result<std::unique_ptr<ServeLog>> open_audit_log(const ServeOptions& options) {
-  if (options.audit_log.empty()) {
-    return std::unique_ptr<ServeLog>{};
-  }
-  auto opened = ServeLog::open({.outputs = {options.audit_log}});
-  return opened ? std::move(opened)
-                : invalid("--audit-log: cannot write " + options.audit_log +
-                          "; name a file in a directory that exists, and that this user may write");
-}
-
 void warn_of_weak_protection(Logger& log, const ServeOptions& options, const ServerConfig& config) {
   const tls::TlsOptions& peer = options.peer_tls;
   const auto content_of = [](const std::string& path) {
-    constexpr std::size_t kLargestCaFile = std::size_t{16} << 20U;
+    constexpr std::size_t kMaxCaFileBytes = std::size_t{16} << 20U;
     env::PosixFiles files;
-    const auto content = env::read_all(files, path, kLargestCaFile);
-    return content ? content.value() : std::string{};
+    const auto content = env::read_all(files, path, kMaxCaFileBytes);
+    return content ? *content : std::string{};
   };
   if (!peer.trusted_ca.empty() &&
       content_of(peer.trusted_ca) == content_of(options.client_tls.trusted_ca) &&
@@ -138,11 +133,11 @@ void warn_of_weak_protection(Logger& log, const ServeOptions& options, const Ser
   const auto own = tls::examine_certificate(peer.certificate, "", "");
   const auto has_host = [&peer](const std::string& host) {
     const auto report = tls::examine_certificate(peer.certificate, "", host);
-    return report && report.value().problems.empty();
+    return report && report->problems.empty();
   };
   if (own && peer.client_certificate.empty() &&
       (!peer.allowed_common_names.empty() || !peer.allowed_hosts.empty()) &&
-      std::ranges::count(peer.allowed_common_names, own.value().common_name) == 0 &&
+      std::ranges::count(peer.allowed_common_names, own->common_name) == 0 &&
       std::ranges::none_of(peer.allowed_hosts, has_host)) {
     log.warn(
         "the peer certificate contains none of the names that this member allows for members, so "
@@ -163,16 +158,20 @@ void warn_of_weak_protection(Logger& log, const ServeOptions& options, const Ser
 // Runs a member with RocksDB and an HTTP server, and connects it to signals and to systemd.
 class ServerProcess final : private MemberHost {
  public:
-  ServerProcess(env::Env& env, ServeLog& log, ServeLog& audit_log, const ServeOptions& options)
-      : env_(env), log_(log), audit_log_(audit_log), options_(options) {}
+  ServerProcess(env::Env& env, ServerLog& log, const ServeOptions& options)
+      : env_(env), log_(log), options_(options) {}
 
   // Handles signals until the member has stopped. Returns the exit code.
   int run(const ServerConfig& config, const sigset_t& signals) {
     {
       Member member{env_, log_, *this, options_, config};
-      int signal = 0;
-      while (::sigwait(&signals, &signal) == 0 && exit_code_ == kRunning) {
-        on_signal(signal, member);
+      while (exit_code_ == kRunning) {
+        constexpr timespec kReportInterval{1, 0};
+        const int signal = ::sigtimedwait(&signals, nullptr, &kReportInterval);
+        if (signal > 0 && exit_code_ == kRunning) {
+          on_signal(signal, member);
+        }
+        log_.report_drops(env_.now());
       }
     }
     if (exit_code_ == 0) {  // otherwise, the error remains the last line
@@ -223,17 +222,11 @@ class ServerProcess final : private MemberHost {
   }
 
   void audit(const AuditRecord& record) override {
-    const std::string line = audit_log_.format(Severity::kInfo, "audit",
-                                               Logger::Fields{{"method", record.method},
-                                                              {"user", record.user},
-                                                              {"remote-addr", record.peer},
-                                                              {"result", record.result},
-                                                              {"request", record.request}});
-    const bool had_failed = std::exchange(audit_fails_, !audit_log_.write_lines(line));
-    if (audit_fails_ && !had_failed) {
-      log_.error("cannot write the audit log, so records are lost; make room on its disk",
-                 {{"audit-log", options_.audit_log}});
-    }
+    log_.audit({{"method", record.method},
+                {"user", record.user},
+                {"remote-addr", record.peer},
+                {"result", record.result},
+                {"request", record.request}});
   }
 
   void on_ready() override { notify_systemd(log_, "READY=1"); }
@@ -244,10 +237,8 @@ class ServerProcess final : private MemberHost {
   }
 
   env::Env& env_;
-  ServeLog& log_;
-  ServeLog& audit_log_;
+  ServerLog& log_;
   const ServeOptions& options_;
-  bool audit_fails_ = false;
   std::unique_ptr<TraceFile> trace_file_;
   std::atomic<int> exit_code_{kRunning};
 };
@@ -258,9 +249,9 @@ int fail(Logger& log, const Error& error) {
   return 1;
 }
 
-int serve(ServeOptions options, ServeLog& log) {
+int serve(ServeOptions options, ServerLog& log) {
   const sigset_t signals = block_signals();
-  options.max_connections = allow_connections(log, options.max_connections);
+  options.max_connections = allow_connections(log, options);
   for (const std::string& warning : options.warnings) {
     log.warn("a flag needs attention", {{"reason", warning}});
   }
@@ -268,21 +259,17 @@ int serve(ServeOptions options, ServeLog& log) {
   if (!options.core_dumps) {
     disable_core_dumps();
   }
-  const auto audit_log = open_audit_log(options);
-  if (!audit_log) {
-    return fail(log, audit_log.error());
-  }
   auto config = make_server_config(options, env);
   if (!config) {
     return fail(log, config.error());
   }
   for (const auto load : {load_peer_certificates, load_client_certificates, load_token_keys}) {
-    if (auto loaded = load(options, config.value()); !loaded) {
+    if (auto loaded = load(options, *config); !loaded) {
       return fail(log, loaded.error());
     }
   }
-  warn_of_weak_protection(log, options, config.value());
-  return ServerProcess{env, log, *audit_log ? **audit_log : log, options}.run(*config, signals);
+  warn_of_weak_protection(log, options, *config);
+  return ServerProcess{env, log, options}.run(*config, signals);
 }
 
 Variables environment() {
@@ -305,16 +292,16 @@ int run_server(const std::vector<std::string>& words) {
     std::fprintf(stderr, "quorate serve: %s\n", options.error().message.c_str());
     return 2;
   }
-  if (options.value().show_help) {
+  if (options->show_help) {
     std::fputs(serve_help().c_str(), stdout);
     return 0;
   }
-  if (options.value().show_version) {
-    std::printf("etcd Version: %s\nQuorate Version: %s\n",
-                options.value().emulated_etcd_version.c_str(), QUORATE_VERSION);
+  if (options->show_version) {
+    std::printf("etcd Version: %s\nQuorate Version: %s\n", options->emulated_etcd_version.c_str(),
+                QUORATE_VERSION);
     return 0;
   }
-  const auto log = ServeLog::open(options.value().log);
+  const auto log = ServerLog::open(options->log);
   if (!log) {
     std::fprintf(stderr, "quorate serve: %s\n", log.error().message.c_str());
     return 2;
@@ -322,7 +309,7 @@ int run_server(const std::vector<std::string>& words) {
   // Protobuf would print a line for each request with invalid UTF-8. The client gets an error
   // instead.
   const google::protobuf::LogSilencer silence_protobuf;
-  return serve(options.value(), *log.value());
+  return run_with_log(**log, [&] { return serve(*options, **log); });
 }
 
 }  // namespace quorate::server

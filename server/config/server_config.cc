@@ -116,6 +116,9 @@ Result<void> resolve_members(const ServeOptions& options, ServerConfig& config) 
   if (!members) {
     return members.error();
   }
+  for (const auto& [name, urls] : *members) {
+    config.initial_names[initial_member_id(urls, options.initial_cluster_token)] = name;
+  }
   if (options.initial_cluster_state == "new") {
     return resolve_new_cluster(members.value(), options, config);
   }

@@ -2,6 +2,7 @@
 // the data directory: the member's identity, the other members, and the addresses to listen on.
 #pragma once
 
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -29,6 +30,7 @@ struct ServerConfig {
   NodeId self;
   ClusterId cluster;
   Members members;  // of --initial-cluster, or of the cluster that is joined
+  std::map<NodeId, std::string> initial_names;  // by the ids that --initial-cluster implies
   std::string node_directory;
   std::string store_directory;
   bool is_first_start = false;  // there is no log yet

@@ -40,7 +40,7 @@ TraceFile::~TraceFile() {
 }
 
 void TraceFile::add(const std::vector<std::string>& lines) {
-  std::unique_lock lock{mutex_};
+  MutexLock lock{mutex_};
   const bool was_empty = waiting_.empty();
   if (waiting_.size() >= kMaxWaiting) {
     dropped_ += lines.size();
@@ -56,7 +56,7 @@ void TraceFile::add(const std::vector<std::string>& lines) {
 }
 
 void TraceFile::write_waiting() {
-  std::unique_lock lock{mutex_};
+  MutexLock lock{mutex_};
   std::string text = std::exchange(waiting_, {});
   if (dropped_ > 0) {
     TraceRecord note{env_.now(), "note", "dropped"};

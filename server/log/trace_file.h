@@ -7,12 +7,12 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <vector>
 
 #include "base/result.h"
 #include "env/env.h"
+#include "env/mutex.h"
 #include "quorate/types.h"
 #include "server/log/server_log.h"
 
@@ -45,9 +45,9 @@ class TraceFile {
   const int file_;
   const NodeId member_;
   bool has_failed_ = false;  // used only by write_waiting()
-  std::mutex mutex_;         // protects waiting_ and dropped_
-  std::string waiting_;
-  std::uint64_t dropped_ = 0;  // the number of lines that were dropped after those in waiting_
+  Mutex mutex_;
+  std::string waiting_ QUORATE_GUARDED_BY(mutex_);
+  std::uint64_t dropped_ QUORATE_GUARDED_BY(mutex_) = 0;  // lines after those in waiting_
   std::unique_ptr<env::Actor> writer_;
 };
 

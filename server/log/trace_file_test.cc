@@ -10,6 +10,7 @@
 #include <thread>
 
 #include "env/posix/env.h"
+#include "server/log/server_log.h"
 
 namespace quorate::server {
 namespace {
@@ -25,7 +26,7 @@ std::string read_until_closed(int file) {
 
 TEST(TraceFile, AHangingDiskNeitherBlocksTheCallerNorFillsTheMemory) {
   env::PosixEnv env;
-  const auto log = ServeLog::open({});
+  const auto log = ServerLog::open({});
   std::array<int, 2> pipe{};  // a pipe without a reader behaves like a hanging disk
   ASSERT_EQ(::pipe(pipe.data()), 0);
   auto trace =
@@ -55,7 +56,7 @@ TEST(TraceFile, AHangingDiskNeitherBlocksTheCallerNorFillsTheMemory) {
 
 TEST(TraceFile, AnErrorNamesTheFlagAndTheFile) {
   env::PosixEnv env;
-  const auto log = ServeLog::open({});
+  const auto log = ServerLog::open({});
   const auto trace = TraceFile::open(env, *log.value(), "/nowhere/a.trace", NodeId{7}, "a");
   ASSERT_FALSE(trace.ok());
   EXPECT_THAT(trace.error().message, testing::StartsWith("--trace-file: /nowhere/a.trace: "));

@@ -1,39 +1,52 @@
 #include "server/member/event_log.h"
 
+#include <fmt/ranges.h>
+
+#include <map>
+
 #include "base/text.h"
-#include "server/backend/member_id.h"
+#include "server/config/flag_table.h"
 
 namespace quorate::server {
 
 namespace {
 
-// Returns a higher severity for events that need an operator's attention.
-Severity severity_of(NodeEvent::Kind kind) {
-  switch (kind) {
-    case NodeEvent::Kind::kPeerDown:
-    case NodeEvent::Kind::kDiskFull:
-    case NodeEvent::Kind::kRemoved:
-    case NodeEvent::Kind::kNote:  // for example, a refused handshake
-      return Severity::kWarn;
-    case NodeEvent::Kind::kFenced:
-    case NodeEvent::Kind::kDiskFailed:
-    case NodeEvent::Kind::kMachineFailed:
-    case NodeEvent::Kind::kInternalError:
-    case NodeEvent::Kind::kDiverged:
-      return Severity::kError;
-    default:
-      return Severity::kInfo;
+// Logs all flags that are set and have an effect, and the defaults of the most important ones.
+void log_configuration(Logger& log, const ServeOptions& options) {
+  std::map<std::string, std::string> flags = options.given;
+  // This also removes --discovery-password.
+  std::erase_if(flags, [](const auto& flag) {
+    return find_flag(flag.first)->kind != ServeFlag::FlagType::kSupported;
+  });
+  if (const auto token = flags.find("initial-cluster-token"); token != flags.end()) {
+    token->second = "(hidden)";
   }
+  flags["auth-token"] = options.signed_tokens.method.empty() ? "simple" : "jwt";
+  flags["listen-client-urls"] = fmt::format("{}", fmt::join(options.listen_client_urls, ","));
+  flags["listen-peer-urls"] = fmt::format("{}", fmt::join(options.listen_peer_urls, ","));
+  flags["heartbeat-interval"] = fmt::to_string(options.heartbeat_interval.count());
+  flags["election-timeout"] = fmt::to_string(options.election_timeout.count());
+  std::vector<LogField> fields;
+  fields.reserve(flags.size());
+  for (const auto& [name, value] : flags) {
+    fields.emplace_back(name, value);
+  }
+  log.write(Severity::kInfo, "configuration", fields);
 }
 
 }  // namespace
 
 void EventLog::starting(const ServeOptions& options, const ServerConfig& config) {
+  for (const auto& [member, name] : config.initial_names) {
+    log_.set_member_name(member, name);
+  }
+  log_.set_member_name(config.self, options.name);
   log_.info("starting", {{"name", options.name},
                          {"data-dir", options.data_dir},
                          {"quorate-version", QUORATE_VERSION},
-                         {"local-member-id", hex_of_number(config.self.value())},
+                         {"local-member-id", config.self},
                          {"cluster-id", hex_of_number(config.cluster.value())}});
+  log_configuration(log_, options);
   if (options.anonymous_member_list_and_keepalive) {
     log_.warn(
         "--anonymous-member-list-and-keepalive is set, so every client can list the members "
@@ -43,9 +56,9 @@ void EventLog::starting(const ServeOptions& options, const ServerConfig& config)
 
 // Tools that start etcd wait for these messages.
 void EventLog::ready(const ServeOptions& options, const ServerConfig& config) {
-  log_.info("published local member to cluster through raft",
-            {{"local-member-id", hex_of_number(config.self.value())},
-             {"cluster-id", hex_of_number(config.cluster.value())}});
+  log_.info(
+      "published local member to cluster through raft",
+      {{"local-member-id", config.self}, {"cluster-id", hex_of_number(config.cluster.value())}});
   log_.info("enabled capabilities for version",
             {{"cluster-version", options.emulated_etcd_version}});
   log_.info("ready to serve client requests");
@@ -55,12 +68,33 @@ void EventLog::failure(const Error& error, bool has_started) {
   if (has_started) {
     log_.error("the member cannot continue", {{"error", error.message}});
   } else {
-    log_.error("the member cannot start", {{"error", with_hexadecimal_ids(error.message)}});
+    log_.error("the member cannot start", {{"error", error.message}});
   }
 }
 
-void EventLog::runtime_event(const NodeEvent& event) {
-  log_.write(severity_of(event.kind), with_hexadecimal_ids(event.text), {});
+void EventLog::publishing_failed(const rpc::Status& status, bool is_first_start) {
+  // A new cluster has no leader until the majority of its members has started.
+  const Severity severity = is_first_start ? Severity::kInfo : Severity::kWarn;
+  log_.write(severity, "cannot publish this member yet", Logger::Fields{{"error", status.message}});
+}
+
+void EventLog::observe_calls(const rpc::Router& router) {
+  for (const auto& [path, method] : router.methods()) {
+    method.counts->on_failure = [this, name = path](const rpc::Call& call,
+                                                    const rpc::Status& status) {
+      if (!log_.is_enabled(Severity::kDebug)) {
+        return;
+      }
+      // The error of a parser can quote the request, which may contain a password.
+      const bool may_quote =
+          status.code == rpc::Code::kInvalidArgument && !status.message.starts_with("etcdserver: ");
+      log_.debug("a call has failed",
+                 {{"method", name},
+                  {"remote-addr", call.peer()},
+                  {"code", rpc::name_of(status.code)},
+                  {"error", may_quote ? "the request is invalid" : status.message}});
+    };
+  }
 }
 
 void EventLog::leader_change(NodeId leader, Term term) {

@@ -8,7 +8,6 @@
 
 #include "env/env.h"
 #include "env/tls/reloader.h"
-#include "quorate/event.h"
 #include "server/backend/server_stats.h"
 #include "server/config/server_config.h"
 #include "server/log/logger.h"
@@ -41,7 +40,9 @@ class EventLog {
   void starting(const ServeOptions& options, const ServerConfig& config);
   void ready(const ServeOptions& options, const ServerConfig& config);
   void failure(const Error& error, bool has_started);
-  void runtime_event(const NodeEvent& event);
+  void publishing_failed(const rpc::Status& status, bool is_first_start);
+  // Logs the failed calls of all methods at the debug level. Requires: no call has started yet.
+  void observe_calls(const rpc::Router& router);
   void leader_change(NodeId leader, Term term);
   void slow_operation(const SlowOperation& slow);
   void anonymous_call_refused();

@@ -125,25 +125,25 @@ void Member::make_backend(Duration request_deadline, const MemberHost::TraceWrit
   settings.self = config_.self;
   settings.deadline = request_deadline + kExtraDeadline;
   settings.max_command_bytes = options_.max_request_bytes;
-  settings.on_event = [this,
-                       react = while_running(&Member::on_runtime_event)](const NodeEvent& event) {
-    events_.runtime_event(event);
-    react(event);
-  };
+  settings.on_event = while_running(&Member::on_runtime_event);
   settings.on_leader_change = [this](NodeId leader, Term term) {
     services_->leads(leader == config_.self, term);
     events_.leader_change(leader, term);
   };
   settings.on_removed = while_running(&Member::on_removed);
   settings.trace = trace;
-  settings.observer = host_.observer();
+  runtime_log_ = std::make_unique<RuntimeLog>(log_, config_.self, config_.is_first_start);
+  settings.observers = {runtime_log_.get()};
+  if (RuntimeObserver* const observer = host_.observer()) {
+    settings.observers.push_back(observer);
+  }
   settings.audit = [this](const std::string& method, const std::string& request) {
     loop_.post([=, this] { host_.audit({method, "", "this server", request, "OK"}); });
   };
   settings.keeps_snapshots = keeps_snapshots(options_);
-  settings.patience.request = options_.slow_request;
-  settings.patience.heartbeat = options_.heartbeat_interval;
-  settings.patience.tell = [this](const SlowOperation& slow) { events_.slow_operation(slow); };
+  settings.slow_limits.request = options_.slow_request;
+  settings.slow_limits.heartbeat = options_.heartbeat_interval;
+  settings.slow_limits.report = [this](const SlowOperation& slow) { events_.slow_operation(slow); };
   backend_ = std::make_unique<ClusterBackend>(env_, loop_, std::move(settings));
 }
 
@@ -161,8 +161,11 @@ void Member::make_services(const MemberHost::TraceWriter& trace) {
     log_.error("a member's keys differ from this leader's; the CORRUPT alarm is raised",
                {{"member", other}});
   };
+  settings.dropped_log_lines = [this] { return log_.dropped(); };
+  settings.on_store_change = [this](const kv::Store& store) { store_log_.update(store); };
   services_ = std::make_unique<Services>(env_, loop_, *backend_, settings);
   services_->add_to(router_);
+  events_.observe_calls(router_);
   if (trace) {
     trace_calls(router_, env_, config_.self, trace);
   }
@@ -272,7 +275,7 @@ Result<void> Member::on_published(const rpc::Status& status) {
     events_.ready(options_, config_);
     host_.on_ready();
   } else if (!backend_->stats().is_fenced()) {  // otherwise the log already contains the cause
-    log_.warn("cannot publish this member yet", {{"error", status.message}});
+    events_.publishing_failed(status, config_.is_first_start);
   }
   return {};
 }

@@ -32,6 +32,8 @@
 #include "server/member/member_host.h"
 #include "server/member/member_tls.h"
 #include "server/member/membership_checks.h"
+#include "server/member/runtime_log.h"
+#include "server/member/store_log.h"
 #include "server/services/services.h"
 
 namespace quorate::server {
@@ -132,6 +134,8 @@ class Member {
   env::CallbackTimer drain_timer_;
   MemberTls tls_{env_, loop_, events_, options_, config_};
   MembershipChecks membership_{env_, actor_, options_, config_, tls_.peer_layer()};
+  std::unique_ptr<RuntimeLog> runtime_log_;
+  StoreLog store_log_{log_};
   rpc::Router router_;
   std::unique_ptr<ClusterBackend> backend_;
   std::unique_ptr<Services> services_;

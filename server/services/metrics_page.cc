@@ -79,6 +79,13 @@ void add_peers(PrometheusWriter& text, NodeId self, const ServerStats::Values& v
   }
 }
 
+void add_log_metrics(PrometheusWriter& text, const DroppedLines& dropped) {
+  text.counter("quorate_log_dropped_lines_total",
+               "Log lines that a blocked or failing output has lost.", dropped.events);
+  text.counter("quorate_audit_dropped_records_total",
+               "Audit records that a blocked or failing output has lost.", dropped.audit_records);
+}
+
 void add_measures(PrometheusWriter& text, NodeId self, const ServerStats::Values& values) {
   text.begin("etcd_disk_wal_fsync_duration_seconds", MetricKind::kHistogram,
              "Duration of fdatasync calls for the log.");
@@ -381,6 +388,7 @@ std::string write_page(const Sources& from, const Status& standing,
     add_store(text, *stored);
   }
   add_measures(text, from.context.backend.self(), from.context.backend.stats().values());
+  add_log_metrics(text, from.context.dropped_log_lines());
   add_watches(text, from.watches.sizes());
   text.untyped("etcd_server_snapshot_apply_in_progress_total",
                "Always 0, because this page waits while a snapshot is being applied.", 0);

@@ -23,7 +23,8 @@ Services::Services(env::Env& env, env::Executor& loop, Backend& backend,
                settings.date,
                settings.anonymous_calls,
                settings.peers_use_tls,
-               settings.strict_reconfig_check},
+               settings.strict_reconfig_check,
+               settings.dropped_log_lines},
       lessor_(loop, backend, settings.lease_checkpoint_interval),
       queues_(loop, backend),
       histories_(env),
@@ -37,6 +38,7 @@ Services::Services(env::Env& env, env::Executor& loop, Backend& backend,
       calls_(loop, context_, settings.leader_timeout),
       console_(loop, context_, worker_, settings.console),
       apply_times_(env, backend.stats()),
+      on_store_change_(settings.on_store_change),
       measures_calls_(settings.measures_calls) {
   if (settings.retention != Retention{}) {
     compactor_ = std::make_unique<AutoCompactor>(loop, backend, settings.retention);
@@ -80,6 +82,7 @@ env::StreamLayer Services::add_peer_pages(env::StreamLayer layer) {
 // repaired first, this can be long after the start of the process.
 void Services::opened(kv::Store& store) {
   store_ = &store;
+  on_store_change_(store);
   hub_.begin(store);
   loop_.post([this, leases = Lessor::all_of(store.leases()), enabled = store.auth().enabled(),
               revision = store.auth().revision()] {
@@ -118,6 +121,9 @@ void Services::end() {
 // reads them.
 void Services::applied(kv::AppliedBatch& applied) {
   apply_times_.applied();
+  if (store_ != nullptr) {
+    on_store_change_(*store_);
+  }
   const bool replaced = applied.replaced;
   const bool is_awaited = queues_.wants_events();
   if (is_awaited || applied.auth_changed || !applied.leases.empty() || !applied.tokens.empty()) {

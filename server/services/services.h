@@ -101,6 +101,9 @@ class Services final : public kv::ApplyListener {
     // Whether /metrics contains the durations of calls, too.
     bool measures_calls = false;
     AuditLog::AuditSettings audit;
+    std::function<DroppedLines()> dropped_log_lines = [] { return DroppedLines{}; };
+    // Called by the applier when it has opened the store, and after each batch.
+    std::function<void(const kv::Store&)> on_store_change = [](const kv::Store& /*store*/) {};
     Console::ConsoleSettings console;
     std::shared_ptr<const JsonWebTokens> signed_tokens;  // null: tokens are random texts
   };
@@ -153,6 +156,7 @@ class Services final : public kv::ApplyListener {
   ApplyTimes apply_times_;
   // ---- Only used by the applier
   kv::Store* store_ = nullptr;
+  const std::function<void(const kv::Store&)> on_store_change_;
   const bool measures_calls_;
   CallTimes call_times_;
   std::unique_ptr<AutoCompactor> compactor_;      // null without automatic compaction

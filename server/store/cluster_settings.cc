@@ -22,6 +22,7 @@ std::string fact_key(std::string_view name) { return std::string(1, kFactSpace).
 
 Result<void> ClusterSettings::load(const EngineReader& engine) {
   alarms_.clear();
+  ++fact_changes_;
   facts_.clear();
   version_ = {};
   quota_ = kDefaultQuota;
@@ -92,6 +93,7 @@ void ClusterSettings::set_quota(const QuotaRequest& request) {
 }
 
 void ClusterSettings::set_fact(const FactRequest& request) {
+  ++fact_changes_;
   if (request.value.empty()) {
     facts_.erase(std::string{request.name});
     return pending_.remove(fact_key(request.name));

@@ -51,6 +51,8 @@ class ClusterSettings {
   [[nodiscard]] const absl::btree_map<std::string, std::string, std::less<>>& facts() const {
     return facts_;
   }
+  // Returns a number that increases whenever the facts may have changed. It is not replicated.
+  [[nodiscard]] std::uint64_t fact_changes() const { return fact_changes_; }
 
  private:
   void store();
@@ -60,6 +62,7 @@ class ClusterSettings {
   MinorVersion version_;
   std::uint64_t quota_ = kDefaultQuota;
   absl::btree_map<std::string, std::string, std::less<>> facts_;
+  std::uint64_t fact_changes_ = 0;
 };
 
 }  // namespace quorate::kv

@@ -48,7 +48,7 @@ class Events(LogTest):
                           if each["level"] in ("warn", "error") and not each["msg"].startswith(self.SLOW)], [])
 
     def test_one_member_starts_and_stops_without_a_warning(self):
-        member = self.alone("--max-connections=100")
+        member = self.alone()
         self.assertEqual(member.end(), 0)
         self.assert_no_warning(member)
         self.assertEqual(events(member.log)[-1]["msg"], "stopped")
@@ -56,7 +56,7 @@ class Events(LogTest):
     def test_three_members_warn_only_when_they_lose_a_peer(self):
         a, b, c = members = members_of(SERVER, self.folder, "abc")
         for member, message in ((a, "cannot publish this member yet"), (b, READY), (c, READY)):
-            self.start(member, "--max-connections=100", "--log-level=debug")
+            self.start(member, "--log-level=debug")
             self.wait_for(member, message)
         for member in members:
             self.wait_for(member, READY)

@@ -636,7 +636,7 @@ class FullDisks(Folder):
         member = self.member_with_spare_segments()
         self.fill_disk()
         self.put_until_refused(member.client)
-        self.assertIn("the disk of the store is full", member.log.read_text())
+        self.assertTrue(until(lambda: "the disk of the store is full" in member.log.read_text()))
         self.assertTrue(until(lambda: "the disk of the store has room again" in member.log.read_text()))
         self.assertEqual(put(member.client, "k", "v")[0], 200)
 

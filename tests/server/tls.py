@@ -96,6 +96,7 @@ def check_users(trial, client, member):
     trial.check("the log warns that clients and members have one CA", "can connect as a member" in member.log.read_text())
     trial.check("a login replaces the certificate", "OK" in client.etcdctl("--user", "root:secret", "put", "a", "1"))
     client.etcdctl("--user", "root:secret", "auth", "disable")
+    until(lambda: "Auth/AuthDisable" in member.log.read_text())
     log = member.log.read_text()
     trial.check("the log names each change of a user", '"Auth/UserGrantRole"' in log and '"user":"root"' in log)
     trial.check("the log names the user of a certificate before authentication is enabled", '"user":"alice"' in
@@ -398,7 +399,8 @@ def check_revocation(trial, setup):
                 until(lambda: fetch(member.client, client_context(client))[0] is None)
                 trial.check(f"the watch of a revoked client is closed when {when}", not receives_event(setup.alice))
                 trial.check(f"the watch of another client continues when {when}", other(setup.alice))
-        trial.check("the log names the expired certificate", f"{own.pem}: the certificate has expired" in member.log.read_text())
+        trial.check("the log names the expired certificate",
+                    until(lambda: f"{own.pem}: the certificate has expired" in member.log.read_text()))
 
 
 def check_reload_with_a_bad_file(trial, setup):

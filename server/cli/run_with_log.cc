@@ -1,0 +1,57 @@
+#include "server/cli/run_with_log.h"
+
+#include <atomic>
+#include <cstdlib>
+#include <exception>
+
+namespace quorate::server {
+namespace {
+
+constexpr Duration kCloseTimeout = std::chrono::seconds{3};
+
+std::atomic<ServerLog*> log_of_process{nullptr};
+
+void log_current_exception(Logger& log) {
+  std::string reason;
+  try {
+    if (const std::exception_ptr current = std::current_exception()) {
+      std::rethrow_exception(current);
+    }
+    reason = "std::terminate was called";
+  } catch (const std::exception& error) {
+    reason = error.what();
+  } catch (...) {
+    reason = "an exception of an unknown type";
+  }
+  log.error("a fatal error ends the process", {{"error", reason}});
+}
+
+[[noreturn]] void log_and_abort() {
+  if (ServerLog* const log = log_of_process.load()) {
+    log_current_exception(*log);
+    log->close(kCloseTimeout);
+  }
+  std::abort();
+}
+
+}  // namespace
+
+int run_with_log(ServerLog& log, const std::function<int()>& program) {
+  log_of_process = &log;
+  const std::terminate_handler previous = std::set_terminate(log_and_abort);
+  int exit_code = 1;
+  try {
+    exit_code = program();
+  } catch (...) {
+    log_current_exception(log);
+  }
+  log.mark_end_of_audit();
+  if (!log.close(kCloseTimeout)) {
+    std::_Exit(exit_code);  // a normal exit can wait for the lock of the blocked file
+  }
+  std::set_terminate(previous);
+  log_of_process = nullptr;
+  return exit_code;
+}
+
+}  // namespace quorate::server

@@ -1,0 +1,35 @@
+// RuntimeLog: logs the events of a member's runtime, and chooses their severity. Thread-safe.
+#pragma once
+
+#include <map>
+#include <set>
+#include <string_view>
+
+#include "env/mutex.h"
+#include "runtime/runtime_observer.h"
+#include "server/log/logger.h"
+
+namespace quorate::server {
+
+class RuntimeLog final : public RuntimeObserver {
+ public:
+  RuntimeLog(Logger& log, NodeId self, bool is_first_start)
+      : log_(log), self_(self), is_first_start_(is_first_start) {}
+
+  void on_runtime_event(const RuntimeEvent& event) override;
+  void on_state_change(GroupId group, const BasicStatus& status, StateChange change) override;
+  void on_configuration(GroupId group, const Configuration& configuration) override;
+  void on_vote_or_rejection(GroupId group, const Message& message) override;
+
+ private:
+  Severity choose_severity(const RuntimeEvent& event) const QUORATE_REQUIRES(mutex_);
+
+  Logger& log_;
+  const NodeId self_;
+  const bool is_first_start_;
+  Mutex mutex_;
+  std::set<NodeId> ever_connected_ QUORATE_GUARDED_BY(mutex_);
+  std::map<NodeId, std::string_view> roles_ QUORATE_GUARDED_BY(mutex_);
+};
+
+}  // namespace quorate::server
