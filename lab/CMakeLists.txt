@@ -35,7 +35,16 @@ quorate_module(lab_cli
        env_posix env raft wire base)
 quorate_embed(lab_cli timeline_page timeline.html)
 quorate_embed(lab_cli playground_page playground.html)
-quorate_embed(lab_cli playground_wasm playground.wasm)
 quorate_binary(quorate-lab cli/main.cc lab_cli)
 quorate_binary(playground_native playground/main.cc playground)
 quorate_benchmarks()
+
+# The core in WebAssembly, which `quorate-lab play` loads. It needs another compiler, so a plain build omits it.
+add_custom_target(playground COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/playground/wasm/build.py" "${PROJECT_BINARY_DIR}" VERBATIM)
+file(RELATIVE_PATH data_folder "${CMAKE_INSTALL_FULL_BINDIR}" "${CMAKE_INSTALL_FULL_DATADIR}/quorate")
+target_compile_definitions(quorate_lab_cli PRIVATE QUORATE_DATA_FOLDER="${data_folder}")
+
+if(QUORATE_INSTALL)
+  install(TARGETS quorate-lab COMPONENT lab)
+  install(FILES "${PROJECT_BINARY_DIR}/playground.wasm" DESTINATION "${CMAKE_INSTALL_DATADIR}/quorate" COMPONENT lab OPTIONAL)
+endif()

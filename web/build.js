@@ -4,7 +4,6 @@
 import { createHash } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { build } from "vite";
-import { findCode } from "./playground/excerpts.js";
 
 const hashOf = (text) => `'sha256-${createHash("sha256").update(text).digest("base64")}'`;
 
@@ -12,7 +11,6 @@ async function buildPage(page) {
   const { output } = await build({
     configFile: false,
     logLevel: "warn",
-    define: page === "playground" ? { CODE: JSON.stringify(findCode()) } : {},
     esbuild: { charset: "utf8" },
     build: {
       write: false,

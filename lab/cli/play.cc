@@ -4,6 +4,9 @@
 #include <CLI/CLI.hpp>
 #include <cstdio>
 #include <cstdlib>
+#include <filesystem>
+#include <fstream>
+#include <iterator>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -15,7 +18,6 @@
 
 namespace quorate::web {
 std::string_view playground_page();
-std::string_view playground_wasm();
 }  // namespace quorate::web
 
 namespace quorate::cli {
@@ -32,6 +34,20 @@ void add_file(rpc::Router& router, const char* path, const char* type, std::stri
   });
 }
 
+// Reads the core in WebAssembly from the program's build folder, or from its installation.
+Result<std::string> read_playground_module() {
+  std::error_code ignored;
+  const auto programs = std::filesystem::read_symlink("/proc/self/exe", ignored).parent_path();
+  const auto data = (programs / QUORATE_DATA_FOLDER).lexically_normal();
+  for (const std::filesystem::path& folder : {programs, data}) {
+    if (std::ifstream file{folder / "playground.wasm", std::ios::binary}) {
+      return std::string(std::istreambuf_iterator<char>{file}, {});
+    }
+  }
+  return invalid("playground.wasm is neither in " + programs.string() + " nor in " + data.string() +
+                 "; run `make play` in Quorate's sources, which builds and opens the playground");
+}
+
 // Opens the user's browser if there is a desktop. A failure is ignored, because the URL is printed.
 void open_browser(const std::string& url) {
   if (std::getenv("DISPLAY") != nullptr || std::getenv("WAYLAND_DISPLAY") != nullptr) {
@@ -44,9 +60,13 @@ int serve_playground(const PlayOptions& options) {
   if (!address) {
     return print_error("play", invalid("--listen: " + address.error().message));
   }
+  const Result<std::string> wasm = read_playground_module();
+  if (!wasm) {
+    return print_error("play", wasm.error());
+  }
   rpc::Router router;
   add_file(router, "/", "text/html; charset=utf-8", web::playground_page());
-  add_file(router, "/playground.wasm", "application/wasm", web::playground_wasm());
+  add_file(router, "/playground.wasm", "application/wasm", *wasm);
   env::PosixEnv env;
   const auto started = http::start_server(
       env, {}, router, {{address.value(), http::HttpRouter::Serves::kPages, {}}});

@@ -2,18 +2,15 @@
 import { html, say } from "../common/page";
 import type { RunEvent } from "../run/run";
 import { describe, ruleOf, sourceOf } from "../run/words";
+import type { Code } from "./core";
 import { openDialog } from "./dialog";
 
-interface Excerpt {
-  file: string;
-  line: number;
-  firstLine: number;
-  lines: string[];
-}
+let code: Code;
 
-// The result of findCode() in excerpts.js.
-declare const CODE: { excerpts: Record<string, Excerpt>; diffs: Record<string, string> };
-const { excerpts, diffs } = CODE;
+// Sets the code that the other functions of this file show.
+export function setCode(ofCore: Code) {
+  code = ofCore;
+}
 
 function listing(lines: HTMLElement[]) {
   return html("pre", { tabindex: 0, role: "group", "aria-label": say("Code", "代码") }, ...lines);
@@ -24,7 +21,7 @@ export function sourcesOfEvent(event: RunEvent): (string | HTMLElement)[] {
   const sentence = describe(event);
   const { topic } = sentence;
   const keys = [event.record, ...event.effects].map(({ kind, name }) => `${topic} ${kind} ${name}`);
-  const excerpt = [...keys, `${topic}`].map((key) => excerpts[key]).find(Boolean);
+  const excerpt = [...keys, `${topic}`].map((key) => code.excerpts[key]).find(Boolean);
   if (!topic || !excerpt) {
     return [sourceOf(sentence)];
   }
@@ -47,7 +44,7 @@ export function sourcesOfEvent(event: RunEvent): (string | HTMLElement)[] {
 // Returns a button that shows the lines that a planted bug changes.
 export function buttonOfBug(name: string): HTMLElement {
   const onclick = () => {
-    const lines = diffs[name]
+    const lines = code.diffs[name]
       .split("\n")
       .map((text) => html(text.startsWith("+") ? "mark" : "span", {}, text));
     const note = say(

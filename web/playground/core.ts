@@ -54,6 +54,12 @@ export interface Reply {
   records: TraceRecord[];
 }
 
+// The source code that lab/playground/wasm/build.py puts into the module.
+export interface Code {
+  excerpts: Record<string, { file: string; line: number; firstLine: number; lines: string[] }>;
+  diffs: Record<string, string>;
+}
+
 // The functions of lab/playground/wasm/exports.cc.
 interface Exports {
   memory: WebAssembly.Memory;
@@ -65,9 +71,10 @@ interface Exports {
 }
 
 export class Core {
+  code!: Code;
   private exports!: Exports;
 
-  static async load(module: BufferSource): Promise<Core> {
+  static async load(bytes: BufferSource): Promise<Core> {
     const core = new Core();
     const callAndCatch = (work: number) => {
       try {
@@ -78,10 +85,11 @@ export class Core {
     };
     // A stub for WASI's file functions (52 is ENOSYS). The C++ library calls them only to print error messages.
     const NOT_SUPPORTED = () => 52;
-    const { instance } = await WebAssembly.instantiate(module, {
+    const { instance, module } = await WebAssembly.instantiate(bytes, {
       page: { call_and_catch: callAndCatch },
       wasi_snapshot_preview1: { fd_close: NOT_SUPPORTED, fd_seek: NOT_SUPPORTED, fd_write: NOT_SUPPORTED },
     });
+    core.code = JSON.parse(new TextDecoder().decode(WebAssembly.Module.customSections(module, "code")[0]));
     core.exports = instance.exports as unknown as Exports;
     core.exports._initialize();
     return core;

@@ -2,6 +2,7 @@
 import { header, html, say } from "../common/page";
 import { CaptionView } from "./caption";
 import { ClusterView } from "./cluster";
+import { setCode } from "./code";
 import { Core } from "./core";
 import { dialog } from "./dialog";
 import type { Story } from "./director";
@@ -103,6 +104,7 @@ function handleKeys(player: Player, time: TimeView) {
 }
 
 function start(core: Core) {
+  setCode(core.code);
   const player = new Player(core, render);
   const top = createHeader(player);
   const [cluster, caption, logs] = [new ClusterView(player), new CaptionView(player), new LogsView()];

@@ -5,11 +5,11 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
 import { BUILD, PHONE, ROOT, checkAccessibility, finish, open, screenshot, test } from "./browser.js";
-import { PLAYGROUND } from "./playground_host.js";
+import { PLAYGROUND, pathOf } from "./playground_host.js";
 
 // n1 leads, and `a` is committed.
 const LED = "actions=0:campaign+1;200000:propose+1+a&at=320000";
-const fileOfPage = (name) => readFileSync(`${ROOT}web/dist/${name}`);
+const fileOfPage = (name) => readFileSync(pathOf(name));
 
 async function openRun(address, options, query = "") {
   const page = await open(`${PLAYGROUND}${query}#${address}`, options);

@@ -1,12 +1,14 @@
-// Serves web/dist as any static host would, for the tests and the benchmark of the playground.
+// Serves the page and the core as any static host would, for the tests and the benchmark.
 import { readFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import { basename } from "node:path";
-import { ROOT } from "./browser.js";
+import { BUILD, ROOT } from "./browser.js";
+
+export const pathOf = (name) => (name.endsWith(".wasm") ? `${BUILD}/${name}` : `${ROOT}web/dist/${name}`);
 
 const server = createServer(async (request, response) => {
   const name = basename(new URL(request.url, "http://localhost").pathname);
-  response.end(await readFile(`${ROOT}web/dist/${name}`).catch(() => void (response.statusCode = 404)));
+  response.end(await readFile(pathOf(name)).catch(() => void (response.statusCode = 404)));
 });
 await new Promise((resolve) => server.listen(0, "127.0.0.1", resolve).unref());
 

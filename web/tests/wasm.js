@@ -1,14 +1,13 @@
-// Tests playground.wasm without a browser. QUORATE_WASM names another module than the committed one.
+// Tests playground.wasm without a browser.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { transformWithEsbuild } from "vite";
-import { findCode } from "../playground/excerpts.js";
 import { BUILD, ROOT, finish, test } from "./browser.js";
 
 const { code } = await transformWithEsbuild(readFileSync(`${ROOT}web/playground/core.ts`, "utf8"), "core.ts");
 const { Core, leaderOf } = await import(`data:text/javascript,${encodeURIComponent(code)}`);
-const core = await Core.load(readFileSync(process.env.QUORATE_WASM ?? `${ROOT}web/dist/playground.wasm`));
+const core = await Core.load(readFileSync(`${BUILD}/playground.wasm`));
 
 // Returns a function that draws a whole number below its argument.
 function generator(seed) {
@@ -93,7 +92,7 @@ await test("going back and forward again leads to the same states", () => {
 
 await test("a planted bug ends a run with a violation, and never with a crash of the module", () => {
   let violations = 0;
-  for (const bug of Object.keys(findCode().diffs)) {
+  for (const bug of Object.keys(core.code.diffs)) {
     core.plantBug(bug);
     for (let seed = 1; seed <= 8; seed++) {
       const { violation } = randomRun(seed, 100).reply.state;

@@ -1,14 +1,16 @@
 #!/usr/bin/env python3
-"""usage: lab/playground/wasm/build.py [--check] FOLDER
+"""usage: lab/playground/wasm/build.py FOLDER
 
 Compiles the playground to FOLDER/playground.wasm, unless this file was built from the same sources. A hash of the sources
-is stored in playground.wasm.sources. With --check, the script only compares this hash, and needs no compiler.
+is stored in playground.wasm.sources.
 
 The module contains the planted bugs that the stories in web/playground name. In a copy of the core, each function that
-a bug changes gets two bodies, and the page selects one of them at run time.
+a bug changes gets two bodies, and the page selects one of them at run time. The section `code` of the module
+contains the source code that the page shows, so the committed page does not depend on the core.
 """
 
 import hashlib
+import json
 import os
 import re
 import runpy
@@ -16,6 +18,8 @@ import shutil
 import subprocess
 import sys
 from pathlib import Path
+
+from excerpts import find_excerpts
 
 ROOT = Path(__file__).resolve().parents[3]
 TREE = Path("build/wasm")
@@ -54,7 +58,7 @@ def functions_of(text):
 
 
 def add_bugs(sources):
-    """Adds the planted bugs to the sources. All lines keep their numbers, which appear in failed assertions."""
+    """Adds the planted bugs to the sources, and returns their diffs. Lines keep their numbers, which failed assertions show."""
     mutants = runpy.run_path("scripts/dev/mutants")
     bugs = mutants["load"](["core"])
     names = {name for page in Path("web/playground").glob("*.ts") for name in re.findall(r'\bbug: "([a-z0-9-]+)"', page.read_text())}
@@ -76,11 +80,12 @@ def add_bugs(sources):
             numbered = "".join(f"\n#line {line - 1}\n{branch}" for branch in inserted)
             text = f"{text[:begin]}{numbered}{{\n#line {line}\n{text[begin:end]}}}{text[end:]}"
         sources[path] = text
+    return {name: bugs[name]["diff"].rstrip("\n") for name in sorted(names)}
 
 
 def compile_to(module, sources):
     if not shutil.which(COMPILER[0]):
-        sys.exit(f"web: {COMPILER[0]} is not installed; run scripts/setup wasm")
+        sys.exit(f"playground: {COMPILER[0]} is not installed; run scripts/setup wasm")
     shutil.rmtree(TREE, ignore_errors=True)
     units = {f"{unit}.cc": "".join(f'#include "{path}"\n' for path in files_of(unit)) for unit in UNITS}
     for path, text in (sources | units).items():
@@ -88,9 +93,9 @@ def compile_to(module, sources):
         (TREE / path).write_text(text)
     cache = ["ccache"] if shutil.which("ccache") else []
     commands = [[*cache, *COMPILER, *COMPILE, "-c", unit] for unit in units]
-    for command in (*commands, [*COMPILER, *LINK, *(f"{unit}.o" for unit in UNITS), "-o", "playground.wasm"]):
+    for command in (*commands, [*COMPILER, *LINK, *(f"{unit}.o" for unit in UNITS), "code.s", "-o", "playground.wasm"]):
         if subprocess.run(command, cwd=TREE).returncode != 0:
-            sys.exit("web: cannot compile the playground; if headers or libraries are missing, run scripts/setup wasm")
+            sys.exit("playground: cannot compile the playground; if headers or libraries are missing, run scripts/setup wasm")
     shutil.copyfile(TREE / "playground.wasm", module)
 
 
@@ -98,14 +103,13 @@ def main():
     module = Path(sys.argv[-1], "playground.wasm").resolve()
     os.chdir(ROOT)
     sources = read_sources()
-    add_bugs(sources)
+    sources["code.json"] = json.dumps({"excerpts": find_excerpts(), "diffs": add_bugs(sources)})
+    sources["code.s"] = '.section .custom_section.code,"",@\n.incbin "code.json"\n'
     digest = hashlib.sha256(repr((COMPILER, COMPILE, LINK, sorted(sources.items()))).encode()).hexdigest() + "\n"
     stamp = module.with_suffix(".wasm.sources")
     if module.exists() and stamp.exists() and stamp.read_text() == digest:
         return
-    if "--check" in sys.argv:
-        sys.exit("web: playground.wasm was built from other sources; run ./dev web build, and commit the result")
-    print("web: compiling the core to WebAssembly, which takes about a minute", file=sys.stderr)
+    print("playground: compiling the core to WebAssembly, which takes about a minute", file=sys.stderr)
     compile_to(module, sources)
     stamp.write_text(digest)
 
