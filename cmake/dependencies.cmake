@@ -1,31 +1,43 @@
-# External libraries. All of them are Debian packages, which scripts/setup installs.
+# External libraries. On Debian, scripts/setup installs them. CMAKE_PREFIX_PATH names other places to search.
+
+# Defines the target quorate_<name> for a library that has no CMake package on Debian.
+function(quorate_find_library name header)
+  string(TOUPPER "QUORATE_${name}" prefix)
+  find_library(${prefix}_LIBRARY ${name} REQUIRED)
+  find_path(${prefix}_INCLUDE ${header} REQUIRED)
+  add_library(quorate_${name} UNKNOWN IMPORTED)
+  set_target_properties(quorate_${name} PROPERTIES
+    IMPORTED_LOCATION "${${prefix}_LIBRARY}"
+    INTERFACE_INCLUDE_DIRECTORIES "${${prefix}_INCLUDE}")
+endfunction()
 
 find_package(Threads REQUIRED)
+find_package(OpenSSL 3 REQUIRED)
+quorate_find_library(xxhash xxhash.h)
+
 if(QUORATE_TOOLS)
   find_package(CLI11 REQUIRED)
   find_package(absl REQUIRED)
   find_package(fmt REQUIRED)
   find_package(nlohmann_json REQUIRED)
-  find_package(RocksDB REQUIRED)
-  find_package(Protobuf REQUIRED)
-  find_package(yaml-cpp REQUIRED)
-
-  find_library(QUORATE_NGHTTP2_LIBRARY nghttp2 REQUIRED)
-  find_path(QUORATE_NGHTTP2_INCLUDE nghttp2/nghttp2.h REQUIRED)
-  add_library(quorate_nghttp2 UNKNOWN IMPORTED)
-  set_target_properties(quorate_nghttp2 PROPERTIES
-    IMPORTED_LOCATION "${QUORATE_NGHTTP2_LIBRARY}"
-    INTERFACE_INCLUDE_DIRECTORIES "${QUORATE_NGHTTP2_INCLUDE}")
-
+  quorate_find_library(nghttp2 nghttp2/nghttp2.h)
+  quorate_find_library(crypt crypt.h)
   find_library(QUORATE_JEMALLOC_LIBRARY jemalloc)  # optional
-endif()
 
-find_library(QUORATE_XXHASH_LIBRARY xxhash REQUIRED)
-find_path(QUORATE_XXHASH_INCLUDE xxhash.h REQUIRED)
-add_library(quorate_xxhash UNKNOWN IMPORTED)
-set_target_properties(quorate_xxhash PROPERTIES
-  IMPORTED_LOCATION "${QUORATE_XXHASH_LIBRARY}"
-  INTERFACE_INCLUDE_DIRECTORIES "${QUORATE_XXHASH_INCLUDE}")
+  find_package(RocksDB REQUIRED)
+  set(QUORATE_ROCKSDB $<IF:$<TARGET_EXISTS:RocksDB::rocksdb-shared>,RocksDB::rocksdb-shared,RocksDB::rocksdb>)
+
+  # Only Protobuf's own package knows which parts of Abseil it needs. Debian 12 does not have this package.
+  find_package(Protobuf CONFIG QUIET)
+  if(NOT Protobuf_FOUND)
+    find_package(Protobuf MODULE REQUIRED)
+  endif()
+
+  find_package(yaml-cpp REQUIRED)
+  if(NOT TARGET yaml-cpp::yaml-cpp)  # before version 0.8
+    add_library(yaml-cpp::yaml-cpp ALIAS yaml-cpp)
+  endif()
+endif()
 
 set(QUORATE_HAVE_TESTS OFF)
 if(QUORATE_TESTS)
@@ -45,6 +57,6 @@ if(QUORATE_BENCH)
   if(benchmark_FOUND)
     set(QUORATE_HAVE_BENCH ON)
   else()
-    message(STATUS "The benchmarks are not built: Google Benchmark is not installed (run scripts/setup test)")
+    message(STATUS "The benchmarks are not built: Google Benchmark is not installed (run scripts/setup checks)")
   endif()
 endif()

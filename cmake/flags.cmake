@@ -6,22 +6,17 @@ set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_COLOR_DIAGNOSTICS ON)
 
-# An including project sets its own flags, because some flags (-D_GLIBCXX_DEBUG) must be the same in the whole program.
-if(PROJECT_IS_TOP_LEVEL)
-  if(NOT CMAKE_BUILD_TYPE)
-    set(CMAKE_BUILD_TYPE Release CACHE STRING "" FORCE)
-  endif()
-  # Release builds have assertions too (no NDEBUG), so that the tests run the same code as users.
-  set(CMAKE_CXX_FLAGS_RELEASE "-O2")
-  # QUORATE_EVERY_STEP: see src/raft/fail_stop.cc.
-  set(CMAKE_CXX_FLAGS_DEBUG "-O0 -g -D_GLIBCXX_ASSERTIONS -DQUORATE_EVERY_STEP")
-  set(CMAKE_CXX_FLAGS_FUZZ "-O1 -g1 -D_GLIBCXX_ASSERTIONS")
+# The user or a preset (CMakePresets.json) chooses the optimization, and whether warnings are errors. Without a choice,
+# the build is optimized. NDEBUG does not disable Quorate's assertions.
+if(PROJECT_IS_TOP_LEVEL AND NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES AND NOT CMAKE_CXX_FLAGS MATCHES "(^| )-O")
+  set(CMAKE_BUILD_TYPE Release CACHE STRING "The type of the build, such as Release or Debug" FORCE)
 endif()
+# The presets save time with these two settings. The release preset lowers the optimization of tests and of tools. The
+# presets with sanitizers raise that of the modules in which the tests spend most of their time.
+set(QUORATE_O1_MODULES "" CACHE STRING "Modules that are compiled with -O1, such as cli;ctl")
+set(QUORATE_TEST_FLAGS "" CACHE STRING "Additional compiler flags for the sources of unit tests, such as -O0")
 
 add_compile_options(-Wall -Wextra -Wconversion)
-if(PROJECT_IS_TOP_LEVEL)
-  add_compile_options(-Werror)  # not for users, whose compilers can have other warnings
-endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
   # GCC 12 wrongly reports overlapping copies in `"text" + string` (GCC bug 105651).
   add_compile_options(-Wno-restrict)
@@ -67,14 +62,16 @@ endif()
 # checks, and an including project chooses its own flags.
 option(QUORATE_HARDEN "Check stacks, buffers and indexes at run time" ${PROJECT_IS_TOP_LEVEL})
 if(QUORATE_HARDEN AND NOT QUORATE_SANITIZE)
-  add_compile_options(-fstack-protector-strong -fstack-clash-protection -D_GLIBCXX_ASSERTIONS)
-  if(NOT CMAKE_CXX_FLAGS MATCHES "_FORTIFY_SOURCE")
-    add_compile_options("$<$<NOT:$<CONFIG:Debug>>:-U_FORTIFY_SOURCE;-D_FORTIFY_SOURCE=2>")  # needs optimization
-  endif()
+  set(hardening "-fstack-protector-strong -fstack-clash-protection -D_GLIBCXX_ASSERTIONS")
   if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
-    add_compile_options(-fcf-protection)
+    string(APPEND hardening " -fcf-protection")
   elseif(CMAKE_SYSTEM_PROCESSOR MATCHES "aarch64|arm64")
-    add_compile_options(-mbranch-protection=standard)
+    string(APPEND hardening " -mbranch-protection=standard")
+  endif()
+  string(PREPEND CMAKE_CXX_FLAGS "${hardening} ")  # the user's flags come later, so they take precedence
+  if(NOT CMAKE_CXX_FLAGS MATCHES "_FORTIFY_SOURCE")
+    # This check needs optimization.
+    add_compile_options("$<$<CONFIG:Release,RelWithDebInfo,MinSizeRel>:-U_FORTIFY_SOURCE;-D_FORTIFY_SOURCE=2>")
   endif()
   add_link_options(LINKER:-z,relro,-z,now)
 endif()
@@ -87,8 +84,8 @@ endif()
 
 # A unity build includes all sources of a module in one file. This is faster, because most of the compile time is
 # spent on the headers of the standard library. Without it, a change compiles only one source again.
-option(QUORATE_UNITY "Compile the sources of a module together" OFF)
-set(QUORATE_APART "" CACHE STRING "Modules without a unity build, such as raft;kv")
+option(QUORATE_UNITY "Compile the sources of a module together" ${PROJECT_IS_TOP_LEVEL})
+set(QUORATE_APART "" CACHE STRING "Sources that a unity build compiles separately, such as src/raft/vote.cc")
 
 find_program(QUORATE_CCACHE ccache)
 if(QUORATE_CCACHE AND NOT DEFINED CMAKE_CXX_COMPILER_LAUNCHER)

@@ -1,4 +1,4 @@
-# Builds and installs libquorate, which consists of all modules that the public API needs.
+# Builds and installs libquorate, which consists of the modules of src/.
 #
 #   quorate_static, quorate_shared   -> libquorate.a, libquorate.so
 #   quorate::quorate                 -> one of the two, depending on BUILD_SHARED_LIBS
@@ -6,22 +6,9 @@
 include(GNUInstallDirs)
 include(CMakePackageConfigHelpers)
 
-# Returns a module and all its direct and indirect dependencies.
-function(quorate_modules_below target result)
-  set(found ${target})
-  get_target_property(links ${target} INTERFACE_LINK_LIBRARIES)
-  foreach(link IN LISTS links)
-    if(TARGET "${link}" AND link MATCHES "^quorate_" AND NOT link STREQUAL "quorate_xxhash")
-      quorate_modules_below(${link} below)
-      list(APPEND found ${below})
-    endif()
-  endforeach()
-  list(REMOVE_DUPLICATES found)
-  set(${result} ${found} PARENT_SCOPE)
-endfunction()
-
+# Combines the modules that are declared so far.
 function(quorate_library)
-  quorate_modules_below(quorate_library modules)
+  get_property(modules GLOBAL PROPERTY QUORATE_MODULES)
   foreach(module IN LISTS modules)
     get_target_property(kind ${module} TYPE)
     if(kind STREQUAL "STATIC_LIBRARY")
@@ -49,10 +36,10 @@ function(quorate_library)
       ARCHIVE_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}" LIBRARY_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
     add_library(quorate::${kind} ALIAS quorate_${kind})
   endforeach()
-  target_link_libraries(quorate_static PUBLIC Threads::Threads ssl crypto
+  target_link_libraries(quorate_static PUBLIC Threads::Threads OpenSSL::SSL OpenSSL::Crypto
     # A linker for C++ adds these libraries automatically.
     INTERFACE $<$<LINK_LANGUAGE:C>:stdc++> $<$<LINK_LANGUAGE:C>:m>)
-  target_link_libraries(quorate_shared PRIVATE Threads::Threads ssl crypto)
+  target_link_libraries(quorate_shared PRIVATE Threads::Threads OpenSSL::SSL OpenSSL::Crypto)
   # Before 1.0, minor versions can change the layout of public types.
   set_target_properties(quorate_shared PROPERTIES VERSION ${PROJECT_VERSION}
     SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR})
@@ -63,7 +50,7 @@ function(quorate_library)
   endif()
 endfunction()
 
-# Defines the files of `cmake --install`. All of them belong to the component `library`.
+# Defines the component `library` of `cmake --install`. The other components are `server` and `lab`.
 function(quorate_install)
   set(package "${CMAKE_INSTALL_LIBDIR}/cmake/quorate")
   install(DIRECTORY "${PROJECT_SOURCE_DIR}/include/quorate" COMPONENT library
@@ -108,7 +95,7 @@ function(quorate_examples)
     cmake_path(GET folder FILENAME name)
     file(GLOB sources CONFIGURE_DEPENDS "${folder}/*.cc" "${folder}/*.c")
     if(DEFINED needs_${name} AND NOT TARGET "${needs_${name}}")
-      message(STATUS "examples/${name} is not built: its library is not installed (run scripts/setup build test)")
+      message(STATUS "examples/${name} is not built: its library is not installed (run scripts/setup build checks)")
     elseif(sources)
       quorate_example(${name} "${sources}" ${needs_${name}})
       # The tests of some examples need a second program, which includes the source of the example.

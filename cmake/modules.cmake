@@ -11,7 +11,7 @@ set_property(GLOBAL PROPERTY QUORATE_THREAD_TESTS "")
 # declared earlier. `./dev lint` checks this, so folders cannot include each other in a circle.
 # LINK: external libraries.
 # THREADS: the tests use threads, and also run with ThreadSanitizer.
-# LONG: a GoogleTest filter for tests that take minutes with sanitizers. `./dev test asan` omits them.
+# LONG: a GoogleTest filter for tests that take minutes with sanitizers. `make test` and `./dev test asan` omit them.
 function(quorate_module name)
   cmake_parse_arguments(PARSE_ARGV 1 arg "THREADS" "LONG" "FOLDERS;DEPS;LINK")
   list(TRANSFORM arg_FOLDERS APPEND "/*.cc" OUTPUT_VARIABLE patterns)
@@ -24,17 +24,12 @@ function(quorate_module name)
   set(scope PUBLIC)
   if(sources)
     add_library(${library} STATIC ${sources})
-    set(unity ${QUORATE_UNITY})
-    if(name IN_LIST QUORATE_APART)
-      set(unity OFF)
-    endif()
-    set_target_properties(${library} PROPERTIES
-      UNITY_BUILD ${unity} UNITY_BUILD_BATCH_SIZE 0)
-    if(QUORATE_SANITIZE AND NOT name MATCHES "^(library|cli|ctl|member|grpc_client|store|runtime|server|bench|lab_cli|live|sim_store)")
-      target_compile_options(${library} PRIVATE -O1)  # the tests call this code so often that -O1 saves time
-    elseif(name MATCHES "^(cli|ctl|member|server$|lab_cli|course|live|sim_store)")
-      # With -O1, this code is not measurably slower, and takes a fifth less time to compile.
-      target_compile_options(${library} PRIVATE $<$<CONFIG:Release>:-O1>)
+    set_target_properties(${library} PROPERTIES UNITY_BUILD ${QUORATE_UNITY} UNITY_BUILD_BATCH_SIZE 0)
+    foreach(source IN LISTS QUORATE_APART)
+      set_source_files_properties("${PROJECT_SOURCE_DIR}/${source}" PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+    endforeach()
+    if(name IN_LIST QUORATE_O1_MODULES)
+      target_compile_options(${library} PRIVATE -O1)
     endif()
   else()
     set(scope INTERFACE)
@@ -47,18 +42,21 @@ function(quorate_module name)
   set_property(GLOBAL APPEND PROPERTY QUORATE_MODULES ${library})
 
   if(tests AND QUORATE_HAVE_TESTS)
-    set(threads "")
+    set(options "")
     if(arg_THREADS)
-      set(threads THREADS)
+      list(APPEND options THREADS)
     endif()
-    quorate_test(${name}_test ${threads} LONG "${arg_LONG}" SOURCES ${tests} LINK ${library})
+    if(arg_LONG)
+      list(APPEND options LONG "${arg_LONG}")
+    endif()
+    quorate_test(${name}_test ${options} SOURCES ${tests} LINK ${library})
   endif()
 endfunction()
 
 # quorate_test(<target> SOURCES <file>... LINK <target>... [THREADS] [LONG <filter>])
 # Adds a test program. `all_tests` builds all of them; a plain build does not.
 # All tests share a precompiled header of the test libraries, which saves a third of their compile time. Modules have
-# no precompiled header, so that each source includes what it uses. In a release build, tests are compiled without
+# no precompiled header, so that each source includes what it uses. The release preset compiles tests without
 # optimization, which saves another third. The code that they test is optimized.
 function(quorate_test target)
   cmake_parse_arguments(PARSE_ARGV 1 arg "THREADS" "LONG" "SOURCES;LINK")
@@ -68,7 +66,7 @@ function(quorate_test target)
     target_link_libraries(quorate_test_headers PRIVATE GTest::gmock rapidcheck Threads::Threads)
     target_precompile_headers(quorate_test_headers PRIVATE
       <gmock/gmock.h> <gtest/gtest.h> <rapidcheck.h>)
-    target_compile_options(quorate_test_headers PRIVATE $<$<CONFIG:Release,Mutants>:-O0>)
+    target_compile_options(quorate_test_headers PRIVATE "SHELL:${QUORATE_TEST_FLAGS}")
     if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
       # Without timestamps, ccache recognizes an unchanged precompiled header.
       target_compile_options(quorate_test_headers PRIVATE "SHELL:-Xclang -fno-pch-timestamp")
@@ -77,14 +75,10 @@ function(quorate_test target)
   add_executable(${target} EXCLUDE_FROM_ALL ${arg_SOURCES})
   set_property(GLOBAL APPEND PROPERTY QUORATE_TESTS ${target})
   target_precompile_headers(${target} REUSE_FROM quorate_test_headers)
-  target_compile_options(${target} PRIVATE $<$<CONFIG:Release,Mutants>:-O0>)
+  target_compile_options(${target} PRIVATE "SHELL:${QUORATE_TEST_FLAGS}")
   target_link_libraries(${target} PRIVATE ${arg_LINK} GTest::gmock GTest::gtest_main
                                           rapidcheck)
-  set(unity ${QUORATE_UNITY})
-  if(target IN_LIST QUORATE_APART)
-    set(unity OFF)
-  endif()
-  set_target_properties(${target} PROPERTIES UNITY_BUILD ${unity} UNITY_BUILD_BATCH_SIZE 0
+  set_target_properties(${target} PROPERTIES UNITY_BUILD ${QUORATE_UNITY} UNITY_BUILD_BATCH_SIZE 0
     RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/bin")
   set(labels unit)
   if(arg_THREADS)

@@ -1,5 +1,5 @@
 # Generates the messages of the gRPC API from server/proto/*.proto, for example "server/proto/kv.pb.h". The
-# generated code is compiled without warnings, and with -O1, which saves time and makes no measurable difference.
+# generated code is compiled without warnings.
 function(quorate_proto_library)
   file(GLOB protos CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/server/proto/*.proto")
   set(out "${PROJECT_BINARY_DIR}/generated")
@@ -14,15 +14,24 @@ function(quorate_proto_library)
       DEPENDS ${protos} VERBATIM)
     list(APPEND sources "${generated}.cc")
   endforeach()
+  add_custom_target(generate_messages DEPENDS ${sources})  # for targets in other folders
   add_library(quorate_server_messages STATIC ${sources})
+  add_dependencies(quorate_server_messages generate_messages)
   target_include_directories(quorate_server_messages SYSTEM PUBLIC "${out}")
-  target_compile_options(quorate_server_messages PRIVATE -w $<$<CONFIG:Release>:-O1>)
+  target_compile_options(quorate_server_messages PRIVATE -w)
+  if("server_messages" IN_LIST QUORATE_O1_MODULES)
+    target_compile_options(quorate_server_messages PRIVATE -O1)
+  endif()
   target_link_libraries(quorate_server_messages PUBLIC protobuf::libprotobuf)
   # A unity build saves more than half of the compile time. All generated files define the static names `schemas` and
   # `file_default_instances`, so these macros add the name of the file to them. Protobuf's header also uses one of the
-  # names, and is included before the macros.
+  # names, and is included before the macros. Later versions of Protobuf define more such names.
+  set(unity OFF)
+  if(Protobuf_VERSION VERSION_LESS 3.22)
+    set(unity ${QUORATE_UNITY})
+  endif()
   set_target_properties(quorate_server_messages PROPERTIES
-    UNITY_BUILD ${QUORATE_UNITY}
+    UNITY_BUILD ${unity}
     UNITY_BUILD_BATCH_SIZE 6
     UNITY_BUILD_UNIQUE_ID QUORATE_FILE
     UNITY_BUILD_CODE_BEFORE_INCLUDE "#include <google/protobuf/generated_message_reflection.h>

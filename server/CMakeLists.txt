@@ -8,7 +8,7 @@ quorate_module(store_rocks
   FOLDERS store/rocks
   LONG RocksCrash.*
   DEPS store env_posix env base
-  LINK RocksDB::rocksdb-shared)
+  LINK ${QUORATE_ROCKSDB})
 
 quorate_proto_library()
 quorate_module(server_grpc FOLDERS grpc DEPS base LINK protobuf::libprotobuf fmt::fmt)
@@ -21,17 +21,20 @@ quorate_module(server_log FOLDERS log DEPS env_posix env base LINK fmt::fmt)
 quorate_module(server
   FOLDERS api auth backend watch lease lock services
   DEPS server_log server_grpc server_proto runtime store wire raft env base
-  LINK absl::strings nlohmann_json::nlohmann_json crypto crypt)
+  LINK absl::strings nlohmann_json::nlohmann_json OpenSSL::Crypto quorate_crypt)
 quorate_module(member
   FOLDERS config member backup
   DEPS server server_log server_http server_grpc store_rocks store runtime wal env_tls env_posix env base
-  LINK yaml-cpp)
+  LINK yaml-cpp::yaml-cpp)
 quorate_embed(member console_page console.html)
 
 quorate_module(grpc_client FOLDERS grpc_client DEPS server_http server_grpc server_proto env base)
 quorate_module(ctl FOLDERS ctl DEPS grpc_client server_proto env_tls env_posix env base)
 quorate_module(cli
   FOLDERS cli
-  DEPS member ctl server server_log server_http library runtime wal env_tls env_posix env raft wire base
+  DEPS member ctl server server_log server_http server_grpc library runtime wal env_tls env_posix env raft wire base
   LINK CLI11::CLI11)
 quorate_binary(quorate cli/main.cc cli)
+if(QUORATE_INSTALL)
+  install(TARGETS quorate COMPONENT server)
+endif()

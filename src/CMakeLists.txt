@@ -12,14 +12,19 @@ if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
 endif()
 quorate_module(env FOLDERS env DEPS base LINK Threads::Threads)
 quorate_module(env_posix FOLDERS env/posix THREADS DEPS env base LINK Threads::Threads)
-quorate_module(env_tls FOLDERS env/tls DEPS env base LINK ssl crypto)
+quorate_module(env_tls FOLDERS env/tls DEPS env base LINK OpenSSL::SSL OpenSSL::Crypto)
 quorate_module(wal FOLDERS wal DEPS wire raft env base)
 quorate_module(transport FOLDERS transport DEPS wire raft env base)
 quorate_module(runtime FOLDERS runtime DEPS raft wal transport wire env base)
 quorate_module(library
-  FOLDERS machine node client c conformance
+  FOLDERS machine node client
   THREADS
   DEPS wire transport env_tls env_posix env base runtime raft)
+# The server does not need this part of the library.
+quorate_module(library_extras
+  FOLDERS c conformance
+  THREADS
+  DEPS library wire transport env_tls env_posix env base runtime raft)
 
 if(NOT QUORATE_FUZZ)  # the fuzz targets have a precompiled header, which needs the same flags for all code
   quorate_library()

@@ -8,6 +8,5 @@ quorate_module(sim_wal FOLDERS simulated/wal DEPS wal sim_env env_posix)
 quorate_module(sim_nodes FOLDERS simulated/nodes THREADS DEPS sim_runtime env_posix)
 
 if(QUORATE_HAVE_TESTS)
-  quorate_c_programs()
   quorate_repair_model()
 endif()

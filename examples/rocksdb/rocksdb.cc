@@ -31,9 +31,15 @@ void check(const rocksdb::Status& status) {
 std::unique_ptr<rocksdb::DB> open_database(const fs::path& folder) {
   rocksdb::Options options;
   options.create_if_missing = true;
+#if ROCKSDB_MAJOR >= 10
+  std::unique_ptr<rocksdb::DB> db;
+  check(rocksdb::DB::Open(options, folder, &db));
+  return db;
+#else
   rocksdb::DB* db = nullptr;
   check(rocksdb::DB::Open(options, folder, &db));
   return std::unique_ptr<rocksdb::DB>{db};
+#endif
 }
 
 void move_files(const fs::path& from, const fs::path& to) {

@@ -1,6 +1,5 @@
 #include "server/cli/run_server.h"
 
-#include <google/protobuf/stubs/logging.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -27,6 +26,7 @@
 #include "server/backend/member_id.h"
 #include "server/config/serve_options.h"
 #include "server/config/server_config.h"
+#include "server/grpc/protobuf_log.h"
 #include "server/http/options.h"
 #include "server/log/server_log.h"
 #include "server/log/trace_file.h"
@@ -348,9 +348,7 @@ int run_server(const std::vector<std::string>& words) {
     std::fprintf(stderr, "quorate serve: %s\n", log.error().message.c_str());
     return 2;
   }
-  // Protobuf would print a line for each request with invalid UTF-8. The client gets an error
-  // instead.
-  const google::protobuf::LogSilencer silence_protobuf;
+  rpc::silence_protobuf_log();
   return serve(options.value(), *log.value());
 }
 

@@ -15,7 +15,7 @@ using google::protobuf::Message;
 using google::protobuf::Reflection;
 
 // Converts a name such as `target_union` to `TargetUnion`.
-std::string go_name(const std::string& name) {
+std::string go_name(std::string_view name) {
   std::string out;
   bool is_first = true;
   for (const char c : name) {
@@ -69,15 +69,16 @@ std::string json_value(const Message& message, const FieldDescriptor& field, int
 
 std::string json_member(const Message& message, const FieldDescriptor& field) {
   const Reflection& read = *message.GetReflection();
+  const std::string name{field.name()};
   if (!field.is_repeated()) {
     const std::string value = json_value(message, field, -1);
     if (field.real_containing_oneof() != nullptr) {
-      return "\"" + go_name(field.containing_oneof()->name()) + "\":{\"" + field.name() +
-             "\":" + value + "}";
+      return "\"" + go_name(field.containing_oneof()->name()) + "\":{\"" + name + "\":" + value +
+             "}";
     }
-    return "\"" + field.name() + "\":" + value;
+    return "\"" + name + "\":" + value;
   }
-  std::string out = "\"" + field.name() + "\":[";
+  std::string out = "\"" + name + "\":[";
   for (int i = 0; i < read.FieldSize(message, &field); ++i) {
     out += (i == 0 ? "" : ",") + json_value(message, field, i);
   }

@@ -2,6 +2,7 @@
 
 #include <absl/strings/ascii.h>
 #include <absl/strings/escaping.h>
+#include <fmt/format.h>
 #include <google/protobuf/util/json_util.h>
 
 #include <algorithm>
@@ -128,9 +129,11 @@ class MessageBuilder final : public nlohmann::json::json_sax_t {
     error_ = std::move(why);
     return false;
   }
-  bool fail_at_field(const std::string& why) { return fail("`" + field()->name() + "` " + why); }
+  bool fail_at_field(const std::string& why) {
+    return fail(fmt::format("`{}` {}", field()->name(), why));
+  }
   bool fail_for_type() {
-    return fail_at_field(std::string{"must have the type "} + field()->type_name());
+    return fail_at_field(fmt::format("must have the type {}", field()->type_name()));
   }
 
   bool enter(const Level& level) {
@@ -167,8 +170,8 @@ class MessageBuilder final : public nlohmann::json::json_sax_t {
     }
     const auto* const oneof = field()->real_containing_oneof();
     if (oneof != nullptr && reflection().HasOneof(*message(), oneof)) {
-      return fail_at_field("must not follow `" +
-                           reflection().GetOneofFieldDescriptor(*message(), oneof)->name() + "`");
+      return fail_at_field(fmt::format(
+          "must not follow `{}`", reflection().GetOneofFieldDescriptor(*message(), oneof)->name()));
     }
     return true;
   }
@@ -219,7 +222,8 @@ class MessageBuilder final : public nlohmann::json::json_sax_t {
     if (const auto* const type = field()->enum_type()) {
       const auto* const value = type->FindValueByName(text);
       if (value == nullptr) {
-        return fail("unknown value \"" + excerpt_of(text) + "\" for enum " + type->full_name());
+        return fail(
+            fmt::format("unknown value \"{}\" for enum {}", excerpt_of(text), type->full_name()));
       }
       return store<int>(value->number(), &Reflection::SetEnumValue, &Reflection::AddEnumValue);
     }

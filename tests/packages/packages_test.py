@@ -5,6 +5,7 @@ The library is installed once, from the release build. Two projects compile it w
 folder, so that the second one finds the results of the first one in the compiler cache.
 """
 
+import json
 import os
 import re
 import shutil
@@ -75,6 +76,27 @@ class PackagesTest(unittest.TestCase):
             description = run("readelf", "--wide", "--dynamic", "--dyn-syms", "--segments", path)
             for mark in ("BIND_NOW", "GNU_RELRO", "__stack_chk_fail", "printf_chk", "__glibcxx_assert_fail"):
                 self.assertTrue(mark in description, f"{path} lacks {mark}")
+
+    def test_the_programs_are_installed(self):
+        prefix = os.path.join(self.folder, "everything")
+        run("cmake", "--install", BUILD, "--prefix", prefix)
+        self.assertIn(VERSION, run(f"{prefix}/bin/quorate", "version"))
+        # The address is not local, so the command fails after it has looked for the playground's module.
+        play = [f"{prefix}/bin/quorate-lab", "play", "--no-browser", "--listen", "192.0.2.1:1"]
+        self.assertIn("choose another --listen", subprocess.run(play, capture_output=True, text=True, timeout=60).stderr)
+        os.remove(f"{prefix}/share/quorate/playground.wasm")
+        self.assertIn("run `make play`", subprocess.run(play, capture_output=True, text=True, timeout=60).stderr)
+
+    def test_a_plain_build_respects_the_flags_of_the_user(self):
+        build = Path(self.folder, "plain")
+        run("cmake", "-S", os.path.join(HERE, "../.."), "-B", build, "-DCMAKE_CXX_FLAGS_RELEASE=-Os",
+            "-DCMAKE_CXX_FLAGS=-fstack-protector-all")
+        for source in json.loads((build / "compile_commands.json").read_text()):
+            command = source["command"]
+            self.assertNotIn("-Werror", command)
+            if not source["file"].endswith(".c"):
+                self.assertEqual(re.findall(r" (-O\w*)", command), ["-Os"], command)
+                self.assertEqual(re.findall(r"-fstack-protector\S*", command)[-1], "-fstack-protector-all", command)
 
     def test_find_package_static(self):
         binary = self.found("find_package", "static")

@@ -6,6 +6,7 @@
 #include <rocksdb/options.h>
 #include <rocksdb/table.h>
 #include <rocksdb/utilities/checkpoint.h>
+#include <rocksdb/version.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -143,7 +144,11 @@ Result<std::unique_ptr<Database>> Database::open(const std::string& folder,
       {rocksdb::kDefaultColumnFamilyName, family_options(tuning, cache)},
       {kChangesFamily, family_options(tuning, cache)}};
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
+#if ROCKSDB_MAJOR >= 10
+  std::unique_ptr<rocksdb::DB> database;
+#else
   rocksdb::DB* database = nullptr;
+#endif
   rocksdb::DBOptions options = database_options();
   options.create_if_missing = !verify;  // a staged snapshot must contain a database
   options.listeners = {opened->full_disk_, opened->flush_rate_};
@@ -152,7 +157,7 @@ Result<std::unique_ptr<Database>> Database::open(const std::string& folder,
   if (!status.ok()) {
     return opened->failed("cannot open", status);
   }
-  opened->database_.reset(database);
+  opened->database_ = std::unique_ptr<rocksdb::DB>{std::exchange(database, nullptr)};
   opened->default_family_ = handles[0];
   opened->changes_family_ = handles[1];
   opened->renew_oldest_snapshot();
