@@ -1,7 +1,7 @@
 # Commands for users. ./dev has those for developers.
 
 .DEFAULT_GOAL := help
-.PHONY: help setup build run test clean
+.PHONY: help setup build run play test clean
 MAKEFLAGS += --no-print-directory
 
 help:
@@ -10,7 +10,8 @@ help:
 	@echo
 	@echo "  make run     build and start a cluster of three servers on this machine; Ctrl-C stops it"
 	@echo "  make build   build the server (build/quorate), the test tool (build/quorate-lab) and the examples (build/bin/)"
-	@echo "  make test    run everything that CI runs; the last line is 'N passed, M failed'"
+	@echo "  make test    run the unit tests, the course, short simulations, and real servers with real clients"
+	@echo "  make play    build the playground, and open it in a browser"
 	@echo "  make setup   install all packages for building, testing and linting"
 	@echo "  make clean   remove build/"
 	@echo
@@ -21,15 +22,25 @@ setup:
 
 build:
 	@scripts/setup build
-	@./dev build release quorate quorate-lab quorate_shared examples
+	@./dev build release quorate quorate-lab quorate_static quorate_shared examples
 
 # PORT is the client port of the first server. `exec` makes the script a child of make, so that it stops when make is
 # killed.
-run: build
+run:
+	@scripts/setup build
+	@./dev build release quorate
 	@exec scripts/run --port $(or $(PORT),2379) build/quorate
 
+play:
+	@scripts/setup build wasm
+	@./dev build release quorate-lab playground
+	@exec build/quorate-lab play
+
+# The first step of the tests would build these targets too, but without showing the progress.
 test:
-	@.ci/run
+	@scripts/setup build test
+	@./dev build release quorate quorate-lab all_tests
+	@./dev test -L user
 
 clean:
 	@rm -rf build

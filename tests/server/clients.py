@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Tests three members of `quorate serve` with other clients: etcdctl, curl, h2load, python3-etcd3,
-python3-etcd3gw, npm's etcd3, and the requests of Kubernetes' API server.
+python3-etcd3gw, and the requests of Kubernetes' API server. --npm also downloads and tests npm's etcd3.
 
-usage: clients.py SERVER
+usage: clients.py SERVER [--npm]
 
 Prints each check that fails, and a last line `N passed, M failed`.
 """
@@ -159,7 +159,7 @@ def main():
         ready = [member.start() for member in trial.members]
         try:
             trial.check("three members start", all([until(each) for each in ready]))
-            with Foreign(trial) as foreign:  # these clients wait most of the time, so they run concurrently
+            with Foreign(trial, with_npm="--npm" in sys.argv) as foreign:  # these clients wait most of the time, so they run concurrently
                 try_etcdctl(trial)
                 try_election(trial)
                 try_mirror(trial)

@@ -3,7 +3,6 @@
 import os
 import pathlib
 import re
-import shutil
 import subprocess
 import sys
 
@@ -16,23 +15,21 @@ COUNTS = re.compile(r"(\d+) passed, (\d+) failed")
 
 
 class Foreign:
-    def __init__(self, trial):
+    def __init__(self, trial, with_npm):
         self.trial = trial
+        self.with_npm = with_npm
         self.running = {}
 
     def __enter__(self):
         hosts = [f"127.0.0.1:{member.client}" for member in self.trial.members]
         self._start("python3-etcd3gw", [sys.executable, str(HERE / "etcd3gw_tests.py"), hosts[1].split(":")[1]])
-        if shutil.which("npm"):
+        if self.with_npm:
             install = ("[ -d node_modules/etcd3 ] || "
                        f"npm install --prefix . --no-package-lock --no-audit --no-fund {NPM_PACKAGE} >npm.log 2>&1")
             NPM_FOLDER.mkdir(parents=True, exist_ok=True)
             self._start("npm's etcd3", ["sh", "-c", f'{install} || {{ cat npm.log; exit 1; }}; exec node "$@"',
                                         "sh", str(HERE / "npm_etcd3.js"), *hosts], cwd=NPM_FOLDER,
                         env=dict(os.environ, NODE_PATH=str(NPM_FOLDER / "node_modules")))
-        else:
-            print("SKIPPED: npm's etcd3, because npm is not installed; run scripts/setup test")
-            self.trial.check("npm is installed in CI", "CI" not in os.environ)
         return self
 
     def _start(self, name, command, **more):

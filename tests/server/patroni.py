@@ -4,11 +4,10 @@ Authentication is enabled, and Patroni's user may access only its own keys.
 
 usage: patroni.py SERVER
 
-Needs Debian's packages `patroni` and `postgresql`. Both run as the user postgres. Prints each check that fails, and a last
-line `N passed, M failed`.
+Unpacks Debian's Patroni and PostgreSQL, which need the packages of `scripts/setup night`. Prints each check that fails,
+and a last line `N passed, M failed`.
 """
 
-import glob
 import json
 import os
 import pathlib
@@ -23,6 +22,9 @@ import urllib.request
 from serving import PATIENCE, Trial, free_ports, kill, members_of, until
 
 FLAG = "--anonymous-member-list-and-keepalive"
+UNPACK = pathlib.Path(__file__).resolve().parents[2] / "scripts/unpack"
+# PostgreSQL refuses to run as root.
+ACCOUNT = {"user": "nobody", "group": "nogroup", "extra_groups": []} if os.geteuid() == 0 else {}
 CONFIGURATION = """
 scope: trial
 name: {name}
@@ -52,20 +54,20 @@ postgresql:
 class Postgres:
     """A PostgreSQL server with its Patroni process."""
 
-    def __init__(self, folder, name, hosts):
-        self.folder, self.name = folder, name
+    def __init__(self, packages, folder, name, hosts):
+        self.packages, self.folder, self.name = packages, folder, name
         self.rest, self.port = free_ports(2)
         self.file = folder / f"{name}.yml"
-        bin_folder = sorted(glob.glob("/usr/lib/postgresql/*/bin"))[-1]
+        self.programs = packages / "usr/lib/postgresql/15/bin"
         self.file.write_text(CONFIGURATION.format(name=name, rest=self.rest, port=self.port, folder=folder,
-                                                  hosts=", ".join(f'"{host}"' for host in hosts), bin=bin_folder))
+                                                  hosts=", ".join(f'"{host}"' for host in hosts), bin=self.programs))
         self.process = None
 
     def start(self):
         with (self.folder / f"{self.name}.log").open("a") as log:
-            self.process = subprocess.Popen(["patroni", str(self.file)], stdout=log, stderr=log, user="postgres",
-                                            group="postgres", extra_groups=[], start_new_session=True,
-                                            env=dict(os.environ, HOME=str(self.folder)))
+            self.process = subprocess.Popen(
+                [self.packages / "usr/bin/patroni", self.file], stdout=log, stderr=log, start_new_session=True, cwd=self.folder,
+                env=dict(os.environ, HOME=self.folder, PYTHONPATH=self.packages / "usr/lib/python3/dist-packages"), **ACCOUNT)
 
     def crash(self):
         """Kills Patroni and PostgreSQL, like the loss of a machine."""
@@ -98,7 +100,7 @@ class Postgres:
         return status.get("state") in ("running", "streaming") and status.get("role") == "replica"
 
     def sql(self, text):
-        done = subprocess.run(["psql", "-h", "127.0.0.1", "-p", str(self.port), "-U", "postgres", "-Atc", text],
+        done = subprocess.run([self.programs / "psql", "-h", "127.0.0.1", "-p", str(self.port), "-U", "postgres", "-Atc", text],
                               capture_output=True, text=True, timeout=PATIENCE, check=False)
         return done.stdout.strip()
 
@@ -147,11 +149,14 @@ def lose_the_primary(trial, first, second):
 def main():
     folder = pathlib.Path(tempfile.mkdtemp())
     (folder / "postgres").mkdir()
+    packages = folder / "packages"
+    subprocess.run([UNPACK, "bookworm", packages, "patroni", "postgresql-15", "postgresql-client-15"], check=True)
     trial = Trial(members_of(sys.argv[1], folder, ("a", "b", "c")))
     hosts = [f"127.0.0.1:{member.client}" for member in trial.members]
-    first, second = (Postgres(folder / "postgres", name, hosts) for name in ("first", "second"))
+    first, second = (Postgres(packages, folder / "postgres", name, hosts) for name in ("first", "second"))
     folder.chmod(0o755)
-    shutil.chown(folder / "postgres", "postgres", "postgres")
+    if ACCOUNT:
+        shutil.chown(folder / "postgres", ACCOUNT["user"], ACCOUNT["group"])
     try:
         trial.check("three members start", all([until(r) for r in [m.start() for m in trial.members]]))
         enable_authentication(trial)

@@ -1,5 +1,5 @@
-# The steps of CI (`./dev test`) and of the nightly tests (`./dev night`) as tests of ctest. `./dev test battery` runs
-# one of them. They are a separate project, because some steps are builds with their own tests.
+# The steps of `make test` (label user), the other steps of CI (ci) and the nightly tests (night) as tests of ctest.
+# `./dev test battery` runs one of them. They are a separate project, because some steps are builds with their own tests.
 cmake_minimum_required(VERSION 3.25)
 project(quorate_steps LANGUAGES NONE)
 enable_testing()
@@ -34,35 +34,62 @@ function(step label kind name)
     COST ${processors}
     RUN_SERIAL $<STREQUAL:${kind},alone>
     TIMEOUT $<IF:$<STREQUAL:${label},night>,20000,3600>
-    FIXTURES_REQUIRED release)
-  if(label STREQUAL "ci" AND NOT name STREQUAL "battery" AND NOT memory_is_unusable)
+    FIXTURES_REQUIRED $<IF:$<STREQUAL:${label},user>,user_build,release_build>)
+  if(NOT label STREQUAL "night" AND NOT name STREQUAL "battery" AND NOT memory_is_unusable)
     set_tests_properties(${name} PROPERTIES ENVIRONMENT TMPDIR=/dev/shm)
   endif()
+endfunction()
+
+# build_step(<name> <preset> <target>...)
+# Adds a build, which runs before the selected steps that have its name in FIXTURES_REQUIRED.
+function(build_step name preset)
+  add_test(NAME ${name} COMMAND nice scripts/dev/build ${preset} ${ARGN} WORKING_DIRECTORY "${ROOT}")
+  set_tests_properties(${name} PROPERTIES FIXTURES_SETUP ${name} RESOURCE_LOCK ${preset} PROCESSORS ${JOBS} COST 1000 TIMEOUT 7200)
+endfunction()
+
+# seeds(<variable> <part> <count>)
+# Returns a range of new seeds for one part of a nightly test.
+function(seeds variable part count)
+  math(EXPR first "${SEED} + (${part} - 1) * ${count}")
+  math(EXPR last "${first} + ${count} - 1")
+  set(${variable} ${first}..${last} PARENT_SCOPE)
 endfunction()
 
 set(quorate build/quorate)
 set(quorate_lab build/quorate-lab)
 set(python /usr/bin/python3)  # Debian's Python has the packages that scripts/setup installs
 set(with_etcd scripts/with-etcd)  # puts etcd, etcdctl and etcdutl of Debian 13 into PATH
+set(with_prometheus scripts/with-prometheus)
+set(unit_tests env MALLOC_PERTURB_=165 scripts/ctest build -j ${JOBS})  # MALLOC_PERTURB_ overwrites freed memory
+set(slowest_unit_tests "^Shrink.(TenThousandSteps|ALackOfProgress)")
+
+build_step(user_build release quorate quorate-lab all_tests)
+build_step(release_build release all all_tests playground)
+build_step(asan_build asan quorate)
+
+# The steps of `make test`. They need only the packages of `scripts/setup build test`, and download nothing.
+step(user busy unit_tests ${unit_tests} -LE long)
+step(user busy lab ${quorate_lab} lab --runs 200 --jobs ${JOBS})
+step(user busy sim_short ${quorate_lab} sim --seeds 1..200 --jobs ${JOBS})
+step(user busy sim_server_short ${quorate_lab} sim --server --seeds 1..20 --for 30s --jobs ${JOBS})
+step(user waits clients ${python} tests/server/clients.py ${quorate})
+step(user waits make_run ${python} tests/server/run.py ${quorate})
 
 add_test(NAME lint COMMAND scripts/dev/lint WORKING_DIRECTORY "${ROOT}")
-add_test(NAME release_build COMMAND scripts/dev/build release WORKING_DIRECTORY "${ROOT}")
-set_tests_properties(lint release_build PROPERTIES LABELS ci TIMEOUT 7200)
-set_tests_properties(release_build PROPERTIES FIXTURES_SETUP release PROCESSORS ${JOBS})
+set_tests_properties(lint PROPERTIES LABELS ci)
 
-# The unit tests. MALLOC_PERTURB_ overwrites freed memory. Running all unit tests with sanitizers takes half an hour,
-# so CI repeats only the library's tests with ThreadSanitizer.
-step(ci busy unit_tests env MALLOC_PERTURB_=165 scripts/ctest build -j ${JOBS})
+# More unit tests. Running all of them with sanitizers takes half an hour, so CI repeats only the library's tests with
+# ThreadSanitizer.
+step(ci busy unit_tests_long ${unit_tests} -L long -E ${slowest_unit_tests})
 step(ci busy tsan_library sh -c "scripts/dev/build tsan library_test && build/tsan/bin/library_test --gtest_brief=1")
 
 # Model checking and simulations.
 step(ci busy check ${quorate_lab} check --jobs ${JOBS})
 step(ci busy check_random ${quorate_lab} check --random 1..2000 --jobs ${JOBS} --output build/random-failure.transcript)
-step(ci busy sim ${quorate_lab} sim --seeds 1..1000 --jobs ${JOBS})
-step(ci busy sim_server ${quorate_lab} sim --server --seeds 1..60 --for 30s --jobs ${JOBS})
+step(ci busy sim ${quorate_lab} sim --seeds 201..1000 --jobs ${JOBS})
+step(ci busy sim_server ${quorate_lab} sim --server --seeds 21..60 --for 30s --jobs ${JOBS})
 step(ci busy sim_tls sh -c
   "${quorate_lab} sim --tls --seeds 97..104 --jobs ${JOBS} && ${quorate_lab} sim --tls --server --seeds 99..100 --jobs ${JOBS}")
-step(ci busy lab ${quorate_lab} lab --runs 200 --jobs ${JOBS})
 step(ci busy lab_elections ${quorate_lab} lab Election --runs 10000 --jobs ${JOBS})
 step(ci busy lab_table bash -o pipefail -c
   "${quorate_lab} lab --runs 20 --jobs ${JOBS} --table | (! grep -vxFf docs/lab-suite.md)")
@@ -76,7 +103,6 @@ step(ci waits battery scripts/dev/battery --at-once 4)
 # Tests of the server with etcd's clients, and comparisons with etcd (docs/server.md).
 step(ci waits rpcs ${with_etcd} ${python} tests/server/rpcs/run.py ${quorate})
 step(ci waits random ${with_etcd} ${python} tests/server/random_requests.py ${quorate})
-step(ci waits clients ${with_etcd} ${python} tests/server/clients.py ${quorate})
 step(ci waits ctl ${with_etcd} ${python} tests/server/ctl/side_by_side.py ${quorate})
 step(ci waits restore ${with_etcd} ${python} tests/server/restore.py ${quorate})
 step(ci waits members ${with_etcd} ${python} tests/server/members.py ${quorate})
@@ -84,9 +110,15 @@ step(ci waits tls ${with_etcd} ${python} tests/server/tls.py ${quorate})
 step(ci waits access ${with_etcd} ${python} tests/server/access.py ${quorate})
 step(ci alone abuse ${with_etcd} ${python} tests/server/abuse.py ${quorate})
 step(ci busy costly_requests ${python} tests/server/costly_requests.py ${quorate})
-step(ci waits operate ${with_etcd} ${python} tests/server/operate.py ${quorate})
-step(ci waits make_run ${with_etcd} ${python} tests/server/run.py ${quorate})
+step(ci waits operate ${with_etcd} ${with_prometheus} ${python} tests/server/operate.py ${quorate})
 step(ci alone stalled ${with_etcd} ${python} tests/server/stalled.py ${quorate} 64 20)
+
+# The server with AddressSanitizer and UndefinedBehaviorSanitizer.
+set(with_asan scripts/with-asan-reports ${with_etcd} ${python})
+step(ci waits asan_clients ${with_asan} tests/server/clients.py build/asan/quorate --npm)
+step(ci waits asan_members ${with_asan} tests/server/members.py build/asan/quorate)
+step(ci waits asan_rpcs ${with_asan} tests/server/rpcs/run.py build/asan/quorate)
+set_tests_properties(asan_clients asan_members asan_rpcs PROPERTIES FIXTURES_REQUIRED asan_build)
 
 # The web pages in a browser, and the core in WebAssembly against the native core. web_check runs first, because it
 # installs the packages of npm.
@@ -104,33 +136,42 @@ step(ci alone bench_etcd ${with_etcd} ${python} tests/server/bench_etcd.py ${quo
 # Tests of the examples, the packages, and the code and commands in README.md and docs/.
 step(ci busy examples ${python} tests/run_python.py packages/examples)
 step(ci waits packages ${python} tests/run_python.py packages)
-step(ci waits docs ${with_etcd} ${python} tests/run_python.py packages/docs)
+step(ci waits docs ${with_etcd} ${with_prometheus} ${python} tests/run_python.py packages/docs)
 
-# The nightly tests: CI's tests in other builds, and long runs with new seeds.
-math(EXPR LAST_RANDOM "${SEED} + 200000")
-# 60 simulated days of nodes, and 5 of servers
-math(EXPR LAST_SIM "${SEED} + 60 * 1440")
-math(EXPR LAST_SERVER "${SEED} + 5 * 1440")
-math(EXPR LAST_TLS "${SEED} + 500")
+# The nightly tests: CI's tests in other builds, and long runs with new seeds. Long tests have several parts, so that a
+# step takes at most 45 minutes on two cores.
+foreach(part RANGE 1 4)
+  seeds(runs ${part} 50000)
+  seeds(nodes ${part} 21600)  # 15 simulated days
+  seeds(servers ${part} 1800)  # 30 simulated hours
+  set(sim ${quorate_lab} sim --for 1m --jobs ${JOBS})
+  step(night busy check_random_many_${part} ${quorate_lab} check --random ${runs} --jobs ${JOBS})
+  step(night busy sim_many_${part} ${sim} --seeds ${nodes})
+  step(night busy sim_server_many_${part} ${sim} --server --seeds ${servers})
+  step(night busy sim_disk_faults_${part} ${sim} --disk-faults --quiet --seeds ${nodes})
+  step(night busy sim_server_disk_faults_${part} ${sim} --server --disk-faults --quiet --seeds ${servers})
+  math(EXPR seed "${SEED} + ${part} * 10000")
+  step(night waits battery_long_${part} scripts/dev/battery --minutes 40 --seed ${seed})
+endforeach()
+seeds(runs 1 500)
+step(night busy sim_tls_many ${quorate_lab} sim --tls --seeds ${runs} --jobs ${JOBS})
+file(GLOB bug_files "${ROOT}/tests/planted_bugs/*.toml")
+foreach(file IN LISTS bug_files)
+  cmake_path(GET file STEM bugs)
+  step(night busy mutants_${bugs} scripts/dev/mutants ${bugs})
+endforeach()
+step(night busy unit_tests_slowest ${unit_tests} -R ${slowest_unit_tests})
+step(night busy portable_gcc env CXXFLAGS=-O1 scripts/dev/portable gcc)
+step(night busy portable_libcxx scripts/dev/portable libcxx)
 step(night busy asan scripts/dev/test asan)
 step(night busy asan_long scripts/dev/test asan -L long)
 step(night busy tsan scripts/dev/test tsan)
 step(night busy coverage scripts/dev/coverage)
 step(night busy tidy scripts/dev/tidy)
 step(night busy check_large ${quorate_lab} check --night --states 12000000)
-step(night busy check_random_many ${quorate_lab} check --random ${SEED}..${LAST_RANDOM} --jobs ${JOBS})
 step(night busy repair_model sh -c "scripts/dev/build release repair_model && build/bin/repair_model --night")
-step(night busy sim_many ${quorate_lab} sim --seeds ${SEED}..${LAST_SIM} --for 1m --jobs ${JOBS})
-step(night busy sim_server_many ${quorate_lab} sim --server --seeds ${SEED}..${LAST_SERVER} --for 1m --jobs ${JOBS})
-step(night busy sim_disk_faults ${quorate_lab} sim --disk-faults --quiet --seeds ${SEED}..${LAST_SIM} --for 1m --jobs ${JOBS})
-step(night busy sim_server_disk_faults
-  ${quorate_lab} sim --server --disk-faults --quiet --seeds ${SEED}..${LAST_SERVER} --for 1m --jobs ${JOBS})
-step(night busy sim_tls_many ${quorate_lab} sim --tls --seeds ${SEED}..${LAST_TLS} --jobs ${JOBS})
-step(night busy mutants_all scripts/dev/mutants)
 step(night busy web_stories_many env QUORATE_SEEDS=100 ONLY=seeds scripts/dev/web test playground)
-step(night busy web_wasm_rebuilt sh -c
-  "scripts/setup wasm && lab/playground/wasm/build.py build && QUORATE_WASM=${ROOT}/build/playground.wasm scripts/dev/web test wasm")
-step(night busy fuzz_long scripts/dev/fuzz 240)
+step(night busy fuzz_long scripts/dev/fuzz 200)
 step(night busy costly_requests_search ${python} tests/server/costly_requests.py ${quorate} --seconds 2400 --seed ${SEED})
 step(night busy rocks_killed env QUORATE_CRASH_ROUNDS=1000 QUORATE_CRASH_FIRST=${SEED}
   build/bin/store_rocks_test --gtest_filter=RocksCrash.*)
@@ -139,13 +180,12 @@ step(night busy lab_whole_tsan sh -c
   "scripts/dev/build tsan quorate-lab && build/tsan/quorate-lab lab --on processes --seed ${SEED} --jobs 6")
 step(night waits rpcs_newest ${with_etcd} --newest ${python} tests/server/rpcs/run.py ${quorate} --live)
 step(night waits random_newest ${with_etcd} --newest ${python} tests/server/random_requests.py ${quorate})
-step(night waits battery_long scripts/dev/battery --minutes 180 --seed ${SEED})
 step(night waits patroni sh -c "scripts/setup night && exec ${with_etcd} ${python} tests/server/patroni.py ${quorate}")
 step(night waits etcd_suite sh -c "scripts/setup night && exec ${python} tests/server/etcd_suite.py ${quorate}")
-step(night waits clients_newest ${with_etcd} --newest ${python} tests/server/clients.py ${quorate})
+step(night waits clients_newest ${with_etcd} --newest ${python} tests/server/clients.py ${quorate} --npm)
 step(night waits ctl_newest ${with_etcd} --newest ${python} tests/server/ctl/side_by_side.py ${quorate})
 step(night alone kubeadm sh -c
   "scripts/setup night && exec ${with_etcd} --newest ${python} tests/server/kubeadm.py ${quorate}")
 step(night busy packages_whole env QUORATE_WHOLE_PACKAGES=1 ${python} tests/run_python.py packages)
-step(night waits docs_whole env QUORATE_WHOLE_TUTORIAL=1 ${with_etcd} ${python} tests/run_python.py packages/docs)
+step(night waits docs_whole env QUORATE_WHOLE_TUTORIAL=1 ${with_etcd} ${with_prometheus} ${python} tests/run_python.py packages/docs)
 step(night alone stalled_large ${with_etcd} ${python} tests/server/stalled.py ${quorate} 1024 100)

@@ -24,7 +24,7 @@ SECONDS = 900 if WHOLE else 1
 # docs_test.py runs the commands on these pages.
 ELSEWHERE = ("docs/tutorial.md", "docs/c-abi.md")
 LISTED = re.compile(r"\./dev (battery|mutants)\b")
-LONG = re.compile(r"\./dev (fuzz|night|test|transcripts)\b")
+LONG = re.compile(r"\./dev (fuzz|night|portable|test|transcripts)\b")
 CLIENT = re.compile(r"^(etcdctl|quorate ctl|quorate top) ", re.M)
 # When a server has printed one of these lines, it has created its directory and can be restarted.
 BEGUN = re.compile(b"ready to serve client requests|cannot connect to")
@@ -117,7 +117,8 @@ class CommandsTest(unittest.TestCase):
     def test_make(self):
         """Checks that the `make` commands on all pages exist, and that CI runs the scripts behind them."""
         typed = {line.split("#")[0].strip() for page in pages() for _, text in blocks(page, "sh") for line in text.splitlines()}
-        done = {"make build": "scripts/dev/build", "make run": "scripts/run", "make test": ".ci/run"}
+        done = {"make build": "scripts/dev/build", "make run": "scripts/run", "make test": "dev test",
+                "make play": "quorate-lab play"}
         self.assertLessEqual({line for line in typed if line.startswith("make")}, set(done))
         for line, by in done.items():
             self.assertIn(by.removeprefix("scripts/"), run(*line.split(), "-n", cwd=ROOT).replace("dev build", "dev/build"))
