@@ -5,6 +5,8 @@
 #include <netinet/tcp.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -213,7 +215,9 @@ Result<void> ClientLoop::turn(Duration patience) {
   std::array<epoll_event, 128> events{};
   const auto nanoseconds = std::max<std::int64_t>(0, std::chrono::nanoseconds{patience}.count());
   const timespec wait{nanoseconds / 1'000'000'000, nanoseconds % 1'000'000'000};
-  const int ready = ::epoll_pwait2(epoll_.number(), events.data(), events.size(), &wait, nullptr);
+  // Before version 2.35, glibc has no function for this system call.
+  const auto ready =
+      ::syscall(SYS_epoll_pwait2, epoll_.number(), events.data(), events.size(), &wait, nullptr, 0);
   for (int i = 0; i < ready; ++i) {
     const epoll_event& event = events[static_cast<std::size_t>(i)];
     auto& driven = *static_cast<Driven*>(event.data.ptr);
