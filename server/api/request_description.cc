@@ -56,7 +56,7 @@ constexpr std::array<std::string_view, std::variant_size_v<kv::Request>> kNames{
 // Returns the fields that may be logged, each followed by a space. For a transaction, these include
 // the fields of its first operation.
 template <class T>
-std::string members_of(const T& request) {
+std::string describe_fields(const T& request) {
   std::string text;
   if constexpr (requires { request.key; }) {
     text += "key:" + quoted(request.key) + " ";
@@ -71,7 +71,8 @@ std::string members_of(const T& request) {
     text += "operations:" + std::to_string(request.success.size() + request.failure.size()) + " ";
     const auto& shown = request.success.empty() ? request.failure : request.success;
     if (!shown.empty()) {
-      text += std::visit([](const auto& first) { return members_of(first); }, shown[0].request);
+      text +=
+          std::visit([](const auto& first) { return describe_fields(first); }, shown[0].request);
     }
   }
   return text;
@@ -79,13 +80,14 @@ std::string members_of(const T& request) {
 
 }  // namespace
 
-std::string describe(const kv::RangeRequest& request) { return members_of(request); }
+std::string describe(const kv::RangeRequest& request) { return describe_fields(request); }
 
-std::string describe(const kv::TxnRequest& request) { return members_of(request); }
+std::string describe(const kv::TxnRequest& request) { return describe_fields(request); }
 
 std::string describe(const kv::StoreCommand& command) {
   return std::string{kNames.at(command.request.index())} + ":<" +
-         std::visit([](const auto& request) { return members_of(request); }, command.request) + ">";
+         std::visit([](const auto& request) { return describe_fields(request); }, command.request) +
+         ">";
 }
 
 }  // namespace quorate::server

@@ -20,7 +20,8 @@ void add_serve_command(CLI::App& app, int& exit_code) {
       app.add_subcommand("serve", "Run a server for etcd's clients, with etcd's flags");
   command->prefix_command();
   command->set_help_flag();
-  command->callback([command, &exit_code] { exit_code = run_server(command->remaining()); });
+  command->callback(
+      [command, &exit_code] { exit_code = server::run_server(command->remaining()); });
 }
 
 // Passes `first` and the raw arguments to ctl::run(), because CLI11 cannot parse all forms of

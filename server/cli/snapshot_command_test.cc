@@ -8,7 +8,7 @@ namespace {
 
 using ::testing::HasSubstr;
 
-TEST(server::SnapshotStatus, IsPrintedInTheFormatsOfEtcdutl) {
+TEST(SnapshotStatus, IsPrintedInTheFormatsOfEtcdutl) {
   const server::SnapshotStatus status{0xfe01cf57, 10, 7, 2109440};
   EXPECT_EQ(status_text(status, "simple").value(), "fe01cf57, 10, 7, 2.1 MB\n");
   EXPECT_EQ(status_text(status, "json").value(),

@@ -13,7 +13,7 @@
 namespace quorate::server {
 namespace {
 
-using testing::HasSubstr;
+using ::testing::HasSubstr;
 
 // Receives the notifications in place of systemd.
 class Manager {
@@ -42,7 +42,7 @@ class Manager {
 
 TEST(ServeNotify, SendsToAPathOrAnAbstractAddress) {
   const std::string name = "quorate_notify_" + std::to_string(::getpid());
-  for (const std::string& socket : {testing::TempDir() + name, "@" + name}) {
+  for (const std::string& socket : {::testing::TempDir() + name, "@" + name}) {
     const Manager manager{socket};
     EXPECT_TRUE(notify(socket, "READY=1").ok());
     EXPECT_EQ(manager.heard(), "READY=1");

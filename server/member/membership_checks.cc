@@ -19,7 +19,7 @@ constexpr Duration kQueryTimeout = std::chrono::seconds{1};
 Result<std::vector<env::Address>> all_of(const std::vector<std::vector<std::string>>& members) {
   std::vector<env::Address> all;
   for (const auto& urls : members) {
-    auto addresses = addresses_of(urls);
+    auto addresses = server::addresses_of(urls);
     if (!addresses) {
       return invalid("--initial-cluster: " + addresses.error().message);
     }
