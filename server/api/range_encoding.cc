@@ -1,5 +1,6 @@
 #include "server/api/range_encoding.h"
 
+#include <tuple>
 #include <utility>
 
 #include "base/assert.h"
@@ -30,7 +31,7 @@ std::optional<Bytes> encode_range(const pb::ResponseHeader& header, kv::RangeRes
     const bool fits = encoded.size() + size <= most;
     if (fits) {
       std::uint8_t* at = reinterpret_cast<std::uint8_t*>(encoded.extend(size).data());
-      part.SerializeWithCachedSizesToArray(at);
+      std::ignore = part.SerializeWithCachedSizesToArray(at);
     }
     return fits;
   };

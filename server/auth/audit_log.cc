@@ -8,6 +8,7 @@
 #include <array>
 #include <memory>
 #include <string_view>
+#include <tuple>
 #include <utility>
 
 #include "server/grpc/request_type.h"
@@ -112,7 +113,7 @@ std::string text_of_request(const Message& request, bool shortens_strings) {
   printer.SetTruncateStringFieldLongerThan(shortens_strings ? kLongestUncheckedString
                                                             : kLongestString);
   std::string text;
-  printer.PrintToString(request, &text);
+  std::ignore = printer.PrintToString(request, &text);
   if (text.empty()) {
     return "{}";
   }

@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <iostream>
 #include <system_error>
+#include <tuple>
 #include <utility>
 
 #include "server/ctl/text_helpers.h"
@@ -179,7 +180,7 @@ bool LeaseKeeper::handle_event(const CallEvent& news) {
     return true;
   }
   pb::LeaseKeepAliveResponse answer;
-  answer.ParseFromString(news.bytes);
+  std::ignore = answer.ParseFromString(news.bytes);
   awaits_response_ = false;
   lost_ = lost_ || answer.ttl() <= 0;
   if (!lost_) {
@@ -280,7 +281,7 @@ std::optional<pb::WatchResponse> ResumingWatch::response_in(const CallEvent& new
     return std::nullopt;
   }
   pb::WatchResponse answer;
-  answer.ParseFromString(news.bytes);
+  std::ignore = answer.ParseFromString(news.bytes);
   if (restart_with_new_token(answer)) {
     return std::nullopt;
   }

@@ -11,6 +11,7 @@
 #include <cstring>
 #include <iostream>
 #include <system_error>
+#include <tuple>
 
 #include "server/ctl/ctl_commands.h"
 #include "server/ctl/text_helpers.h"
@@ -204,7 +205,7 @@ int run_snapshot_save(Context& context) {
       break;
     }
     pb::SnapshotResponse piece;
-    piece.ParseFromString(news.bytes);
+    std::ignore = piece.ParseFromString(news.bytes);
     file.write(piece.blob());
   }
   file.finish();

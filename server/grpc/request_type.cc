@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <tuple>
 
 #include "base/assert.h"
 
@@ -30,7 +31,7 @@ bool count_fields(CodedInputStream& input, const Descriptor& type, std::int64_t&
           !count_fields(input, *field->message_type(), remaining)) {
         return false;
       }
-      input.DecrementRecursionDepthAndPopLimit(outer_limit);
+      std::ignore = input.DecrementRecursionDepthAndPopLimit(outer_limit);
     } else if (!WireFormatLite::SkipField(&input, tag)) {
       return false;
     }

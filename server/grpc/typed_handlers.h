@@ -16,6 +16,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <utility>
 
 #include <google/protobuf/message_lite.h>
@@ -28,7 +29,8 @@ namespace quorate::rpc {
 inline Bytes encode(const google::protobuf::MessageLite& message) {
   const std::size_t size = message.ByteSizeLong();
   BytesBuilder out{size};
-  message.SerializeWithCachedSizesToArray(reinterpret_cast<std::uint8_t*>(out.extend(size).data()));
+  std::ignore = message.SerializeWithCachedSizesToArray(
+      reinterpret_cast<std::uint8_t*>(out.extend(size).data()));
   return out.finish();
 }
 

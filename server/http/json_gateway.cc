@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <deque>
+#include <tuple>
 #include <utility>
 
 #include "base/text.h"
@@ -62,7 +63,7 @@ std::size_t message_size(const rpc::ReplyPart& part) {
 
 Bytes json_of(const Bytes& message, const google::protobuf::Message& form) {
   const std::unique_ptr<google::protobuf::Message> parsed{form.New()};
-  parsed->ParseFromArray(message.text().data(), static_cast<int>(message.size()));
+  std::ignore = parsed->ParseFromArray(message.text().data(), static_cast<int>(message.size()));
   return Bytes::copy_of(print_json(*parsed));
 }
 
