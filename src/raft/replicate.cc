@@ -1,11 +1,13 @@
 // The leader's side of replication (5.3, 5.4.2): appends without waiting for answers, the commit
-// index, heartbeats, and CheckQuorum.
+// index, heartbeats, and CheckQuorum. pacing.h decides which messages may wait.
 #include <algorithm>
 #include <optional>
 #include <span>
 
 #include "base/assert.h"
 #include "raft/core.h"
+#include "raft/election_timing.h"
+#include "raft/pacing.h"
 
 namespace quorate::raft {
 namespace {
@@ -50,73 +52,6 @@ void load_entries_for(const Core& core, Progress& peer, Output& output) {
       {peer.id(), peer.next(), core.log.window_first().previous(), core.options.max_append_bytes});
 }
 
-// If all uncommitted entries together are smaller than this, they may wait for more entries.
-constexpr std::uint64_t kSmallBytes = std::uint64_t{64} << 10U;
-
-bool may_delay(const Core& core, const Progress& peer) {
-  return core.now < peer.sent() + core.options.batch_delay;
-}
-
-// Returns whether a few new entries for this peer should wait until there are more. They wait while
-// an append is in flight, because the peer's disk is then busy anyway. They also wait while the
-// state machine is busy, because clients may propose more as soon as they get its results.
-bool should_wait_for_more(const Core& core, const Leader& leader, const Progress& peer) {
-  const bool more_may_come = peer.inflight() > 0 || core.log.applied() < core.log.committed();
-  return more_may_come && peer.pace() == ProgressState::kReplicate &&
-         peer.next() > core.log.committed() && peer.next() <= core.log.last().index &&
-         leader.uncommitted_bytes < kSmallBytes;
-}
-
-// Returns whether `one` has acknowledged more entries than `other`. If both have acknowledged the
-// same entries, the order of the peers decides.
-bool is_ahead(const Progress& one, const Progress& other) {
-  return one.match() != other.match() ? one.match() > other.match() : &one < &other;
-}
-
-// Returns whether a majority gets the new entries without this peer, because enough other peers are
-// ahead of it. The leader sends the entries to those peers immediately. This peer receives them a
-// little later, together with newer ones. That saves messages, writes and answers.
-//
-// If a peer that is ahead stops answering, this peer soon has more entries than that one, and is
-// not delayed any more. A peer that needs entries from the leader's disk is catching up, and is not
-// delayed either. If the leader's own disk is slow, one more peer must take the leader's place in
-// the majority. In a group with a witness, this function selects no peer, because last_for()
-// already delays the witness.
-bool majority_without(const Core& core, const Leader& leader, const Progress& peer) {
-  const Index last = core.log.last().index;
-  const bool slow = core.persistence.oldest() <= core.now - core.options.batch_delay;
-  const auto gets_it = [&](const Progress& other) {
-    return other.pace() == ProgressState::kReplicate && is_ahead(other, peer) ? last : Index{};
-  };
-  return peer.votes() && peer.pace() == ProgressState::kReplicate && peer.next() <= last &&
-         peer.next() >= core.log.window_first() && !peer.has_waiting_client() &&
-         core.witnesses.empty() && reached(core, leader, slow ? Index{} : last, gets_it) == last;
-}
-
-bool may_wait(const Core& core, const Leader& leader, const Progress& peer) {
-  return may_delay(core, peer) &&
-         (should_wait_for_more(core, leader, peer) || majority_without(core, leader, peer));
-}
-
-// Returns the last entry that a peer may receive. A witness never leads, and does not vote for a
-// candidate that lacks one of its entries. If it were ahead of the other followers, the group could
-// not replace the leader. So it receives only committed entries, as long as the other voters form a
-// majority without it. A voter does not count for this majority if it is silent or is behind the
-// witness. Otherwise, the witness receives the entries that are durable on the leader, so that it
-// can still vote for this leader after a crash.
-[[gnu::cold, gnu::noinline]] Index last_for(const Core& core, const Leader& leader,
-                                            const Progress& peer) {
-  const Index last = core.log.last().index;
-  if (!core.is_witness(peer.id())) {
-    return last;
-  }
-  const auto gets_it = [&](const Progress& other) {
-    const bool keeps_up = other.pace() == ProgressState::kReplicate && other.next() > peer.match();
-    return keeps_up && !core.is_witness(other.id()) ? last : Index{};
-  };
-  return reached(core, leader, last, gets_it) == last ? core.log.committed() : core.log.stable();
-}
-
 // Returns whether the peer needs an append with entries up to `last`. A probe is sent even if there
 // are no new entries.
 bool wants_append(const Core& core, const Progress& peer, Index last) {
@@ -144,16 +79,6 @@ bool append_once(Core& core, Leader& leader, Progress& peer, Index last, Output&
     return core.log.copy(peer.next(), last, core.options.max_append_bytes, entries);
   });
   return true;
-}
-
-// Returns whether an idle follower does not know the current commit index. The leader then sends
-// the index before the next heartbeat is due.
-bool lacks_commit(const Core& core, const Progress& peer) {
-  return peer.idle() && peer.sent_commit() < std::min(peer.match(), core.log.committed());
-}
-
-bool should_send_commit(const Core& core, const Progress& peer) {
-  return lacks_commit(core, peer) && (!may_delay(core, peer) || peer.has_waiting_client());
 }
 
 // Returns true if the leader is not a majority by itself, and no peer has acknowledged an
@@ -267,18 +192,6 @@ void send_heartbeat(Core& core, const Leader& leader, Progress& peer, Output& ou
   }
 }
 
-// Returns whether the leader may delay the write of new entries, so that one write contains more of
-// them. It may do so while it delays sending them as well, and has sent them to no peer yet.
-bool writes_may_wait(const Core& core, const Leader& leader) {
-  const Index written = core.persistence.written();
-  return !core.persistence.has_pending_records() &&
-         std::ranges::none_of(leader.peers,
-                              [&](const Progress& peer) { return peer.next() > written.next(); }) &&
-         std::ranges::any_of(leader.peers, [&](const Progress& peer) {
-           return peer.votes() && may_delay(core, peer) && should_wait_for_more(core, leader, peer);
-         });
-}
-
 namespace {
 
 // Records that the sender of an answer is alive, and returns its progress. Returns null if the
@@ -375,30 +288,6 @@ void entries_loaded(Core& core, Leader& leader, const EntriesLoaded& event, Outp
     entries = event.entries.value();
     return cost_of(entries);
   });
-}
-
-Instant leader_wake_at(const Core& core, const Leader& leader) {
-  if (leader.asleep) {
-    return kNever;
-  }
-  Instant at = core.options.check_quorum ? leader.quorum_deadline : kNever;
-  for (const Progress& peer : leader.peers) {
-    at = std::min(at, peer.heartbeat_due(core.options.heartbeat_interval));
-    at = std::min(at, peer.deadline());
-    if (may_delay(core, peer) &&
-        (lacks_commit(core, peer) || peer.next() <= core.log.last().index)) {
-      at = std::min(at, peer.sent() + core.options.batch_delay);
-    }
-  }
-  at = std::min(at, core.persistence.hangs_at(core.options.persist_timeout));
-  if (!leader.reads.empty()) {
-    at = std::min(at, leader.reads.front().deadline);
-  }
-  if (core.options.quiesce_after > Duration::zero()) {
-    at = std::min(at, std::max(core.now + core.options.heartbeat_interval,
-                               leader.idle_since + core.options.quiesce_after));
-  }
-  return at;
 }
 
 }  // namespace quorate::raft

@@ -4,6 +4,7 @@
 
 #include "quorate/raft/raft.h"
 #include "raft/core.h"
+#include "raft/election_timing.h"
 
 namespace quorate::raft {
 namespace {
