@@ -191,6 +191,10 @@ void Group::transfer(NodeId target, Callback<Outcome> done, const RequestOptions
   node_->request(
       RequestKind::kOther, std::move(done),
       [&](Runtime& runtime, Done answer) {
+        if (target == kNoNode) {  // the runtime would choose a target
+          answer(refused(Refusal::kInvalid, "transfer.target: not a voter of this group"));
+          return;
+        }
         runtime.transfer(id_, target, std::move(answer), options.term);
       },
       options);

@@ -3,8 +3,10 @@
 // target is too slow, the leader ends the transfer and continues to lead.
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "raft/core.h"
+#include "raft/successor.h"
 
 namespace quorate::raft {
 
@@ -85,19 +87,22 @@ void end_transfer(Core& core, Refusal why, Output& output) {
   }
 }
 
-// Requests that the most up-to-date voter campaigns, because this leader cannot continue: its disk
+// Requests that the best successor campaigns, because this leader cannot continue: its disk
 // hangs, or it was removed. Otherwise the group would have to wait for an election timeout.
+// Priorities do not count here, because the successor gets no time to catch up.
 void request_election_by_best_peer(Core& core, Leader& leader, Output& output) {
-  const Progress* best = nullptr;
+  std::vector<PossibleSuccessor> peers;
+  peers.reserve(leader.peers.size());
   for (const Progress& peer : leader.peers) {
-    const bool may_lead = core.configuration().is_voter(peer.id()) && !core.is_witness(peer.id()) &&
-                          peer.match() >= core.log.committed();
-    if (may_lead && (best == nullptr || peer.match() > best->match())) {
-      best = &peer;
-    }
+    peers.push_back({.id = peer.id(),
+                     .is_voter = core.configuration().is_voter(peer.id()),
+                     .is_witness = core.is_witness(peer.id()),
+                     .is_responsive = peer.pace() == ProgressState::kReplicate,
+                     .match = peer.match()});
   }
-  if (best != nullptr) {
-    send(core, output, best->id(), TimeoutNow{});
+  const NodeId successor = choose_successor(peers, {.min_match = core.log.committed()});
+  if (successor != kNoNode) {
+    send(core, output, successor, TimeoutNow{});
   }
 }
 

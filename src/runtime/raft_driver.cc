@@ -125,7 +125,7 @@ void RaftDriver::run_scheduled_replicas() {
     if (group->leader() != leader) {
       sent_.on_leader_change(group->id());
       retry_at_ = now_;
-      offer_leadership(group->id(), 0);
+      offer_leadership(group->id(), {});
     }
     if (group->poisoned() && !poisoned) {
       report_event(observer_, NodeEvent::Kind::kInternalError, group->id(),
@@ -395,28 +395,26 @@ void RaftDriver::on_machine_failed(MachineFailed& failed) {
     schedule(*group);
   }
   group->end(why, failed.command);
-  offer_leadership(failed.group, 0);
+  offer_leadership(failed.group, {});
 }
 
 // If this member is the leader, but its state machine has failed at a command, transfers the
 // leadership to another voter, whose state machine may still work. Tries the voters one after the
-// other, beginning with the position `voter` in the configuration. A voter whose state machine has
+// other, except for those that it has already `tried`. A voter whose state machine has
 // failed, too, ignores the request (Replica::end).
-void RaftDriver::offer_leadership(GroupId id, std::size_t voter) {
+void RaftDriver::offer_leadership(GroupId id, std::vector<NodeId> tried) {
   const Replica* group = find(id);
   if (group == nullptr || group->failed_command() == LogPosition{} || group->leader() != self_) {
     return;
   }
-  const std::vector<NodeId>& voters = group->raft().configuration().voters;
-  if (voter >= voters.size()) {
+  const NodeId successor = group->best_successor({.excluded = tried});
+  if (successor == kNoNode) {
     return;
   }
-  if (voters[voter] == self_) {
-    return offer_leadership(id, voter + 1);
-  }
-  post(TransferLeadershipTask{id, voters[voter], [this, id, voter](const Outcome& outcome) {
+  tried.push_back(successor);
+  post(TransferLeadershipTask{id, successor, [this, id, tried](const Outcome& outcome) {
                                 if (!outcome.done()) {
-                                  offer_leadership(id, voter + 1);
+                                  offer_leadership(id, tried);
                                 }
                               }});
 }
@@ -625,23 +623,8 @@ void RaftDriver::hand_over(Replica* group) {
   if (group == nullptr) {
     return;
   }
-  const Status status = group->raft().status();
-  const Members members = group->members();
-  const PeerStatus* best = nullptr;
-  for (const PeerStatus& peer : status.peers) {
-    // Prefers members that answer, then those with a high priority, then those with many entries.
-    const auto rank = [&members](const PeerStatus& each) {
-      const Location* member = members.find(each.id);
-      return std::tuple{each.pace == ProgressState::kReplicate,
-                        member != nullptr ? member->priority : 0, each.match};
-    };
-    const bool may_lead = peer.voter && std::ranges::count(members.witnesses(), peer.id) == 0;
-    if (may_lead && (best == nullptr || rank(peer) > rank(*best))) {
-      best = &peer;
-    }
-  }
-  if (best != nullptr) {
-    group->add_event(TransferLeadership{{}, best->id},
+  if (const NodeId successor = group->best_successor({}); successor != kNoNode) {
+    group->add_event(TransferLeadership{{}, successor},
                      {[](const Outcome&, StateMachine*) {}, kNever});
     schedule(*group);
   }

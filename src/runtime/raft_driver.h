@@ -207,7 +207,7 @@ class RaftDriver final : public DriverMailbox, public PeerTransportEvents {
 
   void adopt(std::shared_ptr<Replica> group);
   void drop_removed_replicas();
-  void offer_leadership(GroupId id, std::size_t voter);
+  void offer_leadership(GroupId id, std::vector<NodeId> tried);
   void report_member_addresses(const Configuration& configuration);
   void report_addresses(const Members& members);
   void report_departed_nodes();

@@ -353,6 +353,13 @@ void RaftDriver::on_transfer_leadership(TransferLeadershipTask& ask) {
     return ask.done(*rejection);
   }
   Replica& group = *find(ask.group);
+  if (ask.target == kNoNode && group.leader() == self_) {
+    ask.target = group.best_successor({.must_be_responsive = true});
+    if (ask.target == kNoNode) {
+      ask.done(refused(Refusal::kNotReady, "no other member can lead now"));
+      return;
+    }
+  }
   group.add_request({.event = TransferLeadership{{}, ask.target},
                      .completion = {without_machine(std::move(ask.done)), kNever},
                      .term = ask.term});

@@ -430,6 +430,21 @@ void Replica::expire_command_timer(DriverTurn& turn) {
   }
 }
 
+NodeId Replica::best_successor(const raft::SuccessorConditions& conditions) const {
+  const Members members = this->members();
+  std::vector<raft::PossibleSuccessor> peers;
+  for (const PeerStatus& peer : raft().status().peers) {
+    const Location* member = members.find(peer.id);
+    peers.push_back({.id = peer.id,
+                     .is_voter = peer.voter,
+                     .is_witness = member != nullptr && member->is_witness,
+                     .is_responsive = peer.pace == ProgressState::kReplicate,
+                     .priority = member != nullptr ? member->priority : 0,
+                     .match = peer.match});
+  }
+  return raft::choose_successor(peers, conditions);
+}
+
 // Transfers the leadership to the voter with the highest priority that has caught up, if its
 // priority is higher than this member's. A new leader waits first, because the previous leader may
 // have transferred the leadership in order to stop.
@@ -448,22 +463,15 @@ void Replica::prefer_better_leader(DriverTurn& turn) {
     return;
   }
   const Members members = this->members();
-  const Location* best = members.find(at.id);
-  if (best == nullptr) {
+  const Location* self = members.find(at.id);
+  if (self == nullptr) {
     return;  // the leader is removing itself, and update_configuration() will reset handover_
   }
-  for (const PeerStatus& peer : raft().status().peers) {
-    const Location* member = members.find(peer.id);
-    const bool has_caught_up =
-        peer.pace == ProgressState::kReplicate && peer.match >= handover_->committed;
-    const bool may_lead = peer.voter && member != nullptr && !member->is_witness;
-    if (may_lead && has_caught_up && member->priority > best->priority) {
-      best = member;
-    }
-  }
+  const Location* best =
+      members.find(best_successor({.must_be_responsive = true, .min_match = handover_->committed}));
   handover_->committed = at.committed;
   handover_->next = turn.now + kFirstHandoverPause;
-  if (best->id != at.id) {
+  if (best != nullptr && best->priority > self->priority) {
     handover_->pause = std::min(2 * handover_->pause, kLongestHandoverPause);
     handover_->next = turn.now + handover_->pause;
     ReplicaEvent request{TransferLeadership{{}, best->id},

@@ -21,6 +21,7 @@
 #include "quorate/raft/codec.h"
 #include "quorate/raft/output.h"
 #include "raft/fail_stop.h"
+#include "raft/successor.h"
 #include "runtime/actor_tasks.h"
 #include "runtime/command_timer.h"
 #include "runtime/members.h"
@@ -204,6 +205,9 @@ class Replica {
   [[nodiscard]] NodeId leader() const { return leader_; }
   // Returns the members of the current configuration, with their addresses.
   [[nodiscard]] Members members() const;
+  // Returns the peer that should lead next. Returns kNoNode if there is none, or if this member
+  // does not lead.
+  [[nodiscard]] NodeId best_successor(const raft::SuccessorConditions& conditions) const;
   [[nodiscard]] Index configuration_index() const { return configuration_index_; }
 
   // Used by the driver: the earliest timer of this group, and whether the group has a turn soon.

@@ -121,6 +121,8 @@ class Runtime final : public PeerRequests {
   // Passes the current configuration to `revise`, and changes the group to the returned one.
   void change(GroupId group, ReviseConfiguration revise, Done done,
               const RequestConditions& conditions = {});
+  // Transfers the leadership. The target kNoNode means the best responsive successor
+  // (raft/successor.h). If there is none, the request is refused as not ready.
   void transfer(GroupId group, NodeId target, Done done, Term term = {});
   // Skips the command at which the leader's state machine has failed, on all members.
   void skip_failed_command(GroupId group, Index index, Done done);

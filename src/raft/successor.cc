@@ -1,0 +1,26 @@
+#include "raft/successor.h"
+
+#include <algorithm>
+#include <tuple>
+
+namespace quorate::raft {
+
+NodeId choose_successor(std::span<const PossibleSuccessor> peers,
+                        const SuccessorConditions& conditions) {
+  const auto rank = [](const PossibleSuccessor& peer) {
+    return std::tuple{peer.is_responsive, peer.priority, peer.match};
+  };
+  const PossibleSuccessor* best = nullptr;
+  for (const PossibleSuccessor& peer : peers) {
+    const bool may_lead = peer.is_voter && !peer.is_witness;
+    const bool meets_conditions = (peer.is_responsive || !conditions.must_be_responsive) &&
+                                  peer.match >= conditions.min_match &&
+                                  std::ranges::count(conditions.excluded, peer.id) == 0;
+    if (may_lead && meets_conditions && (best == nullptr || rank(peer) > rank(*best))) {
+      best = &peer;
+    }
+  }
+  return best != nullptr ? best->id : kNoNode;
+}
+
+}  // namespace quorate::raft

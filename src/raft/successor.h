@@ -1,0 +1,36 @@
+// The rule by which a leader chooses its successor, for example before it stops.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <vector>
+
+#include "quorate/types.h"
+
+namespace quorate::raft {
+
+// What the leader knows about a peer.
+struct PossibleSuccessor {
+  NodeId id;
+  bool is_voter = true;
+  bool is_witness = false;
+  bool is_responsive = true;  // the peer accepts appends (ProgressState::kReplicate)
+  std::int32_t priority = 0;
+  Index match = {};
+};
+
+// The conditions that depend on the reason for the change of the leader.
+struct SuccessorConditions {
+  // A leader that can continue sets this, because it accepts no commands during a transfer.
+  bool must_be_responsive = false;
+  Index min_match = {};
+  std::vector<NodeId> excluded = {};
+};
+
+// Returns the best voter that is no witness and meets the conditions, or kNoNode. Prefers
+// responsive peers, then those with a higher priority, then those with more entries, and then the
+// first one.
+[[nodiscard]] NodeId choose_successor(std::span<const PossibleSuccessor> peers,
+                                      const SuccessorConditions& conditions);
+
+}  // namespace quorate::raft

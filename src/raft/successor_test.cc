@@ -1,0 +1,40 @@
+#include "raft/successor.h"
+
+#include <gtest/gtest.h>
+
+namespace quorate::raft {
+namespace {
+
+TEST(Successor, IsNeitherALearnerNorAWitness) {
+  std::vector<PossibleSuccessor> peers{{.id = NodeId{1}, .is_voter = false},
+                                       {.id = NodeId{2}, .is_witness = true}};
+  EXPECT_EQ(choose_successor(peers, {}), kNoNode);
+  peers.push_back({.id = NodeId{3}, .is_responsive = false, .priority = -1});
+  EXPECT_EQ(choose_successor(peers, {}), NodeId{3});
+}
+
+TEST(Successor, IsChosenByResponsivenessThenPriorityThenLog) {
+  const std::vector<PossibleSuccessor> peers{
+      {.id = NodeId{1}, .is_responsive = false, .priority = 9, .match = Index{9}},
+      {.id = NodeId{2}, .match = Index{5}},
+      {.id = NodeId{3}, .match = Index{5}},
+      {.id = NodeId{4}, .match = Index{6}},
+      {.id = NodeId{5}, .priority = 1, .match = Index{1}}};
+  SuccessorConditions conditions;
+  for (const NodeId expected : {NodeId{5}, NodeId{4}, NodeId{2}, NodeId{3}, NodeId{1}, kNoNode}) {
+    EXPECT_EQ(choose_successor(peers, conditions), expected);
+    conditions.excluded.push_back(expected);
+  }
+}
+
+TEST(Successor, MeetsTheConditionsOfTheCaller) {
+  const std::vector<PossibleSuccessor> peers{
+      {.id = NodeId{1}, .match = Index{4}},
+      {.id = NodeId{2}, .is_responsive = false, .match = Index{5}}};
+  EXPECT_EQ(choose_successor(peers, {.must_be_responsive = true}), NodeId{1});
+  EXPECT_EQ(choose_successor(peers, {.min_match = Index{5}}), NodeId{2});
+  EXPECT_EQ(choose_successor(peers, {.must_be_responsive = true, .min_match = Index{5}}), kNoNode);
+}
+
+}  // namespace
+}  // namespace quorate::raft
