@@ -34,8 +34,9 @@ inline Result<std::string> read_state(env::Files& files, const std::string& fold
   constexpr std::uint64_t kLargestFile = std::uint64_t{1} << 40U;
   auto state = env::read_all(files, env::join(folder, kStateFile), kLargestFile);
   const std::string path = env::join(folder, kChecksumFile);
-  if (!state || !files.exists(path)) {  // earlier versions wrote no checksum
-    return state;
+  QUORATE_RETURN_IF_ERROR(state);
+  if (!files.exists(path)) {
+    return corrupt(path + " is missing");
   }
   const auto checksum = env::read_all(files, path, kLargestFile);
   if (checksum && checksum.value() != std::to_string(wire::checksum_of(state.value()))) {

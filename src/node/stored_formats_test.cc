@@ -1,9 +1,11 @@
-// Tests that this version reads the data of all earlier formats. For each format, tests/formats
+// Tests that this version reads the data of all supported formats. For each format, tests/formats
 // contains the data directory of a node (docs/testing.md). The commands and snapshots in these
 // directories have the types below, so change these types only as docs/upgrades.md permits.
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <deque>
+#include <fstream>
 #include <list>
 #include <set>
 
@@ -88,12 +90,22 @@ class StoredFormats : public TypedApiTest {
 };
 
 TEST_F(StoredFormats, TheSnapshotAndTheLogOfEachFormatAreReplayed) {
-  ASSERT_TRUE(std::filesystem::exists("tests/formats/1"));
+  ASSERT_TRUE(std::filesystem::exists("tests/formats/2"));
   for (const auto& stored : std::filesystem::directory_iterator{"tests/formats"}) {
     SCOPED_TRACE(stored.path());
     std::filesystem::remove_all(options_.directory);
     std::filesystem::copy(stored, options_.directory, std::filesystem::copy_options::recursive);
     expect_written_state();
+  }
+}
+
+TEST_F(StoredFormats, TheDirectoryOfADevelopmentBuildIsRefused) {
+  std::filesystem::create_directories(options_.directory);
+  std::ofstream{options_.directory + "/identity"} << "quorate directory, version 1\n";
+  for (const Start start : {Start::kAgain, Start::kNewCluster, Start::kJoin}) {
+    options_.start = start;
+    EXPECT_THAT(quorate::open<Archive>(options_).error().message,
+                ::testing::HasSubstr("identity has an unknown format"));
   }
 }
 
@@ -118,30 +130,21 @@ TEST_F(StoredFormats, DISABLED_WriteTheCurrentFormat) {
   expect_written_state();
 }
 
-// The directories contain only some versions of this format (runtime/members.h).
-TEST(StoredMembers, EachVersionIsReadable) {
-  const auto decoded = [](const std::string& bytes) {
-    return Members::decode(Bytes::copy_of(bytes)).value();
-  };
-  const std::string member = "\x01\x07\x01\x50\x01h"s;  // one member: n7 at h:80, to be promoted
-  Location location{NodeId{7}, {"h", 80}, true};
-  Members expected;
-  expected.set(location);
-  EXPECT_EQ(decoded("\x01" + member), expected);
-  const std::string others = "\x01\x51\x01i"s;
-  location.others = {{"i", 81}};
-  expected.set(location);
-  EXPECT_EQ(decoded("\x02" + member + others), expected);
-  const std::string skipped = "\x01\x09\x02"s;
-  expected.skip_command({Index{9}, Term{2}});
-  EXPECT_EQ(decoded("\x03" + member + others + skipped), expected);
-  const std::string priority_and_data = "\x05\x01z"s;
-  location.priority = 5;
-  location.data = "z";
-  expected.set(location);
-  EXPECT_EQ(decoded("\x04" + member + others + priority_and_data + skipped), expected);
-  expected.set_read_only(true);
-  EXPECT_EQ(decoded("\x05" + member + others + priority_and_data + skipped + "\x01"), expected);
+// The directories use only some fields of this format (runtime/members.h).
+TEST(StoredMembers, AllFieldsKeepTheirEncoding) {
+  Members members;
+  members.set({NodeId{7}, {"h", 80}, true, {{"i", 81}}, 5, "z"});
+  members.skip_command({Index{9}, Term{2}});
+  members.set_read_only(true);
+  const std::string bytes =
+      "\x05\x01"           // version 5, one member
+      "\x07\x01\x50\x01h"  // n7, to be promoted, at h:80
+      "\x01\x51\x01i"      // also at i:81
+      "\x05\x01z"          // priority and data
+      "\x01\x09\x02"       // one skipped command
+      "\x01";              // read-only
+  EXPECT_EQ(members.encode().text(), bytes);
+  EXPECT_EQ(Members::decode(Bytes::copy_of(bytes)).value(), members);
 }
 
 }  // namespace

@@ -8,11 +8,7 @@
 namespace quorate {
 namespace {
 
-constexpr std::uint8_t kOneAddress = 1;
-constexpr std::uint8_t kSeveralAddresses = 2;
-constexpr std::uint8_t kSkippedCommands = 3;
-constexpr std::uint8_t kMemberData = 4;
-constexpr std::uint8_t kReadOnlyMode = 5;
+constexpr std::uint8_t kMembersVersion = 5;
 constexpr std::uint64_t kPromote = 1;
 constexpr std::uint64_t kWitness = 2;
 
@@ -28,9 +24,9 @@ Result<Members> Members::decode(const Bytes& context) {
     return members;
   }
   wire::Decoder decoder{context, "members"};
-  const std::uint8_t version = decoder.byte();
-  if (version < kOneAddress || version > kReadOnlyMode) {
-    decoder.fail("an unknown version; a newer Quorate has written this list of members");
+  if (const std::uint8_t version = decoder.byte(); version != kMembersVersion) {
+    decoder.fail("version " + std::to_string(version) +
+                 " is unknown; use the version of Quorate that wrote it");
   }
   const std::uint64_t count = decoder.number();
   for (std::uint64_t i = 0; i < count && !decoder.failed(); ++i) {
@@ -40,25 +36,17 @@ Result<Members> Members::decode(const Bytes& context) {
     member.promote = (flags & kPromote) != 0;
     member.is_witness = (flags & kWitness) != 0;
     decoder("address", member.address);
-    if (version != kOneAddress) {
-      decoder("others", member.others);
-    }
-    if (version >= kMemberData) {
-      member.priority = static_cast<std::int32_t>(decoder.number());
-      decoder("data", member.data);
-    }
+    decoder("others", member.others);
+    member.priority = static_cast<std::int32_t>(decoder.number());
+    decoder("data", member.data);
     if (!decoder.failed() && (member.id == kNoNode || (!members.members_.empty() &&
                                                        members.members_.back().id >= member.id))) {
       decoder.fail("the ids are not sorted");
     }
     members.members_.push_back(std::move(member));
   }
-  if (version >= kSkippedCommands) {
-    decoder("skipped", members.skipped_);
-  }
-  if (version >= kReadOnlyMode) {
-    decoder("read_only", members.is_read_only_);
-  }
+  decoder("skipped", members.skipped_);
+  decoder("read_only", members.is_read_only_);
   decoder.expect_end();
   if (decoder.failed()) {
     return decoder.error();
@@ -67,31 +55,17 @@ Result<Members> Members::decode(const Bytes& context) {
 }
 
 Bytes Members::encode() const {
-  std::uint8_t version = std::max(skipped_.empty() ? kOneAddress : kSkippedCommands,
-                                  is_read_only_ ? kReadOnlyMode : kOneAddress);
-  for (const Location& member : members_) {
-    version = std::max({version, member.others.empty() ? kOneAddress : kSeveralAddresses,
-                        member.priority == 0 && member.data.empty() ? kOneAddress : kMemberData});
-  }
-  std::string out(1, static_cast<char>(version));
+  std::string out(1, static_cast<char>(kMembersVersion));
   wire::append(out, members_.size());
   for (const Location& member : members_) {
     const std::uint64_t flags =
         (member.promote ? kPromote : 0) | (member.is_witness ? kWitness : 0);
     wire::append(out, member.id, flags, member.address);
-    if (version >= kSeveralAddresses) {
-      wire::append(out, member.others);
-    }
-    if (version >= kMemberData) {
-      wire::append(out, std::uint64_t{static_cast<std::uint32_t>(member.priority)}, member.data);
-    }
+    wire::append(out, member.others);
+    wire::append(out, std::uint64_t{static_cast<std::uint32_t>(member.priority)}, member.data);
   }
-  if (version >= kSkippedCommands) {
-    wire::append(out, skipped_);
-  }
-  if (version >= kReadOnlyMode) {
-    wire::append(out, is_read_only_);
-  }
+  wire::append(out, skipped_);
+  wire::append(out, is_read_only_);
   return Bytes::copy_of(std::string_view{out});
 }
 

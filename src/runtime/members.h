@@ -2,16 +2,13 @@
 // automatically, which commands the group skips, and whether it is read-only. They are stored in
 // Configuration::context, and so replicated with the configuration.
 //
-//     members = version count member... [count (index term)...] [read_only]
-//     member  = id flags port host [count (port host)...] [priority data]
+//     members = version count member... count (index term)... read_only
+//     member  = id flags port host count (port host)... priority data
 //
-// The version is one byte. Numbers are varints. A host is its size and its bytes. Members are
-// sorted by id. Flag 1 means that the learner is promoted when it has caught up, and flag 2 marks a
-// witness. In version 1, each member has one address. Version 2 adds a list of further addresses,
-// and is written only if a member has several addresses. Version 3 also has the positions of the
-// skipped commands, and is written only if there are any. Version 4 adds the priority and the data
-// of each member, and is written only if a member has a priority or data. Version 5 adds the byte
-// read_only, and is written only if the group is read-only.
+// The version is the byte 5, and read_only is the byte 0 or 1. Numbers are varints. A host and the
+// data consist of their size and their bytes. Members are sorted by id. Flag 1 means that the
+// learner is promoted when it has caught up, and flag 2 marks a witness. Each index and term is the
+// position of a skipped command.
 #pragma once
 
 #include <functional>

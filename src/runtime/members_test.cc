@@ -30,9 +30,7 @@ TEST(MembersTest, AreDecodedAsTheyWereEncoded) {
 
 TEST(MembersTest, MayHaveSeveralAddresses) {
   Members members = three();
-  EXPECT_EQ(members.encode().text().front(), '\x01');
   members.set({NodeId{1}, {"a.example", 7001}, false, {{"::1", 1}, {"b.example", 2}}});
-  EXPECT_EQ(members.encode().text().front(), '\x02');
   const auto decoded = Members::decode(members.encode());
   ASSERT_TRUE(decoded.ok()) << decoded.error().message;
   EXPECT_EQ(decoded.value(), members);
@@ -72,10 +70,19 @@ TEST(MembersTest, ATruncatedContextIsRefused) {
   }
 }
 
+TEST(MembersTest, OtherVersionsAreRefused) {
+  std::string bytes{three().encode().text()};
+  for (const int version : {1, 4, 6}) {
+    bytes.front() = static_cast<char>(version);
+    EXPECT_THAT(Members::decode(Bytes::copy_of(bytes)).error().message,
+                HasSubstr("version " + std::to_string(version) + " is unknown"));
+  }
+}
+
 TEST(MembersTest, AnInvalidPortIsReported) {
-  // version 1, one member: id 1, no flags, port 65536, host "a"
+  // version 5, one member: id 1, no flags, port 65536, host "a"
   const Bytes context =
-      Bytes::copy_of(std::string_view{"\x01\x01\x01\x00\x80\x80\x04\x01"
+      Bytes::copy_of(std::string_view{"\x05\x01\x01\x00\x80\x80\x04\x01"
                                       "a",
                                       9});
   EXPECT_THAT(Members::decode(context).error().message, HasSubstr("65536"));

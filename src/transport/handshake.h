@@ -30,7 +30,7 @@ struct Versions {
   std::uint64_t highest = 1;
   friend bool operator==(const Versions&, const Versions&) = default;
 };
-inline constexpr Versions kThisBuild{1, 1};
+inline constexpr Versions kThisBuild{2, 2};
 
 struct Hello {
   ClusterId cluster;

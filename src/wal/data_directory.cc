@@ -13,7 +13,7 @@ namespace quorate::wal {
 namespace {
 
 constexpr std::uint64_t kMostIdentity = 4096;
-constexpr std::string_view kIdentityHeading = "quorate directory, version 1\n";
+constexpr std::string_view kIdentityHeading = "quorate directory, version 2\n";
 
 std::string identity_text(const Identity& identity) {
   std::string text{kIdentityHeading};
