@@ -3,6 +3,7 @@
 include(../cmake/server.cmake)
 add_compile_definitions(QUORATE_VERSION="${PROJECT_VERSION}")
 
+quorate_module(flags FOLDERS flags DEPS base LINK fmt::fmt)
 quorate_module(store FOLDERS store DEPS wire base LINK quorate_xxhash absl::btree absl::flat_hash_map fmt::fmt)
 quorate_module(store_rocks
   FOLDERS store/rocks
@@ -24,12 +25,12 @@ quorate_module(server
   LINK absl::strings nlohmann_json::nlohmann_json crypto crypt)
 quorate_module(member
   FOLDERS config member backup
-  DEPS server server_log server_http server_grpc store_rocks store runtime wal env_tls env_posix env base
+  DEPS flags server server_log server_http server_grpc store_rocks store runtime wal env_tls env_posix env base
   LINK yaml-cpp)
 quorate_embed(member console_page console.html)
 
 quorate_module(grpc_client FOLDERS grpc_client DEPS server_http server_grpc server_proto env base)
-quorate_module(ctl FOLDERS ctl DEPS grpc_client server_proto env_tls env_posix env base)
+quorate_module(ctl FOLDERS ctl DEPS flags grpc_client server_proto env_tls env_posix env base)
 quorate_module(cli
   FOLDERS cli
   DEPS member ctl server server_log server_http library runtime wal env_tls env_posix env raft wire base

@@ -39,4 +39,19 @@ Result<bool> read_bool(const std::string& text) {
   return value ? Result<bool>{*value} : invalid("'" + text + "' is neither true nor false");
 }
 
+std::string show_duration(Duration duration) {
+  using namespace std::chrono_literals;
+  if (duration == 0s) {
+    return "0s";
+  }
+  constexpr std::array<std::pair<Duration, const char*>, 4> kUnits{
+      {{1h, "h"}, {1min, "m"}, {1s, "s"}, {1ms, "ms"}}};
+  for (const auto& [unit, name] : kUnits) {
+    if (duration % unit == 0s) {
+      return fmt::format("{}{}", duration / unit, name);
+    }
+  }
+  return fmt::format("{}us", duration / 1us);
+}
+
 }  // namespace quorate::server

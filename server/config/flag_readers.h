@@ -2,6 +2,9 @@
 // value, and the caller adds the name of the flag.
 #pragma once
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include <chrono>
 #include <cstdint>
 #include <limits>
@@ -22,25 +25,43 @@ Result<std::uint64_t> read_number(const std::string& text);
 // Parses a boolean as Go does: 1, t, true, 0, f, false.
 Result<bool> read_bool(const std::string& text);
 
+// Returns a duration in the largest unit that divides it, such as 100ms or 5m.
+std::string show_duration(Duration duration);
+
+// Connects a flag with its field of ServeOptions.
+struct FlagValue {
+  using Read = Result<void> (*)(ServeOptions& options, const std::string& value);
+  using Show = std::string (*)(const ServeOptions& options);
+
+  // NOLINTNEXTLINE(google-explicit-constructor): the table of flags also names plain functions
+  constexpr FlagValue(Read read_value, Show show_value = nullptr)
+      : read(read_value), show(show_value) {}
+
+  Read read;
+  // Returns the value as a user writes it, from which the help takes the default. If this is null,
+  // the help text of the flag states the default.
+  Show show;
+};
+
 namespace reader {
 
 template <auto Field>
-Result<void> text(ServeOptions& options, const std::string& value) {
+Result<void> set_text(ServeOptions& options, const std::string& value) {
   options.*Field = value;
   return {};
 }
 
 // Accepts a version such as 3.5 or 3.5.21.
 template <auto Field>
-Result<void> version(ServeOptions& options, const std::string& value) {
+Result<void> set_version(ServeOptions& options, const std::string& value) {
   if (!parse_version(value)) {
     return invalid("'" + value + "' is not a version such as 3.5.21");
   }
-  return text<Field>(options, value);
+  return set_text<Field>(options, value);
 }
 
 template <auto Field>
-Result<void> list(ServeOptions& options, const std::string& value) {
+Result<void> set_list(ServeOptions& options, const std::string& value) {
   options.*Field = split(value);
   return {};
 }
@@ -58,7 +79,7 @@ Result<void> tls_list(ServeOptions& options, const std::string& value) {
 }
 
 template <auto Field>
-Result<void> truth(ServeOptions& options, const std::string& value) {
+Result<void> set_truth(ServeOptions& options, const std::string& value) {
   const auto read = read_bool(value);
   if (!read) {
     return read.error();
@@ -67,17 +88,16 @@ Result<void> truth(ServeOptions& options, const std::string& value) {
   return {};
 }
 
-// Accepts a number from Least to Most.
-template <auto Field, std::uint64_t Least = 1,
-          std::uint64_t Most = std::numeric_limits<std::int64_t>::max()>
-Result<void> number(ServeOptions& options, const std::string& value) {
+// Accepts a number from Min to Max.
+template <auto Field, std::uint64_t Min, std::uint64_t Max>
+Result<void> set_number(ServeOptions& options, const std::string& value) {
   const auto read = read_number(value);
   if (!read) {
     return read.error();
   }
-  if (read.value() < Least || read.value() > Most) {
-    return invalid("'" + value + "' is not between " + std::to_string(Least) + " and " +
-                   std::to_string(Most));
+  if (read.value() < Min || read.value() > Max) {
+    return invalid("'" + value + "' is not between " + std::to_string(Min) + " and " +
+                   std::to_string(Max));
   }
   using FieldType = std::remove_reference_t<decltype(options.*Field)>;
   options.*Field = static_cast<FieldType>(read.value());
@@ -96,8 +116,8 @@ Result<void> milliseconds(ServeOptions& options, const std::string& value) {
 
 // What a duration of 0 means: an error, a duration like any other, or the default value.
 enum class Zero : std::uint8_t { kRefused, kAccepted, kDefault };
-template <auto Field, Zero Means = Zero::kRefused>
-Result<void> duration(ServeOptions& options, const std::string& value) {
+template <auto Field, Zero Means>
+Result<void> set_duration(ServeOptions& options, const std::string& value) {
   const auto read = parse_duration(value);
   if (!read || (read->count() == 0 && Means == Zero::kRefused)) {
     return invalid("'" + value + "' is not a duration such as 10s or 1h30m");
@@ -107,6 +127,40 @@ Result<void> duration(ServeOptions& options, const std::string& value) {
   }
   return {};
 }
+
+// Returns the value of a field as text. A switch that is off has no text.
+template <auto Field>
+std::string show(const ServeOptions& options) {
+  const auto& value = options.*Field;
+  using FieldType = std::remove_cvref_t<decltype(value)>;
+  if constexpr (std::is_same_v<FieldType, bool>) {
+    return value ? "true" : "";
+  } else if constexpr (std::is_convertible_v<FieldType, Duration>) {
+    return show_duration(value);
+  } else if constexpr (std::is_same_v<FieldType, std::vector<std::string>>) {
+    return fmt::format("{}", fmt::join(value, ","));
+  } else {
+    return fmt::format("{}", value);
+  }
+}
+
+// The kinds of values whose defaults the help shows by itself. In the table of flags, they stand
+// beside functions, so they are named like functions.
+// NOLINTBEGIN(readability-identifier-naming)
+template <auto Field>
+constexpr FlagValue text{set_text<Field>, show<Field>};
+template <auto Field>
+constexpr FlagValue version{set_version<Field>, show<Field>};
+template <auto Field>
+constexpr FlagValue list{set_list<Field>, show<Field>};
+template <auto Field>
+constexpr FlagValue truth{set_truth<Field>, show<Field>};
+template <auto Field, std::uint64_t Min = 1,
+          std::uint64_t Max = std::numeric_limits<std::int64_t>::max()>
+constexpr FlagValue number{set_number<Field, Min, Max>, show<Field>};
+template <auto Field, Zero Means = Zero::kRefused>
+constexpr FlagValue duration{set_duration<Field, Means>, show<Field>};
+// NOLINTEND(readability-identifier-naming)
 
 }  // namespace reader
 

@@ -5,6 +5,7 @@
 #include <limits>
 
 #include "server/config/flag_readers.h"
+#include "server/flags/flag_parser.h"
 #include "server/store/cluster_settings.h"
 
 namespace quorate::server {
@@ -169,7 +170,7 @@ Result<void> request_bytes(ServeOptions& options, const std::string& value) {
     return invalid("'" + value + "' is more than members can send each other; the maximum is " +
                    std::to_string(kLargestRequest) + ", which is 32 MiB");
   }
-  return reader::number<&ServeOptions::max_request_bytes>(options, value);
+  return reader::number<&ServeOptions::max_request_bytes>.read(options, value);
 }
 
 using O = ServeOptions;
@@ -220,7 +221,7 @@ Result<void> apply_setting(const ServeFlag& flag, const std::string& name, const
     }
     return invalid(name + " is not supported, because " + std::string{flag.help});
   }
-  const auto read = flag.read(options, value);
+  const auto read = flag.value.read(options, value);
   return read ? read : invalid(name + ": " + read.error().message);
 }
 
@@ -253,7 +254,7 @@ const ServeFlag kFlags[] = {
      "YAML file with these flags as keys; other flags are then ignored",
      reader::text<&O::config_file>},
     {"name", kSupported, kValue, "name of this member", reader::text<&O::name>},
-    {"data-dir", kSupported, kValue, "directory for all data of this member",
+    {"data-dir", kSupported, kValue, "directory for all data of this member; default: <name>.etcd",
      reader::text<&O::data_dir>},
     {"wal-dir", kSupported, kValue, "directory for the log; default: --data-dir",
      reader::text<&O::wal_dir>},
@@ -270,13 +271,15 @@ const ServeFlag kFlags[] = {
      "URLs at which other members reach this one", reader::list<&O::initial_advertise_peer_urls>},
     {"listen-metrics-urls", kSupported, kValue,
      "additional URLs that serve only /metrics and /health", reader::list<&O::listen_metrics_urls>},
-    {"initial-cluster", kSupported, kValue, "name=peer-url,... of all members of a new cluster",
+    {"initial-cluster", kSupported, kValue,
+     "name=peer-url,... of all members of a new cluster; default: only this member",
      reader::text<&O::initial_cluster>},
-    {"initial-cluster-state", kSupported, kValue, "new or existing", cluster_state},
+    {"initial-cluster-state", kSupported, kValue, "new or existing",
+     FlagValue{cluster_state, reader::show<&O::initial_cluster_state>}},
     {"strict-reconfig-check", kSupported, kSwitch,
-     "refuse to add or remove a member if the quorum may be lost; default: true",
+     "refuse to add or remove a member if the quorum may be lost",
      reader::truth<&O::strict_reconfig_check>},
-    {"max-learners", kSupported, kValue, "maximum number of learners in the cluster; default: 1",
+    {"max-learners", kSupported, kValue, "maximum number of learners in the cluster",
      reader::number<&O::max_learners, 0>},
     {"force-new-cluster", kSupported, kSwitch,
      "UNSAFE: remove all other members, after a majority was lost",
@@ -289,16 +292,20 @@ const ServeFlag kFlags[] = {
      "in milliseconds; default: 250 (etcd: 1000), or ten times a given --heartbeat-interval if "
      "that is more",
      reader::milliseconds<&O::election_timeout>},
-    {"quota-backend-bytes", kSupported, kValue, "logical size at which the NOSPACE alarm is raised",
+    {"quota-backend-bytes", kSupported, kValue,
+     "logical size at which the NOSPACE alarm is raised; default: the cluster's current quota, at "
+     "first 2 GiB",
      quota},
-    {"auto-compaction-mode", kSupported, kValue, "periodic or revision", compaction_mode},
+    {"auto-compaction-mode", kSupported, kValue, "periodic or revision",
+     FlagValue{compaction_mode, reader::show<&O::auto_compaction_mode>}},
     {"auto-compaction-retention", kSupported, kValue,
      "hours, a duration or a number of revisions; 0 keeps all",
      reader::text<&O::auto_compaction_retention>},
     {"experimental-enable-lease-checkpoint", kSupported, kSwitch,
      "a new leader keeps the remaining TTL of leases", reader::truth<&O::lease_checkpoints>},
     {"auth-token", kSupported, kValue,
-     "simple, or `jwt,sign-method=RS256,pub-key=FILE,priv-key=FILE,ttl=10m`", token_kind},
+     "simple, or `jwt,sign-method=RS256,pub-key=FILE,priv-key=FILE,ttl=10m`; default: simple",
+     token_kind},
     {"auth-token-ttl", kSupported, kValue, "seconds after which an unused token expires",
      reader::number<&O::auth_token_ttl_seconds>},
     {"anonymous-member-list-and-keepalive", kSupported, kSwitch,
@@ -315,14 +322,13 @@ const ServeFlag kFlags[] = {
     {"experimental-compact-hash-check-enabled", kSupported, kSwitch,
      "compare the members' keys regularly", reader::truth<&O::compact_hash_check>},
     {"compact-hash-check-time", kSupported, kDuration,
-     "interval of the comparisons of CompactHashCheck; default: 5m",
+     "interval of the comparisons of CompactHashCheck",
      reader::duration<&O::compact_hash_check_time, reader::Zero::kDefault>},
     {"feature-gates", kSupported, kValue,
      "InitialCorruptCheck=true, CompactHashCheck=true or LeaseCheckpoint=true, with commas",
      feature_gates},
-    {"enable-grpc-gateway", kSupported, kSwitch, "serve JSON under /v3/; default: true",
-     reader::truth<&O::json>},
-    {"console", kSupported, kSwitch, "serve /console and `quorate top`; default: true",
+    {"enable-grpc-gateway", kSupported, kSwitch, "serve JSON under /v3/", reader::truth<&O::json>},
+    {"console", kSupported, kSwitch, "serve /console and `quorate top`",
      reader::truth<&O::console>},
     {"cors", kSupported, kValue,
      "other origins from which browsers may send requests, with commas; default: none",
@@ -382,13 +388,14 @@ const ServeFlag kFlags[] = {
      "number of years for which the certificates of --auto-tls are valid",
      reader::number<&O::self_signed_years, 1, 100>},
     {"cipher-suites", kSupported, kValue, "permitted cipher suites, with commas", cipher_suites},
-    {"tls-min-version", kSupported, kValue, "TLS1.2 or TLS1.3",
+    {"tls-min-version", kSupported, kValue, "TLS1.2 or TLS1.3; default: TLS1.2",
      tls_limit<&T::lowest_version, TLS1_2_VERSION>},
-    {"tls-max-version", kSupported, kValue, "TLS1.2 or TLS1.3",
+    {"tls-max-version", kSupported, kValue, "TLS1.2 or TLS1.3; default: TLS1.3",
      tls_limit<&T::highest_version, TLS1_3_VERSION>},
 
     // ---- Limits
-    {"max-request-bytes", kSupported, kValue, "maximum size of a request", request_bytes},
+    {"max-request-bytes", kSupported, kValue, "maximum size of a request",
+     FlagValue{request_bytes, reader::show<&O::max_request_bytes>}},
     {"max-txn-ops", kSupported, kValue, "maximum number of operations in a transaction",
      reader::number<&O::max_txn_ops>},
     {"max-connections", kSupported, kValue, "maximum number of connections of all clients",
@@ -445,8 +452,8 @@ const ServeFlag kFlags[] = {
     {"core-dumps", kSupported, kSwitch,
      "let the system write the memory, which contains secrets, to a file after a crash",
      reader::truth<&O::core_dumps>},
-    {"metrics", kSupported, kValue, "basic, or extensive to include the duration of calls",
-     metrics},
+    {"metrics", kSupported, kValue,
+     "basic, or extensive to include the duration of calls; default: basic", metrics},
     {"warning-apply-duration", kSupported, kDuration, "requests that take longer are logged",
      reader::duration<&O::slow_request, reader::Zero::kAccepted>},
     {"watch-progress-notify-interval", kSupported, kDuration,
@@ -544,10 +551,8 @@ const std::vector<ServeFlag>& all_flags() {
 
 const ServeFlag* find_flag(std::string_view name) {
   auto at = std::ranges::find(all_flags(), name, &ServeFlag::name);
-  // Many flags had this prefix before etcd 3.6.
-  constexpr std::string_view kOldPrefix = "experimental-";
-  if (at == all_flags().end() && name.starts_with(kOldPrefix)) {
-    at = std::ranges::find(all_flags(), name.substr(kOldPrefix.size()), &ServeFlag::name);
+  if (at == all_flags().end() && name.starts_with(flags::kOldPrefix)) {
+    at = std::ranges::find(all_flags(), name.substr(flags::kOldPrefix.size()), &ServeFlag::name);
   }
   return at != all_flags().end() ? &*at : nullptr;
 }

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "server/config/flag_readers.h"
 #include "server/config/serve_options.h"
 
 namespace quorate::server {
@@ -28,7 +29,7 @@ struct ServeFlag {
   Form form;
   // The text in the help. For kUnsupported: the reason and an alternative, for the error.
   std::string_view help;
-  Result<void> (*read)(ServeOptions& options, const std::string& value);
+  FlagValue value;
   // For a flag of kUnsupported: etcd's value that turns the feature off.
   std::string_view idle = {};
 };

@@ -201,5 +201,26 @@ TEST(EtcdSettings, TheHelpStatesTheDefaultTimingOfBothServers) {
               HasSubstr(std::to_string(defaults.election_timeout.count()) + " (etcd: 1000)"));
 }
 
+TEST(EtcdSettings, TheHelpTakesTheDefaultsFromTheOptions) {
+  const std::string help = serve_help();
+  EXPECT_THAT(help, HasSubstr("accepts clients; default: http://localhost:2379\n"));
+  EXPECT_THAT(help, HasSubstr("in a transaction; default: 128\n"));
+  EXPECT_THAT(help, HasSubstr("to idle watches; default: 10m\n"));
+  EXPECT_THAT(help, HasSubstr("under /v3/; default: true\n"));
+  EXPECT_THAT(help, HasSubstr("print this text and exit\n"));
+}
+
+TEST(EtcdSettings, EachFlagAcceptsTheDefaultThatTheHelpShows) {
+  for (const ServeFlag& flag : all_flags()) {
+    ServeOptions options;
+    const std::string shown = flag.value.show != nullptr ? flag.value.show(options) : "";
+    if (!shown.empty()) {
+      EXPECT_TRUE(apply_flag(flag, shown, options)) << flag.name;
+      EXPECT_EQ(flag.value.show(options), shown) << flag.name;
+      EXPECT_THAT(std::string{flag.help}, ::testing::Not(HasSubstr("default:"))) << flag.name;
+    }
+  }
+}
+
 }  // namespace
 }  // namespace quorate::server

@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "server/config/config_file.h"
 #include "server/config/flag_table.h"
+#include "server/flags/flag_parser.h"
 
 namespace quorate::server {
 namespace {
@@ -58,33 +59,19 @@ constexpr std::uint64_t kLargeRequest = std::uint64_t{4} << 20U;
 constexpr std::chrono::milliseconds kForLargeRequests{1000};
 
 Result<Given> read_words(const std::vector<std::string>& words) {
+  std::vector<flags::Flag> known;
+  for (const ServeFlag& flag : all_flags()) {
+    const bool is_switch = flag.form == ServeFlag::Form::kSwitch;
+    known.push_back({flag.name, flag.name == "help" ? 'h' : '\0',
+                     is_switch ? flags::FlagKind::kBool : flags::FlagKind::kText});
+  }
+  const auto parsed = flags::parse_words(words, known, flags::Dialect::kEtcd);
+  QUORATE_RETURN_IF_ERROR(parsed);
   Given given;
-  for (std::size_t i = 0; i < words.size(); ++i) {
-    std::string word = words[i];
-    if (!word.starts_with('-')) {
-      return invalid("'" + word + "' is not a flag; flags begin with --");
-    }
-    word.erase(0, word.starts_with("--") ? 2 : 1);
-    const std::size_t equals = word.find('=');
-    const std::string name = word.substr(0, equals);
-    const ServeFlag* flag = find_flag(name == "h" ? "help" : name);
-    if (flag == nullptr) {
-      return invalid(no_such_flag(name, names_of_flags()));
-    }
-    std::string& value = given[std::string{flag->name}];
-    const std::string previous = value;
-    if (equals != std::string::npos) {
-      value = word.substr(equals + 1);
-    } else if (flag->form == ServeFlag::Form::kSwitch) {
-      value = "true";
-    } else if (++i < words.size()) {
-      value = words[i];
-    } else {
-      return invalid("--" + name + " needs a value");
-    }
-    if (flag->name == "feature-gates") {  // etcd combines all values of this flag
-      value = previous + "," + value;
-    }
+  for (const auto& [flag, value] : parsed->settings) {
+    std::string& stored = given[std::string{flag.name}];
+    // etcd combines all values of --feature-gates.
+    stored = flag.name == "feature-gates" ? fmt::format("{},{}", stored, value) : value;
   }
   return given;
 }
@@ -252,12 +239,14 @@ Result<ServeOptions> parse_serve_flags(const std::vector<std::string>& words,
 std::string serve_help() {
   std::string text =
       "Usage: quorate serve [--flag value]...\n\nThe flags are etcd's. Each can also be set as an "
-      "environment variable, such as\nQUORATE_NAME or ETCD_NAME for --name.\n\n";
+      "environment variable, such as\nQUORATE_NAME or ETCD_NAME for --name. A flag without a "
+      "default is off or empty.\n\n";
+  const ServeOptions defaults;
   for (const ServeFlag& flag : all_flags()) {
     if (flag.kind == ServeFlag::FlagType::kSupported) {
-      std::string name = "  --" + std::string{flag.name};
-      name.resize(std::max<std::size_t>(name.size() + 1, 48), ' ');
-      text += name + std::string{flag.help} + "\n";
+      const std::string value = flag.value.show != nullptr ? flag.value.show(defaults) : "";
+      text += fmt::format("  --{:43} {}{}{}\n", flag.name, flag.help,
+                          value.empty() ? "" : "; default: ", value);
     }
   }
   return text;

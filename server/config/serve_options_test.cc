@@ -65,7 +65,7 @@ TEST(ServeFlags, AVariableWithoutAFlagIsIgnoredWithAWarning) {
 TEST(ServeFlags, AnUnknownFlagSuggestsTheNearest) {
   EXPECT_THAT(parse({"--data-dri=x"}).error().message, HasSubstr("nearest is --data-dir"));
   EXPECT_THAT(parse({"serve"}).error().message, HasSubstr("is not a flag"));
-  EXPECT_THAT(parse({"--name"}).error().message, HasSubstr("needs a value"));
+  EXPECT_THAT(parse({"--name"}).error().message, HasSubstr("needs an argument: --name"));
 }
 
 TEST(ServeFlags, AMissingProtectionIsRefusedUnlessItIsOff) {

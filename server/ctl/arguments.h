@@ -1,34 +1,34 @@
-// Parses the command line as etcdctl does: `--name value`, `--name=value`, `-w value` and
-// `-wvalue`. A boolean flag needs no value. Flags may stand anywhere before `--`. All words after
-// `--` are arguments.
+// The arguments of a command, and the checked values of its flags. They come from the command line
+// (server/flags/flag_parser.h), the environment and the defaults.
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "base/result.h"
 #include "quorate/time.h"
+#include "server/flags/flag_parser.h"
 
 namespace quorate::ctl {
 
-enum class FlagKind : std::uint8_t { kBool, kText, kNumber, kDuration };
-
-struct Flag {
-  std::string_view name;
-  char letter;  // the short form, such as `w` for -w; 0 if there is none
-  FlagKind kind;
-  std::string_view default_value;
-  std::string_view help;
-};
+using flags::Flag;
+using flags::FlagKind;
 
 // The parsed command line.
 class Arguments {
  public:
+  Arguments() = default;
+  // Takes the arguments from `parsed`, and gives all flags their default values.
+  Arguments(const flags::ParsedWords& parsed, const std::vector<Flag>& flags);
+  // Sets a flag. Returns an error if the value does not fit the kind of the flag.
+  Result<void> set(const Flag& flag, const std::string& value);
+
   [[nodiscard]] const std::vector<std::string>& words() const { return words_; }
   // Returns the words after `--`, or nullopt if the command line has no `--`. words() contains
   // these words as well.
@@ -42,11 +42,10 @@ class Arguments {
   [[nodiscard]] Duration duration(std::string_view flag) const;
 
  private:
-  friend class ArgumentParser;
   std::vector<std::string> words_;
   std::optional<std::vector<std::string>> after_dashes_;
   std::map<std::string, std::string, std::less<>> values_;
-  std::map<std::string, bool, std::less<>> given_;
+  std::set<std::string, std::less<>> given_;
 };
 
 using Environment = std::function<std::optional<std::string>(const std::string&)>;
@@ -59,11 +58,5 @@ Result<Arguments> parse_arguments(const std::vector<std::string>& words,
                                   const std::vector<Flag>& from_environment,
                                   const Environment& environment,
                                   std::vector<std::string>& warnings);
-
-// Returns an error for the first word of the form `--name` that is not in `flags`.
-Result<void> expect_flags(const std::vector<std::string>& words, const std::vector<Flag>& flags);
-
-// Returns whether the word is a flag whose value is the next word.
-bool takes_next_word(std::string_view word, const std::vector<Flag>& flags);
 
 }  // namespace quorate::ctl

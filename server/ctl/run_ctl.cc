@@ -135,7 +135,7 @@ ParsedCommand find_command(const std::vector<CtlCommand>& commands,
   for (std::size_t i = 0; i < parsed.words.size() && parsed.words[i] != "--"; ++i) {
     const std::string word = parsed.words[i];
     if (word.size() > 1 && word[0] == '-') {
-      i += takes_next_word(word, flags) ? 1 : 0;
+      i += flags::takes_next_word(word, flags) ? 1 : 0;
       continue;
     }
     const std::string name = parsed.group.empty() ? word : parsed.group + " " + word;
@@ -173,7 +173,7 @@ int print_help_or_error(const std::vector<CtlCommand>& commands, const ParsedCom
   }
   const std::string of = parsed.group.empty() ? "quorate ctl" : "quorate ctl " + parsed.group;
   // The unknown word may be the value of a misspelled flag. In this case, report the flag.
-  if (const auto known = expect_flags(parsed.words, flags_of(commands)); !known) {
+  if (const auto known = flags::expect_flags(parsed.words, flags_of(commands)); !known) {
     return refuse_flags(known.error(), of);
   }
   std::cerr << "Error: unknown command " << in_quotes(parsed.unknown) << " for " << in_quotes(of)
