@@ -13,6 +13,8 @@
 
 namespace quorate::env {
 
+class Notification;
+
 class Env {
  public:
   Env() = default;
@@ -43,6 +45,9 @@ class Env {
   virtual std::unique_ptr<Actor> start_long_actor(const std::string& name, Actor::Work work) {
     return start_actor(name, std::move(work));
   }
+  // Returns an object on which threads can wait (env/notification.h). By default, it blocks the
+  // threads of the operating system.
+  [[nodiscard]] virtual std::shared_ptr<Notification> make_notification();
   // Checks whether an actor can listen at the address now. Returns the error that Actor::listen()
   // would return, so that a program can report it before it changes anything.
   [[nodiscard]] virtual Result<void> can_listen(const Address& /*at*/) { return {}; }

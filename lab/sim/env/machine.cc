@@ -46,6 +46,9 @@ class Machine::View final : public env::Env {
   std::unique_ptr<env::Actor> start_actor(const std::string& name, env::Actor::Work work) override {
     return simenv::start_actor(machine_, name, std::move(work));
   }
+  std::shared_ptr<env::Notification> make_notification() override {
+    return simenv::make_notification(machine_);
+  }
 
  private:
   void count_call() {

@@ -72,6 +72,10 @@ void SimulatedThread::pass_time(Duration duration) {
   event_queue().schedule(event_queue().now() + duration, shared_from_this(), kContinue);
   pause();
   in_file_call_ = false;
+  throw_if_dead();
+}
+
+void SimulatedThread::throw_if_dead() const {
   if (!alive() && may_throw() && std::uncaught_exceptions() == 0) {
     throw PowerCut{};
   }
@@ -151,7 +155,39 @@ class ActorHandle final : public env::Actor {
   bool ended_ = false;
 };
 
+class SimulatedNotification final : public env::Notification {
+ public:
+  explicit SimulatedNotification(Machine& machine) : machine_(machine) {}
+
+  void notify() override {
+    is_notified_ = true;
+    for (const auto& thread : std::exchange(waiting_, {})) {
+      thread->wake_up();
+    }
+  }
+  void wait() override {
+    SimulatedThread* const running = machine_.event_queue().running;
+    if (!is_notified_ && !machine_.down()) {
+      QUORATE_ASSERT(running != nullptr, machine_.name() + ": only its own threads can wait");
+      waiting_.push_back(running->shared_from_this());
+      running->wait();
+    }
+    if (running != nullptr) {
+      running->throw_if_dead();
+    }
+  }
+
+ private:
+  Machine& machine_;
+  bool is_notified_ = false;
+  std::vector<std::shared_ptr<SimulatedThread>> waiting_;
+};
+
 }  // namespace
+
+std::shared_ptr<env::Notification> make_notification(Machine& machine) {
+  return std::make_shared<SimulatedNotification>(machine);
+}
 
 std::unique_ptr<env::Actor> start_actor(Machine& machine, const std::string& name,
                                         env::Actor::Work work) {

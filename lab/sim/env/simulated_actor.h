@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "env/actor.h"
+#include "env/notification.h"
 #include "lab/sim/env/event_queue.h"
 #include "lab/sim/env/fiber.h"
 #include "quorate/time.h"
@@ -53,6 +54,8 @@ class SimulatedThread : public EventHandler, public std::enable_shared_from_this
   // Suspends the thread until wake_up() is called or the process ends.
   void wait();
   void wake_up();
+  // Throws PowerCut if the process has ended, unless a destructor is running.
+  void throw_if_dead() const;
   // Counts the calls to the simulation. Throws AssertionFailed if there are more than kMostCalls.
   void count_call();
   // Returns whether the running code may receive the exception PowerCut.
@@ -142,5 +145,9 @@ class SimulatedActor final : public SimulatedThread {
 
 std::unique_ptr<env::Actor> start_actor(Machine& machine, const std::string& name,
                                         env::Actor::Work work);
+
+// Returns a notification that suspends simulated threads. If the process ends, a wait throws
+// PowerCut, as a file call does. While the program is destroyed, the wait returns instead.
+std::shared_ptr<env::Notification> make_notification(Machine& machine);
 
 }  // namespace quorate::simenv
