@@ -3,11 +3,11 @@
 #include <sys/resource.h>
 
 #include <algorithm>
-#include <future>
 #include <optional>
 #include <utility>
 #include <variant>
 
+#include "env/notification.h"
 #include "machine/session_codec.h"
 #include "node/member_requests.h"
 #include "node/node_implementation.h"
@@ -170,18 +170,17 @@ Result<std::unique_ptr<ClientPort>> ClientPort::open(env::Env& env, const NodeOp
   }
   std::unique_ptr<ClientPort> port{
       new ClientPort{env, node, options, std::move(layer.value()), limits}};
-  const auto listening = std::make_shared<std::promise<Result<void>>>();
-  port->start_listening_ = [self = port.get(), listening, at = address.value()] {
+  env::Awaited<Result<void>> listening{env};
+  port->start_listening_ = [self = port.get(), done = listening.callback(), at = address.value()] {
     auto opened = self->actor_->listen(
         at, [self](std::unique_ptr<env::Stream> stream) { self->accept(std::move(stream)); });
     self->listener_ = opened ? std::move(opened.value()) : nullptr;
-    listening->set_value(opened ? Result<void>{}
-                                : invalid("client_address: " + opened.error().message));
+    done(opened ? Result<void>{} : invalid("client_address: " + opened.error().message));
   };
   port->actor_ = env.start_actor("clients", [self = port.get()] { self->work(); });
   port->actor_->wake();
-  const Result<void> listens = listening->get_future().get();
-  return listens ? Result<std::unique_ptr<ClientPort>>{std::move(port)} : listens.error();
+  QUORATE_RETURN_IF_ERROR(listening.take());
+  return port;
 }
 
 void ClientPort::end() {

@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "env/posix/env.h"
 #include "node/node_implementation.h"
 #include "quorate/session.h"
 #include "tests/support/typed_fixture.h"
@@ -75,13 +76,14 @@ class ClientPortTest : public TypedApiTest {
     NodeOptions options;
     options.client_address = address_;
     options.max_clients = max_clients;
-    auto opened =
-        ClientPort::open(port_env_, options, *NodeImplementation::closed_one(), tls_, limits);
+    auto opened = ClientPort::open(port_env_, options, *closed_node_, tls_, limits);
     port_ = std::move(opened.value());
     port_->begin();
   }
 
   const std::string address_ = "127.0.0.1:" + std::to_string(free_port());
+  const std::shared_ptr<NodeImplementation> closed_node_ =
+      NodeImplementation::make_closed(std::make_shared<env::PosixEnv>());
   env::PosixEnv port_env_;
   NodeTls tls_{port_env_, [](const std::string&) {}};
   std::unique_ptr<ClientPort> port_;

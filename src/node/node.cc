@@ -1,8 +1,10 @@
 #include "quorate/node.h"
 
 #include <memory>
+#include <system_error>
 #include <utility>
 
+#include "env/posix/env.h"
 #include "env/posix/files.h"
 #include "env/posix/system.h"
 #include "node/metrics.h"
@@ -17,7 +19,13 @@ namespace {
 // Returns `node`, or a closed node if the Node object was moved from.
 const std::shared_ptr<NodeImplementation>& node_or_closed(
     const std::shared_ptr<NodeImplementation>& node) {
-  return node != nullptr ? node : NodeImplementation::closed_one();
+  if (node != nullptr) {
+    return node;
+  }
+  // This node is never destroyed, because a thread may still use it when main() ends.
+  static const auto& closed = *new std::shared_ptr<NodeImplementation>{
+      NodeImplementation::make_closed(std::make_shared<env::PosixEnv>())};
+  return closed;
 }
 
 // Returns the future of a request. `ask` receives the runtime, and the callback for the answer.
@@ -48,8 +56,17 @@ Result<Node> Node::open(const NodeOptions& options, Machines machines, const Hea
                    " bytes, and in the library " + std::to_string(sizeof(NodeOptions)) +
                    ": compile both with the same flags, such as -D_GLIBCXX_DEBUG");
   }
-  auto opened = NodeImplementation::open(options, std::move(machines));
-  return opened ? Result<Node>{Node{std::move(opened.value())}} : Result<Node>{opened.error()};
+  try {
+    auto opened =
+        NodeImplementation::open(std::make_shared<env::PosixEnv>(), options, std::move(machines));
+    QUORATE_RETURN_IF_ERROR(opened);
+    return Node{std::move(*opened)};
+  } catch (const std::system_error& refusal) {
+    return Error{ErrorCode::kExhausted,
+                 std::string{refusal.what()} +
+                     ": the system allows this process, or its user, no more; "
+                     "raise the limit (ulimit -n, ulimit -u)"};
+  }
 }
 
 Node::Node(std::shared_ptr<NodeImplementation> implementation)

@@ -7,6 +7,7 @@
 #include <fstream>
 #include <future>
 
+#include "env/posix/env.h"
 #include "env/tls/certificates.h"
 #include "node/node_implementation.h"
 #include "quorate/node.h"
@@ -271,7 +272,8 @@ TEST_F(ApiTest, NewGroupsSurviveARestart) {
 
 TEST_F(ApiTest, ACallbackOfStatusesDoesNotBlockTheGroups) {
   members_ = {new_member(1)};
-  const auto opened = NodeImplementation::open(options_of(members_[0], Start::kNewCluster),
+  const auto opened = NodeImplementation::open(std::make_shared<env::PosixEnv>(),
+                                               options_of(members_[0], Start::kNewCluster),
                                                [](GroupId) { return std::make_unique<Tally>(); });
   ASSERT_TRUE(opened.ok()) << opened.error().message;
   NodeImplementation& node = *opened.value();

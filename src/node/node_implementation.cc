@@ -1,7 +1,6 @@
 #include "node/node_implementation.h"
 
 #include <algorithm>
-#include <system_error>
 #include <utility>
 
 #include "node/bootstrap.h"
@@ -10,15 +9,6 @@
 
 namespace quorate {
 namespace {
-
-// Calls `ask` with a callback, and returns the value that the callback receives.
-template <class Value, class Ask>
-Value wait_for(Ask ask) {
-  auto promise = std::make_shared<std::promise<Value>>();
-  auto future = promise->get_future();
-  ask([promise](Value value) { promise->set_value(std::move(value)); });
-  return future.get();
-}
 
 // Returns the result of Group::read_log(). An outdated `status` is harmless, because entries that
 // are committed and durable on this node never change.
@@ -61,46 +51,36 @@ RequestConditions conditions_of(const RequestOptions& options, bool is_timed) {
           is_timed};
 }
 
-Result<std::shared_ptr<NodeImplementation>> NodeImplementation::open(const NodeOptions& options,
+Result<std::shared_ptr<NodeImplementation>> NodeImplementation::open(std::shared_ptr<env::Env> env,
+                                                                     const NodeOptions& options,
                                                                      Node::Machines machines) {
   if (!machines) {
     return invalid("machines: empty; give a function that creates a state machine for a group");
   }
-  try {
-    std::shared_ptr<NodeImplementation> node{new NodeImplementation{options}};
-    if (auto started = node->start(options, std::move(machines)); !started) {
-      Error why = started.error();
-      if (why.code == ErrorCode::kNotFound && options.start == Start::kAgain) {
-        why.message +=
-            ". On the very first start set `start`: Start::kNewCluster, or kJoin (in C "
-            "QUORATE_START_NEW, or QUORATE_START_JOIN)";
-      }
-      return why;
+  std::shared_ptr<NodeImplementation> node{new NodeImplementation{std::move(env), options}};
+  if (auto started = node->start(options, std::move(machines)); !started) {
+    Error why = started.error();
+    if (why.code == ErrorCode::kNotFound && options.start == Start::kAgain) {
+      why.message +=
+          ". On the very first start set `start`: Start::kNewCluster, or kJoin (in C "
+          "QUORATE_START_NEW, or QUORATE_START_JOIN)";
     }
-    if (const auto begun = node->begin_groups(options); !begun) {
-      node->close();
-      return begun.error();
-    }
-    if (node->client_port_ != nullptr) {
-      node->client_port_->begin();
-    }
-    return node;
-  } catch (const std::system_error& refusal) {
-    return Error{ErrorCode::kExhausted,
-                 std::string{refusal.what()} +
-                     ": the system allows this process, or its user, no more; "
-                     "raise the limit (ulimit -n, ulimit -u)"};
+    return why;
   }
+  if (const auto begun = node->begin_groups(options); !begun) {
+    node->close();
+    return begun.error();
+  }
+  if (node->client_port_ != nullptr) {
+    node->client_port_->begin();
+  }
+  return node;
 }
 
-// This node is never destroyed, because a thread may still use it when main() ends.
-const std::shared_ptr<NodeImplementation>& NodeImplementation::closed_one() {
-  static const auto& closed = *new std::shared_ptr<NodeImplementation>{[] {
-    std::shared_ptr<NodeImplementation> node{new NodeImplementation{{}}};
-    node->close();
-    return node;
-  }()};
-  return closed;
+std::shared_ptr<NodeImplementation> NodeImplementation::make_closed(std::shared_ptr<env::Env> env) {
+  std::shared_ptr<NodeImplementation> node{new NodeImplementation{std::move(env), {}}};
+  node->close();
+  return node;
 }
 
 // Starts the runtime, and waits until it listens on its port. An actor of the runtime opens the
@@ -125,14 +105,12 @@ Result<void> NodeImplementation::start(const NodeOptions& options, Node::Machine
   make_comparison();
   worker_ = std::make_unique<env::Worker>(env_);
   interrupter_ = std::make_unique<Interrupter>(env_);
-  const auto listening = std::make_shared<std::promise<Result<env::Address>>>();
-  settings.value().listening = [listening](Result<env::Address> at) {
-    listening->set_value(std::move(at));
-  };
+  env::Awaited<Result<env::Address>> listening{env_};
+  settings->listening = listening.callback();
   const auto remember_check = [this, machines = std::move(machines)](GroupId group) {
     auto machine = machines(group);
     const auto* typed = dynamic_cast<const detail::TypedMachineBase*>(machine.get());
-    const std::scoped_lock lock{groups_mutex_};
+    const MutexLock lock{groups_mutex_};
     command_checks_[group] = typed != nullptr ? typed->command_check() : nullptr;
     return machine;
   };
@@ -146,7 +124,7 @@ Result<void> NodeImplementation::start(const NodeOptions& options, Node::Machine
       [this](NodeId from, const CompareHash& request, const auto& respond) {
         respond(comparison_->compare(from, request));
       });
-  if (auto at = listening->get_future().get(); !at) {
+  if (auto at = listening.take(); !at) {
     runtime_.reset();
     return at.error();
   }
@@ -217,14 +195,13 @@ Result<void> NodeImplementation::begin_groups(const NodeOptions& options) {
                      " was made for, and it holds no " + describe(group) +
                      "; repeat the first start with the same members, or with an empty directory");
     }
-    const auto begun = wait_for<Outcome>([&](Done done) {
-      if (options.start == Start::kNewCluster) {
-        runtime_->create(group, members.value(), std::move(done));
-      } else {
-        runtime_->join(group, std::move(done));
-      }
-    });
-    if (!begun.done()) {
+    env::Awaited<Outcome> outcome{env_};
+    if (options.start == Start::kNewCluster) {
+      runtime_->create(group, *members, outcome.callback());
+    } else {
+      runtime_->join(group, outcome.callback());
+    }
+    if (const Outcome begun = outcome.take(); !begun.done()) {
       return invalid("cannot begin " + describe(group) + ": " + describe(begun));
     }
   }
@@ -278,7 +255,7 @@ void NodeImplementation::read(GroupId group, ReadKind kind, RequestRoute route,
   const Instant began = refreshes ? env_.now() : kNever;
   const auto answer = [this, once, group, began](const Outcome& outcome, StateMachine* machine) {
     if (began != kNever && outcome.done()) {
-      const std::scoped_lock lock{groups_mutex_};
+      const MutexLock lock{groups_mutex_};
       fresh_at_[group] = std::max(fresh_at_[group], began);
     }
     const auto asked = call_user_code("query_target()", [&] {
@@ -321,7 +298,7 @@ void NodeImplementation::read_log(GroupId group, Index first,
 }
 
 bool NodeImplementation::is_fresh(GroupId group, std::chrono::milliseconds max_staleness) {
-  const std::scoped_lock lock{groups_mutex_};
+  const MutexLock lock{groups_mutex_};
   const auto found = fresh_at_.find(group);
   return found != fresh_at_.end() &&
          std::chrono::ceil<std::chrono::milliseconds>(env_.now() - found->second) <= max_staleness;
@@ -329,13 +306,13 @@ bool NodeImplementation::is_fresh(GroupId group, std::chrono::milliseconds max_s
 
 void NodeImplementation::forget(GroupId group) {
   publisher_->forget_trouble(group);
-  const std::scoped_lock lock{groups_mutex_};
+  const MutexLock lock{groups_mutex_};
   fresh_at_.erase(group);
   command_checks_.erase(group);
 }
 
 detail::TypedMachineBase::CommandCheck NodeImplementation::command_check(GroupId group) {
-  const std::scoped_lock lock{groups_mutex_};
+  const MutexLock lock{groups_mutex_};
   const auto found = command_checks_.find(group);
   return found != command_checks_.end() ? found->second : nullptr;
 }
@@ -374,21 +351,26 @@ void NodeImplementation::statuses(std::function<void(Result<std::vector<GroupSta
 }
 
 void NodeImplementation::close() {
-  const std::lock_guard hold{closing_};
+  if (is_closing_.exchange(true)) {
+    has_closed_->wait();
+    return;
+  }
   gate_.close();
   if (client_port_ != nullptr) {
     client_port_->end();
   }
-  if (runtime_ == nullptr) {
-    return;
+  if (runtime_ != nullptr) {
+    const auto stopped = env_.make_notification();
+    runtime_->stop([stopped] { stopped->notify(); });
+    stopped->wait();
   }
-  wait_for<bool>([&](const auto& stopped) { runtime_->stop([stopped] { stopped(true); }); });
   runtime_.reset();
   worker_.reset();
   interrupter_.reset();
   client_port_.reset();
   client_tls_.reset();
   peer_tls_.reset();
+  has_closed_->notify();
 }
 
 GroupStatus NodeImplementation::status_of(GroupId group, const Status* status) const {

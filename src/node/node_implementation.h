@@ -1,19 +1,22 @@
 // NodeImplementation: the part of a node that the objects of the public API share. It contains the
 // runtime, and stops it when the node is closed.
+//
+// The node takes its threads, clock, disk and network from an Env, and waits only through it. So it
+// also runs on a simulated machine (tests/simulated/nodes/library_node_test.cc).
 #pragma once
 
 #include <atomic>
 #include <functional>
-#include <future>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "base/result.h"
-#include "env/posix/env.h"
+#include "env/env.h"
+#include "env/mutex.h"
+#include "env/notification.h"
 #include "env/worker.h"
 #include "node/client_port.h"
 #include "node/event_publisher.h"
@@ -37,11 +40,13 @@ RequestConditions conditions_of(const RequestOptions& options, bool is_timed = f
 
 class NodeImplementation : public std::enable_shared_from_this<NodeImplementation> {
  public:
-  static Result<std::shared_ptr<NodeImplementation>> open(const NodeOptions& options,
+  // Starts a node, and waits until it runs. The node keeps `env` after close(), because Group
+  // objects may still refer to the node.
+  static Result<std::shared_ptr<NodeImplementation>> open(std::shared_ptr<env::Env> env,
+                                                          const NodeOptions& options,
                                                           Node::Machines machines);
-  // Returns a node that was never open and refuses all requests. It replaces a node that was moved
-  // from.
-  static const std::shared_ptr<NodeImplementation>& closed_one();
+  // Returns a node that was never open and refuses all requests.
+  static std::shared_ptr<NodeImplementation> make_closed(std::shared_ptr<env::Env> env);
 
   [[nodiscard]] NodeId id() const { return id_; }
   [[nodiscard]] Group group(GroupId id) { return Group{shared_from_this(), id}; }
@@ -96,8 +101,9 @@ class NodeImplementation : public std::enable_shared_from_this<NodeImplementatio
   void close();
 
  private:
-  explicit NodeImplementation(const NodeOptions& options)
-      : publisher_(std::make_unique<EventPublisher>(env_, options.on_event,
+  NodeImplementation(std::shared_ptr<env::Env> env, const NodeOptions& options)
+      : shared_env_(std::move(env)),
+        publisher_(std::make_unique<EventPublisher>(env_, options.on_event,
                                                     options.compare_every.has_value())),
         id_(options.id),
         route_(options.forward ? RequestRoute::kThroughLeader : RequestRoute::kThisMember) {}
@@ -110,20 +116,23 @@ class NodeImplementation : public std::enable_shared_from_this<NodeImplementatio
   static Outcome closed();
   bool is_fresh(GroupId group, std::chrono::milliseconds max_staleness);
 
-  env::PosixEnv env_;
+  const std::shared_ptr<env::Env> shared_env_;
+  env::Env& env_ = *shared_env_;
   std::unique_ptr<EventPublisher> publisher_;
   NodeId id_;
   RequestRoute route_;
   ClusterId cluster_;
-  ShutdownGate gate_;
-  std::mutex closing_;
+  ShutdownGate gate_{env_};
+  std::atomic<bool> is_closing_ = false;
+  const std::shared_ptr<env::Notification> has_closed_ = env_.make_notification();
   std::unique_ptr<ConsistencyChecker> comparison_;
   std::unique_ptr<env::Worker> worker_;  // prepares statuses, and reads the log
   std::unique_ptr<Interrupter> interrupter_;
-  std::mutex groups_mutex_;  // guards the next two members
+  Mutex groups_mutex_;
   // For each group, the start time of the last `max_staleness` read that contacted the leader.
-  std::map<GroupId, Instant> fresh_at_;
-  std::map<GroupId, detail::TypedMachineBase::CommandCheck> command_checks_;
+  std::map<GroupId, Instant> fresh_at_ QUORATE_GUARDED_BY(groups_mutex_);
+  std::map<GroupId, detail::TypedMachineBase::CommandCheck> command_checks_
+      QUORATE_GUARDED_BY(groups_mutex_);
   std::unique_ptr<NodeTls> peer_tls_;
   std::unique_ptr<NodeTls> client_tls_;
   std::unique_ptr<ClientPort> client_port_;

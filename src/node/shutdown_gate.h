@@ -9,12 +9,15 @@
 
 #include <atomic>
 #include <cstdint>
+#include <memory>
+
+#include "env/notification.h"
 
 namespace quorate {
 
 class ShutdownGate {
  public:
-  ShutdownGate() = default;
+  explicit ShutdownGate(env::Env& env) : emptied_(env.make_notification()) {}
   ShutdownGate(const ShutdownGate&) = delete;
   ShutdownGate& operator=(const ShutdownGate&) = delete;
 
@@ -35,10 +38,8 @@ class ShutdownGate {
 
   // Closes the gate, and waits until all threads have left it.
   void close() {
-    std::uint64_t now = state_.fetch_or(kClosed) | kClosed;
-    while (now != kClosed) {
-      state_.wait(now);
-      now = state_.load();
+    if (state_.fetch_or(kClosed) >= kInside) {
+      emptied_->wait();
     }
   }
 
@@ -47,13 +48,14 @@ class ShutdownGate {
   [[nodiscard]] bool enter() { return (state_.fetch_add(kInside) & kClosed) == 0; }
   void leave() {
     if (state_.fetch_sub(kInside) == (kInside | kClosed)) {
-      state_.notify_all();
+      emptied_->notify();
     }
   }
 
   static constexpr std::uint64_t kClosed = 1;
   static constexpr std::uint64_t kInside = 2;
   std::atomic<std::uint64_t> state_{0};
+  const std::shared_ptr<env::Notification> emptied_;
 };
 
 }  // namespace quorate

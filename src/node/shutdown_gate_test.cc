@@ -6,18 +6,22 @@
 #include <thread>
 #include <vector>
 
+#include "env/posix/env.h"
+
 namespace quorate {
 namespace {
 
 TEST(ShutdownGate, RefusesThreadsAfterItWasClosed) {
-  ShutdownGate gate;
+  env::PosixEnv env;
+  ShutdownGate gate{env};
   EXPECT_TRUE(ShutdownGate::Pass{gate});
   gate.close();
   EXPECT_FALSE(ShutdownGate::Pass{gate});
 }
 
 TEST(ShutdownGate, CloseWaitsUntilAllThreadsHaveLeft) {
-  ShutdownGate gate;
+  env::PosixEnv env;
+  ShutdownGate gate{env};
   std::atomic<bool> gone{false};
   std::atomic<std::uint64_t> entered{0};
   std::vector<std::thread> callers;
