@@ -1,5 +1,6 @@
 #include "server/config/config_file.h"
 
+#include <fmt/format.h>
 #include <yaml-cpp/yaml.h>
 
 #include <algorithm>
@@ -48,15 +49,15 @@ Result<std::string> value_of(const YAML::Node& node) {
 Result<void> read_key(const std::string& name, const YAML::Node& node, FlagValues& into) {
   const ServeFlag* flag = find_flag(name);
   if (flag == nullptr) {
-    return invalid("there is no key " + name + "; the nearest is " +
-                   std::string{nearest(name, names_of_flags())});
+    return invalid(fmt::format("there is no key {}; the nearest is {}", name,
+                               nearest(name, names_of_flags())));
   }
   if (node.IsNull()) {
     return {};
   }
   auto value = value_of(node);
   if (!value) {
-    return invalid(name + " " + value.error().message);
+    return invalid(fmt::format("{} {}", name, value.error().message));
   }
   // In etcd's configuration file, a duration without a unit is in nanoseconds.
   const bool counted = flag->form == ServeFlag::Form::kDuration && is_whole_number(value.value());
@@ -90,8 +91,8 @@ Result<void> read_section(const std::string& section, const YAML::Node& node, Fl
     return read_discovery(node, into);
   }
   if (!node.IsMap() && !node.IsNull()) {
-    return invalid(section + " has no keys; a line of it looks like `" +
-                   (section == kSockets ? "reuse-address: true" : "cert-file: path") + "`");
+    return invalid(fmt::format("{} has no keys; a line of it looks like `{}`", section,
+                               section == kSockets ? "reuse-address: true" : "cert-file: path"));
   }
   for (const auto& each : node) {
     if (auto read = read_key(name_of(section, each.first.Scalar()), each.second, into); !read) {
@@ -107,17 +108,17 @@ Result<FlagValues> read_config(const std::string& path) {
   std::ifstream text{path};
   text.peek();  // fails for a directory, which can be opened but not read
   if (!text) {
-    return invalid(path + " cannot be read; check that it exists and is a file");
+    return invalid(fmt::format("{} cannot be read; check that it exists and is a file", path));
   }
   YAML::Node file;
   try {
     file = YAML::Load(text);
   } catch (const YAML::ParserException& error) {
-    return invalid(path + ", line " + std::to_string(error.mark.line + 1) +
-                   ", is not valid YAML: " + error.msg);
+    return invalid(
+        fmt::format("{}, line {}, is not valid YAML: {}", path, error.mark.line + 1, error.msg));
   }
   if (!file.IsMap() && !file.IsNull()) {
-    return invalid(path + " has no keys; a line looks like `name: a`");
+    return invalid(fmt::format("{} has no keys; a line looks like `name: a`", path));
   }
   FlagValues settings;
   for (const auto& each : file) {
@@ -127,7 +128,7 @@ Result<FlagValues> read_config(const std::string& path) {
     const auto read =
         section ? read_section(name, each.second, settings) : read_key(name, each.second, settings);
     if (!read) {
-      return invalid(path + ": " + read.error().message);
+      return invalid(fmt::format("{}: {}", path, read.error().message));
     }
   }
   return settings;

@@ -1,5 +1,7 @@
 #include "server/config/flag_readers.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <string_view>
@@ -31,12 +33,14 @@ std::vector<std::string> split(const std::string& text) {
 
 Result<std::uint64_t> read_number(const std::string& text) {
   const auto number = parse_integer<std::uint64_t>(text);
-  return number ? Result<std::uint64_t>{*number} : invalid("'" + text + "' is not a number");
+  return number ? Result<std::uint64_t>{*number}
+                : invalid(fmt::format("'{}' is not a number", text));
 }
 
 Result<bool> read_bool(const std::string& text) {
   const auto value = parse_bool(text);
-  return value ? Result<bool>{*value} : invalid("'" + text + "' is neither true nor false");
+  return value ? Result<bool>{*value}
+               : invalid(fmt::format("'{}' is neither true nor false", text));
 }
 
 std::string show_duration(Duration duration) {

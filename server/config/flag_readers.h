@@ -55,7 +55,7 @@ Result<void> set_text(ServeOptions& options, const std::string& value) {
 template <auto Field>
 Result<void> set_version(ServeOptions& options, const std::string& value) {
   if (!parse_version(value)) {
-    return invalid("'" + value + "' is not a version such as 3.5.21");
+    return invalid(fmt::format("'{}' is not a version such as 3.5.21", value));
   }
   return set_text<Field>(options, value);
 }
@@ -96,8 +96,7 @@ Result<void> set_number(ServeOptions& options, const std::string& value) {
     return read.error();
   }
   if (read.value() < Min || read.value() > Max) {
-    return invalid("'" + value + "' is not between " + std::to_string(Min) + " and " +
-                   std::to_string(Max));
+    return invalid(fmt::format("'{}' is not between {} and {}", value, Min, Max));
   }
   using FieldType = std::remove_reference_t<decltype(options.*Field)>;
   options.*Field = static_cast<FieldType>(read.value());
@@ -108,7 +107,7 @@ template <auto Field>
 Result<void> milliseconds(ServeOptions& options, const std::string& value) {
   const auto read = read_number(value);
   if (!read || read.value() == 0 || read.value() > 1'000'000'000) {
-    return invalid("'" + value + "' is not a number of milliseconds");
+    return invalid(fmt::format("'{}' is not a number of milliseconds", value));
   }
   options.*Field = std::chrono::milliseconds{read.value()};
   return {};
@@ -120,7 +119,7 @@ template <auto Field, Zero Means>
 Result<void> set_duration(ServeOptions& options, const std::string& value) {
   const auto read = parse_duration(value);
   if (!read || (read->count() == 0 && Means == Zero::kRefused)) {
-    return invalid("'" + value + "' is not a duration such as 10s or 1h30m");
+    return invalid(fmt::format("'{}' is not a duration such as 10s or 1h30m", value));
   }
   if (read->count() > 0 || Means == Zero::kAccepted) {
     options.*Field = *read;

@@ -1,5 +1,7 @@
 #include "server/config/flag_table.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <iterator>
 #include <limits>
@@ -12,15 +14,15 @@ namespace quorate::server {
 namespace {
 
 // The maximum size of a request: half of the largest frame between members (Options::max_frame).
-constexpr std::uint64_t kLargestRequest = std::uint64_t{32} << 20U;
+constexpr std::uint64_t kMaxRequestBytes = std::uint64_t{32} << 20U;
 // The lowest accepted --max-waiting-bytes. A watch counts as slow when 1 MiB waits for its client,
 // and one more message must still fit.
-constexpr std::uint64_t kLeastWaiting = std::uint64_t{2} << 20U;
-constexpr std::uint64_t kMost32 = std::numeric_limits<std::uint32_t>::max();
+constexpr std::uint64_t kMinWaitingBytes = std::uint64_t{2} << 20U;
+constexpr std::uint64_t kMaxUint32 = std::numeric_limits<std::uint32_t>::max();
 
 Result<void> cluster_state(ServeOptions& options, const std::string& value) {
   if (value != "new" && value != "existing") {
-    return invalid("'" + value + "' is neither new nor existing");
+    return invalid(fmt::format("'{}' is neither new nor existing", value));
   }
   options.initial_cluster_state = value;
   return {};
@@ -40,7 +42,7 @@ Result<void> quota(ServeOptions& options, const std::string& value) {
 }
 Result<void> compaction_mode(ServeOptions& options, const std::string& value) {
   if (value != "periodic" && value != "revision" && !value.empty()) {
-    return invalid("'" + value + "' is neither periodic nor revision");
+    return invalid(fmt::format("'{}' is neither periodic nor revision", value));
   }
   options.auto_compaction_mode = value.empty() ? "periodic" : value;
   return {};
@@ -52,13 +54,13 @@ Result<void> token_kind(ServeOptions& options, const std::string& value) {
     return {};
   }
   if (parts.front() != "jwt") {
-    return invalid("'" + parts.front() + "' is neither simple nor jwt");
+    return invalid(fmt::format("'{}' is neither simple nor jwt", parts.front()));
   }
   JwtOptions& jwt = options.signed_tokens;
   for (std::size_t i = 1; i < parts.size(); ++i) {
     const std::size_t equals = parts[i].find('=');
     if (equals == std::string::npos) {
-      return invalid("'" + parts[i] + "' has no value; write " + parts[i] + "=...");
+      return invalid(fmt::format("'{}' has no value; write {}=...", parts[i], parts[i]));
     }
     const std::string name = parts[i].substr(0, equals);
     const std::string text = parts[i].substr(equals + 1);
@@ -71,11 +73,11 @@ Result<void> token_kind(ServeOptions& options, const std::string& value) {
     } else if (name == "ttl") {
       const auto read = parse_duration(text);
       if (!read) {
-        return invalid("ttl: '" + text + "' is not a duration, such as 10m");
+        return invalid(fmt::format("ttl: '{}' is not a duration, such as 10m", text));
       }
       jwt.lifetime = std::chrono::duration_cast<std::chrono::seconds>(*read).count();
     } else {
-      return invalid("'" + name + "' is none of sign-method, pub-key, priv-key and ttl");
+      return invalid(fmt::format("'{}' is none of sign-method, pub-key, priv-key and ttl", name));
     }
   }
   return jwt.method.empty() ? invalid("sign-method is missing, such as sign-method=RS256")
@@ -84,7 +86,7 @@ Result<void> token_kind(ServeOptions& options, const std::string& value) {
 Result<void> log_level(ServeOptions& options, const std::string& value) {
   const auto read = severity_of(value);
   if (!read) {
-    return invalid("'" + value + "' is none of debug, info, warn and error");
+    return invalid(fmt::format("'{}' is none of debug, info, warn and error", value));
   }
   options.log.level = *read;
   return {};
@@ -93,14 +95,14 @@ Result<void> log_level(ServeOptions& options, const std::string& value) {
 // `text` write plain text.
 Result<void> logger(ServeOptions& options, const std::string& value) {
   if (value != "zap" && value != "capnslog" && value != "text") {
-    return invalid("'" + value + "' is neither zap (JSON) nor text");
+    return invalid(fmt::format("'{}' is neither zap (JSON) nor text", value));
   }
   options.log.as_json = value == "zap";
   return {};
 }
 Result<void> log_format(ServeOptions& options, const std::string& value) {
   if (value != "json" && value != "console" && value != "text") {
-    return invalid("'" + value + "' is neither json nor text");
+    return invalid(fmt::format("'{}' is neither json nor text", value));
   }
   options.log.as_json = value == "json";
   return {};
@@ -113,7 +115,7 @@ Result<void> log_outputs(ServeOptions& options, const std::string& value) {
 
 Result<void> metrics(ServeOptions& options, const std::string& value) {
   if (value != "basic" && value != "extensive") {
-    return invalid("'" + value + "' is neither basic nor extensive");
+    return invalid(fmt::format("'{}' is neither basic nor extensive", value));
   }
   options.extensive_metrics = value == "extensive";
   return {};
@@ -130,7 +132,7 @@ Result<void> debug(ServeOptions& options, const std::string& value) {
 // Parses a TLS version as etcd does. An empty text means the default.
 Result<int> tls_version(const std::string& value, int default_version) {
   if (value != "TLS1.2" && value != "TLS1.3" && !value.empty()) {
-    return invalid("'" + value + "' is neither TLS1.2 nor TLS1.3");
+    return invalid(fmt::format("'{}' is neither TLS1.2 nor TLS1.3", value));
   }
   return value.empty() ? default_version : value == "TLS1.2" ? TLS1_2_VERSION : TLS1_3_VERSION;
 }
@@ -166,9 +168,10 @@ Result<void> client_certificates(ServeOptions& options, const std::string& value
 }
 Result<void> request_bytes(ServeOptions& options, const std::string& value) {
   const auto read = read_number(value);
-  if (read && read.value() > kLargestRequest) {
-    return invalid("'" + value + "' is more than members can send each other; the maximum is " +
-                   std::to_string(kLargestRequest) + ", which is 32 MiB");
+  if (read && read.value() > kMaxRequestBytes) {
+    return invalid(fmt::format(
+        "'{}' is more than members can send each other; the maximum is {}, which is 32 MiB", value,
+        kMaxRequestBytes));
   }
   return reader::number<&ServeOptions::max_request_bytes>.read(options, value);
 }
@@ -204,25 +207,25 @@ const ServeFlag kFeatureGates[] = {
 // Returns whether the value turns the feature off: it is empty, false, 0, or etcd's own value for
 // this purpose.
 bool turns_off(const ServeFlag& flag, const std::string& value) {
-  const auto asks = read_bool(value);
-  return value.empty() || value == flag.idle || (asks && !asks.value());
+  const auto enabled = read_bool(value);
+  return value.empty() || value == flag.idle || (enabled && !enabled.value());
 }
 
 // Applies a flag or a feature gate. Warnings and errors call it `name`.
 Result<void> apply_setting(const ServeFlag& flag, const std::string& name, const std::string& value,
                            ServeOptions& options) {
   if (flag.kind == kIgnored) {
-    options.warnings.push_back(name + " has no effect in Quorate, and is ignored");
+    options.warnings.push_back(fmt::format("{} has no effect in Quorate, and is ignored", name));
     return {};
   }
   if (flag.kind == kUnsupported) {
     if (turns_off(flag, value)) {
       return {};
     }
-    return invalid(name + " is not supported, because " + std::string{flag.help});
+    return invalid(fmt::format("{} is not supported, because {}", name, flag.help));
   }
   const auto read = flag.value.read(options, value);
-  return read ? read : invalid(name + ": " + read.error().message);
+  return read ? read : invalid(fmt::format("{}: {}", name, read.error().message));
 }
 
 // Parses a list such as `InitialCorruptCheck=true,LeaseCheckpoint=false`.
@@ -235,14 +238,16 @@ Result<void> feature_gates(ServeOptions& options, const std::string& value) {
     if (gate == std::end(kFeatureGates)) {
       std::vector<std::string_view> names;
       std::ranges::transform(kFeatureGates, std::back_inserter(names), &ServeFlag::name);
-      return invalid("there is no feature gate " + name + "; the nearest is " +
-                     std::string{nearest(name, names)});
+      return invalid(fmt::format("there is no feature gate {}; the nearest is {}", name,
+                                 nearest(name, names)));
     }
     const std::string state = equals == std::string::npos ? "" : part.substr(equals + 1);
     if (!read_bool(state).ok()) {
-      return invalid("write " + name + "=true or " + name + "=false");
+      return invalid(fmt::format("write {}=true or {}=false", name, name));
     }
-    if (auto applied = apply_setting(*gate, "the feature gate " + name, state, options); !applied) {
+    if (auto applied =
+            apply_setting(*gate, fmt::format("the feature gate {}", name), state, options);
+        !applied) {
       return applied;
     }
   }
@@ -402,20 +407,20 @@ const ServeFlag kFlags[] = {
      reader::number<&O::max_connections>},
     {"max-connection-memory", kSupported, kValue,
      "maximum number of bytes for the requests and responses of all clients",
-     reader::number<&O::max_connection_memory, kLeastWaiting>},
+     reader::number<&O::max_connection_memory, kMinWaitingBytes>},
     {"max-handshakes", kSupported, kValue,
      "maximum number of TLS handshakes of one IP address per second",
      reader::number<&O::handshakes_a_second, 1, 1'000'000>},
     {"max-concurrent-streams", kSupported, kValue,
      "maximum number of simultaneous calls of a connection",
-     reader::number<&O::max_streams, 1, kMost32>},
+     reader::number<&O::max_streams, 1, kMaxUint32>},
     {"max-stream-resets", kSupported, kValue,
      "maximum number of calls that a connection cancels per second",
      reader::number<&O::resets_a_second>},
     {"max-watches", kSupported, kValue, "maximum number of watches of this member",
      reader::number<&O::max_watches>},
     {"max-waiting-bytes", kSupported, kValue, "maximum number of unread bytes of one call",
-     reader::number<&O::max_stream_bytes, kLeastWaiting>},
+     reader::number<&O::max_stream_bytes, kMinWaitingBytes>},
     {"max-client-waiting-bytes", kSupported, kValue,
      "maximum number of unread bytes of one connection", reader::number<&O::max_client_bytes>},
     {"header-timeout", kSupported, kDuration, "time to receive the headers of a request",
@@ -565,7 +570,7 @@ std::vector<std::string_view> names_of_flags() {
 
 Result<void> apply_flag(const ServeFlag& flag, const std::string& value, ServeOptions& options) {
   options.given.emplace(flag.name);
-  return apply_setting(flag, "--" + std::string{flag.name}, value, options);
+  return apply_setting(flag, fmt::format("--{}", flag.name), value, options);
 }
 
 }  // namespace quorate::server

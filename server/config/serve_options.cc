@@ -1,5 +1,7 @@
 #include "server/config/serve_options.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <cctype>
@@ -31,8 +33,10 @@ Result<AutoCompaction> parse_auto_compaction(const std::string& mode,
   const auto number = whole_number(retention);
   if (mode == "revision") {
     if (!number) {
-      return invalid("--auto-compaction-retention: '" + retention +
-                     "' is not a number of revisions, which --auto-compaction-mode revision needs");
+      return invalid(
+          fmt::format("--auto-compaction-retention: '{}' is not a number of revisions, which "
+                      "--auto-compaction-mode revision needs",
+                      retention));
     }
     read.revisions = *number;
     return read;
@@ -40,8 +44,10 @@ Result<AutoCompaction> parse_auto_compaction(const std::string& mode,
   const auto time = parse_duration(number ? retention + "h" : retention);
   read.period = std::chrono::duration_cast<std::chrono::milliseconds>(time.value_or(Duration{0}));
   if (read.period.count() == 0) {
-    return invalid("--auto-compaction-retention: '" + retention +
-                   "' is neither a number of hours nor a duration such as 1h30m or 10s");
+    return invalid(
+        fmt::format("--auto-compaction-retention: '{}' is neither a number of hours nor a duration "
+                    "such as 1h30m or 10s",
+                    retention));
   }
   return read;
 }
@@ -54,7 +60,7 @@ using Given = std::map<std::string, std::string>;
 constexpr std::array<std::string_view, 2> kPrefixes{"QUORATE_", "ETCD_"};
 constexpr const char* kConfigFile = "config-file";
 // The highest --election-timeout that etcd accepts.
-constexpr std::chrono::milliseconds kLongestElectionTimeout{50'000};
+constexpr std::chrono::milliseconds kMaxElectionTimeout{50'000};
 constexpr std::uint64_t kLargeRequest = std::uint64_t{4} << 20U;
 constexpr std::chrono::milliseconds kForLargeRequests{1000};
 
@@ -91,7 +97,7 @@ std::string flag_of(const std::string& variable, ServeOptions& options) {
   }
   const ServeFlag* flag = find_flag(name);
   if (flag == nullptr) {
-    options.warnings.push_back(variable + " is ignored: there is no flag --" + name);
+    options.warnings.push_back(fmt::format("{} is ignored: there is no flag --{}", variable, name));
     return {};
   }
   return name == "version" || name == "help" ? std::string{} : std::string{flag->name};
@@ -115,7 +121,7 @@ Result<void> apply_config_file(const std::string& path, const Given& given,
                                ServeOptions& options) {
   const auto settings = read_config(path);
   if (!settings) {
-    return invalid("--config-file: " + settings.error().message);
+    return invalid(fmt::format("--config-file: {}", settings.error().message));
   }
   std::string ignored;
   for (const auto& [name, value] : given) {
@@ -125,12 +131,12 @@ Result<void> apply_config_file(const std::string& path, const Given& given,
     ignored += name == kConfigFile ? "" : " " + variable;
   }
   if (!ignored.empty()) {
-    options.warnings.push_back("--config-file is set, so these flags and variables are ignored:" +
-                               ignored);
+    options.warnings.push_back(
+        fmt::format("--config-file is set, so these flags and variables are ignored:{}", ignored));
   }
   for (const auto& [name, value] : settings.value()) {
     if (auto taken = apply_flag(*find_flag(name), value, options); !taken) {
-      return invalid(path + ": " + taken.error().message);
+      return invalid(fmt::format("{}: {}", path, taken.error().message));
     }
   }
   return {};
@@ -141,10 +147,10 @@ Result<void> apply_flags(const Given& given, const Variables& environment,
                          ServeOptions& options) {
   for (const auto& [name, variable] : variables) {
     if (given.contains(name)) {
-      options.warnings.push_back(variable + " is ignored: --" + name + " is set");
+      options.warnings.push_back(fmt::format("{} is ignored: --{} is set", variable, name));
     } else if (auto taken = apply_flag(*find_flag(name), environment.at(variable), options);
                !taken) {
-      return invalid(variable + ": " + taken.error().message);
+      return invalid(fmt::format("{}: {}", variable, taken.error().message));
     }
   }
   for (const auto& [name, value] : given) {
@@ -180,13 +186,14 @@ Result<void> check(const ServeOptions& options) {
   if (options.election_timeout < 5 * options.heartbeat_interval) {
     return invalid("--election-timeout must be at least five times --heartbeat-interval");
   }
-  if (options.election_timeout > kLongestElectionTimeout) {
+  if (options.election_timeout > kMaxElectionTimeout) {
     return invalid(
         "--election-timeout must be at most 50000: the cluster has no leader for this time");
   }
   if (options.max_client_bytes < options.max_stream_bytes) {
-    return invalid("--max-client-waiting-bytes must be at least --max-waiting-bytes, which is " +
-                   std::to_string(options.max_stream_bytes));
+    return invalid(
+        fmt::format("--max-client-waiting-bytes must be at least --max-waiting-bytes, which is {}",
+                    options.max_stream_bytes));
   }
   return {};
 }
@@ -202,8 +209,8 @@ Result<ServeOptions> parse_serve_flags(const std::vector<std::string>& words,
   const Given& given = read.value();
   ServeOptions options;
   for (const char* name : {"help", "version"}) {
-    if (const auto asked = given.find(name); asked != given.end()) {
-      QUORATE_RETURN_IF_ERROR(apply_flag(*find_flag(name), asked->second, options));
+    if (const auto found = given.find(name); found != given.end()) {
+      QUORATE_RETURN_IF_ERROR(apply_flag(*find_flag(name), found->second, options));
     }
   }
   if (options.show_help || options.show_version) {
@@ -231,7 +238,7 @@ Result<ServeOptions> parse_serve_flags(const std::vector<std::string>& words,
   }
   options.auto_compaction = compaction.value();
   if (options.data_dir.empty()) {
-    options.data_dir = options.name + ".etcd";
+    options.data_dir = fmt::format("{}.etcd", options.name);
   }
   return options;
 }

@@ -1,5 +1,7 @@
 #include "server/ctl/arguments.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -10,8 +12,8 @@ namespace quorate::ctl {
 namespace {
 
 std::string shown(const Flag& flag) {
-  const std::string name = "--" + std::string{flag.name};
-  return flag.letter == 0 ? name : "-" + std::string{flag.letter} + ", " + name;
+  const std::string name = fmt::format("--{}", flag.name);
+  return flag.letter == 0 ? name : fmt::format("-{}, {}", flag.letter, name);
 }
 
 // Checks and returns the value of a flag. The result for a boolean flag is "true" or "false".
@@ -21,19 +23,19 @@ Result<std::string> checked(const Flag& flag, std::string value) {
     if (const auto parsed = parse_bool(value)) {
       return std::string{*parsed ? "true" : "false"};
     }
-    wrong = "strconv.ParseBool: parsing " + in_quotes(value) + ": invalid syntax";
+    wrong = fmt::format("strconv.ParseBool: parsing {}: invalid syntax", in_quotes(value));
   } else if (flag.kind == FlagKind::kNumber) {
     if (const auto number = parse_signed(value, 10); !number) {
       wrong = number.error().message;
     }
   } else if (flag.kind == FlagKind::kDuration) {
     if (!parse_duration(value)) {
-      wrong = "time: invalid duration " + in_quotes(value);
+      wrong = fmt::format("time: invalid duration {}", in_quotes(value));
     }
   }
   if (!wrong.empty()) {
-    return invalid("invalid argument " + in_quotes(value) + " for " + in_quotes(shown(flag)) +
-                   " flag: " + wrong);
+    return invalid(fmt::format("invalid argument {} for {} flag: {}", in_quotes(value),
+                               in_quotes(shown(flag)), wrong));
   }
   return value;
 }
@@ -92,13 +94,13 @@ Result<Arguments> parse_arguments(const std::vector<std::string>& words,
       }
       if (arguments.given(flag.name)) {
         if (arguments.text(flag.name) != *value) {
-          warnings.push_back("warning: --" + std::string{flag.name} + " is set, so " + variable +
-                             " is ignored; unset one of them");
+          warnings.push_back(fmt::format(
+              "warning: --{} is set, so {} is ignored; unset one of them", flag.name, variable));
         }
         break;
       }
       if (const auto valid = arguments.set(flag, *value); !valid) {
-        return invalid(variable + ": " + valid.error().message);
+        return invalid(fmt::format("{}: {}", variable, valid.error().message));
       }
       break;
     }

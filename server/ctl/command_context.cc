@@ -1,5 +1,7 @@
 #include "server/ctl/command_context.h"
 
+#include <fmt/format.h>
+
 #include <absl/strings/str_split.h>
 #include <termios.h>
 #include <unistd.h>
@@ -22,11 +24,12 @@ constexpr std::string_view kStatus = "/etcdserverpb.Maintenance/Status";
 
 env::Address address_of(const std::string& endpoint) {
   const bool has_scheme = endpoint.find("://") != std::string::npos;
-  const auto parsed = env::Url::parse(has_scheme ? endpoint : "http://" + endpoint);
+  const auto parsed = env::Url::parse(has_scheme ? endpoint : fmt::format("http://{}", endpoint));
   if (!parsed) {
-    throw CommandError{kExitBadArguments, "endpoint " + in_quotes(endpoint) + ": " +
-                                              parsed.error().message +
-                                              "; an endpoint is host:port, such as 127.0.0.1:2379"};
+    throw CommandError{
+        kExitBadArguments,
+        fmt::format("endpoint {}: {}; an endpoint is host:port, such as 127.0.0.1:2379",
+                    in_quotes(endpoint), parsed.error().message)};
   }
   return parsed->at;
 }
@@ -167,7 +170,8 @@ rpc::Status Context::try_call(client::ClusterClient& client, const char* path,
     status = client.call(call, bytes);
   }
   if (status.ok() && !answer.ParseFromString(bytes)) {
-    return {rpc::Code::kInternal, "the server's answer to " + call.path + " cannot be read"};
+    return {rpc::Code::kInternal,
+            fmt::format("the server's answer to {} cannot be read", call.path)};
   }
   return status;
 }

@@ -33,7 +33,7 @@ std::vector<CtlCommand> role_commands();         // role ..., auth
 std::vector<CtlCommand> top_commands();          // top
 
 // Throws CommandError with the text `usage_error` if the command has too few or too many arguments.
-void check_argument_count(const Context& context, std::size_t least, std::size_t most,
+void check_argument_count(const Context& context, std::size_t minimum, std::size_t maximum,
                           const char* usage_error);
 
 // Parses a hexadecimal id. Throws CommandError with etcdctl's text if the id is invalid.

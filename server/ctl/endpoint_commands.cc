@@ -1,4 +1,6 @@
 // The commands `endpoint status`, `health` and `hashkv`. They query each endpoint separately.
+#include <fmt/format.h>
+
 #include <absl/strings/str_join.h>
 #include <iostream>
 
@@ -27,10 +29,10 @@ std::string json_of_all(const std::vector<EndpointResponse<Answer>>& all, const 
   std::string out;
   for (const auto& each : all) {
     out += (out.empty() ? "" : ",");
-    out += "{\"Endpoint\":" + json_text(each.endpoint) + ",\"" + name +
-           "\":" + json_of(each.answer) + "}";
+    out += fmt::format("{{\"Endpoint\":{},\"{}\":{}}}", json_text(each.endpoint), name,
+                       json_of(each.answer));
   }
-  return "[" + out + "]";
+  return fmt::format("[{}]", out);
 }
 
 // Sends the request to each endpoint. Prints failures to standard error, and returns the last one.
@@ -78,7 +80,7 @@ std::string status_fields(const EndpointResponse<pb::StatusResponse>& each) {
          field("IsLearner", status.islearner()) + field("RaftIndex", status.raftindex()) +
          field("RaftTerm", status.raftterm()) +
          field("RaftAppliedIndex", status.raftappliedindex()) +
-         field_word("Errors", "[" + absl::StrJoin(status.errors(), " ") + "]") +
+         field_word("Errors", fmt::format("[{}]", absl::StrJoin(status.errors(), " "))) +
          field_text("Endpoint", each.endpoint) + "\n";
 }
 
@@ -130,9 +132,9 @@ int run_hashkv(Context& context) {
                          [&] {
                            std::string out;
                            for (const auto& each : all) {
-                             out += header_fields(each.answer.header()) +
-                                    field_text("Endpoint", each.endpoint) +
-                                    field("Hash", std::uint64_t{each.answer.hash()}) + "\n";
+                             out += fmt::format("{}{}{}\n", header_fields(each.answer.header()),
+                                                field_text("Endpoint", each.endpoint),
+                                                field("Hash", std::uint64_t{each.answer.hash()}));
                            }
                            return out;
                          },
@@ -172,11 +174,12 @@ std::string health_json(const std::vector<EndpointHealth>& all) {
   std::string out;
   for (const EndpointHealth& each : all) {
     out += (out.empty() ? "" : ",");
-    out += "{\"endpoint\":" + json_text(each.endpoint) +
-           ",\"health\":" + bool_text(each.wrong.empty()) + ",\"took\":" + json_text(each.took) +
-           (each.wrong.empty() ? "" : ",\"error\":" + json_text(each.wrong)) + "}";
+    out +=
+        fmt::format("{{\"endpoint\":{},\"health\":{},\"took\":{}{}}}", json_text(each.endpoint),
+                    bool_text(each.wrong.empty()), json_text(each.took),
+                    each.wrong.empty() ? "" : fmt::format(",\"error\":{}", json_text(each.wrong)));
   }
-  return "[" + out + "]";
+  return fmt::format("[{}]", out);
 }
 
 // Prints the health of all endpoints to standard error, as etcdctl does.
@@ -205,8 +208,9 @@ int run_health(Context& context) {
        [&] {
          std::string out;
          for (const EndpointHealth& each : all) {
-           out += field_text("Endpoint", each.endpoint) + field("Health", each.wrong.empty()) +
-                  field_word("Took", each.took) + field_word("Error", each.wrong) + "\n";
+           out += fmt::format("{}{}{}{}\n", field_text("Endpoint", each.endpoint),
+                              field("Health", each.wrong.empty()), field_word("Took", each.took),
+                              field_word("Error", each.wrong));
          }
          return out;
        },

@@ -1,5 +1,7 @@
 #include "server/ctl/event_waiter.h"
 
+#include <fmt/format.h>
+
 #include <spawn.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -32,10 +34,10 @@ sigset_t waited_for() {
 
 // Returns whether our child has received the signal as well. A terminal sends its signals to all
 // processes of the foreground group, which includes the child unless it has created its own group.
-bool child_received(const siginfo_t& told) {
+bool child_received(const siginfo_t& info) {
   siginfo_t unused{};
   const auto ours = static_cast<id_t>(::getpgrp());
-  return told.si_code == SI_KERNEL &&
+  return info.si_code == SI_KERNEL &&
          ::waitid(P_PGID, ours, &unused, WEXITED | WNOHANG | WNOWAIT) == 0;
 }
 
@@ -52,13 +54,13 @@ SignalForwarder::SignalForwarder(std::shared_ptr<client::CallEventQueue> queue) 
   ::sigaction(SIGCHLD, &usual, &child_before_);
   thread_ = std::thread{[set, queue = std::move(queue)] {
     for (;;) {
-      siginfo_t told{};
-      const int signal = ::sigwaitinfo(&set, &told);
+      siginfo_t info{};
+      const int signal = ::sigwaitinfo(&set, &info);
       if (signal == kStopSignal) {
         return;
       }
       if (signal > 0) {
-        queue->wake_up(child_received(told) ? 0 : signal);
+        queue->wake_up(child_received(info) ? 0 : signal);
       }
     }
   }};
@@ -129,7 +131,8 @@ void LeaseKeeper::tick() {
     previous_call_ = std::exchange(call_, std::nullopt);
   }
   if (!call_) {
-    return open();
+    open();
+    return;
   }
   pb::LeaseKeepAliveRequest again;
   again.set_id(lease_);
@@ -325,8 +328,8 @@ pid_t start_child(const std::vector<std::string>& words,
                                    environment.data());
   ::posix_spawnattr_destroy(&attributes);
   if (error != 0) {
-    throw CommandError{kExitError, "cannot run " + in_quotes(words[0]) + ": " +
-                                       std::generic_category().message(error)};
+    throw CommandError{kExitError, fmt::format("cannot run {}: {}", in_quotes(words[0]),
+                                               std::generic_category().message(error))};
   }
   return child;
 }
@@ -338,8 +341,8 @@ std::optional<int> child_exit_code(pid_t child, bool wait) {
     done = ::waitpid(child, &status, wait ? 0 : WNOHANG);
   } while (done < 0 && errno == EINTR);
   if (done < 0) {
-    throw CommandError{kExitError, "cannot get the exit code of the command: " +
-                                       std::generic_category().message(errno)};
+    throw CommandError{kExitError, fmt::format("cannot get the exit code of the command: {}",
+                                               std::generic_category().message(errno))};
   }
   if (done == 0) {
     return std::nullopt;

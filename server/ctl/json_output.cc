@@ -1,5 +1,7 @@
 // Creates etcdctl's JSON of any protobuf message. The descriptor of the message lists its fields.
 
+#include <fmt/format.h>
+
 #include <absl/strings/escaping.h>
 #include <array>
 #include <cctype>
@@ -59,8 +61,9 @@ std::string json_value(const Message& message, const FieldDescriptor& field, int
     case FieldDescriptor::CPPTYPE_STRING: {
       const std::string text =
           one ? read.GetString(message, &field) : read.GetRepeatedString(message, &field, index);
-      return field.type() == FieldDescriptor::TYPE_BYTES ? "\"" + absl::Base64Escape(text) + "\""
-                                                         : json_text(text);
+      return field.type() == FieldDescriptor::TYPE_BYTES
+                 ? fmt::format("\"{}\"", absl::Base64Escape(text))
+                 : json_text(text);
     }
     default:
       return "null";  // floating point, which etcd's messages do not contain
@@ -72,12 +75,12 @@ std::string json_member(const Message& message, const FieldDescriptor& field) {
   if (!field.is_repeated()) {
     const std::string value = json_value(message, field, -1);
     if (field.real_containing_oneof() != nullptr) {
-      return "\"" + go_name(field.containing_oneof()->name()) + "\":{\"" + field.name() +
-             "\":" + value + "}";
+      return fmt::format("\"{}\":{{\"{}\":{}}}", go_name(field.containing_oneof()->name()),
+                         field.name(), value);
     }
-    return "\"" + field.name() + "\":" + value;
+    return fmt::format("\"{}\":{}", field.name(), value);
   }
-  std::string out = "\"" + field.name() + "\":[";
+  std::string out = fmt::format("\"{}\":[", field.name());
   for (int i = 0; i < read.FieldSize(message, &field); ++i) {
     out += (i == 0 ? "" : ",") + json_value(message, field, i);
   }

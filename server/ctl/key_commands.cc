@@ -1,4 +1,6 @@
 // The commands `get`, `put`, `del` and `compaction`.
+#include <fmt/format.h>
+
 #include "server/ctl/ctl_commands.h"
 #include "server/ctl/key_requests.h"
 #include "server/ctl/response_views.h"
@@ -74,7 +76,7 @@ int run_compaction(Context& context) {
   request.set_revision(revision.value());
   request.set_physical(context.arguments().on("physical"));
   context.call<pb::CompactionResponse>("/etcdserverpb.KV/Compact", request, CallKind::kWrite);
-  context.output().write("compacted revision " + std::to_string(revision.value()) + "\n");
+  context.output().write(fmt::format("compacted revision {}\n", revision.value()));
   return 0;
 }
 

@@ -1,5 +1,7 @@
 #include "server/ctl/key_requests.h"
 
+#include <fmt/format.h>
+
 #include <absl/strings/ascii.h>
 #include <algorithm>
 #include <iostream>
@@ -25,7 +27,7 @@ pb::RangeRequest::SortOrder order_of(const std::string& word) {
   if (name == "DESCEND") {
     return pb::RangeRequest::DESCEND;
   }
-  throw CommandError{kExitBadFeature, "bad sort order " + word};
+  throw CommandError{kExitBadFeature, fmt::format("bad sort order {}", word)};
 }
 
 pb::RangeRequest::SortTarget target_of(const std::string& word) {
@@ -45,7 +47,7 @@ pb::RangeRequest::SortTarget target_of(const std::string& word) {
   if (name == "VERSION") {
     return pb::RangeRequest::VERSION;
   }
-  throw CommandError{kExitBadFeature, "bad sort target " + word};
+  throw CommandError{kExitBadFeature, fmt::format("bad sort target {}", word)};
 }
 
 // Sets the key and the range end that the arguments describe.
@@ -103,7 +105,8 @@ pb::RangeRequest range_request(const Arguments& arguments) {
   pb::RangeRequest request;
   const std::string& consistency = arguments.text("consistency");
   if (consistency != "l" && consistency != "s") {
-    throw CommandError{kExitBadFeature, "unknown consistency flag " + in_quotes(consistency)};
+    throw CommandError{kExitBadFeature,
+                       fmt::format("unknown consistency flag {}", in_quotes(consistency))};
   }
   request.set_serializable(consistency == "s");
   set_range(arguments, request);
@@ -133,8 +136,8 @@ pb::PutRequest put_request(const Arguments& arguments) {
   }
   const auto lease = parse_signed(arguments.text("lease"), 16);
   if (!lease) {
-    throw CommandError{kExitBadArguments,
-                       "bad lease ID (" + lease.error().message + "), expecting ID in Hex"};
+    throw CommandError{kExitBadArguments, fmt::format("bad lease ID ({}), expecting ID in Hex",
+                                                      lease.error().message)};
   }
   request.set_lease(lease.value());
   request.set_prev_kv(arguments.on("prev-kv"));

@@ -1,4 +1,6 @@
 // The commands `lease grant`, `revoke`, `timetolive`, `list` and `keep-alive`.
+#include <fmt/format.h>
+
 #include <absl/strings/str_join.h>
 #include <iostream>
 
@@ -24,7 +26,7 @@ int run_grant(Context& context) {
   check_argument_count(context, 1, 1, "lease grant command needs TTL argument");
   const auto seconds = parse_signed(context.words()[0], 10);
   if (!seconds) {
-    throw CommandError{kExitBadArguments, "bad TTL (" + seconds.error().message + ")"};
+    throw CommandError{kExitBadArguments, fmt::format("bad TTL ({})", seconds.error().message)};
   }
   pb::LeaseGrantRequest request;
   request.set_ttl(seconds.value());
@@ -32,22 +34,21 @@ int run_grant(Context& context) {
   const rpc::Status status = context.try_call(context.client(), "/etcdserverpb.Lease/LeaseGrant",
                                               request, answer, CallKind::kWrite);
   if (!status.ok()) {
-    throw CommandError{kExitError, "failed to grant lease (" + status.message + ")"};
+    throw CommandError{kExitError, fmt::format("failed to grant lease ({})", status.message)};
   }
   context.output().show({&answer,
                          [&] {
-                           return "lease " + lease_name(answer.id()) + " granted with TTL(" +
-                                  std::to_string(answer.ttl()) + "s)\n";
+                           return fmt::format("lease {} granted with TTL({}s)\n",
+                                              lease_name(answer.id()), answer.ttl());
                          },
                          [&] {
                            return header_fields(answer.header()) + field("ID", answer.id()) +
                                   field("TTL", answer.ttl());
                          },
                          [&] {
-                           return "{" + json_header_members(answer.header()) +
-                                  ",\"ID\":" + std::to_string(answer.id()) +
-                                  ",\"TTL\":" + std::to_string(answer.ttl()) +
-                                  ",\"Error\":" + json_text(answer.error()) + "}";
+                           return fmt::format("{{{},\"ID\":{},\"TTL\":{},\"Error\":{}}}",
+                                              json_header_members(answer.header()), answer.id(),
+                                              answer.ttl(), json_text(answer.error()));
                          },
                          {}});
   return 0;
@@ -62,21 +63,20 @@ int run_revoke(Context& context) {
   const rpc::Status status = context.try_call(context.client(), "/etcdserverpb.Lease/LeaseRevoke",
                                               request, answer, CallKind::kWrite);
   if (!status.ok()) {
-    throw CommandError{kExitError, "failed to revoke lease (" + status.message + ")"};
+    throw CommandError{kExitError, fmt::format("failed to revoke lease ({})", status.message)};
   }
-  context.output().show(done_view(answer, "lease " + lease_name(lease) + " revoked\n"));
+  context.output().show(done_view(answer, fmt::format("lease {} revoked\n", lease_name(lease))));
   return 0;
 }
 
 std::string remaining_text(const pb::LeaseTimeToLiveResponse& answer, bool with_keys) {
   if (answer.grantedttl() == 0 && answer.ttl() == -1) {
-    return "lease " + lease_name(answer.id()) + " already expired\n";
+    return fmt::format("lease {} already expired\n", lease_name(answer.id()));
   }
-  std::string out = "lease " + lease_name(answer.id()) + " granted with TTL(" +
-                    std::to_string(answer.grantedttl()) + "s), remaining(" +
-                    std::to_string(answer.ttl()) + "s)";
+  std::string out = fmt::format("lease {} granted with TTL({}s), remaining({}s)",
+                                lease_name(answer.id()), answer.grantedttl(), answer.ttl());
   if (with_keys) {
-    out += ", attached keys([" + absl::StrJoin(answer.keys(), " ") + "])";
+    out += fmt::format(", attached keys([{}])", absl::StrJoin(answer.keys(), " "));
   }
   return out + "\n";
 }
@@ -95,10 +95,9 @@ std::string remaining_json(const pb::LeaseTimeToLiveResponse& answer) {
   pb::LeaseTimeToLiveResponse keys;
   *keys.mutable_keys() = answer.keys();
   const std::string own = json_of(keys);
-  return "{" + json_header_members(answer.header()) + ",\"id\":" + std::to_string(answer.id()) +
-         ",\"ttl\":" + std::to_string(answer.ttl()) +
-         ",\"granted-ttl\":" + std::to_string(answer.grantedttl()) + "," +
-         (answer.keys().empty() ? "\"keys\":null}" : own.substr(1));
+  return fmt::format("{{{},\"id\":{},\"ttl\":{},\"granted-ttl\":{},{}",
+                     json_header_members(answer.header()), answer.id(), answer.ttl(),
+                     answer.grantedttl(), answer.keys().empty() ? "\"keys\":null}" : own.substr(1));
 }
 
 int run_timetolive(Context& context) {
@@ -122,31 +121,31 @@ int run_timetolive(Context& context) {
 int run_lease_list(Context& context) {
   const auto answer = context.call<pb::LeaseLeasesResponse>(
       "/etcdserverpb.Lease/LeaseLeases", pb::LeaseLeasesRequest{}, CallKind::kRead);
-  context.output().show(
-      {&answer,
-       [&] {
-         std::string out = "found " + std::to_string(answer.leases_size()) + " leases\n";
-         for (const auto& lease : answer.leases()) {
-           out += lease_name(lease.id()) + "\n";
-         }
-         return out;
-       },
-       [&] {
-         std::string out = header_fields(answer.header());
-         for (const auto& lease : answer.leases()) {
-           out += field("ID", lease.id());
-         }
-         return out;
-       },
-       [&] {
-         std::string leases;
-         for (const auto& lease : answer.leases()) {
-           leases += (leases.empty() ? "" : ",");
-           leases += "{\"id\":" + std::to_string(lease.id()) + "}";
-         }
-         return "{" + json_header_members(answer.header()) + ",\"leases\":[" + leases + "]}";
-       },
-       {}});
+  context.output().show({&answer,
+                         [&] {
+                           std::string out = fmt::format("found {} leases\n", answer.leases_size());
+                           for (const auto& lease : answer.leases()) {
+                             out += lease_name(lease.id()) + "\n";
+                           }
+                           return out;
+                         },
+                         [&] {
+                           std::string out = header_fields(answer.header());
+                           for (const auto& lease : answer.leases()) {
+                             out += field("ID", lease.id());
+                           }
+                           return out;
+                         },
+                         [&] {
+                           std::string leases;
+                           for (const auto& lease : answer.leases()) {
+                             leases += (leases.empty() ? "" : ",");
+                             leases += fmt::format("{{\"id\":{}}}", lease.id());
+                           }
+                           return fmt::format("{{{},\"leases\":[{}]}}",
+                                              json_header_members(answer.header()), leases);
+                         },
+                         {}});
   return 0;
 }
 
@@ -160,14 +159,13 @@ int run_keep_alive(Context& context) {
       context, waiter.queue(), lease, [&](const pb::ResponseHeader& header, std::int64_t ttl) {
         output.show({&header,
                      [&] {
-                       return "lease " + lease_name(lease) + " keepalived with TTL(" +
-                              std::to_string(ttl) + ")\n";
+                       return fmt::format("lease {} keepalived with TTL({})\n", lease_name(lease),
+                                          ttl);
                      },
                      [&] { return header_fields(header) + field("ID", lease) + field("TTL", ttl); },
                      [&] {
-                       return "{" + json_header_members(header) +
-                              ",\"ID\":" + std::to_string(lease) +
-                              ",\"TTL\":" + std::to_string(ttl) + "}";
+                       return fmt::format("{{{},\"ID\":{},\"TTL\":{}}}",
+                                          json_header_members(header), lease, ttl);
                      },
                      {}});
         if (is_once) {
@@ -188,7 +186,7 @@ int run_keep_alive(Context& context) {
   if (is_once) {
     throw CommandError{kExitBadConnection, "etcdserver: requested lease not found"};
   }
-  output.write("lease " + lease_name(lease) + " expired or revoked.\n");
+  output.write(fmt::format("lease {} expired or revoked.\n", lease_name(lease)));
   return 0;
 }
 
@@ -197,8 +195,8 @@ int run_keep_alive(Context& context) {
 std::int64_t parse_lease_id(const std::string& word) {
   const auto lease = parse_signed(word, 16);
   if (!lease) {
-    throw CommandError{kExitBadArguments,
-                       "bad lease ID arg (" + lease.error().message + "), expecting ID in Hex"};
+    throw CommandError{kExitBadArguments, fmt::format("bad lease ID arg ({}), expecting ID in Hex",
+                                                      lease.error().message)};
   }
   return lease.value();
 }

@@ -1,6 +1,8 @@
 // The commands `lock` and `elect`, with the same keys as etcd's clients: each client creates a key
 // under the lock's name, and attaches it to a lease. The client with the oldest key holds the lock.
 
+#include <fmt/format.h>
+
 #include <csignal>
 
 #include "base/text.h"
@@ -189,8 +191,8 @@ int run_lock(Context& context) {
     int code = 0;
     try {
       const pid_t child =
-          start_child(command, {"ETCD_LOCK_KEY=" + contender.key(),
-                                "ETCD_LOCK_REV=" + std::to_string(contender.revision())});
+          start_child(command, {fmt::format("ETCD_LOCK_KEY={}", contender.key()),
+                                fmt::format("ETCD_LOCK_REV={}", contender.revision())});
       code = wait_for_child(contender, child);
     } catch (const CommandError&) {
       contender.try_release();
@@ -198,7 +200,7 @@ int run_lock(Context& context) {
     }
     contender.release();
     if (code != 0) {
-      throw CommandError{code, "exit status " + std::to_string(code)};
+      throw CommandError{code, fmt::format("exit status {}", code)};
     }
     return 0;
   }
@@ -237,7 +239,7 @@ int observe(Context& context) {
     const std::int64_t revision = leader.header().revision();
     if (!leader.kvs().empty()) {
       const std::string now =
-          leader.kvs(0).key() + "@" + std::to_string(leader.kvs(0).mod_revision());
+          fmt::format("{}@{}", leader.kvs(0).key(), leader.kvs(0).mod_revision());
       if (std::exchange(shown, now) != now) {
         leader.set_more(false);
         leader.set_count(0);

@@ -1,4 +1,6 @@
 // The commands `alarm`, `defrag` and `snapshot save`.
+#include <fmt/format.h>
+
 #include <absl/strings/str_join.h>
 #include <fcntl.h>
 #include <openssl/evp.h>
@@ -31,17 +33,17 @@ void show_alarms(Context& context, const pb::AlarmResponse& answer) {
                          [&] {
                            std::string out;
                            for (const auto& alarm : answer.alarms()) {
-                             out += "memberID:" + std::to_string(alarm.memberid()) +
-                                    " alarm:" + pb::AlarmType_Name(alarm.alarm()) + " \n";
+                             out += fmt::format("memberID:{} alarm:{} \n", alarm.memberid(),
+                                                pb::AlarmType_Name(alarm.alarm()));
                            }
                            return out;
                          },
                          [&] {
                            std::string out = header_fields(answer.header());
                            for (const auto& alarm : answer.alarms()) {
-                             out += field("MemberID", alarm.memberid()) +
-                                    field_word("AlarmType", pb::AlarmType_Name(alarm.alarm())) +
-                                    "\n";
+                             out += fmt::format(
+                                 "{}{}\n", field("MemberID", alarm.memberid()),
+                                 field_word("AlarmType", pb::AlarmType_Name(alarm.alarm())));
                            }
                            return out;
                          },
@@ -110,14 +112,15 @@ class SnapshotDownload {
  public:
   explicit SnapshotDownload(std::string path)
       : path_(std::move(path)),
-        part_(path_ + ".part"),
+        part_(fmt::format("{}.part", path_)),
         file_(::open(part_.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600)),
         digest_(EVP_MD_CTX_new()) {
     if (file_ < 0) {
       EVP_MD_CTX_free(digest_);
       std::string why = std::generic_category().message(errno);
       why[0] = static_cast<char>(std::tolower(static_cast<unsigned char>(why[0])));
-      throw CommandError{kExitIo, "could not open " + part_ + " (open " + part_ + ": " + why + ")"};
+      throw CommandError{kExitIo,
+                         fmt::format("could not open {} (open {}: {})", part_, part_, why)};
     }
     EVP_DigestInit_ex(digest_, EVP_sha256(), nullptr);
   }
@@ -143,7 +146,7 @@ class SnapshotDownload {
     while (!bytes.empty()) {
       const ssize_t written = ::write(file_, bytes.data(), bytes.size());
       if (written < 0 && errno != EINTR) {
-        fail("could not write " + part_);
+        fail(fmt::format("could not write {}", part_));
       }
       bytes.remove_prefix(written > 0 ? static_cast<std::size_t>(written) : 0);
     }
@@ -151,9 +154,11 @@ class SnapshotDownload {
 
   void finish() {
     if (size_ % kPageBytes != kDigestBytes) {
-      throw CommandError{kExitInterrupted,
-                         "sha256 checksum not found [bytes: " + std::to_string(size_) +
-                             "]: the snapshot was cut short; save it again"};
+      throw CommandError{
+          kExitInterrupted,
+          fmt::format(
+              "sha256 checksum not found [bytes: {}]: the snapshot was cut short; save it again",
+              size_)};
     }
     std::array<unsigned char, kDigestBytes> made{};
     EVP_DigestFinal_ex(digest_, made.data(), nullptr);
@@ -162,17 +167,18 @@ class SnapshotDownload {
                          "the snapshot does not match its checksum; save it again"};
     }
     if (::fsync(file_) != 0) {
-      fail("could not sync " + part_);
+      fail(fmt::format("could not sync {}", part_));
     }
     if (std::rename(part_.c_str(), path_.c_str()) != 0) {
-      fail("could not rename " + part_ + " to " + path_);
+      fail(fmt::format("could not rename {} to {}", part_, path_));
     }
     is_done_ = true;
   }
 
  private:
   [[noreturn]] void fail(const std::string& what) const {
-    throw CommandError{kExitIo, what + " (" + std::generic_category().message(errno) + ")"};
+    throw CommandError{kExitIo,
+                       fmt::format("{} ({})", what, std::generic_category().message(errno))};
   }
 
   const std::string path_;
@@ -187,9 +193,10 @@ class SnapshotDownload {
 int run_snapshot_save(Context& context) {
   check_argument_count(context, 1, 1, "snapshot save expects one argument");
   if (context.endpoints().size() != 1) {
-    throw CommandError{kExitBadArguments,
-                       "snapshot must be requested to one selected node, not multiple [" +
-                           absl::StrJoin(context.endpoints(), " ") + "]"};
+    throw CommandError{
+        kExitBadArguments,
+        fmt::format("snapshot must be requested to one selected node, not multiple [{}]",
+                    absl::StrJoin(context.endpoints(), " "))};
   }
   SnapshotDownload file{context.words()[0]};
   const auto queue = std::make_shared<client::CallEventQueue>();
@@ -208,7 +215,7 @@ int run_snapshot_save(Context& context) {
     file.write(piece.blob());
   }
   file.finish();
-  context.output().write("Snapshot saved at " + context.words()[0] + "\n");
+  context.output().write(fmt::format("Snapshot saved at {}\n", context.words()[0]));
   return 0;
 }
 

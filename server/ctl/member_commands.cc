@@ -1,4 +1,6 @@
 // The commands `member add`, `remove`, `update`, `promote`, `list`, and `move-leader`.
+#include <fmt/format.h>
+
 #include <absl/strings/str_join.h>
 #include <absl/strings/str_split.h>
 #include <array>
@@ -83,15 +85,18 @@ std::string settings_of(const pb::MemberAddResponse& answer, const std::string& 
   for (const pb::Member& member : answer.members()) {
     const std::string& known = member.id() == answer.member().id() ? name : member.name();
     for (const std::string& url : member.peerurls()) {
-      cluster.push_back(known + "=" + url);
+      cluster.push_back(fmt::format("{}={}", known, url));
     }
   }
   const std::vector<std::string> own{answer.member().peerurls().begin(),
                                      answer.member().peerurls().end()};
-  return "\nETCD_NAME=" + in_quotes(name) +
-         "\nETCD_INITIAL_CLUSTER=" + in_quotes(absl::StrJoin(cluster, ",")) +
-         "\nETCD_INITIAL_ADVERTISE_PEER_URLS=" + in_quotes(absl::StrJoin(own, ",")) +
-         "\nETCD_INITIAL_CLUSTER_STATE=\"existing\"\n";
+  return fmt::format(
+      "\n"
+      "ETCD_NAME={}\n"
+      "ETCD_INITIAL_CLUSTER={}\n"
+      "ETCD_INITIAL_ADVERTISE_PEER_URLS={}\n"
+      "ETCD_INITIAL_CLUSTER_STATE=\"existing\"\n",
+      in_quotes(name), in_quotes(absl::StrJoin(cluster, ",")), in_quotes(absl::StrJoin(own, ",")));
 }
 
 int run_member_add(Context& context) {
@@ -106,9 +111,9 @@ int run_member_add(Context& context) {
   request.set_islearner(context.arguments().on("learner"));
   const auto answer = context.call<pb::MemberAddResponse>("/etcdserverpb.Cluster/MemberAdd",
                                                           request, CallKind::kWrite);
-  context.output().show(done_view(answer, "Member " + wide_id(answer.member().id()) +
-                                              " added to cluster " +
-                                              wide_id(answer.header().cluster_id()) + "\n"));
+  context.output().show(done_view(
+      answer, fmt::format("Member {} added to cluster {}\n", wide_id(answer.member().id()),
+                          wide_id(answer.header().cluster_id()))));
   if (context.output().format == Format::kSimple) {
     context.output().write(settings_of(answer, context.words()[0]));
   }
@@ -120,8 +125,9 @@ template <class Answer>
 int change_member(Context& context, const char* path, const google::protobuf::Message& request,
                   std::uint64_t member, const char* done) {
   const auto answer = context.call<Answer>(path, request, CallKind::kWrite);
-  context.output().show(done_view(answer, "Member " + wide_id(member) + " " + done + " cluster " +
-                                              wide_id(answer.header().cluster_id()) + "\n"));
+  context.output().show(
+      done_view(answer, fmt::format("Member {} {} cluster {}\n", wide_id(member), done,
+                                    wide_id(answer.header().cluster_id()))));
   return 0;
 }
 
@@ -171,13 +177,13 @@ int run_move_leader(Context& context) {
     pb::MoveLeaderResponse answer;
     context.check(*client, context.log_in_and_call(*client, "/etcdserverpb.Maintenance/MoveLeader",
                                                    request, answer, CallKind::kWrite));
-    context.output().show(done_view(answer, "Leadership transferred from " +
-                                                hex_of_number(status.leader()) + " to " +
-                                                hex_of_number(target.value()) + "\n"));
+    context.output().show(done_view(
+        answer, fmt::format("Leadership transferred from {} to {}\n",
+                            hex_of_number(status.leader()), hex_of_number(target.value()))));
     return 0;
   }
-  throw CommandError{kExitBadArguments, "no leader endpoint given at [" +
-                                            absl::StrJoin(context.endpoints(), " ") + "]"};
+  throw CommandError{kExitBadArguments, fmt::format("no leader endpoint given at [{}]",
+                                                    absl::StrJoin(context.endpoints(), " "))};
 }
 
 }  // namespace
@@ -185,8 +191,8 @@ int run_move_leader(Context& context) {
 std::uint64_t parse_member_id(const std::string& word) {
   const auto member = parse_unsigned(word, 16);
   if (!member) {
-    throw CommandError{kExitBadArguments,
-                       "bad member ID arg (" + member.error().message + "), expecting ID in Hex"};
+    throw CommandError{kExitBadArguments, fmt::format("bad member ID arg ({}), expecting ID in Hex",
+                                                      member.error().message)};
   }
   return member.value();
 }

@@ -1,5 +1,7 @@
 #include "server/ctl/output.h"
 
+#include <fmt/format.h>
+
 #include <absl/strings/ascii.h>
 #include <absl/strings/str_join.h>
 #include <unistd.h>
@@ -25,34 +27,39 @@ void CommandOutput::write(std::string_view text) const {
 
 void CommandOutput::show(const ResponseView& view) const {
   if (format == Format::kSimple && view.simple) {
-    return write(view.simple());
+    write(view.simple());
+    return;
   }
   if (format == Format::kFields && view.fields) {
-    return write(view.fields());
+    write(view.fields());
+    return;
   }
   if (format == Format::kTable && view.table) {
-    return write(view.table());
+    write(view.table());
+    return;
   }
   if (format == Format::kJson && (view.json || view.message != nullptr)) {
-    return write((view.json ? view.json() : json_of(*view.message)) + "\n");
+    write((view.json ? view.json() : json_of(*view.message)) + "\n");
+    return;
   }
   if (format == Format::kProtobuf && view.message != nullptr) {
-    return write(view.message->SerializeAsString());
+    write(view.message->SerializeAsString());
+    return;
   }
   throw CommandError{kExitBadFeature,
-                     std::string{name_of(format)} + " not supported as output format"};
+                     fmt::format("{} not supported as output format", name_of(format))};
 }
 
 std::string CommandOutput::pair(const mvccpb::KeyValue& pair) const {
   const std::string key = as_hex ? hex_bytes(pair.key()) : pair.key();
   const std::string value = as_hex ? hex_bytes(pair.value()) : pair.value();
-  return (values_only ? "" : key + "\n") + value + "\n";
+  return fmt::format("{}{}\n", values_only ? "" : key + "\n", value);
 }
 
 // ---- Fields
 
 std::string field_word(std::string_view name, std::string_view value) {
-  return "\"" + std::string{name} + "\" : " + std::string{value} + "\n";
+  return fmt::format("\"{}\" : {}\n", name, value);
 }
 std::string field_text(std::string_view name, std::string_view value) {
   return field_word(name, in_quotes(value));
@@ -112,14 +119,14 @@ std::string table_of(const Row& head, const std::vector<Row>& rows,
     const std::size_t room = widths[i] - name.size();
     // If the spaces cannot be divided equally, the right side gets one more.
     const std::size_t left = room / 2;
-    out += " " + std::string(left, ' ') + name + std::string(room - left, ' ') + " |";
+    out += fmt::format(" {}{}{} |", std::string(left, ' '), name, std::string(room - left, ' '));
   }
   out += "\n" + rule;
   for (const Row& row : rows) {
     out += "|";
     for (std::size_t i = 0; i < row.size(); ++i) {
       const std::string space(widths[i] - row[i].size(), ' ');
-      out += " " + (texts.contains(i) ? row[i] + space : space + row[i]) + " |";
+      out += fmt::format(" {} |", texts.contains(i) ? row[i] + space : space + row[i]);
     }
     out += "\n";
   }

@@ -1,3 +1,5 @@
+#include <fmt/format.h>
+
 #include "server/ctl/response_views.h"
 
 namespace quorate::ctl {
@@ -50,7 +52,8 @@ ResponseView view_of(const CommandOutput& output, const pb::RangeResponse& answe
 ResponseView view_of(const CommandOutput& output, const pb::PutResponse& answer) {
   return {&answer,
           [&] {
-            return "OK\n" + (answer.has_prev_kv() ? output.pair(answer.prev_kv()) : std::string{});
+            return fmt::format(
+                "OK\n{}", answer.has_prev_kv() ? output.pair(answer.prev_kv()) : std::string{});
           },
           [&] {
             return header_fields(answer.header()) +
@@ -63,8 +66,7 @@ ResponseView view_of(const CommandOutput& output, const pb::PutResponse& answer)
 ResponseView view_of(const CommandOutput& output, const pb::DeleteRangeResponse& answer) {
   return {&answer,
           [&] {
-            return std::to_string(answer.deleted()) + "\n" +
-                   simple_pairs(output, answer.prev_kvs());
+            return fmt::format("{}\n{}", answer.deleted(), simple_pairs(output, answer.prev_kvs()));
           },
           [&] {
             std::string out = header_fields(answer.header()) + field("Deleted", answer.deleted());

@@ -1,5 +1,7 @@
 // The commands `role add`, `delete`, `get`, `list`, `grant-permission`, `revoke-permission`, and
 // `auth enable`, `disable`.
+#include <fmt/format.h>
+
 #include <absl/strings/ascii.h>
 #include <algorithm>
 
@@ -20,11 +22,11 @@ std::string permission_line(const authpb::Permission& permission) {
   const std::string& key = permission.key();
   const std::string& end = permission.range_end();
   if (end.empty()) {
-    return "\t" + key + "\n";
+    return fmt::format("\t{}\n", key);
   }
-  std::string out = "\t[" + key + ", " + (end == kOpenEnd ? "<open ended>" : end + ")");
+  std::string out = fmt::format("\t[{}, {}", key, end == kOpenEnd ? "<open ended>" : end + ")");
   if (end_of_prefix(key) == end && !key.empty()) {
-    out += " (prefix " + key + ")";
+    out += fmt::format(" (prefix {})", key);
   }
   return out + "\n";
 }
@@ -45,7 +47,7 @@ int run_role_add(Context& context) {
   pb::AuthRoleAddRequest request;
   request.set_name(context.words()[0]);
   return change<pb::AuthRoleAddResponse>(context, "/etcdserverpb.Auth/RoleAdd", request,
-                                         "Role " + request.name() + " created\n");
+                                         fmt::format("Role {} created\n", request.name()));
 }
 
 int run_role_delete(Context& context) {
@@ -53,7 +55,7 @@ int run_role_delete(Context& context) {
   pb::AuthRoleDeleteRequest request;
   request.set_role(context.words()[0]);
   return change<pb::AuthRoleDeleteResponse>(context, "/etcdserverpb.Auth/RoleDelete", request,
-                                            "Role " + request.role() + " deleted\n");
+                                            fmt::format("Role {} deleted\n", request.role()));
 }
 
 int run_role_get(Context& context) {
@@ -75,7 +77,8 @@ int run_role_list(Context& context) {
                            return out;
                          },
                          [&] {
-                           std::string out = header_fields(answer.header()) + "\"Roles\" :";
+                           std::string out =
+                               fmt::format("{}\"Roles\" :", header_fields(answer.header()));
                            for (const std::string& role : answer.roles()) {
                              out += " " + in_quotes(role);
                            }
@@ -95,9 +98,8 @@ std::pair<std::string, std::string> range_of(const Context& context, std::size_t
   }
   const bool has_end = context.words().size() > at + 1;
   if (has_end && (has_prefix || has_from_key)) {
-    throw CommandError{kExitBadArguments, "unexpected endkey argument with --" +
-                                              std::string{has_prefix ? "prefix" : "from-key"} +
-                                              " flag"};
+    throw CommandError{kExitBadArguments, fmt::format("unexpected endkey argument with --{} flag",
+                                                      has_prefix ? "prefix" : "from-key")};
   }
   const std::string& key = context.words()[at];
   if (has_end) {
@@ -116,7 +118,7 @@ authpb::Permission::Type type_of(const std::string& word) {
   const std::string name = absl::AsciiStrToUpper(word);
   authpb::Permission::Type type{};
   if (!authpb::Permission::Type_Parse(name, &type)) {
-    throw CommandError{kExitBadArguments, "invalid permission type: " + word};
+    throw CommandError{kExitBadArguments, fmt::format("invalid permission type: {}", word)};
   }
   return type;
 }
@@ -134,7 +136,7 @@ int run_grant_permission(Context& context) {
   request.mutable_perm()->set_range_end(end);
   return change<pb::AuthRoleGrantPermissionResponse>(
       context, "/etcdserverpb.Auth/RoleGrantPermission", request,
-      "Role " + request.name() + " updated\n");
+      fmt::format("Role {} updated\n", request.name()));
 }
 
 int run_revoke_permission(Context& context) {
@@ -147,11 +149,11 @@ int run_revoke_permission(Context& context) {
   request.set_key(key);
   request.set_range_end(end);
   const std::string what =
-      end.empty() ? "key " + key
-                  : "range [" + key + ", " + (end == kOpenEnd ? "<open ended>" : end + ")");
+      end.empty() ? fmt::format("key {}", key)
+                  : fmt::format("range [{}, {}", key, end == kOpenEnd ? "<open ended>" : end + ")");
   return change<pb::AuthRoleRevokePermissionResponse>(
       context, "/etcdserverpb.Auth/RoleRevokePermission", request,
-      "Permission of " + what + " is revoked from role " + request.role() + "\n");
+      fmt::format("Permission of {} is revoked from role {}\n", what, request.role()));
 }
 
 int run_auth_enable(Context& context) {
@@ -195,24 +197,25 @@ void show_role(Context& context, const std::string& role) {
   request.set_role(role);
   const auto answer =
       context.call<pb::AuthRoleGetResponse>("/etcdserverpb.Auth/RoleGet", request, CallKind::kRead);
-  context.output().show(
-      {&answer,
-       [&] {
-         return "Role " + role + "\nKV Read:\n" +
-                permission_lines(answer, authpb::Permission::READ) + "KV Write:\n" +
-                permission_lines(answer, authpb::Permission::WRITE);
-       },
-       [&] {
-         std::string out = header_fields(answer.header());
-         for (const auto& permission : answer.perm()) {
-           out += "\"PermType\" :  " + authpb::Permission::Type_Name(permission.permtype()) + "\n" +
-                  field_text("Key", permission.key()) +
-                  field_text("RangeEnd", permission.range_end());
-         }
-         return out;
-       },
-       {},
-       {}});
+  context.output().show({&answer,
+                         [&] {
+                           return fmt::format("Role {}\nKV Read:\n{}KV Write:\n{}", role,
+                                              permission_lines(answer, authpb::Permission::READ),
+                                              permission_lines(answer, authpb::Permission::WRITE));
+                         },
+                         [&] {
+                           std::string out = header_fields(answer.header());
+                           for (const auto& permission : answer.perm()) {
+                             out +=
+                                 fmt::format("\"PermType\" :  {}\n{}{}",
+                                             authpb::Permission::Type_Name(permission.permtype()),
+                                             field_text("Key", permission.key()),
+                                             field_text("RangeEnd", permission.range_end()));
+                           }
+                           return out;
+                         },
+                         {},
+                         {}});
 }
 
 std::vector<CtlCommand> role_commands() {

@@ -1,5 +1,7 @@
 #include "server/ctl/run_ctl.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <iostream>
 #include <optional>
@@ -63,13 +65,13 @@ std::vector<CtlCommand> all_commands() {
 std::string flag_lines(const std::vector<Flag>& flags) {
   std::string out;
   for (const Flag& flag : flags) {
-    std::string name = flag.letter == 0 ? "      --" : std::string{"  -"} + flag.letter + ", --";
+    std::string name = flag.letter == 0 ? "      --" : fmt::format("  -{}, --", flag.letter);
     name += flag.name;
     if (flag.kind != FlagKind::kBool || flag.default_value == "true") {
-      name += "=" + std::string{flag.default_value.empty() ? "\"\"" : flag.default_value};
+      name += fmt::format("={}", flag.default_value.empty() ? "\"\"" : flag.default_value);
     }
     name.resize(std::max<std::size_t>(name.size() + 2, 36), ' ');
-    out += name + std::string{flag.help} + "\n";
+    out += fmt::format("{}{}\n", name, flag.help);
   }
   return out;
 }
@@ -77,10 +79,10 @@ std::string flag_lines(const std::vector<Flag>& flags) {
 std::string command_lines(const std::vector<CtlCommand>& commands, std::string_view group) {
   std::string out;
   for (const CtlCommand& command : commands) {
-    if (group.empty() || command.words.starts_with(std::string{group} + " ")) {
-      std::string name = "  " + std::string{command.words} + " " + std::string{command.usage};
+    if (group.empty() || command.words.starts_with(fmt::format("{} ", group))) {
+      std::string name = fmt::format("  {} {}", command.words, command.usage);
       name.resize(std::max<std::size_t>(name.size() + 2, 36), ' ');
-      out += name + std::string{command.summary} + "\n";
+      out += fmt::format("{}{}\n", name, command.summary);
     }
   }
   return out;
@@ -88,24 +90,28 @@ std::string command_lines(const std::vector<CtlCommand>& commands, std::string_v
 
 std::string help_of_all(const std::vector<CtlCommand>& commands, std::string_view group) {
   std::string out = "quorate ctl sends requests to Quorate or etcd, like etcdctl.\n\n";
-  out += "  quorate ctl [flags] <command> ...\n\n" + command_lines(commands, group) +
-         "\nFlags of all commands:\n" + flag_lines(common_flags()) +
-         "\nEach can also be set as an environment variable: --endpoints is\n"
-         "QUORATE_CTL_ENDPOINTS or ETCDCTL_ENDPOINTS.\n"
-         "`quorate ctl <command> --help` describes a command.\n";
+  out += fmt::format(
+      "  quorate ctl [flags] <command> ...\n\n"
+      "{}\n"
+      "Flags of all commands:\n"
+      "{}\n"
+      "Each can also be set as an environment variable: --endpoints is\n"
+      "QUORATE_CTL_ENDPOINTS or ETCDCTL_ENDPOINTS.\n"
+      "`quorate ctl <command> --help` describes a command.\n",
+      command_lines(commands, group), flag_lines(common_flags()));
   return out;
 }
 
 std::string help_of(const CtlCommand& command) {
-  std::string out = "quorate ctl " + std::string{command.words} + " " + std::string{command.usage} +
-                    "\n\n" + std::string{command.summary} + ".\n";
+  std::string out =
+      fmt::format("quorate ctl {} {}\n\n{}.\n", command.words, command.usage, command.summary);
   if (!command.more.empty()) {
-    out += "\n" + std::string{command.more};
+    out += fmt::format("\n{}", command.more);
   }
   if (!command.flags.empty()) {
     out += "\n" + flag_lines(command.flags);
   }
-  return out + "\n`quorate ctl --help` lists the flags of all commands.\n";
+  return fmt::format("{}\n`quorate ctl --help` lists the flags of all commands.\n", out);
 }
 
 // ---- Finding the command
@@ -138,7 +144,7 @@ ParsedCommand find_command(const std::vector<CtlCommand>& commands,
       i += flags::takes_next_word(word, flags) ? 1 : 0;
       continue;
     }
-    const std::string name = parsed.group.empty() ? word : parsed.group + " " + word;
+    const std::string name = parsed.group.empty() ? word : fmt::format("{} {}", parsed.group, word);
     const auto exact =
         std::find_if(commands.begin(), commands.end(),
                      [&](const CtlCommand& command) { return command.words == name; });
@@ -171,7 +177,8 @@ int print_help_or_error(const std::vector<CtlCommand>& commands, const ParsedCom
     std::cout << help_of_all(commands, parsed.group);
     return 0;
   }
-  const std::string of = parsed.group.empty() ? "quorate ctl" : "quorate ctl " + parsed.group;
+  const std::string of =
+      parsed.group.empty() ? "quorate ctl" : fmt::format("quorate ctl {}", parsed.group);
   // The unknown word may be the value of a misspelled flag. In this case, report the flag.
   if (const auto known = flags::expect_flags(parsed.words, flags_of(commands)); !known) {
     return refuse_flags(known.error(), of);
@@ -208,10 +215,10 @@ int execute_command(const CtlCommand& command, const Arguments& arguments) {
 
 }  // namespace
 
-void check_argument_count(const Context& context, std::size_t least, std::size_t most,
+void check_argument_count(const Context& context, std::size_t minimum, std::size_t maximum,
                           const char* usage_error) {
   const std::size_t count = context.words().size();
-  if (count < least || count > most) {
+  if (count < minimum || count > maximum) {
     throw CommandError{kExitBadArguments, usage_error};
   }
 }
@@ -227,9 +234,9 @@ int run(const std::vector<std::string>& words, const Environment& environment) {
   const auto arguments =
       parse_arguments(parsed.words, flags, common_flags(), environment, warnings);
   if (!arguments) {
-    return refuse_flags(arguments.error(), "quorate ctl " + std::string{parsed.command->words});
+    return refuse_flags(arguments.error(), fmt::format("quorate ctl {}", parsed.command->words));
   }
-  if (arguments.value().on("help")) {
+  if (arguments->on("help")) {
     std::cout << help_of(*parsed.command);
     return 0;
   }

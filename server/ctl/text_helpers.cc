@@ -1,5 +1,7 @@
 #include "server/ctl/text_helpers.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <charconv>
@@ -33,9 +35,9 @@ std::size_t take_character(std::string_view text, std::uint32_t& character) {
     }
     character = character << 6U | (byte(i) & 0x3FU);
   }
-  constexpr std::array<std::uint32_t, 5> kLeast{0, 0, 0x80, 0x800, 0x10000};
+  constexpr std::array<std::uint32_t, 5> kMinCharacter{0, 0, 0x80, 0x800, 0x10000};
   const bool is_surrogate = character >= 0xD800 && character < 0xE000;
-  return character < kLeast.at(length) || character > 0x10FFFF || is_surrogate ? 0 : length;
+  return character < kMinCharacter.at(length) || character > 0x10FFFF || is_surrogate ? 0 : length;
 }
 
 bool is_printable(std::uint32_t character) {
@@ -62,9 +64,9 @@ std::string escaped_character(std::uint32_t character) {
 }
 
 Error number_error(std::string_view function, std::string_view text, std::errc why) {
-  return invalid(
-      "strconv." + std::string{function} + ": parsing " + in_quotes(text) +
-      (why == std::errc::result_out_of_range ? ": value out of range" : ": invalid syntax"));
+  return invalid(fmt::format(
+      "strconv.{}: parsing {}{}", function, in_quotes(text),
+      why == std::errc::result_out_of_range ? ": value out of range" : ": invalid syntax"));
 }
 
 template <class Number>
@@ -146,7 +148,7 @@ std::string hex_bytes(std::string_view bytes) {
 std::string human_bytes(std::uint64_t bytes) {
   constexpr std::array<const char*, 7> kUnits{"B", "kB", "MB", "GB", "TB", "PB", "EB"};
   if (bytes < 10) {
-    return std::to_string(bytes) + " B";
+    return fmt::format("{} B", bytes);
   }
   std::size_t unit = 0;
   auto value = static_cast<double>(bytes);

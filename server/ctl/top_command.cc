@@ -1,4 +1,6 @@
 // The command `top`, which shows the overview of the console in a terminal (docs/console.md).
+#include <fmt/format.h>
+
 #include <absl/strings/str_split.h>
 #include <sys/ioctl.h>
 #include <termios.h>
@@ -63,9 +65,9 @@ std::string format_bytes(double bytes) { return human_bytes(static_cast<std::uin
 std::string format_age(double seconds) {
   const auto whole = static_cast<std::uint64_t>(seconds);
   if (whole < 120) {
-    return std::to_string(whole) + " s";
+    return fmt::format("{} s", whole);
   }
-  return whole < 7200 ? std::to_string(whole / 60) + " min" : std::to_string(whole / 3600) + " h";
+  return whole < 7200 ? fmt::format("{} min", whole / 60) : fmt::format("{} h", whole / 3600);
 }
 
 // Returns the name of a member, or its id if it has not started or was removed.
@@ -84,9 +86,11 @@ std::string problem_text(Problem::Kind kind, const std::string& member) {
     case Problem::NO_LEADER:
       return "There is no leader, so writes fail. Start or reconnect a majority of the voters.";
     case Problem::CORRUPT:
-      return "The alarm CORRUPT blocks all keys: the keys of " + member +
-             " differ from the leader's. Compare them with `quorate ctl endpoint hashkv "
-             "--cluster`, replace the wrong member, and run `quorate ctl alarm disarm`.";
+      return fmt::format(
+          "The alarm CORRUPT blocks all keys: the keys of {} differ from the leader's. Compare "
+          "them with `quorate ctl endpoint hashkv --cluster`, replace the wrong member, and run "
+          "`quorate ctl alarm disarm`.",
+          member);
     case Problem::NOSPACE:
       return "The alarm NOSPACE blocks all puts: the store has reached its quota. Delete keys, "
              "run `quorate ctl compaction`, and then `quorate ctl alarm disarm`.";
@@ -94,13 +98,15 @@ std::string problem_text(Problem::Kind kind, const std::string& member) {
       return "The store uses more than 80 % of its quota. Run `quorate ctl compaction`, or raise "
              "--quota-backend-bytes.";
     case Problem::NOT_STARTED:
-      return member + " was added, but has not started. Start it, or remove it.";
+      return fmt::format("{} was added, but has not started. Start it, or remove it.", member);
     case Problem::UNREACHABLE:
-      return member + " does not answer. Check its process and its network.";
+      return fmt::format("{} does not answer. Check its process and its network.", member);
     case Problem::DISK_FULL:
-      return "The disk of " + member + " is full. Free some space, and the member continues.";
+      return fmt::format("The disk of {} is full. Free some space, and the member continues.",
+                         member);
     case Problem::STOPPED:
-      return member + " has stopped its replica. Its log contains the reason and the remedy.";
+      return fmt::format("{} has stopped its replica. Its log contains the reason and the remedy.",
+                         member);
     default:
       return "The server reports a problem that this version does not know. Upgrade `quorate`.";
   }
@@ -111,19 +117,19 @@ std::string reason_text(LeaderChange::Reason reason, const std::string& previous
     case LeaderChange::STARTED:
       return "It found no leader after its start.";
     case LeaderChange::DISCONNECTED:
-      return "The connection to " + previous + " was lost.";
+      return fmt::format("The connection to {} was lost.", previous);
     case LeaderChange::SILENT:
-      return "No heartbeats arrived from " + previous + ".";
+      return fmt::format("No heartbeats arrived from {}.", previous);
     case LeaderChange::HANDED_OVER:
-      return "It took over from " + previous + ", which gave up the leadership.";
+      return fmt::format("It took over from {}, which gave up the leadership.", previous);
     case LeaderChange::MOVED:
-      return "An operator moved the leadership from " + previous + ".";
+      return fmt::format("An operator moved the leadership from {}.", previous);
     case LeaderChange::NO_QUORUM:
-      return "No majority answered " + previous + ".";
+      return fmt::format("No majority answered {}.", previous);
     case LeaderChange::SLOW_DISK:
-      return "The disk of " + previous + " was too slow.";
+      return fmt::format("The disk of {} was too slow.", previous);
     case LeaderChange::REMOVED:
-      return "An operator removed " + previous + ".";
+      return fmt::format("An operator removed {}.", previous);
     default:
       return "No running member knows the reason.";
   }
@@ -146,16 +152,17 @@ void add_health(Screen& screen, const OverviewResponse& overview, std::size_t wi
   std::string title =
       overview.problems().empty() ? "The cluster is healthy." : "The cluster needs attention.";
   if (overview.leader() != 0) {
-    title += " " + member_name(overview, overview.leader()) + " leads term " +
-             std::to_string(overview.term()) + ".";
+    title += fmt::format(" {} leads term {}.", member_name(overview, overview.leader()),
+                         overview.term());
   }
   screen.push_back({title, Emphasis::kBold});
-  const std::string quota = overview.quota() > 0 ? " of " + human_bytes(overview.quota()) : "";
-  screen.push_back({"keys " + std::to_string(overview.keys()) + "   revision " +
-                        std::to_string(overview.revision()) + "   store " +
-                        human_bytes(overview.store_bytes()) + quota + "   cluster version " +
-                        printable(overview.cluster_version()),
-                    Emphasis::kFaint});
+  const std::string quota =
+      overview.quota() > 0 ? fmt::format(" of {}", human_bytes(overview.quota())) : "";
+  screen.push_back(
+      {fmt::format("keys {}   revision {}   store {}{}   cluster version {}", overview.keys(),
+                   overview.revision(), human_bytes(overview.store_bytes()), quota,
+                   printable(overview.cluster_version())),
+       Emphasis::kFaint});
   for (const Problem& problem : overview.problems()) {
     const std::string text = problem_text(problem.kind(), member_name(overview, problem.member()));
     add_paragraph(screen, text, Emphasis::kRed, width);
@@ -264,8 +271,8 @@ void add_charts(Screen& screen, const OverviewResponse& overview, std::size_t wi
   const auto count = static_cast<double>(columns);
   const double step = std::ceil(oldest / kSampleSeconds / count) * kSampleSeconds;
   const double span = std::min<double>(step * count, kChartSeconds);
-  screen.push_back({padded("", kName) + padded("NOW", kNumber) + padded("PEAK", kNumber) + "LAST " +
-                        format_age(span),
+  screen.push_back({fmt::format("{}{}{}LAST {}", padded("", kName), padded("NOW", kNumber),
+                                padded("PEAK", kNumber), format_age(span)),
                     Emphasis::kFaint});
   for (const Chart& chart : kCharts) {
     std::vector<std::optional<double>> values;
@@ -288,10 +295,9 @@ void add_leader_changes(Screen& screen, const OverviewResponse& overview, std::s
     const std::string previous =
         i > 0 ? member_name(overview, changes[i - 1].leader()) : "the previous leader";
     add_paragraph(screen,
-                  format_age(changes[i].age()) + " ago, " +
-                      member_name(overview, changes[i].leader()) + " won term " +
-                      std::to_string(changes[i].term()) + ". " +
-                      reason_text(changes[i].reason(), previous),
+                  fmt::format("{} ago, {} won term {}. {}", format_age(changes[i].age()),
+                              member_name(overview, changes[i].leader()), changes[i].term(),
+                              reason_text(changes[i].reason(), previous)),
                   Emphasis::kNone, width);
   }
 }
@@ -351,7 +357,8 @@ class FullScreen {
     std::string text;
     for (const ScreenLine& line : screen) {
       text += text.empty() ? "\x1b[H\x1b[2K" : "\n\x1b[2K";
-      text += kEmphases.at(static_cast<std::size_t>(line.emphasis)) + line.text + "\x1b[0m";
+      text += fmt::format("{}{}\x1b[0m", kEmphases.at(static_cast<std::size_t>(line.emphasis)),
+                          line.text);
     }
     output_.write(text);
   }
@@ -402,7 +409,8 @@ int run_top(Context& context) {
   for (;;) {
     Screen screen = screen_of(overview, terminal_size().ws_col);
     if (!status.ok()) {
-      screen.front() = {"These figures are outdated: " + printable(status.message), Emphasis::kRed};
+      screen.front() = {fmt::format("These figures are outdated: {}", printable(status.message)),
+                        Emphasis::kRed};
     }
     terminal.draw(std::move(screen));
     if (!terminal.wait(*signals.queue())) {

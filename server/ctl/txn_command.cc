@@ -1,4 +1,6 @@
 // The command `txn`: reads comparisons and requests line by line from standard input.
+#include <fmt/format.h>
+
 #include <iostream>
 
 #include "server/ctl/ctl_commands.h"
@@ -58,14 +60,14 @@ pb::Compare::CompareResult result_of(const std::string& sign, const std::string&
   if (sign == "<") {
     return pb::Compare::LESS;
   }
-  wrong_line("malformed comparison: " + line + " (unknown comparison " + sign +
-             "; there are =, !=, < and >)");
+  wrong_line(fmt::format(
+      "malformed comparison: {} (unknown comparison {}; there are =, !=, < and >)", line, sign));
 }
 
 std::int64_t number_of(const std::string& value, int base, const std::string& line) {
   const auto number = parse_signed(value, base);
   if (!number) {
-    wrong_line("invalid txn compare request: " + line);
+    wrong_line(fmt::format("invalid txn compare request: {}", line));
   }
   return number.value();
 }
@@ -88,7 +90,7 @@ void set_target(pb::Compare& compare, const std::string& target, const std::stri
     compare.set_target(pb::Compare::LEASE);
     compare.set_lease(number_of(value, 16, line));
   } else {
-    wrong_line("malformed comparison: " + line + " (unknown target " + target + ")");
+    wrong_line(fmt::format("malformed comparison: {} (unknown target {})", line, target));
   }
 }
 
@@ -96,7 +98,7 @@ void set_target(pb::Compare& compare, const std::string& target, const std::stri
 pb::Compare compare_of(const std::string& line) {
   const std::size_t open = line.find('(');
   if (open == std::string::npos) {
-    wrong_line("malformed comparison: " + line);
+    wrong_line(fmt::format("malformed comparison: {}", line));
   }
   const std::string target = line.substr(0, open);
   std::string_view left = std::string_view{line}.substr(open + 1);
@@ -112,8 +114,8 @@ pb::Compare compare_of(const std::string& line) {
     is_well = !sign.empty() && take_quoted(left, value);
   }
   if (!is_well) {
-    wrong_line("malformed comparison: " + line + "; got " + target + "(" + in_quotes(key) + ") " +
-               sign + " " + in_quotes(value));
+    wrong_line(fmt::format("malformed comparison: {}; got {}({}) {} {}", line, target,
+                           in_quotes(key), sign, in_quotes(value)));
   }
   pb::Compare compare;
   compare.set_key(key);
@@ -138,7 +140,7 @@ std::vector<std::string> words_of(const std::string& line) {
       left.remove_prefix(std::min(end, left.size() - 1) + 1);
     } else if (left[0] == '"') {
       if (!take_quoted(left, word)) {
-        wrong_line("invalid txn request: " + line + " (a quote is not closed)");
+        wrong_line(fmt::format("invalid txn request: {} (a quote is not closed)", line));
       }
     } else {
       word = left.substr(0, left.find_first_of(" \t"));
@@ -153,7 +155,7 @@ Arguments arguments_of(const std::vector<std::string>& words, const std::vector<
   std::vector<std::string> none;
   auto parsed = parse_arguments({words.begin() + 1, words.end()}, flags, {}, {}, none);
   if (!parsed) {
-    wrong_line("invalid txn request: " + line + " (" + parsed.error().message + ")");
+    wrong_line(fmt::format("invalid txn request: {} ({})", line, parsed.error().message));
   }
   return std::move(parsed.value());
 }
@@ -161,7 +163,7 @@ Arguments arguments_of(const std::vector<std::string>& words, const std::vector<
 pb::RequestOp operation_of(const std::string& line) {
   const std::vector<std::string> words = words_of(line);
   if (words.size() < 2) {
-    wrong_line("invalid txn compare request: " + line);
+    wrong_line(fmt::format("invalid txn compare request: {}", line));
   }
   pb::RequestOp operation;
   if (words[0] == "get") {
@@ -169,14 +171,14 @@ pb::RequestOp operation_of(const std::string& line) {
   } else if (words[0] == "put") {
     const Arguments arguments = arguments_of(words, put_flags(), line);
     if (arguments.words().size() < 2 && !arguments.on("ignore-value")) {
-      wrong_line("invalid txn request: " + line + " (put needs a key and a value)");
+      wrong_line(fmt::format("invalid txn request: {} (put needs a key and a value)", line));
     }
     *operation.mutable_request_put() = put_request(arguments);
   } else if (words[0] == "del") {
     *operation.mutable_request_delete_range() =
         delete_request(arguments_of(words, del_flags(), line));
   } else {
-    wrong_line("invalid txn request: " + line);
+    wrong_line(fmt::format("invalid txn request: {}", line));
   }
   return operation;
 }
@@ -184,21 +186,21 @@ pb::RequestOp operation_of(const std::string& line) {
 int run_txn(Context& context) {
   check_argument_count(context, 0, 0, "txn command does not accept argument");
   const bool is_asked = context.arguments().on("interactive");
-  const auto ask = [&](const char* what) {
+  const auto prompt = [&](const char* what) {
     if (is_asked) {
       context.output().write(what);
     }
   };
   pb::TxnRequest request;
-  ask("compares:\n");
+  prompt("compares:\n");
   for (std::string line = next_line(); !line.empty(); line = next_line()) {
     *request.add_compare() = compare_of(line);
   }
-  ask("success requests (get, put, del):\n");
+  prompt("success requests (get, put, del):\n");
   for (std::string line = next_line(); !line.empty(); line = next_line()) {
     *request.add_success() = operation_of(line);
   }
-  ask("failure requests (get, put, del):\n");
+  prompt("failure requests (get, put, del):\n");
   for (std::string line = next_line(); !line.empty(); line = next_line()) {
     *request.add_failure() = operation_of(line);
   }

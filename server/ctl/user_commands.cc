@@ -1,4 +1,6 @@
 // The commands `user add`, `delete`, `get`, `list`, `passwd`, `grant-role` and `revoke-role`.
+#include <fmt/format.h>
+
 #include <iostream>
 
 #include "server/ctl/ctl_commands.h"
@@ -17,11 +19,11 @@ std::string new_password(const Context& context, const std::string& user) {
     std::cin >> password;
     return password;
   }
-  const std::string first = ask_password("Password of " + user + ": ");
+  const std::string first = ask_password(fmt::format("Password of {}: ", user));
   if (first.empty()) {
     throw CommandError{kExitBadArguments, "empty password"};
   }
-  if (ask_password("Type password of " + user + " again for confirmation: ") != first) {
+  if (ask_password(fmt::format("Type password of {} again for confirmation: ", user)) != first) {
     throw CommandError{kExitBadArguments, "given passwords are different"};
   }
   return first;
@@ -47,7 +49,7 @@ int run_user_add(Context& context) {
     request.set_password(word.substr(colon + 1));
   }
   return change<pb::AuthUserAddResponse>(context, "/etcdserverpb.Auth/UserAdd", request,
-                                         "User " + request.name() + " created\n");
+                                         fmt::format("User {} created\n", request.name()));
 }
 
 int run_user_delete(Context& context) {
@@ -55,7 +57,7 @@ int run_user_delete(Context& context) {
   pb::AuthUserDeleteRequest request;
   request.set_name(context.words()[0]);
   return change<pb::AuthUserDeleteResponse>(context, "/etcdserverpb.Auth/UserDelete", request,
-                                            "User " + request.name() + " deleted\n");
+                                            fmt::format("User {} deleted\n", request.name()));
 }
 
 int run_user_get(Context& context) {
@@ -67,7 +69,7 @@ int run_user_get(Context& context) {
   if (!context.arguments().on("detail")) {
     context.output().show({&answer,
                            [&] {
-                             std::string out = "User: " + request.name() + "\nRoles:";
+                             std::string out = fmt::format("User: {}\nRoles:", request.name());
                              for (const std::string& role : answer.roles()) {
                                out += " " + role;
                              }
@@ -78,7 +80,7 @@ int run_user_get(Context& context) {
                            {}});
     return 0;
   }
-  context.output().write("User: " + request.name() + "\n");
+  context.output().write(fmt::format("User: {}\n", request.name()));
   for (const std::string& role : answer.roles()) {
     context.output().write("\n");
     show_role(context, role);
@@ -121,7 +123,7 @@ int run_user_grant_role(Context& context) {
   request.set_role(context.words()[1]);
   return change<pb::AuthUserGrantRoleResponse>(
       context, "/etcdserverpb.Auth/UserGrantRole", request,
-      "Role " + request.role() + " is granted to user " + request.user() + "\n");
+      fmt::format("Role {} is granted to user {}\n", request.role(), request.user()));
 }
 
 int run_user_revoke_role(Context& context) {
@@ -132,7 +134,7 @@ int run_user_revoke_role(Context& context) {
   request.set_role(context.words()[1]);
   return change<pb::AuthUserRevokeRoleResponse>(
       context, "/etcdserverpb.Auth/UserRevokeRole", request,
-      "Role " + request.role() + " is revoked from user " + request.name() + "\n");
+      fmt::format("Role {} is revoked from user {}\n", request.role(), request.name()));
 }
 
 }  // namespace

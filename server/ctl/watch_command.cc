@@ -1,4 +1,6 @@
 // The command `watch`: prints events until a signal arrives.
+#include <fmt/format.h>
+
 #include <absl/strings/str_join.h>
 #include <cstdlib>
 #include <iostream>
@@ -72,19 +74,19 @@ std::string json_of_answer(const pb::WatchResponse& answer) {
   for (const auto& event : answer.events()) {
     events += (events.empty() ? "" : ",") + json_of(event);
   }
-  return "{\"Header\":" + json_of(answer.header()) + ",\"Events\":[" + events +
-         "],\"CompactRevision\":" + std::to_string(answer.compact_revision()) +
-         ",\"Canceled\":" + truth(answer.canceled()) + ",\"Created\":" + truth(answer.created()) +
-         "}";
+  return fmt::format(
+      "{{\"Header\":{},\"Events\":[{}],\"CompactRevision\":{},\"Canceled\":{},\"Created\":{}}}",
+      json_of(answer.header()), events, answer.compact_revision(), truth(answer.canceled()),
+      truth(answer.created()));
 }
 
 void show(const CommandOutput& output, const pb::WatchResponse& answer) {
   const auto simple = [&] {
     std::string out;
     for (const auto& event : answer.events()) {
-      out += std::string{type_of(event)} + "\n" +
-             (event.has_prev_kv() ? output.pair(event.prev_kv()) : std::string{}) +
-             output.pair(event.kv());
+      out += fmt::format("{}\n{}{}", type_of(event),
+                         event.has_prev_kv() ? output.pair(event.prev_kv()) : std::string{},
+                         output.pair(event.kv()));
     }
     return out;
   };
@@ -104,10 +106,10 @@ void show(const CommandOutput& output, const pb::WatchResponse& answer) {
 bool run_command(const std::vector<std::string>& command, const pb::WatchResponse& answer) {
   for (const auto& event : answer.events()) {
     const pid_t child =
-        start_child(command, {"ETCD_WATCH_REVISION=" + std::to_string(answer.header().revision()),
-                              "ETCD_WATCH_EVENT_TYPE=" + in_quotes(type_of(event)),
-                              "ETCD_WATCH_KEY=" + in_quotes(event.kv().key()),
-                              "ETCD_WATCH_VALUE=" + in_quotes(event.kv().value())});
+        start_child(command, {fmt::format("ETCD_WATCH_REVISION={}", answer.header().revision()),
+                              fmt::format("ETCD_WATCH_EVENT_TYPE={}", in_quotes(type_of(event))),
+                              fmt::format("ETCD_WATCH_KEY={}", in_quotes(event.kv().key())),
+                              fmt::format("ETCD_WATCH_VALUE={}", in_quotes(event.kv().value()))});
     if (const int code = *child_exit_code(child, true); code != 0) {
       std::cerr << "command " << in_quotes(absl::StrJoin(command, " "))
                 << " ended with exit status " << code << '\n';

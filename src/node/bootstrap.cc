@@ -45,27 +45,28 @@ Result<ClusterId> check_new_cluster(ClusterId planned,
 
 // Returns the id of the cluster that this node joins, as the other members report it.
 Result<ClusterId> cluster_to_join(ClusterId planned, const std::vector<DiscoveryAnswer>& answers) {
-  const DiscoveryAnswer* told = nullptr;
+  const DiscoveryAnswer* accepted = nullptr;
   std::string failures;
   for (const DiscoveryAnswer& answer : answers) {
     if (!answer.report) {
       failures += "; " + env::describe(answer.address) + ": " + answer.report.error().message;
     } else if (!same_name(answer.report.value().cluster, planned)) {
       return other_name(answer);
-    } else if (told != nullptr && told->report.value().cluster != answer.report.value().cluster) {
-      return invalid("members: " + name_of_sender(*told) + " and " + name_of_sender(answer) +
+    } else if (accepted != nullptr &&
+               accepted->report.value().cluster != answer.report.value().cluster) {
+      return invalid("members: " + name_of_sender(*accepted) + " and " + name_of_sender(answer) +
                      " belong to different clusters; list only members of the cluster to join");
     } else {
-      told = &answer;
+      accepted = &answer;
     }
   }
-  if (told == nullptr) {
+  if (accepted == nullptr) {
     return Error{ErrorCode::kIo,
                  "members: none of them has reported which cluster this node joins; check that one "
                  "of them is running" +
                      failures};
   }
-  return told->report.value().cluster;
+  return accepted->report.value().cluster;
 }
 
 }  // namespace
@@ -79,12 +80,12 @@ Result<ClusterId> find_cluster(const NodeOptions& options, NodeId self, const Me
                                env::Env& env, const env::StreamLayer& layer) {
   const ClusterId planned = cluster_of(options.cluster, members);
   const auto owner = Runtime::owner_of(env, options.directory);
-  if (owner && !same_name(owner.value().cluster, planned)) {
+  if (owner && !same_name(owner->cluster, planned)) {
     return invalid("cluster: " + options.directory +
                    " belongs to a cluster with another name than '" + options.cluster + "'");
   }
   if (owner || options.start == Start::kAgain || owner.error().code != ErrorCode::kNotFound) {
-    return owner ? Result<ClusterId>{owner.value().cluster} : owner.error();
+    return owner ? Result<ClusterId>{owner->cluster} : owner.error();
   }
   std::vector<env::Address> others;
   for (const Location& member : members.all()) {

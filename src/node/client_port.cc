@@ -108,7 +108,8 @@ class ClientPort::Caller final : private net::FrameStream::Owner {
   void line_received(net::Frame frame) override {
     const auto request = decode_client_message<ClientRequest>(frame, kClientRequestFrame);
     if (!request || ++running_ > 2 * kMaxClientRequests) {
-      return close();
+      close();
+      return;
     }
     is_new_ = false;
     deadline_ = kNever;
@@ -275,34 +276,42 @@ void ClientPort::serve(std::uint64_t caller, const ClientRequest& request) {
   };
   running_bytes_ += cost;
   if (running_bytes_ > limits_.running_bytes) {
-    return respond(port_is_busy());
+    respond(port_is_busy());
+    return;
   }
   if (request.kind == ClientRequestKind::kMembers) {
-    return clients_manage_members_
-               ? serve_members_request(node_.group(request.group), request.bytes, respond)
-               : respond(refused(Refusal::kInvalid,
-                                 "this node does not let clients manage its members; set "
-                                 "NodeOptions::clients_manage_members"));
+    if (clients_manage_members_) {
+      serve_members_request(node_.group(request.group), request.bytes, respond);
+    } else {
+      respond(refused(Refusal::kInvalid,
+                      "this node does not let clients manage its members; set "
+                      "NodeOptions::clients_manage_members"));
+    }
+    return;
   }
   const auto check = node_.command_check(request.group);
   if (check == nullptr) {
-    return respond(refused(Refusal::kNotReady,
-                           "this node has no typed state machine for " + describe(request.group)));
+    respond(refused(Refusal::kNotReady,
+                    "this node has no typed state machine for " + describe(request.group)));
+    return;
   }
   if (auto problem = find_problem(request, check)) {
-    return respond(refused(Refusal::kInvalid, std::move(*problem)));
+    respond(refused(Refusal::kInvalid, std::move(*problem)));
+    return;
   }
   const auto route = request.may_forward ? RequestRoute::kThroughLeader : RequestRoute::kThisMember;
   if (request.kind == ClientRequestKind::kCommand) {
     const std::string command = detail::timed_head(detail::TimedKind::kInSession) += request.bytes;
-    return node_.propose(request.group, command, route, true, {}, respond);
+    node_.propose(request.group, command, route, true, {}, respond);
+    return;
   }
   node_.read(
       request.group, ReadKind::kLinearizable, route, {},
       [this, respond, bytes = std::string{request.bytes}](const Outcome& outcome,
                                                           const StateMachine* machine) {
         if (running_bytes_ > limits_.running_bytes) {  // small queries can have large results
-          return respond(port_is_busy());
+          respond(port_is_busy());
+          return;
         }
         const auto query = [&](const detail::TypedMachineBase& typed) {
           return typed.query(bytes);

@@ -44,8 +44,11 @@ struct ClientRequest {
   std::string_view bytes;
 };
 void layout(auto& io, Is<ClientRequest> auto& v) {
-  io("number", v.number), io("group", v.group), io("kind", v.kind);
-  io("may_forward", v.may_forward), io("bytes", v.bytes);
+  io("number", v.number);
+  io("group", v.group);
+  io("kind", v.kind);
+  io("may_forward", v.may_forward);
+  io("bytes", v.bytes);
 }
 
 struct ClientResponse {
@@ -54,7 +57,9 @@ struct ClientResponse {
   Outcome outcome;
 };
 void layout(auto& io, Is<ClientResponse> auto& v) {
-  io("number", v.number), io("node", v.node), io("outcome", v.outcome);
+  io("number", v.number);
+  io("node", v.node);
+  io("outcome", v.outcome);
 }
 
 template <class Message>

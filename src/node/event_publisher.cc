@@ -57,15 +57,15 @@ std::optional<Health> health_after(Kind kind) {
 
 void EventPublisher::remember(const NodeEvent& event) {
   if (const auto health = health_after(event.kind)) {
-    const std::scoped_lock lock{mutex_};
+    const MutexLock lock{mutex_};
     troubles_[event.group] = {*health, *health == Health::kHealthy ? std::string{} : event.text};
   }
 }
 
 EventPublisher::Trouble EventPublisher::trouble_of(GroupId group) const {
-  const std::scoped_lock lock{mutex_};
-  for (const GroupId whose : {group, GroupId{}}) {
-    const auto found = troubles_.find(whose);
+  const MutexLock lock{mutex_};
+  for (const GroupId affected : {group, GroupId{}}) {
+    const auto found = troubles_.find(affected);
     if (found != troubles_.end() && found->second.health != Health::kHealthy) {
       return found->second;
     }
@@ -74,12 +74,12 @@ EventPublisher::Trouble EventPublisher::trouble_of(GroupId group) const {
 }
 
 void EventPublisher::forget_trouble(GroupId group) {
-  const std::scoped_lock lock{mutex_};
+  const MutexLock lock{mutex_};
   troubles_.erase(group);
 }
 
 std::vector<GroupId> EventPublisher::fenced() const {
-  const std::scoped_lock lock{mutex_};
+  const MutexLock lock{mutex_};
   std::vector<GroupId> groups;
   for (const auto& [group, trouble] : troubles_) {
     if (trouble.health == Health::kFenced) {

@@ -8,12 +8,12 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <vector>
 
 #include "base/histogram.h"
 #include "env/env.h"
+#include "env/mutex.h"
 #include "quorate/event.h"
 #include "quorate/group_status.h"
 #include "quorate/outcome.h"
@@ -43,11 +43,11 @@ class EventPublisher final : public RuntimeObserver {
   void settled(const TimedRequest& request, Fate fate) {
     const auto what = static_cast<std::size_t>(request.what);
     ++settled_[what][static_cast<std::size_t>(fate)];
-    const std::scoped_lock lock{mutex_};
+    const MutexLock lock{mutex_};
     answers_[what].add(env_.now() - request.since);
   }
-  [[nodiscard]] std::uint64_t settled_so_far(RequestKind asked, Fate fate) const {
-    return settled_[static_cast<std::size_t>(asked)][static_cast<std::size_t>(fate)];
+  [[nodiscard]] std::uint64_t settled_so_far(RequestKind kind, Fate fate) const {
+    return settled_[static_cast<std::size_t>(kind)][static_cast<std::size_t>(fate)];
   }
   [[nodiscard]] std::uint64_t events_so_far(NodeEvent::Kind kind) const {
     return events_[static_cast<std::size_t>(kind)];
@@ -56,16 +56,16 @@ class EventPublisher final : public RuntimeObserver {
 
   // Returns how long requests waited for their answers, as one histogram for each RequestKind.
   [[nodiscard]] std::vector<Histogram> answers() const {
-    const std::scoped_lock lock{mutex_};
+    const MutexLock lock{mutex_};
     return answers_;
   }
   [[nodiscard]] Histogram syncs() const {
-    const std::scoped_lock lock{mutex_};
+    const MutexLock lock{mutex_};
     return syncs_;
   }
   // Returns the durations of the state machines' work, as one histogram for each MachineWork.
   [[nodiscard]] std::vector<Histogram> machine_work() const {
-    const std::scoped_lock lock{mutex_};
+    const MutexLock lock{mutex_};
     return machine_work_;
   }
 
@@ -90,18 +90,18 @@ class EventPublisher final : public RuntimeObserver {
   void on_leader_ready(GroupId group, Term term) override;
   void on_hash(GroupId group, Index applied, std::uint64_t hash) override;
   void on_sync(Duration took, std::uint64_t /*written*/, const Bytes* /*first*/) override {
-    const std::scoped_lock lock{mutex_};
+    const MutexLock lock{mutex_};
     syncs_.add(took);
   }
   void on_machine_work(MachineWork what, Duration took) override {
-    const std::scoped_lock lock{mutex_};
+    const MutexLock lock{mutex_};
     machine_work_[static_cast<std::size_t>(what)].add(took);
   }
 
  private:
   using Counter = std::atomic<std::uint64_t>;
   // Histograms have bounds from 50 us to 26 s.
-  static constexpr Duration kShortest{50};
+  static constexpr Duration kFirstBound{50};
   static constexpr std::size_t kBounds = 20;
 
   void remember(const NodeEvent& event);
@@ -113,12 +113,16 @@ class EventPublisher final : public RuntimeObserver {
   std::array<Counter, kEvents> events_{};
   Counter elections_won_{0};
   std::atomic<bool> reported_missing_hash_;
-  mutable std::mutex mutex_;  // protects the members below
+  mutable Mutex mutex_;
   // The times from requests to their answers, as one histogram for each RequestKind.
-  std::vector<Histogram> answers_ = std::vector(kRequestKinds, Histogram{kShortest, kBounds});
-  Histogram syncs_{kShortest, kBounds};
-  std::vector<Histogram> machine_work_ = std::vector(4, Histogram{kShortest, kBounds});
-  std::map<GroupId, Trouble> troubles_;  // group 0 stands for the whole node
+  std::vector<Histogram> answers_ QUORATE_GUARDED_BY(mutex_) = std::vector(kRequestKinds,
+                                                                           Histogram{kFirstBound,
+                                                                                     kBounds});
+  Histogram syncs_ QUORATE_GUARDED_BY(mutex_){kFirstBound, kBounds};
+  std::vector<Histogram> machine_work_ QUORATE_GUARDED_BY(mutex_) =
+      std::vector(4, Histogram{kFirstBound, kBounds});
+  std::map<GroupId, Trouble> troubles_
+      QUORATE_GUARDED_BY(mutex_);  // group 0 stands for the whole node
 };
 
 }  // namespace quorate

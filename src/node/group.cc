@@ -26,12 +26,12 @@ Result<Configuration> with_learner(const Configuration& now, const Member& membe
   if (now.contains(member.id)) {
     return invalid(name_of(member.id) + " is a member already");
   }
-  Location location = added.value().all().front();
+  Location location = added->all().front();
   location.promote = promote;
   QUORATE_RETURN_IF_ERROR(add_member(known.value(), std::move(location)));
   Configuration target = now.final_form();
   target.learners.insert(std::ranges::upper_bound(target.learners, member.id), member.id);
-  target.context = known.value().encode();
+  target.context = known->encode();
   return target;
 }
 
@@ -83,16 +83,16 @@ Result<Configuration> configuration_of(const MembershipTarget& wanted, const Con
     return !located ? located.error() : known.error();
   }
   for (const Member& member : all) {
-    const Location* before = known.value().find(member.id);
+    const Location* before = known->find(member.id);
     if (before != nullptr && before->is_witness != member.witness) {
       return invalid(name_of(member.id) + " cannot change its role; set Member::witness to " +
                      (before->is_witness ? "true" : "false"));
     }
   }
-  for (const LogPosition& command : known.value().skipped_commands()) {
-    located.value().skip_command(command);
+  for (const LogPosition& command : known->skipped_commands()) {
+    located->skip_command(command);
   }
-  located.value().set_read_only(known.value().is_read_only());
+  located->set_read_only(known->is_read_only());
   for (const Member& member : wanted.voters) {
     target.voters.push_back(member.id);
   }
@@ -101,7 +101,7 @@ Result<Configuration> configuration_of(const MembershipTarget& wanted, const Con
   }
   std::ranges::sort(target.voters);
   std::ranges::sort(target.learners);
-  target.context = located.value().encode();
+  target.context = located->encode();
   return target;
 }
 
@@ -162,7 +162,8 @@ void Group::promote(NodeId learner, Callback<Outcome> done, const RequestOptions
           // Only a leader knows the progress of its peers. On other members, not_caught_up()
           // returns nullopt, and change() returns the error.
           if (const auto early = status ? not_caught_up(status.value(), learner) : std::nullopt) {
-            return answer(*early);
+            answer(*early);
+            return;
           }
           runtime.change(
               id, [learner](const Configuration& now) { return with_voter(now, learner); }, answer,
@@ -231,18 +232,19 @@ void Group::snapshot(Callback<Outcome> done) const {
 }
 
 void Group::status(Callback<Result<GroupStatus>> done) const {
-  const auto told = std::make_shared<Result<GroupStatus>>(
+  const auto result = std::make_shared<Result<GroupStatus>>(
       Error{ErrorCode::kNotFound, describe(id_) + ": the node was closed"});
   node_->request(
       RequestKind::kOther,
-      [told, done = std::move(done)](const Outcome&) { done(std::move(*told)); },
+      [result, done = std::move(done)](const Outcome&) { done(std::move(*result)); },
       [&](Runtime& runtime, Done answer) {
-        runtime.status(id_, [node = node_.get(), id = id_, told,
+        runtime.status(id_, [node = node_.get(), id = id_, result,
                              answer = std::move(answer)](const auto& status) {
           const bool fenced = !status && node->publisher().trouble_of(id).health == Health::kFenced;
-          *told = status || fenced
-                      ? Result<GroupStatus>{node->status_of(id, status ? &status.value() : nullptr)}
-                      : Result<GroupStatus>{status.error()};
+          *result =
+              status || fenced
+                  ? Result<GroupStatus>{node->status_of(id, status ? &status.value() : nullptr)}
+                  : Result<GroupStatus>{status.error()};
           answer(done_at({}));
         });
       });
@@ -251,8 +253,11 @@ void Group::status(Callback<Result<GroupStatus>> done) const {
 void Group::set_options(GroupOptions options, Callback<Outcome> done) const {
   node_->request(RequestKind::kOther, std::move(done), [&](Runtime& runtime, Done answer) {
     const auto valid = check_group_options(options);
-    valid ? runtime.set_options(id_, options, std::move(answer))
-          : answer(refused(Refusal::kInvalid, valid.error().message));
+    if (valid) {
+      runtime.set_options(id_, options, std::move(answer));
+    } else {
+      answer(refused(Refusal::kInvalid, valid.error().message));
+    }
   });
 }
 

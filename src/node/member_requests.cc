@@ -13,8 +13,12 @@ constexpr std::uint8_t last_of(MembersAction) {
   return static_cast<std::uint8_t>(MembersAction::kSkip);
 }
 void layout(auto& io, Is<MembersRequest> auto& v) {
-  io("action", v.action), io("id", v.member.id), io("address", v.member.address);
-  io("data", v.member.data), io("priority", v.member.priority), io("witness", v.member.witness);
+  io("action", v.action);
+  io("id", v.member.id);
+  io("address", v.member.address);
+  io("data", v.member.data);
+  io("priority", v.member.priority);
+  io("witness", v.member.witness);
   io("skipped", v.skipped);
 }
 
@@ -35,26 +39,34 @@ std::string list_members(const GroupStatus& status) {
 }
 
 void carry_out_members_request(const Group& group, const GroupStatus& status,
-                               const MembersRequest& asked, const Done& done) {
+                               const MembersRequest& request, const Done& done) {
   // A follower must not check a change, because its configuration may be out of date.
-  if (asked.action != MembersAction::kList && status.role != Role::kLeader) {
-    return done(refused(Refusal::kNotLeader, {}, status.leader));
+  if (request.action != MembersAction::kList && status.role != Role::kLeader) {
+    done(refused(Refusal::kNotLeader, {}, status.leader));
+    return;
   }
-  switch (asked.action) {
+  switch (request.action) {
     case MembersAction::kList:
-      return done(done_at({}, list_members(status)));
+      done(done_at({}, list_members(status)));
+      return;
     case MembersAction::kAdd:
-      return group.add(asked.member, done);
+      group.add(request.member, done);
+      return;
     case MembersAction::kAddLearner:
-      return group.add_learner(asked.member, done);
+      group.add_learner(request.member, done);
+      return;
     case MembersAction::kPromote:
-      return group.promote(asked.member.id, done);
+      group.promote(request.member.id, done);
+      return;
     case MembersAction::kRemove:
-      return group.remove(asked.member.id, done);
+      group.remove(request.member.id, done);
+      return;
     case MembersAction::kTransfer:
-      return group.transfer(asked.member.id, done);
+      group.transfer(request.member.id, done);
+      return;
     case MembersAction::kSkip:
-      return group.skip_failed_command(asked.skipped, done);
+      group.skip_failed_command(request.skipped, done);
+      return;
   }
 }
 
@@ -68,20 +80,22 @@ Outcome send_members_request(const RemoteGroup& to, const MembersRequest& reques
   return Future<Outcome>::of(send).get();
 }
 
-void serve_members_request(const Group& group, std::string_view request, const Done& done) {
-  MembersRequest asked;
-  wire::Decoder decoder{request, "request"};
-  decoder("members", asked);
+void serve_members_request(const Group& group, std::string_view encoded, const Done& done) {
+  MembersRequest request;
+  wire::Decoder decoder{encoded, "request"};
+  decoder("members", request);
   decoder.expect_end();
   if (decoder.failed()) {
-    return done(refused(Refusal::kInvalid, decoder.error().message));
+    done(refused(Refusal::kInvalid, decoder.error().message));
+    return;
   }
-  group.status([group, asked, done](const Result<GroupStatus>& status) {
+  group.status([group, request, done](const Result<GroupStatus>& status) {
     if (!status || status->members.empty()) {
-      return done(refused(Refusal::kNotReady,
-                          status ? "this node has not been added yet" : status.error().message));
+      done(refused(Refusal::kNotReady,
+                   status ? "this node has not been added yet" : status.error().message));
+      return;
     }
-    carry_out_members_request(group, status.value(), asked, done);
+    carry_out_members_request(group, status.value(), request, done);
   });
 }
 

@@ -43,6 +43,6 @@ struct RemoteGroup {
 Outcome send_members_request(const RemoteGroup& to, const MembersRequest& request);
 
 // Carries out the encoded request that a client port has received.
-void serve_members_request(const Group& group, std::string_view request, const Done& done);
+void serve_members_request(const Group& group, std::string_view encoded, const Done& done);
 
 }  // namespace quorate

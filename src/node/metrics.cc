@@ -20,12 +20,12 @@ void add_requests(PrometheusWriter& text, const std::string& self,
   text.begin("quorate_requests_total", MetricKind::kCounter,
              "Answered requests, by kind and outcome.");
   constexpr std::array kFates{Fate::kDone, Fate::kRefused, Fate::kFailed, Fate::kUnknown};
-  for (std::size_t asked = 0; asked < kNames.size(); ++asked) {
+  for (std::size_t kind = 0; kind < kNames.size(); ++kind) {
     for (const Fate fate : kFates) {
       const auto count =
-          publisher.settled_so_far(static_cast<EventPublisher::RequestKind>(asked), fate);
+          publisher.settled_so_far(static_cast<EventPublisher::RequestKind>(kind), fate);
       text.add(static_cast<double>(count),
-               self + "," + label("kind", kNames[asked]) + "," + label("fate", describe(fate)));
+               self + "," + label("kind", kNames[kind]) + "," + label("fate", describe(fate)));
     }
   }
 }
@@ -46,8 +46,8 @@ void add_times(PrometheusWriter& text, const std::string& self, const EventPubli
   text.begin("quorate_request_duration_seconds", MetricKind::kHistogram,
              "Time from a request to its answer, by kind.");
   const std::vector<Histogram> answers = publisher.answers();
-  for (std::size_t asked = 0; asked < kNames.size(); ++asked) {
-    text.add(answers[asked], self + "," + label("kind", kNames[asked]));
+  for (std::size_t kind = 0; kind < kNames.size(); ++kind) {
+    text.add(answers[kind], self + "," + label("kind", kNames[kind]));
   }
   text.begin("quorate_log_sync_duration_seconds", MetricKind::kHistogram,
              "Time to make a write to the log durable.");

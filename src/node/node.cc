@@ -28,11 +28,11 @@ const std::shared_ptr<NodeImplementation>& node_or_closed(
   return closed;
 }
 
-// Returns the future of a request. `ask` receives the runtime, and the callback for the answer.
-template <class Ask>
-Future<Outcome> future_of_request(const std::shared_ptr<NodeImplementation>& node, Ask ask) {
+// Returns the future of a request. `submit` receives the runtime, and the callback for the answer.
+template <class Submit>
+Future<Outcome> future_of_request(const std::shared_ptr<NodeImplementation>& node, Submit submit) {
   return Future<Outcome>::of([&](auto done) {
-    node_or_closed(node)->request(EventPublisher::RequestKind::kOther, std::move(done), ask);
+    node_or_closed(node)->request(EventPublisher::RequestKind::kOther, std::move(done), submit);
   });
 }
 
@@ -110,8 +110,11 @@ Group Node::group(GroupId id) const { return Group{node_or_closed(implementation
 Future<Outcome> Node::create(GroupId group, const std::vector<Member>& members) {
   return future_of_request(implementation_, [&](Runtime& runtime, Done answer) {
     const auto locations = locations_of(members);
-    locations ? runtime.create(group, locations.value(), std::move(answer))
-              : answer(refused(Refusal::kInvalid, locations.error().message));
+    if (locations) {
+      runtime.create(group, locations.value(), std::move(answer));
+    } else {
+      answer(refused(Refusal::kInvalid, locations.error().message));
+    }
   });
 }
 
@@ -126,7 +129,9 @@ Future<Outcome> Node::remove(GroupId group, Removal removal) {
     runtime.remove(
         group, removal == Removal::kAllMembers,
         [node = implementation_.get(), group, answer = std::move(answer)](Outcome outcome) {
-          outcome.done() ? node->forget(group) : void();
+          if (outcome.done()) {
+            node->forget(group);
+          }
           answer(std::move(outcome));
         });
   });

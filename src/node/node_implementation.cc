@@ -100,8 +100,8 @@ Result<void> NodeImplementation::start(const NodeOptions& options, Node::Machine
   if (!settings) {
     return settings.error();
   }
-  id_ = settings.value().id;
-  cluster_ = settings.value().cluster;
+  id_ = settings->id;
+  cluster_ = settings->cluster;
   make_comparison();
   worker_ = std::make_unique<env::Worker>(env_);
   interrupter_ = std::make_unique<Interrupter>(env_);
@@ -139,14 +139,16 @@ void NodeImplementation::make_comparison() {
   callbacks.members = [this](GroupId group, auto done) {
     if (Runtime* const runtime = attached_.load(); runtime != nullptr) {
       runtime->status(group, [done = std::move(done)](const Result<Status>& status) {
-        done(status ? status.value().configuration.members() : std::vector<NodeId>{});
+        done(status ? status->configuration.members() : std::vector<NodeId>{});
       });
     }
   };
   callbacks.send = [this](NodeId to, const CompareHash& request, auto done) {
     attached_.load()->ask(
         to, request, [done = std::move(done)](const Outcome& outcome, const Difference& known) {
-          outcome.done() ? done(known) : void();
+          if (outcome.done()) {
+            done(known);
+          }
         });
   };
   callbacks.report_difference = [this](GroupId group, NodeId other, const Difference& known) {
@@ -216,11 +218,11 @@ void NodeImplementation::propose(GroupId group, std::string_view command, Reques
                                  bool is_timed, const RequestOptions& options, Done&& done) {
   const bool fits = command.size() <= kMaxCommandBytes;
   Bytes copy = fits ? Bytes::copy_of(command) : Bytes{};
-  const auto ask = [&](Runtime& runtime, auto answer) {
+  const auto submit = [&](Runtime& runtime, auto answer) {
     if (!fits) {
-      return answer(refused(Refusal::kInvalid, "command: " + std::to_string(command.size()) +
-                                                   " bytes; at most " +
-                                                   std::to_string(kMaxCommandBytes)));
+      answer(refused(Refusal::kInvalid, "command: " + std::to_string(command.size()) +
+                                            " bytes; at most " + std::to_string(kMaxCommandBytes)));
+      return;
     }
     runtime.propose(
         group, std::move(copy), route,
@@ -229,7 +231,7 @@ void NodeImplementation::propose(GroupId group, std::string_view command, Reques
         },
         conditions_of(options, is_timed));
   };
-  request(EventPublisher::RequestKind::kCommand, std::move(done), ask, options);
+  request(EventPublisher::RequestKind::kCommand, std::move(done), submit, options);
 }
 
 // Serves a read with `max_staleness` locally if another such read recently contacted the leader.
@@ -241,14 +243,15 @@ void NodeImplementation::read(GroupId group, ReadKind kind, RequestRoute route,
   const auto once =
       std::make_shared<Once>(std::move(query), *publisher_, EventPublisher::RequestKind::kRead);
   if (kind > ReadKind::kLocal) {
-    return once->answer(
-        refused(Refusal::kInvalid, "kind: " + std::to_string(static_cast<int>(kind)) +
-                                       "; there are kLinearizable, kLease and kLocal"),
-        nullptr);
+    once->answer(refused(Refusal::kInvalid, "kind: " + std::to_string(static_cast<int>(kind)) +
+                                                "; there are kLinearizable, kLease and kLocal"),
+                 nullptr);
+    return;
   }
   if (kind == ReadKind::kLocal && options.term != Term{}) {
-    return once->answer(
-        refused(Refusal::kInvalid, "term: cannot be combined with ReadKind::kLocal"), nullptr);
+    once->answer(refused(Refusal::kInvalid, "term: cannot be combined with ReadKind::kLocal"),
+                 nullptr);
+    return;
   }
   const bool refreshes =
       kind == ReadKind::kLocal && options.max_staleness && !is_fresh(group, *options.max_staleness);
@@ -258,11 +261,14 @@ void NodeImplementation::read(GroupId group, ReadKind kind, RequestRoute route,
       const MutexLock lock{groups_mutex_};
       fresh_at_[group] = std::max(fresh_at_[group], began);
     }
-    const auto asked = call_user_code("query_target()", [&] {
+    const auto target = call_user_code("query_target()", [&] {
       return Result<const StateMachine*>{machine != nullptr ? &machine->query_target() : nullptr};
     });
-    asked ? once->answer(outcome, asked.value())
-          : once->answer(refused(Refusal::kInvalid, asked.error().message), nullptr);
+    if (target) {
+      once->answer(outcome, target.value());
+    } else {
+      once->answer(refused(Refusal::kInvalid, target.error().message), nullptr);
+    }
   };
   const bool open = with_runtime([&](Runtime& runtime) {
     interrupter_->watch(once, options);
@@ -276,16 +282,16 @@ void NodeImplementation::read(GroupId group, ReadKind kind, RequestRoute route,
 
 void NodeImplementation::read_log(GroupId group, Index first,
                                   std::function<void(Result<std::vector<LoggedCommand>>)> done) {
-  const auto told = std::make_shared<Result<std::vector<LoggedCommand>>>(
+  const auto result = std::make_shared<Result<std::vector<LoggedCommand>>>(
       Error{ErrorCode::kNotFound, "the node was closed"});
-  const auto read = [this, group, first, told](const Result<Status>& status) {
+  const auto read = [this, group, first, result](const Result<Status>& status) {
     with_runtime([&](Runtime& runtime) {
-      *told = status ? committed_commands(runtime, group, first, status.value()) : status.error();
+      *result = status ? committed_commands(runtime, group, first, status.value()) : status.error();
     });
   };
   request(
       EventPublisher::RequestKind::kOther,
-      [told, done = std::move(done)](const Outcome&) { done(std::move(*told)); },
+      [result, done = std::move(done)](const Outcome&) { done(std::move(*result)); },
       [&](Runtime& runtime, Done answer) {
         runtime.status(group,
                        [this, read, answer = std::move(answer)](const Result<Status>& status) {
@@ -319,13 +325,13 @@ detail::TypedMachineBase::CommandCheck NodeImplementation::command_check(GroupId
 
 // Passes the statuses of all groups to `done`, or an error if the node stops first.
 void NodeImplementation::statuses(std::function<void(Result<std::vector<GroupStatus>>)> done) {
-  const auto told = std::make_shared<Result<std::vector<GroupStatus>>>(
+  const auto result = std::make_shared<Result<std::vector<GroupStatus>>>(
       Error{ErrorCode::kNotFound, "the node was closed"});
   request(
       EventPublisher::RequestKind::kOther,
-      [told, done = std::move(done)](const Outcome&) { done(std::move(*told)); },
-      [this, told](Runtime& runtime, Done answer) {
-        runtime.statuses([this, told, answer = std::move(answer)](auto all) {
+      [result, done = std::move(done)](const Outcome&) { done(std::move(*result)); },
+      [this, result](Runtime& runtime, Done answer) {
+        runtime.statuses([this, result, answer = std::move(answer)](auto all) {
           // `all` does not contain fenced groups, because they have no core. The list of fenced
           // groups is read here, and not later on the worker. Otherwise, a group that is repaired
           // in between would be in neither list.
@@ -338,12 +344,12 @@ void NodeImplementation::statuses(std::function<void(Result<std::vector<GroupSta
             here.push_back(status_of(group, nullptr));
           }
           worker_->run(
-              [this, told, answer, all = std::move(all), here = std::move(here)]() mutable {
+              [this, result, answer, all = std::move(all), here = std::move(here)]() mutable {
                 for (const auto& [group, status] : all) {
                   here.push_back(status_of(group, &status));
                 }
                 std::ranges::sort(here, {}, &GroupStatus::group);
-                *told = std::move(here);
+                *result = std::move(here);
                 answer(done_at({}));
               });
         });
@@ -374,43 +380,43 @@ void NodeImplementation::close() {
 }
 
 GroupStatus NodeImplementation::status_of(GroupId group, const Status* status) const {
-  GroupStatus told;
-  told.group = group;
+  GroupStatus result;
+  result.group = group;
   EventPublisher::Trouble trouble = publisher_->trouble_of(group);
-  told.health = trouble.health;
-  told.trouble = std::move(trouble.text);
-  told.diverged_at =
+  result.health = trouble.health;
+  result.trouble = std::move(trouble.text);
+  result.diverged_at =
       comparison_->diverged_at(group, status == nullptr ? nullptr : &status->configuration);
   if (status == nullptr) {
-    return told;
+    return result;
   }
   const BasicStatus& at = status->at;
   if (!at.stopped) {  // otherwise, the last role and leader are outdated
-    told.role = at.role;
-    told.leader = at.leader;
+    result.role = at.role;
+    result.leader = at.leader;
   }
-  told.term = at.term;
-  told.committed = at.committed;
-  told.applied = at.applied;
-  told.last = at.last.index;
-  told.snapshot = at.snapshot;
-  told.asleep = at.asleep;
-  told.removed = at.removed;
-  told.configuration_index = at.configuration_index;
-  told.voters = status->configuration.voters;
-  told.old_voters = status->configuration.old_voters;
-  told.learners = status->configuration.learners;
+  result.term = at.term;
+  result.committed = at.committed;
+  result.applied = at.applied;
+  result.last = at.last.index;
+  result.snapshot = at.snapshot;
+  result.asleep = at.asleep;
+  result.removed = at.removed;
+  result.configuration_index = at.configuration_index;
+  result.voters = status->configuration.voters;
+  result.old_voters = status->configuration.old_voters;
+  result.learners = status->configuration.learners;
   if (const auto members = Members::decode(status->configuration.context)) {
-    told.read_only = members.value().is_read_only();
-    for (const Location& member : members.value().all()) {
-      told.members.push_back({member.id, env::describe(member.address), member.data,
-                              member.priority, member.is_witness});
+    result.read_only = members->is_read_only();
+    for (const Location& member : members->all()) {
+      result.members.push_back({member.id, env::describe(member.address), member.data,
+                                member.priority, member.is_witness});
     }
   }
   for (const PeerStatus& peer : status->peers) {
-    told.peers.push_back({peer.id, peer.match, peer.voter});
+    result.peers.push_back({peer.id, peer.match, peer.voter});
   }
-  return told;
+  return result;
 }
 
 }  // namespace quorate

@@ -68,17 +68,17 @@ class NodeImplementation : public std::enable_shared_from_this<NodeImplementatio
     use(*runtime_);
     return true;
   }
-  // Sends a request that is answered exactly once. `ask` receives the runtime, and the callback for
-  // the answer.
-  template <class Ask>
-  void request(EventPublisher::RequestKind what, Done&& done, Ask ask,
+  // Sends a request that is answered exactly once. `submit` receives the runtime, and the callback
+  // for the answer.
+  template <class Submit>
+  void request(EventPublisher::RequestKind what, Done&& done, Submit submit,
                const RequestOptions& options = {}) {
     const auto once = std::make_shared<OnceCallback<>>(std::move(done), *publisher_, what);
     const bool open = with_runtime([&](Runtime& runtime) {
       if (options.deadline || options.cancel.stop_possible()) {
         interrupter_->watch(once, options);
       }
-      ask(runtime, [once](Outcome outcome) { once->answer(std::move(outcome)); });
+      submit(runtime, [once](Outcome outcome) { once->answer(std::move(outcome)); });
     });
     if (!open) {
       once->answer(closed());

@@ -362,7 +362,11 @@ struct RetryingClient {
   void propose() {
     group.propose("1", [this](const Outcome& outcome) {
       const bool again = outcome.fate == Fate::kRefused && left.fetch_sub(1) > 0;
-      again ? propose() : done();
+      if (again) {
+        propose();
+      } else {
+        done();
+      }
     });
   }
   void done() {

@@ -71,7 +71,7 @@ class Interrupter {
   void add(Instant at, const std::weak_ptr<Interruptible>& request) {
     if (deadlines_.size() >= clean_up_at_) {
       std::erase_if(deadlines_, [](const auto& each) { return each.second.expired(); });
-      clean_up_at_ = 2 * deadlines_.size() + kLeastCleanUp;
+      clean_up_at_ = 2 * deadlines_.size() + kMinCleanUp;
     }
     deadlines_.emplace(at, request);
     loop_.set(timer_, deadlines_.begin()->first);
@@ -83,13 +83,13 @@ class Interrupter {
     loop_.set(timer_, deadlines_.empty() ? kNever : deadlines_.begin()->first);
   }
 
-  static constexpr std::size_t kLeastCleanUp = 1024;
+  static constexpr std::size_t kMinCleanUp = 1024;
 
   env::Env& env_;
   env::Executor loop_;
   env::CallbackTimer timer_{[this](Instant now) { expire(now); }};
   std::multimap<Instant, std::weak_ptr<Interruptible>> deadlines_;
-  std::size_t clean_up_at_ = kLeastCleanUp;  // at this size, the answered requests are removed
+  std::size_t clean_up_at_ = kMinCleanUp;  // at this size, the answered requests are removed
 };
 
 // Calls the callback of a request exactly once. `Rest` are its extra arguments: a read passes the
@@ -98,10 +98,10 @@ class Interrupter {
 template <class... Rest>
 class OnceCallback final : public Interruptible {
  public:
-  using Tell = std::function<void(Outcome, Rest...)>;
+  using Function = std::function<void(Outcome, Rest...)>;
 
-  OnceCallback(Tell&& tell, EventPublisher& publisher, EventPublisher::RequestKind asked)
-      : tell_(std::move(tell)), publisher_(publisher), request_(publisher.begin(asked)) {}
+  OnceCallback(Function&& callback, EventPublisher& publisher, EventPublisher::RequestKind kind)
+      : callback_(std::move(callback)), publisher_(publisher), request_(publisher.begin(kind)) {}
   ~OnceCallback() override {
     if (!is_answered_) {
       answer(unknown("the node was closed before the request had an outcome"), Rest{}...);
@@ -116,21 +116,21 @@ class OnceCallback final : public Interruptible {
     if (is_answered_.exchange(true)) {
       return;
     }
-    // This scope also covers the destruction of `tell`, whose captures can run user code.
+    // This scope also covers the destruction of `callback`, whose captures can run user code.
     const UserCallbackScope inside;
     publisher_.settled(request_, outcome.fate);
-    Tell tell = std::exchange(tell_, nullptr);
-    const auto told = call_user_code("a callback", [&] {
-      tell(std::move(outcome), rest...);
+    Function callback = std::exchange(callback_, nullptr);
+    const auto called = call_user_code("a callback", [&] {
+      callback(std::move(outcome), rest...);
       return Result<void>{};
     });
-    if (!told) {
-      publisher_.note(told.error().message + "; the request is not affected");
+    if (!called) {
+      publisher_.note(called.error().message + "; the request is not affected");
     }
   }
 
  private:
-  Tell tell_;
+  Function callback_;
   EventPublisher& publisher_;
   EventPublisher::TimedRequest request_;
   std::atomic<bool> is_answered_ = false;

@@ -26,10 +26,10 @@ Result<env::Address> parse_address(const std::string& field, const std::string& 
   if (!address) {
     return invalid(field + ": " + address.error().message);
   }
-  if (address.value().port == 0) {
+  if (address->port == 0) {
     return invalid(field + ": '" + text + "' has port 0, so that no other node can connect");
   }
-  const bool everywhere = address.value().host.find_first_not_of("0.:") == std::string::npos;
+  const bool everywhere = address->host.find_first_not_of("0.:") == std::string::npos;
   if (field != "listen" && everywhere) {
     return invalid(field + ": '" + text +
                    "' stands for every interface, so that no other node can connect to it; use it "
@@ -61,7 +61,7 @@ Result<NodeId> identify(const NodeOptions& options, const env::Address& self,
   }
   const auto owner = Runtime::owner_of(env, options.directory);
   if (owner && options.start == Start::kAgain) {
-    return owner.value().node;
+    return owner->node;
   }
   for (const Location& member : members.all()) {
     if (member.address == self) {
@@ -78,11 +78,11 @@ Result<NodeId> identify(const NodeOptions& options, const env::Address& self,
 Result<void> check_numbers(const NodeOptions& options) {
   using std::chrono::milliseconds;
   constexpr std::uint32_t kPage = 4096;
-  constexpr std::uint32_t kLargestSegment = std::uint32_t{1} << 30U;
+  constexpr std::uint32_t kMaxSegmentBytes = std::uint32_t{1} << 30U;
   const struct {
     const char* name;
     milliseconds value;
-    milliseconds least;
+    milliseconds minimum;
   } times[] = {
       {"heartbeat_interval", options.heartbeat_interval, milliseconds{1}},
       {"election_timeout", options.election_timeout, milliseconds{1}},
@@ -90,9 +90,10 @@ Result<void> check_numbers(const NodeOptions& options) {
       {"quiesce_after", options.quiesce_after, milliseconds{0}},
   };
   for (const auto& each : times) {
-    if (each.value < each.least || each.value > kMaxConfigurableTime) {
+    if (each.value < each.minimum || each.value > kMaxConfigurableTime) {
       return invalid(std::string{each.name} + ": " + std::to_string(each.value.count()) +
-                     " ms; at least " + std::to_string(each.least.count()) + ", and at most a day");
+                     " ms; at least " + std::to_string(each.minimum.count()) +
+                     ", and at most a day");
     }
   }
   for (const auto& [group, own] : options.group_options) {
@@ -103,7 +104,7 @@ Result<void> check_numbers(const NodeOptions& options) {
   if (options.max_waiting_requests == 0) {
     return invalid("max_waiting_requests: 0; must be at least 1, or every request is refused");
   }
-  if (options.segment_bytes < 4 * kPage || options.segment_bytes > kLargestSegment ||
+  if (options.segment_bytes < 4 * kPage || options.segment_bytes > kMaxSegmentBytes ||
       options.segment_bytes % kPage != 0) {
     return invalid("segment_bytes: " + std::to_string(options.segment_bytes) +
                    "; at least 16384, at most 1 GiB, and a multiple of 4096");
@@ -278,11 +279,11 @@ Result<RuntimeOptions> runtime_options_of(const NodeOptions& options, env::Env& 
   settings.core.quiesce_after = options.quiesce_after;
   settings.core.lease_reads = options.lease_reads;
   settings.group_options = options.group_options;
-  const Location* const listed = members.value().find(settings.id);
+  const Location* const listed = members->find(settings.id);
   settings.is_witness = listed != nullptr
                             ? listed->is_witness
                             : env.files().exists(env::join(settings.directory, kWitnessFile));
-  for (const Location& member : members.value().all()) {
+  for (const Location& member : members->all()) {
     settings.contacts[member.id] = member.address;
   }
   return settings;

@@ -53,6 +53,7 @@ void take_entries(Core& core, std::span<const Entry> entries, Output& output) {
 // Otherwise, the leader must send the entries after `end`, so that validate() can compare them with
 // the committed ones (rule 13).
 Index match_of_committed(const Core& core, Index end) {
+  QUORATE_ASSERT(end <= core.log.committed());
   return core.log.term_at(core.log.committed()) == core.term() ? core.log.committed() : end;
 }
 

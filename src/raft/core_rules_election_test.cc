@@ -202,7 +202,11 @@ TEST(SlowElections, ALeaderWaitsLongerForAMajorityUntilItHasCommittedAnEntry) {
     member.grant(2);
     member.write();
     member.pass_unseen(seconds{2});
-    commits ? member.accept(2, 1) : member.beat(2);
+    if (commits) {
+      member.accept(2, 1);
+    } else {
+      member.beat(2);
+    }
     member.pass(seconds{1});
     EXPECT_EQ(member.leads(), !commits);
   }

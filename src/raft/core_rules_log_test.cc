@@ -177,9 +177,9 @@ TEST(LogRules, AnIdleFollowerReceivesANewCommitIndexAtOnce) {
   member.propose();
   member.write();
   member.accept(2, 2);
-  const auto told = member.sent<Heartbeat>(2);
-  ASSERT_FALSE(told.empty());
-  EXPECT_EQ(told.back().commit, Index{2});
+  const auto heartbeats = member.sent<Heartbeat>(2);
+  ASSERT_FALSE(heartbeats.empty());
+  EXPECT_EQ(heartbeats.back().commit, Index{2});
 }
 
 // The first two members are a majority. So the leader sends new entries to the third one a little

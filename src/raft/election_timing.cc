@@ -18,7 +18,7 @@ bool has_precedence(const Core& core, NodeId sender, const PreVote& request) {
 
 // The maximum number of yields in one election. There is a limit because the rival may never reach
 // a majority. One yield is not enough if the rival's links are slower than this member's.
-constexpr int kMostYields = 2;
+constexpr int kMaxYields = 2;
 
 // Postpones the campaign of a follower that has granted a PreVote. The candidate sends its vote
 // requests only when its own vote is durable. On slow disks, the follower would often campaign in
@@ -62,7 +62,7 @@ void expect_leader_failure(const Core& core, Follower& follower) {
 }
 
 bool should_yield(const Candidate& candidate) {
-  return candidate.has_rival && candidate.yields < kMostYields;
+  return candidate.has_rival && candidate.yields < kMaxYields;
 }
 
 void yield_to_rival(Core& core, Candidate& candidate) {
@@ -89,7 +89,7 @@ void back_off_after_defeat(Core& core, Follower& follower, Duration took) {
 }
 
 Duration election_duration(const Core& core, const Candidate& candidate) {
-  return std::min(core.now - candidate.began, kLongestElection * core.options.election_timeout);
+  return std::min(core.now - candidate.began, kMaxElectionDuration * core.options.election_timeout);
 }
 
 // On slow links, the answers of the peers may take as long as the election took. So a new leader

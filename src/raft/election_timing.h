@@ -9,7 +9,7 @@ namespace quorate::raft {
 
 // Members extend some timeouts by the duration of an election, but by at most this number of
 // election timeouts. A longer duration results from a hanging disk or a suspended machine.
-inline constexpr int kLongestElection = 20;
+inline constexpr int kMaxElectionDuration = 20;
 
 // Returns an election timer that starts now. Its timeout is random, between `election_timeout` and
 // `election_timeout + election_jitter`, so that split votes do not repeat (dissertation, 9.3).
@@ -56,7 +56,7 @@ void wait_for_votes(const Core& core, Candidate& candidate);
 // it is longer than the random part of the election timer.
 void back_off_after_defeat(Core& core, Follower& follower, Duration took);
 
-// Returns the time since the candidacy began, but at most kLongestElection election timeouts.
+// Returns the time since the candidacy began, but at most kMaxElectionDuration election timeouts.
 Duration election_duration(const Core& core, const Candidate& candidate);
 
 // Returns how long the leader may hear no majority before it steps down (CheckQuorum).

@@ -58,13 +58,13 @@ Answer poisoned_answer(RequestId id) {
 
 // ---- FlightRecorder
 
-void FlightRecorder::record(std::uint64_t whose, Instant now, Event event) {
+void FlightRecorder::record(std::uint64_t core_id, Instant now, Event event) {
   if (next_ == recent_.size() && recent_.size() < places_) {
     recent_.emplace_back();
   }
   Remembered& slot = recent_[next_];
   next_ = (next_ + 1) % places_;
-  slot.whose = whose;
+  slot.core_id = core_id;
   slot.at = now;
   slot.entries = 0;
   if (auto* received = std::get_if<Received>(&event)) {
@@ -78,12 +78,12 @@ void FlightRecorder::record(std::uint64_t whose, Instant now, Event event) {
   slot.event = std::move(event);
 }
 
-std::string FlightRecorder::of(std::uint64_t whose) const {
+std::string FlightRecorder::of(std::uint64_t core_id) const {
   std::string lines;
   const std::size_t oldest = recent_.size() < places_ ? 0 : next_;
   for (std::size_t i = 0; i < recent_.size(); ++i) {
     const Remembered& slot = recent_[(oldest + i) % recent_.size()];
-    if (slot.whose == whose) {
+    if (slot.core_id == core_id) {
       lines += "  @" + std::to_string(micros(slot.at)) + " " + describe(slot.event);
       lines += slot.entries > 0 ? " (" + std::to_string(slot.entries) + " entries)\n" : "\n";
     }
@@ -127,7 +127,8 @@ void FailStopRaft::collect(Instant now, Output& output) {
     raft_.collect(now, output);
     check_step(before, raft_, output.send_now);
   } catch (const std::exception& bug) {
-    return poison(bug.what(), before, answered, std::nullopt, output);
+    poison(bug.what(), before, answered, std::nullopt, output);
+    return;
   }
 }
 

@@ -27,13 +27,13 @@ class FlightRecorder {
   [[nodiscard]] std::uint64_t add_core() { return ++admitted_; }
 
   // Records an event, without the payloads of its entries.
-  void record(std::uint64_t whose, Instant now, Event event);
+  void record(std::uint64_t core_id, Instant now, Event event);
   // Returns the recorded events of this core, one in each line, oldest first.
-  [[nodiscard]] std::string of(std::uint64_t whose) const;
+  [[nodiscard]] std::string of(std::uint64_t core_id) const;
 
  private:
   struct Remembered {
-    std::uint64_t whose = 0;
+    std::uint64_t core_id = 0;
     Instant at;
     Event event;
     std::size_t entries = 0;

@@ -32,25 +32,39 @@ class Model {
       case 0:
       case 1:
       case 2:
-        return append(step.a % 3, step.b % 60);
+        append(step.a % 3, step.b % 60);
+        return;
       case 3:
-        return truncate(step.a);
+        truncate(step.a);
+        return;
       case 4:
-        return commit(step.a);
+        commit(step.a);
+        return;
       case 5:
-        return mark_stable(step.a);
+        mark_stable(step.a);
+        return;
       case 6:
-        return apply(step.a);
+        apply(step.a);
+        return;
       case 7:
-        return snapshot(step.a);
+        snapshot(step.a);
+        return;
       case 8:
-        return compact(step.a);
+        compact(step.a);
+        return;
       case 9:
-        return trim();
+        trim();
+        return;
       case 10:
-        return step.b % 4 == 0 ? reset(step.a % 5, step.b % 3) : rest();
+        if (step.b % 4 == 0) {
+          reset(step.a % 5, step.b % 3);
+        } else {
+          rest();
+        }
+        return;
       default:
-        return copy(step.a, step.b);
+        copy(step.a, step.b);
+        return;
     }
   }
 

@@ -53,18 +53,22 @@ void clear_removal_if_member(Core& core) {
 void change_membership(Core& core, const ChangeMembership& request, Output& output) {
   Leader* leader = core.leader();
   if (leader == nullptr) {
-    return refuse(core, output, request.id, Refusal::kNotLeader);
+    refuse(core, output, request.id, Refusal::kNotLeader);
+    return;
   }
   if (core.transfer) {
-    return refuse(core, output, request.id, Refusal::kTransferring);
+    refuse(core, output, request.id, Refusal::kTransferring);
+    return;
   }
   if (core.configuration().joint() || core.membership.latest_index() > core.log.committed()) {
-    return refuse(core, output, request.id, Refusal::kChangePending);
+    refuse(core, output, request.id, Refusal::kChangePending);
+    return;
   }
   // Rule 8: until a new leader has committed an entry of its own term, it cannot be sure that it
   // knows all committed changes.
   if (!committed_in_own_term(core, *leader)) {
-    return refuse(core, output, request.id, Refusal::kNotReady);
+    refuse(core, output, request.id, Refusal::kNotReady);
+    return;
   }
   Configuration next = request.target;
   if (next.voters != core.configuration().voters) {

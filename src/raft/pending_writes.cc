@@ -71,20 +71,20 @@ void PendingWrites::issue_records(const HardState& hard_state, Persist& persist)
   }
 }
 
-void PendingWrites::adapt_patience(Duration of_write) {
-  constexpr Duration kMost = std::chrono::seconds{8};
-  const Duration patience = std::min(4 * of_write, kMost);
-  // The patience shrinks by 1/64 with each write, so about 200 fast writes make up for a slow one.
-  patience_ =
-      std::max(patience_ - (patience_ + 63) / 64, static_cast<std::uint32_t>(patience.count()));
+void PendingWrites::adapt_hang_timeout(Duration of_write) {
+  constexpr Duration kMaxHangTimeout = std::chrono::seconds{8};
+  const Duration needed = std::min(4 * of_write, kMaxHangTimeout);
+  // The timeout shrinks by 1/64 with each write, so about 200 fast writes make up for a slow one.
+  hang_timeout_ = std::max(hang_timeout_ - (hang_timeout_ + 63) / 64,
+                           static_cast<std::uint32_t>(needed.count()));
 }
 
 PendingWrites::Completed PendingWrites::complete(WriteNumber number, Instant now) {
   constexpr Duration kSlow = std::chrono::milliseconds{50};
   QUORATE_ASSERT(issued(number));
   Completed completed;
-  if (!outstanding_.empty() && (now - outstanding_.front().issued > kSlow || patience_ > 0)) {
-    adapt_patience(now - outstanding_.front().issued);
+  if (!outstanding_.empty() && (now - outstanding_.front().issued > kSlow || hang_timeout_ > 0)) {
+    adapt_hang_timeout(now - outstanding_.front().issued);
   }
   while (!outstanding_.empty() && outstanding_.front().number <= number) {
     const Write& write = outstanding_.front();

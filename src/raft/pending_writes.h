@@ -83,11 +83,11 @@ class PendingWrites {
   [[nodiscard]] Instant hangs_at(Duration timeout) const {
     return outstanding_.empty()
                ? kNever
-               : outstanding_.front().issued + std::max(timeout, Duration{patience_});
+               : outstanding_.front().issued + std::max(timeout, Duration{hang_timeout_});
   }
 
   // Returns the duration of the slowest recent write, or 0 if all recent writes were fast.
-  [[nodiscard]] Duration slowest_write() const { return Duration{patience_} / 4; }
+  [[nodiscard]] Duration slowest_write() const { return Duration{hang_timeout_} / 4; }
 
   void fingerprint(Fingerprint& into, Instant now) const;
   void release_memory();
@@ -101,9 +101,9 @@ class PendingWrites {
     bool installs = false;
   };
 
-  // Updates `patience_` with the duration of a write. Called if the write was slow, or if
-  // `patience_` is not 0.
-  [[gnu::cold]] void adapt_patience(Duration of_write);
+  // Updates `hang_timeout_` with the duration of a write. Called if the write was slow, or if
+  // `hang_timeout_` is not 0.
+  [[gnu::cold]] void adapt_hang_timeout(Duration of_write);
   void issue_records(const HardState& hard_state, Persist& persist);
   [[nodiscard]] bool has_pending_entries(const Log& log) const {
     return !replacing_ && log.last().index > written_;
@@ -117,7 +117,7 @@ class PendingWrites {
   Index written_;
   // Four times the duration of the slowest recent write, in microseconds. 32 bits save memory on a
   // node with a million groups.
-  std::uint32_t patience_ = 0;
+  std::uint32_t hang_timeout_ = 0;
   bool hard_state_changed_ = false;
   bool replacing_ = false;
   std::optional<SnapshotMeta> install_;

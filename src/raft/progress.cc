@@ -12,8 +12,8 @@ namespace {
 // leader's process was paused. Without the limit, the leader would wait equally long before it
 // repeats the next lost message.
 Duration limit_answer_time(Duration measured, Duration timeout) {
-  constexpr int kMostTimeouts = 8;
-  return std::min(measured, kMostTimeouts * timeout);
+  constexpr int kMaxTimeouts = 8;
+  return std::min(measured, kMaxTimeouts * timeout);
 }
 
 }  // namespace
@@ -48,7 +48,7 @@ bool Progress::accepted(Index match, Instant now, Duration timeout) {
       answer_time_ = limit_answer_time(now - sent_, timeout);
       deadline_ = kNever;
     } else {
-      deadline_ = now + patience(timeout);
+      deadline_ = now + adapted_timeout(timeout);
     }
   } else if (pace_ == ProgressState::kSnapshot) {
     if (match_ >= snapshot_) {

@@ -80,13 +80,13 @@ class Progress {
       unanswered_since_ = std::min(unanswered_since_, now);
       probing_ = true;
       probed_ = now;
-      deadline_ = now + patience(timeout);
+      deadline_ = now + adapted_timeout(timeout);
       return;
     }
     QUORATE_ASSERT(pace_ == ProgressState::kReplicate);
     QUORATE_ASSERT(last >= next_);
     if (inflight_.empty()) {
-      deadline_ = now + patience(timeout);
+      deadline_ = now + adapted_timeout(timeout);
     }
     inflight_.push_back({last, bytes});
     inflight_bytes_ += bytes;
@@ -162,7 +162,7 @@ class Progress {
     std::uint64_t bytes = 0;
   };
 
-  [[nodiscard]] Duration patience(Duration timeout) const {
+  [[nodiscard]] Duration adapted_timeout(Duration timeout) const {
     return std::max(timeout, 2 * answer_time_);
   }
   void replicate_from_match();

@@ -40,12 +40,15 @@ class Model {
       case 0:
       case 1:
       case 2:
-        return send(1 + step.size % 5, step.size % 70);
+        send(1 + step.size % 5, step.size % 70);
+        return;
       case 3:
       case 4:
-        return accept(step.size);
+        accept(step.size);
+        return;
       default:
-        return lose(step.size);
+        lose(step.size);
+        return;
     }
   }
 
@@ -115,7 +118,11 @@ class Model {
       return;  // only a quarter of these steps lose messages
     }
     const bool for_sure = size % 8 == 0;
-    for_sure ? progress_.lost() : progress_.unanswered();
+    if (for_sure) {
+      progress_.lost();
+    } else {
+      progress_.unanswered();
+    }
     for (Sent& each : sent_) {
       each.lost = true;
     }

@@ -275,8 +275,8 @@ void entries_loaded(Core& core, Leader& leader, const EntriesLoaded& event, Outp
   peer->reading(false);
   const Index before = event.first.previous();
   const std::optional<Term> term = core.log.term_at(before);
-  const bool rotten = !event.entries && event.entries.error().code == ErrorCode::kCorrupt;
-  if (rotten && event.first <= core.log.snapshot()) {
+  const bool is_corrupt = !event.entries && event.entries.error().code == ErrorCode::kCorrupt;
+  if (is_corrupt && event.first <= core.log.snapshot()) {
     send_snapshot(core, leader, *peer, output);  // the snapshot covers the corrupt entries
     return;
   }

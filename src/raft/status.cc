@@ -50,7 +50,7 @@ struct AddRole {
     // A PreVote attempt without earlier votes cannot make this member the leader, so it does not
     // matter when the attempt began.
     if (!c.pre || !c.earlier_votes.empty()) {
-      into.add_age(c.began, core.now, kLongestElection * core.options.election_timeout);
+      into.add_age(c.began, core.now, kMaxElectionDuration * core.options.election_timeout);
     }
     into.add(static_cast<std::uint64_t>(c.repeats));
     for (const auto* ids : {&c.granted, &c.refused, &c.earlier_votes}) {

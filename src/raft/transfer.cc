@@ -13,17 +13,21 @@ namespace quorate::raft {
 void transfer_leadership(Core& core, const TransferLeadership& request, Output& output) {
   Leader* leader = core.leader();
   if (leader == nullptr) {
-    return refuse(core, output, request.id, Refusal::kNotLeader);
+    refuse(core, output, request.id, Refusal::kNotLeader);
+    return;
   }
   if (core.transfer) {
-    return refuse(core, output, request.id, Refusal::kTransferring);
+    refuse(core, output, request.id, Refusal::kTransferring);
+    return;
   }
   if (!core.configuration().is_voter(request.target)) {
-    return refuse(core, output, request.id, Refusal::kInvalid,
-                  "transfer.target: not a voter of this group");
+    refuse(core, output, request.id, Refusal::kInvalid,
+           "transfer.target: not a voter of this group");
+    return;
   }
   if (request.target == core.self()) {
-    return answer(output, request.id, TransferDone{});
+    answer(output, request.id, TransferDone{});
+    return;
   }
   leader->idle_since = core.now;
   // The target needs up to two round trips, including its disk writes, to catch up, and two more to
@@ -44,8 +48,8 @@ void drive_transfer(Core& core, Leader& leader, Output& output) {
   if (target == nullptr || !core.configuration().is_voter(core.transfer->target)) {
     const RequestId id = core.transfer->id;
     core.transfer.reset();
-    return refuse(core, output, id, Refusal::kInvalid,
-                  "transfer.target: no voter of this group any more");
+    refuse(core, output, id, Refusal::kInvalid, "transfer.target: no voter of this group any more");
+    return;
   }
   if (target->match() == core.log.last().index) {
     core.transfer->sent = true;

@@ -15,7 +15,10 @@ constexpr std::uint64_t kWitness = 2;
 }  // namespace
 
 namespace env {
-static void layout(auto& io, Is<Address> auto& v) { io("port", v.port), io("host", v.host); }
+static void layout(auto& io, Is<Address> auto& v) {
+  io("port", v.port);
+  io("host", v.host);
+}
 }  // namespace env
 
 Result<Members> Members::decode(const Bytes& context) {
@@ -72,7 +75,9 @@ Bytes Members::encode() const {
 std::vector<NodeId> Members::witnesses() const {
   std::vector<NodeId> ids;
   for (const Location& member : members_) {
-    member.is_witness ? ids.push_back(member.id) : void();
+    if (member.is_witness) {
+      ids.push_back(member.id);
+    }
   }
   return ids;
 }

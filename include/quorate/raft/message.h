@@ -37,7 +37,9 @@ struct PreVote {
   LogPosition last;
   std::uint64_t attempt = 0;
   void fields(auto&& show) const {
-    show("candidate_term", candidate_term), show("last", last), show("attempt", attempt);
+    show("candidate_term", candidate_term);
+    show("last", last);
+    show("attempt", attempt);
   }
   friend bool operator==(const PreVote&, const PreVote&) = default;
 };
@@ -50,7 +52,9 @@ struct PreVoteAnswer {
   std::uint64_t attempt = 0;
   bool granted = false;
   void fields(auto&& show) const {
-    show("granted", granted), show("candidate_term", candidate_term), show("attempt", attempt);
+    show("granted", granted);
+    show("candidate_term", candidate_term);
+    show("attempt", attempt);
   }
   friend bool operator==(const PreVoteAnswer&, const PreVoteAnswer&) = default;
 };
@@ -63,7 +67,10 @@ struct RequestVote {
   static constexpr MessageClass kClass = MessageClass::kRequest;
   LogPosition last;
   bool handover = false;
-  void fields(auto&& show) const { show("last", last), show("handover", handover); }
+  void fields(auto&& show) const {
+    show("last", last);
+    show("handover", handover);
+  }
   friend bool operator==(const RequestVote&, const RequestVote&) = default;
 };
 
@@ -85,7 +92,10 @@ struct Append {
   Round round;
   std::vector<Entry> entries;
   void fields(auto&& show) const {
-    show("prev", prev), show("entries", entries), show("commit", commit), show("round", round);
+    show("prev", prev);
+    show("entries", entries);
+    show("commit", commit);
+    show("round", round);
   }
   friend bool operator==(const Append&, const Append&) = default;
 };
@@ -97,7 +107,10 @@ struct AppendAccepted {
   static constexpr MessageClass kClass = MessageClass::kAnswer;
   Index match;
   Round round;
-  void fields(auto&& show) const { show("match", match), show("round", round); }
+  void fields(auto&& show) const {
+    show("match", match);
+    show("round", round);
+  }
   friend bool operator==(const AppendAccepted&, const AppendAccepted&) = default;
 };
 
@@ -113,7 +126,10 @@ struct AppendRejected {
   std::vector<TermRun> runs;
   Round round;
   void fields(auto&& show) const {
-    show("prev", prev), show("last", last), show("runs", runs), show("round", round);
+    show("prev", prev);
+    show("last", last);
+    show("runs", runs);
+    show("round", round);
   }
   friend bool operator==(const AppendRejected&, const AppendRejected&) = default;
 };
@@ -124,7 +140,10 @@ struct Heartbeat {
   static constexpr MessageClass kClass = MessageClass::kRequest;
   Index commit;  // at most the last index that the receiver has acknowledged
   Round round;
-  void fields(auto&& show) const { show("commit", commit), show("round", round); }
+  void fields(auto&& show) const {
+    show("commit", commit);
+    show("round", round);
+  }
   friend bool operator==(const Heartbeat&, const Heartbeat&) = default;
 };
 
@@ -145,7 +164,10 @@ struct InstallSnapshot {
   static constexpr MessageClass kClass = MessageClass::kRequest;
   SnapshotMeta snapshot;
   Round round;
-  void fields(auto&& show) const { show("snapshot", snapshot), show("round", round); }
+  void fields(auto&& show) const {
+    show("snapshot", snapshot);
+    show("round", round);
+  }
   friend bool operator==(const InstallSnapshot&, const InstallSnapshot&) = default;
 };
 
@@ -156,7 +178,10 @@ struct SnapshotAccepted {
   static constexpr MessageClass kClass = MessageClass::kAnswer;
   Index match;
   Round round;
-  void fields(auto&& show) const { show("match", match), show("round", round); }
+  void fields(auto&& show) const {
+    show("match", match);
+    show("round", round);
+  }
   friend bool operator==(const SnapshotAccepted&, const SnapshotAccepted&) = default;
 };
 
@@ -200,7 +225,9 @@ struct ReadIndex {
   ReadTag tag;
   bool lease = false;  // the leader may answer from its lease
   void fields(auto&& show) const {
-    show("run_id", tag.run_id), show("batch", tag.batch), show("lease", lease);
+    show("run_id", tag.run_id);
+    show("batch", tag.batch);
+    show("lease", lease);
   }
   friend bool operator==(const ReadIndex&, const ReadIndex&) = default;
 };
@@ -212,7 +239,9 @@ struct ReadIndexAnswer {
   ReadTag tag;
   Index index;  // a state machine that has applied this index may answer the reads
   void fields(auto&& show) const {
-    show("run_id", tag.run_id), show("batch", tag.batch), show("index", index);
+    show("run_id", tag.run_id);
+    show("batch", tag.batch);
+    show("index", index);
   }
   friend bool operator==(const ReadIndexAnswer&, const ReadIndexAnswer&) = default;
 };
@@ -222,7 +251,10 @@ struct ReadIndexRefused {
   static constexpr std::string_view kName = "read-index-refused";
   static constexpr MessageClass kClass = MessageClass::kAnswer;
   ReadTag tag;
-  void fields(auto&& show) const { show("run_id", tag.run_id), show("batch", tag.batch); }
+  void fields(auto&& show) const {
+    show("run_id", tag.run_id);
+    show("batch", tag.batch);
+  }
   friend bool operator==(const ReadIndexRefused&, const ReadIndexRefused&) = default;
 };
 

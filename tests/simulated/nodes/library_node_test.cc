@@ -67,7 +67,7 @@ class LibraryCluster {
     return await(group(leader()).propose(Registers::command(sim::Act::kAppend, "k", text).text()));
   }
   std::string read(NodeId id) {
-    return *await(group(id).read<Registers>([](const Registers& all) { return all.get("k"); }));
+    return *await(group(id).read([](const Registers& all) { return all.get("k"); }));
   }
   Outcome transfer_to_best_successor(NodeId from) {
     return await(Future<Outcome>::of([&](const Done& done) {
