@@ -1,11 +1,11 @@
 #include "runtime/discovery.h"
 
 #include <algorithm>
-#include <future>
 #include <memory>
 #include <optional>
 #include <utility>
 
+#include "env/notification.h"
 #include "transport/frame.h"
 #include "transport/frame_stream.h"
 #include "transport/handshake.h"
@@ -125,10 +125,9 @@ std::vector<DiscoveryAnswer> request_reports(env::Env& env,
                                              const std::vector<env::Address>& addresses,
                                              GroupId group, Duration timeout,
                                              const env::StreamLayer& layer) {
-  std::promise<std::vector<DiscoveryAnswer>> promise;
-  const auto done = [&promise](auto answers) { promise.set_value(std::move(answers)); };
-  const Discovery discovery{env, addresses, group, timeout, layer, done};
-  return promise.get_future().get();
+  env::Awaited<std::vector<DiscoveryAnswer>> answers{env};
+  const Discovery discovery{env, addresses, group, timeout, layer, answers.callback()};
+  return answers.take();
 }
 
 const DiscoveryAnswer* find_answer_that_knows(NodeId node, ClusterId cluster,
