@@ -438,11 +438,11 @@ const ServeFlag kFlags[] = {
      reader::duration<&O::keepalive_timeout, reader::Zero::kDefault>},
 
     // ---- Logs and metrics
-    {"log-level", kSupported, kValue, "debug, info, warn or error", log_level},
+    {"log-level", kSupported, kValue, "debug, info, warn or error; default: info", log_level},
     {"debug", kSupported, kSwitch, "the same as --log-level debug", debug},
     {"log-format", kSupported, kValue, "json or text", log_format},
     {"logger", kSupported, kValue, "zap (JSON) or text", logger},
-    {"log-outputs", kSupported, kValue, "stderr, stdout or paths of files, with commas",
+    {"log-outputs", kSupported, kValue, "stderr, stdout or files, with commas; default: stderr",
      log_outputs},
     {"audit-log", kSupported, kValue,
      "file for records of logins, administration and access to --audit-keys; default: the log",
