@@ -1,5 +1,7 @@
 #include "server/config/flag_readers.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <string_view>
@@ -31,12 +33,29 @@ std::vector<std::string> split(const std::string& text) {
 
 Result<std::uint64_t> read_number(const std::string& text) {
   const auto number = parse_integer<std::uint64_t>(text);
-  return number ? Result<std::uint64_t>{*number} : invalid("'" + text + "' is not a number");
+  return number ? Result<std::uint64_t>{*number}
+                : invalid(fmt::format("'{}' is not a number", text));
 }
 
 Result<bool> read_bool(const std::string& text) {
   const auto value = parse_bool(text);
-  return value ? Result<bool>{*value} : invalid("'" + text + "' is neither true nor false");
+  return value ? Result<bool>{*value}
+               : invalid(fmt::format("'{}' is neither true nor false", text));
+}
+
+std::string show_duration(Duration duration) {
+  using namespace std::chrono_literals;
+  if (duration == 0s) {
+    return "0s";
+  }
+  constexpr std::array<std::pair<Duration, const char*>, 4> kUnits{
+      {{1h, "h"}, {1min, "m"}, {1s, "s"}, {1ms, "ms"}}};
+  for (const auto& [unit, name] : kUnits) {
+    if (duration % unit == 0s) {
+      return fmt::format("{}{}", duration / unit, name);
+    }
+  }
+  return fmt::format("{}us", duration / 1us);
 }
 
 }  // namespace quorate::server

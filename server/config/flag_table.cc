@@ -1,25 +1,28 @@
 #include "server/config/flag_table.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <iterator>
 #include <limits>
 
 #include "server/config/flag_readers.h"
+#include "server/flags/flag_parser.h"
 #include "server/store/cluster_settings.h"
 
 namespace quorate::server {
 namespace {
 
 // The maximum size of a request: half of the largest frame between members (Options::max_frame).
-constexpr std::uint64_t kLargestRequest = std::uint64_t{32} << 20U;
+constexpr std::uint64_t kMaxRequestBytes = std::uint64_t{32} << 20U;
 // The lowest accepted --max-waiting-bytes. A watch counts as slow when 1 MiB waits for its client,
 // and one more message must still fit.
-constexpr std::uint64_t kLeastWaiting = std::uint64_t{2} << 20U;
-constexpr std::uint64_t kMost32 = std::numeric_limits<std::uint32_t>::max();
+constexpr std::uint64_t kMinWaitingBytes = std::uint64_t{2} << 20U;
+constexpr std::uint64_t kMaxUint32 = std::numeric_limits<std::uint32_t>::max();
 
 Result<void> cluster_state(ServeOptions& options, const std::string& value) {
   if (value != "new" && value != "existing") {
-    return invalid("'" + value + "' is neither new nor existing");
+    return invalid(fmt::format("'{}' is neither new nor existing", value));
   }
   options.initial_cluster_state = value;
   return {};
@@ -39,7 +42,7 @@ Result<void> quota(ServeOptions& options, const std::string& value) {
 }
 Result<void> compaction_mode(ServeOptions& options, const std::string& value) {
   if (value != "periodic" && value != "revision" && !value.empty()) {
-    return invalid("'" + value + "' is neither periodic nor revision");
+    return invalid(fmt::format("'{}' is neither periodic nor revision", value));
   }
   options.auto_compaction_mode = value.empty() ? "periodic" : value;
   return {};
@@ -51,13 +54,13 @@ Result<void> token_kind(ServeOptions& options, const std::string& value) {
     return {};
   }
   if (parts.front() != "jwt") {
-    return invalid("'" + parts.front() + "' is neither simple nor jwt");
+    return invalid(fmt::format("'{}' is neither simple nor jwt", parts.front()));
   }
   JwtOptions& jwt = options.signed_tokens;
   for (std::size_t i = 1; i < parts.size(); ++i) {
     const std::size_t equals = parts[i].find('=');
     if (equals == std::string::npos) {
-      return invalid("'" + parts[i] + "' has no value; write " + parts[i] + "=...");
+      return invalid(fmt::format("'{}' has no value; write {}=...", parts[i], parts[i]));
     }
     const std::string name = parts[i].substr(0, equals);
     const std::string text = parts[i].substr(equals + 1);
@@ -70,11 +73,11 @@ Result<void> token_kind(ServeOptions& options, const std::string& value) {
     } else if (name == "ttl") {
       const auto read = parse_duration(text);
       if (!read) {
-        return invalid("ttl: '" + text + "' is not a duration, such as 10m");
+        return invalid(fmt::format("ttl: '{}' is not a duration, such as 10m", text));
       }
       jwt.lifetime = std::chrono::duration_cast<std::chrono::seconds>(*read).count();
     } else {
-      return invalid("'" + name + "' is none of sign-method, pub-key, priv-key and ttl");
+      return invalid(fmt::format("'{}' is none of sign-method, pub-key, priv-key and ttl", name));
     }
   }
   return jwt.method.empty() ? invalid("sign-method is missing, such as sign-method=RS256")
@@ -83,7 +86,7 @@ Result<void> token_kind(ServeOptions& options, const std::string& value) {
 Result<void> log_level(ServeOptions& options, const std::string& value) {
   const auto read = severity_of(value);
   if (!read) {
-    return invalid("'" + value + "' is none of debug, info, warn and error");
+    return invalid(fmt::format("'{}' is none of debug, info, warn and error", value));
   }
   options.log.level = *read;
   return {};
@@ -92,7 +95,7 @@ Result<void> log_level(ServeOptions& options, const std::string& value) {
 // `text` write plain text.
 Result<void> logger(ServeOptions& options, const std::string& value) {
   if (value != "zap" && value != "capnslog" && value != "text") {
-    return invalid("'" + value + "' is neither zap (JSON) nor text");
+    return invalid(fmt::format("'{}' is neither zap (JSON) nor text", value));
   }
   if (value != "zap") {
     options.log.format = LogFormat::kText;
@@ -103,7 +106,7 @@ Result<void> logger(ServeOptions& options, const std::string& value) {
 }
 Result<void> log_format(ServeOptions& options, const std::string& value) {
   if (value != "json" && value != "console" && value != "text") {
-    return invalid("'" + value + "' is neither json nor text");
+    return invalid(fmt::format("'{}' is neither json nor text", value));
   }
   options.log.format = value == "json" ? LogFormat::kJson : LogFormat::kText;
   return {};
@@ -132,7 +135,7 @@ Result<void> log_rotation(ServeOptions& options, const std::string& value) {
 
 Result<void> metrics(ServeOptions& options, const std::string& value) {
   if (value != "basic" && value != "extensive") {
-    return invalid("'" + value + "' is neither basic nor extensive");
+    return invalid(fmt::format("'{}' is neither basic nor extensive", value));
   }
   options.extensive_metrics = value == "extensive";
   return {};
@@ -149,7 +152,7 @@ Result<void> debug(ServeOptions& options, const std::string& value) {
 // Parses a TLS version as etcd does. An empty text means the default.
 Result<int> tls_version(const std::string& value, int default_version) {
   if (value != "TLS1.2" && value != "TLS1.3" && !value.empty()) {
-    return invalid("'" + value + "' is neither TLS1.2 nor TLS1.3");
+    return invalid(fmt::format("'{}' is neither TLS1.2 nor TLS1.3", value));
   }
   return value.empty() ? default_version : value == "TLS1.2" ? TLS1_2_VERSION : TLS1_3_VERSION;
 }
@@ -185,11 +188,12 @@ Result<void> client_certificates(ServeOptions& options, const std::string& value
 }
 Result<void> request_bytes(ServeOptions& options, const std::string& value) {
   const auto read = read_number(value);
-  if (read && read.value() > kLargestRequest) {
-    return invalid("'" + value + "' is more than members can send each other; the maximum is " +
-                   std::to_string(kLargestRequest) + ", which is 32 MiB");
+  if (read && read.value() > kMaxRequestBytes) {
+    return invalid(fmt::format(
+        "'{}' is more than members can send each other; the maximum is {}, which is 32 MiB", value,
+        kMaxRequestBytes));
   }
-  return reader::number<&ServeOptions::max_request_bytes>(options, value);
+  return reader::number<&ServeOptions::max_request_bytes>.read(options, value);
 }
 
 using O = ServeOptions;
@@ -223,25 +227,25 @@ const ServeFlag kFeatureGates[] = {
 // Returns whether the value turns the feature off: it is empty, false, 0, or etcd's own value for
 // this purpose.
 bool turns_off(const ServeFlag& flag, const std::string& value) {
-  const auto asks = read_bool(value);
-  return value.empty() || value == flag.idle || (asks && !asks.value());
+  const auto enabled = read_bool(value);
+  return value.empty() || value == flag.idle || (enabled && !enabled.value());
 }
 
 // Applies a flag or a feature gate. Warnings and errors call it `name`.
 Result<void> apply_setting(const ServeFlag& flag, const std::string& name, const std::string& value,
                            ServeOptions& options) {
   if (flag.kind == kIgnored) {
-    options.warnings.push_back(name + " has no effect in Quorate, and is ignored");
+    options.warnings.push_back(fmt::format("{} has no effect in Quorate, and is ignored", name));
     return {};
   }
   if (flag.kind == kUnsupported) {
     if (turns_off(flag, value)) {
       return {};
     }
-    return invalid(name + " is not supported, because " + std::string{flag.help});
+    return invalid(fmt::format("{} is not supported, because {}", name, flag.help));
   }
-  const auto read = flag.read(options, value);
-  return read ? read : invalid(name + ": " + read.error().message);
+  const auto read = flag.value.read(options, value);
+  return read ? read : invalid(fmt::format("{}: {}", name, read.error().message));
 }
 
 // Parses a list such as `InitialCorruptCheck=true,LeaseCheckpoint=false`.
@@ -254,14 +258,16 @@ Result<void> feature_gates(ServeOptions& options, const std::string& value) {
     if (gate == std::end(kFeatureGates)) {
       std::vector<std::string_view> names;
       std::ranges::transform(kFeatureGates, std::back_inserter(names), &ServeFlag::name);
-      return invalid("there is no feature gate " + name + "; the nearest is " +
-                     std::string{nearest(name, names)});
+      return invalid(fmt::format("there is no feature gate {}; the nearest is {}", name,
+                                 nearest(name, names)));
     }
     const std::string state = equals == std::string::npos ? "" : part.substr(equals + 1);
     if (!read_bool(state).ok()) {
-      return invalid("write " + name + "=true or " + name + "=false");
+      return invalid(fmt::format("write {}=true or {}=false", name, name));
     }
-    if (auto applied = apply_setting(*gate, "the feature gate " + name, state, options); !applied) {
+    if (auto applied =
+            apply_setting(*gate, fmt::format("the feature gate {}", name), state, options);
+        !applied) {
       return applied;
     }
   }
@@ -273,7 +279,7 @@ const ServeFlag kFlags[] = {
      "YAML file with these flags as keys; other flags are then ignored",
      reader::text<&O::config_file>},
     {"name", kSupported, kValue, "name of this member", reader::text<&O::name>},
-    {"data-dir", kSupported, kValue, "directory for all data of this member",
+    {"data-dir", kSupported, kValue, "directory for all data of this member; default: <name>.etcd",
      reader::text<&O::data_dir>},
     {"wal-dir", kSupported, kValue, "directory for the log; default: --data-dir",
      reader::text<&O::wal_dir>},
@@ -290,13 +296,15 @@ const ServeFlag kFlags[] = {
      "URLs at which other members reach this one", reader::list<&O::initial_advertise_peer_urls>},
     {"listen-metrics-urls", kSupported, kValue,
      "additional URLs that serve only /metrics and /health", reader::list<&O::listen_metrics_urls>},
-    {"initial-cluster", kSupported, kValue, "name=peer-url,... of all members of a new cluster",
+    {"initial-cluster", kSupported, kValue,
+     "name=peer-url,... of all members of a new cluster; default: only this member",
      reader::text<&O::initial_cluster>},
-    {"initial-cluster-state", kSupported, kValue, "new or existing", cluster_state},
+    {"initial-cluster-state", kSupported, kValue, "new or existing",
+     FlagValue{cluster_state, reader::show<&O::initial_cluster_state>}},
     {"strict-reconfig-check", kSupported, kSwitch,
-     "refuse to add or remove a member if the quorum may be lost; default: true",
+     "refuse to add or remove a member if the quorum may be lost",
      reader::truth<&O::strict_reconfig_check>},
-    {"max-learners", kSupported, kValue, "maximum number of learners in the cluster; default: 1",
+    {"max-learners", kSupported, kValue, "maximum number of learners in the cluster",
      reader::number<&O::max_learners, 0>},
     {"force-new-cluster", kSupported, kSwitch,
      "UNSAFE: remove all other members, after a majority was lost",
@@ -309,16 +317,20 @@ const ServeFlag kFlags[] = {
      "in milliseconds; default: 250 (etcd: 1000), or ten times a given --heartbeat-interval if "
      "that is more",
      reader::milliseconds<&O::election_timeout>},
-    {"quota-backend-bytes", kSupported, kValue, "logical size at which the NOSPACE alarm is raised",
+    {"quota-backend-bytes", kSupported, kValue,
+     "logical size at which the NOSPACE alarm is raised; default: the cluster's current quota, at "
+     "first 2 GiB",
      quota},
-    {"auto-compaction-mode", kSupported, kValue, "periodic or revision", compaction_mode},
+    {"auto-compaction-mode", kSupported, kValue, "periodic or revision",
+     FlagValue{compaction_mode, reader::show<&O::auto_compaction_mode>}},
     {"auto-compaction-retention", kSupported, kValue,
      "hours, a duration or a number of revisions; 0 keeps all",
      reader::text<&O::auto_compaction_retention>},
     {"experimental-enable-lease-checkpoint", kSupported, kSwitch,
      "a new leader keeps the remaining TTL of leases", reader::truth<&O::lease_checkpoints>},
     {"auth-token", kSupported, kValue,
-     "simple, or `jwt,sign-method=RS256,pub-key=FILE,priv-key=FILE,ttl=10m`", token_kind},
+     "simple, or `jwt,sign-method=RS256,pub-key=FILE,priv-key=FILE,ttl=10m`; default: simple",
+     token_kind},
     {"auth-token-ttl", kSupported, kValue, "seconds after which an unused token expires",
      reader::number<&O::auth_token_ttl_seconds>},
     {"anonymous-member-list-and-keepalive", kSupported, kSwitch,
@@ -335,14 +347,13 @@ const ServeFlag kFlags[] = {
     {"experimental-compact-hash-check-enabled", kSupported, kSwitch,
      "compare the members' keys regularly", reader::truth<&O::compact_hash_check>},
     {"compact-hash-check-time", kSupported, kDuration,
-     "interval of the comparisons of CompactHashCheck; default: 5m",
+     "interval of the comparisons of CompactHashCheck",
      reader::duration<&O::compact_hash_check_time, reader::Zero::kDefault>},
     {"feature-gates", kSupported, kValue,
      "InitialCorruptCheck=true, CompactHashCheck=true or LeaseCheckpoint=true, with commas",
      feature_gates},
-    {"enable-grpc-gateway", kSupported, kSwitch, "serve JSON under /v3/; default: true",
-     reader::truth<&O::json>},
-    {"console", kSupported, kSwitch, "serve /console and `quorate top`; default: true",
+    {"enable-grpc-gateway", kSupported, kSwitch, "serve JSON under /v3/", reader::truth<&O::json>},
+    {"console", kSupported, kSwitch, "serve /console and `quorate top`",
      reader::truth<&O::console>},
     {"cors", kSupported, kValue,
      "other origins from which browsers may send requests, with commas; default: none",
@@ -402,33 +413,34 @@ const ServeFlag kFlags[] = {
      "number of years for which the certificates of --auto-tls are valid",
      reader::number<&O::self_signed_years, 1, 100>},
     {"cipher-suites", kSupported, kValue, "permitted cipher suites, with commas", cipher_suites},
-    {"tls-min-version", kSupported, kValue, "TLS1.2 or TLS1.3",
+    {"tls-min-version", kSupported, kValue, "TLS1.2 or TLS1.3; default: TLS1.2",
      tls_limit<&T::lowest_version, TLS1_2_VERSION>},
-    {"tls-max-version", kSupported, kValue, "TLS1.2 or TLS1.3",
+    {"tls-max-version", kSupported, kValue, "TLS1.2 or TLS1.3; default: TLS1.3",
      tls_limit<&T::highest_version, TLS1_3_VERSION>},
 
     // ---- Limits
-    {"max-request-bytes", kSupported, kValue, "maximum size of a request", request_bytes},
+    {"max-request-bytes", kSupported, kValue, "maximum size of a request",
+     FlagValue{request_bytes, reader::show<&O::max_request_bytes>}},
     {"max-txn-ops", kSupported, kValue, "maximum number of operations in a transaction",
      reader::number<&O::max_txn_ops>},
     {"max-connections", kSupported, kValue, "maximum number of connections of all clients",
      reader::number<&O::max_connections>},
     {"max-connection-memory", kSupported, kValue,
      "maximum number of bytes for the requests and responses of all clients",
-     reader::number<&O::max_connection_memory, kLeastWaiting>},
+     reader::number<&O::max_connection_memory, kMinWaitingBytes>},
     {"max-handshakes", kSupported, kValue,
      "maximum number of TLS handshakes of one IP address per second",
      reader::number<&O::handshakes_a_second, 1, 1'000'000>},
     {"max-concurrent-streams", kSupported, kValue,
      "maximum number of simultaneous calls of a connection",
-     reader::number<&O::max_streams, 1, kMost32>},
+     reader::number<&O::max_streams, 1, kMaxUint32>},
     {"max-stream-resets", kSupported, kValue,
      "maximum number of calls that a connection cancels per second",
      reader::number<&O::resets_a_second>},
     {"max-watches", kSupported, kValue, "maximum number of watches of this member",
      reader::number<&O::max_watches>},
     {"max-waiting-bytes", kSupported, kValue, "maximum number of unread bytes of one call",
-     reader::number<&O::max_stream_bytes, kLeastWaiting>},
+     reader::number<&O::max_stream_bytes, kMinWaitingBytes>},
     {"max-client-waiting-bytes", kSupported, kValue,
      "maximum number of unread bytes of one connection", reader::number<&O::max_client_bytes>},
     {"header-timeout", kSupported, kDuration, "time to receive the headers of a request",
@@ -446,12 +458,12 @@ const ServeFlag kFlags[] = {
      reader::duration<&O::keepalive_timeout, reader::Zero::kDefault>},
 
     // ---- Logs and metrics
-    {"log-level", kSupported, kValue, "debug, info, warn or error", log_level},
+    {"log-level", kSupported, kValue, "debug, info, warn or error; default: info", log_level},
     {"debug", kSupported, kSwitch, "the same as --log-level debug", debug},
     {"log-format", kSupported, kValue, "json or text; default: text on a terminal, otherwise json",
      log_format},
     {"logger", kSupported, kValue, "zap (JSON) or text", logger},
-    {"log-outputs", kSupported, kValue, "stderr, stdout or paths of files, with commas",
+    {"log-outputs", kSupported, kValue, "stderr, stdout or files, with commas; default: stderr",
      log_outputs},
     {"enable-log-rotation", kSupported, kSwitch,
      "rotate the files of --log-outputs and --audit-log", enable_log_rotation},
@@ -471,8 +483,8 @@ const ServeFlag kFlags[] = {
     {"core-dumps", kSupported, kSwitch,
      "let the system write the memory, which contains secrets, to a file after a crash",
      reader::truth<&O::core_dumps>},
-    {"metrics", kSupported, kValue, "basic, or extensive to include the duration of calls",
-     metrics},
+    {"metrics", kSupported, kValue,
+     "basic, or extensive to include the duration of calls; default: basic", metrics},
     {"warning-apply-duration", kSupported, kDuration, "requests that take longer are logged",
      reader::duration<&O::slow_request, reader::Zero::kAccepted>},
     {"watch-progress-notify-interval", kSupported, kDuration,
@@ -568,10 +580,8 @@ const std::vector<ServeFlag>& all_flags() {
 
 const ServeFlag* find_flag(std::string_view name) {
   auto at = std::ranges::find(all_flags(), name, &ServeFlag::name);
-  // Many flags had this prefix before etcd 3.6.
-  constexpr std::string_view kOldPrefix = "experimental-";
-  if (at == all_flags().end() && name.starts_with(kOldPrefix)) {
-    at = std::ranges::find(all_flags(), name.substr(kOldPrefix.size()), &ServeFlag::name);
+  if (at == all_flags().end() && name.starts_with(flags::kOldPrefix)) {
+    at = std::ranges::find(all_flags(), name.substr(flags::kOldPrefix.size()), &ServeFlag::name);
   }
   return at != all_flags().end() ? &*at : nullptr;
 }
@@ -584,7 +594,7 @@ std::vector<std::string_view> names_of_flags() {
 
 Result<void> apply_flag(const ServeFlag& flag, const std::string& value, ServeOptions& options) {
   options.given[std::string{flag.name}] = value;
-  return apply_setting(flag, "--" + std::string{flag.name}, value, options);
+  return apply_setting(flag, fmt::format("--{}", flag.name), value, options);
 }
 
 }  // namespace quorate::server

@@ -3,11 +3,11 @@
 #include <sys/resource.h>
 
 #include <algorithm>
-#include <future>
 #include <optional>
 #include <utility>
 #include <variant>
 
+#include "env/notification.h"
 #include "machine/session_codec.h"
 #include "node/member_requests.h"
 #include "node/node_implementation.h"
@@ -108,7 +108,8 @@ class ClientPort::Caller final : private net::FrameStream::Owner {
   void line_received(net::Frame frame) override {
     const auto request = decode_client_message<ClientRequest>(frame, kClientRequestFrame);
     if (!request || ++running_ > 2 * kMaxClientRequests) {
-      return close();
+      close();
+      return;
     }
     is_new_ = false;
     deadline_ = kNever;
@@ -170,18 +171,17 @@ Result<std::unique_ptr<ClientPort>> ClientPort::open(env::Env& env, const NodeOp
   }
   std::unique_ptr<ClientPort> port{
       new ClientPort{env, node, options, std::move(layer.value()), limits}};
-  const auto listening = std::make_shared<std::promise<Result<void>>>();
-  port->start_listening_ = [self = port.get(), listening, at = address.value()] {
+  env::Awaited<Result<void>> listening{env};
+  port->start_listening_ = [self = port.get(), done = listening.callback(), at = address.value()] {
     auto opened = self->actor_->listen(
         at, [self](std::unique_ptr<env::Stream> stream) { self->accept(std::move(stream)); });
     self->listener_ = opened ? std::move(opened.value()) : nullptr;
-    listening->set_value(opened ? Result<void>{}
-                                : invalid("client_address: " + opened.error().message));
+    done(opened ? Result<void>{} : invalid("client_address: " + opened.error().message));
   };
   port->actor_ = env.start_actor("clients", [self = port.get()] { self->work(); });
   port->actor_->wake();
-  const Result<void> listens = listening->get_future().get();
-  return listens ? Result<std::unique_ptr<ClientPort>>{std::move(port)} : listens.error();
+  QUORATE_RETURN_IF_ERROR(listening.take());
+  return port;
 }
 
 void ClientPort::end() {
@@ -276,34 +276,42 @@ void ClientPort::serve(std::uint64_t caller, const ClientRequest& request) {
   };
   running_bytes_ += cost;
   if (running_bytes_ > limits_.running_bytes) {
-    return respond(port_is_busy());
+    respond(port_is_busy());
+    return;
   }
   if (request.kind == ClientRequestKind::kMembers) {
-    return clients_manage_members_
-               ? serve_members_request(node_.group(request.group), request.bytes, respond)
-               : respond(refused(Refusal::kInvalid,
-                                 "this node does not let clients manage its members; set "
-                                 "NodeOptions::clients_manage_members"));
+    if (clients_manage_members_) {
+      serve_members_request(node_.group(request.group), request.bytes, respond);
+    } else {
+      respond(refused(Refusal::kInvalid,
+                      "this node does not let clients manage its members; set "
+                      "NodeOptions::clients_manage_members"));
+    }
+    return;
   }
   const auto check = node_.command_check(request.group);
   if (check == nullptr) {
-    return respond(refused(Refusal::kNotReady,
-                           "this node has no typed state machine for " + describe(request.group)));
+    respond(refused(Refusal::kNotReady,
+                    "this node has no typed state machine for " + describe(request.group)));
+    return;
   }
   if (auto problem = find_problem(request, check)) {
-    return respond(refused(Refusal::kInvalid, std::move(*problem)));
+    respond(refused(Refusal::kInvalid, std::move(*problem)));
+    return;
   }
   const auto route = request.may_forward ? RequestRoute::kThroughLeader : RequestRoute::kThisMember;
   if (request.kind == ClientRequestKind::kCommand) {
     const std::string command = detail::timed_head(detail::TimedKind::kInSession) += request.bytes;
-    return node_.propose(request.group, command, route, true, {}, respond);
+    node_.propose(request.group, command, route, true, {}, respond);
+    return;
   }
   node_.read(
       request.group, ReadKind::kLinearizable, route, {},
       [this, respond, bytes = std::string{request.bytes}](const Outcome& outcome,
                                                           const StateMachine* machine) {
         if (running_bytes_ > limits_.running_bytes) {  // small queries can have large results
-          return respond(port_is_busy());
+          respond(port_is_busy());
+          return;
         }
         const auto query = [&](const detail::TypedMachineBase& typed) {
           return typed.query(bytes);

@@ -1,7 +1,6 @@
 #include "node/node_implementation.h"
 
 #include <algorithm>
-#include <system_error>
 #include <utility>
 
 #include "node/bootstrap.h"
@@ -10,15 +9,6 @@
 
 namespace quorate {
 namespace {
-
-// Calls `ask` with a callback, and returns the value that the callback receives.
-template <class Value, class Ask>
-Value wait_for(Ask ask) {
-  auto promise = std::make_shared<std::promise<Value>>();
-  auto future = promise->get_future();
-  ask([promise](Value value) { promise->set_value(std::move(value)); });
-  return future.get();
-}
 
 // Returns the result of Group::read_log(). An outdated `status` is harmless, because entries that
 // are committed and durable on this node never change.
@@ -61,46 +51,36 @@ RequestConditions conditions_of(const RequestOptions& options, bool is_timed) {
           is_timed};
 }
 
-Result<std::shared_ptr<NodeImplementation>> NodeImplementation::open(const NodeOptions& options,
+Result<std::shared_ptr<NodeImplementation>> NodeImplementation::open(std::shared_ptr<env::Env> env,
+                                                                     const NodeOptions& options,
                                                                      Node::Machines machines) {
   if (!machines) {
     return invalid("machines: empty; give a function that creates a state machine for a group");
   }
-  try {
-    std::shared_ptr<NodeImplementation> node{new NodeImplementation{options}};
-    if (auto started = node->start(options, std::move(machines)); !started) {
-      Error why = started.error();
-      if (why.code == ErrorCode::kNotFound && options.start == Start::kAgain) {
-        why.message +=
-            ". On the very first start set `start`: Start::kNewCluster, or kJoin (in C "
-            "QUORATE_START_NEW, or QUORATE_START_JOIN)";
-      }
-      return why;
+  std::shared_ptr<NodeImplementation> node{new NodeImplementation{std::move(env), options}};
+  if (auto started = node->start(options, std::move(machines)); !started) {
+    Error why = started.error();
+    if (why.code == ErrorCode::kNotFound && options.start == Start::kAgain) {
+      why.message +=
+          ". On the very first start set `start`: Start::kNewCluster, or kJoin (in C "
+          "QUORATE_START_NEW, or QUORATE_START_JOIN)";
     }
-    if (const auto begun = node->begin_groups(options); !begun) {
-      node->close();
-      return begun.error();
-    }
-    if (node->client_port_ != nullptr) {
-      node->client_port_->begin();
-    }
-    return node;
-  } catch (const std::system_error& refusal) {
-    return Error{ErrorCode::kExhausted,
-                 std::string{refusal.what()} +
-                     ": the system allows this process, or its user, no more; "
-                     "raise the limit (ulimit -n, ulimit -u)"};
+    return why;
   }
+  if (const auto begun = node->begin_groups(options); !begun) {
+    node->close();
+    return begun.error();
+  }
+  if (node->client_port_ != nullptr) {
+    node->client_port_->begin();
+  }
+  return node;
 }
 
-// This node is never destroyed, because a thread may still use it when main() ends.
-const std::shared_ptr<NodeImplementation>& NodeImplementation::closed_one() {
-  static const auto& closed = *new std::shared_ptr<NodeImplementation>{[] {
-    std::shared_ptr<NodeImplementation> node{new NodeImplementation{{}}};
-    node->close();
-    return node;
-  }()};
-  return closed;
+std::shared_ptr<NodeImplementation> NodeImplementation::make_closed(std::shared_ptr<env::Env> env) {
+  std::shared_ptr<NodeImplementation> node{new NodeImplementation{std::move(env), {}}};
+  node->close();
+  return node;
 }
 
 // Starts the runtime, and waits until it listens on its port. An actor of the runtime opens the
@@ -120,19 +100,17 @@ Result<void> NodeImplementation::start(const NodeOptions& options, Node::Machine
   if (!settings) {
     return settings.error();
   }
-  id_ = settings.value().id;
-  cluster_ = settings.value().cluster;
+  id_ = settings->id;
+  cluster_ = settings->cluster;
   make_comparison();
   worker_ = std::make_unique<env::Worker>(env_);
   interrupter_ = std::make_unique<Interrupter>(env_);
-  const auto listening = std::make_shared<std::promise<Result<env::Address>>>();
-  settings.value().listening = [listening](Result<env::Address> at) {
-    listening->set_value(std::move(at));
-  };
+  env::Awaited<Result<env::Address>> listening{env_};
+  settings->listening = listening.callback();
   const auto remember_check = [this, machines = std::move(machines)](GroupId group) {
     auto machine = machines(group);
     const auto* typed = dynamic_cast<const detail::TypedMachineBase*>(machine.get());
-    const std::scoped_lock lock{groups_mutex_};
+    const MutexLock lock{groups_mutex_};
     command_checks_[group] = typed != nullptr ? typed->command_check() : nullptr;
     return machine;
   };
@@ -146,7 +124,7 @@ Result<void> NodeImplementation::start(const NodeOptions& options, Node::Machine
       [this](NodeId from, const CompareHash& request, const auto& respond) {
         respond(comparison_->compare(from, request));
       });
-  if (auto at = listening->get_future().get(); !at) {
+  if (auto at = listening.take(); !at) {
     runtime_.reset();
     return at.error();
   }
@@ -161,14 +139,16 @@ void NodeImplementation::make_comparison() {
   callbacks.members = [this](GroupId group, auto done) {
     if (Runtime* const runtime = attached_.load(); runtime != nullptr) {
       runtime->status(group, [done = std::move(done)](const Result<Status>& status) {
-        done(status ? status.value().configuration.members() : std::vector<NodeId>{});
+        done(status ? status->configuration.members() : std::vector<NodeId>{});
       });
     }
   };
   callbacks.send = [this](NodeId to, const CompareHash& request, auto done) {
     attached_.load()->ask(
         to, request, [done = std::move(done)](const Outcome& outcome, const Difference& known) {
-          outcome.done() ? done(known) : void();
+          if (outcome.done()) {
+            done(known);
+          }
         });
   };
   callbacks.report_difference = [this](GroupId group, NodeId other, const Difference& known) {
@@ -217,14 +197,13 @@ Result<void> NodeImplementation::begin_groups(const NodeOptions& options) {
                      " was made for, and it holds no " + describe(group) +
                      "; repeat the first start with the same members, or with an empty directory");
     }
-    const auto begun = wait_for<Outcome>([&](Done done) {
-      if (options.start == Start::kNewCluster) {
-        runtime_->create(group, members.value(), std::move(done));
-      } else {
-        runtime_->join(group, std::move(done));
-      }
-    });
-    if (!begun.done()) {
+    env::Awaited<Outcome> outcome{env_};
+    if (options.start == Start::kNewCluster) {
+      runtime_->create(group, *members, outcome.callback());
+    } else {
+      runtime_->join(group, outcome.callback());
+    }
+    if (const Outcome begun = outcome.take(); !begun.done()) {
       return invalid("cannot begin " + describe(group) + ": " + describe(begun));
     }
   }
@@ -239,11 +218,11 @@ void NodeImplementation::propose(GroupId group, std::string_view command, Reques
                                  bool is_timed, const RequestOptions& options, Done&& done) {
   const bool fits = command.size() <= kMaxCommandBytes;
   Bytes copy = fits ? Bytes::copy_of(command) : Bytes{};
-  const auto ask = [&](Runtime& runtime, auto answer) {
+  const auto submit = [&](Runtime& runtime, auto answer) {
     if (!fits) {
-      return answer(refused(Refusal::kInvalid, "command: " + std::to_string(command.size()) +
-                                                   " bytes; at most " +
-                                                   std::to_string(kMaxCommandBytes)));
+      answer(refused(Refusal::kInvalid, "command: " + std::to_string(command.size()) +
+                                            " bytes; at most " + std::to_string(kMaxCommandBytes)));
+      return;
     }
     runtime.propose(
         group, std::move(copy), route,
@@ -252,7 +231,7 @@ void NodeImplementation::propose(GroupId group, std::string_view command, Reques
         },
         conditions_of(options, is_timed));
   };
-  request(EventPublisher::RequestKind::kCommand, std::move(done), ask, options);
+  request(EventPublisher::RequestKind::kCommand, std::move(done), submit, options);
 }
 
 // Serves a read with `max_staleness` locally if another such read recently contacted the leader.
@@ -264,28 +243,32 @@ void NodeImplementation::read(GroupId group, ReadKind kind, RequestRoute route,
   const auto once =
       std::make_shared<Once>(std::move(query), *publisher_, EventPublisher::RequestKind::kRead);
   if (kind > ReadKind::kLocal) {
-    return once->answer(
-        refused(Refusal::kInvalid, "kind: " + std::to_string(static_cast<int>(kind)) +
-                                       "; there are kLinearizable, kLease and kLocal"),
-        nullptr);
+    once->answer(refused(Refusal::kInvalid, "kind: " + std::to_string(static_cast<int>(kind)) +
+                                                "; there are kLinearizable, kLease and kLocal"),
+                 nullptr);
+    return;
   }
   if (kind == ReadKind::kLocal && options.term != Term{}) {
-    return once->answer(
-        refused(Refusal::kInvalid, "term: cannot be combined with ReadKind::kLocal"), nullptr);
+    once->answer(refused(Refusal::kInvalid, "term: cannot be combined with ReadKind::kLocal"),
+                 nullptr);
+    return;
   }
   const bool refreshes =
       kind == ReadKind::kLocal && options.max_staleness && !is_fresh(group, *options.max_staleness);
   const Instant began = refreshes ? env_.now() : kNever;
   const auto answer = [this, once, group, began](const Outcome& outcome, StateMachine* machine) {
     if (began != kNever && outcome.done()) {
-      const std::scoped_lock lock{groups_mutex_};
+      const MutexLock lock{groups_mutex_};
       fresh_at_[group] = std::max(fresh_at_[group], began);
     }
-    const auto asked = call_user_code("query_target()", [&] {
+    const auto target = call_user_code("query_target()", [&] {
       return Result<const StateMachine*>{machine != nullptr ? &machine->query_target() : nullptr};
     });
-    asked ? once->answer(outcome, asked.value())
-          : once->answer(refused(Refusal::kInvalid, asked.error().message), nullptr);
+    if (target) {
+      once->answer(outcome, target.value());
+    } else {
+      once->answer(refused(Refusal::kInvalid, target.error().message), nullptr);
+    }
   };
   const bool open = with_runtime([&](Runtime& runtime) {
     interrupter_->watch(once, options);
@@ -299,16 +282,16 @@ void NodeImplementation::read(GroupId group, ReadKind kind, RequestRoute route,
 
 void NodeImplementation::read_log(GroupId group, Index first,
                                   std::function<void(Result<std::vector<LoggedCommand>>)> done) {
-  const auto told = std::make_shared<Result<std::vector<LoggedCommand>>>(
+  const auto result = std::make_shared<Result<std::vector<LoggedCommand>>>(
       Error{ErrorCode::kNotFound, "the node was closed"});
-  const auto read = [this, group, first, told](const Result<Status>& status) {
+  const auto read = [this, group, first, result](const Result<Status>& status) {
     with_runtime([&](Runtime& runtime) {
-      *told = status ? committed_commands(runtime, group, first, status.value()) : status.error();
+      *result = status ? committed_commands(runtime, group, first, status.value()) : status.error();
     });
   };
   request(
       EventPublisher::RequestKind::kOther,
-      [told, done = std::move(done)](const Outcome&) { done(std::move(*told)); },
+      [result, done = std::move(done)](const Outcome&) { done(std::move(*result)); },
       [&](Runtime& runtime, Done answer) {
         runtime.status(group,
                        [this, read, answer = std::move(answer)](const Result<Status>& status) {
@@ -321,7 +304,7 @@ void NodeImplementation::read_log(GroupId group, Index first,
 }
 
 bool NodeImplementation::is_fresh(GroupId group, std::chrono::milliseconds max_staleness) {
-  const std::scoped_lock lock{groups_mutex_};
+  const MutexLock lock{groups_mutex_};
   const auto found = fresh_at_.find(group);
   return found != fresh_at_.end() &&
          std::chrono::ceil<std::chrono::milliseconds>(env_.now() - found->second) <= max_staleness;
@@ -329,26 +312,26 @@ bool NodeImplementation::is_fresh(GroupId group, std::chrono::milliseconds max_s
 
 void NodeImplementation::forget(GroupId group) {
   publisher_->forget_trouble(group);
-  const std::scoped_lock lock{groups_mutex_};
+  const MutexLock lock{groups_mutex_};
   fresh_at_.erase(group);
   command_checks_.erase(group);
 }
 
 detail::TypedMachineBase::CommandCheck NodeImplementation::command_check(GroupId group) {
-  const std::scoped_lock lock{groups_mutex_};
+  const MutexLock lock{groups_mutex_};
   const auto found = command_checks_.find(group);
   return found != command_checks_.end() ? found->second : nullptr;
 }
 
 // Passes the statuses of all groups to `done`, or an error if the node stops first.
 void NodeImplementation::statuses(std::function<void(Result<std::vector<GroupStatus>>)> done) {
-  const auto told = std::make_shared<Result<std::vector<GroupStatus>>>(
+  const auto result = std::make_shared<Result<std::vector<GroupStatus>>>(
       Error{ErrorCode::kNotFound, "the node was closed"});
   request(
       EventPublisher::RequestKind::kOther,
-      [told, done = std::move(done)](const Outcome&) { done(std::move(*told)); },
-      [this, told](Runtime& runtime, Done answer) {
-        runtime.statuses([this, told, answer = std::move(answer)](auto all) {
+      [result, done = std::move(done)](const Outcome&) { done(std::move(*result)); },
+      [this, result](Runtime& runtime, Done answer) {
+        runtime.statuses([this, result, answer = std::move(answer)](auto all) {
           // `all` does not contain fenced groups, because they have no core. The list of fenced
           // groups is read here, and not later on the worker. Otherwise, a group that is repaired
           // in between would be in neither list.
@@ -361,12 +344,12 @@ void NodeImplementation::statuses(std::function<void(Result<std::vector<GroupSta
             here.push_back(status_of(group, nullptr));
           }
           worker_->run(
-              [this, told, answer, all = std::move(all), here = std::move(here)]() mutable {
+              [this, result, answer, all = std::move(all), here = std::move(here)]() mutable {
                 for (const auto& [group, status] : all) {
                   here.push_back(status_of(group, &status));
                 }
                 std::ranges::sort(here, {}, &GroupStatus::group);
-                *told = std::move(here);
+                *result = std::move(here);
                 answer(done_at({}));
               });
         });
@@ -374,61 +357,66 @@ void NodeImplementation::statuses(std::function<void(Result<std::vector<GroupSta
 }
 
 void NodeImplementation::close() {
-  const std::lock_guard hold{closing_};
+  if (is_closing_.exchange(true)) {
+    has_closed_->wait();
+    return;
+  }
   gate_.close();
   if (client_port_ != nullptr) {
     client_port_->end();
   }
-  if (runtime_ == nullptr) {
-    return;
+  if (runtime_ != nullptr) {
+    const auto stopped = env_.make_notification();
+    runtime_->stop([stopped] { stopped->notify(); });
+    stopped->wait();
   }
-  wait_for<bool>([&](const auto& stopped) { runtime_->stop([stopped] { stopped(true); }); });
   runtime_.reset();
   worker_.reset();
   interrupter_.reset();
   client_port_.reset();
   client_tls_.reset();
   peer_tls_.reset();
+  has_closed_->notify();
 }
 
 GroupStatus NodeImplementation::status_of(GroupId group, const Status* status) const {
-  GroupStatus told;
-  told.group = group;
+  GroupStatus result;
+  result.group = group;
   EventPublisher::Trouble trouble = publisher_->trouble_of(group);
-  told.health = trouble.health;
-  told.trouble = std::move(trouble.text);
-  told.diverged_at =
+  result.health = trouble.health;
+  result.trouble = std::move(trouble.text);
+  result.diverged_at =
       comparison_->diverged_at(group, status == nullptr ? nullptr : &status->configuration);
   if (status == nullptr) {
-    return told;
+    return result;
   }
   const BasicStatus& at = status->at;
   if (!at.stopped) {  // otherwise, the last role and leader are outdated
-    told.role = at.role;
-    told.leader = at.leader;
+    result.role = at.role;
+    result.leader = at.leader;
   }
-  told.term = at.term;
-  told.committed = at.committed;
-  told.applied = at.applied;
-  told.last = at.last.index;
-  told.snapshot = at.snapshot;
-  told.asleep = at.asleep;
-  told.removed = at.removed;
-  told.configuration_index = at.configuration_index;
-  told.voters = status->configuration.voters;
-  told.old_voters = status->configuration.old_voters;
-  told.learners = status->configuration.learners;
+  result.term = at.term;
+  result.committed = at.committed;
+  result.applied = at.applied;
+  result.last = at.last.index;
+  result.snapshot = at.snapshot;
+  result.asleep = at.asleep;
+  result.removed = at.removed;
+  result.configuration_index = at.configuration_index;
+  result.voters = status->configuration.voters;
+  result.old_voters = status->configuration.old_voters;
+  result.learners = status->configuration.learners;
   if (const auto members = Members::decode(status->configuration.context)) {
-    told.read_only = members.value().is_read_only();
-    for (const Location& member : members.value().all()) {
-      told.members.push_back({member.id, env::describe(member.address), member.data,
-                              member.priority, member.is_witness});
+    result.read_only = members->is_read_only();
+    for (const Location& member : members->all()) {
+      result.members.push_back({member.id, env::describe(member.address), member.data,
+                                member.priority, member.is_witness});
     }
   }
   for (const PeerStatus& peer : status->peers) {
-    told.peers.push_back({peer.id, peer.match, peer.voter});
+    result.peers.push_back({peer.id, peer.match, peer.voter});
   }
-  return told;
+  return result;
 }
 
 }  // namespace quorate

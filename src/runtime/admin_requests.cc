@@ -28,6 +28,13 @@ void AdminRequests::on_transfer_leadership(TransferLeadershipTask& task) {
     return;
   }
   Replica& replica = *groups_.find(task.group);
+  if (task.target == kNoNode && replica.leader() == context_.self) {
+    task.target = replica.best_successor({.must_be_responsive = true});
+    if (task.target == kNoNode) {
+      task.done(refused(Refusal::kNotReady, "no other member can lead now"));
+      return;
+    }
+  }
   replica.add_request({.event = TransferLeadership{{}, task.target},
                        .completion = {without_machine(std::move(task.done)), kNever},
                        .term = task.term});

@@ -144,7 +144,7 @@ void RaftDriver::run_scheduled_replicas() {
     if (replica.leader() != leader) {
       forwarder_.on_leader_change(replica.id());
       retries_.expedite();
-      offer_leadership(replica.id(), 0);
+      offer_leadership(replica.id(), {});
     }
     if (replica.poisoned() && !poisoned) {
       report_event(context_.observer, NodeEvent::Kind::kInternalError, replica.id(),
@@ -237,31 +237,28 @@ void RaftDriver::on_machine_failed(MachineFailed& failed) {
     groups_.add_event(*replica, Stop{});
   }
   replica->end(why, failed.command);
-  offer_leadership(failed.group, 0);
+  offer_leadership(failed.group, {});
 }
 
 // If this member is the leader, but its state machine has failed at a command, transfers the
 // leadership to another voter, whose state machine may still work. Tries the voters one after the
-// other, beginning with the position `voter` in the configuration. A voter whose state machine has
+// other, except for those that it has already `tried`. A voter whose state machine has
 // failed, too, ignores the request (Replica::end).
-void RaftDriver::offer_leadership(GroupId id, std::size_t voter) {
+void RaftDriver::offer_leadership(GroupId id, std::vector<NodeId> tried) {
   const Replica* replica = groups_.find(id);
   if (replica == nullptr || replica->failed_command() == LogPosition{} ||
       replica->leader() != context_.self) {
     return;
   }
-  const std::vector<NodeId>& voters = replica->raft().configuration().voters;
-  if (voter >= voters.size()) {
+  const NodeId successor = replica->best_successor({.excluded = tried});
+  if (successor == kNoNode) {
     return;
   }
-  if (voters[voter] == context_.self) {
-    offer_leadership(id, voter + 1);
-    return;
-  }
+  tried.push_back(successor);
   context_.inbox.post(
-      TransferLeadershipTask{id, voters[voter], [this, id, voter](const Outcome& outcome) {
+      TransferLeadershipTask{id, successor, [this, id, tried](const Outcome& outcome) {
                                if (!outcome.done()) {
-                                 offer_leadership(id, voter + 1);
+                                 offer_leadership(id, tried);
                                }
                              }});
 }
@@ -404,23 +401,8 @@ void RaftDriver::hand_over(Replica* replica) {
   if (replica == nullptr) {
     return;
   }
-  const Status status = replica->raft().status();
-  const Members members = replica->members();
-  const PeerStatus* best = nullptr;
-  for (const PeerStatus& peer : status.peers) {
-    // Prefers members that answer, then those with a high priority, then those with many entries.
-    const auto rank = [&members](const PeerStatus& each) {
-      const Location* member = members.find(each.id);
-      return std::tuple{each.pace == ProgressState::kReplicate,
-                        member != nullptr ? member->priority : 0, each.match};
-    };
-    const bool may_lead = peer.voter && std::ranges::count(members.witnesses(), peer.id) == 0;
-    if (may_lead && (best == nullptr || rank(peer) > rank(*best))) {
-      best = &peer;
-    }
-  }
-  if (best != nullptr) {
-    replica->add_event(TransferLeadership{{}, best->id},
+  if (const NodeId successor = replica->best_successor({}); successor != kNoNode) {
+    replica->add_event(TransferLeadership{{}, successor},
                        {[](const Outcome&, StateMachine*) {}, kNever});
     groups_.schedule(*replica);
   }
