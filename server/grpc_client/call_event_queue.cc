@@ -5,11 +5,11 @@
 namespace quorate::client {
 
 std::optional<CallEvent> CallEventQueue::next(std::optional<Duration> patience) {
-  std::unique_lock hold{mutex_};
-  const auto has_news = [this] { return !events_.empty(); };
+  MutexLock lock{mutex_};
+  const auto has_events = [this]() QUORATE_REQUIRES(mutex_) { return !events_.empty(); };
   if (!patience) {
-    changed_.wait(hold, has_news);
-  } else if (!changed_.wait_for(hold, *patience, has_news)) {
+    changed_.wait(lock, has_events);
+  } else if (!changed_.wait_for(lock, *patience, has_events)) {
     return std::nullopt;
   }
   CallEvent first = std::move(events_.front());
@@ -22,7 +22,7 @@ std::optional<CallEvent> CallEventQueue::next(std::optional<Duration> patience) 
   if (waiting->second == 0) {
     waiting_.erase(waiting);
     const auto hear = empty_;
-    hold.unlock();
+    lock.unlock();
     if (hear) {
       hear(first.call);
     }
@@ -39,7 +39,7 @@ void CallEventQueue::wake_up(int what) {
 std::size_t CallEventQueue::put(CallEvent event) {
   std::size_t waiting = 0;
   {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     if (event.kind == CallEvent::CallEventKind::kMessage) {
       waiting = waiting_[event.call] += event.bytes.size();
     }
@@ -50,7 +50,7 @@ std::size_t CallEventQueue::put(CallEvent event) {
 }
 
 void CallEventQueue::forget(CallId call) {
-  const std::lock_guard hold{mutex_};
+  const MutexLock lock{mutex_};
   std::erase_if(events_, [call](const CallEvent& event) {
     return event.kind != CallEvent::CallEventKind::kWakeUp && event.call == call;
   });
@@ -58,7 +58,7 @@ void CallEventQueue::forget(CallId call) {
 }
 
 void CallEventQueue::on_empty(std::function<void(CallId)> hear) {
-  const std::lock_guard hold{mutex_};
+  const MutexLock lock{mutex_};
   empty_ = std::move(hear);
 }
 

@@ -7,10 +7,10 @@
 #include <deque>
 #include <functional>
 #include <map>
-#include <mutex>
 #include <optional>
 #include <string>
 
+#include "env/mutex.h"
 #include "quorate/time.h"
 #include "server/grpc/status.h"
 
@@ -46,11 +46,11 @@ class CallEventQueue {
   void on_empty(std::function<void(CallId)> hear);
 
  private:
-  std::mutex mutex_;
-  std::condition_variable changed_;
-  std::deque<CallEvent> events_;
-  std::map<CallId, std::size_t> waiting_;  // queued message bytes
-  std::function<void(CallId)> empty_;
+  Mutex mutex_;
+  std::condition_variable_any changed_;
+  std::deque<CallEvent> events_ QUORATE_GUARDED_BY(mutex_);
+  std::map<CallId, std::size_t> waiting_ QUORATE_GUARDED_BY(mutex_);  // queued message bytes
+  std::function<void(CallId)> empty_ QUORATE_GUARDED_BY(mutex_);
 };
 
 }  // namespace quorate::client

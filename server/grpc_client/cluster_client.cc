@@ -69,19 +69,19 @@ ClusterClient::~ClusterClient() {
 void ClusterClient::post(std::function<void()> task) { tasks_.put(std::move(task), *actor_); }
 
 void ClusterClient::set_token(std::string token) {
-  const std::lock_guard hold{mutex_};
+  const MutexLock lock{mutex_};
   token_ = std::move(token);
 }
 
 std::string ClusterClient::last_error() const {
-  const std::lock_guard hold{mutex_};
+  const MutexLock lock{mutex_};
   return last_error_;
 }
 
 CallId ClusterClient::begin(CallRequest request, std::shared_ptr<CallEventQueue> queue) {
   CallId id = 0;
   {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     id = ++last_;
     std::erase_if(queues_, [](const auto& known) { return known.expired(); });
     queues_.push_back(queue);
@@ -219,7 +219,7 @@ void ClusterClient::next_endpoint(const std::string& why) {
     old_connections_.push_back(std::move(connection_));
   }
   {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     last_error_ = why;
   }
   const auto count = static_cast<int>(options_.endpoints.size());
@@ -255,7 +255,7 @@ void ClusterClient::start(Call& call) {
     call.alarm.cancel();
   }
   {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     if (!token_.empty() && !call.request.no_token) {
       head.metadata.add("token", token_);
     }
@@ -340,7 +340,7 @@ void ClusterClient::on_timeout(Call& call) {
 void ClusterClient::report(Call& call, rpc::Status status) {
   if (status.ok()) {
     failures_ = 0;
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     last_error_.clear();
   }
   CallEvent event;

@@ -15,13 +15,13 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "env/env.h"
 #include "env/mailbox.h"
+#include "env/mutex.h"
 #include "env/timer_wheel.h"
 #include "server/grpc_client/call_event_queue.h"
 #include "server/grpc_client/endpoint_connection.h"
@@ -100,11 +100,11 @@ class ClusterClient final : private EndpointConnectionOwner {
   env::CallbackTimer pause_alarm_;
   env::Mailbox<std::function<void()>> tasks_;
 
-  mutable std::mutex mutex_;  // protects the members below
-  CallId last_ = 0;
-  std::vector<std::weak_ptr<CallEventQueue>> queues_;
-  std::string token_;
-  std::string last_error_;
+  mutable Mutex mutex_;
+  CallId last_ QUORATE_GUARDED_BY(mutex_) = 0;
+  std::vector<std::weak_ptr<CallEventQueue>> queues_ QUORATE_GUARDED_BY(mutex_);
+  std::string token_ QUORATE_GUARDED_BY(mutex_);
+  std::string last_error_ QUORATE_GUARDED_BY(mutex_);
 
   // Declared last, so that the actor ends before the other members are destroyed.
   std::unique_ptr<env::Actor> actor_;

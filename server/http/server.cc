@@ -4,6 +4,8 @@
 #include <future>
 #include <utility>
 
+#include "env/mutex.h"
+
 namespace quorate::http {
 namespace {
 
@@ -18,25 +20,25 @@ constexpr std::size_t kLeastRoom = 1024;
 class Server::Mailbox final : public rpc::ReplyMailbox {
  public:
   void put(rpc::ReplyTask task) override {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     tasks_.push_back(std::move(task));
     if (tasks_.size() == 1 && actor_ != nullptr) {
       actor_->wake();
     }
   }
   void take(std::vector<rpc::ReplyTask>& into) {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     tasks_.swap(into);
   }
   void set_actor(env::Actor* actor) {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     actor_ = actor;
   }
 
  private:
-  std::mutex mutex_;
-  std::vector<rpc::ReplyTask> tasks_;
-  env::Actor* actor_ = nullptr;
+  Mutex mutex_;
+  std::vector<rpc::ReplyTask> tasks_ QUORATE_GUARDED_BY(mutex_);
+  env::Actor* actor_ QUORATE_GUARDED_BY(mutex_) = nullptr;
 };
 
 Server::Server(env::Env& env, HttpOptions options, const rpc::Router& router,
@@ -189,7 +191,7 @@ void Server::close_all() {
 
 void Server::drain(std::function<void()> drained) {
   {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     drain_asked_ = std::move(drained);
   }
   actor_->wake();
@@ -197,7 +199,7 @@ void Server::drain(std::function<void()> drained) {
 
 void Server::begin_to_drain() {
   {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     if (!drain_asked_) {
       return;
     }

@@ -7,7 +7,6 @@
 
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <unordered_map>
@@ -15,6 +14,7 @@
 
 #include "base/result.h"
 #include "env/env.h"
+#include "env/mutex.h"
 #include "env/worker.h"
 #include "server/http/connection.h"
 #include "server/http/http_router.h"
@@ -88,8 +88,8 @@ class Server final : private ConnectionOwner {
   std::function<void()> drained_;
   env::CallbackTimer drain_alarm_;
 
-  std::mutex mutex_;  // guards `drain_asked_`
-  std::optional<std::function<void()>> drain_asked_;
+  Mutex mutex_;
+  std::optional<std::function<void()>> drain_asked_ QUORATE_GUARDED_BY(mutex_);
 
   env::Worker json_worker_;            // converts long requests and answers
   std::unique_ptr<env::Actor> actor_;  // declared last, so that it ends before the other members

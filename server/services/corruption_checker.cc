@@ -1,9 +1,9 @@
 #include "server/services/corruption_checker.h"
 
-#include <mutex>
 #include <utility>
 #include <vector>
 
+#include "env/mutex.h"
 #include "server/backend/service_context.h"
 #include "server/store/store_hash.h"
 
@@ -56,15 +56,21 @@ void hash(Backend& backend, env::Worker& worker, std::int64_t revision,
 // `different` is the member that has just answered if its keys differ, and otherwise kNoNode.
 using OnAnswer = std::function<void(const KeyComparison& so_far, NodeId different)>;
 
+struct SharedComparison {
+  explicit SharedComparison(std::size_t pending) { comparison.pending = pending; }
+
+  Mutex mutex;
+  KeyComparison comparison QUORATE_GUARDED_BY(mutex);
+};
+
 void ask_members(Backend& backend, const KeyHash& ours, const std::vector<NodeId>& others,
                  const OnAnswer& on_answer) {
-  const auto shared = std::make_shared<std::pair<std::mutex, KeyComparison>>();
-  shared->second.pending = others.size();
+  const auto shared = std::make_shared<SharedComparison>(others.size());
   for (const NodeId other : others) {
     backend.peers().ask(other, KeyHashRequest{ours.revision},
                         [=](const Outcome& outcome, const KeyHash& theirs) {
-                          auto& [mutex, comparison] = *shared;
-                          const std::lock_guard lock{mutex};
+                          const MutexLock lock{shared->mutex};
+                          KeyComparison& comparison = shared->comparison;
                           const bool is_different = outcome.done() && differ(ours, theirs);
                           --comparison.pending;
                           if (is_different) {

@@ -7,15 +7,14 @@
 #include <cstdint>
 #include <exception>
 #include <memory>
-#include <mutex>
 #include <new>
-#include <shared_mutex>
 #include <string>
 #include <string_view>
 #include <unordered_map>
 #include <utility>
 
 #include "base/result.h"
+#include "env/mutex.h"
 #include "quorate/event.h"
 #include "quorate/quorate.h"
 
@@ -129,21 +128,21 @@ class Handles {
   }
 
   Handle add(std::shared_ptr<Held> held) {
-    const std::unique_lock lock{mutex_};
+    const MutexLock lock{mutex_};
     held_.emplace(++last_, std::move(held));
     return {last_};
   }
 
   // Returns the object of the handle, or null if the handle does not exist.
   [[nodiscard]] std::shared_ptr<Held> find(Handle handle) const {
-    const std::shared_lock lock{mutex_};
+    const MutexLock lock{mutex_};
     const auto found = held_.find(handle.handle);
     return found == held_.end() ? nullptr : found->second;
   }
 
   // Removes the handle. Returns its object, or null if the handle does not exist.
   std::shared_ptr<Held> remove(Handle handle) {
-    const std::unique_lock lock{mutex_};
+    const MutexLock lock{mutex_};
     const auto found = held_.find(handle.handle);
     if (found == held_.end()) {
       return nullptr;
@@ -154,9 +153,9 @@ class Handles {
   }
 
  private:
-  mutable std::shared_mutex mutex_;
-  std::unordered_map<std::uint64_t, std::shared_ptr<Held>> held_;
-  std::uint64_t last_ = 0;
+  mutable Mutex mutex_;
+  std::unordered_map<std::uint64_t, std::shared_ptr<Held>> held_ QUORATE_GUARDED_BY(mutex_);
+  std::uint64_t last_ QUORATE_GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace quorate::abi

@@ -2,13 +2,13 @@
 // CoreDriver does the rest.
 #include <exception>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <utility>
 
 #include "c/abi_helpers.h"
 #include "c/core_config.h"
 #include "c/core_driver.h"
+#include "env/mutex.h"
 #include "quorate/quorate.h"
 
 namespace quorate::abi {
@@ -18,8 +18,8 @@ namespace {
 struct HeldCore {
   explicit HeldCore(CoreDriver core) : driver(std::move(core)) {}
 
-  std::mutex mutex;  // held during each call
-  CoreDriver driver;
+  Mutex mutex;
+  CoreDriver driver QUORATE_GUARDED_BY(mutex);
 };
 
 using CoreHandles = Handles<quorate_core, HeldCore>;
@@ -50,7 +50,7 @@ quorate_status on_core(quorate_core core, quorate_error* error, Call call) {
     if (!held) {
       return no_such_core(core);
     }
-    const std::scoped_lock lock{held->mutex};
+    const MutexLock lock{held->mutex};
     return inside(held->driver, std::move(call));
   });
 }

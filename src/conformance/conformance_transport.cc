@@ -1,11 +1,11 @@
 // The conformance suite for CoreTransport.
 #include <condition_variable>
-#include <mutex>
 #include <set>
 #include <stdexcept>
 #include <tuple>
 
 #include "conformance/conformance_helpers.h"
+#include "env/mutex.h"
 
 namespace quorate::conformance {
 namespace {
@@ -29,7 +29,7 @@ std::string text_of(const TestMessage& test_message) {
 class MessageChecker {
  public:
   void arrived(std::uint64_t to, std::uint64_t from, std::string_view message) {
-    const std::scoped_lock lock{mutex_};
+    const MutexLock lock{mutex_};
     const TestMessage test_message{from, to, message.size()};
     if (!sent_.contains(test_message)) {
       const bool sent_by_others = std::ranges::any_of(sent_, [&](const TestMessage& each) {
@@ -46,24 +46,25 @@ class MessageChecker {
     changed_.notify_all();
   }
   void will_send(const TestMessage& test_message) {
-    const std::scoped_lock lock{mutex_};
+    const MutexLock lock{mutex_};
     sent_.insert(test_message);
   }
   bool wait_for(const TestMessage& test_message, std::chrono::milliseconds most) {
-    std::unique_lock lock{mutex_};
-    return changed_.wait_for(lock, most, [&] { return here_.contains(test_message); });
+    MutexLock lock{mutex_};
+    return changed_.wait_for(
+        lock, most, [&]() QUORATE_REQUIRES(mutex_) { return here_.contains(test_message); });
   }
   std::vector<Failure> take_findings() {
-    const std::scoped_lock lock{mutex_};
+    const MutexLock lock{mutex_};
     return findings_.take();
   }
 
  private:
-  std::mutex mutex_;
-  Findings findings_;
-  std::condition_variable changed_;
-  std::set<TestMessage> sent_;
-  std::set<TestMessage> here_;
+  Mutex mutex_;
+  Findings findings_ QUORATE_GUARDED_BY(mutex_);
+  std::condition_variable_any changed_;
+  std::set<TestMessage> sent_ QUORATE_GUARDED_BY(mutex_);
+  std::set<TestMessage> here_ QUORATE_GUARDED_BY(mutex_);
 };
 
 // Sends a message until it arrives, because the transport may lose some copies. Returns false if no

@@ -4,6 +4,8 @@
 #include <chrono>
 #include <condition_variable>
 
+#include "env/mutex.h"
+
 namespace quorate::kv {
 namespace {
 
@@ -23,7 +25,7 @@ class MonotonicLimiter final : public rocksdb::RateLimiter {
 
   // Wakes up all waiting requests, so that the new rate applies to them.
   void SetBytesPerSecond(std::int64_t rate) override {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     if (rate != rate_) {
       rate_ = rate;
       next_ = {};
@@ -33,7 +35,7 @@ class MonotonicLimiter final : public rocksdb::RateLimiter {
   // Waits until `bytes` may be written. Compactions let waiting flushes go first, but not forever.
   void Request(std::int64_t bytes, rocksdb::Env::IOPriority priority,
                rocksdb::Statistics* /*statistics*/) override {
-    std::unique_lock hold{mutex_};
+    MutexLock lock{mutex_};
     const bool is_flush = priority != rocksdb::Env::IO_LOW;
     flushes_ += is_flush ? 1 : 0;
     for (int given_way = 0;;) {
@@ -43,13 +45,13 @@ class MonotonicLimiter final : public rocksdb::RateLimiter {
         break;
       }
       given_way += early.count() <= 0 ? 1 : 0;
-      changed_.wait_for(hold, std::max<std::chrono::nanoseconds>(early, kMoment));
+      lock.wait_for(changed_, std::max<std::chrono::nanoseconds>(early, kMoment));
     }
     flushes_ -= is_flush ? 1 : 0;
     next_ = now() + std::chrono::microseconds{bytes * 1'000'000 / rate_};
   }
   [[nodiscard]] std::int64_t GetBytesPerSecond() const override {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     return rate_;
   }
   [[nodiscard]] std::int64_t GetSingleBurstBytes() const override {
@@ -71,11 +73,11 @@ class MonotonicLimiter final : public rocksdb::RateLimiter {
     return std::chrono::nanoseconds{rocksdb::Env::Default()->NowNanos()};
   }
 
-  mutable std::mutex mutex_;
+  mutable Mutex mutex_;
   std::condition_variable changed_;
-  std::int64_t rate_;
-  int flushes_ = 0;                  // number of waiting flushes
-  std::chrono::nanoseconds next_{};  // time of the next permitted write
+  std::int64_t rate_ QUORATE_GUARDED_BY(mutex_);
+  int flushes_ QUORATE_GUARDED_BY(mutex_) = 0;                  // number of waiting flushes
+  std::chrono::nanoseconds next_ QUORATE_GUARDED_BY(mutex_){};  // time of the next permitted write
 };
 
 }  // namespace
@@ -83,32 +85,34 @@ class MonotonicLimiter final : public rocksdb::RateLimiter {
 FlushRate::FlushRate() : limiter_(std::make_shared<MonotonicLimiter>(kSlow)) {}
 
 void FlushRate::OnMemTableSealed(const rocksdb::MemTableInfo& /*table*/) {
-  set(behind_, flushing_);
+  const MutexLock lock{mutex_};
+  behind_ = flushing_;
+  adjust();
 }
 
 void FlushRate::OnFlushBegin(rocksdb::DB* /*database*/, const rocksdb::FlushJobInfo& /*flush*/) {
-  set(flushing_, true);
+  const MutexLock lock{mutex_};
+  flushing_ = true;
+  adjust();
 }
 
 void FlushRate::OnFlushCompleted(rocksdb::DB* /*database*/,
                                  const rocksdb::FlushJobInfo& /*flush*/) {
-  set(flushing_, false);
-  set(behind_, false);
-}
-
-void FlushRate::OnStallConditionsChanged(const rocksdb::WriteStallInfo& stall) {
-  set(stalled_, stall.condition.cur != rocksdb::WriteStallCondition::kNormal);
-}
-
-void FlushRate::add_waiting(int more) {
-  const std::lock_guard hold{mutex_};
-  waiting_ += more;
+  const MutexLock lock{mutex_};
+  flushing_ = false;
+  behind_ = false;
   adjust();
 }
 
-void FlushRate::set(bool& reason, bool holds) {
-  const std::lock_guard hold{mutex_};
-  reason = holds;
+void FlushRate::OnStallConditionsChanged(const rocksdb::WriteStallInfo& stall) {
+  const MutexLock lock{mutex_};
+  stalled_ = stall.condition.cur != rocksdb::WriteStallCondition::kNormal;
+  adjust();
+}
+
+void FlushRate::add_waiting(int more) {
+  const MutexLock lock{mutex_};
+  waiting_ += more;
   adjust();
 }
 

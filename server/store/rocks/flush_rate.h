@@ -10,7 +10,8 @@
 
 #include <cstdint>
 #include <memory>
-#include <mutex>
+
+#include "env/mutex.h"
 
 namespace quorate::kv {
 
@@ -46,16 +47,15 @@ class FlushRate final : public rocksdb::EventListener {
 
  private:
   void add_waiting(int more);
-  void set(bool& reason, bool holds);
-  void adjust();
+  void adjust() QUORATE_REQUIRES(mutex_);
 
   const std::shared_ptr<rocksdb::RateLimiter> limiter_;
-  std::mutex mutex_;
-  bool flushing_ = false;
+  Mutex mutex_;
+  bool flushing_ QUORATE_GUARDED_BY(mutex_) = false;
   // Each of these is a reason to write at full speed.
-  int waiting_ = 0;
-  bool behind_ = false;
-  bool stalled_ = false;
+  int waiting_ QUORATE_GUARDED_BY(mutex_) = 0;
+  bool behind_ QUORATE_GUARDED_BY(mutex_) = false;
+  bool stalled_ QUORATE_GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace quorate::kv

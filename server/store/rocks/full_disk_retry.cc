@@ -31,13 +31,13 @@ rocksdb::Status FullDiskRetry::run(const std::function<rocksdb::Status()>& act) 
 }
 
 int FullDiskRetry::recoveries() {
-  const std::lock_guard hold{mutex_};
+  const MutexLock lock{mutex_};
   return recoveries_;
 }
 
 bool FullDiskRetry::pause() {
-  std::unique_lock hold{mutex_};
-  changed_.wait_for(hold, ending_, kPause, [] { return false; });
+  MutexLock lock{mutex_};
+  changed_.wait_for(lock, ending_, kPause, [] { return false; });
   return !ending_.stop_requested();
 }
 
@@ -45,9 +45,10 @@ bool FullDiskRetry::pause() {
 // because the disk was full meanwhile. `before` is the result of recoveries() before the first
 // attempt.
 bool FullDiskRetry::wait(int before) {
-  std::unique_lock hold{mutex_};
+  MutexLock lock{mutex_};
   const bool was_full = is_full_ || recoveries_ > before;
-  return changed_.wait(hold, ending_, [this] { return !is_full_; }) && was_full;
+  return changed_.wait(lock, ending_, [this]() QUORATE_REQUIRES(mutex_) { return !is_full_; }) &&
+         was_full;
 }
 
 // Ignores compactions that do not fit on the disk: RocksDB postpones them and accepts writes.
@@ -64,7 +65,7 @@ void FullDiskRetry::OnErrorRecoveryCompleted(rocksdb::Status /*error*/) { set_fu
 void FullDiskRetry::set_full(bool full) {
   bool changes = false;
   {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     changes = is_full_ != full;
     recoveries_ += is_full_ && !full ? 1 : 0;
     is_full_ = full;

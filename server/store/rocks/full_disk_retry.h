@@ -9,9 +9,10 @@
 
 #include <condition_variable>
 #include <functional>
-#include <mutex>
 #include <stop_token>
 #include <utility>
+
+#include "env/mutex.h"
 
 namespace quorate::kv {
 
@@ -41,10 +42,10 @@ class FullDiskRetry final : public rocksdb::EventListener {
 
   const std::stop_token ending_;
   const OnStateChange on_change_;
-  std::mutex mutex_;
+  Mutex mutex_;
   std::condition_variable_any changed_;
-  bool is_full_ = false;
-  int recoveries_ = 0;
+  bool is_full_ QUORATE_GUARDED_BY(mutex_) = false;
+  int recoveries_ QUORATE_GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace quorate::kv

@@ -5,7 +5,6 @@
 #include <deque>
 #include <filesystem>
 #include <fstream>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -15,6 +14,7 @@
 #include <vector>
 
 #include "base/text.h"
+#include "env/mutex.h"
 #include "env/posix/files.h"
 
 namespace quorate::kv {
@@ -39,8 +39,10 @@ class PieceQueue {
  public:
   // Returns false if the queue has ended.
   bool put(PairBatch piece) {
-    std::unique_lock hold{mutex_};
-    changed_.wait(hold, [this] { return ended_ || pieces_.size() < kMostPieces; });
+    MutexLock lock{mutex_};
+    while (!ended_ && pieces_.size() >= kMostPieces) {
+      lock.wait(changed_);
+    }
     if (ended_) {
       return false;
     }
@@ -50,8 +52,10 @@ class PieceQueue {
   }
   // Returns the next piece, or nullopt if the queue is empty and has ended.
   std::optional<PairBatch> take() {
-    std::unique_lock hold{mutex_};
-    changed_.wait(hold, [this] { return ended_ || !pieces_.empty(); });
+    MutexLock lock{mutex_};
+    while (!ended_ && pieces_.empty()) {
+      lock.wait(changed_);
+    }
     if (pieces_.empty()) {
       return std::nullopt;
     }
@@ -61,16 +65,16 @@ class PieceQueue {
     return piece;
   }
   void end() {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     ended_ = true;
     changed_.notify_all();
   }
 
  private:
-  std::mutex mutex_;
+  Mutex mutex_;
   std::condition_variable changed_;
-  std::deque<PairBatch> pieces_;
-  bool ended_ = false;
+  std::deque<PairBatch> pieces_ QUORATE_GUARDED_BY(mutex_);
+  bool ended_ QUORATE_GUARDED_BY(mutex_) = false;
 };
 
 Result<void> fill(PieceQueue& queue, const std::function<Result<void>(EngineReader::Visit)>& scan) {

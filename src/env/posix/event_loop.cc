@@ -51,7 +51,7 @@ void EventLoop::ActorState::call(Instant now) {
 std::shared_ptr<EventLoop::ActorState> EventLoop::start(std::string name, ActorKind kind,
                                                         Actor::Work work) {
   auto actor = std::make_shared<ActorState>(std::move(name), kind, std::move(work));
-  const Lock hold{mutex_};
+  const MutexLock lock{mutex_};
   if (threads_.empty()) {
     threads_.push_back(env::start_thread(kLoopName, [this] { run_thread(); }));
     loop_thread_ = threads_.front().native_handle();
@@ -78,7 +78,7 @@ void EventLoop::wake_loop() {
 
 void EventLoop::end(const std::shared_ptr<ActorState>& actor, const Actor::Work& last) {
   QUORATE_ASSERT(this_task != actor.get(), "an actor cannot end itself");
-  Lock hold{mutex_};
+  MutexLock lock{mutex_};
   if (actor->ended_) {
     return;
   }
@@ -86,11 +86,16 @@ void EventLoop::end(const std::shared_ptr<ActorState>& actor, const Actor::Work&
   if (actor->kind_ == ActorKind::kPrompt && !is_on_loop) {
     ending_.push_back({actor, &last});
     wake_loop();
-    return actor_released_.wait(hold, [&] { return actor->ended_; });
+    while (!actor->ended_) {
+      lock.wait(actor_released_);
+    }
+    return;
   }
   actor->ended_ = true;
-  actor_released_.wait(hold, [&] { return !actor->busy_; });
-  hold.unlock();
+  while (actor->busy_) {
+    lock.wait(actor_released_);
+  }
+  lock.unlock();
   if (last) {
     last();
   }
@@ -119,7 +124,7 @@ void EventLoop::turn() {
 void EventLoop::wait_for_events() {
   std::int64_t next = micros(kNever);
   {
-    const Lock hold{mutex_};
+    const MutexLock lock{mutex_};
     for (const auto& actor : actors_) {
       if (!actor->busy_) {  // the thread of a busy actor wakes the loop afterwards
         next = std::min(next, actor->alarm_.load());
@@ -134,18 +139,18 @@ void EventLoop::wait_for_events() {
 // Adds new actors and removes ended ones. This only happens between two rounds, so that a round can
 // iterate over `actors_`.
 void EventLoop::add_and_remove_actors() {
-  Lock hold{mutex_};
+  MutexLock lock{mutex_};
   std::ranges::move(new_actors_, std::back_inserter(actors_));
   new_actors_.clear();
   while (!ending_.empty()) {
     const std::vector<Ending> ending = std::exchange(ending_, {});
-    hold.unlock();
+    lock.unlock();
     for (const Ending& each : ending) {
       if (*each.last) {
         (*each.last)();
       }
     }
-    hold.lock();
+    lock.lock();
     for (const Ending& each : ending) {
       each.actor->ended_ = true;
     }
@@ -184,7 +189,7 @@ bool EventLoop::run_blocking_actors() {
 }
 
 bool EventLoop::run(std::shared_ptr<ActorState> actor) {
-  Lock hold{mutex_};
+  MutexLock lock{mutex_};
   if (actor->busy_ || actor->ended_) {
     return true;
   }
@@ -202,14 +207,14 @@ bool EventLoop::run(std::shared_ptr<ActorState> actor) {
     helpers_.notify_one();
   }
   this_loop = nullptr;
-  call(*actor, hold);
+  call(*actor);
   if (owns_loop()) {
     this_loop = this;
     blocking_actor_ = nullptr;
     release_actor(*actor);
     return true;
   }
-  run_until_idle(*actor, hold);
+  run_until_idle(*actor);
   ::pthread_setname_np(::pthread_self(), kHelperName);
   return false;
 }
@@ -217,14 +222,14 @@ bool EventLoop::run(std::shared_ptr<ActorState> actor) {
 // ---- All threads
 
 void EventLoop::run_thread() {
-  Lock hold{mutex_};
+  MutexLock lock{mutex_};
   idle_ -= owns_loop() ? 0 : 1;
   while (!stopping_) {
     if (owns_loop()) {
-      hold.unlock();
+      lock.unlock();
       turn();
-      hold.lock();
-    } else if (!run_helper_step(hold) && !stopping_) {
+      lock.lock();
+    } else if (!run_helper_step(lock) && !stopping_) {
       const auto self = std::ranges::find_if(threads_, [](std::thread& each) {
         return ::pthread_equal(each.native_handle(), ::pthread_self()) != 0;
       });
@@ -237,12 +242,12 @@ void EventLoop::run_thread() {
 
 bool EventLoop::owns_loop() const { return ::pthread_equal(loop_thread_, ::pthread_self()) != 0; }
 
-void EventLoop::call(ActorState& actor, Lock& hold) {
-  hold.unlock();
+void EventLoop::call(ActorState& actor) {
+  mutex_.unlock();
   const Instant before = read_clock();
   actor.call(before);
   const Duration took = std::min(read_clock() - before, kPatience);
-  hold.lock();
+  mutex_.lock();
   // The average falls faster than it rises, because a single long call may only mean that the
   // thread was preempted.
   actor.average_duration_ +=
@@ -250,9 +255,9 @@ void EventLoop::call(ActorState& actor, Lock& hold) {
 }
 
 // Calls the actor until it has nothing more to do, and then releases it.
-void EventLoop::run_until_idle(ActorState& actor, Lock& hold) {
+void EventLoop::run_until_idle(ActorState& actor) {
   while (!actor.ended_ && actor.wants_call(read_clock())) {
-    call(actor, hold);
+    call(actor);
   }
   release_actor(actor);
   if (actor.alarm_ != micros(kNever)) {
@@ -269,7 +274,7 @@ void EventLoop::release_actor(ActorState& actor) {
 
 // Runs one step of a helper thread: it runs a waiting actor, checks the loop, or waits. Returns
 // false if the thread is not needed any more.
-bool EventLoop::run_helper_step(Lock& hold) {
+bool EventLoop::run_helper_step(MutexLock& lock) {
   const Instant now = read_clock();
   const bool is_to_watch =
       !watched_ && (blocking_actor_ != nullptr || now - blocking_since_ < kCalm);
@@ -279,7 +284,7 @@ bool EventLoop::run_helper_step(Lock& hold) {
     if (is_to_watch) {
       helpers_.notify_one();
     }
-    run_until_idle(*actor, hold);
+    run_until_idle(*actor);
     return true;
   }
   if (blocking_actor_ != nullptr && now - blocking_since_ >= kPatience) {
@@ -289,7 +294,7 @@ bool EventLoop::run_helper_step(Lock& hold) {
   ++idle_;
   watched_ = watched_ || is_to_watch;
   const std::chrono::microseconds patience = is_to_watch ? kPatience : Duration{kIdle};
-  const bool was_called = helpers_.wait_for(hold, patience) == std::cv_status::no_timeout;
+  const bool was_called = lock.wait_for(helpers_, patience);
   watched_ = watched_ && !is_to_watch;
   --idle_;
   // wait_for() can report a timeout although the thread was notified at that moment. So the thread
@@ -335,7 +340,7 @@ void EventLoop::start_thread() {
 
 EventLoop::~EventLoop() {
   {
-    const Lock hold{mutex_};
+    const MutexLock lock{mutex_};
     stopping_ = true;
     helpers_.notify_all();
   }

@@ -30,12 +30,12 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <thread>
 #include <vector>
 
 #include "env/actor.h"
+#include "env/mutex.h"
 #include "env/posix/reactor.h"
 #include "quorate/time.h"
 
@@ -104,7 +104,6 @@ class EventLoop {
     std::shared_ptr<ActorState> actor;
     const Actor::Work* last;
   };
-  using Lock = std::unique_lock<std::mutex>;
 
   void wake_loop();
 
@@ -117,40 +116,46 @@ class EventLoop {
   bool run_blocking_actors();
   bool run(std::shared_ptr<ActorState> actor);
 
-  // ---- For all threads of the loop. Requires: the mutex is locked. These functions unlock it
-  // while they run an actor or wait.
+  // ---- For all threads of the loop. These functions unlock the mutex while they run an actor or
+  // wait.
 
   void run_thread();
-  [[nodiscard]] bool owns_loop() const;
-  void call(ActorState& actor, Lock& hold);
-  void run_until_idle(ActorState& actor, Lock& hold);
-  void release_actor(ActorState& actor);
-  bool run_helper_step(Lock& hold);
-  void take_over();
-  void start_missing_helpers();
-  void start_thread();
+  [[nodiscard]] bool owns_loop() const QUORATE_REQUIRES(mutex_);
+  void call(ActorState& actor) QUORATE_REQUIRES(mutex_);
+  void run_until_idle(ActorState& actor) QUORATE_REQUIRES(mutex_);
+  void release_actor(ActorState& actor) QUORATE_REQUIRES(mutex_);
+  bool run_helper_step(MutexLock& lock) QUORATE_REQUIRES(mutex_);
+  void take_over() QUORATE_REQUIRES(mutex_);
+  void start_missing_helpers() QUORATE_REQUIRES(mutex_);
+  void start_thread() QUORATE_REQUIRES(mutex_);
 
   const std::shared_ptr<Reactor> reactor_ = std::make_shared<Reactor>();
   std::atomic<bool> woken_{false};   // an actor was woken since the loop last checked
   std::atomic<bool> asleep_{false};  // the loop waits for events, or is about to
   std::vector<std::shared_ptr<ActorState>> actors_;  // belongs to the loop's owner
 
-  std::mutex mutex_;  // guards all members below
+  Mutex mutex_;
   // Notified when an actor waits for a helper, or a helper must check whether the loop is blocked.
   std::condition_variable helpers_;
   // Notified when an actor has ended or its last call has returned.
   std::condition_variable actor_released_;
-  std::vector<std::shared_ptr<ActorState>> new_actors_;  // new actors that are not in `actors_` yet
-  std::vector<Ending> ending_;                           // prompt actors that the loop must end
-  std::deque<std::shared_ptr<ActorState>> waiting_;      // actors that wait for a helper
-  std::vector<std::thread> threads_;
-  std::vector<std::thread> ended_threads_;  // ended threads that must be joined
-  std::size_t idle_ = 0;                    // helpers that wait or have just been started
-  bool watched_ = false;                    // a helper checks the loop every few milliseconds
-  bool stopping_ = false;
-  pthread_t loop_thread_{};
-  const ActorState* blocking_actor_ = nullptr;  // runs on the loop's thread, and may block
-  Instant blocking_since_;  // when the loop's thread last called an actor that may block
+  std::vector<std::shared_ptr<ActorState>> new_actors_
+      QUORATE_GUARDED_BY(mutex_);  // new actors that are not in `actors_` yet
+  std::vector<Ending> ending_ QUORATE_GUARDED_BY(mutex_);  // prompt actors that the loop must end
+  std::deque<std::shared_ptr<ActorState>> waiting_
+      QUORATE_GUARDED_BY(mutex_);  // actors that wait for a helper
+  std::vector<std::thread> threads_ QUORATE_GUARDED_BY(mutex_);
+  std::vector<std::thread> ended_threads_
+      QUORATE_GUARDED_BY(mutex_);                    // ended threads that must be joined
+  std::size_t idle_ QUORATE_GUARDED_BY(mutex_) = 0;  // helpers that wait or have just been started
+  bool watched_ QUORATE_GUARDED_BY(mutex_) =
+      false;  // a helper checks the loop every few milliseconds
+  bool stopping_ QUORATE_GUARDED_BY(mutex_) = false;
+  pthread_t loop_thread_ QUORATE_GUARDED_BY(mutex_){};
+  const ActorState* blocking_actor_ QUORATE_GUARDED_BY(mutex_) =
+      nullptr;  // runs on the loop's thread, and may block
+  Instant blocking_since_
+      QUORATE_GUARDED_BY(mutex_);  // when the loop's thread last called an actor that may block
 };
 
 }  // namespace quorate::env
