@@ -334,7 +334,7 @@ void run() {
 #include "membership-9.inc"
   expect(joined);
 #include "membership-10.inc"
-  expect(taken_in);
+  expect(admitted);
 #include "membership-11.inc"
   expect(tuned);
 #include "membership-12.inc"
@@ -383,7 +383,7 @@ void counts_once_on_disk() {
       Sessions sessions;
       expect(write.stored.empty() || sessions.load(write.stored.at("sessions")).ok());
       const std::vector<Command> batch = {{Index{1}, Term{1}, bytes}};
-      take_in(batch, "here", sessions, write, results);
+      apply_batch(batch, "here", sessions, write, results);
     }
     return results.at(0).value();
   });
@@ -402,9 +402,9 @@ void run() {
   const auto total = count_once(propose);
   expect(total.ok() && total.value() == "1", total ? total.value() : total.error().message);
   auto session = Session::from_result(propose(Session::open_command(100)));
-  const Kept kept = before_it_is_sent(session.value(), "5");
+  const PendingCommand kept = prepare(session.value(), "5");
   propose(kept.command.bytes);
-  const auto later = after_a_restart(kept, propose);
+  const auto later = resend(kept, propose);
   expect(later.ok() && later.value() == "6", later ? later.value() : later.error().message);
 }
 
@@ -441,9 +441,9 @@ void run() {
   sets_certificates();
   Cluster cluster{"operate"};
   expect(cluster.group().propose("5").get());
-  expect(!go_on_without(cluster.group(), Index{1}), "no command has failed");
+  expect(!skip_command(cluster.group(), Index{1}), "no command has failed");
   cluster.nodes.clear();
-  expect(go_on_alone(cluster.directory(2)));
+  expect(recover_alone(cluster.directory(2)));
   cluster.open(2, Start::kAgain);
   const auto total =
       cluster.group().read([](const Counter& counter) { return counter.total(); }).get();

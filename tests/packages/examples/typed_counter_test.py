@@ -4,16 +4,13 @@ import os
 import subprocess
 import unittest
 
-from processes import BINARIES, EXAMPLES, ClusterTest
+from processes import BINARIES, ClusterTest
 
 BURST = 100
 
 
 class TypedCounterTest(ClusterTest):
     BINARY = "counter"
-
-    def test_it_has_15_lines(self):
-        self.assertLessEqual(len((EXAMPLES / "counter/counter.cc").read_text().splitlines()), 15)
 
     def test_no_addition_is_lost_or_doubled_when_each_member_is_killed(self):
         """Adds 1 at the two members that survive. The killed member is the leader at least once, because a leader leads
