@@ -53,7 +53,8 @@ void random_number(sqlite3_context* call, int, sqlite3_value**) {
 
 void random_blob(sqlite3_context* call, int, sqlite3_value** size) {
   if (sqlite3_value_int64(*size) > 1'000'000) {
-    return sqlite3_result_error_toobig(call);
+    sqlite3_result_error_toobig(call);
+    return;
   }
   std::string blob(static_cast<std::size_t>(std::max(sqlite3_value_int(*size), 1)), '\0');
   std::ranges::generate(blob, [] { return static_cast<char>(sql_random()); });

@@ -173,7 +173,8 @@ class [[nodiscard]] Future {
       std::unique_lock lock{mutex};
       if (!next) {
         value.emplace(std::move(result));
-        return completed.notify_all();
+        completed.notify_all();
+        return;
       }
       lock.unlock();
       std::exchange(next, nullptr)(std::move(result));

@@ -49,7 +49,8 @@ Result<LoadDone> Load::run() {
 void Load::propose(Instant now) {
   const std::uint64_t number = begun_.fetch_add(1, std::memory_order_relaxed);
   if (number >= work_.total || now >= end_ || failed_.load(std::memory_order_relaxed)) {
-    return leave();
+    leave();
+    return;
   }
   const auto key = static_cast<std::uint32_t>(number / work_.groups.size() % work_.keys);
   node_.propose(work_.groups[number % work_.groups.size()], ArrayMachine::command(key, value_),
@@ -61,7 +62,8 @@ void Load::answered(Instant begun, const Outcome& outcome) {
   if (outcome.fate == Fate::kDone) {
     const Instant now = env::read_clock();
     latencies_.add(static_cast<double>((now - begun).count()));
-    return propose(now);
+    propose(now);
+    return;
   }
   {
     const std::lock_guard hold{mutex_};
@@ -261,7 +263,8 @@ void MemberProcess::create(const Answer& answer, std::uint64_t first, std::uint6
 void MemberProcess::applied(const Answer& answer, GroupId group) {
   node_->status(group, [answer](const Result<Status>& status) {
     if (!status) {
-      return answer.error(status.error().message);
+      answer.error(status.error().message);
+      return;
     }
     answer.ok(std::to_string(status.value().at.applied.value()));
   });
@@ -276,7 +279,8 @@ void MemberProcess::commit(const Answer& answer, GroupId group) {
     node_->propose(group, ArrayMachine::command(0, "again"), RequestRoute::kThisMember,
                    without_machine(outcomes.taker()));
     if (outcomes.wait().fate == Fate::kDone) {
-      return answer.ok();
+      answer.ok();
+      return;
     }
     outcomes.pause(kBetweenTries);
   }
@@ -290,7 +294,8 @@ void MemberProcess::load(const Answer& answer, const std::string& arguments) {
   std::istringstream in{arguments};
   in >> group >> work.payload >> work.outstanding >> work.total >> length >> work.keys;
   if (!in || work.outstanding == 0 || work.keys == 0 || work.keys > ArrayMachine::kKeys) {
-    return answer.error("load: the arguments are GROUP PAYLOAD OUTSTANDING TOTAL LENGTH_US KEYS");
+    answer.error("load: the arguments are GROUP PAYLOAD OUTSTANDING TOTAL LENGTH_US KEYS");
+    return;
   }
   work.groups = {GroupId{group}};
   if (group == 0) {
@@ -298,13 +303,15 @@ void MemberProcess::load(const Answer& answer, const std::string& arguments) {
     work.groups.assign(led_.begin(), led_.end());
   }
   if (work.groups.empty()) {
-    return answer.error("load: this member leads no group");
+    answer.error("load: this member leads no group");
+    return;
   }
   work.length = Duration{length};
   Load load{*node_, work};
   auto done = load.run();
   if (!done) {
-    return answer.error(done.error().message);
+    answer.error(done.error().message);
+    return;
   }
   LoadDone& figures = done.value();
   std::ostringstream text;

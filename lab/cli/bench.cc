@@ -143,7 +143,11 @@ int run_node(NodeArguments& arguments) {
     }
     return bench::bench_node(setting, work, [&](const bench::NodeResult& result) {
       progress.clear();
-      json ? print_line(progress, bench::json(result)) : print_node(result);
+      if (json) {
+        print_line(progress, bench::json(result));
+      } else {
+        print_node(result);
+      }
     });
   });
 }

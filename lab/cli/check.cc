@@ -304,7 +304,8 @@ class Checks {
       all += std::min(most, options_.states);
     }
     if ((options_.size == "small" || cut) && states < all) {
-      return progress_.show(states, all, line);
+      progress_.show(states, all, line);
+      return;
     }
     const double rate = static_cast<double>(states) / progress_.seconds();
     progress_.say(line + " | " + std::to_string(static_cast<std::uint64_t>(rate)) + " states/s");

@@ -91,7 +91,11 @@ std::string gzip_of(const std::deque<std::string>& lines) {
 std::string without_markup(std::string_view json) {
   std::string text;
   for (const char c : json) {
-    c == '<' ? text += "\\u003c" : text += c;
+    if (c == '<') {
+      text += "\\u003c";
+    } else {
+      text += c;
+    }
   }
   return text;
 }

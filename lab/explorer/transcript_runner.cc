@@ -173,7 +173,8 @@ void TranscriptRunner::agree(const Words& words) {
     }
   }
   if (!contain_majority(cluster_, core)) {
-    return fail("these nodes are not a majority of every configuration");
+    fail("these nodes are not a majority of every configuration");
+    return;
   }
   CoreCluster alone = cluster_;
   alone.trace_to({});

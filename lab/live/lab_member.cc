@@ -169,7 +169,8 @@ void LabMember::on_event(const NodeEvent& event) {
     case NodeEvent::Kind::kMachineFailed:
     case NodeEvent::Kind::kDiskFailed:
     case NodeEvent::Kind::kFenced:
-      return ledger_.trouble(name() + ": " + event.text);
+      ledger_.trouble(name() + ": " + event.text);
+      return;
     default:
       return;
   }

@@ -55,14 +55,17 @@ void Ledger::enter(Peer peer, const std::string& line) {
   std::string rest;
   in >> what;
   if (what == 'r') {
-    return restarted(peer);
+    restarted(peer);
+    return;
   }
   if (what == 'p') {
-    return trouble(line.substr(2));
+    trouble(line.substr(2));
+    return;
   }
   in >> index >> rest;
   if (what == 's') {
-    return install(peer, Bytes::copy_of(bytes_of_hex(rest).value_or("")), Index{index});
+    install(peer, Bytes::copy_of(bytes_of_hex(rest).value_or("")), Index{index});
+    return;
   }
   apply(peer, Index{index}, rest.empty() ? std::nullopt : parse_command(rest));
 }

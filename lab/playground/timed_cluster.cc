@@ -218,7 +218,8 @@ Result<void> TimedCluster::check(const UserAction& action) const {
 void TimedCluster::execute(Instant at, const UserAction& action, JsonArray& records) {
   now_ = at;
   if (const auto* change = std::get_if<SetFault>(&action.effect)) {
-    return set_fault(*change, records);
+    set_fault(*change, records);
+    return;
   }
   sim::Action step = std::get<sim::Action>(action.effect);
   if (std::holds_alternative<sim::Crash>(step)) {

@@ -57,7 +57,8 @@ void describe_versions(ServiceContext& context, std::function<void(std::string j
          describe_version(cluster) + R"(","storage":")" + storage + "\"}");
   };
   if (context.backend.stats().store_is_full()) {
-    return respond({});
+    respond({});
+    return;
   }
   context.backend.read_store(Freshness::kImmediate,
                              [respond](const rpc::Status& status, kv::Store* store) {
@@ -95,20 +96,23 @@ std::optional<kv::ClusterSettings::MinorVersion> least_version(
 void raise_cluster_version(Backend& backend, std::function<void(const rpc::Status&)> done) {
   backend.raft_status([&backend, done = std::move(done)](Result<Status> standing) {
     if (!standing) {
-      return done(status_of(fault::kStoreFailed));
+      done(status_of(fault::kStoreFailed));
+      return;
     }
     backend.read_store(
         Freshness::kImmediate, [&backend, done, standing = std::move(standing.value())](
                                    const rpc::Status& status, kv::Store* store) {
           if (!status.ok()) {
-            return done(status);
+            done(status);
+            return;
           }
           const auto least = least_version(standing, store->settings());
           const kv::ClusterSettings::MinorVersion known = store->settings().cluster_version();
           kv::ClusterSettings::MinorVersion next = std::max(known, least.value_or(known));
           next.commands = std::max(known.commands, least.value_or(known).commands);
           if (next == known) {
-            return done({});
+            done({});
+            return;
           }
           backend.propose(
               {server_itself(), kv::ClusterVersionRequest{next.major, next.minor, next.commands}},
@@ -153,19 +157,25 @@ void handle_action(ServiceContext& context, const pb::DowngradeRequest& message,
                    const kv::Store& store, const rpc::TypedReply<pb::DowngradeResponse>& answer) {
   const std::string cluster = describe_version(store.settings().cluster_version());
   if (message.action() == pb::DowngradeRequest::CANCEL) {
-    return store.settings().fact(kDowngradeFact).empty()
-               ? answer(status_of(fault::kNoDowngrade))
-               : propose_downgrade(context, {}, cluster, answer);
+    if (store.settings().fact(kDowngradeFact).empty()) {
+      answer(status_of(fault::kNoDowngrade));
+    } else {
+      propose_downgrade(context, {}, cluster, answer);
+    }
+    return;
   }
   if (message.action() != pb::DowngradeRequest::VALIDATE &&
       message.action() != pb::DowngradeRequest::ENABLE) {
-    return answer(status_of(fault::kUnknownMethod));
+    answer(status_of(fault::kUnknownMethod));
+    return;
   }
   if (const rpc::Status valid = validate(store, message.version()); !valid.ok()) {
-    return answer(valid);
+    answer(valid);
+    return;
   }
   if (message.action() == pb::DowngradeRequest::ENABLE) {
-    return propose_downgrade(context, message.version(), cluster, answer);
+    propose_downgrade(context, message.version(), cluster, answer);
+    return;
   }
   pb::DowngradeResponse response;
   context.fill(*response.mutable_header(), store.keys().revision());
@@ -186,9 +196,11 @@ void downgrade(ServiceContext& context, rpc::Call& call, const pb::DowngradeRequ
                     return answer(status);
                   }
                   const auto refusal = store->auth().check_administrator(now.caller());
-                  refusal == kv::StoreRefusal::kNone
-                      ? handle_action(context, message, *store, answer)
-                      : answer(status_of(refusal));
+                  if (refusal == kv::StoreRefusal::kNone) {
+                    handle_action(context, message, *store, answer);
+                  } else {
+                    answer(status_of(refusal));
+                  }
                 });
 }
 

@@ -13,8 +13,11 @@
 namespace quorate::server {
 
 static void layout(auto& io, Is<MemberAttributes> auto& v) {
-  io("name", v.name), io("client_urls", v.client_urls);
-  io("major", v.version.major), io("minor", v.version.minor), io("commands", v.version.commands);
+  io("name", v.name);
+  io("client_urls", v.client_urls);
+  io("major", v.version.major);
+  io("minor", v.version.minor);
+  io("commands", v.version.commands);
 }
 
 constexpr std::string_view kPrefix = "member/";

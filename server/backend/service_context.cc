@@ -8,17 +8,20 @@ void propose_as(ServiceContext& context, const std::shared_ptr<const ClientIdent
                 const kv::Request& request, CommandCallback callback) {
   const kv::StoreCommand command{who->caller(), request};
   if (who->auth_revision == 0) {
-    return context.backend.propose(command, std::move(callback));
+    context.backend.propose(command, std::move(callback));
+    return;
   }
   context.backend.propose(
       command, [&context, who, encoded = kv::encode(command), callback = std::move(callback)](
                    const rpc::Status& status, kv::StoreOutcome outcome) {
         if (outcome.refusal != kv::StoreRefusal::kAuthOldRevision) {
-          return callback(status, std::move(outcome));
+          callback(status, std::move(outcome));
+          return;
         }
         const ClientIdentity now = context.tokens.identify(who->proof);
         if (!now.status.ok()) {
-          return callback(now.status, std::move(outcome));
+          callback(now.status, std::move(outcome));
+          return;
         }
         kv::StoreCommand again = kv::decode_command(encoded).value();
         again.caller = now.caller();
@@ -36,9 +39,11 @@ void grant_new_lease(ServiceContext& context, const std::shared_ptr<const Client
   propose_as(context, who, request,
              [&context, who, ttl, callback = std::move(callback)](const rpc::Status& status,
                                                                   kv::StoreOutcome outcome) {
-               outcome.refusal == kv::StoreRefusal::kLeaseExists
-                   ? grant_new_lease(context, who, ttl, callback)
-                   : callback(status, std::move(outcome));
+               if (outcome.refusal == kv::StoreRefusal::kLeaseExists) {
+                 grant_new_lease(context, who, ttl, callback);
+               } else {
+                 callback(status, std::move(outcome));
+               }
              });
 }
 
@@ -47,7 +52,8 @@ void read_store_as(ServiceContext& context, Freshness freshness,
   context.backend.read_store(freshness, [&context, freshness, who, reader = std::move(reader)](
                                             const rpc::Status& status, kv::Store* store) {
     if (!status.ok() || who->knows_rules_of(store->auth())) {
-      return reader(status, *who, store);
+      reader(status, *who, store);
+      return;
     }
     // Notices about applied batches update `tokens` on the event loop. The function that is
     // returned below runs after these notices, so `tokens` is then up to date.
@@ -57,10 +63,12 @@ void read_store_as(ServiceContext& context, Freshness freshness,
             const auto now =
                 std::make_shared<const ClientIdentity>(context.tokens.identify(who->proof));
             if (!now->status.ok()) {
-              return reader(now->status, *now, nullptr);
+              reader(now->status, *now, nullptr);
+              return;
             }
             if (now->auth_revision != who->auth_revision) {
-              return read_store_as(context, freshness, now, reader);
+              read_store_as(context, freshness, now, reader);
+              return;
             }
             context.backend.read_store(freshness,
                                        [now, reader](const rpc::Status& again, kv::Store* there) {

@@ -89,7 +89,11 @@ void run_as_administrator(ServiceContext& context, rpc::Call& call,
       return answer(status);
     }
     const auto refusal = store->auth().check_administrator(who->caller());
-    refusal == kv::StoreRefusal::kNone ? go(*store) : answer(status_of(refusal));
+    if (refusal == kv::StoreRefusal::kNone) {
+      go(*store);
+    } else {
+      answer(status_of(refusal));
+    }
   });
 }
 
@@ -121,7 +125,8 @@ CommandCallback response_callback(ServiceContext& context, rpc::TypedReply<Respo
       raise_no_space_alarm(context);
     }
     if (!status.ok()) {
-      return answer(status);
+      answer(status);
+      return;
     }
     Response response;
     context.fill(*response.mutable_header(), outcome.revision);
@@ -171,7 +176,11 @@ void respond_from_store(ServiceContext& context, Freshness freshness,
                   Response response;
                   context.fill(*response.mutable_header(), store->keys().revision());
                   const rpc::Status filled = fill(response, *store, now);
-                  filled.ok() ? answer(response) : answer(filled);
+                  if (filled.ok()) {
+                    answer(response);
+                  } else {
+                    answer(filled);
+                  }
                 });
 }
 // Returns an empty client, for methods that do not check who the client is.

@@ -50,7 +50,8 @@ class MemoryBackend final : public Backend {
 
   void propose(const kv::StoreCommand& command, CommandCallback callback) override {
     if (fault_) {
-      return callback(status_of(*fault_), {});
+      callback(status_of(*fault_), {});
+      return;
     }
     ++proposals_;
     const std::string encoded = kv::encode(command);
@@ -61,7 +62,8 @@ class MemoryBackend final : public Backend {
     const std::vector<Command> batch{{Index{1}, Term{1}, encoded}};
     std::vector<Result<std::string>> results;
     if (const auto applied = store_.apply(batch, "at", results); !applied) {
-      return callback(report_store_failure(applied.error()), {});
+      callback(report_store_failure(applied.error()), {});
+      return;
     }
     kv::StoreOutcome outcome = store_.take_outcome(Index{1});
     const rpc::Status status = status_of(outcome.refusal);
@@ -79,13 +81,16 @@ class MemoryBackend final : public Backend {
       std::exchange(before_looking_, nullptr)();
     }
     if (!has_caught_up_ && freshness == Freshness::kLocal) {
-      return reader(status_of(fault::kNoLeader), nullptr);
+      reader(status_of(fault::kNoLeader), nullptr);
+      return;
     }
     if (no_look_) {
-      return reader(status_of(*no_look_), nullptr);
+      reader(status_of(*no_look_), nullptr);
+      return;
     }
     if (fault_ && freshness == Freshness::kLinearizable) {
-      return reader(status_of(*fault_), nullptr);
+      reader(status_of(*fault_), nullptr);
+      return;
     }
     reader({}, &store_);
   }
@@ -123,7 +128,8 @@ class MemoryBackend final : public Backend {
   void change(ReviseConfiguration revise, Done done) override {
     auto target = revise(configuration_);
     if (!target) {
-      return done(quorate::refused(Refusal::kInvalid, target.error().message));
+      done(quorate::refused(Refusal::kInvalid, target.error().message));
+      return;
     }
     configuration_ = std::move(target.value());
     done(done_at({}));
@@ -153,7 +159,11 @@ class MemoryBackend final : public Backend {
   void let_go(std::optional<Fault> failed = std::nullopt) {
     holds_ = false;
     for (auto& [command, callback] : std::exchange(held_, {})) {
-      failed ? callback(status_of(*failed), {}) : propose(command, std::move(callback));
+      if (failed) {
+        callback(status_of(*failed), {});
+      } else {
+        propose(command, std::move(callback));
+      }
     }
   }
   // Delays the next command until propose_parked(), as if there were no leader.
@@ -193,7 +203,8 @@ class MemoryBackend final : public Backend {
       auto& handlers = is_other ? backend_.other_requests_.handlers_ : handlers_;
       const auto handler = handlers.find(request.kind);
       if (handler == handlers.end() || (!is_other && backend_.fault_)) {
-        return request.done(quorate::refused(Refusal::kNotLeader, {}));
+        request.done(quorate::refused(Refusal::kNotLeader, {}));
+        return;
       }
       handler->second(backend_.self(), request.body, std::move(request.done));
     }

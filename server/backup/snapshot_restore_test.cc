@@ -39,7 +39,8 @@ class SnapshotTest : public testing::Test {
     kv::Store store{std::make_unique<kv::RocksEngine>((folder / "source").string())};
     EXPECT_TRUE(store.open().ok());
     kv::PutRequest put;
-    put.key = "a", put.value = "1";
+    put.key = "a";
+    put.value = "1";
     kv::Caller server;
     server.server = true;
     std::vector<kv::StoreOutcome> outcomes;

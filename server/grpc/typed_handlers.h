@@ -74,7 +74,8 @@ class UnaryHandler final : public Handler {
   void on_message(std::string_view bytes) override {
     Request request;
     if (!decode(bytes, request)) {
-      return call_.finish(malformed_message());
+      call_.finish(malformed_message());
+      return;
     }
     (*body_)(call_, request, TypedReply<Response>{call_.reply()});
   }

@@ -311,7 +311,8 @@ void ClusterClient::on_end(Call& call, const CallEnd& end) {
   }
   if (!again) {
     // The server may notice the timeout before the client does. The text is the same in both cases.
-    return report(call, end.status.code == rpc::Code::kDeadlineExceeded ? late() : end.status);
+    report(call, end.status.code == rpc::Code::kDeadlineExceeded ? late() : end.status);
+    return;
   }
   // If the call times out later, on_timeout() reports the last status that came from a server,
   // because the status of a lost connection explains less.
@@ -329,10 +330,12 @@ void ClusterClient::on_timeout(Call& call) {
     call.connection->session().cancel(call.stream);
   }
   if (!call.before.ok()) {
-    return report(call, call.before);
+    report(call, call.before);
+    return;
   }
   if (call.deadline == kNever) {
-    return report(call, {rpc::Code::kUnavailable, last_error()});
+    report(call, {rpc::Code::kUnavailable, last_error()});
+    return;
   }
   report(call, late());
 }

@@ -69,7 +69,8 @@ void EndpointConnection::flush() {
 void EndpointConnection::check_alive() {
   const Instant now = owner_.now();
   if (ping_sent_) {
-    return close(peer_ + ": the server does not answer pings");
+    close(peer_ + ": the server does not answer pings");
+    return;
   }
   Instant next = received_at_ + options_.keepalive_time;
   if (next <= now) {

@@ -100,7 +100,8 @@ bool Connection::client_is_reading() {
 
 void Connection::on_timeout() {
   if (state_ == ConnectionState::kLeaving && client_is_reading()) {
-    return context_.wheel.set(alarm_, context_.now() + kReadingTime);
+    context_.wheel.set(alarm_, context_.now() + kReadingTime);
+    return;
   }
   close();
 }
@@ -120,7 +121,8 @@ void Connection::update_reading() {
 
 void Connection::flush() {
   if (state_ != ConnectionState::kSpeaking) {
-    return count_memory();
+    count_memory();
+    return;
   }
   const std::size_t bound = context_.options.max_unsent;
   std::size_t unsent = stream_->unsent();
@@ -198,7 +200,8 @@ void Connection::leave() {
   session_->lost();
   closes_when_sent_ = session_->has_read_everything();
   if (closes_when_sent_ && stream_->unsent() == 0) {
-    return close();
+    close();
+    return;
   }
   stream_->want(true);
   context_.wheel.set(alarm_, context_.now() + kLeavingTime);

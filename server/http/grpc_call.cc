@@ -114,20 +114,23 @@ void GrpcCall::received(std::string_view bytes) {
     const std::size_t limit = call_context_.options.max_message_fields;
     if (message.size() > limit &&
         !rpc::has_at_most_fields(message, rpc::request_type_of(method_.path), limit)) {
-      return fail({rpc::Code::kInvalidArgument, "the request is malformed, or has more than " +
-                                                    std::to_string(limit) + " fields; split it"});
+      fail({rpc::Code::kInvalidArgument, "the request is malformed, or has more than " +
+                                             std::to_string(limit) + " fields; split it"});
+      return;
     }
     pass_message(message);
   }
   if (reader_.failed()) {
-    return fail(*reader_.failed());
+    fail(*reader_.failed());
+    return;
   }
   expect_more(reader_.is_within() || lacks_message());
 }
 
 void GrpcCall::ended() {
   if (reader_.is_within()) {
-    return fail({rpc::Code::kInternal, "the request ended within a message"});
+    fail({rpc::Code::kInternal, "the request ended within a message"});
+    return;
   }
   pass_end();
 }

@@ -152,7 +152,11 @@ Http1Session::Http1Session(SessionContext& context, SessionOwner& owner)
       parser_(context.options.max_header_bytes),
       alarm_([this](Instant) {
         const bool reads_on = !current_ && parser_.is_between() && owner_.client_is_reading();
-        reads_on ? wait_for_client() : owner_.on_timeout();
+        if (reads_on) {
+          wait_for_client();
+        } else {
+          owner_.on_timeout();
+        }
       }) {
   wait_for_client();
 }

@@ -253,9 +253,11 @@ void Http2Session::frame_received(const nghttp2_frame& frame) {
   const bool ends = (frame.hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
   switch (frame.hd.type) {
     case NGHTTP2_SETTINGS:
-      return owner_.confirm_protocol();
+      owner_.confirm_protocol();
+      return;
     case NGHTTP2_PING:
-      return ping_received((frame.hd.flags & NGHTTP2_FLAG_ACK) != 0);
+      ping_received((frame.hd.flags & NGHTTP2_FLAG_ACK) != 0);
+      return;
     case NGHTTP2_HEADERS:
       head_alarm_.cancel();
       if (Http2Stream* begun = stream(frame.hd.stream_id);
@@ -321,12 +323,16 @@ void Http2Session::refuse_pings() {
 void Http2Session::check_alive(Instant now) {
   const HttpOptions& options = context_.options;
   if (pinged_) {  // the client may still be reading data that was sent before the ping
-    return owner_.client_is_reading()
-               ? context_.wheel.set(keepalive_alarm_, now + options.keepalive_timeout)
-               : owner_.on_timeout();
+    if (owner_.client_is_reading()) {
+      context_.wheel.set(keepalive_alarm_, now + options.keepalive_timeout);
+    } else {
+      owner_.on_timeout();
+    }
+    return;
   }
   if (now < heard_ + options.keepalive_interval) {
-    return context_.wheel.set(keepalive_alarm_, heard_ + options.keepalive_interval);
+    context_.wheel.set(keepalive_alarm_, heard_ + options.keepalive_interval);
+    return;
   }
   pinged_ = true;
   nghttp2_submit_ping(handle_, NGHTTP2_FLAG_NONE, nullptr);

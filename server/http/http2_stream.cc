@@ -137,10 +137,12 @@ void Http2Stream::add_field(std::string_view name, std::string_view value) {
 void Http2Stream::begin() {
   count_request();
   if (headers_too_large_) {
-    return respond_only(431, {});
+    respond_only(431, {});
+    return;
   }
   if (!head_.well_formed()) {
-    return refuse_malformed();
+    refuse_malformed();
+    return;
   }
   receiver_ = session_.context().router.begin(*this);
 }
@@ -170,7 +172,8 @@ bool Http2Stream::keeps_reading_request() {
 
 void Http2Stream::remote_ended() {
   if (came_ != head_.content_length().value_or(came_)) {
-    return refuse_malformed();
+    refuse_malformed();
+    return;
   }
   if (receiver_ && !finished_) {
     receiver_->ended();

@@ -115,8 +115,9 @@ class GatewayCall::ConversionQueue final : private rpc::ReplyReceiver {
   void push(rpc::ReplyPart part) {
     if (std::holds_alternative<Bytes>(part)) {
       if (unpaced_bytes_ >= call_.call_context_.options.max_stream_bytes) {
-        return call_.fail({rpc::Code::kResourceExhausted,
-                           "too many responses wait for their conversion to JSON; use gRPC"});
+        call_.fail({rpc::Code::kResourceExhausted,
+                    "too many responses wait for their conversion to JSON; use gRPC"});
+        return;
       }
       unpaced_bytes_ += message_size(part);
     }
@@ -212,7 +213,8 @@ void GatewayCall::ended() {
     return;
   }
   if (splitter_.is_within()) {
-    return refuse({rpc::Code::kInvalidArgument, "the request body ended within a JSON object"});
+    refuse({rpc::Code::kInvalidArgument, "the request body ended within a JSON object"});
+    return;
   }
   if (lacks_message()) {
     parse_object("{}");
@@ -243,7 +245,8 @@ void GatewayCall::take_objects() {
 
 void GatewayCall::parse_object(std::string text) {
   if (method_.client_streams || text.size() < kLong || !call_context_.run_in_background) {
-    return pass_parsed(encode_request(text, route_, call_context_.options));
+    pass_parsed(encode_request(text, route_, call_context_.options));
+    return;
   }
   if (rpc::RequestTicket ticket = admit(text.size())) {
     long_request_ = std::make_unique<LongRequest>(*this, std::move(text), std::move(ticket));

@@ -146,7 +146,8 @@ void Server::start_listening() {
         });
     if (!listener) {
       listeners_.clear();
-      return listening_(listener.error());
+      listening_(listener.error());
+      return;
     }
     addresses.push_back(listener.value()->address());
     listeners_.push_back(std::move(listener.value()));

@@ -72,8 +72,8 @@ void ServerCall::pass_end() {
     return;
   }
   if (!method_.client_streams && given_ == 0) {
-    return fail(
-        {rpc::Code::kInternal, method_.path + " needs a message, but the client sent none"});
+    fail({rpc::Code::kInternal, method_.path + " needs a message, but the client sent none"});
+    return;
   }
   handler_->on_half_close();
 }
@@ -125,11 +125,13 @@ void ServerCall::send(const Bytes& message) {
   QUORATE_ASSERT(method_.server_streams || sent_ == 0,
                  method_.path + " must send only one response");
   if (!method_.server_streams) {
-    return send_exempt(message);
+    send_exempt(message);
+    return;
   }
   if (const auto bound = exceeded_limit()) {
-    return fail({rpc::Code::kResourceExhausted,
-                 "more than " + *bound + "; read faster or request less data"});
+    fail({rpc::Code::kResourceExhausted,
+          "more than " + *bound + "; read faster or request less data"});
+    return;
   }
   send_unchecked(message);
 }
@@ -149,7 +151,8 @@ void ServerCall::send_unchecked(const Bytes& message) {
     return;
   }
   if (message.size() > call_context_.options.max_answer_bytes) {
-    return fail(rpc::answer_too_large());
+    fail(rpc::answer_too_large());
+    return;
   }
   ++sent_;
   rpc::MethodCounts::add(method_.counts->messages_sent, 1);
@@ -164,7 +167,8 @@ void ServerCall::finish(const rpc::Status& status) {
   }
   if (status.ok() && !method_.server_streams && sent_ == 0) {
     end(rpc::Code::kInternal);
-    return put_end({rpc::Code::kInternal, method_.path + " ended without a response"});
+    put_end({rpc::Code::kInternal, method_.path + " ended without a response"});
+    return;
   }
   end(status.code);
   put_end(status);
@@ -189,7 +193,8 @@ void ServerCall::on_sent() {
 
 void ServerCall::on_end(std::function<void(rpc::Code)> callback) {
   if (!on_end_) [[likely]] {
-    return on_end_.swap(callback);
+    on_end_.swap(callback);
+    return;
   }
   on_end_ = [first = std::move(on_end_), second = std::move(callback)](rpc::Code code) {
     first(code);

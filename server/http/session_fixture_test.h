@@ -48,7 +48,8 @@ class EchoStream final
   }
   void on_request(const pb::LeaseKeepAliveRequest& request) override {
     if (request.id() == 0) {
-      return call().finish({rpc::Code::kNotFound, "no lease 0"});
+      call().finish({rpc::Code::kNotFound, "no lease 0"});
+      return;
     }
     pb::LeaseKeepAliveResponse response;
     response.set_id(request.id());
@@ -73,7 +74,11 @@ class EventStream final : public rpc::StreamHandler<pb::WatchRequest, pb::WatchR
   void on_request(const pb::WatchRequest& request) override {
     const bool paced = request.create_request().key() == "paced";
     for (std::int64_t left = request.create_request().start_revision(); left > 0; --left) {
-      paced ? call().reply().send_paced(rpc::encode(event(left))) : send(event(left));
+      if (paced) {
+        call().reply().send_paced(rpc::encode(event(left)));
+      } else {
+        send(event(left));
+      }
     }
     if (!paced) {
       call().finish({});
@@ -153,9 +158,11 @@ class World {
              const rpc::TypedReply<pb::RangeResponse>& answer) {
     seen.metadata = call.metadata();
     if (request.key() == "big") {
-      answer.has_room()
-          ? answer(large_response())
-          : answer.when_room([this, &call, request, answer] { range(call, request, answer); });
+      if (answer.has_room()) {
+        answer(large_response());
+      } else {
+        answer.when_room([this, &call, request, answer] { range(call, request, answer); });
+      }
     } else if (request.key() == "hold") {
       seen.held.push_back(call.reply());
     } else if (request.key() == "fail") {

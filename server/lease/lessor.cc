@@ -111,8 +111,8 @@ void Lessor::start_measuring(Term term) {
     }
     const Instant now = loop_.now();
     if (!status.ok()) {
-      return loop_.set(retry_start_,
-                       status == status_of(fault::kStopped) ? kNever : now + kCheckInterval);
+      loop_.set(retry_start_, status == status_of(fault::kStopped) ? kNever : now + kCheckInterval);
+      return;
     }
     measuring_ = true;
     for (auto& [id, lease] : leases_) {
@@ -154,11 +154,13 @@ void Lessor::repeat_requests(std::int64_t id) {
 void Lessor::confirmed(std::int64_t id, bool renews, const Told& told) {
   backend_.confirm([this, id, renews, told](const rpc::Status& status) {
     if (!status.ok() || !measuring_) {
-      return told(std::nullopt);
+      told(std::nullopt);
+      return;
     }
     const auto at = leases_.find(id);
     if (at == leases_.end()) {
-      return told(LeaseTtl{});
+      told(LeaseTtl{});
+      return;
     }
     if (at->second.ending) {
       delayed_requests_[id].emplace_back([this, id, renews, told] { confirmed(id, renews, told); });
@@ -166,7 +168,8 @@ void Lessor::confirmed(std::int64_t id, bool renews, const Told& told) {
     }
     if (renews && at->second.remaining > 0) {
       at->second.known = loop_.now();  // prevents a new checkpoint while the old one is removed
-      return remove_checkpoint_and_renew(id, told);
+      remove_checkpoint_and_renew(id, told);
+      return;
     }
     told(time_of(id, at->second, renews));
   });
@@ -187,7 +190,11 @@ LeaseTtl Lessor::time_of(std::int64_t id, MeasuredLease& lease, bool renews) {
 void Lessor::remove_checkpoint_and_renew(std::int64_t id, const Told& told) {
   backend_.propose_as_leader({server_itself(), kv::LeaseCheckpointRequest{{{id, 0}}}},
                              [this, id, told](const rpc::Status& status, const kv::StoreOutcome&) {
-                               status.ok() ? confirmed(id, true, told) : told(std::nullopt);
+                               if (status.ok()) {
+                                 confirmed(id, true, told);
+                               } else {
+                                 told(std::nullopt);
+                               }
                              });
 }
 

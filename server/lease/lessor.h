@@ -32,7 +32,10 @@ struct LeaseTtl {
   std::int64_t left = 0;
 };
 
-inline void layout(auto& io, Is<LeaseTtl> auto& v) { io("granted", v.granted), io("left", v.left); }
+inline void layout(auto& io, Is<LeaseTtl> auto& v) {
+  io("granted", v.granted);
+  io("left", v.left);
+}
 
 // A request to the leader (runtime/peer_requests.h): renews a lease, or only returns its TTL. The
 // request may be repeated, because a second renewal does no harm.
@@ -44,7 +47,10 @@ struct LeaseRequest {
   std::int64_t id = 0;
   bool renews = false;
 };
-inline void layout(auto& io, Is<LeaseRequest> auto& v) { io("id", v.id), io("renews", v.renews); }
+inline void layout(auto& io, Is<LeaseRequest> auto& v) {
+  io("id", v.id);
+  io("renews", v.renews);
+}
 
 class Lessor {
  public:

@@ -107,7 +107,8 @@ void LockQueues::on_key_before(WaitNumber number, const QueueEnd& last) {
     return;
   }
   if (last.pair) {
-    return wait_for_key(number, at->second, last.pair->key.text());
+    wait_for_key(number, at->second, last.pair->key.text());
+    return;
   }
   const OnFirst on_first = std::move(at->second.on_first);
   forget(number);
@@ -162,7 +163,8 @@ void LockQueues::on_first_key(WaitNumber number, const QueueEnd& first) {
   if (!first.status.ok()) {
     const EndCallback end = std::move(observer.end);
     forget(number);
-    return end(first.status);
+    end(first.status);
+    return;
   }
   observer.looking = false;
   observer.first = first.pair ? std::string{first.pair->key.text()} : std::string{};
@@ -221,7 +223,10 @@ void LockQueues::on_event(WaitNumber number, const kv::ChangeEvent& event, std::
   const bool is_gone = event.kind == kv::EventKind::kDelete;
   const auto at = observers_.find(number);
   if (at == observers_.end()) {
-    return is_gone ? read_key_before(number) : void();
+    if (is_gone) {
+      read_key_before(number);
+    }
+    return;
   }
   Observer& observer = at->second;
   const std::string_view key = event.kv.key.text();
@@ -229,7 +234,10 @@ void LockQueues::on_event(WaitNumber number, const kv::ChangeEvent& event, std::
     return;
   }
   if (is_gone) {
-    return observer.first.empty() ? void() : read_first_key(number, Freshness::kLocal);
+    if (!observer.first.empty()) {
+      read_first_key(number, Freshness::kLocal);
+    }
+    return;
   }
   observer.first = key;
   if (!report(observer, event.kv, revision)) {

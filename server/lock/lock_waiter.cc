@@ -30,13 +30,15 @@ kv::TxnRequest if_created_at(std::string_view key, std::int64_t created, kv::Req
 
 void LockWaiter::enter() {
   if (options_.lease != 0) {
-    return queue();
+    queue();
+    return;
   }
   grant_new_lease(
       context_, who_, kOwnLeaseTtl,
       [self = shared_from_this()](const rpc::Status& status, const kv::StoreOutcome& outcome) {
         if (!status.ok()) {
-          return self->end(status, 0);
+          self->end(status, 0);
+          return;
         }
         self->options_.lease = std::get<kv::LeaseGrantResponse>(outcome.response).id;
         self->queue();
@@ -46,7 +48,9 @@ void LockWaiter::enter() {
 void LockWaiter::queue() {
   key_ = queue_prefix(options_.name) + hex_of_number(static_cast<std::uint64_t>(options_.lease));
   kv::PutRequest put;
-  put.key = key_, put.value = options_.value, put.lease = options_.lease;
+  put.key = key_;
+  put.value = options_.value;
+  put.lease = options_.lease;
   kv::RangeRequest get;
   get.key = key_;
   kv::TxnRequest request = if_created_at(key_, 0, {put});
@@ -54,18 +58,26 @@ void LockWaiter::queue() {
   propose_as(
       context_, who_, request,
       [self = shared_from_this()](const rpc::Status& status, const kv::StoreOutcome& outcome) {
-        status.ok() ? self->queued(std::get<kv::TxnResponse>(outcome.response), outcome.revision)
-                    : self->end(status, 0);
+        if (status.ok()) {
+          self->queued(std::get<kv::TxnResponse>(outcome.response), outcome.revision);
+        } else {
+          self->end(status, 0);
+        }
       });
 }
 
 void LockWaiter::queued(const kv::TxnResponse& response, std::int64_t revision) {
   if (!response.succeeded) {
-    return take_over_key(std::get<kv::RangeResponse>(response.responses.at(0).response).kvs.at(0));
+    take_over_key(std::get<kv::RangeResponse>(response.responses.at(0).response).kvs.at(0));
+    return;
   }
   created_ = changed_ = revision;
   found_ = false;
-  take_key() ? wait() : delete_key();
+  if (take_key()) {
+    wait();
+  } else {
+    delete_key();
+  }
 }
 
 // Changes a key that another call with the same lease has created. The key then belongs to this
@@ -78,7 +90,9 @@ void LockWaiter::take_over_key(const kv::KeyValue& found) {
   created_ = found.create_revision;
   found_ = true;
   kv::PutRequest put;
-  put.key = key_, put.value = options_.value, put.lease = options_.lease;
+  put.key = key_;
+  put.value = options_.value;
+  put.lease = options_.lease;
   propose_as(
       context_, who_, where(key_, kv::CompareTarget::kMod, found.mod_revision, {put}),
       [self = shared_from_this()](const rpc::Status& status, const kv::StoreOutcome& outcome) {
@@ -89,7 +103,11 @@ void LockWaiter::take_over_key(const kv::KeyValue& found) {
           return self->over_ ? void() : self->queue();  // the key was changed or deleted
         }
         self->changed_ = outcome.revision;
-        self->take_key() ? self->wait() : self->delete_key();
+        if (self->take_key()) {
+          self->wait();
+        } else {
+          self->delete_key();
+        }
       });
 }
 
@@ -105,7 +123,11 @@ void LockWaiter::wait() {
   const LockQueues::WaitNumber turn =
       queues_.wait(queue_prefix(options_.name), created_,
                    [self = shared_from_this()](const rpc::Status& status) {
-                     status.ok() ? self->check_own_key() : self->end(status, 0);
+                     if (status.ok()) {
+                       self->check_own_key();
+                     } else {
+                       self->end(status, 0);
+                     }
                    });
   turn_ = over_ ? 0 : turn;
 }

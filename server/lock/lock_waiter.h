@@ -114,7 +114,8 @@ class LockWaiterCall : public rpc::StreamHandler<Request, Response> {
         [&context = context_, answer, fill = std::move(fill)](
             const rpc::Status& status, const LockWaiter& waiter, std::int64_t revision) {
           if (!status.ok()) {
-            return answer(status);
+            answer(status);
+            return;
           }
           Response response;
           context.fill(*response.mutable_header(), revision);

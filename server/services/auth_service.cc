@@ -78,7 +78,11 @@ void if_logged_in(ServiceContext& context, const std::shared_ptr<const ClientIde
         const bool nobody = who->user.empty();
         const auto refusal =
             nobody ? store->auth().check_administrator(who->caller()) : kv::StoreRefusal::kNone;
-        refusal == kv::StoreRefusal::kNone ? go_on() : answer(status_of(refusal));
+        if (refusal == kv::StoreRefusal::kNone) {
+          go_on();
+        } else {
+          answer(status_of(refusal));
+        }
       });
 }
 
@@ -166,7 +170,8 @@ void issue_token(const AuthContext& with, const Asked& asked, std::int64_t auth_
       asked->name(), auth_revision,
       hex_of_number(with.context.random()) + hex_of_number(with.context.random()));
   if (!created) {
-    return answer(status_of(fault::kCannotSign));
+    answer(status_of(fault::kCannotSign));
+    return;
   }
   const std::string& token = *created;
   const auto tell = response_callback(
@@ -180,14 +185,17 @@ void issue_token(const AuthContext& with, const Asked& asked, std::int64_t auth_
                                [with, asked, auth_revision, answer, tell](
                                    const rpc::Status& status, const kv::StoreOutcome& outcome) {
                                  if (!status.ok()) {
-                                   return tell(status, outcome);
+                                   tell(status, outcome);
+                                   return;
                                  }
                                  with.context.backend.read_store(
                                      Freshness::kLocal,
                                      [=](const rpc::Status& seen, kv::Store* store) {
-                                       seen.ok() && store->auth().revision() != auth_revision
-                                           ? compare_password(with, asked, answer)
-                                           : tell(seen, outcome);
+                                       if (seen.ok() && store->auth().revision() != auth_revision) {
+                                         compare_password(with, asked, answer);
+                                       } else {
+                                         tell(seen, outcome);
+                                       }
                                      });
                                });
 }
@@ -197,19 +205,23 @@ void compare_password(const AuthContext& with, const Asked& asked,
   with.context.backend.read_store(
       Freshness::kLinearizable, [=](const rpc::Status& status, kv::Store* store) {
         if (!status.ok()) {
-          return answer(status);
+          answer(status);
+          return;
         }
         const PasswordData found = find_password(store->auth(), asked->name());
         if (!found.status.ok()) {
-          return answer(found.status);
+          answer(found.status);
+          return;
         }
         const auto compare = [=] {
           if (answer.over()) {
             return;  // the client has left, and other clients wait for the worker
           }
-          is_password(asked->password(), found.hash)
-              ? issue_token(with, asked, found.auth_revision, answer)
-              : answer(status_of(kv::StoreRefusal::kAuthFailed));
+          if (is_password(asked->password(), found.hash)) {
+            issue_token(with, asked, found.auth_revision, answer);
+          } else {
+            answer(status_of(kv::StoreRefusal::kAuthFailed));
+          }
         };
         with.worker.run(compare, with.address);
       });

@@ -108,13 +108,15 @@ class DelayedCall final : public rpc::Handler, private rpc::ReplyReceiver {
 
   void on_message(std::string_view bytes) override {
     if (handler_) {
-      return handler_->on_message(bytes);
+      handler_->on_message(bytes);
+      return;
     }
     bytes_ += bytes.size();
     if (method_.client_streams &&
         (bytes_ > context_.limits.max_request_bytes || messages_.size() == kMaxDelayedMessages)) {
       const bool has_token = !call_.metadata().token.empty();
-      return call_.finish(status_of(has_token ? fault::kInvalidToken : fault::kNoLeader));
+      call_.finish(status_of(has_token ? fault::kInvalidToken : fault::kNoLeader));
+      return;
     }
     messages_.push_back({std::string{bytes}, call_.reply()});
   }
@@ -134,7 +136,8 @@ class DelayedCall final : public rpc::Handler, private rpc::ReplyReceiver {
   void on_reply(rpc::ReplyPart word) override {
     const auto& status = std::get<rpc::Status>(word);
     if (!status.ok()) {
-      return call_.finish(status);
+      call_.finish(status);
+      return;
     }
     context_.tokens.on_caught_up(call_.metadata().token);
     handler_ = begin_known(context_, method_, call_);

@@ -19,10 +19,14 @@ namespace quorate::server {
 constexpr std::uint8_t last_of(MemberChange::ChangeKind) { return 4; }
 
 static void layout(auto& io, Is<MemberChange> auto& v) {
-  io("kind", v.kind), io("id", v.id), io("peer_urls", v.peer_urls);
+  io("kind", v.kind);
+  io("id", v.id);
+  io("peer_urls", v.peer_urls);
 }
 static void layout(auto& io, Is<MemberChangeResponse> auto& v) {
-  io("code", v.code), io("message", v.message), io("members", v.members);
+  io("code", v.code);
+  io("message", v.message);
+  io("members", v.members);
 }
 
 namespace {
@@ -52,15 +56,18 @@ struct MembershipRequest {
 void finish(ServiceContext& context, const std::shared_ptr<MembershipRequest>& request,
             const Outcome& outcome) {
   if (outcome.fate == Fate::kUnknown) {
-    return request->answer(response_of(status_of(fault::kTimedOut)));
+    request->answer(response_of(status_of(fault::kTimedOut)));
+    return;
   }
   if (!outcome.done()) {
-    return request->answer(request->fault ? std::optional{response_of(status_of(*request->fault))}
-                                          : std::nullopt);
+    request->answer(request->fault ? std::optional{response_of(status_of(*request->fault))}
+                                   : std::nullopt);
+    return;
   }
   context.backend.raft_status([&context, request](const Result<Status>& standing) {
     if (!standing) {
-      return request->answer(response_of(status_of(fault::kTimedOut)));
+      request->answer(response_of(status_of(fault::kTimedOut)));
+      return;
     }
     const auto kept = std::make_shared<const Status>(standing.value());
     context.backend.read_store(
@@ -87,7 +94,8 @@ void collect_leader_view(ServiceContext& context,
                          const std::shared_ptr<MembershipRequest>& request) {
   context.backend.raft_status([&context, request](const Result<Status>& standing) {
     if (!standing || standing.value().at.role != Role::kLeader) {
-      return request->answer(std::nullopt);
+      request->answer(std::nullopt);
+      return;
     }
     LeaderView& with = request->leader_view;
     with.self = context.backend.self();
@@ -122,7 +130,8 @@ void answer_when_known(ServiceContext& context, const rpc::TypedReply<Response>&
   const bool stays = std::ranges::any_of(
       response.members(), [self](const pb::Member& each) { return each.id() == self.value(); });
   if (!stays) {
-    return answer_with(context, answer, std::move(response));
+    answer_with(context, answer, std::move(response));
+    return;
   }
   context.backend.read_store(
       Freshness::kLinearizable,
@@ -153,14 +162,17 @@ void forward_change(ServiceContext& context, rpc::Call& call,
         [&context, answer, id = change.id](const Outcome& outcome,
                                            const MemberChangeResponse& changed) {
           if (!outcome.done()) {
-            return answer(status_of(outcome));
+            answer(status_of(outcome));
+            return;
           }
           if (changed.code != 0) {
-            return answer(rpc::Status{static_cast<rpc::Code>(changed.code), changed.message});
+            answer(rpc::Status{static_cast<rpc::Code>(changed.code), changed.message});
+            return;
           }
           pb::MemberListResponse list;
           if (!list.ParseFromString(changed.members)) {
-            return answer(status_of(fault::kTimedOut));
+            answer(status_of(fault::kTimedOut));
+            return;
           }
           Response response;
           *response.mutable_members() = list.members();
@@ -176,7 +188,8 @@ void member_add(ServiceContext& context, rpc::Call& call, const pb::MemberAddReq
   change.kind = message.islearner() ? ChangeKind::kAddLearner : ChangeKind::kAdd;
   change.peer_urls = {message.peerurls().begin(), message.peerurls().end()};
   if (!addresses_of(change.peer_urls)) {
-    return answer(status_of(fault::kBadMemberUrls));
+    answer(status_of(fault::kBadMemberUrls));
+    return;
   }
   change.id = added_member_id(change.peer_urls, context.date());
   forward_change(context, call, answer, change);
@@ -213,7 +226,8 @@ void member_list(ServiceContext& context, rpc::Call& call, const pb::MemberListR
                 [&context, asks, answer](const rpc::Status& status, const ClientIdentity& now,
                                          kv::Store* store) {
                   if (!status.ok()) {
-                    return answer(status);
+                    answer(status);
+                    return;
                   }
                   const rpc::Status known =
                       asks ? status_of(store->auth().check_user(now.caller())) : rpc::Status{};
@@ -221,11 +235,13 @@ void member_list(ServiceContext& context, rpc::Call& call, const pb::MemberListR
                     if (now.user.empty()) {
                       context.anonymous_calls.on_refusal();
                     }
-                    return answer(known);
+                    answer(known);
+                    return;
                   }
                   context.backend.raft_status([&context, answer](Result<Status> standing) {
                     if (!standing) {
-                      return answer(status_of(fault::kStoreFailed));
+                      answer(status_of(fault::kStoreFailed));
+                      return;
                     }
                     const auto kept = std::make_shared<const Status>(std::move(standing.value()));
                     respond_from_store(
@@ -248,7 +264,8 @@ void member_list(ServiceContext& context, rpc::Call& call, const pb::MemberListR
 void change_members(ServiceContext& context, const MemberChange& change,
                     std::function<void(const std::optional<MemberChangeResponse>&)> answer) {
   if (context.backend.leader() != context.backend.self()) {
-    return answer(std::nullopt);
+    answer(std::nullopt);
+    return;
   }
   const auto request = std::make_shared<MembershipRequest>();
   request->change = change;
@@ -256,7 +273,8 @@ void change_members(ServiceContext& context, const MemberChange& change,
   context.backend.read_store(Freshness::kLinearizable,
                              [&context, request](const rpc::Status& status, kv::Store* store) {
                                if (!status.ok()) {
-                                 return request->answer(std::nullopt);
+                                 request->answer(std::nullopt);
+                                 return;
                                }
                                request->leader_view.started = started_members(store->settings());
                                collect_leader_view(context, request);

@@ -78,7 +78,11 @@ void AutoCompactor::check(Instant now) {
   backend_.read_and_continue(
       Freshness::kLocal, [this](const rpc::Status& status, kv::Store* store) {
         const std::int64_t revision = status.ok() ? store->keys().revision() : 0;
-        return [this, revision] { revision > 0 ? add_revision(revision) : void(); };
+        return [this, revision] {
+          if (revision > 0) {
+            add_revision(revision);
+          }
+        };
       });
 }
 
@@ -137,19 +141,23 @@ void Defragmenter::clean(StatusCallback done) {
   backend_.read_store(Freshness::kLocal, [this, done = std::move(done)](const rpc::Status& status,
                                                                         kv::Store* store) {
     if (!status.ok()) {
-      return done(status);
+      done(status);
+      return;
     }
     const auto more = store->clean(kAtOnce);
     if (!more) {
-      return done(backend_.report_store_failure(more.error()));
+      done(backend_.report_store_failure(more.error()));
+      return;
     }
     if (more.value()) {
-      return clean(done);
+      clean(done);
+      return;
     }
     worker_.run([this, done, shrink = store->shrink()] {
       const auto shrunk = shrink(cancelled_);
       if (!shrunk && cancelled_.load()) {
-        return done(status_of(fault::kStopped));
+        done(status_of(fault::kStopped));
+        return;
       }
       const auto status = shrunk ? rpc::Status{} : backend_.report_store_failure(shrunk.error());
       // The old files still use space, because the last snapshot contains hard links to them. A new

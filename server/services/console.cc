@@ -37,7 +37,8 @@ struct ForwardedMoveResult {
   std::string message;
 };
 void layout(auto& io, Is<ForwardedMoveResult> auto& v) {
-  io("code", v.code), io("message", v.message);
+  io("code", v.code);
+  io("message", v.message);
 }
 
 struct ForwardedMove {
@@ -57,7 +58,11 @@ void forward_move(ServiceContext& context, rpc::Call& call, const pb::MoveLeader
           const rpc::Status moved =
               outcome.done() ? rpc::Status{static_cast<rpc::Code>(result.code), result.message}
                              : status_of(outcome);
-          moved.ok() ? answer(pb::MoveLeaderResponse{}) : answer(moved);
+          if (moved.ok()) {
+            answer(pb::MoveLeaderResponse{});
+          } else {
+            answer(moved);
+          }
         });
   });
 }
@@ -306,7 +311,8 @@ void Console::request_report(NodeId member, std::uint32_t max_age,
         loop_.run([this, done, has_answered = outcome.done(), encoded] {
           Report received;
           if (!has_answered || !received.ParseFromString(encoded)) {
-            return done(nullptr);
+            done(nullptr);
+            return;
           }
           context_.backend.stats().leaders().merge(received.leader_changes(), loop_.now());
           received.clear_leader_changes();
@@ -336,7 +342,8 @@ struct Console::PendingOverview {
 void Console::overview(rpc::Call& call, std::uint32_t max_age,
                        const rpc::TypedReply<OverviewResponse>& answer) {
   if (context_.backend.stats().store_is_full()) {
-    return answer(status_of(fault::kDiskFull));
+    answer(status_of(fault::kDiskFull));
+    return;
   }
   const auto who = identify(context_, call, answer);
   if (!who) {
@@ -345,14 +352,16 @@ void Console::overview(rpc::Call& call, std::uint32_t max_age,
   const auto pending = std::make_shared<PendingOverview>(PendingOverview{answer, max_age});
   context_.backend.raft_status([this, who, pending](const Result<Status>& standing) {
     if (!standing) {
-      return pending->answer(status_of(fault::kStoreFailed));
+      pending->answer(status_of(fault::kStoreFailed));
+      return;
     }
     const auto reader = [this, pending, standing](const rpc::Status& read,
                                                   const ClientIdentity& now, kv::Store* store) {
       const rpc::Status known =
           read.ok() ? status_of(store->auth().check_user(now.caller())) : read;
       if (!known.ok()) {
-        return pending->answer(known);
+        pending->answer(known);
+        return;
       }
       describe_store(pending->response, *store);
       describe_caller(pending->response, store->auth(), now.caller());

@@ -31,16 +31,19 @@ void hash(Backend& backend, env::Worker& worker, std::int64_t revision,
   backend.read_store(Freshness::kLinearizable, [&backend, &worker, revision, callback](
                                                    const rpc::Status& status, kv::Store* store) {
     if (!status.ok()) {
-      return callback({});
+      callback({});
+      return;
     }
     const kv::StoreRefusal refusal = store->check_hashable(revision);
     if (refusal != kv::StoreRefusal::kNone) {
       const bool is_behind = refusal == kv::StoreRefusal::kFutureRevision;
-      return callback({is_behind ? store->keys().revision() : 0});
+      callback({is_behind ? store->keys().revision() : 0});
+      return;
     }
     auto snapshot = store->view();
     if (!snapshot) {
-      return callback({});
+      callback({});
+      return;
     }
     worker.run([&backend, &worker, revision, callback, view = std::move(snapshot.value())] {
       const std::int64_t at = revision > 0 ? revision : view.revision;
@@ -87,14 +90,16 @@ void ask_members(Backend& backend, const KeyHash& ours, const std::vector<NodeId
 void compare_keys(Backend& backend, env::Worker& worker, const OnAnswer& on_answer) {
   hash(backend, worker, 0, [&backend, on_answer](const KeyHash& ours) {
     if (ours.revision == 0) {
-      return on_answer({}, kNoNode);
+      on_answer({}, kNoNode);
+      return;
     }
     backend.raft_status([&backend, on_answer, ours](const Result<Status>& status) {
       std::vector<NodeId> others =
           status ? status.value().configuration.members() : std::vector<NodeId>{};
       std::erase(others, backend.self());
       if (others.empty()) {
-        return on_answer({.different = {}, .is_alone = status.ok()}, kNoNode);
+        on_answer({.different = {}, .is_alone = status.ok()}, kNoNode);
+        return;
       }
       ask_members(backend, ours, others, on_answer);
     });

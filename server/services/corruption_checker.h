@@ -46,7 +46,9 @@ struct KeyHash {
   std::uint64_t hash = 0;
 };
 inline void layout(auto& io, Is<KeyHash> auto& v) {
-  io("revision", v.revision), io("compacted", v.compacted), io("hash", v.hash);
+  io("revision", v.revision);
+  io("compacted", v.compacted);
+  io("hash", v.hash);
 }
 // Requests the hash of another member's keys (peer_requests.h). Computing it can take minutes.
 struct KeyHashRequest {

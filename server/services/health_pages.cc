@@ -48,14 +48,17 @@ void examine(ServiceContext& context, const std::string& query,
              std::function<void(std::string why)> done) {
   const ServerStats& stats = context.backend.stats();
   if (stats.is_fenced()) {
-    return done("THE MEMBER IS FENCED; SEE ITS LOG");
+    done("THE MEMBER IS FENCED; SEE ITS LOG");
+    return;
   }
   const bool serializable = has(query, "serializable=true");
   if (!serializable && context.backend.leader() == kNoNode) {
-    return done("RAFT NO LEADER");
+    done("RAFT NO LEADER");
+    return;
   }
   if (stats.store_is_full() || (!serializable && stats.disk_is_full())) {
-    return done(kFullDisk);
+    done(kFullDisk);
+    return;
   }
   context.backend.read_store(
       serializable ? Freshness::kImmediate : Freshness::kLinearizable,
@@ -96,7 +99,8 @@ void check_confirmed_read(ServiceContext& context, const CheckCallback& told) {
 void check_life(ServiceContext& context, const CheckCallback& told) {
   const ServerStats& stats = context.backend.stats();
   if (stats.store_is_full() || stats.is_fenced()) {
-    return told({});
+    told({});
+    return;
   }
   check_local_read(context, told);
 }
@@ -126,13 +130,15 @@ class CheckRun : public std::enable_shared_from_this<CheckRun> {
 
   void go_on() {
     if (checks_.empty()) {
-      return show();
+      show();
+      return;
     }
     const Check& check = checks_.front();
     checks_ = checks_.subspan(1);
     if (has(request_.query, std::string{"exclude="} + check.name)) {
       text_ += "[+]" + std::string{check.name} + " excluded: ok\n";
-      return go_on();
+      go_on();
+      return;
     }
     check.examine(context_, [self = shared_from_this(), &check](const std::string& why) {
       self->found(check.name, why);
@@ -147,7 +153,8 @@ class CheckRun : public std::enable_shared_from_this<CheckRun> {
   }
   void show() {
     if (failed_) {
-      return reply_.send_page({kUnavailable, kText, text_ + request_.path + " check failed\n"});
+      reply_.send_page({kUnavailable, kText, text_ + request_.path + " check failed\n"});
+      return;
     }
     reply_.send_page({kOk, kText, is_verbose(request_.query) ? text_ + "ok" : "ok"});
   }

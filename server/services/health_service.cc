@@ -22,7 +22,8 @@ void check(ServiceContext& context, const Answered& answered) {
     answered(response);
   };
   if (context.backend.stats().store_is_full()) {
-    return tell(false);
+    tell(false);
+    return;
   }
   context.backend.read_store(
       Freshness::kImmediate,
@@ -34,7 +35,8 @@ void check_health(ServiceContext& context, rpc::Call& /*call*/,
                   const grpc_health::HealthCheckRequest& message,
                   const rpc::TypedReply<grpc_health::HealthCheckResponse>& answer) {
   if (!message.service().empty()) {
-    return answer(status_of(fault::kUnknownService));
+    answer(status_of(fault::kUnknownService));
+    return;
   }
   check(context, answer);
 }
@@ -50,7 +52,8 @@ class WatchHealth final
     if (!request.service().empty()) {
       grpc_health::HealthCheckResponse response;
       response.set_status(grpc_health::HealthCheckResponse::SERVICE_UNKNOWN);
-      return send(response);
+      send(response);
+      return;
     }
     check(context_, [reply = call().reply()](const grpc_health::HealthCheckResponse& response) {
       reply.send(rpc::encode(response));

@@ -94,7 +94,8 @@ void fill_key_history(KeyHistoryResponse& response, const kv::Keyspace& keys,
       return;
     }
     if (response.changes_size() == kMostListedEntries) {
-      return response.set_more(true);
+      response.set_more(true);
+      return;
     }
     quoratepb::KeyChange& listed = *response.add_changes();
     listed.set_revision(change->main);
@@ -116,12 +117,14 @@ void respond_to_reader(ServiceContext& context, rpc::Call& call, const Request& 
                 [request, range_end, answer, fill](const rpc::Status& read,
                                                    const ClientIdentity& now, kv::Store* store) {
                   if (!read.ok()) {
-                    return answer(read);
+                    answer(read);
+                    return;
                   }
                   const auto refusal = store->auth().check_access(
                       now.caller(), {request.key(), range_end}, kv::PermissionKind::kRead);
                   if (refusal != kv::StoreRefusal::kNone) {
-                    return answer(status_of(refusal));
+                    answer(status_of(refusal));
+                    return;
                   }
                   Response response;
                   fill(response, store->keys(), request);

@@ -30,12 +30,17 @@ void answer_range(ServiceContext& context, const RangeCall& range_call,
   context.backend.stats().served(context.now() - range_call.began, "read-only range ",
                                  [&] { return describe(to_request(*range_call.message)); });
   if (!found) {
-    return answer(context.backend.report_store_failure(found.error()));
+    answer(context.backend.report_store_failure(found.error()));
+    return;
   }
   pb::ResponseHeader header;
   context.fill(header, found.value().revision);
   auto encoded = encode_range(header, std::move(found.value()), context.limits.max_answer_bytes);
-  encoded ? answer.encoded(std::move(*encoded)) : answer(rpc::answer_too_large());
+  if (encoded) {
+    answer.encoded(std::move(*encoded));
+  } else {
+    answer(rpc::answer_too_large());
+  }
 }
 
 void read_range(ServiceContext& context, env::Worker* worker, const RangeCall& range_call);
@@ -53,19 +58,23 @@ void read_range_when_room(ServiceContext& context, env::Worker* worker,
 void read_plan(ServiceContext& context, env::Worker* worker, kv::Store& store, kv::RangePlan plan,
                const RangeCall& range_call) {
   if (!range_call.answer.has_room()) {
-    return read_range_when_room(context, worker, range_call);
+    read_range_when_room(context, worker, range_call);
+    return;
   }
   kv::ReadBudget budget;
   const auto all = store.fetch_first(plan, budget);
   if (!all) {
-    return answer_range(context, range_call, all.error());
+    answer_range(context, range_call, all.error());
+    return;
   }
   if (all.value() || worker == nullptr) {
-    return answer_range(context, range_call, store.fetch(std::move(plan)));
+    answer_range(context, range_call, store.fetch(std::move(plan)));
+    return;
   }
   auto snapshot = store.view();
   if (!snapshot) {
-    return range_call.answer(context.backend.report_store_failure(snapshot.error()));
+    range_call.answer(context.backend.report_store_failure(snapshot.error()));
+    return;
   }
   const auto kept = std::make_shared<kv::RangePlan>(std::move(plan));
   worker->run([&context, worker, range_call, kept, view = std::move(snapshot.value())] {
@@ -73,7 +82,8 @@ void read_plan(ServiceContext& context, env::Worker* worker, kv::Store& store, k
       return;
     }
     if (!range_call.answer.has_room()) {
-      return read_range_when_room(context, worker, range_call);
+      read_range_when_room(context, worker, range_call);
+      return;
     }
     answer_range(context, range_call, kv::fetch_range(std::move(*kept), [&](kv::Revision revision) {
                    return kv::read_record(*view.engine, revision);
@@ -93,19 +103,23 @@ void read_range(ServiceContext& context, env::Worker* worker, const RangeCall& r
                   kv::RangePlan plan;
                   const auto refusal =
                       store->plan(who.caller(), to_request(*range_call.message), plan);
-                  refusal == kv::StoreRefusal::kNone
-                      ? read_plan(context, worker, *store, std::move(plan), range_call)
-                      : range_call.answer(status_of(refusal));
+                  if (refusal == kv::StoreRefusal::kNone) {
+                    read_plan(context, worker, *store, std::move(plan), range_call);
+                  } else {
+                    range_call.answer(status_of(refusal));
+                  }
                 });
 }
 
 void range(ServiceContext& context, env::Worker* worker, rpc::Call& call,
            const pb::RangeRequest& message, const AnswerRange& answer) {
   if (context.backend.is_learner() && !message.serializable()) {
-    return answer(learner_refusal(call.metadata()));
+    answer(learner_refusal(call.metadata()));
+    return;
   }
   if (const auto refusal = kv::check(to_request(message)); refusal != kv::StoreRefusal::kNone) {
-    return answer(status_of(refusal));
+    answer(status_of(refusal));
+    return;
   }
   if (const auto who = identify(context, call, answer)) {
     read_range(context, worker,
@@ -117,7 +131,8 @@ void put(ServiceContext& context, rpc::Call& call, const pb::PutRequest& message
          const rpc::TypedReply<pb::PutResponse>& answer) {
   const kv::PutRequest request = to_request(message);
   if (const auto refusal = kv::check(request); refusal != kv::StoreRefusal::kNone) {
-    return answer(status_of(refusal));
+    answer(status_of(refusal));
+    return;
   }
   if (const auto who = identify(context, call, answer)) {
     propose(context, who, request, answer,
@@ -131,7 +146,8 @@ void delete_range(ServiceContext& context, rpc::Call& call, const pb::DeleteRang
                   const rpc::TypedReply<pb::DeleteRangeResponse>& answer) {
   const kv::DeleteRangeRequest request = to_request(message);
   if (const auto refusal = kv::check(request); refusal != kv::StoreRefusal::kNone) {
-    return answer(status_of(refusal));
+    answer(status_of(refusal));
+    return;
   }
   if (const auto who = identify(context, call, answer)) {
     propose(context, who, request, answer,
@@ -158,7 +174,8 @@ using AnswerTxn = rpc::TypedReply<pb::TxnResponse>;
 
 void answer_txn(ServiceContext& context, const AnswerTxn& answer, kv::StoreOutcome& outcome) {
   if (const auto completed = kv::read_unread_ranges(outcome); !completed) {
-    return answer(context.backend.report_store_failure(completed.error()));
+    answer(context.backend.report_store_failure(completed.error()));
+    return;
   }
   pb::TxnResponse response;
   context.fill(*response.mutable_header(), outcome.revision);
@@ -170,7 +187,8 @@ void answer_txn(ServiceContext& context, const AnswerTxn& answer, kv::StoreOutco
 void finish_txn(env::Worker* worker, kv::StoreOutcome outcome,
                 std::function<void(kv::StoreOutcome&)> finish) {
   if (!outcome.view || worker == nullptr) {
-    return finish(outcome);
+    finish(outcome);
+    return;
   }
   worker->run([finish = std::move(finish),
                kept = std::make_shared<kv::StoreOutcome>(std::move(outcome))] { finish(*kept); });
@@ -204,7 +222,8 @@ void read_txn(ServiceContext& context, env::Worker* worker, const TxnCall& txn_c
       [&context, worker, txn_call](const rpc::Status& status, const ClientIdentity& who,
                                    kv::Store* store) {
         if (!status.ok()) {
-          return txn_call.answer(status);
+          txn_call.answer(status);
+          return;
         }
         if (waits_for_room(context, worker, txn_call)) {
           return;
@@ -215,8 +234,9 @@ void read_txn(ServiceContext& context, env::Worker* worker, const TxnCall& txn_c
         const Instant began = context.now();
         auto outcome = store->read(who.caller(), to_request(*txn_call.message));
         if (!outcome || !outcome.value().ok()) {
-          return txn_call.answer(outcome ? status_of(outcome.value().refusal)
-                                         : context.backend.report_store_failure(outcome.error()));
+          txn_call.answer(outcome ? status_of(outcome.value().refusal)
+                                  : context.backend.report_store_failure(outcome.error()));
+          return;
         }
         finish_txn(worker, std::move(outcome.value()),
                    [&context, worker, txn_call, began](kv::StoreOutcome& read) {
@@ -236,18 +256,21 @@ void txn(ServiceContext& context, env::Worker* worker, rpc::Call& call,
   const kv::TxnRequest request = to_request(message);
   if (const auto refusal = kv::check(request, context.limits.max_txn_operations);
       refusal != kv::StoreRefusal::kNone) {
-    return answer(status_of(refusal));
+    answer(status_of(refusal));
+    return;
   }
   if (const rpc::Status status = check_operations(message); !status.ok()) {
-    return answer(status);
+    answer(status);
+    return;
   }
   auto who = identify(context, call, answer);
   if (!who) {
     return;
   }
   if (kv::only_reads(request)) {
-    return read_txn(context, worker,
-                    {std::make_shared<const pb::TxnRequest>(message), std::move(who), answer});
+    read_txn(context, worker,
+             {std::make_shared<const pb::TxnRequest>(message), std::move(who), answer});
+    return;
   }
   propose_as(context, who, request,
              [&context, worker, answer](const rpc::Status& status, kv::StoreOutcome outcome) {
@@ -255,7 +278,8 @@ void txn(ServiceContext& context, env::Worker* worker, rpc::Call& call,
                  raise_no_space_alarm(context);
                }
                if (!status.ok()) {
-                 return answer(status);
+                 answer(status);
+                 return;
                }
                finish_txn(worker, std::move(outcome), [&context, answer](kv::StoreOutcome& done) {
                  answer_txn(context, answer, done);
@@ -276,7 +300,11 @@ void clean_up(ServiceContext& context, const pb::CompactionResponse& response,
         if (!more) {
           return answer(context.backend.report_store_failure(more.error()));
         }
-        more.value() ? clean_up(context, response, answer) : answer(response);
+        if (more.value()) {
+          clean_up(context, response, answer);
+        } else {
+          answer(response);
+        }
       });
 }
 
@@ -295,7 +323,11 @@ void compact(ServiceContext& context, rpc::Call& call, const pb::CompactionReque
         }
         pb::CompactionResponse response;
         context.fill(*response.mutable_header(), outcome.revision);
-        physical ? clean_up(context, response, answer) : answer(response);
+        if (physical) {
+          clean_up(context, response, answer);
+        } else {
+          answer(response);
+        }
       });
 }
 

@@ -50,8 +50,11 @@ void grant(ServiceContext& context, rpc::Call& call, const pb::LeaseGrantRequest
           response.set_id(granted.id);
           response.set_ttl(granted.ttl);
         });
-    message.id() == 0 ? grant_new_lease(context, who, ttl, settled)
-                      : propose_as(context, who, kv::LeaseGrantRequest{message.id(), ttl}, settled);
+    if (message.id() == 0) {
+      grant_new_lease(context, who, ttl, settled);
+    } else {
+      propose_as(context, who, kv::LeaseGrantRequest{message.id(), ttl}, settled);
+    }
   }
 }
 
@@ -108,7 +111,8 @@ void time_to_live(ServiceContext& context, rpc::Call& call,
   ask_leader(context, id, false,
              [&context, answer, who, id, keys](const rpc::Status& status, LeaseTtl time) {
                if (!status.ok()) {
-                 return answer(status);
+                 answer(status);
+                 return;
                }
                respond_to_user(context, who, answer,
                                [id, keys, time](pb::LeaseTimeToLiveResponse& response,
@@ -139,26 +143,30 @@ class KeepAlive final
     if (is_auth_disabled || context_.anonymous_calls.are_permitted) {
       // Renews the lease without a read of the store, because the lease could expire during the
       // read.
-      return renew(context_, request.id(), open_, reply);
+      renew(context_, request.id(), open_, reply);
+      return;
     }
     if (who_->user.empty()) {  // authentication may have been enabled since the stream began
       who_ = identify_client();
     }
     if (!who_->status.ok()) {
-      return reply.finish(who_->status);
+      reply.finish(who_->status);
+      return;
     }
     context_.backend.read_store(
         Freshness::kLocal, [&context = context_, who = who_, id = request.id(), open = open_,
                             reply](const rpc::Status& status, kv::Store* store) {
           if (!status.ok()) {
-            return reply.finish(status);
+            reply.finish(status);
+            return;
           }
           const auto refusal = check_lease_keys(*store, *who, id, kv::PermissionKind::kWrite);
           if (refusal == kv::StoreRefusal::kUserEmpty) {
             context.anonymous_calls.on_refusal();
           }
           if (refusal != kv::StoreRefusal::kNone) {
-            return reply.finish(status_of(refusal));
+            reply.finish(status_of(refusal));
+            return;
           }
           renew(context, id, open, reply);
         });
@@ -185,7 +193,11 @@ class KeepAlive final
                     const std::shared_ptr<OpenRequests>& open, const rpc::Reply& reply) {
     ask_leader(context, id, true,
                [&context, id, open, reply](const rpc::Status& status, LeaseTtl time) {
-                 status.ok() ? respond(context, id, time, open, reply) : reply.finish(status);
+                 if (status.ok()) {
+                   respond(context, id, time, open, reply);
+                 } else {
+                   reply.finish(status);
+                 }
                });
   }
 
@@ -194,7 +206,8 @@ class KeepAlive final
     context.backend.read_store(Freshness::kLocal, [&context, id, time, open, reply](
                                                       const rpc::Status& status, kv::Store* store) {
       if (!status.ok()) {
-        return reply.finish(status);
+        reply.finish(status);
+        return;
       }
       pb::LeaseKeepAliveResponse response;
       context.fill(*response.mutable_header(), store->keys().revision());
@@ -223,7 +236,11 @@ std::int64_t shortest_lease(Duration election_timeout) {
 void handle_lease_requests(PeerRequests& peers, Lessor& lessor) {
   peers.handle<LeaseRequest>(
       [&lessor](NodeId /*from*/, const LeaseRequest& request, const Lessor::Told& respond) {
-        request.renews ? lessor.renew(request.id, respond) : lessor.query(request.id, respond);
+        if (request.renews) {
+          lessor.renew(request.id, respond);
+        } else {
+          lessor.query(request.id, respond);
+        }
       });
 }
 

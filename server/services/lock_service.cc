@@ -33,7 +33,8 @@ void unlock(ServiceContext& context, rpc::Call& call, const v3lockpb::UnlockRequ
   kv::DeleteRangeRequest remove;
   remove.key = message.key();
   if (remove.key.empty()) {
-    return answer(status_of(kv::StoreRefusal::kEmptyKey));
+    answer(status_of(kv::StoreRefusal::kEmptyKey));
+    return;
   }
   if (const auto who = identify(context, call, answer)) {
     propose(context, who, remove, answer,
@@ -74,7 +75,8 @@ class Campaign final
 void proclaim(ServiceContext& context, rpc::Call& call, const election::ProclaimRequest& message,
               const rpc::TypedReply<election::ProclaimResponse>& answer) {
   if (!message.has_leader()) {
-    return answer(status_of(fault::kLeaderKeyMissing));
+    answer(status_of(fault::kLeaderKeyMissing));
+    return;
   }
   const auto who = identify(context, call, answer);
   if (!who) {
@@ -87,10 +89,12 @@ void proclaim(ServiceContext& context, rpc::Call& call, const election::Proclaim
   propose_as(context, who, if_created_at(put.key, message.leader().rev(), {put}),
              [&context, answer](const rpc::Status& status, const kv::StoreOutcome& outcome) {
                if (!status.ok()) {
-                 return answer(status);
+                 answer(status);
+                 return;
                }
                if (!std::get<kv::TxnResponse>(outcome.response).succeeded) {
-                 return answer(status_of(fault::kNotElected));
+                 answer(status_of(fault::kNotElected));
+                 return;
                }
                election::ProclaimResponse response;
                context.fill(*response.mutable_header(), outcome.revision);
@@ -103,7 +107,8 @@ void proclaim(ServiceContext& context, rpc::Call& call, const election::Proclaim
 void resign(ServiceContext& context, rpc::Call& call, const election::ResignRequest& message,
             const rpc::TypedReply<election::ResignResponse>& answer) {
   if (!message.has_leader()) {
-    return answer(status_of(fault::kLeaderKeyMissing));
+    answer(status_of(fault::kLeaderKeyMissing));
+    return;
   }
   if (const auto who = identify(context, call, answer)) {
     kv::DeleteRangeRequest remove;
@@ -163,7 +168,8 @@ class Observe final : public rpc::StreamHandler<election::LeaderRequest, electio
     const rpc::Reply reply = call().reply();
     ClientIdentity who = context_.tokens.identify(call().metadata());
     if (!who.status.ok()) {
-      return call().finish(who.status);
+      call().finish(who.status);
+      return;
     }
     begin_long_wait(reply, request.name());
     number_ = queues_.observe(

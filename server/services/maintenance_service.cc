@@ -67,7 +67,8 @@ void status(ServiceContext& context, rpc::Call& call, const pb::StatusRequest& /
   }
   context.backend.raft_status([&context, who, answer](Result<Status> standing) {
     if (!standing) {
-      return answer(status_of(fault::kStoreFailed));
+      answer(status_of(fault::kStoreFailed));
+      return;
     }
     const auto kept = std::make_shared<const Status>(std::move(standing.value()));
     respond_from_store(context, Freshness::kImmediate, who, answer,
@@ -101,16 +102,17 @@ void alarm(ServiceContext& context, rpc::Call& call, const pb::AlarmRequest& mes
   }
   if (message.action() != pb::AlarmRequest::ACTIVATE &&
       message.action() != pb::AlarmRequest::DEACTIVATE) {
-    return respond_to_user(context, who, answer,
-                           [kind = message.alarm()](pb::AlarmResponse& response,
-                                                    const kv::Store& store, const ClientIdentity&) {
-                             auto alarms = store.settings().alarms();
-                             std::erase_if(alarms, [kind](const kv::Alarm& each) {
-                               return kind != pb::NONE && type_of(each.kind) != kind;
-                             });
-                             fill_alarms(response, alarms);
-                             return rpc::Status{};
-                           });
+    respond_to_user(context, who, answer,
+                    [kind = message.alarm()](pb::AlarmResponse& response, const kv::Store& store,
+                                             const ClientIdentity&) {
+                      auto alarms = store.settings().alarms();
+                      std::erase_if(alarms, [kind](const kv::Alarm& each) {
+                        return kind != pb::NONE && type_of(each.kind) != kind;
+                      });
+                      fill_alarms(response, alarms);
+                      return rpc::Status{};
+                    });
+    return;
   }
   kv::AlarmRequest request;
   request.activate = message.action() == pb::AlarmRequest::ACTIVATE;
@@ -133,7 +135,11 @@ void defragment(ServiceContext& context, Defragmenter& defragmenter, rpc::Call& 
                 const rpc::TypedReply<pb::DefragmentResponse>& answer) {
   run_as_administrator(context, call, answer, [&defragmenter, answer](kv::Store& /*store*/) {
     defragmenter.run([answer](const rpc::Status& status) {
-      status.ok() ? answer(pb::DefragmentResponse{}) : answer(status);
+      if (status.ok()) {
+        answer(pb::DefragmentResponse{});
+      } else {
+        answer(status);
+      }
     });
   });
 }
@@ -143,7 +149,11 @@ void move_leader(ServiceContext& context, rpc::Call& call, const pb::MoveLeaderR
   const NodeId target{message.targetid()};
   run_as_administrator(context, call, answer, [&context, answer, target](kv::Store& /*store*/) {
     move_leadership(context, target, [answer](const rpc::Status& moved) {
-      moved.ok() ? answer(pb::MoveLeaderResponse{}) : answer(moved);
+      if (moved.ok()) {
+        answer(pb::MoveLeaderResponse{});
+      } else {
+        answer(moved);
+      }
     });
   });
 }
@@ -162,7 +172,8 @@ void send_hash(ServiceContext& context, env::Worker& worker, kv::Store& store,
                const rpc::TypedReply<Response>& answer, auto hash_of) {
   auto snapshot = store.view();
   if (!snapshot) {
-    return answer(context.backend.report_store_failure(snapshot.error()));
+    answer(context.backend.report_store_failure(snapshot.error()));
+    return;
   }
   worker.run([&context, &worker, answer, hash_of, view = std::move(snapshot.value())] {
     if (answer.over()) {
@@ -173,8 +184,9 @@ void send_hash(ServiceContext& context, env::Worker& worker, kv::Store& store,
     const auto hash = hash_of(view, response);
     context.backend.stats().worked(MachineWork::kHash, worker.now() - begun);
     if (!hash) {
-      return answer(worker.ending().load() ? status_of(fault::kStopped)
-                                           : context.backend.report_store_failure(hash.error()));
+      answer(worker.ending().load() ? status_of(fault::kStopped)
+                                    : context.backend.report_store_failure(hash.error()));
+      return;
     }
     context.fill(*response.mutable_header(), view.revision);
     response.set_hash(folded(hash.value()));
@@ -187,7 +199,8 @@ void hash_kv(ServiceContext& context, env::Worker& worker, rpc::Call& call,
   const std::int64_t asked = message.revision();
   run_as_administrator(context, call, answer, [&context, &worker, answer, asked](kv::Store& store) {
     if (const auto refusal = store.check_hashable(asked); refusal != kv::StoreRefusal::kNone) {
-      return answer(status_of(refusal));
+      answer(status_of(refusal));
+      return;
     }
     send_hash(context, worker, store, answer, [&worker, asked](const auto& view, auto& response) {
       response.set_compact_revision(view.compacted);
@@ -213,19 +226,23 @@ void move_leadership(ServiceContext& context, NodeId target,
   Backend& backend = context.backend;
   backend.raft_status([&backend, target, done = std::move(done)](const Result<Status>& standing) {
     if (!standing || standing.value().at.role != Role::kLeader) {
-      return done(status_of(fault::kNotLeader));
+      done(status_of(fault::kNotLeader));
+      return;
     }
     const auto& voters = standing.value().configuration.voters;
     if (std::ranges::find(voters, target) == voters.end()) {
-      return done(status_of(fault::kBadTransferee));
+      done(status_of(fault::kBadTransferee));
+      return;
     }
     if (target == backend.self()) {
-      return done({});
+      done({});
+      return;
     }
     backend.transfer(target,
                      [&backend, done, term = standing.value().at.term](const Outcome& outcome) {
                        if (!outcome.done()) {
-                         return done(status_of(fault::kTransferTimedOut));
+                         done(status_of(fault::kTransferTimedOut));
+                         return;
                        }
                        // The Raft driver reports this outcome, so this runs on the event loop.
                        backend.stats().leaders().set_end(term, quoratepb::LeaderChange::MOVED);

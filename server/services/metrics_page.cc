@@ -411,22 +411,29 @@ void show_error(const rpc::Reply& reply, const std::string& why) {
 void show(const Sources& from, const rpc::Reply& reply) {
   constexpr int kMostRunning = 32;  // more would delay the commands of other clients
   if (from.running.use_count() > kMostRunning) {
-    return show_error(reply, "too many requests for this page are running; try again later\n");
+    show_error(reply, "too many requests for this page are running; try again later\n");
+    return;
   }
   from.context.backend.raft_status([from, reply](Result<Status> standing) {
     if (!standing) {
-      return show_error(reply, standing.error().message);
+      show_error(reply, standing.error().message);
+      return;
     }
     const ServerStats& stats = from.context.backend.stats();
     if (stats.store_is_full() || stats.is_fenced()) {
-      return show_page(from, reply, standing.value(), {});
+      show_page(from, reply, standing.value(), {});
+      return;
     }
     from.context.backend.read_and_continue(
         Freshness::kImmediate, [from, reply, known = std::move(standing.value())](
                                    const rpc::Status& status, const kv::Store* store) {
           const auto stored = status.ok() ? std::optional{look_at(*store)} : std::nullopt;
           return [from, reply, known, status, stored] {
-            stored ? show_page(from, reply, known, stored) : show_error(reply, status.message);
+            if (stored) {
+              show_page(from, reply, known, stored);
+            } else {
+              show_error(reply, status.message);
+            }
           };
         });
   });

@@ -44,13 +44,15 @@ std::string json_of_member(const pb::Member& member) {
 void describe_members(ServiceContext& context, const std::function<void(std::string)>& done) {
   context.backend.raft_status([&context, done](const Result<Status>& raft) {
     if (!raft || context.backend.stats().store_is_full()) {
-      return done({});
+      done({});
+      return;
     }
     context.backend.read_store(Freshness::kImmediate, [&context, done, raft = raft.value()](
                                                           const rpc::Status& status,
                                                           kv::Store* store) {
       if (!status.ok()) {
-        return done({});
+        done({});
+        return;
       }
       done(json_array(members_of(raft, store->settings(), context.peers_use_tls), json_of_member));
     });
@@ -89,7 +91,8 @@ class PeerPageStream final : public env::Stream, private env::StreamEvents {
   void closed(const Error& why) override { events_->closed(why); }
   void received(std::string_view bytes) override {
     if (protocol_ == Protocol::kOther) {
-      return events_->received(bytes);
+      events_->received(bytes);
+      return;
     }
     if (protocol_ == Protocol::kHttp) {
       return;  // the headers of the request do not matter

@@ -61,7 +61,8 @@ class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
                   [self = shared_from_this()](const rpc::Status& status, const ClientIdentity& who,
                                               kv::Store* store) {
                     if (!status.ok()) {
-                      return self->reply_.finish(status);
+                      self->reply_.finish(status);
+                      return;
                     }
                     self->plan_part(who, *store);
                   });
@@ -84,7 +85,8 @@ class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
     kv::RangePlan plan;
     const auto refusal = store.plan(who.caller(), next_request(), plan, remaining);
     if (refusal != kv::StoreRefusal::kNone) {
-      return reply_.finish(status_of(refusal));
+      reply_.finish(status_of(refusal));
+      return;
     }
     if (!count_) {
       count_ = plan.response.count;
@@ -92,7 +94,8 @@ class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
     }
     auto view = store.view();
     if (!view) {
-      return reply_.finish(context_.backend.report_store_failure(view.error()));
+      reply_.finish(context_.backend.report_store_failure(view.error()));
+      return;
     }
     worker_.run(
         [self = shared_from_this(), plan = std::move(plan),
@@ -102,14 +105,16 @@ class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
   // Reads as many values as fit into a part, and sends them. Runs on the worker.
   void read_part(kv::RangePlan plan, const kv::StoreView& view) {
     if (reply_.over() || !reply_.has_room()) {  // other calls may have used the room meanwhile
-      return on_idle_();
+      on_idle_();
+      return;
     }
     kv::ReadBudget budget{plan.missing.size(), kBytesPerPart};
     const auto fetched = kv::fetch_first(plan, budget, [&view](kv::Revision revision) {
       return kv::read_record(*view.engine, revision);
     });
     if (!fetched) {
-      return reply_.finish(context_.backend.report_store_failure(fetched.error()));
+      reply_.finish(context_.backend.report_store_failure(fetched.error()));
+      return;
     }
     pb::RangeStreamResponse message;
     pb::RangeResponse& part = *message.mutable_range_response();
@@ -124,7 +129,8 @@ class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
     if (has_more && sent_ != request_.limit()) {
       request_.set_key(part.kvs().rbegin()->key() + '\0');  // the smallest key after this part
       reply_.send_paced(rpc::encode(message));
-      return on_idle_();
+      on_idle_();
+      return;
     }
     context_.fill(*part.mutable_header(), revision_);
     part.set_more(has_more);
@@ -155,10 +161,12 @@ class RangeStream final : public rpc::StreamHandler<pb::RangeRequest, pb::RangeS
   void on_request(const pb::RangeRequest& request) override {
     auto who = std::make_shared<const ClientIdentity>(context_.tokens.identify(call().metadata()));
     if (!who->status.ok()) {
-      return call().finish(who->status);
+      call().finish(who->status);
+      return;
     }
     if (const rpc::Status status = check_streamed_range(to_request(request)); !status.ok()) {
-      return call().finish(status);
+      call().finish(status);
+      return;
     }
     const auto on_idle = [this, &loop = loop_, reply = call().reply()] {
       loop.post([this, reply] {

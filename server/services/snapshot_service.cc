@@ -25,7 +25,8 @@ class SnapshotCall final : public rpc::StreamHandler<pb::SnapshotRequest, pb::Sn
   void on_request(const pb::SnapshotRequest& /*request*/) override {
     auto who = std::make_shared<ClientIdentity>(context_.tokens.identify(call().metadata()));
     if (!who->status.ok()) {
-      return call().finish(who->status);
+      call().finish(who->status);
+      return;
     }
     context_.backend.read_store(
         Freshness::kLocal, [&context = context_, &streams = streams_, who, reply = call().reply()](
@@ -38,8 +39,11 @@ class SnapshotCall final : public rpc::StreamHandler<pb::SnapshotRequest, pb::Sn
             return reply.finish(status_of(refusal));
           }
           auto view = store->view();
-          view ? streams.open(std::move(view.value()), store->keys().bytes(), reply)
-               : reply.finish(context.backend.report_store_failure(view.error()));
+          if (view) {
+            streams.open(std::move(view.value()), store->keys().bytes(), reply);
+          } else {
+            reply.finish(context.backend.report_store_failure(view.error()));
+          }
         });
   }
 

@@ -16,7 +16,8 @@ class SnapshotServiceTest : public ServiceTest {
   void put(const std::string& key, std::size_t bytes) {
     const std::string value(bytes, 'v');
     kv::PutRequest request;
-    request.key = key, request.value = value;
+    request.key = key;
+    request.value = value;
     backend.propose({{}, request}, [](const rpc::Status&, const kv::StoreOutcome&) {});
   }
   // Takes a snapshot, and returns all messages that the client received.

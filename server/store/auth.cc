@@ -286,10 +286,14 @@ StoreRefusal Auth::changed() {
 
 // Defines how users and roles are encoded in the storage engine.
 void layout(auto& io, Is<Auth::User> auto& v) {
-  io("password_hash", v.password_hash), io("no_password", v.no_password), io("roles", v.roles);
+  io("password_hash", v.password_hash);
+  io("no_password", v.no_password);
+  io("roles", v.roles);
 }
 void layout(auto& io, Is<Permission> auto& v) {
-  io("kind", v.kind), io("key", v.key), io("range_end", v.range_end);
+  io("kind", v.kind);
+  io("key", v.key);
+  io("range_end", v.range_end);
 }
 
 namespace {
@@ -326,7 +330,8 @@ Result<void> Auth::load(const EngineReader& engine) {
   }
   if (stored.value()) {
     wire::Decoder in{*stored.value(), "auth"};
-    in("enabled", enabled_), in("revision", revision_);
+    in("enabled", enabled_);
+    in("revision", revision_);
     in.expect_end();
     if (in.failed()) {
       return corrupt(in.error().message);

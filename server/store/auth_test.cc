@@ -50,7 +50,8 @@ class AuthTest : public ::testing::Test {
   }
   static RangeRequest range(std::string_view key, std::string_view end = {}) {
     RangeRequest request;
-    request.key = key, request.range_end = end;
+    request.key = key;
+    request.range_end = end;
     return request;
   }
   StoreFixture fixture_;

@@ -118,7 +118,8 @@ Result<ArchiveReader> ArchiveReader::open(std::uint64_t size, ReadFunction read)
                    ", but this program supports only format " + std::to_string(kArchiveFormat) +
                    "; use the version of quorate that created it, or a newer one");
   }
-  in("revision", reader.head_.revision), in("compacted", reader.head_.compacted);
+  in("revision", reader.head_.revision);
+  in("compacted", reader.head_.compacted);
   in("version", reader.head_.version);
   in.expect_end();
   if (first.value().kind != kHeadBlock || in.failed()) {

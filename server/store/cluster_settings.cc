@@ -31,8 +31,10 @@ Result<void> ClusterSettings::load(const EngineReader& engine) {
   }
   if (stored.value()) {
     wire::Decoder in{*stored.value(), "settings"};
-    in("major", version_.major), in("minor", version_.minor);
-    in("commands", version_.commands), in("quota", quota_);
+    in("major", version_.major);
+    in("minor", version_.minor);
+    in("commands", version_.commands);
+    in("quota", quota_);
     in.expect_end();
     if (in.failed()) {
       return corrupt(in.error().message);
@@ -94,7 +96,8 @@ void ClusterSettings::set_quota(const QuotaRequest& request) {
 void ClusterSettings::set_fact(const FactRequest& request) {
   if (request.value.empty()) {
     facts_.erase(std::string{request.name});
-    return pending_.remove(fact_key(request.name));
+    pending_.remove(fact_key(request.name));
+    return;
   }
   facts_[std::string{request.name}] = request.value;
   pending_.put(fact_key(request.name), request.value);

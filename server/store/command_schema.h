@@ -21,77 +21,130 @@ constexpr std::uint8_t last_of(PermissionKind) { return 2; }
 // ---- Requests on keys
 
 void layout(auto& io, Is<PutRequest> auto& v) {
-  io("key", v.key), io("value", v.value), io("lease", v.lease), io("prev_kv", v.prev_kv);
-  io("ignore_value", v.ignore_value), io("ignore_lease", v.ignore_lease);
+  io("key", v.key);
+  io("value", v.value);
+  io("lease", v.lease);
+  io("prev_kv", v.prev_kv);
+  io("ignore_value", v.ignore_value);
+  io("ignore_lease", v.ignore_lease);
 }
 void layout(auto& io, Is<DeleteRangeRequest> auto& v) {
-  io("key", v.key), io("range_end", v.range_end), io("prev_kv", v.prev_kv);
+  io("key", v.key);
+  io("range_end", v.range_end);
+  io("prev_kv", v.prev_kv);
 }
 void layout(auto& io, Is<RangeRequest> auto& v) {
-  io("key", v.key), io("range_end", v.range_end), io("limit", v.limit);
-  io("revision", v.revision), io("sort_order", v.sort_order), io("sort_target", v.sort_target);
-  io("keys_only", v.keys_only), io("count_only", v.count_only);
-  io("min_mod_revision", v.min_mod_revision), io("max_mod_revision", v.max_mod_revision);
+  io("key", v.key);
+  io("range_end", v.range_end);
+  io("limit", v.limit);
+  io("revision", v.revision);
+  io("sort_order", v.sort_order);
+  io("sort_target", v.sort_target);
+  io("keys_only", v.keys_only);
+  io("count_only", v.count_only);
+  io("min_mod_revision", v.min_mod_revision);
+  io("max_mod_revision", v.max_mod_revision);
   io("min_create_revision", v.min_create_revision);
   io("max_create_revision", v.max_create_revision);
 }
 void layout(auto& io, Is<Compare> auto& v) {
-  io("key", v.key), io("range_end", v.range_end), io("result", v.result);
-  io("target", v.target), io("number", v.number), io("value", v.value);
+  io("key", v.key);
+  io("range_end", v.range_end);
+  io("result", v.result);
+  io("target", v.target);
+  io("number", v.number);
+  io("value", v.value);
 }
 void layout(auto& io, Is<TxnRequest> auto& v) {
-  io("compare", v.compare), io("success", v.success), io("failure", v.failure);
+  io("compare", v.compare);
+  io("success", v.success);
+  io("failure", v.failure);
 }
 void layout(auto& io, Is<RequestOp> auto& v) { io("request", v.request); }
 void layout(auto& io, Is<CompactRequest> auto& v) { io("revision", v.revision); }
 
 // ---- Leases and alarms
 
-void layout(auto& io, Is<LeaseGrantRequest> auto& v) { io("id", v.id), io("ttl", v.ttl); }
+void layout(auto& io, Is<LeaseGrantRequest> auto& v) {
+  io("id", v.id);
+  io("ttl", v.ttl);
+}
 void layout(auto& io, Is<LeaseRevokeRequest> auto& v) { io("id", v.id); }
-void layout(auto& io, Is<LeaseRemaining> auto& v) { io("id", v.id), io("ttl", v.ttl); }
+void layout(auto& io, Is<LeaseRemaining> auto& v) {
+  io("id", v.id);
+  io("ttl", v.ttl);
+}
 void layout(auto& io, Is<LeaseCheckpointRequest> auto& v) { io("leases", v.leases); }
-void layout(auto& io, Is<Alarm> auto& v) { io("member", v.member), io("kind", v.kind); }
+void layout(auto& io, Is<Alarm> auto& v) {
+  io("member", v.member);
+  io("kind", v.kind);
+}
 void layout(auto& io, Is<AlarmRequest> auto& v) {
-  io("activate", v.activate), io("alarm", v.alarm);
+  io("activate", v.activate);
+  io("alarm", v.alarm);
 }
 
 // ---- Users, roles and permissions
 
 void layout(auto& /*io*/, Is<AuthEnableRequest> auto& /*v*/) {}
 void layout(auto& /*io*/, Is<AuthDisableRequest> auto& /*v*/) {}
-void layout(auto& io, Is<AuthenticateRequest> auto& v) { io("user", v.user), io("token", v.token); }
+void layout(auto& io, Is<AuthenticateRequest> auto& v) {
+  io("user", v.user);
+  io("token", v.token);
+}
 void layout(auto& io, Is<UserAddRequest> auto& v) {
-  io("name", v.name), io("password_hash", v.password_hash), io("no_password", v.no_password);
+  io("name", v.name);
+  io("password_hash", v.password_hash);
+  io("no_password", v.no_password);
 }
 void layout(auto& io, Is<UserDeleteRequest> auto& v) { io("name", v.name); }
 void layout(auto& io, Is<UserChangePasswordRequest> auto& v) {
-  io("name", v.name), io("password_hash", v.password_hash);
+  io("name", v.name);
+  io("password_hash", v.password_hash);
 }
-void layout(auto& io, Is<UserGrantRoleRequest> auto& v) { io("user", v.user), io("role", v.role); }
-void layout(auto& io, Is<UserRevokeRoleRequest> auto& v) { io("user", v.user), io("role", v.role); }
+void layout(auto& io, Is<UserGrantRoleRequest> auto& v) {
+  io("user", v.user);
+  io("role", v.role);
+}
+void layout(auto& io, Is<UserRevokeRoleRequest> auto& v) {
+  io("user", v.user);
+  io("role", v.role);
+}
 void layout(auto& io, Is<RoleAddRequest> auto& v) { io("name", v.name); }
 void layout(auto& io, Is<RoleDeleteRequest> auto& v) { io("name", v.name); }
 void layout(auto& io, Is<RoleGrantPermissionRequest> auto& v) {
-  io("role", v.role), io("given", v.given), io("kind", v.kind), io("key", v.key);
+  io("role", v.role);
+  io("given", v.given);
+  io("kind", v.kind);
+  io("key", v.key);
   io("range_end", v.range_end);
 }
 void layout(auto& io, Is<RoleRevokePermissionRequest> auto& v) {
-  io("role", v.role), io("key", v.key), io("range_end", v.range_end);
+  io("role", v.role);
+  io("key", v.key);
+  io("range_end", v.range_end);
 }
 
 // ---- Settings, and the command itself
 
 void layout(auto& io, Is<ClusterVersionRequest> auto& v) {
-  io("major", v.major), io("minor", v.minor), io("commands", v.commands);
+  io("major", v.major);
+  io("minor", v.minor);
+  io("commands", v.commands);
 }
 void layout(auto& io, Is<QuotaRequest> auto& v) { io("bytes", v.bytes); }
-void layout(auto& io, Is<FactRequest> auto& v) { io("name", v.name), io("value", v.value); }
+void layout(auto& io, Is<FactRequest> auto& v) {
+  io("name", v.name);
+  io("value", v.value);
+}
 void layout(auto& io, Is<Caller> auto& v) {
-  io("server", v.server), io("user", v.user), io("auth_revision", v.auth_revision);
+  io("server", v.server);
+  io("user", v.user);
+  io("auth_revision", v.auth_revision);
 }
 void layout(auto& io, Is<StoreCommand> auto& v) {
-  io("caller", v.caller), io("request", v.request);
+  io("caller", v.caller);
+  io("request", v.request);
 }
 
 }  // namespace quorate::kv

@@ -178,19 +178,33 @@ class DifferentialTest final : public ApplyListener {
   void step() {
     switch (requests_.random.below(12)) {
       case 0:
-        return clean();
+        clean();
+        return;
       case 1:
-        return flush();
+        flush();
+        return;
       case 2:
-        return requests_.random.one_in(3) ? crash() : compare_history();
+        if (requests_.random.one_in(3)) {
+          crash();
+        } else {
+          compare_history();
+        }
+        return;
       case 3:
-        return requests_.random.one_in(4) ? snapshot() : compare_history();
+        if (requests_.random.one_in(4)) {
+          snapshot();
+        } else {
+          compare_history();
+        }
+        return;
       case 4:
       case 5:
       case 6:
-        return compare_range();
+        compare_range();
+        return;
       default:
-        return apply();
+        apply();
+        return;
     }
   }
 

@@ -41,7 +41,10 @@ std::string digits_of(std::string_view bytes) {
 
 StoreCommand put_with_lease() {
   PutRequest request;
-  request.key = "a", request.value = "1", request.lease = 7, request.prev_kv = true;
+  request.key = "a";
+  request.value = "1";
+  request.lease = 7;
+  request.prev_kv = true;
   return {{}, request};
 }
 

@@ -68,8 +68,11 @@ void KeyIndexBuilder::sort(std::span<Item> items, std::size_t depth, int rounds)
     if (to - from > 1) {
       const bool go_on = std::all_of(
           from, to, [depth](const Item& item) { return item.key->key().size() >= depth; });
-      go_on&& rounds < kMostRounds ? sort({from, to}, depth, rounds + 1)
-                                   : std::sort(from, to, by_key);
+      if (go_on && rounds < kMostRounds) {
+        sort({from, to}, depth, rounds + 1);
+      } else {
+        std::sort(from, to, by_key);
+      }
     }
     from = to;
   }

@@ -58,11 +58,14 @@ void sort_found(std::vector<FoundKey>& found, SortTarget target, SortOrder order
       }
       return;
     case SortTarget::kVersion:
-      return sort_by(found, order, [](const FoundKey& each) { return each.info->version; });
+      sort_by(found, order, [](const FoundKey& each) { return each.info->version; });
+      return;
     case SortTarget::kCreate:
-      return sort_by(found, order, [](const FoundKey& each) { return each.info->create_revision; });
+      sort_by(found, order, [](const FoundKey& each) { return each.info->create_revision; });
+      return;
     case SortTarget::kMod:
-      return sort_by(found, order, [](const FoundKey& each) { return each.info->main; });
+      sort_by(found, order, [](const FoundKey& each) { return each.info->main; });
+      return;
     case SortTarget::kValue:
       return;  // fetch_range() sorts when it has read the values
   }

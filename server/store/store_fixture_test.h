@@ -41,12 +41,15 @@ class StoreFixture {
   }
   StoreOutcome put(std::string_view key, std::string_view value, std::int64_t lease = 0) {
     PutRequest request;
-    request.key = key, request.value = value, request.lease = lease;
+    request.key = key;
+    request.value = value;
+    request.lease = lease;
     return apply(request);
   }
   StoreOutcome erase(std::string_view key, std::string_view range_end = {}) {
     DeleteRangeRequest request;
-    request.key = key, request.range_end = range_end;
+    request.key = key;
+    request.range_end = range_end;
     return apply(request);
   }
   StoreOutcome range(RangeRequest request, Caller caller = {}) {
@@ -57,7 +60,8 @@ class StoreFixture {
   static RangeRequest all() {
     static constexpr std::string_view kZero{"\0", 1};
     RangeRequest request;
-    request.key = kZero, request.range_end = kZero;
+    request.key = kZero;
+    request.range_end = kZero;
     return request;
   }
   // Returns `key=value` for each pair of the response, in order.

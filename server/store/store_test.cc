@@ -29,17 +29,20 @@ const T& response_of(const StoreOutcome& outcome) {
 
 RequestOp put_of(std::string_view key, std::string_view value) {
   PutRequest request;
-  request.key = key, request.value = value;
+  request.key = key;
+  request.value = value;
   return {request};
 }
 RequestOp erase_of(std::string_view key, std::string_view range_end = {}) {
   DeleteRangeRequest request;
-  request.key = key, request.range_end = range_end;
+  request.key = key;
+  request.range_end = range_end;
   return {request};
 }
 RequestOp range_of(std::string_view key, std::int64_t revision = 0) {
   RangeRequest request;
-  request.key = key, request.revision = revision;
+  request.key = key;
+  request.revision = revision;
   return {request};
 }
 TxnRequest txn_of(std::vector<RequestOp> success) { return {{}, std::move(success), {}}; }
@@ -53,7 +56,10 @@ TEST(Store, IsAtRevisionOneWhenItIsEmpty) {
 // Returns a request for the first two keys from `from` on that begin with `k`.
 RangeRequest page_from(std::string_view from, std::int64_t revision) {
   RangeRequest request;
-  request.key = from, request.range_end = "l", request.limit = 2, request.revision = revision;
+  request.key = from;
+  request.range_end = "l";
+  request.limit = 2;
+  request.revision = revision;
   return request;
 }
 
@@ -86,14 +92,17 @@ TEST(Store, ARangeThatEndsBeforeItBeginsIsEmpty) {
   StoreFixture fixture;
   fixture.put("a", "1");
   RangeRequest request;
-  request.key = "b", request.range_end = "a";
+  request.key = "b";
+  request.range_end = "a";
   EXPECT_THAT(fixture.pairs(request), ElementsAre());
 }
 
 TEST(Txn, ComparisonsOfNestedTransactionsSeeTheInitialState) {
   StoreFixture fixture;
   Compare compare;
-  compare.key = "k", compare.target = CompareTarget::kValue, compare.value = "1";
+  compare.key = "k";
+  compare.target = CompareTarget::kValue;
+  compare.value = "1";
   TxnRequest nested{{compare}, {erase_of("z")}, {}};
   const StoreOutcome outcome = fixture.apply(txn_of({put_of("k", "1"), {nested}}));
   const auto& responses = response_of<TxnResponse>(outcome).responses;
@@ -129,14 +138,16 @@ TEST(Txn, IfOneOperationIsRefusedNoneIsExecuted) {
 TEST(Txn, AComparisonOfAValueIsFalseIfTheKeyDoesNotExist) {
   StoreFixture fixture;
   Compare compare;
-  compare.key = "no", compare.target = CompareTarget::kValue;
+  compare.key = "no";
+  compare.target = CompareTarget::kValue;
   for (const auto result : {CompareResult::kEqual, CompareResult::kNotEqual, CompareResult::kLess,
                             CompareResult::kGreater}) {
     compare.result = result;
     const StoreOutcome outcome = fixture.apply(TxnRequest{{compare}, {}, {}});
     EXPECT_FALSE(response_of<TxnResponse>(outcome).succeeded);
   }
-  compare.target = CompareTarget::kLease, compare.result = CompareResult::kEqual;
+  compare.target = CompareTarget::kLease;
+  compare.result = CompareResult::kEqual;
   const StoreOutcome outcome = fixture.apply(TxnRequest{{compare}, {}, {}});
   EXPECT_TRUE(response_of<TxnResponse>(outcome).succeeded);
 }
@@ -298,7 +309,8 @@ TEST(Compaction, AKeyDeletedAndPutInOneRevisionCountsTheSameOnEveryMember) {
   fixture.apply(CompactRequest{3});
   const std::uint64_t bytes = fixture.store().keys().bytes();
   HistoryRequest request;
-  request.key = "b", request.from = {3, 0};
+  request.key = "b";
+  request.from = {3, 0};
   const auto told = [&] {
     return read_history(fixture.store().view().value(), request).value().events.size();
   };

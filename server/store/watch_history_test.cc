@@ -34,7 +34,8 @@ std::vector<std::string> lines_of(const std::vector<ChangeEvent>& events) {
 
 HistoryRequest all_from(std::int64_t revision) {
   HistoryRequest request;
-  request.key = std::string(1, '\0'), request.range_end = std::string(1, '\0');
+  request.key = std::string(1, '\0');
+  request.range_end = std::string(1, '\0');
   request.from = {revision, 0};
   return request;
 }
@@ -76,7 +77,8 @@ TEST_F(HistoryTest, AChunkNeverEndsWithinARevision) {
 // read for seconds.
 TEST_F(HistoryTest, ChangesOfOtherKeysCountForTheLimitsOfAChunk) {
   HistoryRequest request = all_from(2);
-  request.key = "c", request.range_end = "";
+  request.key = "c";
+  request.range_end = "";
   request.max_bytes = 1;
   const HistoryChunk chunk = read(request);
   EXPECT_THAT(chunk.events, IsEmpty());

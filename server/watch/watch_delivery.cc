@@ -95,7 +95,8 @@ std::optional<std::map<WatchHub::WatchKey, WatchHub::Events>> WatchHub::wanted_o
 void WatchHub::deliver(const Batch& batch) {
   const auto wanted = wanted_of(batch);
   if (!wanted) {
-    return pause_live_watches(batch.before);
+    pause_live_watches(batch.before);
+    return;
   }
   std::size_t encoded_bytes = 0;
   const Watch* before = nullptr;
@@ -119,7 +120,8 @@ void WatchHub::deliver(const Batch& batch) {
         encoded_bytes += answer.size();
       }
     }
-    before = &watch, had = &events;
+    before = &watch;
+    had = &events;
     send(watch, answers, events.size());
   }
 }

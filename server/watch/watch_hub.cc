@@ -72,7 +72,8 @@ void WatchHub::applied(kv::AppliedBatch& applied) {
   }
   if (pending_bytes_.load() > settings_.max_pending_bytes) {
     skips_batches_.store(true);
-    return post([this] { on_batches_skipped(); });
+    post([this] { on_batches_skipped(); });
+    return;
   }
   batch.with_previous = previous_wanted_.load() > 0;
   for (kv::ChangeEvent& event : applied.events) {
@@ -155,10 +156,12 @@ void WatchHub::enqueue(EarlyRequest asked) {
     return;
   }
   if (is_store_ready_) {
-    return answer(asked, at->second);
+    answer(asked, at->second);
+    return;
   }
   if (early_requests_.size() >= kMostEarly) {
-    return at->second.stream.reply.finish(status_of(fault::kTooManyWatches));
+    at->second.stream.reply.finish(status_of(fault::kTooManyWatches));
+    return;
   }
   early_requests_.push_back(std::move(asked));
   wait_for_store();
@@ -254,7 +257,10 @@ void WatchHub::on_store_ready(const rpc::Status& status) {
       status == status_of(fault::kNoLeader) || status == status_of(fault::kTimedOut);
   if (nobody_leads) {
     is_checking_store_ = false;
-    return early_requests_.empty() ? void() : wait_for_store();
+    if (!early_requests_.empty()) {
+      wait_for_store();
+    }
+    return;
   }
   for (std::size_t i = 0; i < kWatchesAtOnce && !early_requests_.empty(); ++i) {
     EarlyRequest asked = std::move(early_requests_.front());
@@ -271,14 +277,17 @@ void WatchHub::on_store_ready(const rpc::Status& status) {
 
 void WatchHub::create(StreamId stream, OpenStream& open, const pb::WatchCreateRequest& request) {
   if (request.start_revision() < 0) {
-    return refuse_in_turn(stream, status_of(kv::StoreRefusal::kCompacted).message);
+    refuse_in_turn(stream, status_of(kv::StoreRefusal::kCompacted).message);
+    return;
   }
   if (holds_nothing(request.key(), request.range_end())) {
-    return refuse_in_turn(stream, status_of(fault::kWatchRangeEmpty).message);
+    refuse_in_turn(stream, status_of(fault::kWatchRangeEmpty).message);
+    return;
   }
   std::int64_t id = request.watch_id();
   if (std::max(watches_.size(), key_bytes_ / kKeyBytesPerWatch) >= settings_.max_watches) {
-    return refuse_in_turn(stream, reason_of(status_of(fault::kTooManyWatches)));
+    refuse_in_turn(stream, reason_of(status_of(fault::kTooManyWatches)));
+    return;
   }
   if (id == 0) {
     while (open.watches.contains(open.last_id)) {
@@ -286,7 +295,8 @@ void WatchHub::create(StreamId stream, OpenStream& open, const pb::WatchCreateRe
     }
     id = open.last_id++;
   } else if (open.watches.contains(id)) {
-    return refuse_in_turn(stream, status_of(fault::kWatchIdTaken).message);
+    refuse_in_turn(stream, status_of(fault::kWatchIdTaken).message);
+    return;
   }
   const WatchKey key = ++last_key_;
   Watch& watch = watches_[key];
@@ -347,7 +357,11 @@ void WatchHub::cancel(WatchKey key, std::int64_t compacted, const std::string& r
 
 void WatchHub::end(WatchKey key, const std::string& reason) {
   Watch& watch = watches_.at(key);
-  watch.announced ? cancel(key, 0, reason) : static_cast<void>(watch.ended_for = reason);
+  if (watch.announced) {
+    cancel(key, 0, reason);
+  } else {
+    watch.ended_for = reason;
+  }
 }
 
 void WatchHub::forget(WatchKey key) {
@@ -427,7 +441,8 @@ void WatchHub::on_snapshot(const SnapshotResult& viewed) {
   }
   if (!viewed.status.ok()) {
     waiting_.clear();
-    return end_all(viewed.status);
+    end_all(viewed.status);
+    return;
   }
   revision_ = std::max(revision_, viewed.view.revision);
   for (const WaitingWatch& viewer : viewed.viewers) {
@@ -448,10 +463,12 @@ void WatchHub::start_watch(WatchKey key, const WaitingWatch& viewer, const kv::S
   OpenStream& open = streams_.at(watch.stream);
   if (!viewer.status.ok() && !watch.announced) {
     refuse(open, reason_of(viewer.status));
-    return forget(key);
+    forget(key);
+    return;
   }
   if (!viewer.status.ok()) {
-    return cancel(key, 0, reason_of(viewer.status));
+    cancel(key, 0, reason_of(viewer.status));
+    return;
   }
   if (!watch.announced) {
     pb::WatchResponse response = response_of(watch.id);
@@ -459,7 +476,8 @@ void WatchHub::start_watch(WatchKey key, const WaitingWatch& viewer, const kv::S
     open.stream.reply.send(rpc::encode(response));
     watch.announced = true;
     if (watch.ended_for) {
-      return cancel(key, 0, *watch.ended_for);
+      cancel(key, 0, *watch.ended_for);
+      return;
     }
     watch.last_sent = env_.now();
     if (watch.next.main == 0) {
@@ -486,18 +504,24 @@ void WatchHub::catch_up(WatchKey key, Watch& watch) {
     watch.view.reset();  // the client may take long, and a snapshot keeps compacted data alive
     behind_.push_back(key);
   } else if (!std::exchange(watch.may_join, false) || !join(watch)) {
-    watch.view ? read_history(key, watch) : request_snapshot(key, watch);
+    if (watch.view) {
+      read_history(key, watch);
+    } else {
+      request_snapshot(key, watch);
+    }
   }
 }
 
 void WatchHub::read_history(WatchKey key, Watch& watch) {
   ++reads_;
   kv::HistoryRequest request = history_from(watch.next);
-  request.no_put = watch.no_put, request.no_delete = watch.no_delete;
+  request.no_put = watch.no_put;
+  request.no_delete = watch.no_delete;
   request.prev_kv = watch.prev_kv;
   reader_.run(
       [this, key, request, first = watch.key, end = watch.range_end, view = *watch.view]() mutable {
-        request.key = first, request.range_end = end;
+        request.key = first;
+        request.range_end = end;
         post([this, read = HistoryResult{key, kv::read_history(view, request)}] {
           on_history_read(read);
         });
@@ -520,10 +544,12 @@ void WatchHub::on_history_read(const HistoryResult& read) {
   }
   const auto& chunk = read.chunk;
   if (!chunk) {
-    return end_all(context_.backend.report_store_failure(chunk.error()));
+    end_all(context_.backend.report_store_failure(chunk.error()));
+    return;
   }
   if (chunk.value().compacted) {
-    return cancel(key, watch.view->compacted, {});
+    cancel(key, watch.view->compacted, {});
+    return;
   }
   Events events;
   for (const kv::ChangeEvent& event : chunk.value().events) {
@@ -619,7 +645,8 @@ void WatchHub::on_permissions_checked(const PermissionResult& ruled) {
     return;
   }
   if (!ruled.status.ok()) {
-    return end_all(ruled.status);
+    end_all(ruled.status);
+    return;
   }
   const std::string reason = reason_of(status_of(kv::StoreRefusal::kPermissionDenied));
   for (const WatchKey key : ruled.denied) {

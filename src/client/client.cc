@@ -72,8 +72,9 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
   // Passes a call to the actor, or refuses it immediately. Thread-safe.
   void submit(RemoteCall call, const RequestOptions& options, Done&& done) {
     if (!usable_ || call.bytes.size() > kMaxCommandBytes) {
-      return done(refused(Refusal::kInvalid,
-                          usable_ ? "the command is too large" : usable_.error().message));
+      done(refused(Refusal::kInvalid,
+                   usable_ ? "the command is too large" : usable_.error().message));
+      return;
     }
     call.deadline = env_.now() + *Interrupter::deadline_of(
                                      {.deadline = options.deadline.value_or(settings_.deadline)});
@@ -195,7 +196,8 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
       }
       const bool is_command = call.kind == ClientRequestKind::kCommand;
       if (is_command && !session_) {
-        return open_session(now);
+        open_session(now);
+        return;
       }
       if (call.closes_session) {
         call.numbered.bytes = session_->close_command();
@@ -232,8 +234,9 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
   void line_received(net::Frame frame) override {
     auto response = decode_client_message<ClientResponse>(frame, kClientResponseFrame);
     if (!response || unanswered_ == 0) {
-      return line_corrupt(response ? invalid("the node sent a response without a request")
-                                   : response.error());
+      line_corrupt(response ? invalid("the node sent a response without a request")
+                            : response.error());
+      return;
     }
     actor_->wake();
     --unanswered_;
@@ -246,8 +249,9 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
     }
     const bool is_invalid = outcome.fate == Fate::kRefused && outcome.why == Refusal::kInvalid;
     if (!outcome.done() && !is_invalid) {
-      return use_next_node(describe(addresses_[current_]) + " answers " + describe(outcome),
-                           outcome.leader);
+      use_next_node(describe(addresses_[current_]) + " answers " + describe(outcome),
+                    outcome.leader);
+      return;
     }
     searching_since_ = kNever;
     patience_ = std::max(patience_ * 7 / 8, kFirstPatience);
@@ -262,7 +266,8 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
   void on_session_opened(const Outcome& outcome) {
     is_opening_ = false;
     if (!outcome.done()) {
-      return refuse_commands(outcome);
+      refuse_commands(outcome);
+      return;
     }
     auto opened = Session::from_result(outcome.result);
     if (opened) {
@@ -286,14 +291,17 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
   void on_result(Calls::iterator at, Outcome outcome) {
     RemoteCall& call = at->second;
     if (!outcome.done()) {  // another node may have accepted an earlier copy
-      return finish(at, call.may_have_effect ? unknown(outcome.detail) : std::move(outcome));
+      finish(at, call.may_have_effect ? unknown(outcome.detail) : std::move(outcome));
+      return;
     }
     if (call.kind != ClientRequestKind::kCommand || call.closes_session) {
-      return finish(at, std::move(outcome));
+      finish(at, std::move(outcome));
+      return;
     }
     auto result = session_->result(call.numbered.sequence, outcome.result);
     if (result) {
-      return finish(at, done_at(outcome.position, std::move(result.value())));
+      finish(at, done_at(outcome.position, std::move(result.value())));
+      return;
     }
     if (result.error().code == ErrorCode::kNotFound) {
       has_session_ended_ = true;
@@ -396,8 +404,11 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
 ClientBase::ClientBase(const std::vector<std::string>& addresses, const ClientSettings& settings)
     : connector_(new Connector(addresses, settings), [](Connector* connector) {
         const auto close = [connector] { delete connector; };
-        UserCallbackScope::is_active() ? env::start_thread("quorate-close", close).detach()
-                                       : close();
+        if (UserCallbackScope::is_active()) {
+          env::start_thread("quorate-close", close).detach();
+        } else {
+          close();
+        }
       }) {}
 
 void ClientBase::send(std::string request, ClientRequestKind kind, const RequestOptions& options,

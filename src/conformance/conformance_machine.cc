@@ -242,8 +242,9 @@ class MachineSuite {
       there = subject.opened == (end == 0 ? std::string{} : position_at(end)) ? end : there;
     }
     if (there > all().size()) {
-      return findings_.add(check, "open() returned '" + subject.opened +
-                                      "', which is not the position of any batch");
+      findings_.add(check, "open() returned '" + subject.opened +
+                               "', which is not the position of any batch");
+      return;
     }
     Subject twin = fresh();
     twin.apply(all().first(there));

@@ -344,7 +344,8 @@ void check_kills(const StoreUnderTest& tested, const std::string& folder, Findin
     const bool has_begun = writer.has_stored(1);
     const Instant first = env::read_clock();
     if (!has_begun || !writer.has_stored(3)) {
-      return findings.add(kCheck, "store() did not succeed in a process that was forked");
+      findings.add(kCheck, "store() did not succeed in a process that was forked");
+      return;
     }
     // The other kills are spread evenly over the duration of two calls, whatever the store's speed.
     const Duration delay = (env::read_clock() - first) * kill / kKills;
@@ -353,7 +354,8 @@ void check_kills(const StoreUnderTest& tested, const std::string& folder, Findin
     stored += writer.kill();
     const CoreStore::StoredState kept = value_of("load()", open_store(tested, folder)->load());
     if (const std::string wrong = wrong_with(kept, stored); !wrong.empty()) {
-      return findings.add(kCheck, wrong + ", after its process was killed");
+      findings.add(kCheck, wrong + ", after its process was killed");
+      return;
     }
     stored = std::strtoull(kept.state.c_str(), nullptr, 10);
   }

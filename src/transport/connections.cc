@@ -110,13 +110,16 @@ void OutboundConnection::line_opened() {
 void OutboundConnection::line_received(Frame frame) {
   context_.ask_for_turn();
   if (state_ == OutboundState::kGreeting && frame.type == FrameType::kWelcome) {
-    return on_welcome(frame.body);
+    on_welcome(frame.body);
+    return;
   }
   if (state_ == OutboundState::kGreeting && frame.type == FrameType::kRefusal) {
-    return on_refusal(frame.body);
+    on_refusal(frame.body);
+    return;
   }
   if (state_ == OutboundState::kUp && frame.type == FrameType::kPong) {
-    return pong();
+    pong();
+    return;
   }
   if (state_ == OutboundState::kUp && frame.type == FrameType::kReading) {
     unanswered_ = 0;
@@ -135,13 +138,16 @@ void OutboundConnection::on_welcome(const Bytes& body) {
   const auto host = decode_hello(body);
   if (!host) {
     ++context_.counters.malformed;
-    return fail(invalid(name() + ": " + host.error().message));
+    fail(invalid(name() + ": " + host.error().message));
+    return;
   }
   if (const auto refusal = check_accepting_node(hello(), host.value())) {
-    return refuse(*refusal);
+    refuse(*refusal);
+    return;
   }
   if (const auto verdict = context_.events.admit(host.value()); !verdict) {
-    return refuse({RefusalReason::kNotAdmitted, verdict.error().message});
+    refuse({RefusalReason::kNotAdmitted, verdict.error().message});
+    return;
   }
   // admit() may have removed this peer, and so closed the connection.
   if (state_ == OutboundState::kGreeting) {
@@ -153,7 +159,8 @@ void OutboundConnection::on_refusal(const Bytes& body) {
   const auto refusal = decode_refusal(body);
   if (!refusal) {
     ++context_.counters.malformed;
-    return fail(invalid(name() + ": " + refusal.error().message));
+    fail(invalid(name() + ": " + refusal.error().message));
+    return;
   }
   refuse(refusal.value());
 }
@@ -227,13 +234,17 @@ void OutboundConnection::run(Instant now) {
   }
   switch (state_) {
     case OutboundState::kWaiting:
-      return dial();
+      dial();
+      return;
     case OutboundState::kDialing:
-      return fail({ErrorCode::kIo, "cannot connect to " + name() + ": no response"});
+      fail({ErrorCode::kIo, "cannot connect to " + name() + ": no response"});
+      return;
     case OutboundState::kGreeting:
-      return fail({ErrorCode::kIo, name() + " does not respond to the handshake"});
+      fail({ErrorCode::kIo, name() + " does not respond to the handshake"});
+      return;
     case OutboundState::kUp:
-      return ping(now);
+      ping(now);
+      return;
     case OutboundState::kEnded:
       return;
   }
@@ -257,8 +268,9 @@ void OutboundConnection::ping(Instant now) {
   const auto& options = context_.options;
   if (unanswered_ >= options.max_unanswered + round_trip_ / options.ping_interval) {
     ++context_.counters.silent;
-    return fail({ErrorCode::kIo,
-                 name() + " did not answer " + std::to_string(unanswered_) + " consecutive pings"});
+    fail({ErrorCode::kIo,
+          name() + " did not answer " + std::to_string(unanswered_) + " consecutive pings"});
+    return;
   }
   ++unanswered_;
   if (pongs_due_++ == 0) {
@@ -356,10 +368,12 @@ void InboundConnection::end() {
 void InboundConnection::line_received(Frame frame) {
   context_.ask_for_turn();
   if (state_ == InboundState::kUp && is_owners(frame.type)) {
-    return context_.events.received(caller_.from, caller_.channel, std::move(frame));
+    context_.events.received(caller_.from, caller_.channel, std::move(frame));
+    return;
   }
   if (state_ == InboundState::kGreeting) {
-    return hello(frame);
+    hello(frame);
+    return;
   }
   if (state_ == InboundState::kUp) {
     transport_frame(frame);
@@ -383,22 +397,27 @@ void InboundConnection::transport_frame(const Frame& frame) {
 
 void InboundConnection::hello(const Frame& frame) {
   if (frame.type == FrameType::kEnquiry) {
-    return enquiry(frame);
+    enquiry(frame);
+    return;
   }
   if (frame.type != FrameType::kHello) {
-    return give_up("a frame of type " + std::to_string(static_cast<unsigned>(frame.type)) +
-                   " instead of a hello");
+    give_up("a frame of type " + std::to_string(static_cast<unsigned>(frame.type)) +
+            " instead of a hello");
+    return;
   }
   auto caller = decode_hello(frame.body);
   if (!caller) {
-    return refuse({RefusalReason::kMalformed, caller.error().message});
+    refuse({RefusalReason::kMalformed, caller.error().message});
+    return;
   }
   caller_ = std::move(caller.value());
   if (const auto refusal = check_connecting_node(context_.self, caller_)) {
-    return refuse(*refusal);
+    refuse(*refusal);
+    return;
   }
   if (const auto verdict = context_.events.admit(caller_); !verdict) {
-    return refuse({RefusalReason::kNotAdmitted, verdict.error().message});
+    refuse({RefusalReason::kNotAdmitted, verdict.error().message});
+    return;
   }
   if (state_ == InboundState::kGreeting) {
     welcome();
@@ -410,7 +429,8 @@ void InboundConnection::hello(const Frame& frame) {
 void InboundConnection::enquiry(const Frame& frame) {
   const auto report = context_.events.on_discovery_request(frame.body);
   if (!report) {
-    return refuse({RefusalReason::kNotAdmitted, report.error().message});
+    refuse({RefusalReason::kNotAdmitted, report.error().message});
+    return;
   }
   line_.send_frame(FrameType::kReport, false, report.value());
   set_state(InboundState::kLeaving, context_.env.now() + context_.options.greeting_timeout);
@@ -458,7 +478,8 @@ void InboundConnection::run(Instant now) {
     return;
   }
   if (state_ != InboundState::kUp) {
-    return end();
+    end();
+    return;
   }
   // On a slow connection, a large frame can take longer than several ping intervals, and the peer's
   // pings wait behind it. kReading tells the peer that this node is alive.
@@ -472,7 +493,8 @@ void InboundConnection::run(Instant now) {
   // arrives late on a slow connection.
   if (silent_beats_ > 2 * context_.options.max_unanswered) {
     ++context_.counters.silent;
-    return end();
+    end();
+    return;
   }
   set_state(InboundState::kUp, context_.next_beat(now));
 }

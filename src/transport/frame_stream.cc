@@ -37,10 +37,12 @@ void FrameStream::received(std::string_view bytes) {
         owner_.line_received(std::move(frame));
         break;
       case FrameReader::FoundFrame::kNothing:
-        return owner_.line_consumed();
+        owner_.line_consumed();
+        return;
       case FrameReader::FoundFrame::kError:
         close();
-        return owner_.line_corrupt(Error{reader_.error()});
+        owner_.line_corrupt(Error{reader_.error()});
+        return;
     }
   }
 }

@@ -101,7 +101,8 @@ class World {
         return;
       }
       if (listener == listeners.end()) {
-        return close(near, "cannot connect to " + near->peer + ": Connection refused");
+        close(near, "cannot connect to " + near->peer + ": Connection refused");
+        return;
       }
       auto far = std::make_shared<WorldStream::End>();
       far->peer = host + ":" + std::to_string(connects);
@@ -212,7 +213,9 @@ class WorldActor final : public env::Actor {
   ~WorldActor() override { end({}); }
   void end(const Work& last) override {
     *alive_ = false;
-    last ? last() : void();
+    if (last) {
+      last();
+    }
   }
 
   void wake() override { call_at(world_.now()); }

@@ -137,10 +137,12 @@ class Decoder {
   void read(std::variant<T...>& choice) {
     const std::uint64_t type = number();
     if (type >= sizeof...(T)) {
-      return fail("type " + std::to_string(type) + " is unknown; written by a newer Quorate?");
+      fail("type " + std::to_string(type) + " is unknown; written by a newer Quorate?");
+      return;
     }
     if (depth_ > kDeepest) {
-      return fail("is nested too deeply");
+      fail("is nested too deeply");
+      return;
     }
     read_alternative<0>(choice, type);
   }
@@ -148,7 +150,8 @@ class Decoder {
   void read_alternative(std::variant<T...>& choice, std::uint64_t type) {
     if constexpr (I < sizeof...(T)) {
       if (type == I) {
-        return read(choice.template emplace<I>());
+        read(choice.template emplace<I>());
+        return;
       }
       read_alternative<I + 1>(choice, type);
     }

@@ -13,14 +13,17 @@ void layout(Decoder& decoder, Configuration& v) {
   }
   auto decoded = Configuration::decode(encoded);
   if (!decoded) {
-    return decoder.fail(decoded.error().message);
+    decoder.fail(decoded.error().message);
+    return;
   }
   v = std::move(decoded.value());
 }
 
 void layout(Decoder& decoder, Entry& v) {
   const std::string_view start = decoder.rest();
-  decoder("kind", v.kind), decoder("term", v.term), decoder("index", v.index);
+  decoder("kind", v.kind);
+  decoder("term", v.term);
+  decoder("index", v.index);
   decoder("payload", v.payload);
   if (decoder.failed()) {
     return;
@@ -28,7 +31,8 @@ void layout(Decoder& decoder, Entry& v) {
   const std::uint64_t expected = checksum_of(start.substr(0, start.size() - decoder.rest().size()));
   for (unsigned shift = 0; shift < 32; shift += 8) {
     if (decoder.byte() != ((expected >> shift) & 0xffU)) {
-      return decoder.fail("wrong checksum; the entry is corrupt", ErrorCode::kCorrupt);
+      decoder.fail("wrong checksum; the entry is corrupt", ErrorCode::kCorrupt);
+      return;
     }
   }
 }

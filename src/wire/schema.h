@@ -38,10 +38,22 @@ struct ListLimits<TermRun> {
 
 // ---- Values
 
-void layout(auto& io, Is<LogPosition> auto& v) { io("index", v.index), io("term", v.term); }
-void layout(auto& io, Is<TermRun> auto& v) { io("first", v.first), io("term", v.term); }
-void layout(auto& io, Is<ReadTag> auto& v) { io("run_id", v.run_id), io("batch", v.batch); }
-void layout(auto& io, Is<HardState> auto& v) { io("term", v.term), io("vote", v.vote); }
+void layout(auto& io, Is<LogPosition> auto& v) {
+  io("index", v.index);
+  io("term", v.term);
+}
+void layout(auto& io, Is<TermRun> auto& v) {
+  io("first", v.first);
+  io("term", v.term);
+}
+void layout(auto& io, Is<ReadTag> auto& v) {
+  io("run_id", v.run_id);
+  io("batch", v.batch);
+}
+void layout(auto& io, Is<HardState> auto& v) {
+  io("term", v.term);
+  io("vote", v.vote);
+}
 
 // Configuration::encode() defines the bytes and their version. A configuration without members has
 // no bytes.
@@ -56,7 +68,9 @@ void layout(Decoder& decoder, Configuration& v);
 inline auto head_of(const Entry& entry) {
   ArrayWriter<1 + 3 * kMaxVarint> head;
   Encoder encoder{head};
-  encoder("kind", entry.kind), encoder("term", entry.term), encoder("index", entry.index);
+  encoder("kind", entry.kind);
+  encoder("term", entry.term);
+  encoder("index", entry.index);
   head.number(entry.payload.size());
   return head;
 }
@@ -73,7 +87,8 @@ void layout(Encoder<Sink>& io, const Entry& v) {
 void layout(Decoder& decoder, Entry& v);
 
 void layout(auto& io, Is<SnapshotMeta> auto& v) {
-  io("last", v.last), io("configuration", v.configuration);
+  io("last", v.last);
+  io("configuration", v.configuration);
   io("configuration_index", v.configuration_index);
 }
 
@@ -123,31 +138,60 @@ template <>
 inline constexpr std::uint8_t kTypeNumber<Removed> = 20;
 
 void layout(auto& io, Is<PreVote> auto& v) {
-  io("candidate_term", v.candidate_term), io("last", v.last), io("attempt", v.attempt);
+  io("candidate_term", v.candidate_term);
+  io("last", v.last);
+  io("attempt", v.attempt);
 }
 void layout(auto& io, Is<PreVoteAnswer> auto& v) {
-  io("candidate_term", v.candidate_term), io("attempt", v.attempt), io("granted", v.granted);
+  io("candidate_term", v.candidate_term);
+  io("attempt", v.attempt);
+  io("granted", v.granted);
 }
-void layout(auto& io, Is<RequestVote> auto& v) { io("last", v.last), io("handover", v.handover); }
+void layout(auto& io, Is<RequestVote> auto& v) {
+  io("last", v.last);
+  io("handover", v.handover);
+}
 void layout(auto& io, Is<VoteAnswer> auto& v) { io("granted", v.granted); }
 void layout(auto& io, Is<Append> auto& v) {
-  io("prev", v.prev), io("commit", v.commit), io("round", v.round), io("entries", v.entries);
+  io("prev", v.prev);
+  io("commit", v.commit);
+  io("round", v.round);
+  io("entries", v.entries);
 }
-void layout(auto& io, Is<AppendAccepted> auto& v) { io("match", v.match), io("round", v.round); }
+void layout(auto& io, Is<AppendAccepted> auto& v) {
+  io("match", v.match);
+  io("round", v.round);
+}
 void layout(auto& io, Is<AppendRejected> auto& v) {
-  io("prev", v.prev), io("last", v.last), io("runs", v.runs), io("round", v.round);
+  io("prev", v.prev);
+  io("last", v.last);
+  io("runs", v.runs);
+  io("round", v.round);
 }
-void layout(auto& io, Is<Heartbeat> auto& v) { io("commit", v.commit), io("round", v.round); }
+void layout(auto& io, Is<Heartbeat> auto& v) {
+  io("commit", v.commit);
+  io("round", v.round);
+}
 void layout(auto& io, Is<HeartbeatAnswer> auto& v) { io("round", v.round); }
 void layout(auto& io, Is<InstallSnapshot> auto& v) {
-  io("snapshot", v.snapshot), io("round", v.round);
+  io("snapshot", v.snapshot);
+  io("round", v.round);
 }
-void layout(auto& io, Is<SnapshotAccepted> auto& v) { io("match", v.match), io("round", v.round); }
+void layout(auto& io, Is<SnapshotAccepted> auto& v) {
+  io("match", v.match);
+  io("round", v.round);
+}
 void layout(auto& /*io*/, Is<StaleTerm> auto& /*v*/) {}
 void layout(auto& io, Is<TryLater> auto& v) { io("round", v.round); }
 void layout(auto& /*io*/, Is<TimeoutNow> auto& /*v*/) {}
-void layout(auto& io, Is<ReadIndex> auto& v) { io("tag", v.tag), io("lease", v.lease); }
-void layout(auto& io, Is<ReadIndexAnswer> auto& v) { io("tag", v.tag), io("index", v.index); }
+void layout(auto& io, Is<ReadIndex> auto& v) {
+  io("tag", v.tag);
+  io("lease", v.lease);
+}
+void layout(auto& io, Is<ReadIndexAnswer> auto& v) {
+  io("tag", v.tag);
+  io("index", v.index);
+}
 void layout(auto& io, Is<ReadIndexRefused> auto& v) { io("tag", v.tag); }
 void layout(auto& io, Is<Quiesce> auto& v) { io("last", v.last); }
 void layout(auto& /*io*/, Is<Wake> auto& /*v*/) {}

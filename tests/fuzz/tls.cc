@@ -50,9 +50,11 @@ void run_step(unsigned how, std::size_t size, std::string_view bytes, Side& from
   std::string& waiting = from.wire->sent;
   switch (how >> 1U & 3U) {
     case 0:
-      return to.receive(std::exchange(waiting, {}), size + 1);
+      to.receive(std::exchange(waiting, {}), size + 1);
+      return;
     case 1:
-      return to.receive(bytes, bytes.size());
+      to.receive(bytes, bytes.size());
+      return;
     case 2:
       for (std::size_t i = 0; i < bytes.size() && !waiting.empty(); ++i) {
         waiting[((how >> 3U) * waiting.size() / 32 + i) % waiting.size()] ^= bytes[i];

@@ -24,7 +24,11 @@ class ImmediateActor final : public env::Actor {
       is_running_ = false;
     }
   }
-  void end(const Work& last) override { last ? last() : void(); }
+  void end(const Work& last) override {
+    if (last) {
+      last();
+    }
+  }
   void alarm(Instant /*at*/) override {}
   std::unique_ptr<env::Stream> connect(const env::Address& /*to*/) override { return nullptr; }
   Result<std::unique_ptr<env::Listener>> listen(const env::Address& /*at*/,

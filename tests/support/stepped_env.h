@@ -33,7 +33,11 @@ class SteppedEnv final : public env::Env {
   struct SteppedActor final : env::Actor {
     SteppedActor(int& wakes, Instant& next) : wakes(wakes), next(next) {}
     void wake() override { ++wakes; }
-    void end(const Work& last) override { last ? last() : void(); }
+    void end(const Work& last) override {
+      if (last) {
+        last();
+      }
+    }
     void alarm(Instant at) override { next = at; }
     std::unique_ptr<env::Stream> connect(const env::Address& /*to*/) override { return nullptr; }
     Result<std::unique_ptr<env::Listener>> listen(const env::Address& /*at*/,

@@ -163,7 +163,9 @@ void put_value(std::string& out, const T& value, const WritePiece* write = nullp
     }
   } else if constexpr (IsOptional<T>) {
     put_value(out, value.has_value());
-    value ? put_value(out, *value, write) : void();
+    if (value) {
+      put_value(out, *value, write);
+    }
   } else if constexpr (IsVariant<T>) {
     put_number(out, value.index());
     std::visit([&](const auto& alternative) { put_value(out, alternative, write); }, value);
@@ -179,7 +181,9 @@ void put_value(std::string& out, const T& value, const WritePiece* write = nullp
                   });
     out.push_back(static_cast<char>(kFirstBytes<T>[count]));
     for_each_pair(fields, fields, [&](std::size_t i, const auto& field, const auto& /*same*/) {
-      i < count ? put_value(out, field, write) : void();
+      if (i < count) {
+        put_value(out, field, write);
+      }
     });
   }
 }
@@ -297,10 +301,19 @@ class ValueReader {
       }
     }
   }
+  // Decodes the alternative `I` of a variant. Returns false if `index` names another one.
+  template <std::size_t I, class T>
+  bool take_alternative(T& value, std::uint64_t index) {
+    if (index != I) {
+      return false;
+    }
+    take(value.template emplace<I>());
+    return true;
+  }
   template <class T, std::size_t... I>
   void take_variant(T& value, std::index_sequence<I...> /*alternatives*/) {
     const std::uint64_t index = number();
-    if (!((index == I && (take(value.template emplace<I>()), true)) || ...)) {
+    if (!(take_alternative<I>(value, index) || ...)) {
       throw DecodingError{"a variant has an alternative that this program does not know", true};
     }
   }
@@ -319,7 +332,11 @@ class ValueReader {
     T defaults{};
     for_each_pair(fields_of(value), fields_of(defaults),
                   [&](std::size_t i, auto& field, auto& unset) {
-                    i < count ? this->take(field) : void(field = std::move(unset));
+                    if (i < count) {
+                      this->take(field);
+                    } else {
+                      field = std::move(unset);
+                    }
                   });
     ++depth_left_;
   }

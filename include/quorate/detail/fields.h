@@ -26,6 +26,9 @@ struct AnyField {
     __builtin_unreachable();         // it is never called, but clang requires a definition
   }
 };
+// Repeats AnyField for each index of a pack.
+template <class Parent, std::size_t>
+using AnyFieldAt = AnyField<Parent>;
 // Converts only to the base classes of `Parent`.
 template <class Parent>
 struct AnyBase {
@@ -38,7 +41,7 @@ struct AnyBase {
 template <class T, std::size_t N = kMaxFields + 1>
 consteval std::size_t count_fields() {
   constexpr bool kFits = []<std::size_t... I>(std::index_sequence<I...>) {
-    return requires { T{(static_cast<void>(I), AnyField<T>{})...}; };
+    return requires { T{AnyFieldAt<T, I>{}...}; };
   }(std::make_index_sequence<N>{});
   if constexpr (N == 0 || kFits) {
     return N;
@@ -52,11 +55,7 @@ consteval std::size_t count_fields() {
 template <class T, std::size_t... Before, std::size_t... After>
 consteval bool accepts_braces(std::index_sequence<Before...> /*before*/,
                               std::index_sequence<After...> /*after*/) {
-  return requires {
-    T{(static_cast<void>(Before), AnyField<T>{})...,
-      {},
-      (static_cast<void>(After), AnyField<T>{})...};
-  };
+  return requires { T{AnyFieldAt<T, Before>{}..., {}, AnyFieldAt<T, After>{}...}; };
 }
 // Returns whether the struct contains a C array. count_fields() counts each element of an array as
 // a field, but `{}` initializes the whole array. So with `{}` at the start of an array, there are

@@ -191,9 +191,13 @@ void put_command(std::string& out, const Command& command,
                  std::uint64_t version = version_of<Machine>()) {
   if constexpr (is_valid_machine<Machine>()) {
     constexpr auto kPosition = []<class... Listed>(Commands<Listed...>* /*list*/) {
-      std::size_t position = 0;
-      const bool is_listed = ((std::is_same_v<Command, Listed> || (++position, false)) || ...);
-      return is_listed ? position : SIZE_MAX;
+      const std::array<bool, sizeof...(Listed)> matches{std::is_same_v<Command, Listed>...};
+      for (std::size_t position = 0; position < matches.size(); ++position) {
+        if (matches[position]) {
+          return position;
+        }
+      }
+      return std::size_t{SIZE_MAX};
     }(static_cast<typename Machine::Commands*>(nullptr));
     static_assert(kPosition != SIZE_MAX,
                   "this command is not one of the state machine's Commands: add it at their end");

@@ -177,7 +177,8 @@ void Watcher::on_message(std::string_view message) {
   etcdserverpb::WatchResponse response;
   if (!response.ParseFromArray(message.data(), static_cast<int>(message.size())) ||
       response.canceled()) {
-    return benchmark_.fail("a watch was cancelled: " + response.cancel_reason());
+    benchmark_.fail("a watch was cancelled: " + response.cancel_reason());
+    return;
   }
   if (response.created()) {
     benchmark_.created();

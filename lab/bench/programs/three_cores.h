@@ -100,7 +100,11 @@ class ThreeCores {
       counting_ = counting_ && (count_all_ || nodes_[0].basic_status().committed == before);
     }
     recycle(i);
-    counting_ ? counted_flush(nodes_[i], now_, outputs_[i]) : nodes_[i].collect(now_, outputs_[i]);
+    if (counting_) {
+      counted_flush(nodes_[i], now_, outputs_[i]);
+    } else {
+      nodes_[i].collect(now_, outputs_[i]);
+    }
     post(outputs_[i]);
     return true;
   }

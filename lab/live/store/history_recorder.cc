@@ -55,7 +55,8 @@ void HistoryRecorder::on_message(std::size_t member, std::string_view message) {
     // The member has compacted these revisions, so the next watch begins after them. The recorder
     // has received the missing events from another member, before the compaction.
     source.first = answer.compact_revision() + 1;
-    return source.exchange->cancel();
+    source.exchange->cancel();
+    return;
   }
   std::map<std::int64_t, Changes> by_revision;
   for (const auto& event : answer.events()) {

@@ -263,7 +263,8 @@ void Faults::take_out(Machine& machine, std::uint64_t choice) {
   const bool cuts_outgoing = (choice & 1U) != 0;
   const bool cuts_incoming = (choice & 2U) != 0;
   if (!cuts_outgoing && !cuts_incoming) {
-    return machine.kill();
+    machine.kill();
+    return;
   }
   std::vector<Link> links;
   for (Machine* other : cluster_.machines()) {

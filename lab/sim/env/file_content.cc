@@ -336,7 +336,8 @@ bool FileContent::writable(std::uint64_t offset, std::uint64_t length) const {
 
 void FileContent::damage(std::uint64_t offset, std::string_view bytes) {
   if (changes_.empty() && forgotten_.empty()) {
-    return pages_.write(offset, bytes);
+    pages_.write(offset, bytes);
+    return;
   }
   for (std::size_t i = 0; i < bytes.size(); ++i) {
     if (char* place = durable_place(offset + i); place != nullptr) {

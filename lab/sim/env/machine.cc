@@ -24,8 +24,20 @@ class Machine::Main final : public SimulatedThread {
   [[nodiscard]] bool may_throw() const override { return !ending_; }
 
  private:
-  void body() override { ending_ ? machine_.destroy() : machine_.construct(); }
-  void ended() override { ending_ ? machine_.destroyed() : machine_.constructed(); }
+  void body() override {
+    if (ending_) {
+      machine_.destroy();
+    } else {
+      machine_.construct();
+    }
+  }
+  void ended() override {
+    if (ending_) {
+      machine_.destroyed();
+    } else {
+      machine_.constructed();
+    }
+  }
   void on_thread_event(std::uint32_t /*what*/) override {}
 
   Machine& machine_;

@@ -27,9 +27,11 @@ bool StreamEnd::is_reached() const { return !drops_data_ && network_.open(*other
 void StreamEnd::on_event(std::uint32_t what) {
   switch (static_cast<What>(what)) {
     case kConnect:
-      return try_to_connect();
+      try_to_connect();
+      return;
     case kRefused:
-      return fail({ErrorCode::kIo, "cannot connect to " + peer_ + ": Connection refused"});
+      fail({ErrorCode::kIo, "cannot connect to " + peer_ + ": Connection refused"});
+      return;
     case kOpened:
       if (state_ == State::kConnecting) {
         state_ = State::kOpen;
@@ -38,13 +40,17 @@ void StreamEnd::on_event(std::uint32_t what) {
       }
       return;
     case kAccept:
-      return accepted();
+      accepted();
+      return;
     case kArrive:
-      return arrive();
+      arrive();
+      return;
     case kCredit:
-      return take_credit();
+      take_credit();
+      return;
     case kReset:
-      return fail_by_reset();
+      fail_by_reset();
+      return;
   }
 }
 
@@ -63,11 +69,13 @@ void StreamEnd::try_to_connect() {
     return;
   }
   if (other_ == nullptr) {
-    return fail({ErrorCode::kIo, "cannot connect to " + peer_ + ": unknown host name"});
+    fail({ErrorCode::kIo, "cannot connect to " + peer_ + ": unknown host name"});
+    return;
   }
   if (!reaches() || !is_reached() || !other_->powered()) {
     if (++attempts_ > kMaxAttempts) {
-      return fail({ErrorCode::kIo, "cannot connect to " + peer_ + ": Connection timed out"});
+      fail({ErrorCode::kIo, "cannot connect to " + peer_ + ": Connection timed out"});
+      return;
     }
     event_queue().schedule(event_queue().now() + kConnectAgain * (1U << (attempts_ - 1)),
                            shared_from_this(), kConnect);

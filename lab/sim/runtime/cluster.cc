@@ -198,7 +198,8 @@ class Run {
   // Proposes a command that Registers::command() has encoded.
   void propose(Runtime& node, const Bytes& command, RequestRoute route, const Done& done) const {
     if (!setup_.typed) {
-      return node.propose(kGroup, command, route, without_machine(done));
+      node.propose(kGroup, command, route, without_machine(done));
+      return;
     }
     const auto decode = [done](Outcome outcome, StateMachine*) {
       outcome.result = outcome.done() ? MemoryRegisters::typed_result(outcome.result) : "";
@@ -279,7 +280,8 @@ class Run {
     kept_.push_back(true);
     observer_.trace_call(asked, operation);
     if (setup_.sessions && operation.act != sim::Act::kGet) {
-      return send_in_session(client, place, operation);
+      send_in_session(client, place, operation);
+      return;
     }
     world_.after(patience_,
                  [this, client, place] { answered(client, place, quorate::Fate::kUnknown, {}); });
@@ -504,7 +506,11 @@ class Run {
   LivenessCheck::Cluster liveness_callbacks() {
     const auto write = [this](Machine& machine, const std::function<void()>& succeeded) {
       propose(*node(machine.index()), last_write(), RequestRoute::kThisMember,
-              [succeeded](const Outcome& outcome) { outcome.done() ? succeeded() : void(); });
+              [succeeded](const Outcome& outcome) {
+                if (outcome.done()) {
+                  succeeded();
+                }
+              });
     };
     const auto ask_status = [this](Machine& machine, const LivenessCheck::OnStatus& answered) {
       node(machine.index())->status(kGroup, answered);
@@ -652,8 +658,9 @@ class Run {
   void lose_leader() {
     const std::optional<Status> status = wait_for_membership();
     if (!status) {
-      return report_.note("a membership change does not finish after the faults have ended:" +
-                          describe_nodes());
+      report_.note("a membership change does not finish after the faults have ended:" +
+                   describe_nodes());
+      return;
     }
     const NodeId leader = status->at.id;
     const std::vector<NodeId>& voters = status->configuration.voters;

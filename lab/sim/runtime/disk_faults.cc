@@ -149,10 +149,12 @@ void DiskFaults::watch_misdirected(std::uint64_t as_of) {
   world_.after(kLook, [this, as_of] {
     const SimulatedDisk& disk = damaged().disk();
     if (disk.misdirections() > 0) {
-      return watch_misdirected(disk.operations());
+      watch_misdirected(disk.operations());
+      return;
     }
     if (disk.operations() < as_of + kOperationsBehind) {
-      return watch_misdirected(as_of);
+      watch_misdirected(as_of);
+      return;
     }
     unsafe_until_ = world_.now();
   });

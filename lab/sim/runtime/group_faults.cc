@@ -42,7 +42,9 @@ void GroupFaults::use_temporary_group(Faults::Fault& fault) {
         one->propose(group, Registers::command(sim::Act::kPut, "k", "v"), RequestRoute::kThisMember,
                      without_machine(ignore_outcome));
         one->snapshot(group, ignore_outcome);
-        before == Duration{0} ? end_group(*one, group) : void();
+        if (before == Duration{0}) {
+          end_group(*one, group);
+        }
       }
     });
   }
@@ -76,7 +78,11 @@ void GroupFaults::leave(std::size_t i, int attempts) {
     const Term term = status ? status->at.term : Term{};
     one->remove(kSimulatedGroup, false, [this, i, attempts, term](const Outcome& outcome) {
       world_.after(kBetweenAttemptsToLeave, [this, i, attempts, term, done = outcome.done()] {
-        done ? join_again(i, term) : leave(i, attempts - 1);
+        if (done) {
+          join_again(i, term);
+        } else {
+          leave(i, attempts - 1);
+        }
       });
     });
   });

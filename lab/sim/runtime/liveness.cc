@@ -159,9 +159,10 @@ void LivenessCheck::check(const std::vector<Machine*>& machines) {
       }
     }
     if (is_healthy_majority(subset) && has_candidate(subset)) {
-      return report_.note("no write succeeds in the " + sim::to_text(limit_) + " before " +
-                          sim::to_text(world_.now() - Instant{}) +
-                          ", although a majority is healthy: " + names);
+      report_.note("no write succeeds in the " + sim::to_text(limit_) + " before " +
+                   sim::to_text(world_.now() - Instant{}) +
+                   ", although a majority is healthy: " + names);
+      return;
     }
   }
 }

@@ -238,7 +238,9 @@ std::unique_ptr<MemoryRegisters> MemoryRegisters::typed(
                                       : std::string{};
   };
   made->check_ = [&state = inner->state(), on_bug = std::move(on_bug)] {
-    state.bug.empty() ? void() : on_bug(state.bug);
+    if (!state.bug.empty()) {
+      on_bug(state.bug);
+    }
   };
   made->machine_ = std::move(inner);
   return made;

@@ -9,7 +9,11 @@ namespace quorate::simenv {
 void SessionClient::run(std::string payload, Ended ended) {
   payload_ = std::move(payload);
   ended_ = std::move(ended);
-  session_ ? send() : open();
+  if (session_) {
+    send();
+  } else {
+    open();
+  }
 }
 
 void SessionClient::open() {

@@ -213,7 +213,8 @@ TEST_F(EventLoopTest, PromptActorsShareStateWithoutALockWhileTheLoopChangesItsTh
       turns.fetch_add(1, kRelaxed);
       turns.notify_all();
       if (++shared == kTimes) {
-        return done.set();
+        done.set();
+        return;
       }
       log->wake();
       actors.at(1 - i)->wake();
@@ -308,7 +309,8 @@ TEST_F(EventLoopTest, TheAlarmOfABlockingActorIsDueOnAnyThread) {
   std::unique_ptr<Actor> log;
   log = env_.start_blocking_actor("log", [&] {
     if (++alarms == 5) {
-      return done.set();
+      done.set();
+      return;
     }
     call(*loop, calls);  // another thread has to run this actor
     log->alarm(env_.now() + std::chrono::milliseconds{3});
@@ -333,7 +335,9 @@ TEST_F(EventLoopTest, NoValueIsLostOrStuckWhileActorsPassValuesOn) {
     for (const int hops : values) {
       const std::size_t next = (from + 1 + static_cast<std::size_t>(hops % 2)) % kActors;
       if (hops == 0) {
-        left.fetch_sub(1) == 1 ? all.set() : void();
+        if (left.fetch_sub(1) == 1) {
+          all.set();
+        }
       } else {
         mailboxes.at(next).put(hops - 1, *actors[next]);
       }

@@ -62,7 +62,8 @@ class ListeningSocket final : public EventHandler {
       if (accepted.valid()) {
         accept_(PosixStream::adopt(reactor_.lock(), std::move(accepted), from));
       } else if (errno == EMFILE || errno == ENFILE) {
-        return reject_connection();
+        reject_connection();
+        return;
       } else if (errno == EAGAIN) {
         return;
       }

@@ -88,7 +88,8 @@ void Connection::look_up(const Address& to) {
   auto lookup = DnsLookup::start(to);
   if (!lookup) {
     failure_ = lookup.error();
-    return end_turn_later();
+    end_turn_later();
+    return;
   }
   state_ = SocketState::kLookingUp;
   lookup_ = std::move(lookup.value());
@@ -100,7 +101,8 @@ void Connection::looked_up() {
   const auto lookup = std::exchange(lookup_, nullptr);
   state_ = SocketState::kConnecting;
   if (!lookup->answer()) {
-    return fail(lookup->answer().error());
+    fail(lookup->answer().error());
+    return;
   }
   try_each(lookup->answer().value());
 }
@@ -123,11 +125,13 @@ void Connection::connect_next() {
     number = errno;
   }
   if (number == 0) {
-    return watch_for();
+    watch_for();
+    return;
   }
   candidates_.pop_back();
   if (!candidates_.empty()) {
-    return connect_next();
+    connect_next();
+    return;
   }
   failure_ = unreachable(peer_, number);
   end_turn_later();
@@ -149,11 +153,13 @@ void Connection::connected() {
     if (!queue_.empty()) {
       end_turn_later();
     }
-    return events_->opened();
+    events_->opened();
+    return;
   }
   candidates_.pop_back();
   if (!candidates_.empty()) {
-    return connect_next();
+    connect_next();
+    return;
   }
   fail(unreachable(peer_, number));
 }
@@ -163,9 +169,11 @@ void Connection::connected() {
 void Connection::ready(std::uint32_t what) {
   switch (state_) {
     case SocketState::kLookingUp:
-      return looked_up();
+      looked_up();
+      return;
     case SocketState::kConnecting:
-      return connected();
+      connected();
+      return;
     case SocketState::kClosed:
       return;
     case SocketState::kOpen:
@@ -221,7 +229,8 @@ void Connection::turn_ended() {
     return;
   }
   if (failure_) {
-    return fail(*std::exchange(failure_, std::nullopt));
+    fail(*std::exchange(failure_, std::nullopt));
+    return;
   }
   if (state_ == SocketState::kOpen && full_) {
     watch_for();

@@ -218,7 +218,11 @@ struct TlsStream::Session {
     SSL_set_app_data(ssl.get(), this);
     SSL_set_verify(ssl.get(), SSL_get_verify_mode(ssl.get()), check_certificate);
     SSL_set_msg_callback(ssl.get(), count_message);
-    is_client ? SSL_set_connect_state(ssl.get()) : SSL_set_accept_state(ssl.get());
+    if (is_client) {
+      SSL_set_connect_state(ssl.get());
+    } else {
+      SSL_set_accept_state(ssl.get());
+    }
   }
 
   // Checks whether these credentials accept the certificate of the other side.
@@ -396,7 +400,8 @@ struct TlsStream::HandshakeStep {
 void TlsStream::begin_session() {
   session_ = std::make_shared<Session>(port_->credentials_, is_client());
   if (!is_client()) {
-    return port_->add_handshake(*this);
+    port_->add_handshake(*this);
+    return;
   }
   SSL* const ssl = session_->ssl.get();
   X509_VERIFY_PARAM* const expected = SSL_get0_param(ssl);
@@ -423,7 +428,8 @@ void TlsStream::shake_hands() {
   };
   if (!port_->options_.offload) {
     work();
-    return on_step(*step);
+    on_step(*step);
+    return;
   }
   below_->want(false);
   port_->offload(peer(),
@@ -451,7 +457,8 @@ void TlsStream::on_established() {
   // The credentials may have been replaced since the handshake began, and the handshake of a
   // resumed session checks no certificate.
   if (const auto allowed = session_->check(*port_->credentials_); !allowed) {
-    return reject(allowed.error().message);
+    reject(allowed.error().message);
+    return;
   }
   state_ = TlsState::kOpen;
   port_->remove_handshake(*this);
@@ -478,7 +485,8 @@ void TlsStream::use_plain_text() {
 
 void TlsStream::reject(const std::string& why) {
   if (is_client() && below_->unsent() == 0) {
-    return fail("the TLS connection to " + peer() + " failed: " + why);
+    fail("the TLS connection to " + peer() + " failed: " + why);
+    return;
   }
   if (is_client()) {
     // The connection stays open until drained(), so that the server receives OpenSSL's alert.
@@ -561,10 +569,12 @@ void TlsStream::drained() {
 
 void TlsStream::received(std::string_view bytes) {
   if (state_ == TlsState::kOpen) {
-    return read(bytes);
+    read(bytes);
+    return;
   }
   if (state_ == TlsState::kPlainText) {
-    return events_->received(bytes);
+    events_->received(bytes);
+    return;
   }
   if (state_ != TlsState::kHandshake) {
     return;
@@ -577,7 +587,8 @@ void TlsStream::received(std::string_view bytes) {
       return;
     }
     if (!*uses_tls) {
-      return use_plain_text();
+      use_plain_text();
+      return;
     }
   }
   if (!is_shaking_) {

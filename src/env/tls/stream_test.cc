@@ -205,7 +205,10 @@ TEST_F(TlsStreamTest, NewCredentialsCloseOnlyTheConnectionsThatTheyRefuse) {
 TEST_F(TlsStreamTest, HandshakesCanRunOnAnotherThread) {
   std::deque<std::function<void()>> tasks;
   offload_ = [&tasks](const auto& work, const auto& done) {
-    tasks.push_back([work, done] { work(), done(); });
+    tasks.push_back([work, done] {
+      work();
+      done();
+    });
   };
   connect();
   EXPECT_FALSE(at_client_.is_open);

@@ -388,12 +388,11 @@ static void a_configuration_that_cannot_work_is_refused_by_its_field(void) {
   BROKEN(config.id = 0, QUORATE_INVALID, "config.id");
   BROKEN(config.peer_count = 0, QUORATE_INVALID, "config.peers: empty");
   BROKEN(config.peers = NULL, QUORATE_INVALID, "config.peers: NULL");
-  BROKEN((config.peers = twice, config.peer_count = 3), QUORATE_INVALID, "named twice");
-  BROKEN((config.peers = nobody, config.peer_count = 2), QUORATE_INVALID, "config.peers: 0");
+  BROKEN(config.peers = twice; config.peer_count = 3, QUORATE_INVALID, "named twice");
+  BROKEN(config.peers = nobody; config.peer_count = 2, QUORATE_INVALID, "config.peers: 0");
   BROKEN(config.now = UINT64_MAX, QUORATE_INVALID, "config.now");
   BROKEN(config.now = (UINT64_C(1) << 61) + 1, QUORATE_INVALID, "config.now");
-  BROKEN((config.state = "abc", config.state_size = SIZE_MAX), QUORATE_INVALID,
-         "config.state: its");
+  BROKEN(config.state = "abc"; config.state_size = SIZE_MAX, QUORATE_INVALID, "config.state: its");
   BROKEN(config.heartbeat_us = 200000, QUORATE_INVALID, "config.election_min_us");
   BROKEN(config.election_max_us = 1, QUORATE_INVALID, "config.election_max_us");
   BROKEN(config.resend_us = UINT64_MAX, QUORATE_INVALID, "config.resend_us");
@@ -402,9 +401,9 @@ static void a_configuration_that_cannot_work_is_refused_by_its_field(void) {
   BROKEN(config.pre_vote = 0, QUORATE_INVALID, "config.pre_vote: 0");
   BROKEN(config.applied = 3, QUORATE_INVALID, "config.applied: 3");
   BROKEN(config.state_size = 3, QUORATE_INVALID, "config.state: NULL");
-  BROKEN((config.state = "abc", config.state_size = 3), QUORATE_CORRUPT, "state: cut short");
-  BROKEN((config.snapshot = "abc", config.snapshot_size = 3), QUORATE_INVALID,
-         "config.snapshot: the state");
+  BROKEN(config.state = "abc"; config.state_size = 3, QUORATE_CORRUPT, "state: cut short");
+  BROKEN(config.snapshot = "abc";
+         config.snapshot_size = 3, QUORATE_INVALID, "config.snapshot: the state");
 #undef BROKEN
 }
 

@@ -94,7 +94,8 @@ static int apply_tally(void* machine, const quorate_command* commands, size_t co
 }
 
 static int begin_snapshot(void* machine, const char* folder, void** begun, quorate_sink sink) {
-  (void)folder, (void)sink;
+  (void)folder;
+  (void)sink;
   int64_t* copy = malloc(sizeof *copy);
   if (copy == NULL) {
     return 1;
@@ -106,7 +107,8 @@ static int begin_snapshot(void* machine, const char* folder, void** begun, quora
 }
 
 static int finish_snapshot(void* machine, void* begun, const char* folder, quorate_sink sink) {
-  (void)machine, (void)sink;
+  (void)machine;
+  (void)sink;
   int failed = 0;
   if (folder != NULL) {
     char path[kPath];
@@ -161,7 +163,8 @@ static int ask_total(void* machine, void* context, quorate_sink answer) {
 }
 
 static int fail_to_answer(void* machine, void* context, quorate_sink answer) {
-  (void)machine, (void)context;
+  (void)machine;
+  (void)context;
   quorate_set_error(answer, "not today");
   return 2;
 }
@@ -628,10 +631,9 @@ static void test_wrong_options(void) {
   BROKEN(config.forward = 2, QUORATE_INVALID, "config.forward: 2");
   BROKEN(config.reserved = 7, QUORATE_INVALID, "config.reserved: 7");
   BROKEN(config.heartbeat_ms = UINT64_MAX, QUORATE_INVALID, "config.heartbeat_ms");
-  BROKEN((config.lease_reads = 1, config.quiesce_after_ms = 1000), QUORATE_INVALID, "lease_reads");
-  BROKEN((config.tls_certificate = "n.pem", config.tls_key = "n.key",
-          config.tls_trusted_ca = "no-ca.pem"),
-         QUORATE_INVALID, "no-ca.pem");
+  BROKEN(config.lease_reads = 1; config.quiesce_after_ms = 1000, QUORATE_INVALID, "lease_reads");
+  BROKEN(config.tls_certificate = "n.pem"; config.tls_key = "n.key";
+         config.tls_trusted_ca = "no-ca.pem", QUORATE_INVALID, "no-ca.pem");
   struct stat there;
   CHECK(stat(c.directories[0], &there) != 0);  // the failed calls have not created the directory
 }
@@ -642,7 +644,8 @@ static void* put_elsewhere(void* sink) {
 }
 
 static int use_sinks_wrongly(void* machine, void* context, quorate_sink answer) {
-  (void)machine, (void)context;
+  (void)machine;
+  (void)context;
   CHECK(quorate_put(answer, NULL, 1) == QUORATE_INVALID);
   CHECK(quorate_put(answer, "1", SIZE_MAX) == QUORATE_INVALID);
   CHECK(quorate_put((quorate_sink){0}, "1", 1) == QUORATE_BAD_HANDLE);
@@ -706,7 +709,10 @@ static void test_calls_at_the_wrong_time(void) {
 static int apply_by_the_clock(void* machine, const quorate_command* commands, size_t count,
                               const void* position, size_t position_size, quorate_sink results) {
   static int clock;
-  (void)machine, (void)commands, (void)position, (void)position_size;
+  (void)machine;
+  (void)commands;
+  (void)position;
+  (void)position_size;
   for (size_t i = 0; i < count; ++i) {
     char text[kText];
     const int size = snprintf(text, sizeof text, "%d", ++clock);

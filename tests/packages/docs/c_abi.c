@@ -34,11 +34,14 @@ static int with_file(const char* folder, const char* mode, uint64_t* number) {
   return fclose(file) != 0 || done != 1;
 }
 int save(void* machine, const char* folder, void** begun, quorate_sink sink) {
-  (void)begun, (void)sink;
+  (void)begun;
+  (void)sink;
   return with_file(folder, "w", machine);
 }
 int load(void* machine, const char* folder, const void* position, size_t size, quorate_sink sink) {
-  (void)position, (void)size, (void)sink;
+  (void)position;
+  (void)size;
+  (void)sink;
   return with_file(folder, "r", machine);
 }
 int keep(const void* result, size_t size) {
@@ -65,7 +68,10 @@ static int stored;
 static int applied;
 
 int store(const void* state, size_t state_size, const void* snapshot, size_t snapshot_size) {
-  (void)state, (void)state_size, (void)snapshot, (void)snapshot_size;
+  (void)state;
+  (void)state_size;
+  (void)snapshot;
+  (void)snapshot_size;
   ++stored;
   return 0;
 }

@@ -80,10 +80,12 @@ class FakeAuthServer {
  private:
   void log_in(const rpc::Call& call, const rpc::TypedReply<pb::AuthenticateResponse>& answer) {
     if (!call.metadata().token.empty()) {  // etcd refuses a login with a token
-      return answer({rpc::Code::kUnauthenticated, "etcdserver: invalid auth token"});
+      answer({rpc::Code::kUnauthenticated, "etcdserver: invalid auth token"});
+      return;
     }
     if (logins_left_-- == 0) {
-      return answer({rpc::Code::kInvalidArgument, "the password is another now"});
+      answer({rpc::Code::kInvalidArgument, "the password is another now"});
+      return;
     }
     token_ = "t" + std::to_string(logins_left_);
     pb::AuthenticateResponse response;
@@ -95,7 +97,8 @@ class FakeAuthServer {
   }
   void renew(rpc::Call& call) {
     if (!knows(call)) {
-      return call.finish({rpc::Code::kUnauthenticated, "etcdserver: invalid auth token"});
+      call.finish({rpc::Code::kUnauthenticated, "etcdserver: invalid auth token"});
+      return;
     }
     pb::LeaseKeepAliveResponse response;
     response.set_ttl(600);
@@ -111,7 +114,8 @@ class FakeAuthServer {
       response.set_canceled(true);
       response.set_cancel_reason(
           "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token");
-      return call.send(rpc::encode(response));
+      call.send(rpc::encode(response));
+      return;
     }
     response.add_events()->mutable_kv()->set_mod_revision(revision);
     call.send(rpc::encode(response));
@@ -148,7 +152,11 @@ class FakeLockServer {
     router_.add(rpc::unary<pb::RangeRequest, pb::RangeResponse>(
         "/etcdserverpb.KV/Range",
         [this](rpc::Call&, const pb::RangeRequest& request, const auto& answer) {
-          request.range_end().empty() ? show(answer) : send_earlier_keys(answer);
+          if (request.range_end().empty()) {
+            show(answer);
+          } else {
+            send_earlier_keys(answer);
+          }
         }));
     router_.add(rpc::unary<pb::DeleteRangeRequest, pb::DeleteRangeResponse>(
         "/etcdserverpb.KV/DeleteRange", [this](rpc::Call&, const auto&, const auto& answer) {
@@ -185,7 +193,8 @@ class FakeLockServer {
   }
   void send_earlier_keys(const rpc::TypedReply<pb::RangeResponse>& answer) const {
     if (!refusal_.ok()) {
-      return answer(refusal_);
+      answer(refusal_);
+      return;
     }
     pb::RangeResponse response;
     if (watches_ < 2) {
@@ -195,7 +204,8 @@ class FakeLockServer {
   }
   void watch(rpc::Call& call) {
     if (++watches_ == 1) {
-      return call.finish({rpc::Code::kInternal, "a proxy has ended the idle stream"});
+      call.finish({rpc::Code::kInternal, "a proxy has ended the idle stream"});
+      return;
     }
     pb::WatchResponse response;
     response.add_events();

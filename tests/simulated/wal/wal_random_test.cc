@@ -23,7 +23,8 @@ class Pair {
     switch (random_.below(12)) {
       case 0:
       case 1:
-        return checked_.sync();
+        checked_.sync();
+        return;
       case 2:
         ASSERT_TRUE(log_.wal->append_end_marker().ok());
         checked_.allowed = {checked_.now()};
@@ -32,9 +33,11 @@ class Pair {
         ASSERT_TRUE(log_.wal->maintain().ok());
         return;
       case 4:
-        return reopen();
+        reopen();
+        return;
       default:
-        return write();
+        write();
+        return;
     }
   }
   void reopen() {
