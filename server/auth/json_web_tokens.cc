@@ -70,7 +70,7 @@ Result<std::string> read_secret(const std::string& path) {
     return file.error();
   }
   std::string secret(std::size_t{64} << 10U, '\0');
-  secret.resize(std::fread(secret.data(), 1, secret.size(), file.value().get()));
+  secret.resize(std::fread(secret.data(), 1, secret.size(), file->get()));
   return secret.empty() ? invalid(path + " is empty") : Result<std::string>{std::move(secret)};
 }
 
@@ -135,7 +135,7 @@ Result<std::shared_ptr<const JsonWebTokens>> JsonWebTokens::load(const JwtOption
     if (!secret) {
       return invalid("priv-key: " + secret.error().message);
     }
-    made->secret_ = std::move(secret.value());
+    made->secret_ = std::move(*secret);
     return std::shared_ptr<const JsonWebTokens>{made};
   }
   if (options.public_key.empty() && options.private_key.empty()) {
@@ -150,7 +150,7 @@ Result<std::shared_ptr<const JsonWebTokens>> JsonWebTokens::load(const JwtOption
     if (!file) {
       return file.error();
     }
-    std::FILE* const from = file.value().get();
+    std::FILE* const from = file->get();
     std::string no_password;  // without it, OpenSSL would ask for one at the terminal
     Key key{is_private ? PEM_read_PrivateKey(from, nullptr, nullptr, no_password.data())
                        : read_public_key(from)};

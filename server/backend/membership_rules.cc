@@ -29,7 +29,7 @@ Result<MembershipView> view_of(const Configuration& now) {
   }
   MembershipView view;
   view.configuration = now.final_form();
-  view.members = std::move(members.value());
+  view.members = std::move(*members);
   view.learners = permanent_learners(view.configuration, view.members);
   for (const NodeId id : view.configuration.members()) {
     if (std::ranges::count(view.learners, id) == 0) {
@@ -248,7 +248,7 @@ Result<std::vector<env::Address>> addresses_of(std::vector<std::string> peer_url
     if (!parsed) {
       return parsed.error();
     }
-    addresses.push_back(std::move(parsed.value().at));
+    addresses.push_back(std::move(parsed->at));
   }
   return addresses;
 }

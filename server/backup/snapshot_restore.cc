@@ -36,7 +36,7 @@ Result<std::string> read_at(env::File& file, std::uint64_t at, std::size_t bytes
   if (!read) {
     return read.error();
   }
-  text.resize(read.value());
+  text.resize(*read);
   return text;
 }
 
@@ -48,11 +48,11 @@ Result<std::string> digest_of(env::File& file, std::uint64_t bytes) {
     if (!part) {
       return part.error();
     }
-    if (part.value().empty()) {
+    if (part->empty()) {
       return corrupt("it became shorter while it was read");
     }
-    digest.add(part.value());
-    at += part.value().size();
+    digest.add(*part);
+    at += part->size();
   }
   return digest.finish();
 }
@@ -92,7 +92,7 @@ Result<void> check_content(SnapshotFile& snapshot, bool check_digest) {
   if (!digest) {
     return digest.error();
   }
-  snapshot.digest = std::move(digest.value());
+  snapshot.digest = std::move(*digest);
   if (!check_digest) {
     return {};
   }
@@ -100,7 +100,7 @@ Result<void> check_content(SnapshotFile& snapshot, bool check_digest) {
   if (!stored) {
     return stored.error();
   }
-  return stored.value() == snapshot.digest
+  return *stored == snapshot.digest
              ? Result<void>{}
              : Result<void>{corrupt("it was altered: its content does not match the SHA-256 at its "
                                     "end; use another copy")};
@@ -116,12 +116,12 @@ Result<SnapshotFile> open_snapshot(env::Files& files, const std::string& path, b
   if (!file) {
     return file.error();
   }
-  snapshot.file = std::move(file.value());
+  snapshot.file = std::move(*file);
   const auto size = snapshot.file->size();
   if (!size) {
     return size.error();
   }
-  snapshot.size = size.value();
+  snapshot.size = *size;
   auto checked = check_kind(snapshot);
   checked = checked ? check_size(snapshot, check_digest) : checked;
   checked = checked ? check_content(snapshot, check_digest) : checked;
@@ -142,7 +142,7 @@ Result<kv::ArchiveReader> read_snapshot(SnapshotFile& snapshot,
   }
   kv::EngineBatch batch;
   for (;;) {
-    const auto more = reader.value().next(batch);
+    const auto more = reader->next(batch);
     if (!more) {
       return wrong(snapshot.path, more.error());
     }
@@ -159,12 +159,11 @@ Result<SnapshotStatus> status_of_snapshot(env::Files& files, const std::string& 
     return snapshot.error();
   }
   const auto read =
-      read_snapshot(snapshot.value(), [](kv::EngineBatch& /*batch*/) { return Result<void>{}; });
+      read_snapshot(*snapshot, [](kv::EngineBatch& /*batch*/) { return Result<void>{}; });
   if (!read) {
     return read.error();
   }
-  return SnapshotStatus{read.value().hash(), read.value().head().revision, read.value().pairs(),
-                        snapshot.value().size};
+  return SnapshotStatus{read->hash(), read->head().revision, read->pairs(), snapshot->size};
 }
 
 namespace {
@@ -210,7 +209,7 @@ Result<kv::ArchiveHead> copy_records(kv::StorageEngine& map, SnapshotFile& snaps
   if (!read) {
     return read.error();
   }
-  kv::ArchiveHead head = read.value().head();
+  kv::ArchiveHead head = read->head();
   if (bump > kHighestRevision - head.revision) {
     return invalid("--bump-revision: revision " + std::to_string(head.revision) + " plus " +
                    std::to_string(bump) +
@@ -260,20 +259,18 @@ Result<void> create_node_directory(env::Env& env, const ServerConfig& config,
     return directory.error();
   }
   const SnapshotMeta meta = meta_of(config);
-  wal::SnapshotStore snapshots{env.files(), directory.value().snapshots()};
+  wal::SnapshotStore snapshots{env.files(), directory->snapshots()};
   const auto folder = snapshots.begin(kStoreGroup, meta.last);
   if (!folder) {
     return folder.error();
   }
-  const auto finish = map.checkpoint(folder.value());
+  const auto finish = map.checkpoint(*folder);
   if (!finish) {
     return finish.error();
   }
-  if (auto finished = finish.value()(); !finished) {
-    return finished;
-  }
+  QUORATE_RETURN_IF_ERROR(finish.value()());
   QUORATE_RETURN_IF_ERROR(snapshots.seal(kStoreGroup, meta));
-  auto opened = wal::Wal::open(env.files(), std::move(directory.value()), log);
+  auto opened = wal::Wal::open(env.files(), std::move(*directory), log);
   if (!opened) {
     return opened.error();
   }
@@ -281,7 +278,7 @@ Result<void> create_node_directory(env::Env& env, const ServerConfig& config,
   write.group = kStoreGroup;
   write.hard_state = HardState{kSnapshotPosition.term, kNoNode};
   write.received_snapshot = meta;
-  wal::Wal& wal = *opened.value().wal;
+  wal::Wal& wal = *opened->wal;
   auto done = wal.write(std::span{&write, 1});
   done = done ? wal.sync() : done;
   return done ? wal.append_end_marker() : done;
@@ -312,7 +309,7 @@ Result<std::int64_t> make_directory(env::Env& env, const RestoreOptions& options
     if (!filled) {
       return filled.error();
     }
-    head = std::move(filled.value());
+    head = std::move(*filled);
     QUORATE_RETURN_IF_ERROR(create_node_directory(env, config, map, env::join(path, "node")));
   }
   auto map = std::make_unique<kv::RocksEngine>(scratch, fail_on_full_disk());
@@ -355,12 +352,12 @@ Result<RestoredMember> restore_snapshot(env::Env& env, const RestoreOptions& opt
   if (!snapshot) {
     return snapshot.error();
   }
-  const auto config = config_for_restore(env, options, data_dir, snapshot.value().digest);
+  const auto config = config_for_restore(env, options, data_dir, snapshot->digest);
   if (!config) {
     return config.error();
   }
   const std::string staged = data_dir + ".restoring";
-  const auto revision = make_directory(env, options, config.value(), snapshot.value(), staged);
+  const auto revision = make_directory(env, options, *config, *snapshot, staged);
   if (!revision) {
     (void)env::remove_all(env.files(), staged);  // the next restore removes leftovers
     return revision.error();
@@ -370,7 +367,7 @@ Result<RestoredMember> restore_snapshot(env::Env& env, const RestoreOptions& opt
   if (!done) {
     return done.error();
   }
-  return RestoredMember{data_dir, config.value().self, config.value().cluster, revision.value()};
+  return RestoredMember{data_dir, config->self, config->cluster, *revision};
 }
 
 }  // namespace quorate::server

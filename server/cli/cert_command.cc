@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "base/result.h"
 #include "env/posix/files.h"
 #include "env/tls/certificates.h"
 #include "server/cli/command_helpers.h"
@@ -36,9 +37,7 @@ Result<void> write_pair(const std::string& path, const tls::KeyPair& pair) {
   namespace fs = std::filesystem;
   env::PosixFiles files;
   // Restricts the permissions before the file contains the key.
-  if (auto created = env::write_all(files, path + ".key", ""); !created) {
-    return created;
-  }
+  QUORATE_RETURN_IF_ERROR(env::write_all(files, path + ".key", ""));
   fs::permissions(path + ".key", fs::perms::owner_read | fs::perms::owner_write);
   auto written = env::write_all(files, path + ".key", pair.key);
   written = written ? env::write_all(files, path + ".pem", pair.certificate) : written;
@@ -59,11 +58,11 @@ Result<tls::KeyPair> find_or_create_ca(const std::string& directory) {
     if (!certificate || !key) {
       return certificate ? key.error() : certificate.error();
     }
-    return tls::KeyPair{std::move(certificate.value()), std::move(key.value())};
+    return tls::KeyPair{std::move(*certificate), std::move(*key)};
   }
   std::filesystem::create_directories(directory);
   auto made = tls::create_ca("Quorate CA", kDaysOfCa);
-  QUORATE_RETURN_IF_ERROR(made ? write_pair(path, made.value()) : made.error());
+  QUORATE_RETURN_IF_ERROR(made ? write_pair(path, *made) : made.error());
   std::printf("created the CA %s.pem; keep %s.key secret, because it can sign new certificates\n",
               path.c_str(), path.c_str());
   return made;
@@ -91,8 +90,8 @@ int create(const CreateArguments& words) {
     request.hosts.emplace_back(kMemberName);
   }
   const auto ca = find_or_create_ca(words.directory);
-  const auto made = ca ? tls::create_certificate(ca.value(), request) : ca.error();
-  const auto written = made ? write_pair(path, made.value()) : made.error();
+  const auto made = ca ? tls::create_certificate(*ca, request) : ca.error();
+  const auto written = made ? write_pair(path, *made) : made.error();
   if (!written) {
     return print_error("quorate cert", written.error());
   }
@@ -120,11 +119,11 @@ int show(const ShowArguments& words) {
   if (!report) {
     return print_error("quorate cert", report.error());
   }
-  std::printf("%s", report.value().text.c_str());
-  for (const std::string& problem : report.value().problems) {
+  std::printf("%s", report->text.c_str());
+  for (const std::string& problem : report->problems) {
     std::printf("PROBLEM: %s\n", problem.c_str());
   }
-  return report.value().problems.empty() ? 0 : 1;
+  return report->problems.empty() ? 0 : 1;
 }
 
 }  // namespace

@@ -44,7 +44,7 @@ int verify(const std::string& directory) {
   if (!met) {
     print_line(met.error().message);
   }
-  const bool all = whole.value() && met;
+  const bool all = *whole && met;
   print_line(all ? "no corruption was found" : "corruption was found; the lines above say where");
   return all ? 0 : 1;
 }
@@ -63,7 +63,7 @@ int force(const std::string& directory, bool sure) {
   if (!forced) {
     return print_error("quorate log", forced.error());
   }
-  for (const ForcedGroup& each : forced.value()) {
+  for (const ForcedGroup& each : *forced) {
     print_line("group " + std::to_string(each.group.value()) +
                ": this node is the only member from " + describe(each.removal) +
                " on; before, the members were " + describe(each.before) +

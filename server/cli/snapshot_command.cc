@@ -29,11 +29,11 @@ int print(const StatusArguments& words) {
   if (!status) {
     return print_error("quorate snapshot", status.error());
   }
-  const auto text = status_text(status.value(), words.form);
+  const auto text = status_text(*status, words.form);
   if (!text) {
     return print_error("quorate snapshot", text.error());
   }
-  std::fputs(text.value().c_str(), stdout);
+  std::fputs(text->c_str(), stdout);
   return 0;
 }
 
@@ -44,9 +44,9 @@ int restore(const server::RestoreOptions& options) {
     return print_error("quorate snapshot", restored.error());
   }
   std::printf("restored revision %lld into %s, as member %s of the new cluster %s\n",
-              static_cast<long long>(restored.value().revision), restored.value().data_dir.c_str(),
-              hex_of_number(restored.value().member.value()).c_str(),
-              hex_of_number(restored.value().cluster.value()).c_str());
+              static_cast<long long>(restored->revision), restored->data_dir.c_str(),
+              hex_of_number(restored->member.value()).c_str(),
+              hex_of_number(restored->cluster.value()).c_str());
   return 0;
 }
 

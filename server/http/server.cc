@@ -150,7 +150,7 @@ void Server::start_listening() {
       return;
     }
     addresses.push_back(listener.value()->address());
-    listeners_.push_back(std::move(listener.value()));
+    listeners_.push_back(std::move(*listener));
   }
   listening_(std::move(addresses));
 }
@@ -232,7 +232,7 @@ Result<StartedServer> start_server(env::Env& env, const HttpOptions& options,
   if (!where) {
     return where.error();
   }
-  return StartedServer{std::move(server), std::move(where.value())};
+  return StartedServer{std::move(server), std::move(*where)};
 }
 
 void stop_server(std::unique_ptr<Server> server) {

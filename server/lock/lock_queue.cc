@@ -69,10 +69,10 @@ LockQueues::QueueEnd LockQueues::read_queue_end(kv::Store& store, const std::str
   if (!outcome) {
     return {backend_.report_store_failure(outcome.error()), {}, revision};
   }
-  if (!outcome.value().ok()) {
-    return {status_of(outcome.value().refusal), {}, revision};
+  if (!outcome->ok()) {
+    return {status_of(outcome->refusal), {}, revision};
   }
-  const auto& found = std::get<kv::RangeResponse>(outcome.value().response).kvs;
+  const auto& found = std::get<kv::RangeResponse>(outcome->response).kvs;
   return {
       {}, found.empty() ? std::optional<kv::KeyValue>{} : std::optional{found.front()}, revision};
 }

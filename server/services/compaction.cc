@@ -120,7 +120,7 @@ void CompactionCleaner::clean_step(Instant now) {
         if (!more) {
           backend_.report_store_failure(more.error());
         }
-        const bool is_left = more && more.value();
+        const bool is_left = more && *more;
         return [this, is_left] {
           if (is_left) {
             loop_.set(next_, loop_.now() + kPause);

@@ -34,8 +34,8 @@ void answer_range(ServiceContext& context, const RangeCall& range_call,
     return;
   }
   pb::ResponseHeader header;
-  context.fill(header, found.value().revision);
-  auto encoded = encode_range(header, std::move(found.value()), context.limits.max_answer_bytes);
+  context.fill(header, found->revision);
+  auto encoded = encode_range(header, std::move(*found), context.limits.max_answer_bytes);
   if (encoded) {
     answer.encoded(std::move(*encoded));
   } else {
@@ -77,7 +77,7 @@ void read_plan(ServiceContext& context, env::Worker* worker, kv::Store& store, k
     return;
   }
   const auto kept = std::make_shared<kv::RangePlan>(std::move(plan));
-  worker->run([&context, worker, range_call, kept, view = std::move(snapshot.value())] {
+  worker->run([&context, worker, range_call, kept, view = std::move(*snapshot)] {
     if (range_call.answer.over()) {
       return;
     }
@@ -233,12 +233,12 @@ void read_txn(ServiceContext& context, env::Worker* worker, const TxnCall& txn_c
         }
         const Instant began = context.now();
         auto outcome = store->read(who.caller(), to_request(*txn_call.message));
-        if (!outcome || !outcome.value().ok()) {
-          txn_call.answer(outcome ? status_of(outcome.value().refusal)
+        if (!outcome || !outcome->ok()) {
+          txn_call.answer(outcome ? status_of(outcome->refusal)
                                   : context.backend.report_store_failure(outcome.error()));
           return;
         }
-        finish_txn(worker, std::move(outcome.value()),
+        finish_txn(worker, std::move(*outcome),
                    [&context, worker, txn_call, began](kv::StoreOutcome& read) {
                      if (read.view && waits_for_room(context, worker, txn_call)) {
                        return;

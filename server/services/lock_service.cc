@@ -145,10 +145,10 @@ void leader(ServiceContext& context, rpc::Call& call, const election::LeaderRequ
         if (!outcome) {
           return context.backend.report_store_failure(outcome.error());
         }
-        if (!outcome.value().ok()) {
-          return status_of(outcome.value().refusal);
+        if (!outcome->ok()) {
+          return status_of(outcome->refusal);
         }
-        const auto& found = std::get<kv::RangeResponse>(outcome.value().response).kvs;
+        const auto& found = std::get<kv::RangeResponse>(outcome->response).kvs;
         if (found.empty()) {
           return status_of(fault::kElectionWithoutLeader);
         }

@@ -175,7 +175,7 @@ void send_hash(ServiceContext& context, env::Worker& worker, kv::Store& store,
     answer(context.backend.report_store_failure(snapshot.error()));
     return;
   }
-  worker.run([&context, &worker, answer, hash_of, view = std::move(snapshot.value())] {
+  worker.run([&context, &worker, answer, hash_of, view = std::move(*snapshot)] {
     if (answer.over()) {
       return;
     }
@@ -189,7 +189,7 @@ void send_hash(ServiceContext& context, env::Worker& worker, kv::Store& store,
       return;
     }
     context.fill(*response.mutable_header(), view.revision);
-    response.set_hash(folded(hash.value()));
+    response.set_hash(folded(*hash));
     answer(response);
   });
 }

@@ -421,11 +421,11 @@ void show(const Sources& from, const rpc::Reply& reply) {
     }
     const ServerStats& stats = from.context.backend.stats();
     if (stats.store_is_full() || stats.is_fenced()) {
-      show_page(from, reply, standing.value(), {});
+      show_page(from, reply, *standing, {});
       return;
     }
     from.context.backend.read_and_continue(
-        Freshness::kImmediate, [from, reply, known = std::move(standing.value())](
+        Freshness::kImmediate, [from, reply, known = std::move(*standing)](
                                    const rpc::Status& status, const kv::Store* store) {
           const auto stored = status.ok() ? std::optional{look_at(*store)} : std::nullopt;
           return [from, reply, known, status, stored] {

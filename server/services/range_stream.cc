@@ -97,9 +97,8 @@ class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
       reply_.finish(context_.backend.report_store_failure(view.error()));
       return;
     }
-    worker_.run(
-        [self = shared_from_this(), plan = std::move(plan),
-         view = std::move(view.value())]() mutable { self->read_part(std::move(plan), view); });
+    worker_.run([self = shared_from_this(), plan = std::move(plan),
+                 view = std::move(*view)]() mutable { self->read_part(std::move(plan), view); });
   }
 
   // Reads as many values as fit into a part, and sends them. Runs on the worker.

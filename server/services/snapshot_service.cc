@@ -40,7 +40,7 @@ class SnapshotCall final : public rpc::StreamHandler<pb::SnapshotRequest, pb::Sn
           }
           auto view = store->view();
           if (view) {
-            streams.open(std::move(view.value()), store->keys().bytes(), reply);
+            streams.open(std::move(*view), store->keys().bytes(), reply);
           } else {
             reply.finish(context.backend.report_store_failure(view.error()));
           }
@@ -96,9 +96,9 @@ SnapshotStreams::StreamProgress SnapshotStreams::turn(SnapshotStream& stream) {
   if (!piece) {
     return fail(stream, piece.error());
   }
-  if (!piece.value().empty()) {
-    stream.waiting += piece.value();
-    stream.digest.add(piece.value());
+  if (!piece->empty()) {
+    stream.waiting += *piece;
+    stream.digest.add(*piece);
     return StreamProgress::kOn;
   }
   if (!stream.waiting.empty()) {

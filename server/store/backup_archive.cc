@@ -111,9 +111,9 @@ Result<ArchiveReader> ArchiveReader::open(std::uint64_t size, ReadFunction read)
   if (!first) {
     return first.error();
   }
-  wire::Decoder in{first.value().body, "header"};
+  wire::Decoder in{first->body, "header"};
   const std::uint64_t format = in.number();
-  if (first.value().kind == kHeadBlock && !in.failed() && format != kArchiveFormat) {
+  if (first->kind == kHeadBlock && !in.failed() && format != kArchiveFormat) {
     return invalid("it has format " + std::to_string(format) +
                    ", but this program supports only format " + std::to_string(kArchiveFormat) +
                    "; use the version of quorate that created it, or a newer one");
@@ -122,7 +122,7 @@ Result<ArchiveReader> ArchiveReader::open(std::uint64_t size, ReadFunction read)
   in("compacted", reader.head_.compacted);
   in("version", reader.head_.version);
   in.expect_end();
-  if (first.value().kind != kHeadBlock || in.failed()) {
+  if (first->kind != kHeadBlock || in.failed()) {
     return reader.altered("it does not begin with a header");
   }
   return reader;
@@ -146,7 +146,7 @@ Result<ArchiveReader::ArchiveBlock> ArchiveReader::block() {
   if (!frame) {
     return frame.error();
   }
-  const std::string_view text = frame.value();
+  const std::string_view text = *frame;
   const std::uint64_t size = read_little_endian(text.substr(1, 4));
   const std::uint64_t checksum = read_little_endian(text.substr(5, 8));
   if (size > kLargestBlock) {
@@ -156,11 +156,11 @@ Result<ArchiveReader::ArchiveBlock> ArchiveReader::block() {
   if (!body) {
     return body.error();
   }
-  if (checksum_of(text[0], body.value()) != checksum) {
+  if (checksum_of(text[0], *body) != checksum) {
     return altered("the checksum of a block is wrong");
   }
   hash_ = hash_ * 31 + static_cast<std::uint32_t>(checksum ^ (checksum >> 32U));
-  return ArchiveBlock{text[0], std::move(body.value())};
+  return ArchiveBlock{text[0], std::move(*body)};
 }
 
 Result<bool> ArchiveReader::next(EngineBatch& batch) {
@@ -169,14 +169,14 @@ Result<bool> ArchiveReader::next(EngineBatch& batch) {
   if (!read) {
     return read.error();
   }
-  if (read.value().kind == kPairsBlock) {
-    const auto done = read_pairs(read.value().body, batch);
+  if (read->kind == kPairsBlock) {
+    const auto done = read_pairs(read->body, batch);
     return done ? Result<bool>{true} : done.error();
   }
-  if (read.value().kind != kEndBlock) {
+  if (read->kind != kEndBlock) {
     return altered("a block has an unknown type");
   }
-  const auto done = finish(read.value().body);
+  const auto done = finish(read->body);
   return done ? Result<bool>{false} : done.error();
 }
 
@@ -209,7 +209,7 @@ Result<void> ArchiveReader::finish(const std::string& body) {
   if (!padding) {
     return padding.error();
   }
-  const bool zeros = std::ranges::all_of(padding.value(), [](char c) { return c == '\0'; });
+  const bool zeros = std::ranges::all_of(*padding, [](char c) { return c == '\0'; });
   return zeros ? Result<void>{} : Result<void>{altered("it contains data after its end")};
 }
 

@@ -14,7 +14,7 @@ namespace {
 
 template <class T>
 Result<ResponseOp> as_response(Result<T> done) {
-  return done ? Result<ResponseOp>{ResponseOp{std::move(done.value())}} : done.error();
+  return done ? Result<ResponseOp>{ResponseOp{std::move(*done)}} : done.error();
 }
 
 }  // namespace
@@ -37,7 +37,7 @@ Result<PutResponse> OperationExecutor::put(const PutRequest& request) {
     if (!read) {
       return read.error();
     }
-    old = std::move(read.value());
+    old = std::move(*read);
   }
   const ChangeInfo* before = known != nullptr ? known->at(begun_at_) : nullptr;
   const Change change{.previous = before != nullptr ? before->revision() : Revision{},
@@ -73,7 +73,7 @@ Result<DeleteRangeResponse> OperationExecutor::delete_range(const DeleteRangeReq
       if (!old) {
         return old.error();
       }
-      response.previous.push_back(std::move(old.value()));
+      response.previous.push_back(std::move(*old));
     }
     const ChangeInfo* before = key->at(begun_at_);
     const Change change{.tombstone = true,
@@ -140,7 +140,7 @@ Result<TxnResponse> OperationExecutor::txn(const TxnRequest& request,
     if (!done) {
       return done.error();
     }
-    response.responses.push_back(std::move(done.value()));
+    response.responses.push_back(std::move(*done));
   }
   return response;
 }
@@ -174,8 +174,7 @@ Result<StoreOutcome> answered(Result<T> done) {
   if (!done) {
     return done.error();
   }
-  return StoreOutcome{
-      .refusal = StoreRefusal::kNone, .revision = 0, .response = std::move(done.value())};
+  return StoreOutcome{.refusal = StoreRefusal::kNone, .revision = 0, .response = std::move(*done)};
 }
 
 Result<StoreOutcome> run(StoreState& state, const TxnRequest& request,
@@ -184,11 +183,11 @@ Result<StoreOutcome> run(StoreState& state, const TxnRequest& request,
   if (!path) {
     return path.error();
   }
-  const StoreRefusal refusal = check_path(state.keys, state.leases, request, path.value());
+  const StoreRefusal refusal = check_path(state.keys, state.leases, request, *path);
   if (refusal != StoreRefusal::kNone) {
     return refused(refusal);
   }
-  return answered(OperationExecutor{state.keys, state.leases, events}.txn(request, path.value()));
+  return answered(OperationExecutor{state.keys, state.leases, events}.txn(request, *path));
 }
 
 class CommandExecutor {

@@ -49,7 +49,7 @@ Result<bool> clean(Keyspace& keys, StorageEngine& engine, std::size_t budget) {
                       wrong = stored.error();
                       return false;
                     }
-                    const auto& [revision, change] = stored.value();
+                    const auto& [revision, change] = *stored;
                     // A step must not end at the first change of the compacted revision, because
                     // this position means that cleaning is complete.
                     if (looked_at >= budget && looked_at > 0 && revision != reached) {

@@ -85,12 +85,10 @@ Result<void> Keyspace::load(Leases& leases) {
   if (!compacted || !cleaned) {
     return compacted ? cleaned.error() : compacted.error();
   }
-  compacted_ = compacted.value();
-  cleaned_ = {cleaned.value(), 0};
+  compacted_ = *compacted;
+  cleaned_ = {*cleaned, 0};
   KeyIndexBuilder builder;
-  if (auto read = read_changes(builder); !read) {
-    return read;
-  }
+  QUORATE_RETURN_IF_ERROR(read_changes(builder));
   build_index(builder, leases);
   // The cleaner may have removed the newest change. Then the compacted revision is the newest one.
   revision_ = std::max(revision_, compacted_);
@@ -108,7 +106,7 @@ Result<void> Keyspace::read_changes(KeyIndexBuilder& builder) {
           wrong = stored.error();
           return false;
         }
-        const auto& [revision, change] = stored.value();
+        const auto& [revision, change] = *stored;
         builder.add(change.key, info_of(revision, change, record.size()), change.lease);
         revision_ = revision.main;
         return true;
@@ -164,11 +162,11 @@ Result<KeyValue> Keyspace::pair(Revision revision) const {
   if (!found) {
     return found.error();
   }
-  const auto change = decode_change(found.value().text());
+  const auto change = decode_change(found->text());
   if (!change) {
     return change.error();
   }
-  return key_value_of(found.value(), change.value(), revision);
+  return key_value_of(*found, *change, revision);
 }
 
 StoreRefusal Keyspace::compact(std::int64_t revision) {

@@ -1,5 +1,6 @@
 #include "server/store/memory_engine.h"
 
+#include "base/result.h"
 #include "wire/checksum.h"
 #include "wire/decoder.h"
 #include "wire/encoder.h"
@@ -48,11 +49,11 @@ Result<void> MemoryEngine::open() {
   if (!image) {
     return image.error().code == ErrorCode::kNotFound ? Result<void>{} : image.error();
   }
-  auto content = read_image(image.value());
+  auto content = read_image(*image);
   if (!content) {
     return corrupt(image_ + ": " + content.error().message);
   }
-  now_ = std::make_shared<Content>(std::move(content.value()));
+  now_ = std::make_shared<Content>(std::move(*content));
   flushed_ = now_;
   return {};
 }
@@ -103,15 +104,13 @@ Result<void> MemoryEngine::install(const std::string& folder, const EngineBatch&
   if (!image) {
     return image.error();
   }
-  auto content = read_image(image.value());
+  auto content = read_image(*image);
   if (!content) {
     return corrupt(path + ": " + content.error().message);
   }
-  apply(amend, content.value());
-  if (auto written = files_.replace(image_, image_of(content.value())); !written) {
-    return written;
-  }
-  now_ = std::make_shared<Content>(std::move(content.value()));
+  apply(amend, *content);
+  QUORATE_RETURN_IF_ERROR(files_.replace(image_, image_of(*content)));
+  now_ = std::make_shared<Content>(std::move(*content));
   flushed_ = now_;
   return {};
 }

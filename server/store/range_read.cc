@@ -114,16 +114,14 @@ bool knows_without_value(const RangeRequest& request, const FoundKey& found) {
 Result<void> read_unread(TxnResponse& response, ReadRecord read) {
   for (ResponseOp& each : response.responses) {
     if (auto* nested = std::get_if<TxnResponse>(&each.response)) {
-      if (auto completed = read_unread(*nested, read); !completed) {
-        return completed;
-      }
+      QUORATE_RETURN_IF_ERROR(read_unread(*nested, read));
     }
     if (auto* range = std::get_if<RangeResponse>(&each.response); range && range->unread) {
       auto fetched = fetch_range(std::move(*range->unread), read);
       if (!fetched) {
         return fetched.error();
       }
-      *range = std::move(fetched.value());
+      *range = std::move(*fetched);
     }
   }
   return {};
@@ -183,12 +181,12 @@ Result<bool> fetch_first(RangePlan& plan, ReadBudget& budget, ReadRecord read) {
     if (!record) {
       return record.error();
     }
-    const auto change = decode_change(record.value().text());
+    const auto change = decode_change(record->text());
     if (!change) {
       return change.error();
     }
-    kvs.push_back(key_value_of(record.value(), change.value(), *next));
-    budget.bytes -= std::min(budget.bytes, record.value().size());
+    kvs.push_back(key_value_of(*record, *change, *next));
+    budget.bytes -= std::min(budget.bytes, record->size());
     --budget.values;
   }
   plan.missing.erase(plan.missing.begin(), next);

@@ -105,7 +105,7 @@ Result<StoredChange> decode_stored_change(std::string_view key, std::string_view
     return corrupt("the change at revision " + describe(*revision) +
                    " is damaged: " + change.error().message);
   }
-  return StoredChange{*revision, change.value()};
+  return StoredChange{*revision, *change};
 }
 
 KeyValue key_value_of(const Bytes& record, const Change& change, Revision revision) {

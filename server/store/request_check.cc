@@ -215,7 +215,7 @@ Result<bool> is_true(const Keyspace& keys, const Compare& compare) {
     any = true;
     if (compare.target == CompareTarget::kValue) {
       const auto pair = keys.pair(key.newest().revision());
-      held = pair ? Result<bool>{compares(compare.result, pair.value().value.text(), compare.value)}
+      held = pair ? Result<bool>{compares(compare.result, pair->value.text(), compare.value)}
                   : pair.error();
     } else {
       held = compares(compare.result, number_of(compare.target, key.newest(), key.lease()),
@@ -245,12 +245,10 @@ Result<void> choose(const Keyspace& keys, const TxnRequest& request, TxnPath& pa
   if (!held) {
     return held.error();
   }
-  path.push_back(held.value());
+  path.push_back(*held);
   for (const RequestOp& each : held.value() ? request.success : request.failure) {
     if (const auto* nested = std::get_if<TxnRequest>(&each.request)) {
-      if (auto chosen = choose(keys, *nested, path); !chosen) {
-        return chosen;
-      }
+      QUORATE_RETURN_IF_ERROR(choose(keys, *nested, path));
     }
   }
   return {};

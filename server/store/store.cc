@@ -83,9 +83,7 @@ Result<void> Store::apply(std::span<const Command> batch, std::string_view posit
   // If the batch fails, the node blames the first command without a result. A failure of the
   // storage engine is not the fault of a command, so all results are added before the batch runs.
   results.resize(results.size() + batch.size(), std::string{});
-  if (auto executed = execute_batch(commands_, position, outcomes_); !executed) {
-    return executed;
-  }
+  QUORATE_RETURN_IF_ERROR(execute_batch(commands_, position, outcomes_));
   const auto cleaned = clean(kCleaning * (1 + batch.size()) + 2 * changes_);
   return cleaned ? Result<void>{} : cleaned.error();
 }
@@ -109,7 +107,7 @@ Result<void> Store::execute_batch(std::span<const std::string_view> commands,
     if (!outcome) {
       return fail(outcome.error());
     }
-    outcomes.push_back(std::move(outcome.value()));
+    outcomes.push_back(std::move(*outcome));
   }
   auto committed = commit(position);
   return committed ? add_view(std::span{outcomes}.last(commands.size())) : committed;
@@ -127,7 +125,7 @@ Result<void> Store::add_view(std::span<StoreOutcome> outcomes) {
     if (!view) {
       return fail(view.error());
     }
-    each.view = std::move(view.value());
+    each.view = std::move(*view);
   }
   return {};
 }
@@ -145,7 +143,7 @@ Result<StoreOutcome> Store::execute(std::string_view bytes) {
         .refusal = StoreRefusal::kMalformed, .revision = keys_.revision(), .response = {}};
   }
   StoreState state{keys_, leases_, auth_, settings_, listener_ != nullptr ? &applied_ : nullptr};
-  return kv::execute(state, command.value());
+  return kv::execute(state, *command);
 }
 
 Result<void> Store::commit(std::string_view position) {
@@ -211,7 +209,7 @@ Result<StoreOutcome> Store::range(const Caller& caller, const RangeRequest& requ
     if (!fetched) {
       return fetched.error();
     }
-    outcome.response = std::move(fetched.value());
+    outcome.response = std::move(*fetched);
   }
   return outcome;
 }
@@ -255,7 +253,7 @@ Result<StoreView> Store::view() {
   if (!view) {
     return fail(view.error());
   }
-  return StoreView{std::move(view.value()), keys_.revision(), keys_.compacted()};
+  return StoreView{std::move(*view), keys_.revision(), keys_.compacted()};
 }
 
 Result<bool> Store::clean(std::size_t budget) {
@@ -306,7 +304,7 @@ Result<void> Store::restore(const std::string& folder, std::string_view position
 
 std::uint64_t Store::hash() {
   const auto current = view();
-  const auto hash = current ? hash_all(current.value()) : current.error();
+  const auto hash = current ? hash_all(*current) : current.error();
   return hash ? hash.value() : 0;
 }
 

@@ -64,7 +64,7 @@ Result<std::uint64_t> hash_at(const StoreView& view, std::int64_t revision,
                             wrong = stored.error();
                             return false;
                           }
-                          sum.add(key, stored.value(), record);
+                          sum.add(key, *stored, record);
                           return !cancelled.load(std::memory_order_relaxed);
                         });
   if (cancelled.load()) {

@@ -36,7 +36,7 @@ class ChunkReader {
       wrong_ = stored.error();
       return false;
     }
-    const auto& [revision, change] = stored.value();
+    const auto& [revision, change] = *stored;
     if (is_full() && revision.main != last_main_) {
       chunk_.next = revision;
       ended_ = true;
@@ -129,11 +129,11 @@ Result<void> read_previous(const EngineReader& engine, std::int64_t compacted, C
   if (!record) {
     return record.error();
   }
-  const auto change = decode_change(record.value().text());
+  const auto change = decode_change(record->text());
   if (!change) {
     return change.error();
   }
-  event.previous = key_value_of(record.value(), change.value(), event.previous_revision);
+  event.previous = key_value_of(*record, *change, event.previous_revision);
   return {};
 }
 

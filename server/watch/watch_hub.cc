@@ -421,7 +421,7 @@ WatchHub::SnapshotResult WatchHub::check_waiting(std::vector<WaitingWatch> viewe
     viewed.status = context_.backend.report_store_failure(snapshot.error());
     return viewed;
   }
-  viewed.view = std::move(snapshot.value());
+  viewed.view = std::move(*snapshot);
   for (WaitingWatch& each : viewed.viewers) {
     each.status = status_of(still_permitted(store->auth(), each.who, {each.first, each.end},
                                             kv::PermissionKind::kRead));
@@ -547,17 +547,17 @@ void WatchHub::on_history_read(const HistoryResult& read) {
     end_all(context_.backend.report_store_failure(chunk.error()));
     return;
   }
-  if (chunk.value().compacted) {
+  if (chunk->compacted) {
     cancel(key, watch.view->compacted, {});
     return;
   }
   Events events;
-  for (const kv::ChangeEvent& event : chunk.value().events) {
+  for (const kv::ChangeEvent& event : chunk->events) {
     events.push_back(&event);
   }
   send(watch, answers_of(watch, events), events.size());
-  watch.next = std::max(watch.next, chunk.value().next);
-  if (chunk.value().done) {
+  watch.next = std::max(watch.next, chunk->next);
+  if (chunk->done) {
     watch.view.reset();
     watch.may_join = true;
   }

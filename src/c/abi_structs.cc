@@ -43,9 +43,7 @@ Result<void> set_times(const quorate_node_config& config, NodeOptions& options) 
       {"quiesce_after_ms", config.quiesce_after_ms, options.quiesce_after},
   };
   for (const auto& each : times) {
-    if (auto set = set_time(each.name, each.value, each.time); !set) {
-      return set;
-    }
+    QUORATE_RETURN_IF_ERROR(set_time(each.name, each.value, each.time));
   }
   return {};
 }
@@ -64,21 +62,16 @@ void set_sizes(const quorate_node_config& config, NodeOptions& options) {
 }
 
 Result<void> set_lists(const quorate_node_config& config, NodeOptions& options) {
-  if (auto right =
-          check_list("config.members", config.members, config.member_count, sizeof(quorate_member));
-      !right) {
-    return right;
-  }
-  if (auto right = check_list("config.groups", config.groups, config.group_count, sizeof(uint64_t));
-      !right) {
-    return right;
-  }
+  QUORATE_RETURN_IF_ERROR(
+      check_list("config.members", config.members, config.member_count, sizeof(quorate_member)));
+  QUORATE_RETURN_IF_ERROR(
+      check_list("config.groups", config.groups, config.group_count, sizeof(uint64_t)));
   for (std::size_t i = 0; i < config.member_count; ++i) {
     auto member = member_of("config.members", &config.members[i]);
     if (!member) {
       return member.error();
     }
-    options.members.push_back(std::move(member.value()));
+    options.members.push_back(std::move(*member));
   }
   if (config.group_count > 0) {
     options.groups.clear();

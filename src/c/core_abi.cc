@@ -60,7 +60,7 @@ template <class Call>
 quorate_status on_core_at(quorate_core core, std::uint64_t now, quorate_error* error, Call call) {
   return on_core(core, error, [&](CoreDriver& driver) -> AbiOutcome {
     const Result<Instant> at = time_of(now);
-    return at ? call(driver, at.value()) : refused(at.error());
+    return at ? call(driver, *at) : refused(at.error());
   });
 }
 
@@ -72,13 +72,12 @@ AbiOutcome create(const quorate_core_config& config, quorate_core& core) {
   if (!setup) {
     return refused(setup.error());
   }
-  auto raft =
-      setup.value().options.create_core(std::move(setup.value().restored), setup.value().now);
+  auto raft = setup->options.create_core(std::move(setup->restored), setup->now);
   if (!raft) {
     return refused(raft.error());
   }
   core = CoreHandles::instance().add(
-      std::make_shared<HeldCore>(CoreDriver{std::move(setup.value()), std::move(raft.value())}));
+      std::make_shared<HeldCore>(CoreDriver{std::move(*setup), std::move(*raft)}));
   return {};
 }
 
@@ -87,11 +86,11 @@ AbiOutcome inspect(const void* bytes, std::size_t size, quorate_persisted& persi
   if (!copy) {
     return refused(copy.error());
   }
-  auto kept = decode_kept_state(copy.value());
+  auto kept = decode_kept_state(*copy);
   if (!kept) {
     return refused(kept.error());
   }
-  const wire::PersistentState& state = kept.value().state;
+  const wire::PersistentState& state = kept->state;
   persisted.term = state.hard_state.term.value();
   persisted.vote = state.hard_state.vote.value();
   persisted.snapshot = state.snapshot.last.index.value();
@@ -193,7 +192,7 @@ quorate_status quorate_core_step(quorate_core core, uint64_t now, uint64_t from,
     const auto copy = copy_input("bytes", bytes, size);
     uint64_t number = 0;
     AbiOutcome outcome =
-        copy ? driver.step(at, NodeId{from}, copy.value(), number) : refused(copy.error());
+        copy ? driver.step(at, NodeId{from}, *copy, number) : refused(copy.error());
     set_output(request, number);
     return outcome;
   });
@@ -206,7 +205,7 @@ quorate_status quorate_core_propose(quorate_core core, uint64_t now, const void*
   return on_core_at(core, now, error, [&](CoreDriver& driver, Instant at) {
     const auto copy = copy_input("bytes", bytes, size);
     LogPosition place;
-    AbiOutcome outcome = copy ? driver.propose(at, copy.value(), place) : refused(copy.error());
+    AbiOutcome outcome = copy ? driver.propose(at, *copy, place) : refused(copy.error());
     set_output(index, place.index.value());
     set_output(term, place.term.value());
     return outcome;
@@ -217,7 +216,7 @@ quorate_status quorate_core_snapshot(quorate_core core, uint64_t index, const vo
                                      size_t size, quorate_error* error) {
   return on_core(core, error, [&](CoreDriver& driver) {
     const auto copy = copy_input("bytes", bytes, size);
-    return copy ? driver.snapshot(Index{index}, copy.value()) : refused(copy.error());
+    return copy ? driver.snapshot(Index{index}, *copy) : refused(copy.error());
   });
 }
 

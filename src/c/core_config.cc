@@ -5,6 +5,7 @@
 #include <new>
 #include <utility>
 
+#include "base/result.h"
 #include "c/abi_helpers.h"
 
 namespace quorate::abi {
@@ -55,9 +56,7 @@ Result<void> check_times(const quorate_core_config& config) {
 }
 
 Result<void> set_times(const quorate_core_config& config, TestOptions& options) {
-  if (auto sane = check_times(config); !sane) {
-    return sane;
-  }
+  QUORATE_RETURN_IF_ERROR(check_times(config));
   const std::uint64_t heartbeat = or_default(config.heartbeat_us, 50'000);
   const std::uint64_t least = or_default(config.election_min_us, 250'000);
   const std::uint64_t most = or_default(config.election_max_us, 2 * least);
@@ -153,10 +152,10 @@ Result<MemoryStorage> storage_of(const quorate_core_config& config, const Config
   if (!snapshot) {
     return snapshot.error();
   }
-  if (!state.value().empty()) {
-    return MemoryStorage::from(NodeId{config.id}, state.value(), snapshot.value());
+  if (!state->empty()) {
+    return MemoryStorage::from(NodeId{config.id}, *state, *snapshot);
   }
-  if (!snapshot.value().empty()) {
+  if (!snapshot->empty()) {
     return config_error(
         "snapshot",
         "the state that was persisted with it is missing; give both, or neither for "
@@ -243,22 +242,22 @@ Result<CoreSetup> core_setup(const quorate_core_config& config) {
   if (!members) {
     return members.error();
   }
-  auto storage = storage_of(config, members.value());
+  auto storage = storage_of(config, *members);
   if (!storage) {
     return storage.error();
   }
-  const wire::PersistentState& state = storage.value().state();
+  const wire::PersistentState& state = storage->state();
   auto applied = applied_of(config, state);
   if (!applied) {
     return applied.error();
   }
   auto restored = InitialState::from_entries(state.hard_state, state.snapshot, state.base,
-                                             state.entries, applied.value());
+                                             state.entries, *applied);
   if (!restored) {
     return restored.error();
   }
-  QUORATE_RETURN_IF_ERROR(check_members(restored.value(), options.value().id, members.value()));
-  return CoreSetup{options.value(), std::move(restored.value()), std::move(storage.value()),
+  QUORATE_RETURN_IF_ERROR(check_members(*restored, options->id, *members));
+  return CoreSetup{*options, std::move(*restored), std::move(*storage),
                    instant(static_cast<std::int64_t>(config.now))};
 }
 

@@ -85,7 +85,7 @@ AbiOutcome CoreDriver::step(Instant now, NodeId from, const Bytes& bytes, std::u
   if (!packet) {
     return refused(packet.error());
   }
-  Message& message = packet.value().message;
+  Message& message = packet->message;
   if (message.from != from) {
     return refused(QUORATE_INVALID, "from: " + std::to_string(from.value()) +
                                         ", but the message was sent by member " +
@@ -107,7 +107,7 @@ AbiOutcome CoreDriver::step(Instant now, NodeId from, const Bytes& bytes, std::u
     return outcome;
   }
   if (brought > Index{}) {
-    storage_.stage_received(brought, std::move(packet.value().content));
+    storage_.stage_received(brought, std::move(packet->content));
   }
   request = asks ? ++requests_ : 0;
   collect({request, from});

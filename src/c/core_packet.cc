@@ -51,11 +51,11 @@ Result<CorePacket> decode_packet(const Bytes& in) {
   if (!message) {
     return message.error();
   }
-  if (!content.empty() && !std::holds_alternative<InstallSnapshot>(message.value().body)) {
+  if (!content.empty() && !std::holds_alternative<InstallSnapshot>(message->body)) {
     return invalid("message: " + std::to_string(content.size()) +
                    " bytes follow, but the message transfers no snapshot");
   }
-  return CorePacket{std::move(message.value()), content};
+  return CorePacket{std::move(*message), content};
 }
 
 }  // namespace quorate::abi

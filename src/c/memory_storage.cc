@@ -29,8 +29,8 @@ Result<MemoryStorage> MemoryStorage::from(NodeId self, const Bytes& state, Bytes
   if (!kept) {
     return kept.error();
   }
-  wire::PersistentState& found = kept.value().state;
-  const std::uint64_t checksum = kept.value().snapshot_checksum;
+  wire::PersistentState& found = kept->state;
+  const std::uint64_t checksum = kept->snapshot_checksum;
   for (const NodeId member : found.snapshot.configuration.members()) {
     if (member != self && checksum == checksum_for(member, snapshot)) {
       return invalid("state: it is that of member " + std::to_string(member.value()) + ", not of " +
@@ -58,7 +58,7 @@ Result<KeptState> decode_kept_state(const Bytes& bytes) {
   if (!state) {
     return state.error();
   }
-  return KeptState{std::move(state.value()), read_little_endian(bytes.text().substr(size))};
+  return KeptState{std::move(*state), read_little_endian(bytes.text().substr(size))};
 }
 
 std::string MemoryStorage::encode_state() const {

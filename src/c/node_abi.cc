@@ -86,19 +86,19 @@ AbiOutcome open_node(const quorate_node_config& config, quorate_node& handle) {
     return refused(options.error());
   }
   if (config.on_event != nullptr) {
-    options.value().on_event = [tell = config.on_event,
-                                context = config.event_context](const NodeEvent& event) {
+    options->on_event = [tell = config.on_event,
+                         context = config.event_context](const NodeEvent& event) {
       const quorate_event foreign = event_of(event);
       tell(context, &foreign);
     };
   }
-  auto opened = Node::open(options.value(), [functions = *config.machine](GroupId group) {
+  auto opened = Node::open(*options, [functions = *config.machine](GroupId group) {
     return std::make_unique<ForeignMachine>(functions, group);
   });
   if (!opened) {
     return outcome_of_error(opened.error());
   }
-  handle = NodeHandles::instance().add(std::make_shared<Node>(std::move(opened.value())));
+  handle = NodeHandles::instance().add(std::make_shared<Node>(std::move(*opened)));
   return {};
 }
 
@@ -142,7 +142,7 @@ Outcome ask_machine(Outcome outcome, const StateMachine* machine, quorate_query 
     failed.detail = answer.error().message;
     return failed;
   }
-  outcome.result = std::move(answer.value());
+  outcome.result = std::move(*answer);
   return outcome;
 }
 
@@ -184,7 +184,7 @@ using quorate::Outcome;
 quorate_status quorate_put(quorate_sink sink, const void* bytes, size_t size) {
   return guarded(nullptr, [&] {
     const auto result = command_of(bytes, size);
-    return result ? put_result(sink, std::string{result.value()}) : refused(result.error());
+    return result ? put_result(sink, std::string{*result}) : refused(result.error());
   });
 }
 
@@ -285,10 +285,10 @@ quorate_status quorate_node_propose(quorate_node node, uint64_t group, const voi
   set_output<quorate_outcome*>(outcome, nullptr);
   return waiting_on_node(node, "quorate_node_propose", error, [&](Node& open) {
     const auto command = command_of(bytes, size);
-    return command ? return_outcome(
-                         outcome,
-                         [&] { return open.group(GroupId{group}).propose(command.value()).get(); })
-                   : refused(command.error());
+    return command
+               ? return_outcome(outcome,
+                                [&] { return open.group(GroupId{group}).propose(*command).get(); })
+               : refused(command.error());
   });
 }
 
@@ -303,7 +303,7 @@ quorate_status quorate_node_propose_async(quorate_node node, uint64_t group, con
     if (!command) {
       return refused(command.error());
     }
-    open.group(GroupId{group}).propose(command.value(), [done, context](const Outcome& settled) {
+    open.group(GroupId{group}).propose(*command, [done, context](const Outcome& settled) {
       const AbiOutcome how = outcome_of_request(settled);
       const quorate_outcome outcome = outcome_in_c(settled);
       quorate_error failure;
@@ -327,8 +327,8 @@ quorate_status quorate_node_read(quorate_node node, uint64_t group, uint32_t kin
       auto promise = std::make_shared<std::promise<Outcome>>();
       auto future = promise->get_future();
       open.group(GroupId{group})
-          .read(how.value(), [promise = std::move(promise), query, context](
-                                 const Outcome& settled, const quorate::StateMachine* machine) {
+          .read(*how, [promise = std::move(promise), query, context](
+                          const Outcome& settled, const quorate::StateMachine* machine) {
             promise->set_value(ask_machine(settled, machine, query, context));
           });
       return future.get();
@@ -340,9 +340,8 @@ quorate_status quorate_node_add(quorate_node node, uint64_t group, const quorate
                                 quorate_error* error) {
   return waiting_on_node(node, "quorate_node_add", error, [&](Node& open) {
     auto added = member_of("member", member);
-    return added
-               ? outcome_of_request(open.group(GroupId{group}).add(std::move(added.value())).get())
-               : refused(added.error());
+    return added ? outcome_of_request(open.group(GroupId{group}).add(std::move(*added)).get())
+                 : refused(added.error());
   });
 }
 
@@ -389,7 +388,7 @@ quorate_status quorate_node_status(quorate_node node, uint64_t group, quorate_gr
     if (!standing) {
       return outcome_of_error(standing.error());
     }
-    *status = owned_status(standing.value()).release();
+    *status = owned_status(*standing).release();
     return AbiOutcome{};
   });
 }

@@ -99,14 +99,14 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
       if (!address) {
         return invalid("addresses: " + address.error().message);
       }
-      addresses_.push_back(address.value());
+      addresses_.push_back(*address);
     }
     const auto credentials = load_tls_files("tls", settings_.tls, kClientProtocol);
     if (!credentials || addresses_.empty()) {
       return credentials ? invalid("addresses: empty; name the client ports of the nodes")
                          : credentials.error();
     }
-    layer_ = tls::layer_of(credentials.value());
+    layer_ = tls::layer_of(*credentials);
     return {};
   }
 
@@ -271,7 +271,7 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
     }
     auto opened = Session::from_result(outcome.result);
     if (opened) {
-      session_ = std::move(opened.value());
+      session_ = std::move(*opened);
     } else {
       use_next_node(opened.error().message);
     }
@@ -300,7 +300,7 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
     }
     auto result = session_->result(call.numbered.sequence, outcome.result);
     if (result) {
-      finish(at, done_at(outcome.position, std::move(result.value())));
+      finish(at, done_at(outcome.position, std::move(*result)));
       return;
     }
     if (result.error().code == ErrorCode::kNotFound) {

@@ -54,7 +54,7 @@ T value_of(const char* call, Result<T>&& result) {
     throw std::runtime_error{std::string{call} + ": " + result.error().message};
   }
   if constexpr (!std::is_void_v<T>) {
-    return std::move(result.value());
+    return std::move(*result);
   }
 }
 

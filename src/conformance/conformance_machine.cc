@@ -38,7 +38,7 @@ class Subject {
     value_of("apply()", machine_->apply(batch, position_at(applied), results));
     std::vector<std::string> texts;
     for (const Result<std::string>& result : results) {
-      texts.push_back(result ? result.value() : "rejected: " + result.error().message);
+      texts.push_back(result ? *result : "rejected: " + result.error().message);
     }
     return texts;
   }

@@ -60,7 +60,7 @@ Result<Url> Url::parse(std::string_view text) {
     rest.remove_suffix(1);
   }
   auto address = Address::parse(rest);
-  return address ? Result<Url>{{std::move(address.value()), scheme == "https"}} : address.error();
+  return address ? Result<Url>{{std::move(*address), scheme == "https"}} : address.error();
 }
 
 std::string describe(const Url& url) {

@@ -26,7 +26,7 @@ Result<void> remove_all(Files& files, const std::string& path) {
     // kNotFound means that the directory is already deleted.
     return inside.error().code == ErrorCode::kNotFound ? Result<void>{} : inside.error();
   }
-  for (const DirectoryEntry& entry : inside.value()) {
+  for (const DirectoryEntry& entry : *inside) {
     const std::string below = join(path, entry.name);
     auto removed = entry.directory ? remove_all(files, below) : files.remove(below);
     if (!removed && removed.error().code != ErrorCode::kNotFound) {
@@ -46,15 +46,15 @@ Result<std::string> read_all(Files& files, const std::string& path, std::uint64_
     return size.error();
   }
   if (size.value() > limit) {
-    return invalid(path + " has " + std::to_string(size.value()) + " bytes; the limit is " +
+    return invalid(path + " has " + std::to_string(*size) + " bytes; the limit is " +
                    std::to_string(limit));
   }
-  std::string text(size.value(), '\0');
+  std::string text(*size, '\0');
   const auto read = file.value()->read(0, std::as_writable_bytes(std::span{text}));
   if (!read) {
     return read.error();
   }
-  text.resize(read.value());
+  text.resize(*read);
   return text;
 }
 

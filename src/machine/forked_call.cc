@@ -186,9 +186,7 @@ Result<void> ForkedCall::finish(const Receive& receive) {
       return reason_of_end();
     }
     if (header.kind == Header::Kind::kPiece) {
-      if (auto received = receive(piece); !received) {
-        return received;
-      }
+      QUORATE_RETURN_IF_ERROR(receive(piece));
     }
   }
   // Waits until the child has ended, so that it shares no pages with this process any more.

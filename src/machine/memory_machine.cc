@@ -118,7 +118,7 @@ Result<StateMachine::FinishSnapshot> MemoryMachine::snapshot(const std::string& 
     ++history_->failures;
     return child.error();
   }
-  return FinishSnapshot{[folder, child = child.value(), history = history_]() -> Result<void> {
+  return FinishSnapshot{[folder, child = *child, history = history_]() -> Result<void> {
     env::PosixFiles files;
     const auto file = files.open(env::join(folder, kStateFile), env::OpenMode::kOverwrite);
     if (!file) {
@@ -146,9 +146,9 @@ Result<void> MemoryMachine::restore(const std::string& folder, std::string_view 
   if (!state) {
     return state.error();
   }
-  history_->size = state.value().size();
+  history_->size = state->size();
   // std::exchange frees the saved bytes before use_huge_pages() would copy them.
-  auto loaded = load(std::exchange(state.value(), {}));
+  auto loaded = load(std::exchange(*state, {}));
   if (loaded && history_->size > kLargeGrowth && may_fork()) {
     use_huge_pages();
   }
@@ -187,7 +187,7 @@ StateMachine::FinishHash MemoryMachine::begin_hash() {
   if (!child) {
     throw std::runtime_error{child.error().message};
   }
-  return [child = child.value(), history = history_] {
+  return [child = *child, history = history_] {
     ComputedHash computed;
     const auto received = child->finish([&computed](std::string_view bytes) {
       std::memcpy(&computed, bytes.data(), sizeof computed);

@@ -67,7 +67,7 @@ Result<void> Sessions::load(std::string_view saved) {
                  "sessions: cut short, or saved by a state machine without sessions: " +
                      (table ? std::string{"no number"} : table.error().message)};
   }
-  *state_ = {std::move(table.value()), *taken};
+  *state_ = {std::move(*table), *taken};
   return {};
 }
 

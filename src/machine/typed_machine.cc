@@ -35,11 +35,11 @@ Result<SharedNode> open_shared(const Result<NodeOptions>& options, Node::Machine
   if (is_known && !options) {
     return options.error();
   }
-  auto node = Node::open(is_known ? options.value() : NodeOptions{}, std::move(machines), layout);
+  auto node = Node::open(is_known ? *options : NodeOptions{}, std::move(machines), layout);
   if (!node) {
     return node.error();
   }
-  return SharedNode{std::make_shared<Node>(std::move(node.value())),
+  return SharedNode{std::make_shared<Node>(std::move(*node)),
                     options->groups.empty() ? kFirstGroup : options->groups.front()};
 }
 
@@ -64,9 +64,7 @@ Result<void> TypedMachineBase::apply(std::span<const Command> batch, std::string
     }
     const auto end = std::ranges::upper_bound(batch, term, {}, &Command::term);
     try {
-      if (auto applied = MemoryMachine::apply({batch.begin(), end}, position, results); !applied) {
-        return applied;
-      }
+      QUORATE_RETURN_IF_ERROR(MemoryMachine::apply({batch.begin(), end}, position, results));
     } catch (const TimerFailed& failure) {
       // With a result for each command, the node blames none of them, and refuses to skip one. A
       // skip would only lose this command, because the timer would expire before the next one.
@@ -196,9 +194,7 @@ Result<void> TypedMachineBase::load(std::string_view saved) {
     auto fields =
         std::tie(newest_version_, now_, term_, ahead_of_leader_, started_timers_, tables_->timers);
     in.take(fields);
-    if (auto loaded = tables_->sessions.load(in.bytes(in.number())); !loaded) {
-      return loaded;
-    }
+    QUORATE_RETURN_IF_ERROR(tables_->sessions.load(in.bytes(in.number())));
     load_state(in);
     in.expect_end();
     return {};

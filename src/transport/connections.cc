@@ -141,17 +141,17 @@ void OutboundConnection::on_welcome(const Bytes& body) {
     fail(invalid(name() + ": " + host.error().message));
     return;
   }
-  if (const auto refusal = check_accepting_node(hello(), host.value())) {
+  if (const auto refusal = check_accepting_node(hello(), *host)) {
     refuse(*refusal);
     return;
   }
-  if (const auto verdict = context_.events.admit(host.value()); !verdict) {
+  if (const auto verdict = context_.events.admit(*host); !verdict) {
     refuse({RefusalReason::kNotAdmitted, verdict.error().message});
     return;
   }
   // admit() may have removed this peer, and so closed the connection.
   if (state_ == OutboundState::kGreeting) {
-    on_connected(host.value());
+    on_connected(*host);
   }
 }
 
@@ -162,7 +162,7 @@ void OutboundConnection::on_refusal(const Bytes& body) {
     fail(invalid(name() + ": " + refusal.error().message));
     return;
   }
-  refuse(refusal.value());
+  refuse(*refusal);
 }
 
 void OutboundConnection::refuse(const HandshakeRefusal& why) {
@@ -410,7 +410,7 @@ void InboundConnection::hello(const Frame& frame) {
     refuse({RefusalReason::kMalformed, caller.error().message});
     return;
   }
-  caller_ = std::move(caller.value());
+  caller_ = std::move(*caller);
   if (const auto refusal = check_connecting_node(context_.self, caller_)) {
     refuse(*refusal);
     return;
@@ -432,7 +432,7 @@ void InboundConnection::enquiry(const Frame& frame) {
     refuse({RefusalReason::kNotAdmitted, report.error().message});
     return;
   }
-  line_.send_frame(FrameType::kReport, false, report.value());
+  line_.send_frame(FrameType::kReport, false, *report);
   set_state(InboundState::kLeaving, context_.env.now() + context_.options.greeting_timeout);
 }
 

@@ -23,7 +23,7 @@ Result<env::Address> Transport::listen(const env::Address& at) {
   if (!listener) {
     return listener.error();
   }
-  listeners_.push_back(std::move(listener.value()));
+  listeners_.push_back(std::move(*listener));
   return listeners_.back()->address();
 }
 

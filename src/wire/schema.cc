@@ -16,7 +16,7 @@ void layout(Decoder& decoder, Configuration& v) {
     decoder.fail(decoded.error().message);
     return;
   }
-  v = std::move(decoded.value());
+  v = std::move(*decoded);
 }
 
 void layout(Decoder& decoder, Entry& v) {

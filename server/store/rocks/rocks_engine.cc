@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/result.h"
 #include "base/text.h"
 #include "env/mutex.h"
 #include "env/posix/files.h"
@@ -160,7 +161,7 @@ Result<void> sync_all(const std::string& folder) {
   if (!entries) {
     return entries.error();
   }
-  for (const env::DirectoryEntry& entry : entries.value()) {
+  for (const env::DirectoryEntry& entry : *entries) {
     if (entry.directory) {
       continue;
     }
@@ -207,9 +208,7 @@ Result<void> move_files(const std::string& from, const std::string& to,
     const fs::path target = fs::path{to} / at->path().filename();
     fs::rename(at->path(), target, error);
     if (error == std::errc::cross_device_link) {
-      if (auto found = copies ? Result<void>{} : check_free_space(from, to); !found) {
-        return found;
-      }
+      QUORATE_RETURN_IF_ERROR(copies ? Result<void>{} : check_free_space(from, to));
       copies = true;
       error.clear();
       fs::copy_file(at->path(), target, error);
@@ -253,17 +252,13 @@ Result<void> RocksEngine::open() {
   if (error) {
     return io_error(folder_, error);
   }
-  if (auto found = find_live(); !found) {
-    return found;
-  }
-  if (auto removed = remove_obsolete_files(); !removed) {
-    return removed;
-  }
+  QUORATE_RETURN_IF_ERROR(find_live());
+  QUORATE_RETURN_IF_ERROR(remove_obsolete_files());
   auto opened = Database::open(path_of(kState, live_), tuning_, false, ending_);
   if (!opened) {
     return opened.error();
   }
-  database_ = std::move(opened.value());
+  database_ = std::move(*opened);
   return {};
 }
 
@@ -373,15 +368,13 @@ Result<void> RocksEngine::install(const std::string& folder, const EngineBatch& 
   if (error) {
     return io_error(staged, error);
   }
-  if (auto named = write_live_file(folder_, next); !named) {
-    return named;
-  }
+  QUORATE_RETURN_IF_ERROR(write_live_file(folder_, next));
   auto opened = Database::open(path_of(kState, next), tuning_, false, ending_);
   if (!opened) {
     return opened.error();
   }
   database_->delete_on_close();
-  database_ = std::move(opened.value());
+  database_ = std::move(*opened);
   live_ = next;
   return {};
 }
@@ -416,7 +409,7 @@ Result<void> RocksEngine::stage(const std::string& from, const std::string& stag
   }
   auto amended = opened.value()->write(amend);
   amended = amended ? opened.value()->flush() : amended;
-  opened.value().reset();
+  opened->reset();
   return amended ? sync_all(staged) : amended;
 }
 

@@ -249,7 +249,7 @@ Result<std::unique_ptr<File>> PosixFiles::open(const std::string& path, OpenMode
   if (!descriptor) {
     return descriptor.error();
   }
-  return std::unique_ptr<File>{std::make_unique<PosixFile>(std::move(descriptor.value()), path)};
+  return std::unique_ptr<File>{std::make_unique<PosixFile>(std::move(*descriptor), path)};
 }
 
 Result<std::vector<DirectoryEntry>> PosixFiles::list(const std::string& directory) {
@@ -327,7 +327,7 @@ Result<void> PosixFiles::sync_directory(const std::string& path) {
   if (!descriptor) {
     return descriptor.error();
   }
-  if (uninterrupted([&] { return ::fsync(descriptor.value().number()); }) != 0) {
+  if (uninterrupted([&] { return ::fsync(descriptor->number()); }) != 0) {
     // Always kIo, because a retry cannot succeed: the kernel may have dropped the data.
     return Error{ErrorCode::kIo, refused("sync the directory", path, errno).message};
   }
@@ -340,14 +340,14 @@ Result<std::unique_ptr<FileLock>> PosixFiles::lock(const std::string& path) {
     return descriptor.error();
   }
   const struct flock whole = whole_file(F_WRLCK);
-  if (::fcntl(descriptor.value().number(), F_OFD_SETLK, &whole) != 0) {
+  if (::fcntl(descriptor->number(), F_OFD_SETLK, &whole) != 0) {
     if (errno == EAGAIN || errno == EACCES) {
       return invalid(path +
                      " is locked by another process; stop that process, or use another directory");
     }
     return refused("lock", path, errno);
   }
-  return std::unique_ptr<FileLock>{std::make_unique<PosixLock>(std::move(descriptor.value()))};
+  return std::unique_ptr<FileLock>{std::make_unique<PosixLock>(std::move(*descriptor))};
 }
 
 Result<std::uint64_t> PosixFiles::free_bytes(const std::string& path) {

@@ -200,8 +200,8 @@ Result<std::unique_ptr<Listener>> listen_at(std::shared_ptr<Reactor> reactor, co
   if (!clock.valid()) {
     return cannot_listen(at, errno);
   }
-  auto door = std::make_unique<ListeningSocket>(reactor, std::move(socket.value()),
-                                                std::move(clock), std::move(accept));
+  auto door = std::make_unique<ListeningSocket>(reactor, std::move(*socket), std::move(clock),
+                                                std::move(accept));
   return std::unique_ptr<Listener>{std::make_unique<PosixListener>(
       std::move(reactor), std::move(door), Address{at.host, address_of(bound).port})};
 }

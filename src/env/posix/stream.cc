@@ -92,7 +92,7 @@ void Connection::look_up(const Address& to) {
     return;
   }
   state_ = SocketState::kLookingUp;
-  lookup_ = std::move(lookup.value());
+  lookup_ = std::move(*lookup);
   reactor_.watch(lookup_->descriptor(), EPOLLIN, *this);
 }
 

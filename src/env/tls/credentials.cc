@@ -57,7 +57,7 @@ Result<void> check_dates(const std::string& path) {
   if (!file) {
     return file.error();
   }
-  const Certificate certificate{PEM_read_X509(file.value().get(), nullptr, nullptr, nullptr)};
+  const Certificate certificate{PEM_read_X509(file->get(), nullptr, nullptr, nullptr)};
   if (!certificate) {
     return invalid(path + " contains no certificate in PEM format: " + take_openssl_error());
   }
@@ -71,7 +71,7 @@ Result<void> check_ca_dates(const std::string& path) {
   if (!file) {
     return file.error();
   }
-  std::FILE* const from = file.value().get();
+  std::FILE* const from = file->get();
   while (const Certificate ca{PEM_read_X509_AUX(from, nullptr, nullptr, nullptr)}) {
     if (tls::check_dates(ca.get())) {
       return {};
@@ -130,21 +130,21 @@ Result<void> set_cipher_suites(SSL_CTX* context, const TlsOptions& options) {
   if (!old || !tls13) {
     return old ? tls13.error() : old.error();
   }
-  if (old.value().empty() && tls13.value().empty()) {
+  if (old->empty() && tls13->empty()) {
     return invalid("OpenSSL has none of the cipher suites, because they are weak; add another one");
   }
-  if ((old.value().empty() && options.highest_version < TLS1_3_VERSION) ||
-      (tls13.value().empty() && options.lowest_version == TLS1_3_VERSION)) {
+  if ((old->empty() && options.highest_version < TLS1_3_VERSION) ||
+      (tls13->empty() && options.lowest_version == TLS1_3_VERSION)) {
     return invalid("none of the cipher suites belongs to a permitted TLS version; add one");
   }
-  if (old.value().empty()) {  // OpenSSL would use its default suites for TLS 1.2
+  if (old->empty()) {  // OpenSSL would use its default suites for TLS 1.2
     SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION);
   }
-  SSL_CTX_set_cipher_list(context, old.value().c_str());
+  SSL_CTX_set_cipher_list(context, old->c_str());
   // Keeps OpenSSL's TLS 1.3 defaults if the list has no TLS 1.3 suite. Lists written for etcd
   // usually have none, because etcd ignores the list for TLS 1.3.
-  if (!tls13.value().empty()) {
-    SSL_CTX_set_ciphersuites(context, tls13.value().c_str());
+  if (!tls13->empty()) {
+    SSL_CTX_set_ciphersuites(context, tls13->c_str());
   }
   return {};
 }
@@ -181,9 +181,9 @@ Result<void> use_new_certificate(SSL_CTX* context, const CertificateRequest& req
         BIO_new_mem_buf(text.data(), static_cast<int>(text.size()))};
   };
   const Certificate certificate{
-      PEM_read_bio_X509(read_from(made.value().certificate).get(), nullptr, nullptr, nullptr)};
+      PEM_read_bio_X509(read_from(made->certificate).get(), nullptr, nullptr, nullptr)};
   const std::unique_ptr<EVP_PKEY, Deleter> key{
-      PEM_read_bio_PrivateKey(read_from(made.value().key).get(), nullptr, nullptr, nullptr)};
+      PEM_read_bio_PrivateKey(read_from(made->key).get(), nullptr, nullptr, nullptr)};
   const bool is_used = SSL_CTX_use_certificate(context, certificate.get()) == 1 &&
                        SSL_CTX_use_PrivateKey(context, key.get()) == 1;
   return is_used ? Result<void>{}
@@ -207,7 +207,7 @@ Result<void> use_certificate(SSL_CTX* context, const std::string& certificate,
   }
   bool is_encrypted = false;
   const std::unique_ptr<EVP_PKEY, Deleter> private_key{
-      PEM_read_PrivateKey(key_file.value().get(), nullptr, no_password, &is_encrypted)};
+      PEM_read_PrivateKey(key_file->get(), nullptr, no_password, &is_encrypted)};
   // The last call is needed because OpenSSL accepts a key of the wrong type, such as an RSA key for
   // an ECDSA certificate.
   const bool is_used = private_key && SSL_CTX_use_PrivateKey(context, private_key.get()) == 1 &&
@@ -420,8 +420,8 @@ Result<std::shared_ptr<const Credentials>> Credentials::load(TlsOptions options)
   if (!accepting || !connecting) {
     return accepting ? connecting.error() : accepting.error();
   }
-  loaded->accepting_ = std::move(accepting.value());
-  loaded->connecting_ = std::move(connecting.value());
+  loaded->accepting_ = std::move(*accepting);
+  loaded->connecting_ = std::move(*connecting);
   prefer_fastest_suites(loaded->accepting_.get());
   if (from.requires_client_certificate) {
     SSL_CTX_set_verify(loaded->accepting_.get(), SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT,
@@ -497,7 +497,7 @@ Result<void> Credentials::load_revoked() {
   if (!file) {
     return file.error();
   }
-  std::FILE* const from = file.value().get();
+  std::FILE* const from = file->get();
   ERR_clear_error();
   while (X509_CRL* list = PEM_read_X509_CRL(from, nullptr, nullptr, nullptr)) {
     revoked_.emplace_back(list);
