@@ -1,5 +1,7 @@
 #include "server/api/client_errors.h"
 
+#include <fmt/format.h>
+
 namespace quorate::server {
 namespace {
 
@@ -123,8 +125,7 @@ rpc::Status status_of(const Outcome& outcome) {
 }
 
 std::string reason_of(const rpc::Status& status) {
-  return "rpc error: code = " + std::string{rpc::name_of(status.code)} +
-         " desc = " + status.message;
+  return fmt::format("rpc error: code = {} desc = {}", rpc::name_of(status.code), status.message);
 }
 
 }  // namespace quorate::server

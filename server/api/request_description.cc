@@ -4,6 +4,8 @@
 #include <string_view>
 #include <variant>
 
+#include <fmt/format.h>
+
 #include "base/text.h"
 
 namespace quorate::server {
@@ -59,16 +61,17 @@ template <class T>
 std::string members_of(const T& request) {
   std::string text;
   if constexpr (requires { request.key; }) {
-    text += "key:" + quoted(request.key) + " ";
+    text += fmt::format("key:{} ", quoted(request.key));
   }
   if constexpr (requires { request.range_end; }) {
-    text += request.range_end.empty() ? "" : "range_end:" + quoted(request.range_end) + " ";
+    text +=
+        request.range_end.empty() ? "" : fmt::format("range_end:{} ", quoted(request.range_end));
   }
   if constexpr (requires { request.value; }) {
-    text += "value_size:" + std::to_string(request.value.size()) + " ";
+    text += fmt::format("value_size:{} ", request.value.size());
   }
   if constexpr (requires { request.success; }) {
-    text += "operations:" + std::to_string(request.success.size() + request.failure.size()) + " ";
+    text += fmt::format("operations:{} ", request.success.size() + request.failure.size());
     const auto& shown = request.success.empty() ? request.failure : request.success;
     if (!shown.empty()) {
       text += std::visit([](const auto& first) { return members_of(first); }, shown[0].request);
@@ -84,8 +87,9 @@ std::string describe(const kv::RangeRequest& request) { return members_of(reques
 std::string describe(const kv::TxnRequest& request) { return members_of(request); }
 
 std::string describe(const kv::StoreCommand& command) {
-  return std::string{kNames.at(command.request.index())} + ":<" +
-         std::visit([](const auto& request) { return members_of(request); }, command.request) + ">";
+  return fmt::format(
+      "{}:<{}>", kNames.at(command.request.index()),
+      std::visit([](const auto& request) { return members_of(request); }, command.request));
 }
 
 }  // namespace quorate::server

@@ -1,6 +1,7 @@
 #include "server/auth/credentials.h"
 
 #include <crypt.h>
+#include <fmt/format.h>
 #include <openssl/crypto.h>
 
 #include <algorithm>
@@ -80,7 +81,7 @@ ClientIdentity Tokens::identify(const rpc::Metadata& proof) {
 std::optional<std::string> Tokens::create(const std::string& user, std::int64_t revision,
                                           const std::string& random) const {
   return signed_.keys ? signed_.keys->create(user, revision, signed_.date())
-                      : std::optional{random + "." + std::to_string(signed_.date())};
+                      : std::optional{fmt::format("{}.{}", random, signed_.date())};
 }
 
 void Tokens::on_caught_up(const std::string& token) {

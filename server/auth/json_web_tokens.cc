@@ -1,6 +1,7 @@
 #include "server/auth/json_web_tokens.h"
 
 #include <absl/strings/escaping.h>
+#include <fmt/format.h>
 #include <openssl/ec.h>
 #include <openssl/err.h>
 #include <openssl/hmac.h>
@@ -61,7 +62,8 @@ nlohmann::json decode_json(std::string_view text) {
 Result<File> open(const std::string& path) {
   File file{std::fopen(path.c_str(), "re")};
   return file ? Result<File>{std::move(file)}
-              : invalid("cannot read " + path + ": " + std::generic_category().message(errno));
+              : invalid(fmt::format("cannot read {}: {}", path,
+                                    std::generic_category().message(errno)));
 }
 
 Result<std::string> read_secret(const std::string& path) {
@@ -71,7 +73,8 @@ Result<std::string> read_secret(const std::string& path) {
   }
   std::string secret(std::size_t{64} << 10U, '\0');
   secret.resize(std::fread(secret.data(), 1, secret.size(), file->get()));
-  return secret.empty() ? invalid(path + " is empty") : Result<std::string>{std::move(secret)};
+  return secret.empty() ? invalid(fmt::format("{} is empty", path))
+                        : Result<std::string>{std::move(secret)};
 }
 
 // Returns the public key in a PEM file, or null. As in etcd, the file may contain a certificate.
@@ -125,15 +128,16 @@ Result<std::shared_ptr<const JsonWebTokens>> JsonWebTokens::load(const JwtOption
   const std::string size = method.size() == 5 ? method.substr(2) : "";
   const bool has_size = size == "256" || size == "384" || size == "512";
   if (found == kFamilies.end() || (method != "EdDSA" && !has_size)) {
-    return invalid("sign-method: '" + method +
-                   "' is unknown; use EdDSA, or HS, RS, PS or ES, followed by 256, 384 or 512");
+    return invalid(fmt::format(
+        "sign-method: '{}' is unknown; use EdDSA, or HS, RS, PS or ES, followed by 256, 384 or 512",
+        method));
   }
   made->family_ = static_cast<Family>(found - kFamilies.begin());
   made->digest_ = has_size ? EVP_get_digestbyname(("SHA" + size).c_str()) : nullptr;
   if (made->family_ == Family::kHmac) {
     auto secret = read_secret(options.private_key);
     if (!secret) {
-      return invalid("priv-key: " + secret.error().message);
+      return invalid(fmt::format("priv-key: {}", secret.error().message));
     }
     made->secret_ = std::move(*secret);
     return std::shared_ptr<const JsonWebTokens>{made};
@@ -156,20 +160,21 @@ Result<std::shared_ptr<const JsonWebTokens>> JsonWebTokens::load(const JwtOption
                        : read_public_key(from)};
     ERR_clear_error();
     if (!key) {
-      return invalid(path + " contains no " + (is_private ? "private" : "public") +
-                     " key in PEM format");
+      return invalid(fmt::format("{} contains no {} key in PEM format", path,
+                                 is_private ? "private" : "public"));
     }
     constexpr std::array<const char*, 5> kKeyTypes{"", "RSA", "RSA", "EC", "ED25519"};
     const char* const type = kKeyTypes.at(static_cast<std::size_t>(made->family_));
     if (EVP_PKEY_is_a(key.get(), type) != 1) {
-      return invalid(path + " contains no " + type + " key, which " + method + " needs");
+      return invalid(fmt::format("{} contains no {} key, which {} needs", path, type, method));
     }
     (is_private ? made->private_key_ : made->public_key_) = std::move(key);
   }
   if (made->private_key_ && made->public_key_ &&
       EVP_PKEY_eq(made->private_key_.get(), made->public_key_.get()) != 1) {
-    return invalid(options.public_key + " is not the public key of " + options.private_key +
-                   "; use two keys that were created together");
+    return invalid(
+        fmt::format("{} is not the public key of {}; use two keys that were created together",
+                    options.public_key, options.private_key));
   }
   return std::shared_ptr<const JsonWebTokens>{made};
 }
@@ -179,12 +184,11 @@ std::optional<std::string> JsonWebTokens::create(const std::string& user, std::i
   if (family_ != Family::kHmac && !private_key_) {
     return std::nullopt;
   }
-  const std::string json = R"({"username":)" + json_quoted(user) + R"(,"revision":)" +
-                           std::to_string(revision) + R"(,"exp":)" +
-                           std::to_string(now + options_.lifetime) + "}";
-  const std::string text = encode_base64(R"({"alg":")" + options_.method + R"(","typ":"JWT"})") +
-                           "." + encode_base64(json);
-  return text + "." + encode_base64(sign(text));
+  const std::string json = fmt::format(R"({{"username":{},"revision":{},"exp":{}}})",
+                                       json_quoted(user), revision, now + options_.lifetime);
+  const std::string header = fmt::format(R"({{"alg":"{}","typ":"JWT"}})", options_.method);
+  const std::string text = fmt::format("{}.{}", encode_base64(header), encode_base64(json));
+  return fmt::format("{}.{}", text, encode_base64(sign(text)));
 }
 
 std::optional<std::string> JsonWebTokens::user_of(std::string_view token, std::int64_t now,

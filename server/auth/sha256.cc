@@ -1,5 +1,6 @@
 #include "server/auth/sha256.h"
 
+#include <fmt/format.h>
 #include <openssl/evp.h>
 
 #include "base/assert.h"
@@ -10,8 +11,10 @@ Result<void> check_hash_functions() {
   for (const char* name : {"SHA-1", "SHA-256"}) {
     EVP_MD* const function = EVP_MD_fetch(nullptr, name, nullptr);
     if (function == nullptr) {
-      return invalid(std::string{"OpenSSL does not offer "} + name +
-                     "; check that openssl.cnf activates the provider `default` or `fips`");
+      return invalid(
+          fmt::format("OpenSSL does not offer {}; check that openssl.cnf activates the provider "
+                      "`default` or `fips`",
+                      name));
     }
     EVP_MD_free(function);
   }

@@ -5,6 +5,8 @@
 #include <charconv>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "server/api/client_errors.h"
 #include "server/auth/credentials.h"
 #include "server/backend/member_attributes.h"
@@ -44,17 +46,15 @@ std::optional<kv::ClusterSettings::MinorVersion> parse_version(std::string_view 
 }
 
 std::string describe_version(const kv::ClusterSettings::MinorVersion& version) {
-  return version.major == 0
-             ? "not_decided"
-             : std::to_string(version.major) + "." + std::to_string(version.minor) + ".0";
+  return version.major == 0 ? "not_decided" : fmt::format("{}.{}.0", version.major, version.minor);
 }
 
 void describe_versions(ServiceContext& context, std::function<void(std::string json)> done) {
   const auto respond = [&context,
                         done = std::move(done)](const kv::ClusterSettings::MinorVersion& cluster) {
     const std::string storage = cluster.major == 0 ? "unknown" : describe_version(cluster);
-    done(R"({"etcdserver":")" + context.version + R"(","etcdcluster":")" +
-         describe_version(cluster) + R"(","storage":")" + storage + "\"}");
+    done(fmt::format(R"({{"etcdserver":"{}","etcdcluster":"{}","storage":"{}"}})", context.version,
+                     describe_version(cluster), storage));
   };
   if (context.backend.stats().store_is_full()) {
     respond({});

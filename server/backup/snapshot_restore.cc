@@ -6,6 +6,8 @@
 #include <stop_token>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "base/text.h"
 #include "server/auth/sha256.h"
 #include "server/backend/cluster_backend.h"
@@ -27,7 +29,7 @@ constexpr std::uint64_t kBoltMarkAt = 16;
 constexpr std::string_view kBoltMark = "\xed\xda\x0c\xed";
 
 Error wrong(const std::string& path, const Error& error) {
-  return {error.code, path + ": " + error.message};
+  return {error.code, fmt::format("{}: {}", path, error.message)};
 }
 
 Result<std::string> read_at(env::File& file, std::uint64_t at, std::size_t bytes) {
@@ -75,8 +77,9 @@ Result<void> check_size(SnapshotFile& snapshot, bool check_digest) {
   const bool has_digest = rest == kDigestBytes;
   if (rest != 0 && !has_digest) {
     return corrupt(
-        "it is cut short, or data was added to it: its size of " + std::to_string(snapshot.size) +
-        " bytes is not a multiple of 512 plus 32 for the SHA-256; save the snapshot again");
+        fmt::format("it is cut short, or data was added to it: its size of {} bytes is not a "
+                    "multiple of 512 plus 32 for the SHA-256; save the snapshot again",
+                    snapshot.size));
   }
   if (!has_digest && check_digest) {
     return corrupt(
@@ -182,9 +185,10 @@ Result<ServerConfig> config_for_restore(env::Env& env, const RestoreOptions& opt
   serving.data_dir = data_dir;
   serving.initial_cluster = options.initial_cluster;
   // The token contains the digest, so members with different contents belong to different clusters.
-  serving.initial_cluster_token = options.initial_cluster_token + "/" + hex_of_bytes(digest);
+  serving.initial_cluster_token =
+      fmt::format("{}/{}", options.initial_cluster_token, hex_of_bytes(digest));
   if (options.bump_revision > 0) {
-    serving.initial_cluster_token += "+" + std::to_string(options.bump_revision);
+    serving.initial_cluster_token += fmt::format("+{}", options.bump_revision);
   }
   serving.initial_advertise_peer_urls = options.initial_advertise_peer_urls;
   return make_server_config(serving, env);
@@ -211,9 +215,10 @@ Result<kv::ArchiveHead> copy_records(kv::StorageEngine& map, SnapshotFile& snaps
   }
   kv::ArchiveHead head = read->head();
   if (bump > kHighestRevision - head.revision) {
-    return invalid("--bump-revision: revision " + std::to_string(head.revision) + " plus " +
-                   std::to_string(bump) +
-                   " leaves too few revisions for later changes; give less, such as 1000000000");
+    return invalid(
+        fmt::format("--bump-revision: revision {} plus {} leaves too few revisions for later "
+                    "changes; give less, such as 1000000000",
+                    head.revision, bump));
   }
   if (bump > 0) {
     kv::EngineBatch amend;
@@ -231,10 +236,9 @@ Result<void> check_store(std::unique_ptr<kv::StorageEngine> map, const kv::Archi
   QUORATE_RETURN_IF_ERROR(store.open());
   return store.keys().revision() == head.revision
              ? Result<void>{}
-             : Result<void>{corrupt("its newest change has revision " +
-                                    std::to_string(store.keys().revision()) +
-                                    ", but its head contains revision " +
-                                    std::to_string(head.revision) + "; use another copy")};
+             : Result<void>{corrupt(fmt::format("its newest change has revision {}, but its head "
+                                                "contains revision {}; use another copy",
+                                                store.keys().revision(), head.revision))};
 }
 
 SnapshotMeta meta_of(const ServerConfig& config) {
@@ -314,7 +318,8 @@ Result<std::int64_t> make_directory(env::Env& env, const RestoreOptions& options
   }
   auto map = std::make_unique<kv::RocksEngine>(scratch, fail_on_full_disk());
   if (auto checked = check_store(std::move(map), head); !checked) {
-    return Error{checked.error().code, snapshot.path + ": " + checked.error().message};
+    return Error{checked.error().code,
+                 fmt::format("{}: {}", snapshot.path, checked.error().message)};
   }
   done = env::remove_all(env.files(), scratch);
   done = done ? store_member_name(path, options.name, env.files()) : done;
@@ -333,9 +338,10 @@ Result<void> check_options(env::Env& env, const RestoreOptions& options,
         "before the restore have missed events");
   }
   if (env.files().exists(data_dir)) {
-    return invalid("--data-dir: " + data_dir +
-                   " is there already; give a directory that does not exist, and the restore "
-                   "creates it");
+    return invalid(
+        fmt::format("--data-dir: {} is there already; give a directory that does not exist, and "
+                    "the restore creates it",
+                    data_dir));
   }
   return {};
 }

@@ -1,5 +1,6 @@
 // The subcommand `quorate cert`: creates certificates for members, clients and users, and explains
 // why a certificate is not accepted.
+#include <fmt/format.h>
 #include <CLI/CLI.hpp>
 #include <cstdio>
 #include <filesystem>
@@ -70,20 +71,23 @@ Result<tls::KeyPair> find_or_create_ca(const std::string& directory) {
 
 int create(const CreateArguments& words) {
   const std::string& name = words.request.common_name;
-  const std::string path = words.directory + "/" + name;
+  const std::string path = fmt::format("{}/{}", words.directory, name);
   if (name == "ca" || name.find('/') != std::string::npos ||
       std::filesystem::exists(path + ".pem")) {
-    return print_error("quorate cert",
-                       invalid(path + ".pem cannot be created; choose another name, or delete the "
-                                      "old certificate"));
+    return print_error(
+        "quorate cert",
+        invalid(fmt::format(
+            "{}.pem cannot be created; choose another name, or delete the old certificate", path)));
   }
   tls::CertificateRequest request = words.request;
   for (const std::string& host : request.hosts) {
     const bool has_port = std::ranges::count(host, ':') == 1;  // an IPv6 address has more colons
     if (host.empty() || has_port || host.find_first_of("/[] ") != std::string::npos) {
-      return print_error("quorate cert",
-                         invalid("--host: '" + host + "' is not a host name or an IP " +
-                                 "address; leave out the scheme and the port"));
+      return print_error(
+          "quorate cert",
+          invalid(fmt::format(
+              "--host: '{}' is not a host name or an IP address; leave out the scheme and the port",
+              host)));
     }
   }
   if (!request.hosts.empty()) {

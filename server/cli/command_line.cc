@@ -2,6 +2,7 @@
 
 #include <malloc.h>
 
+#include <fmt/format.h>
 #include <CLI/CLI.hpp>
 #include <exception>
 #include <iostream>
@@ -27,7 +28,7 @@ class HelpFormatter final : public CLI::Formatter {
   }
   std::string make_option_desc(const CLI::Option* option) const override {
     const std::string value = option->get_default_str();
-    return option->get_description() + (value.empty() ? "" : " (default: " + value + ")");
+    return option->get_description() + (value.empty() ? "" : fmt::format(" (default: {})", value));
   }
 };
 
@@ -47,14 +48,14 @@ std::string unknown_subcommand_error(const CLI::App& app, const std::string& nam
       names.push_back(command->get_name());
     }
   }
-  std::string text = name_of_app + ": there is no subcommand '" + std::string{word} + "'; ";
+  std::string text = fmt::format("{}: there is no subcommand '{}'; ", name_of_app, word);
   const std::string_view near = nearest(word, names);
   if (const std::size_t far = edit_distance(word, near); far <= 2 && far < word.size()) {
-    return text + "did you mean '" + std::string{near} + "'?";
+    return fmt::format("{}did you mean '{}'?", text, near);
   }
   text += "the subcommands are ";
   for (const std::string_view name : names) {
-    text += (name == names.front() ? "" : ", ") + std::string{name};
+    text += fmt::format("{}{}", name == names.front() ? "" : ", ", name);
   }
   return text;
 }
@@ -85,8 +86,9 @@ int run_command_line(const Program& program, int argc, char** argv) {
     add(app, exit_code);
   }
   // The subcommands would inherit this footer if it was set before they were added.
-  app.footer("\nExamples:\n" + program.examples + "\n`" + program.name +
-             " <subcommand> --help` prints the options of a subcommand.\n");
+  app.footer(
+      fmt::format("\nExamples:\n{}\n`{} <subcommand> --help` prints the options of a subcommand.\n",
+                  program.examples, program.name));
 
   const CLI::App* command = &app;
   std::string name = program.name;

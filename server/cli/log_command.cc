@@ -1,5 +1,6 @@
 // The subcommand `quorate log`: prints a node's log, searches it for corruption, and makes a node
 // the only member of its groups.
+#include <fmt/format.h>
 #include <CLI/CLI.hpp>
 #include <cstdio>
 #include <memory>
@@ -64,10 +65,10 @@ int force(const std::string& directory, bool sure) {
     return print_error("quorate log", forced.error());
   }
   for (const ForcedGroup& each : *forced) {
-    print_line("group " + std::to_string(each.group.value()) +
-               ": this node is the only member from " + describe(each.removal) +
-               " on; before, the members were " + describe(each.before) +
-               ", and the log ended at " + describe(each.last));
+    print_line(fmt::format(
+        "group {}: this node is the only member from {} on; before, the members were {}, and the "
+        "log ended at {}",
+        each.group.value(), describe(each.removal), describe(each.before), describe(each.last)));
   }
   return 0;
 }

@@ -2,6 +2,7 @@
 // directory from it.
 #include "server/cli/snapshot_command.h"
 
+#include <fmt/format.h>
 #include <CLI/CLI.hpp>
 #include <cstdio>
 #include <memory>
@@ -93,23 +94,22 @@ Result<std::string> status_text(const server::SnapshotStatus& status, std::strin
   const std::string keys = std::to_string(status.total_keys);
   const std::string size = ctl::human_bytes(status.total_size);
   if (form == "simple") {
-    return hash + ", " + revision + ", " + keys + ", " + size + "\n";
+    return fmt::format("{}, {}, {}, {}\n", hash, revision, keys, size);
   }
   if (form == "json") {
-    return R"({"hash":)" + std::to_string(status.hash) + R"(,"revision":)" + revision +
-           R"(,"totalKey":)" + keys + R"(,"totalSize":)" + std::to_string(status.total_size) +
-           "}\n";
+    return fmt::format(R"({{"hash":{},"revision":{},"totalKey":{},"totalSize":{}}})"
+                       "\n",
+                       status.hash, revision, keys, status.total_size);
   }
   if (form == "fields") {
-    return "\"Hash\" : " + std::to_string(status.hash) + "\n\"Revision\" : " + revision +
-           "\n\"Keys\" : " + keys + "\n\"Size\" : " + std::to_string(status.total_size) + "\n";
+    return fmt::format("\"Hash\" : {}\n\"Revision\" : {}\n\"Keys\" : {}\n\"Size\" : {}\n",
+                       status.hash, revision, keys, status.total_size);
   }
   if (form == "table") {
     return ctl::table_of({"hash", "revision", "total keys", "total size"},
                          {{hash, revision, keys, size}}, {0, 3});
   }
-  return invalid("--write-out: '" + std::string{form} +
-                 "' is none of simple, json, table and fields");
+  return invalid(fmt::format("--write-out: '{}' is none of simple, json, table and fields", form));
 }
 
 void add_snapshot_command(CLI::App& app, int& exit_code) {

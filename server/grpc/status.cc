@@ -2,6 +2,8 @@
 
 #include <array>
 
+#include <fmt/format.h>
+
 #include "base/assert.h"
 
 namespace quorate::rpc {
@@ -28,7 +30,7 @@ std::string_view name_of(Code code) {
 
 std::string describe(const Status& status) {
   std::string text{name_of(status.code)};
-  return status.message.empty() ? text : text + ": " + status.message;
+  return status.message.empty() ? text : fmt::format("{}: {}", text, status.message);
 }
 
 }  // namespace quorate::rpc

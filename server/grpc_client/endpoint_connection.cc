@@ -3,6 +3,8 @@
 #include <span>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "quorate/bytes.h"
 
 namespace quorate::client {
@@ -24,7 +26,7 @@ EndpointConnection::EndpointConnection(env::Actor& actor, env::TimerWheel& wheel
       stream_(options.layer.connect(actor.connect(to), to)),
       received_at_(owner.now()),
       dial_alarm_([this](Instant) {
-        close(peer_ + ": the server did not answer within the dial timeout");
+        close(fmt::format("{}: the server did not answer within the dial timeout", peer_));
       }),
       alive_alarm_([this](Instant) { check_alive(); }) {
   stream_->listen(*this);
@@ -59,9 +61,11 @@ void EndpointConnection::flush() {
   if (!is_closed_ && session_->is_over()) {
     const std::string& words = session_->shutdown_reason();
     if (!session_->is_ready()) {
-      close(peer_ + ": the server does not support HTTP/2, or it requires TLS (https://)");
+      close(fmt::format("{}: the server does not support HTTP/2, or it requires TLS (https://)",
+                        peer_));
     } else {
-      close(peer_ + ": the server closed the connection" + (words.empty() ? "" : ": " + words));
+      close(fmt::format("{}: the server closed the connection{}{}", peer_,
+                        words.empty() ? "" : ": ", words));
     }
   }
 }
@@ -69,7 +73,7 @@ void EndpointConnection::flush() {
 void EndpointConnection::check_alive() {
   const Instant now = owner_.now();
   if (ping_sent_) {
-    close(peer_ + ": the server does not answer pings");
+    close(fmt::format("{}: the server does not answer pings", peer_));
     return;
   }
   Instant next = received_at_ + options_.keepalive_time;

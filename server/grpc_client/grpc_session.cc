@@ -6,6 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include <fmt/format.h>
+
 #include "base/assert.h"
 #include "base/text.h"
 #include "server/http/grpc_headers.h"
@@ -59,7 +61,7 @@ std::optional<rpc::Status> told_status(const http::Headers& fields) {
   const unsigned code = parse_integer<unsigned>(*text).value_or(UINT32_MAX);
   if (code > static_cast<unsigned>(rpc::Code::kUnauthenticated)) {
     return rpc::Status{rpc::Code::kUnknown,
-                       "the server sent an unknown gRPC status: " + std::string{*text}};
+                       fmt::format("the server sent an unknown gRPC status: {}", *text)};
   }
   return rpc::Status{static_cast<rpc::Code>(code),
                      http::percent_decode(fields.get("grpc-message"))};
@@ -78,13 +80,13 @@ CallEnd end_of(const http::Headers& fields, std::uint32_t error) {
   if (const auto status = fields.get(":status"); !status.empty() && status != "200") {
     return {
         {code_of_http(status),
-         "the server does not support gRPC: it answered with HTTP status " + std::string{status}},
+         fmt::format("the server does not support gRPC: it answered with HTTP status {}", status)},
         false,
         true};
   }
   if (error != NGHTTP2_NO_ERROR) {
-    return {{code_of_reset(error), "the server ended the call with the HTTP/2 error " +
-                                       std::string{nghttp2_http2_strerror(error)}},
+    return {{code_of_reset(error), fmt::format("the server ended the call with the HTTP/2 error {}",
+                                               nghttp2_http2_strerror(error))},
             false,
             true};
   }

@@ -3,6 +3,8 @@
 #include <optional>
 #include <string>
 
+#include <fmt/format.h>
+
 #include "server/grpc/request_type.h"
 #include "server/http/grpc_headers.h"
 
@@ -32,10 +34,11 @@ void answer_with(Exchange& exchange, const rpc::Status& status) {
 rpc::Status no_such_method(std::string_view path) {
   const std::size_t slash = path.rfind('/');
   if (slash == std::string_view::npos || slash == 0) {
-    return {rpc::Code::kUnimplemented, "malformed method name: \"" + std::string{path} + "\""};
+    return {rpc::Code::kUnimplemented, fmt::format("malformed method name: \"{}\"", path)};
   }
-  return {rpc::Code::kUnimplemented, "unknown method " + std::string{path.substr(slash + 1)} +
-                                         " for service " + std::string{path.substr(1, slash - 1)}};
+  return {rpc::Code::kUnimplemented,
+          fmt::format("unknown method {} for service {}", path.substr(slash + 1),
+                      path.substr(1, slash - 1))};
 }
 
 // Returns an error if the request's timeout is invalid or zero.
@@ -47,7 +50,7 @@ std::optional<rpc::Status> time_is_up(const Headers& request) {
   const auto duration = parse_grpc_timeout(*timeout);
   if (!duration) {
     return rpc::Status{rpc::Code::kInternal,
-                       "malformed grpc-timeout: \"" + std::string{*timeout} + "\""};
+                       fmt::format("malformed grpc-timeout: \"{}\"", *timeout)};
   }
   return duration->count() > 0 ? std::nullopt
                                : std::optional{rpc::Status{rpc::Code::kDeadlineExceeded,
@@ -79,8 +82,9 @@ std::unique_ptr<Receiver> begin_grpc(const CallContext& call_context, Exchange& 
   } else if (method == nullptr) {
     answer_with(exchange, no_such_method(request.get(":path")));
   } else if (encoding != "identity") {
-    answer_with(exchange, {rpc::Code::kUnimplemented, "the encoding `" + std::string{encoding} +
-                                                          "` is not supported; use identity"});
+    answer_with(exchange,
+                {rpc::Code::kUnimplemented,
+                 fmt::format("the encoding `{}` is not supported; use identity", encoding)});
   } else if (const auto over = time_is_up(request)) {
     answer_with(exchange, *over);
   } else {
@@ -114,8 +118,8 @@ void GrpcCall::received(std::string_view bytes) {
     const std::size_t limit = call_context_.options.max_message_fields;
     if (message.size() > limit &&
         !rpc::has_at_most_fields(message, rpc::request_type_of(method_.path), limit)) {
-      fail({rpc::Code::kInvalidArgument, "the request is malformed, or has more than " +
-                                             std::to_string(limit) + " fields; split it"});
+      fail({rpc::Code::kInvalidArgument,
+            fmt::format("the request is malformed, or has more than {} fields; split it", limit)});
       return;
     }
     pass_message(message);

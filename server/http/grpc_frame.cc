@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include <fmt/format.h>
+
 #include "base/assert.h"
 
 namespace quorate::http {
@@ -15,9 +17,9 @@ bool GrpcReader::take_prefix(std::string_view prefix) {
     failed_ = {rpc::Code::kUnimplemented,
                "compressed messages are not supported; use the encoding identity"};
   } else if (length_ > max_message_) {
-    failed_ = {rpc::Code::kResourceExhausted, "the message of " + std::to_string(length_) +
-                                                  " bytes is larger than the limit of " +
-                                                  std::to_string(max_message_)};
+    failed_ = {rpc::Code::kResourceExhausted,
+               fmt::format("the message of {} bytes is larger than the limit of {}", length_,
+                           max_message_)};
   }
   return !failed_;
 }

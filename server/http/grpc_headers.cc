@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <chrono>
 
+#include <fmt/format.h>
+
 #include "base/text.h"
 
 namespace quorate::http {
@@ -62,10 +64,10 @@ std::optional<Duration> parse_gateway_timeout(std::string_view text) {
 std::string format_grpc_timeout(Duration timeout) {
   const std::int64_t micros = std::max<std::int64_t>(timeout.count(), 0);
   if (micros < 100'000'000) {
-    return std::to_string(micros) + "u";
+    return fmt::format("{}u", micros);
   }
-  return micros / 1000 < 100'000'000 ? std::to_string(micros / 1000) + "m"
-                                     : std::to_string(micros / 1'000'000) + "S";
+  return micros / 1000 < 100'000'000 ? fmt::format("{}m", micros / 1000)
+                                     : fmt::format("{}S", micros / 1'000'000);
 }
 
 std::string percent_encode(std::string_view text) {

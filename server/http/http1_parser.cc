@@ -4,6 +4,8 @@
 #include <charconv>
 #include <utility>
 
+#include <fmt/format.h>
+
 namespace quorate::http {
 namespace {
 
@@ -82,8 +84,7 @@ FoundPart Http1Parser::next(std::string_view& bytes, std::string_view& body) {
     }
     if (!take_line(bytes)) {
       return section_ > max_header_bytes_
-                 ? fail(431,
-                        "the header is longer than " + std::to_string(max_header_bytes_) + " bytes")
+                 ? fail(431, fmt::format("the header is longer than {} bytes", max_header_bytes_))
                  : FoundPart::kNothing;
     }
     std::string line = std::exchange(line_, {});

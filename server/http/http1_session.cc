@@ -4,6 +4,8 @@
 #include <charconv>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "base/assert.h"
 #include "server/http/http_router.h"
 
@@ -16,11 +18,11 @@ constexpr std::size_t kMaxPending = 1024;
 constexpr std::string_view kEndOfLine = "\r\n";
 
 std::string plain_answer(int status, std::string_view text, std::string_view connection) {
-  std::string out = "HTTP/1.1 " + std::to_string(status) + " ";
-  out.append(reason_of(status)).append(kEndOfLine);
-  out.append("content-type: text/plain; charset=utf-8\r\n");
-  out.append("content-length: " + std::to_string(text.size() + 1)).append(kEndOfLine);
-  return out.append(connection).append(kEndOfLine).append(text).append("\n");
+  return fmt::format(
+      "HTTP/1.1 {} {}\r\n"
+      "content-type: text/plain; charset=utf-8\r\n"
+      "content-length: {}\r\n{}\r\n{}\n",
+      status, reason_of(status), text.size() + 1, connection, text);
 }
 
 }  // namespace

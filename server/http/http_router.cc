@@ -8,6 +8,8 @@
 #include <string_view>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "base/assert.h"
 #include "env/address.h"
 #include "server/http/grpc_call.h"
@@ -54,7 +56,7 @@ bool list_permits(const std::vector<std::string>& list, const std::string& name)
 bool has_forbidden_origin(const Headers& request, const HttpOptions& options) {
   const std::string origin{request.get("origin")};
   return !origin.empty() && !list_permits(options.allow_origins, origin) &&
-         !origin.ends_with("://" + std::string{host_of(request)});
+         !origin.ends_with(fmt::format("://{}", host_of(request)));
 }
 
 void show_page(Exchange& exchange, const HttpOptions& options, const rpc::Page& page,
@@ -178,9 +180,10 @@ std::unique_ptr<Receiver> HttpRouter::begin_json(Exchange& exchange, std::string
     refuse({rpc::Code::kPermissionDenied,
             "this server accepts no calls from the origin of this web page; add it to --cors"});
   } else if (route->method == nullptr) {
-    refuse({rpc::Code::kUnimplemented, "this server does not implement " + route->path});
+    refuse(
+        {rpc::Code::kUnimplemented, fmt::format("this server does not implement {}", route->path)});
   } else if (!timeout.empty() && !parse_gateway_timeout(timeout)) {
-    refuse({rpc::Code::kInvalidArgument, "invalid grpc-timeout: " + std::string{timeout}});
+    refuse({rpc::Code::kInvalidArgument, fmt::format("invalid grpc-timeout: {}", timeout)});
   } else {
     return std::make_unique<GatewayCall>(call_context_, exchange, *route);
   }

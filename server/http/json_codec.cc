@@ -2,6 +2,7 @@
 
 #include <absl/strings/ascii.h>
 #include <absl/strings/escaping.h>
+#include <fmt/format.h>
 #include <google/protobuf/util/json_util.h>
 
 #include <algorithm>
@@ -128,7 +129,9 @@ class MessageBuilder final : public nlohmann::json::json_sax_t {
     error_ = std::move(why);
     return false;
   }
-  bool fail_at_field(const std::string& why) { return fail("`" + field()->name() + "` " + why); }
+  bool fail_at_field(const std::string& why) {
+    return fail(fmt::format("`{}` {}", field()->name(), why));
+  }
   bool fail_for_type() {
     return fail_at_field(std::string{"must have the type "} + field()->type_name());
   }
@@ -150,7 +153,7 @@ class MessageBuilder final : public nlohmann::json::json_sax_t {
       return fail("it is not an object");
     }
     if (++values_ > max_values_) {
-      return fail("it has more than " + std::to_string(max_values_) + " values; split the request");
+      return fail(fmt::format("it has more than {} values; split the request", max_values_));
     }
     return true;
   }
@@ -167,8 +170,8 @@ class MessageBuilder final : public nlohmann::json::json_sax_t {
     }
     const auto* const oneof = field()->real_containing_oneof();
     if (oneof != nullptr && reflection().HasOneof(*message(), oneof)) {
-      return fail_at_field("must not follow `" +
-                           reflection().GetOneofFieldDescriptor(*message(), oneof)->name() + "`");
+      return fail_at_field(fmt::format(
+          "must not follow `{}`", reflection().GetOneofFieldDescriptor(*message(), oneof)->name()));
     }
     return true;
   }
@@ -219,7 +222,8 @@ class MessageBuilder final : public nlohmann::json::json_sax_t {
     if (const auto* const type = field()->enum_type()) {
       const auto* const value = type->FindValueByName(text);
       if (value == nullptr) {
-        return fail("unknown value \"" + excerpt_of(text) + "\" for enum " + type->full_name());
+        return fail(
+            fmt::format("unknown value \"{}\" for enum {}", excerpt_of(text), type->full_name()));
       }
       return store<int>(value->number(), &Reflection::SetEnumValue, &Reflection::AddEnumValue);
     }
@@ -259,7 +263,7 @@ bool is_strict_base64(std::string_view text) {
 Result<void> parse_json(std::string_view text, Message& into, std::size_t max_values) {
   MessageBuilder builder{into, max_values};
   if (!nlohmann::json::sax_parse(text, &builder)) {
-    return invalid("the JSON text is invalid: " + builder.error());
+    return invalid(fmt::format("the JSON text is invalid: {}", builder.error()));
   }
   return {};
 }

@@ -5,6 +5,8 @@
 #include <deque>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "base/text.h"
 #include "server/grpc/typed_handlers.h"
 #include "server/http/grpc_headers.h"
@@ -26,7 +28,7 @@ std::size_t text_limit(const rpc::Method& method, const HttpOptions& options) {
 
 rpc::Status larger_than(std::size_t limit) {
   return {rpc::Code::kResourceExhausted,
-          "the message is larger than the limit of " + std::to_string(limit) + " bytes"};
+          fmt::format("the message is larger than the limit of {} bytes", limit)};
 }
 
 // Converts a request to protobuf's encoding. Returns the message or an error status.
@@ -45,10 +47,11 @@ rpc::ReplyPart encode_request(std::string_view json, const Route& route,
 
 // Returns the line that reports an error at the end of a stream.
 std::string stream_error_json(int web_status, const rpc::Status& status) {
-  return R"({"error":{"grpc_code":)" + std::to_string(static_cast<int>(status.code)) +
-         R"(,"http_code":)" + std::to_string(web_status) + R"(,"message":)" +
-         json_quoted(status.message) + R"(,"http_status":)" + json_quoted(reason_of(web_status)) +
-         "}}\n";
+  return fmt::format(
+      R"({{"error":{{"grpc_code":{},"http_code":{},"message":{},"http_status":{}}}}})"
+      "\n",
+      static_cast<int>(status.code), web_status, json_quoted(status.message),
+      json_quoted(reason_of(web_status)));
 }
 
 // Another actor converts requests and responses above this size, so that they do not delay other
@@ -170,8 +173,8 @@ int web_status_of(rpc::Code code) { return kWebStatuses.at(static_cast<std::size
 
 std::string error_json(const rpc::Status& status) {
   const std::string text = json_quoted(status.message);
-  return R"({"error":)" + text + R"(,"message":)" + text + R"(,"code":)" +
-         std::to_string(static_cast<int>(status.code)) + "}";
+  return fmt::format(R"({{"error":{},"message":{},"code":{}}})", text, text,
+                     static_cast<int>(status.code));
 }
 
 void add_cors(Headers& fields, const HttpOptions& options, const Headers& request) {
@@ -296,7 +299,7 @@ void GatewayCall::put_message(const Bytes& message) {
   if (!std::exchange(responded_, true)) {
     exchange_.respond(200, head());
   }
-  exchange_.write(Bytes::copy_of(R"({"result":)" + std::string{json.text()} + "}\n"));
+  exchange_.write(Bytes::copy_of(fmt::format("{{\"result\":{}}}\n", json.text())));
 }
 
 void GatewayCall::put_end(const rpc::Status& status) {

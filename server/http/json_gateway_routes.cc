@@ -1,6 +1,7 @@
 #include <array>
 #include <utility>
 
+#include <fmt/format.h>
 #include <google/protobuf/descriptor.h>
 
 #include "base/assert.h"
@@ -77,7 +78,7 @@ constexpr std::array<std::string_view, 2> kPrefixes{"/v3/", "/v3beta/"};
 
 // Returns the path of a gRPC method: `/etcdserverpb.KV/Range` for `etcdserverpb.KV.Range`.
 std::string call_path_of(std::string_view full_name) {
-  std::string path = "/" + std::string{full_name};
+  std::string path = fmt::format("/{}", full_name);
   path[path.rfind('.')] = '/';
   return path;
 }

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "base/assert.h"
 
 namespace quorate::http {
@@ -50,7 +52,8 @@ bool ServerCall::pass_message(std::string_view message) {
     return false;
   }
   if (!method_.client_streams && given_ > 0) {
-    fail({rpc::Code::kInternal, method_.path + " accepts one message, but the client sent more"});
+    fail({rpc::Code::kInternal,
+          fmt::format("{} accepts one message, but the client sent more", method_.path)});
     return false;
   }
   ticket_ = admit(message.size());
@@ -72,7 +75,8 @@ void ServerCall::pass_end() {
     return;
   }
   if (!method_.client_streams && given_ == 0) {
-    fail({rpc::Code::kInternal, method_.path + " needs a message, but the client sent none"});
+    fail({rpc::Code::kInternal,
+          fmt::format("{} needs a message, but the client sent none", method_.path)});
     return;
   }
   handler_->on_half_close();
@@ -99,19 +103,19 @@ void ServerCall::on_reply(rpc::ReplyPart part) {
   } else if (const auto* status = std::get_if<rpc::Status>(&part)) {
     finish(*status);
   } else {
-    QUORATE_ASSERT(false, method_.path + " is a call, but its reply is a page");
+    QUORATE_ASSERT(false, fmt::format("{} is a call, but its reply is a page", method_.path));
   }
 }
 
 std::optional<std::string> ServerCall::exceeded_limit() const {
   const HttpOptions& options = call_context_.options;
   if (exempt_.counted(exchange_.unsent()) >= options.max_stream_bytes) {
-    return std::to_string(options.max_stream_bytes) + " bytes are unsent for this call";
+    return fmt::format("{} bytes are unsent for this call", options.max_stream_bytes);
   }
   const rpc::SendBacklog* backlog = channel_->backlog.get();
   if (backlog != nullptr &&
       backlog->exempt.counted(backlog->unsent()) >= options.max_client_bytes) {
-    return std::to_string(options.max_client_bytes) + " bytes are unsent for this client";
+    return fmt::format("{} bytes are unsent for this client", options.max_client_bytes);
   }
   return std::nullopt;
 }
@@ -123,14 +127,14 @@ void ServerCall::send(const Bytes& message) {
     return;
   }
   QUORATE_ASSERT(method_.server_streams || sent_ == 0,
-                 method_.path + " must send only one response");
+                 fmt::format("{} must send only one response", method_.path));
   if (!method_.server_streams) {
     send_exempt(message);
     return;
   }
   if (const auto bound = exceeded_limit()) {
     fail({rpc::Code::kResourceExhausted,
-          "more than " + *bound + "; read faster or request less data"});
+          fmt::format("more than {}; read faster or request less data", *bound)});
     return;
   }
   send_unchecked(message);
@@ -167,7 +171,7 @@ void ServerCall::finish(const rpc::Status& status) {
   }
   if (status.ok() && !method_.server_streams && sent_ == 0) {
     end(rpc::Code::kInternal);
-    put_end({rpc::Code::kInternal, method_.path + " ended without a response"});
+    put_end({rpc::Code::kInternal, fmt::format("{} ended without a response", method_.path)});
     return;
   }
   end(status.code);

@@ -5,6 +5,8 @@
 #include <cstddef>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "server/api/client_errors.h"
 #include "server/auth/credentials.h"
 #include "server/backend/service_context.h"
@@ -97,7 +99,7 @@ void AutoCompactor::add_revision(std::int64_t revision) {
       {server_itself(), kv::CompactRequest{*upto}},
       [this, upto = *upto](const rpc::Status& status, const kv::StoreOutcome& /*outcome*/) {
         if (status.ok()) {
-          backend_.audit("KV/Compact", "revision: " + std::to_string(upto));
+          backend_.audit("KV/Compact", fmt::format("revision: {}", upto));
         }
         if (status.ok() || status == status_of(kv::StoreRefusal::kCompacted)) {
           schedule_.done(loop_.now(), upto);

@@ -8,6 +8,8 @@
 #include <string_view>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "server/backend/cluster_version.h"
 
 namespace quorate::server {
@@ -20,8 +22,8 @@ constexpr int kUnavailable = 503;
 
 // Returns whether the query contains this parameter, such as `name=value` or `name`.
 bool has(std::string_view query, std::string_view word) {
-  const std::string padded = "&" + std::string{query} + "&";
-  return padded.find("&" + std::string{word} + "&") != std::string::npos;
+  const std::string padded = fmt::format("&{}&", query);
+  return padded.find(fmt::format("&{}&", word)) != std::string::npos;
 }
 
 // Returns whether the query contains the parameter `verbose`, with any value or without one.
@@ -64,7 +66,7 @@ void examine(ServiceContext& context, const std::string& query,
       serializable ? Freshness::kImmediate : Freshness::kLinearizable,
       [query, done = std::move(done)](const rpc::Status& status, kv::Store* store) {
         done(status.ok() ? unhealthy_reason(store->settings(), query)
-                         : "RANGE ERROR:" + status.message);
+                         : fmt::format("RANGE ERROR:{}", status.message));
       });
 }
 
@@ -75,8 +77,8 @@ void health(ServiceContext& context, const rpc::PageRequest& request, const rpc:
     const std::string word = why.empty() ? "true" : "false";
     // etcd 3.4 gives no reason, and its users may compare the whole page.
     const std::string reason = context.version.starts_with("3.4.") ? "" : R"(","reason":")" + why;
-    reply.send_page(
-        {why.empty() ? kOk : kUnavailable, kText, R"({"health":")" + word + reason + "\"}"});
+    reply.send_page({why.empty() ? kOk : kUnavailable, kText,
+                     fmt::format(R"({{"health":"{}{}"}})", word, reason)});
   });
 }
 
@@ -136,7 +138,7 @@ class CheckRun : public std::enable_shared_from_this<CheckRun> {
     const Check& check = checks_.front();
     checks_ = checks_.subspan(1);
     if (has(request_.query, std::string{"exclude="} + check.name)) {
-      text_ += "[+]" + std::string{check.name} + " excluded: ok\n";
+      text_ += fmt::format("[+]{} excluded: ok\n", check.name);
       go_on();
       return;
     }
@@ -148,12 +150,14 @@ class CheckRun : public std::enable_shared_from_this<CheckRun> {
 
  private:
   void found(const std::string& name, const std::string& why) {
-    text_ += why.empty() ? "[+]" + name + " ok\n" : "[-]" + name + " failed: " + why + "\n";
+    text_ += why.empty() ? fmt::format("[+]{} ok\n", name)
+                         : fmt::format("[-]{} failed: {}\n", name, why);
     failed_ = failed_ || !why.empty();
   }
   void show() {
     if (failed_) {
-      reply_.send_page({kUnavailable, kText, text_ + request_.path + " check failed\n"});
+      reply_.send_page(
+          {kUnavailable, kText, fmt::format("{}{} check failed\n", text_, request_.path)});
       return;
     }
     reply_.send_page({kOk, kText, is_verbose(request_.query) ? text_ + "ok" : "ok"});
@@ -177,7 +181,7 @@ void add_checks(rpc::Router& router, ServiceContext& context, const std::string&
   };
   add(path, checks);
   for (std::size_t i = 0; i < checks.size(); ++i) {
-    add(path + "/" + checks[i].name, checks.subspan(i, 1));
+    add(fmt::format("{}/{}", path, checks[i].name), checks.subspan(i, 1));
   }
 }
 

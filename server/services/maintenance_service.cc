@@ -6,6 +6,8 @@
 #include <variant>
 #include <vector>
 
+#include <fmt/format.h>
+
 #include "server/backend/cluster_version.h"
 #include "server/proto/maintenance.pb.h"
 #include "server/store/store_hash.h"
@@ -17,8 +19,8 @@ pb::AlarmType type_of(kv::AlarmKind kind) { return static_cast<pb::AlarmType>(ki
 
 // Describes an alarm as etcd's Status does.
 std::string text_of(const kv::Alarm& alarm) {
-  return "memberID:" + std::to_string(alarm.member) +
-         " alarm:" + pb::AlarmType_Name(type_of(alarm.kind)) + " ";
+  return fmt::format("memberID:{} alarm:{} ", alarm.member,
+                     pb::AlarmType_Name(type_of(alarm.kind)));
 }
 
 rpc::Status fill_status(const ServiceContext& context, const Status& standing,
@@ -255,12 +257,12 @@ void raise_alarm(Backend& backend, const kv::Alarm& alarm) {
   kv::AlarmRequest request;
   request.activate = true;
   request.alarm = alarm;
-  backend.propose({server_itself(), request},
-                  [&backend, alarm](const rpc::Status& status, const kv::StoreOutcome&) {
-                    if (status.ok()) {
-                      backend.audit("Maintenance/Alarm", text_of(alarm) + "action: ACTIVATE");
-                    }
-                  });
+  backend.propose({server_itself(), request}, [&backend, alarm](const rpc::Status& status,
+                                                                const kv::StoreOutcome&) {
+    if (status.ok()) {
+      backend.audit("Maintenance/Alarm", fmt::format("{}action: ACTIVATE", text_of(alarm)));
+    }
+  });
 }
 
 void raise_no_space_alarm(ServiceContext& context) {

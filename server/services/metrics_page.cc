@@ -14,6 +14,8 @@
 #include <system_error>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "base/prometheus_writer.h"
 #include "base/text.h"
 #include "server/backend/cluster_version.h"
@@ -51,8 +53,8 @@ void add_member(PrometheusWriter& text, const ServiceContext& context, const Sta
 
 void add_peers(PrometheusWriter& text, NodeId self, const ServerStats::Values& values) {
   const auto both = [&](NodeId peer) {
-    return label("Local", hex_of_number(self.value())) + "," +
-           label("Remote", hex_of_number(peer.value()));
+    return fmt::format("{},{}", label("Local", hex_of_number(self.value())),
+                       label("Remote", hex_of_number(peer.value())));
   };
   text.begin("etcd_network_active_peers", MetricKind::kGauge, "1 if the peer is connected.");
   for (const auto& [id, peer] : values.peers) {
@@ -200,9 +202,9 @@ std::string type_of(const rpc::Method& method) {
 // Returns the labels of a method such as `/etcdserverpb.KV/Put`.
 std::string labels_of(const rpc::Method& method) {
   const std::size_t slash = method.path.rfind('/');
-  return label("grpc_method", method.path.substr(slash + 1)) + "," +
-         label("grpc_service", method.path.substr(1, slash - 1)) + "," +
-         label("grpc_type", type_of(method));
+  return fmt::format("{},{},{}", label("grpc_method", method.path.substr(slash + 1)),
+                     label("grpc_service", method.path.substr(1, slash - 1)),
+                     label("grpc_type", type_of(method)));
 }
 
 double read(const MethodCounts::AtomicCount& number) {
@@ -233,8 +235,9 @@ void add_handled(PrometheusWriter& text, const rpc::Router& router) {
   for (const auto& [path, method] : router.methods()) {
     const std::string labels = labels_of(method);
     for (std::size_t code = 0; code < rpc::kCodes; ++code) {
-      text.add(read(method.counts->handled.at(code)),
-               label("grpc_code", name_of(static_cast<rpc::Code>(code))) + "," + labels);
+      text.add(
+          read(method.counts->handled.at(code)),
+          fmt::format("{},{}", label("grpc_code", name_of(static_cast<rpc::Code>(code))), labels));
     }
   }
 }
@@ -255,8 +258,9 @@ void add_calls(PrometheusWriter& text, const rpc::Router& router,
   text.begin("etcd_server_client_requests_total", MetricKind::kCounter,
              "Calls by the client's API version.");
   for (const auto& [who, count] : versions) {
-    text.add(static_cast<double>(count),
-             label("client_api_version", who.second) + "," + label("type", who.first));
+    text.add(
+        static_cast<double>(count),
+        fmt::format("{},{}", label("client_api_version", who.second), label("type", who.first)));
   }
 }
 
@@ -266,8 +270,8 @@ void add_request_times(PrometheusWriter& text, const CallTimes& times) {
   for (const auto& [key, histogram] : times.request_times()) {
     const auto& [type, succeeded] = key;
     if (histogram.count() > 0) {
-      text.add(histogram,
-               label("success", succeeded ? "true" : "false") + "," + label("type", type));
+      text.add(histogram, fmt::format("{},{}", label("success", succeeded ? "true" : "false"),
+                                      label("type", type)));
     }
   }
 }

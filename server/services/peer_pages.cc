@@ -7,6 +7,8 @@
 #include <string_view>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "base/text.h"
 #include "server/backend/cluster_version.h"
 #include "server/backend/member_attributes.h"
@@ -24,18 +26,18 @@ std::string json_array(const auto& items, auto to_json) {
     text += text.empty() ? "" : ",";
     text += to_json(item);
   }
-  return "[" + text + "]";
+  return fmt::format("[{}]", text);
 }
 
 std::string json_of_member(const pb::Member& member) {
-  std::string text = R"({"id":)" + std::to_string(member.id());
-  text += R"(,"peerURLs":)" + json_array(member.peerurls(), json_quoted);
+  std::string text = fmt::format(R"({{"id":{},"peerURLs":{})", member.id(),
+                                 json_array(member.peerurls(), json_quoted));
   if (member.islearner()) {
     text += R"(,"isLearner":true)";
   }
   if (!member.name().empty()) {
-    text += R"(,"name":)" + json_quoted(member.name());
-    text += R"(,"clientURLs":)" + json_array(member.clienturls(), json_quoted);
+    text += fmt::format(R"(,"name":{},"clientURLs":{})", json_quoted(member.name()),
+                        json_array(member.clienturls(), json_quoted));
   }
   return text + "}";
 }
@@ -60,10 +62,13 @@ void describe_members(ServiceContext& context, const std::function<void(std::str
 }
 
 Bytes http_response(ClusterId cluster, const std::string& json) {
-  std::string text = json.empty() ? "HTTP/1.1 503 Service Unavailable" : "HTTP/1.1 200 OK";
-  text += "\r\nConnection: close\r\nContent-Type: application/json";
-  text += "\r\nX-Etcd-Cluster-ID: " + hex_of_number(cluster.value());
-  text += "\r\nContent-Length: " + std::to_string(json.size()) + "\r\n\r\n" + json;
+  const std::string text = fmt::format(
+      "HTTP/1.1 {}\r\n"
+      "Connection: close\r\n"
+      "Content-Type: application/json\r\n"
+      "X-Etcd-Cluster-ID: {:x}\r\n"
+      "Content-Length: {}\r\n\r\n{}",
+      json.empty() ? "503 Service Unavailable" : "200 OK", cluster.value(), json.size(), json);
   return Bytes::copy_of(std::string_view{text});
 }
 

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "base/little_endian.h"
 #include "server/store/record_format.h"
 #include "wire/decoder.h"
@@ -114,9 +116,10 @@ Result<ArchiveReader> ArchiveReader::open(std::uint64_t size, ReadFunction read)
   wire::Decoder in{first->body, "header"};
   const std::uint64_t format = in.number();
   if (first->kind == kHeadBlock && !in.failed() && format != kArchiveFormat) {
-    return invalid("it has format " + std::to_string(format) +
-                   ", but this program supports only format " + std::to_string(kArchiveFormat) +
-                   "; use the version of quorate that created it, or a newer one");
+    return invalid(
+        fmt::format("it has format {}, but this program supports only format {}; use the version "
+                    "of quorate that created it, or a newer one",
+                    format, kArchiveFormat));
   }
   in("revision", reader.head_.revision);
   in("compacted", reader.head_.compacted);
@@ -130,8 +133,9 @@ Result<ArchiveReader> ArchiveReader::open(std::uint64_t size, ReadFunction read)
 
 Result<std::string> ArchiveReader::take(std::size_t bytes) {
   if (at_ + bytes > size_) {
-    return corrupt("it is cut short: it ends at byte " + std::to_string(size_) +
-                   ", but more data must follow; create a new snapshot");
+    return corrupt(fmt::format(
+        "it is cut short: it ends at byte {}, but more data must follow; create a new snapshot",
+        size_));
   }
   auto taken = read_(bytes);
   if (taken && taken.value().size() < bytes) {
@@ -214,8 +218,7 @@ Result<void> ArchiveReader::finish(const std::string& body) {
 }
 
 Error ArchiveReader::altered(const std::string& what) const {
-  return corrupt("it was altered before byte " + std::to_string(at_) + ": " + what +
-                 "; use another copy");
+  return corrupt(fmt::format("it was altered before byte {}: {}; use another copy", at_, what));
 }
 
 void raise_revision(const ArchiveHead& head, std::int64_t bump, EngineBatch& amend) {

@@ -1,5 +1,7 @@
 #include "server/store/command_codec.h"
 
+#include <fmt/format.h>
+
 #include "server/store/command_schema.h"
 #include "wire/decoder.h"
 #include "wire/encoder.h"
@@ -24,9 +26,10 @@ Result<StoreCommand> decode_command(std::string_view bytes, std::uint8_t newest)
   wire::Decoder decoder{bytes, "command"};
   const std::uint8_t version = decoder.byte();
   if (!decoder.failed() && (version == 0 || version > newest)) {
-    return corrupt("the log contains a command of version " + std::to_string(version) +
-                   ", but this member supports only versions up to " + std::to_string(newest) +
-                   "; start it with a newer version of quorate");
+    return corrupt(
+        fmt::format("the log contains a command of version {}, but this member supports only "
+                    "versions up to {}; start it with a newer version of quorate",
+                    version, newest));
   }
   StoreCommand command;
   layout(decoder, command);

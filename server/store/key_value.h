@@ -24,9 +24,7 @@ struct Revision {
 };
 
 // Returns a text such as `12.0`, for messages.
-inline std::string describe(Revision revision) {
-  return std::to_string(revision.main) + "." + std::to_string(revision.sub);
-}
+std::string describe(Revision revision);
 
 // The revision of an empty store.
 inline constexpr std::int64_t kFirstRevision = 1;

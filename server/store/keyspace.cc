@@ -4,6 +4,8 @@
 #include <optional>
 #include <vector>
 
+#include <fmt/format.h>
+
 #include "base/assert.h"
 #include "wire/decoder.h"
 #include "wire/encoder.h"
@@ -220,9 +222,10 @@ Result<Bytes> read_record(const EngineReader& engine, Revision revision) {
     return found.error();
   }
   if (!found.value()) {
-    return corrupt("the change at revision " + describe(revision) +
-                   " is missing from the store; replace this member's data with that of another "
-                   "member");
+    return corrupt(
+        fmt::format("the change at revision {} is missing from the store; replace this member's "
+                    "data with that of another member",
+                    describe(revision)));
   }
   return std::move(*found.value());
 }

@@ -1,5 +1,7 @@
 #include "server/store/memory_engine.h"
 
+#include <fmt/format.h>
+
 #include "base/result.h"
 #include "wire/checksum.h"
 #include "wire/decoder.h"
@@ -51,7 +53,7 @@ Result<void> MemoryEngine::open() {
   }
   auto content = read_image(*image);
   if (!content) {
-    return corrupt(image_ + ": " + content.error().message);
+    return corrupt(fmt::format("{}: {}", image_, content.error().message));
   }
   now_ = std::make_shared<Content>(std::move(*content));
   flushed_ = now_;
@@ -93,20 +95,20 @@ Result<void> MemoryEngine::flush() {
 Result<std::function<Result<void>()>> MemoryEngine::checkpoint(const std::string& folder) {
   QUORATE_RETURN_IF_ERROR(flush());
   return std::function<Result<void>()>{
-      [files = files_, content = now_, path = folder + "/" + kCheckpointFile] {
+      [files = files_, content = now_, path = fmt::format("{}/{}", folder, kCheckpointFile)] {
         return files.replace(path, image_of(*content));
       }};
 }
 
 Result<void> MemoryEngine::install(const std::string& folder, const EngineBatch& amend) {
-  const std::string path = folder + "/" + kCheckpointFile;
+  const std::string path = fmt::format("{}/{}", folder, kCheckpointFile);
   const auto image = files_.read(path);
   if (!image) {
     return image.error();
   }
   auto content = read_image(*image);
   if (!content) {
-    return corrupt(path + ": " + content.error().message);
+    return corrupt(fmt::format("{}: {}", path, content.error().message));
   }
   apply(amend, *content);
   QUORATE_RETURN_IF_ERROR(files_.replace(image_, image_of(*content)));

@@ -3,6 +3,8 @@
 #include <cstring>
 #include <optional>
 
+#include <fmt/format.h>
+
 #include "wire/decoder.h"
 #include "wire/encoder.h"
 
@@ -102,8 +104,8 @@ Result<StoredChange> decode_stored_change(std::string_view key, std::string_view
   }
   const auto change = decode_change(record);
   if (!change) {
-    return corrupt("the change at revision " + describe(*revision) +
-                   " is damaged: " + change.error().message);
+    return corrupt(fmt::format("the change at revision {} is damaged: {}", describe(*revision),
+                               change.error().message));
   }
   return StoredChange{*revision, *change};
 }

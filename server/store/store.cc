@@ -4,6 +4,8 @@
 #include <utility>
 #include <variant>
 
+#include <fmt/format.h>
+
 #include "base/assert.h"
 #include "server/store/command_execution.h"
 #include "server/store/compaction_cleanup.h"
@@ -56,9 +58,10 @@ Result<void> Store::load() {
     return format.error();
   }
   if (format.value() && format.value()->text() != kStoreFormat) {
-    return corrupt("the data has format " + std::string{format.value()->text()} +
-                   ", but this member supports only format " + std::string{kStoreFormat} +
-                   "; start it with the version of quorate that wrote the data, or a newer one");
+    return corrupt(
+        fmt::format("the data has format {}, but this member supports only format {}; start it "
+                    "with the version of quorate that wrote the data, or a newer one",
+                    format.value()->text(), kStoreFormat));
   }
   if (!format.value()) {
     pending_.put(std::string{kFormatKey}, kStoreFormat);

@@ -1,5 +1,6 @@
 #include "server/store/rocks/database.h"
 
+#include <fmt/format.h>
 #include <rocksdb/cache.h>
 #include <rocksdb/convenience.h>
 #include <rocksdb/env.h>
@@ -84,7 +85,7 @@ Error error_of(const char* what, const std::string& folder, const rocksdb::Statu
   if ((damaged || says(EIO)) && counts) {
     why += how_to_rebuild(std::filesystem::path{folder}.parent_path().string());
   }
-  return {code, std::string{what} + " " + folder + ": " + why};
+  return {code, fmt::format("{} {}: {}", what, folder, why)};
 }
 
 // Checks the checksums of all tables in `folder`, except for files that are also in `known`. A
@@ -112,11 +113,11 @@ rocksdb::Status verify_tables(const std::string& folder, const std::string& know
 }  // namespace
 
 std::string how_to_rebuild(const std::string& store) {
-  return "; move " + store +
-         " away and start this member again: it rebuilds its state from snapshot and log, or "
-         "copies it from another member. If the cluster has only one member and this fails, "
-         "restore a "
-         "backup";
+  return fmt::format(
+      "; move {} away and start this member again: it rebuilds its state from snapshot and log, or "
+      "copies it from another member. If the cluster has only one member and this fails, restore a "
+      "backup",
+      store);
 }
 
 Database::Database(std::string folder, bool verified, std::stop_token ending,

@@ -13,6 +13,8 @@
 #include <utility>
 #include <vector>
 
+#include <fmt/format.h>
+
 #include "base/result.h"
 #include "base/text.h"
 #include "env/mutex.h"
@@ -144,14 +146,13 @@ std::optional<std::uint64_t> number_behind(std::string_view prefix, std::string_
 }
 
 Error io_error(const std::string& path, const std::error_code& error) {
-  return {ErrorCode::kIo, path + ": " + error.message()};
+  return {ErrorCode::kIo, fmt::format("{}: {}", path, error.message())};
 }
 
 // Makes a state the current one: writes its name into the file `live`, atomically and durably.
 Result<void> write_live_file(const std::string& folder, std::uint64_t number) {
   env::PosixFiles files;
-  return env::replace(files, env::join(folder, kLive),
-                      std::string{kState} + std::to_string(number) + "\n");
+  return env::replace(files, env::join(folder, kLive), fmt::format("{}{}\n", kState, number));
 }
 
 // Makes all files of the folder and their names durable.
@@ -192,9 +193,9 @@ Result<void> check_free_space(const std::string& from, const std::string& to) {
   }
   return bytes <= room
              ? Result<void>{}
-             : Error{ErrorCode::kExhausted,
-                     to + ": a copy of the store needs " + std::to_string(bytes) +
-                         " bytes, but the disk has only " + std::to_string(room) + " bytes free"};
+             : Error{ErrorCode::kExhausted, fmt::format("{}: a copy of the store needs {} bytes, "
+                                                        "but the disk has only {} bytes free",
+                                                        to, bytes, room)};
 }
 
 Result<void> move_files(const std::string& from, const std::string& to,
@@ -203,7 +204,7 @@ Result<void> move_files(const std::string& from, const std::string& to,
   bool copies = false;
   for (fs::directory_iterator at{from, error}, end; !error && at != end; at.increment(error)) {
     if (ending.stop_requested()) {
-      return Error{ErrorCode::kIo, to + ": the process is ending"};
+      return Error{ErrorCode::kIo, fmt::format("{}: the process is ending", to)};
     }
     const fs::path target = fs::path{to} / at->path().filename();
     fs::rename(at->path(), target, error);
@@ -271,8 +272,8 @@ Result<void> RocksEngine::find_live() {
   const bool has_file = file && std::getline(file, name);
   const auto number = number_behind(kState, name);
   if (has_file && !number) {
-    return corrupt(folder_ + "/" + kLive + " contains no valid name of a state: '" + name + "'" +
-                   how_to_rebuild(folder_));
+    return corrupt(fmt::format("{}/{} contains no valid name of a state: '{}'{}", folder_, kLive,
+                               name, how_to_rebuild(folder_)));
   }
   live_ = number.value_or(1);
   std::error_code error;
@@ -281,8 +282,9 @@ Result<void> RocksEngine::find_live() {
   }
   for (fs::directory_iterator at{folder_, error}, end; !error && at != end; at.increment(error)) {
     if (const std::string found = at->path().filename(); number_behind(kState, found)) {
-      return corrupt(folder_ + " contains " + found + ", but " + folder_ + "/" + kLive +
-                     (has_file ? " names " + name : " is missing") + how_to_rebuild(folder_));
+      return corrupt(fmt::format("{} contains {}, but {}/{}{}{}", folder_, found, folder_, kLive,
+                                 has_file ? fmt::format(" names {}", name) : " is missing",
+                                 how_to_rebuild(folder_)));
     }
   }
   return error ? Result<void>{io_error(folder_, error)} : write_live_file(folder_, live_);
@@ -414,7 +416,7 @@ Result<void> RocksEngine::stage(const std::string& from, const std::string& stag
 }
 
 std::string RocksEngine::path_of(std::string_view kind, std::uint64_t number) const {
-  return folder_ + "/" + std::string{kind} + std::to_string(number);
+  return fmt::format("{}/{}{}", folder_, kind, number);
 }
 
 }  // namespace quorate::kv
