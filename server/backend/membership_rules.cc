@@ -4,6 +4,8 @@
 #include <string_view>
 #include <utility>
 
+#include "base/assert.h"
+
 namespace quorate::server {
 namespace {
 
@@ -262,6 +264,7 @@ std::vector<std::string> urls_of(const Location& location, bool with_tls) {
 }
 
 Location location_of(NodeId id, std::vector<env::Address> addresses) {
+  QUORATE_ASSERT(!addresses.empty());
   Location location{id, std::move(addresses.front()), false};
   addresses.erase(addresses.begin());
   location.others = std::move(addresses);

@@ -37,6 +37,7 @@ Lessor::Lessor(env::Executor& loop, Backend& backend, Duration checkpoint_interv
 // ---- Changes of the store
 
 void Lessor::applied(const kv::AppliedBatch& applied) {
+  loop_.assert_on_loop();
   for (const kv::LeaseNotice& notice : applied.leases) {
     if (notice.kind == kv::LeaseNotice::NoticeKind::kRevoked) {
       backend_.stats().count(&ServerStats::Values::leases_revoked);
@@ -69,6 +70,7 @@ Lessor::LeaseList Lessor::all_of(const kv::Leases& leases) {
 }
 
 void Lessor::begin(const LeaseList& leases) {
+  loop_.assert_on_loop();
   leases_.clear();
   endings_.clear();
   for (const auto& [id, terms] : leases) {
@@ -91,6 +93,7 @@ void Lessor::resume() {
 }
 
 void Lessor::leads(bool leads, Term term) {
+  loop_.assert_on_loop();
   leading_ = leads;
   measuring_ = measuring_ && leads && term == term_;
   term_ = term;

@@ -102,6 +102,7 @@ void LockQueues::read_key_before(WaitNumber number) {
 }
 
 void LockQueues::on_key_before(WaitNumber number, const QueueEnd& last) {
+  loop_.assert_on_loop();
   const auto at = waits_.find(number);
   if (at == waits_.end()) {
     return;
@@ -155,6 +156,7 @@ void LockQueues::read_first_key(WaitNumber number, Freshness freshness) {
 }
 
 void LockQueues::on_first_key(WaitNumber number, const QueueEnd& first) {
+  loop_.assert_on_loop();
   const auto at = observers_.find(number);
   if (at == observers_.end() || !at->second.looking) {
     return;
@@ -183,6 +185,7 @@ bool LockQueues::report(Observer& observer, const kv::KeyValue& first, std::int6
 // ---- Changes of the store
 
 void LockQueues::applied(const kv::AppliedBatch& applied) {
+  loop_.assert_on_loop();
   if (applied.auth_changed || applied.replaced) {
     read_all_first_keys();
   }

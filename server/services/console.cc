@@ -280,6 +280,7 @@ void Console::finish_sample(const TimedSample& begun, std::uint64_t store_bytes)
 // ---- Reports
 
 Console::Report Console::report(const Result<Status>& standing, std::uint32_t max_age) const {
+  loop_.assert_on_loop();
   const Instant now = loop_.now();
   Backend& backend = context_.backend;
   Report own;
@@ -322,6 +323,7 @@ void Console::request_report(NodeId member, std::uint32_t max_age,
 }
 
 void Console::on_leader_change() {
+  loop_.assert_on_loop();
   const NodeId leader = context_.backend.leader();
   if (!settings_.page.empty() && started_ != kNever && leader != kNoNode) {
     request_report(leader, 0, [](Report* /*report*/) {});
@@ -341,6 +343,7 @@ struct Console::PendingOverview {
 // there is none.
 void Console::overview(rpc::Call& call, std::uint32_t max_age,
                        const rpc::TypedReply<OverviewResponse>& answer) {
+  loop_.assert_on_loop();
   if (context_.backend.stats().store_is_full()) {
     answer(status_of(fault::kDiskFull));
     return;
@@ -378,6 +381,7 @@ void Console::overview(rpc::Call& call, std::uint32_t max_age,
 
 // Requests a report from each member, including this one, and then answers the client.
 void Console::collect_reports(const std::shared_ptr<PendingOverview>& pending) {
+  loop_.assert_on_loop();
   const auto count_report = [this, pending] {
     if (--pending->missing_reports > 0) {
       return;

@@ -98,6 +98,7 @@ void Services::resume() {
 }
 
 void Services::stop() {
+  loop_.assert_on_loop();
   calls_.end_all(status_of(fault::kStopped));
   hub_.end_all(status_of(fault::kStopped));
 }

@@ -36,6 +36,7 @@ void remove_obsolete(Keyspace& keys, Revision revision, const Change& change, En
 }  // namespace
 
 Result<bool> clean(Keyspace& keys, StorageEngine& engine, std::size_t budget) {
+  QUORATE_ASSERT(!keys.is_clean());
   EngineBatch batch;
   Revision reached{keys.compacted(), 0};
   std::size_t looked_at = 0;

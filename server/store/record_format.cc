@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "base/assert.h"
 #include "wire/decoder.h"
 #include "wire/encoder.h"
 
@@ -111,6 +112,7 @@ Result<StoredChange> decode_stored_change(std::string_view key, std::string_view
 }
 
 KeyValue key_value_of(const Bytes& record, const Change& change, Revision revision) {
+  QUORATE_ASSERT(change.key.size() + change.value.size() <= record.size());
   const std::size_t value_at = record.size() - change.value.size();
   const auto part = [&](std::size_t at, std::size_t size) {
     return size == 0 ? Bytes{} : record.part(at, size);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "server/api/etcd_conversion.h"
 
 namespace quorate::server {
@@ -94,6 +95,7 @@ void WatchHub::applied(kv::AppliedBatch& applied) {
 void WatchHub::post(Task task) { mailbox_.put(std::move(task), *actor_); }
 
 WatchHub::StreamId WatchHub::open(Stream stream) {
+  QUORATE_ASSERT(env_.is_on_loop());
   if (!is_open_.exchange(true)) {  // the store has sent no batches while no stream was open
     revision_ = std::max(revision_, reported_revision_.load());
   }
@@ -103,10 +105,14 @@ WatchHub::StreamId WatchHub::open(Stream stream) {
 
 void WatchHub::handle_request(StreamId stream, ClientIdentity who, const pb::WatchRequest& request,
                               rpc::Reply reply) {
+  QUORATE_ASSERT(env_.is_on_loop());
   enqueue({stream, std::move(who), request, std::move(reply)});
 }
 
-void WatchHub::half_close(StreamId stream) { enqueue({stream, {}, std::nullopt}); }
+void WatchHub::half_close(StreamId stream) {
+  QUORATE_ASSERT(env_.is_on_loop());
+  enqueue({stream, {}, std::nullopt});
+}
 
 void WatchHub::close(StreamId stream) {
   std::erase_if(early_requests_, [&](const EarlyRequest& asked) { return asked.id == stream; });
@@ -140,6 +146,7 @@ bool WatchHub::remove_stream(StreamId stream, std::size_t max_watches) {
 }
 
 void WatchHub::end_all(const rpc::Status& why) {
+  QUORATE_ASSERT(env_.is_on_loop());
   for (auto& [id, open] : streams_) {
     open.stream.reply.finish(why);
     open.half_closed = false;

@@ -35,6 +35,7 @@
 #include <string>
 #include <vector>
 
+#include "base/assert.h"
 #include "env/env.h"
 #include "env/mailbox.h"
 #include "env/worker.h"
@@ -103,6 +104,7 @@ class WatchHub {
     std::uint64_t pending = 0;  // events received from the store, but not sent yet
   };
   [[nodiscard]] Sizes sizes() const {
+    QUORATE_ASSERT(env_.is_on_loop());
     return {streams_.size(), watches_.size(), behind_.size() + waiting_.size() + reads_,
             events_sent_, events_pending_.load()};
   }

@@ -1,5 +1,6 @@
 #include "server/watch/watch_table.h"
 
+#include "base/assert.h"
 #include "base/text.h"
 
 namespace quorate::server {
@@ -29,6 +30,7 @@ void WatchTable::remove(kv::KeyRange range, WatchKey watch) {
   }
   ByName& names = range.is_single() ? keys_ : prefixes_;
   const auto at = names.find(first);
+  QUORATE_ASSERT(at != names.end());
   at->second.erase(watch);
   if (at->second.empty()) {
     names.erase(at);

@@ -7,6 +7,8 @@
 #include <cstring>
 #include <utility>
 
+#include "base/assert.h"
+
 namespace quorate {
 namespace {
 
@@ -157,6 +159,7 @@ std::size_t edit_distance(std::string_view a, std::string_view b) {
 }
 
 std::string_view nearest(std::string_view typed, const std::vector<std::string_view>& names) {
+  QUORATE_ASSERT(!names.empty());
   return *std::ranges::min_element(
       names, {}, [&](std::string_view name) { return edit_distance(typed, name); });
 }

@@ -11,6 +11,7 @@
 #include <map>
 #include <optional>
 
+#include "base/assert.h"
 #include "env/mailbox.h"
 #include "env/posix/env.h"
 #include "env/posix/system.h"
@@ -315,6 +316,7 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
   // Drops the session that has ended, and prepares the commands for a new one. Only commands that
   // have certainly had no effect can be sent again. Requires: no request is unanswered.
   void replace_session() {
+    QUORATE_ASSERT(unanswered_ == 0);
     has_session_ended_ = false;
     for (auto each = calls_.begin(); each != calls_.end();) {
       const auto call = each++;

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/assert.h"
 #include "env/actor.h"
 #include "env/mutex.h"
 
@@ -46,6 +47,7 @@ class Mailbox {
   // Moves all values into `into`, in the order in which they arrived. Requires: `into` is empty.
   // The mailbox then reuses the memory of `into`.
   void take(std::vector<Task>& into) {
+    QUORATE_ASSERT(into.empty());
     const MutexLock lock{mutex_};
     tasks_.swap(into);
     woken_ = false;

@@ -41,6 +41,7 @@ void put_head(char* head, std::size_t size, FrameType type, bool skippable) {
 }  // namespace
 
 void seal_frame(std::span<std::byte> frame, FrameType type, bool skippable) {
+  QUORATE_ASSERT(frame.size() >= kFrameHead);
   char* const head = reinterpret_cast<char*>(frame.data());
   put_head(head, frame.size() - kFrameHead, type, skippable);
   write_little_endian(wire::checksum_of({head + kSizeAt, frame.size() - kSizeAt}), kSizeAt, head);

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/assert.h"
 #include "env/stream.h"
 #include "transport/frame.h"
 
@@ -45,7 +46,10 @@ class FrameStream final : private env::StreamEvents {
   [[nodiscard]] bool is_open() const { return stream_ != nullptr; }
 
   // Sends complete frames. Requires: is_open().
-  void send(std::span<const Bytes> frames) { stream_->send(frames); }
+  void send(std::span<const Bytes> frames) {
+    QUORATE_ASSERT(is_open());
+    stream_->send(frames);
+  }
   void send_frame(FrameType type, bool skippable, std::string_view body);
   [[nodiscard]] std::size_t unsent() const { return stream_->unsent(); }
   [[nodiscard]] std::size_t reserved() const { return reader_.reserved(); }
