@@ -4,7 +4,7 @@
 //
 //     router.add(unary<PutRequest, PutResponse>(
 //         "/etcdserverpb.KV/Put",
-//         [](Call& call, const PutRequest& request, Answer<PutResponse> answer) {
+//         [](Call& call, const PutRequest& request, TypedReply<PutResponse> answer) {
 //           propose(request, [answer](const Outcome& outcome) { answer(response_of(outcome)); });
 //         }));
 //

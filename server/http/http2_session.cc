@@ -150,9 +150,9 @@ bool Http2Session::reads_while_full() const {
   return nghttp2_session_get_outbound_queue_size(handle_) < context_.options.max_waiting_frames;
 }
 
-// Returns the memory of requests and unsent responses. Responses that are exempt from the limits
-// for slow clients count as at most max_client_bytes, because one such response can exceed
-// max_connection_memory.
+// Returns the memory of requests and unsent responses. A single large response may be exempt from
+// the limits for slow clients. Only max_client_bytes of such responses are counted, because a legal
+// response could otherwise exceed max_connection_memory by itself.
 std::size_t Http2Session::memory() const {
   const std::size_t unsent = backlog_->unsent();
   return request_bytes_ +

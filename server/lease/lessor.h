@@ -66,8 +66,8 @@ class Lessor {
   // Replaces all leases by those of the store. Called when the store is opened.
   void begin(const LeaseList& leases);
   static LeaseList all_of(const kv::Leases& leases);
-  // Called when the backend begins to accept requests. Starts to measure if this member already
-  // leads.
+  // Called when the backend begins to accept requests. If this member is already the leader, starts
+  // to count down the TTLs of the leases.
   void resume();
   // Called when this member becomes the leader of `term`, or is no longer the leader.
   void leads(bool leads, Term term);
