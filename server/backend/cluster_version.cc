@@ -99,25 +99,24 @@ void raise_cluster_version(Backend& backend, std::function<void(const rpc::Statu
       done(status_of(fault::kStoreFailed));
       return;
     }
-    backend.read_store(
-        Freshness::kImmediate, [&backend, done, standing = std::move(standing.value())](
-                                   const rpc::Status& status, kv::Store* store) {
-          if (!status.ok()) {
-            done(status);
-            return;
-          }
-          const auto least = least_version(standing, store->settings());
-          const kv::ClusterSettings::MinorVersion known = store->settings().cluster_version();
-          kv::ClusterSettings::MinorVersion next = std::max(known, least.value_or(known));
-          next.commands = std::max(known.commands, least.value_or(known).commands);
-          if (next == known) {
-            done({});
-            return;
-          }
-          backend.propose(
-              {server_itself(), kv::ClusterVersionRequest{next.major, next.minor, next.commands}},
-              [done](const rpc::Status& raised, const kv::StoreOutcome&) { done(raised); });
-        });
+    backend.read_store(Freshness::kImmediate, [&backend, done, standing = std::move(*standing)](
+                                                  const rpc::Status& status, kv::Store* store) {
+      if (!status.ok()) {
+        done(status);
+        return;
+      }
+      const auto least = least_version(standing, store->settings());
+      const kv::ClusterSettings::MinorVersion known = store->settings().cluster_version();
+      kv::ClusterSettings::MinorVersion next = std::max(known, least.value_or(known));
+      next.commands = std::max(known.commands, least.value_or(known).commands);
+      if (next == known) {
+        done({});
+        return;
+      }
+      backend.propose(
+          {server_itself(), kv::ClusterVersionRequest{next.major, next.minor, next.commands}},
+          [done](const rpc::Status& raised, const kv::StoreOutcome&) { done(raised); });
+    });
   });
 }
 
@@ -193,7 +192,8 @@ void downgrade(ServiceContext& context, rpc::Call& call, const pb::DowngradeRequ
                 [&context, answer, message](const rpc::Status& status, const ClientIdentity& now,
                                             kv::Store* store) {
                   if (!status.ok()) {
-                    return answer(status);
+                    answer(status);
+                    return;
                   }
                   const auto refusal = store->auth().check_administrator(now.caller());
                   if (refusal == kv::StoreRefusal::kNone) {

@@ -145,13 +145,13 @@ ChangeDecision add(const MemberChange& change, MembershipView view, const Leader
   if (view.configuration.contains(change.id)) {
     return refused_for(fault::kMemberExists);
   }
-  if (is_taken(addresses.value(), kNoNode, view.members)) {
+  if (is_taken(*addresses, kNoNode, view.members)) {
     return refused_for(fault::kPeerUrlExists);
   }
   if (!as_voter && view.learners.size() >= with.max_learners) {
     return refused_for(fault::kTooManyLearners);
   }
-  Location location = location_of(change.id, std::move(addresses.value()));
+  Location location = location_of(change.id, std::move(*addresses));
   location.promote = as_voter;
   view.members.set(std::move(location));
   auto& learners = view.configuration.learners;
@@ -187,10 +187,10 @@ ChangeDecision update(const MemberChange& change, MembershipView view) {
   if (!addresses) {
     return refused_for(fault::kBadMemberUrls);
   }
-  if (is_taken(addresses.value(), change.id, view.members)) {
+  if (is_taken(*addresses, change.id, view.members)) {
     return refused_for(fault::kPeerUrlExists);
   }
-  Location location = location_of(change.id, std::move(addresses.value()));
+  Location location = location_of(change.id, std::move(*addresses));
   location.promote = known->promote;
   view.members.set(std::move(location));
   view.configuration.context = view.members.encode();
@@ -221,13 +221,13 @@ ChangeDecision decide_change(const MemberChange& change, const Configuration& no
   switch (change.kind) {
     case ChangeKind::kAdd:
     case ChangeKind::kAddLearner:
-      return add(change, std::move(view.value()), leader_view);
+      return add(change, std::move(*view), leader_view);
     case ChangeKind::kRemove:
-      return remove(change, std::move(view.value()), leader_view);
+      return remove(change, std::move(*view), leader_view);
     case ChangeKind::kUpdate:
-      return update(change, std::move(view.value()));
+      return update(change, std::move(*view));
     case ChangeKind::kPromote:
-      return promote(change, std::move(view.value()), leader_view);
+      return promote(change, std::move(*view), leader_view);
   }
   return refused_for(fault::kBadRequest);
 }

@@ -86,7 +86,8 @@ void run_as_administrator(ServiceContext& context, rpc::Call& call,
   context.backend.read_store(Freshness::kLocal, [who, answer, go = std::move(go)](
                                                     const rpc::Status& status, kv::Store* store) {
     if (!status.ok()) {
-      return answer(status);
+      answer(status);
+      return;
     }
     const auto refusal = store->auth().check_administrator(who->caller());
     if (refusal == kv::StoreRefusal::kNone) {
@@ -166,12 +167,14 @@ void respond_from_store(ServiceContext& context, Freshness freshness,
                 [&context, freshness, who, answer = std::move(answer), fill = std::move(fill)](
                     const rpc::Status& status, const ClientIdentity& now, kv::Store* store) {
                   if (!status.ok()) {
-                    return answer(status);
+                    answer(status);
+                    return;
                   }
                   if (!answer.has_room()) {
-                    return answer.when_room([&context, freshness, who, answer, fill] {
+                    answer.when_room([&context, freshness, who, answer, fill] {
                       respond_from_store(context, freshness, who, answer, fill);
                     });
+                    return;
                   }
                   Response response;
                   context.fill(*response.mutable_header(), store->keys().revision());

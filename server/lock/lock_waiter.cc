@@ -97,10 +97,14 @@ void LockWaiter::take_over_key(const kv::KeyValue& found) {
       context_, who_, where(key_, kv::CompareTarget::kMod, found.mod_revision, {put}),
       [self = shared_from_this()](const rpc::Status& status, const kv::StoreOutcome& outcome) {
         if (!status.ok()) {
-          return self->end(status, 0);
+          self->end(status, 0);
+          return;
         }
         if (!std::get<kv::TxnResponse>(outcome.response).succeeded) {
-          return self->over_ ? void() : self->queue();  // the key was changed or deleted
+          if (!self->over_) {
+            self->queue();
+          }  // the key was changed or deleted
+          return;
         }
         self->changed_ = outcome.revision;
         if (self->take_key()) {

@@ -73,7 +73,8 @@ void if_logged_in(ServiceContext& context, const std::shared_ptr<const ClientIde
   context.backend.read_store(
       Freshness::kLocal, [who, answer, go_on](const rpc::Status& status, kv::Store* store) {
         if (!status.ok()) {
-          return answer(status);
+          answer(status);
+          return;
         }
         const bool nobody = who->user.empty();
         const auto refusal =

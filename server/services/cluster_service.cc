@@ -69,7 +69,7 @@ void finish(ServiceContext& context, const std::shared_ptr<MembershipRequest>& r
       request->answer(response_of(status_of(fault::kTimedOut)));
       return;
     }
-    const auto kept = std::make_shared<const Status>(standing.value());
+    const auto kept = std::make_shared<const Status>(*standing);
     context.backend.read_store(
         Freshness::kLocal, [&context, request, kept](const rpc::Status& status, kv::Store* store) {
           request->answer(status.ok() ? response_of(status, members_of(*kept, store->settings(),
@@ -93,17 +93,17 @@ void apply_change(ServiceContext& context, const std::shared_ptr<MembershipReque
 void collect_leader_view(ServiceContext& context,
                          const std::shared_ptr<MembershipRequest>& request) {
   context.backend.raft_status([&context, request](const Result<Status>& standing) {
-    if (!standing || standing.value().at.role != Role::kLeader) {
+    if (!standing || standing->at.role != Role::kLeader) {
       request->answer(std::nullopt);
       return;
     }
     LeaderView& with = request->leader_view;
     with.self = context.backend.self();
-    with.last = standing.value().at.last.index;
+    with.last = standing->at.last.index;
     with.is_strict = context.strict_reconfig_check;
     with.max_learners = context.limits.max_learners;
     with.reached_for = context.backend.reached_for();
-    for (const PeerStatus& peer : standing.value().peers) {
+    for (const PeerStatus& peer : standing->peers) {
       with.match[peer.id] = peer.match;
     }
     apply_change(context, request);
@@ -243,7 +243,7 @@ void member_list(ServiceContext& context, rpc::Call& call, const pb::MemberListR
                       answer(status_of(fault::kStoreFailed));
                       return;
                     }
-                    const auto kept = std::make_shared<const Status>(std::move(standing.value()));
+                    const auto kept = std::make_shared<const Status>(std::move(*standing));
                     respond_from_store(
                         context, Freshness::kLocal, any_client(), answer,
                         [&context, kept](pb::MemberListResponse& response, const kv::Store& store,

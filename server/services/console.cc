@@ -250,7 +250,7 @@ void Console::begin_sample(Instant now) {
       return;  // the store would not answer, so the charts get a gap
     }
     TimedSample sample{now, values};
-    for (const auto& [peer, lag] : lags_of(standing.value())) {
+    for (const auto& [peer, lag] : lags_of(*standing)) {
       sample.values.set_lag(std::max(sample.values.lag(), static_cast<float>(lag)));
     }
     context_.backend.read_store(Freshness::kImmediate,
@@ -290,9 +290,9 @@ Console::Report Console::report(const Result<Status>& standing, std::uint32_t ma
   own.set_term(backend.term().value());
   own.set_applied(backend.applied_index().value());
   own.set_disk_full(backend.stats().disk_is_full());
-  own.set_stopped(!standing || standing.value().at.stopped);
+  own.set_stopped(!standing || standing->at.stopped);
   if (standing) {
-    const auto lags = lags_of(standing.value());
+    const auto lags = lags_of(*standing);
     own.mutable_lags()->insert(lags.begin(), lags.end());
   }
   for (const TimedSample& sample : samples_) {
@@ -368,7 +368,7 @@ void Console::overview(rpc::Call& call, std::uint32_t max_age,
       }
       describe_store(pending->response, *store);
       describe_caller(pending->response, store->auth(), now.caller());
-      auto members = members_of(standing.value(), store->settings(), context_.peers_use_tls);
+      auto members = members_of(*standing, store->settings(), context_.peers_use_tls);
       std::ranges::stable_sort(members, {}, &pb::Member::name);
       for (pb::Member& member : members) {
         *pending->response.add_members()->mutable_member() = std::move(member);

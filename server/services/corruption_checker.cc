@@ -45,7 +45,7 @@ void hash(Backend& backend, env::Worker& worker, std::int64_t revision,
       callback({});
       return;
     }
-    worker.run([&backend, &worker, revision, callback, view = std::move(snapshot.value())] {
+    worker.run([&backend, &worker, revision, callback, view = std::move(*snapshot)] {
       const std::int64_t at = revision > 0 ? revision : view.revision;
       const Instant begun = worker.now();
       const auto hash = kv::hash_at(view, at, worker.ending());

@@ -98,7 +98,8 @@ void read_range(ServiceContext& context, env::Worker* worker, const RangeCall& r
                 [&context, worker, range_call](const rpc::Status& status, const ClientIdentity& who,
                                                kv::Store* store) {
                   if (!status.ok()) {
-                    return range_call.answer(status);
+                    range_call.answer(status);
+                    return;
                   }
                   kv::RangePlan plan;
                   const auto refusal =
@@ -294,11 +295,13 @@ void clean_up(ServiceContext& context, const pb::CompactionResponse& response,
   context.backend.read_store(
       Freshness::kLocal, [&context, response, answer](const rpc::Status& status, kv::Store* store) {
         if (!status.ok()) {
-          return answer(status);
+          answer(status);
+          return;
         }
         const auto more = store->clean(kAtATime);
         if (!more) {
-          return answer(context.backend.report_store_failure(more.error()));
+          answer(context.backend.report_store_failure(more.error()));
+          return;
         }
         if (more.value()) {
           clean_up(context, response, answer);
@@ -319,7 +322,8 @@ void compact(ServiceContext& context, rpc::Call& call, const pb::CompactionReque
       context, who, kv::CompactRequest{message.revision()},
       [&context, answer, physical](const rpc::Status& status, const kv::StoreOutcome& outcome) {
         if (!status.ok()) {
-          return answer(status);
+          answer(status);
+          return;
         }
         pb::CompactionResponse response;
         context.fill(*response.mutable_header(), outcome.revision);

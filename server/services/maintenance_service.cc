@@ -72,7 +72,7 @@ void status(ServiceContext& context, rpc::Call& call, const pb::StatusRequest& /
       answer(status_of(fault::kStoreFailed));
       return;
     }
-    const auto kept = std::make_shared<const Status>(std::move(standing.value()));
+    const auto kept = std::make_shared<const Status>(std::move(*standing));
     respond_from_store(context, Freshness::kImmediate, who, answer,
                        [&context, kept](pb::StatusResponse& response, const kv::Store& store,
                                         const ClientIdentity& now) {
@@ -227,11 +227,11 @@ void move_leadership(ServiceContext& context, NodeId target,
                      std::function<void(const rpc::Status&)> done) {
   Backend& backend = context.backend;
   backend.raft_status([&backend, target, done = std::move(done)](const Result<Status>& standing) {
-    if (!standing || standing.value().at.role != Role::kLeader) {
+    if (!standing || standing->at.role != Role::kLeader) {
       done(status_of(fault::kNotLeader));
       return;
     }
-    const auto& voters = standing.value().configuration.voters;
+    const auto& voters = standing->configuration.voters;
     if (std::ranges::find(voters, target) == voters.end()) {
       done(status_of(fault::kBadTransferee));
       return;
@@ -240,16 +240,15 @@ void move_leadership(ServiceContext& context, NodeId target,
       done({});
       return;
     }
-    backend.transfer(target,
-                     [&backend, done, term = standing.value().at.term](const Outcome& outcome) {
-                       if (!outcome.done()) {
-                         done(status_of(fault::kTransferTimedOut));
-                         return;
-                       }
-                       // The Raft driver reports this outcome, so this runs on the event loop.
-                       backend.stats().leaders().set_end(term, quoratepb::LeaderChange::MOVED);
-                       done({});
-                     });
+    backend.transfer(target, [&backend, done, term = standing->at.term](const Outcome& outcome) {
+      if (!outcome.done()) {
+        done(status_of(fault::kTransferTimedOut));
+        return;
+      }
+      // The Raft driver reports this outcome, so this runs on the event loop.
+      backend.stats().leaders().set_end(term, quoratepb::LeaderChange::MOVED);
+      done({});
+    });
   });
 }
 

@@ -49,7 +49,7 @@ void describe_members(ServiceContext& context, const std::function<void(std::str
       done({});
       return;
     }
-    context.backend.read_store(Freshness::kImmediate, [&context, done, raft = raft.value()](
+    context.backend.read_store(Freshness::kImmediate, [&context, done, raft = *raft](
                                                           const rpc::Status& status,
                                                           kv::Store* store) {
       if (!status.ok()) {

@@ -32,11 +32,13 @@ class SnapshotCall final : public rpc::StreamHandler<pb::SnapshotRequest, pb::Sn
         Freshness::kLocal, [&context = context_, &streams = streams_, who, reply = call().reply()](
                                const rpc::Status& status, kv::Store* store) {
           if (!status.ok()) {
-            return reply.finish(status);
+            reply.finish(status);
+            return;
           }
           const auto refusal = store->auth().check_administrator(who->caller());
           if (refusal != kv::StoreRefusal::kNone) {
-            return reply.finish(status_of(refusal));
+            reply.finish(status_of(refusal));
+            return;
           }
           auto view = store->view();
           if (view) {

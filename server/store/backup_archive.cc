@@ -138,7 +138,7 @@ Result<std::string> ArchiveReader::take(std::size_t bytes) {
         size_));
   }
   auto taken = read_(bytes);
-  if (taken && taken.value().size() < bytes) {
+  if (taken && taken->size() < bytes) {
     return corrupt("it became shorter while it was read");
   }
   at_ += bytes;

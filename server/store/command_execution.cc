@@ -110,7 +110,7 @@ Result<TxnResponse> OperationExecutor::txn(const TxnRequest& request, const TxnP
   auto response = txn(request, step);
   QUORATE_ASSERT(!response || step == path.end());
   if (response) {
-    response.value().revision = revision();
+    response->revision = revision();
   }
   return response;
 }
@@ -325,7 +325,7 @@ Result<StoreOutcome> execute(StoreState& state, const StoreCommand& command) {
                      ? Result<StoreOutcome>{refused(refusal)}
                      : std::visit(CommandExecutor{state}, command.request);
   if (outcome) {
-    outcome.value().revision = state.keys.revision();
+    outcome->revision = state.keys.revision();
   }
   return outcome;
 }
@@ -342,7 +342,7 @@ Result<StoreOutcome> execute_read(StoreState& state, const Caller& caller,
   auto outcome = refusal != StoreRefusal::kNone ? Result<StoreOutcome>{refused(refusal)}
                                                 : run(state, request, nullptr);
   if (outcome) {
-    outcome.value().revision = state.keys.revision();
+    outcome->revision = state.keys.revision();
   }
   return outcome;
 }

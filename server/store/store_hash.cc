@@ -81,7 +81,7 @@ Result<std::uint64_t> hash_all(const StoreView& view, const std::atomic<bool>& c
   if (!changes) {
     return changes;
   }
-  std::uint64_t sum = changes.value();
+  std::uint64_t sum = *changes;
   const auto scanned =
       view.engine->scan(std::string_view{}, std::string_view{"\xff"},
                         [&](std::string_view key, std::string_view value) {

@@ -38,7 +38,7 @@ inline Result<std::string> read_state(env::Files& files, const std::string& fold
     return state;
   }
   const auto checksum = env::read_all(files, path, kLargestFile);
-  if (checksum && *checksum != std::to_string(wire::checksum_of(state.value()))) {
+  if (checksum && *checksum != std::to_string(wire::checksum_of(*state))) {
     return corrupt("the state does not match " + path);
   }
   return checksum ? std::move(state) : checksum.error();

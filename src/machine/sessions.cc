@@ -47,9 +47,9 @@ std::string Sessions::execute(std::string_view command, const Run& run) {
   if (!decoded) {
     return encode(session::SessionResult{session::SessionRefused{}});
   }
-  return state_->table.execute(
-      Index{state_->taken}, decoded.value(),
-      [&run](std::string_view payload) { return run_payload(run, payload); });
+  return state_->table.execute(Index{state_->taken}, *decoded, [&run](std::string_view payload) {
+    return run_payload(run, payload);
+  });
 }
 
 // Returns the number of commands, followed by the encoded table.
