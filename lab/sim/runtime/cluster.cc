@@ -14,6 +14,7 @@
 #include "lab/sim/runtime/cluster_observer.h"
 #include "lab/sim/runtime/disk_faults.h"
 #include "lab/sim/runtime/group_faults.h"
+#include "lab/sim/runtime/history_check.h"
 #include "lab/sim/runtime/liveness.h"
 #include "lab/sim/runtime/membership_faults.h"
 #include "lab/sim/runtime/registers.h"
@@ -100,7 +101,8 @@ class Run {
     if (report_.wrong.empty() && setup_.damage_all_disks_at_end) {
       run_with_damaged_disks();
     }
-    check_history();
+    check_violations();
+    check_history(history_, kept_, report_);
     fill_report();
     setup_.trace = {};  // keeps the shutdown of the machines out of the trace
     return report_;
@@ -739,22 +741,6 @@ class Run {
     }
     if (!observer_.first_bug().empty()) {
       report_.note(observer_.first_bug());
-    }
-  }
-
-  void check_history() {
-    check_violations();
-    std::vector<sim::Operation> history;
-    for (std::size_t i = 0; i < history_.size(); ++i) {
-      if (kept_[i]) {
-        history.push_back(history_[i]);
-      }
-    }
-    const auto verdict = sim::check_linearizable(history);
-    if (verdict.verdict == sim::Linearizability::Verdict::kNo) {
-      report_.note("not linearizable, key " + verdict.key + ": " + verdict.why);
-    } else if (verdict.verdict == sim::Linearizability::Verdict::kOpen) {
-      report_.note("the search for a linearizable order took too long, key " + verdict.key);
     }
   }
 

@@ -5,26 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "check.h"
+
 enum { kMembers = 3, kQueue = 4096, kLog = 4096 };
-
-static int failures;
-static quorate_error error;  // of the last call
-
-#define CHECK(condition)                                                                           \
-  do {                                                                                             \
-    if (!(condition)) {                                                                            \
-      ++failures;                                                                                  \
-      fprintf(stderr, "%s:%d: %s does not hold; last error: %s\n", __FILE__, __LINE__, #condition, \
-              error.message);                                                                      \
-    }                                                                                              \
-  } while (0)
-
-// Checks the status of a call, and that the error message contains a text.
-#define CHECK_REFUSED(call, expected, text)       \
-  do {                                            \
-    CHECK((call) == (expected));                  \
-    CHECK(strstr(error.message, (text)) != NULL); \
-  } while (0)
 
 // ---- A group
 
