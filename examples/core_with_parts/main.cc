@@ -94,13 +94,13 @@ class Direct : public CoreTransport {
 class Member {
  public:
   Member(std::uint64_t id, std::unique_ptr<CoreStore> store) : id_(id), store_(std::move(store)) {
-    const std::uint64_t everybody[] = {1, 2, 3};
+    const std::uint64_t member_ids[] = {1, 2, 3};
     const CoreStore::StoredState kept = store_->load().value();
     quorate_core_config config;
     quorate_core_config_init(&config);
     config.id = id;
-    config.peers = everybody;
-    config.peer_count = std::size(everybody);
+    config.peers = member_ids;
+    config.peer_count = std::size(member_ids);
     config.seed = id;
     config.now = now();
     config.state = kept.state.data();

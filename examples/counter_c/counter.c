@@ -91,7 +91,8 @@ static const quorate_machine counter = {.version = QUORATE_ABI_VERSION,
 
 /* ---- The commands */
 
-static void tell(quorate_status status, quorate_outcome* outcome, const quorate_error* error) {
+static void print_outcome(quorate_status status, quorate_outcome* outcome,
+                          const quorate_error* error) {
   if (status == QUORATE_OK) {
     printf("%.*s\n", (int)outcome->result_size, (const char*)outcome->result);
     quorate_outcome_free(outcome);
@@ -100,12 +101,12 @@ static void tell(quorate_status status, quorate_outcome* outcome, const quorate_
   }
 }
 
-static int ask_total(void* machine, void* context, quorate_sink answer) {
+static int query_total(void* machine, void* context, quorate_sink answer) {
   (void)context;
   return put_number(answer, *(int64_t*)machine);
 }
 
-static void tell_status(quorate_node node) {
+static void print_status(quorate_node node) {
   quorate_group_status* status = NULL;
   quorate_error error;
   if (quorate_node_status(node, 1, &status, &error) == QUORATE_OK) {
@@ -124,13 +125,13 @@ static void answer(quorate_node node, char* line) {
   line[strcspn(line, "\n")] = '\0';
   if (strncmp(line, "add ", 4) == 0) {
     status = quorate_node_propose(node, 1, line + 4, strlen(line + 4), &outcome, &error);
-    tell(status, outcome, &error);
+    print_outcome(status, outcome, &error);
   } else if (strcmp(line, "get") == 0) {
     status =
-        quorate_node_read(node, 1, QUORATE_READ_LINEARIZABLE, ask_total, NULL, &outcome, &error);
-    tell(status, outcome, &error);
+        quorate_node_read(node, 1, QUORATE_READ_LINEARIZABLE, query_total, NULL, &outcome, &error);
+    print_outcome(status, outcome, &error);
   } else {
-    tell_status(node);
+    print_status(node);
   }
   fflush(stdout);
 }

@@ -134,9 +134,9 @@ class QUORATE_API Group {
   // Calls `query` with the state machine, and returns its result as a Future of a Response. The
   // parameter of `query` must have the type of the state machine:
   //     group.read([](const Counter& counter) { return counter.total(); })
-  template <class Ask>
-    requires std::is_class_v<Ask>
-  auto read(Ask query, ReadKind kind = ReadKind::kLinearizable,
+  template <class Request>
+    requires std::is_class_v<Request>
+  auto read(Request query, ReadKind kind = ReadKind::kLinearizable,
             const RequestOptions& options = {}) const;
 
   // Returns the committed commands in this node's log, in order, starting at the index `first`. One
@@ -230,14 +230,14 @@ class QUORATE_API Group {
   GroupId id_;
 };
 
-template <class Ask>
-  requires std::is_class_v<Ask>
-auto Group::read(Ask query, ReadKind kind, const RequestOptions& options) const {
-  constexpr bool kNamesMachine = requires { typename detail::QueryTraits<Ask>::MachineType; };
+template <class Request>
+  requires std::is_class_v<Request>
+auto Group::read(Request query, ReadKind kind, const RequestOptions& options) const {
+  constexpr bool kNamesMachine = requires { typename detail::QueryTraits<Request>::MachineType; };
   static_assert(kNamesMachine,
                 "the parameter of a query must be a const reference to your state machine, such as "
                 "[](const Counter& counter), and not auto");
-  using Machine = typename detail::QueryTraits<Ask>::MachineType;
+  using Machine = typename detail::QueryTraits<Request>::MachineType;
   using Value = decltype(detail::run_query<Machine>(query, {}, nullptr));
   return Future<Value>::of([&](Callback<Value> done) {
     read(

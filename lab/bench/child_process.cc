@@ -126,8 +126,8 @@ Result<std::unique_ptr<Child>> Child::start(const std::vector<std::string>& argu
   return child;
 }
 
-Result<std::string> Child::ask(const std::string& request, Duration patience) {
-  return await(send(request), patience);
+Result<std::string> Child::ask(const std::string& request, Duration timeout) {
+  return await(send(request), timeout);
 }
 
 std::string Child::send(const std::string& request) {
@@ -139,8 +139,8 @@ std::string Child::send(const std::string& request) {
   return tag;
 }
 
-Result<std::string> Child::await(const std::string& tag, Duration patience) {
-  const Instant end = env::read_clock() + patience;
+Result<std::string> Child::await(const std::string& tag, Duration timeout) {
+  const Instant end = env::read_clock() + timeout;
   Result<std::string> answer{std::string{}};
   while (!answered(tag, answer)) {
     QUORATE_RETURN_IF_ERROR(read_some(end - env::read_clock()));
@@ -164,8 +164,8 @@ bool Child::answered(const std::string& tag, Result<std::string>& answer) {
 }
 
 // Reads the next output of the process. Returns an error if none arrives in time.
-Result<void> Child::read_some(Duration patience) {
-  const Instant end = env::read_clock() + patience;
+Result<void> Child::read_some(Duration timeout) {
+  const Instant end = env::read_clock() + timeout;
   const std::string name = "process " + std::to_string(process_);
   while (true) {
     if (interrupted_.load()) {
@@ -211,8 +211,8 @@ void Child::take(const std::string& line) {
 }
 
 Result<std::size_t> Child::first_to_answer(std::span<Child* const> children,
-                                           const std::string& request, Duration patience) {
-  const Instant end = env::read_clock() + patience;
+                                           const std::string& request, Duration timeout) {
+  const Instant end = env::read_clock() + timeout;
   std::vector<std::string> tags;
   std::vector<pollfd> events;
   for (Child* child : children) {

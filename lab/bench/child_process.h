@@ -54,21 +54,21 @@ class Child {
   ~Child();
 
   // Sends a request, and returns the values in the answer. A failed request returns an error.
-  Result<std::string> ask(const std::string& request, Duration patience);
+  Result<std::string> ask(const std::string& request, Duration timeout);
   // Do the same as ask() in two steps. send() returns a tag, with which await() finds the answer.
   // Answers can arrive in any order.
   std::string send(const std::string& request);
-  Result<std::string> await(const std::string& tag, Duration patience);
+  Result<std::string> await(const std::string& tag, Duration timeout);
 
   // Sends a request to all children. Returns the index of the first one that answers with success.
   static Result<std::size_t> first_to_answer(std::span<Child* const> children,
-                                             const std::string& request, Duration patience);
+                                             const std::string& request, Duration timeout);
 
  private:
   Child(pid_t process, env::Descriptor in, env::Descriptor out,
         const std::atomic<bool>& interrupted);
 
-  Result<void> read_some(Duration patience);
+  Result<void> read_some(Duration timeout);
   void take(const std::string& line);
   bool answered(const std::string& tag, Result<std::string>& answer);
 

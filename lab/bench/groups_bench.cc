@@ -71,15 +71,14 @@ class ManyGroups {
     if (!before || !after) {
       return before ? after.error() : before.error();
     }
-    double most_cpu = 0;
-    double most_bytes = 0;
+    double max_cpu = 0;
+    double max_bytes = 0;
     for (std::size_t i = 0; i < LocalCluster::kSize; ++i) {
-      most_cpu = std::max(most_cpu, after.value()[i].cpu_us - before.value()[i].cpu_us);
-      most_bytes =
-          std::max(most_bytes, after.value()[i].resident_bytes - before_[i].resident_bytes);
+      max_cpu = std::max(max_cpu, after.value()[i].cpu_us - before.value()[i].cpu_us);
+      max_bytes = std::max(max_bytes, after.value()[i].resident_bytes - before_[i].resident_bytes);
     }
-    note("idle_cpu_percent", most_cpu / elapsed_us * 100, "idle at", "% of a core");
-    note("bytes_per_group", most_bytes / groups_, "with", "B a group");
+    note("idle_cpu_percent", max_cpu / elapsed_us * 100, "idle at", "% of a core");
+    note("bytes_per_group", max_bytes / groups_, "with", "B a group");
     return {};
   }
 

@@ -111,7 +111,7 @@ Result<void> LocalCluster::start_all() {
   return {};
 }
 
-Result<std::uint64_t> LocalCluster::ask_number(std::size_t which, const std::string& request) {
+Result<std::uint64_t> LocalCluster::request_number(std::size_t which, const std::string& request) {
   const auto answer = at(which).ask(request, kPatience);
   if (!answer) {
     return answer.error();

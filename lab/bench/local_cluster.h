@@ -65,9 +65,11 @@ class LocalCluster {
   Result<std::size_t> leader();
 
   // Returns the applied index of a member in group 1.
-  Result<std::uint64_t> applied_index(std::size_t which) { return ask_number(which, "applied 1"); }
+  Result<std::uint64_t> applied_index(std::size_t which) {
+    return request_number(which, "applied 1");
+  }
   // Returns the number of groups that this member leads.
-  Result<std::uint64_t> groups_led_by(std::size_t which) { return ask_number(which, "leads"); }
+  Result<std::uint64_t> groups_led_by(std::size_t which) { return request_number(which, "leads"); }
   // Returns the number of groups that the running members lead.
   Result<std::uint64_t> groups_with_leader();
 
@@ -88,7 +90,7 @@ class LocalCluster {
   // Returns the CPU time of all running members except this one.
   Result<double> cpu_of_others(std::size_t than);
   // Sends a request whose answer is a number, and returns this number.
-  Result<std::uint64_t> ask_number(std::size_t which, const std::string& request);
+  Result<std::uint64_t> request_number(std::size_t which, const std::string& request);
 
   LocalClusterSetup setup_;
   std::unique_ptr<TemporaryDirectory> directory_;

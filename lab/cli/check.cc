@@ -182,7 +182,7 @@ int replay_transcript(const std::string& path, bool trace, const std::string& ht
   const bool saved = save_script(script.value(), "quorate-lab check --replay " + path, html);
   if (replayed.violation) {
     std::printf("violation after %zu steps: %s\n%s", replayed.taken, replayed.violation->c_str(),
-                replayed.standing.c_str());
+                replayed.node_states.c_str());
     return 1;
   }
   std::printf("%zu steps without a violation (%zu of them had no effect)\n", replayed.taken,
@@ -278,7 +278,7 @@ class Checks {
   }
 
   // Returns a text such as "joint (9 of 15): 453127 states, depth 41, 120 to expand".
-  [[nodiscard]] std::string standing(std::size_t place) const {
+  [[nodiscard]] std::string node_states(std::size_t place) const {
     const Job& job = *jobs_[place];
     const std::string of = std::to_string(place + 1) + " of " + std::to_string(jobs_.size());
     return std::string{job.bound->name} + " (" + of +
@@ -293,7 +293,7 @@ class Checks {
     for (std::size_t i = 0; i < jobs_.size(); ++i) {
       states += jobs_[i]->pulse.states.load();
       if (jobs_[i]->running) {
-        line += (line.empty() ? "" : " | ") + standing(i);
+        line += (line.empty() ? "" : " | ") + node_states(i);
       }
     }
     // The total is known for the small size, and if --states limits each search.

@@ -7,7 +7,7 @@
 //     leader          the number of the leader, such as 2, or `nobody`
 //     judge 1 2 3     the counts of events, one per line, and then `all is well` or `WRONG: REASON`
 //
-// `judge` names the members that run.
+// The command "judge" names the members that run.
 #include <CLI/CLI.hpp>
 #include <chrono>
 #include <iostream>
@@ -27,16 +27,16 @@ namespace {
 struct TrialArguments {
   std::uint64_t seed = 1;
   std::vector<std::string> members;
-  int patience = 60;
+  int timeout = 60;
   std::size_t users = 0;
 };
 
-int print_verdict(livestore::Trial& trial, std::istream& words, Duration patience) {
+int print_verdict(livestore::Trial& trial, std::istream& words, Duration timeout) {
   std::set<std::size_t> members;
   for (std::size_t number = 0; words >> number;) {
     members.insert(number - 1);
   }
-  const storesim::Verdict verdict = trial.judge(members, patience);
+  const storesim::Verdict verdict = trial.evaluate(members, timeout);
   for (const auto& [name, count] : verdict.counts) {
     std::cout << count << ' ' << name << '\n';
   }
@@ -55,7 +55,7 @@ int run_trial(const TrialArguments& arguments) {
     }
     members.push_back(at.value());
   }
-  const Duration patience = std::chrono::seconds{arguments.patience};
+  const Duration timeout = std::chrono::seconds{arguments.timeout};
   env::PosixEnv env;
   livestore::Trial trial{env, arguments.seed, members, arguments.users};
   for (std::string line; std::getline(std::cin, line);) {
@@ -64,13 +64,13 @@ int run_trial(const TrialArguments& arguments) {
     std::size_t number = 0;
     words >> verb;
     if (verb == "judge") {
-      return print_verdict(trial, words, patience);
+      return print_verdict(trial, words, timeout);
     }
     if (verb == "leader") {
       const auto leader = trial.leader();
       std::cout << (leader ? std::to_string(*leader + 1) : "nobody") << '\n' << std::flush;
     } else if (verb == "wait" && words >> number) {
-      std::cout << (trial.wait_for(number, patience) ? "ok" : "late") << '\n' << std::flush;
+      std::cout << (trial.wait_for(number, timeout) ? "ok" : "late") << '\n' << std::flush;
     } else {
       std::cout << "what?" << '\n' << std::flush;
     }
@@ -87,7 +87,7 @@ void add_store_trial_command(CLI::App& app, int& exit_code) {
   command->group("");  // hidden in the help, because only `./dev battery` starts it
   command->add_option("--seed", arguments->seed);
   command->add_option("--members", arguments->members)->required()->delimiter(',');
-  command->add_option("--patience", arguments->patience);
+  command->add_option("--patience", arguments->timeout);
   command->add_option("--users", arguments->users);
   command->callback([arguments, &exit_code] { exit_code = run_trial(*arguments); });
 }

@@ -98,16 +98,16 @@ std::optional<Peer> propose_everywhere(Tester& t) {
 Task<> figure_8(Tester& t) {
   co_await t.one(t.random_command(), 1);
   std::size_t up = t.size();
-  for (int blow = 0; blow < 1000; ++blow) {
+  for (int crash_number = 0; crash_number < 1000; ++crash_number) {
     const std::optional<Peer> leader = propose_everywhere(t);
     co_await t.pause(random_crash_interval(t));
     if (leader) {
       t.crash(*leader);
       --up;
     }
-    const Peer lucky = t.random_peer();
-    if (up < 3 && !t.alive(lucky)) {
-      t.restart_and_connect(lucky);
+    const Peer chosen = t.random_peer();
+    if (up < 3 && !t.alive(chosen)) {
+      t.restart_and_connect(chosen);
       ++up;
     }
   }
@@ -152,8 +152,8 @@ Task<> figure_8_unreliable(Tester& t) {
   constexpr int kReorderingFrom = 200;
   co_await t.one(small_command(t), 1);
   std::size_t up = t.size();
-  for (int blow = 0; blow < 1000; ++blow) {
-    if (blow == kReorderingFrom) {
+  for (int crash_number = 0; crash_number < 1000; ++crash_number) {
+    if (crash_number == kReorderingFrom) {
       t.set_long_reordering(true);
     }
     const std::optional<Peer> leader = propose_small_everywhere(t);
@@ -162,9 +162,9 @@ Task<> figure_8_unreliable(Tester& t) {
       t.disconnect(*leader);
       --up;
     }
-    const Peer lucky = t.random_peer();
-    if (up < 3 && !t.connected(lucky)) {
-      t.connect(lucky);
+    const Peer chosen = t.random_peer();
+    if (up < 3 && !t.connected(chosen)) {
+      t.connect(chosen);
       ++up;
     }
   }

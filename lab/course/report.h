@@ -36,7 +36,7 @@ struct Reference {
   std::string_view test;  // the name without the part of the course
   std::string_view course;
   std::string_view go;
-  std::uint64_t most_messages;  // the higher number of messages
+  std::uint64_t max_messages;  // the higher number of messages
 };
 // Returns the results of other programs, or nullopt if there are none for this scenario.
 std::optional<Reference> reference_for(std::string_view scenario);

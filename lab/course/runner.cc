@@ -42,9 +42,9 @@ class ParallelRunner {
     if (watch_.progress) {
       watch_.progress(++done_);
     }
-    for (; told_ < left_.size() && left_[told_] == 0; ++told_) {
+    for (; reported_ < left_.size() && left_[reported_] == 0; ++reported_) {
       if (watch_.finished) {
-        watch_.finished(results_[told_]);
+        watch_.finished(results_[reported_]);
       }
     }
   }
@@ -56,7 +56,7 @@ class ParallelRunner {
   std::vector<Runs> results_;
   std::vector<std::uint64_t> left_;  // the number of remaining runs of each scenario
   std::uint64_t done_ = 0;
-  std::size_t told_ = 0;  // the number of scenarios that were reported as finished
+  std::size_t reported_ = 0;  // the number of scenarios that were reported as finished
 };
 
 }  // namespace

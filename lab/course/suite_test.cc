@@ -57,7 +57,7 @@ TEST(LabSuite, ScenariosWithFixedWorkNeedNoMoreMessagesThanOtherSolutions) {
   for (const Runs& runs : run_plan(plan)) {
     const auto reference = reference_for(runs.scenario.name);
     ASSERT_TRUE(reference.has_value()) << runs.scenario.name;
-    EXPECT_LE(medians(runs.outcomes).messages, reference->most_messages) << runs.scenario.name;
+    EXPECT_LE(medians(runs.outcomes).messages, reference->max_messages) << runs.scenario.name;
   }
 }
 

@@ -160,9 +160,9 @@ void BoundedCluster::requests_to_leader(std::vector<Move>& out, NodeId node) con
     }
   }
   if (budget_.allows(EventKind::kTransfer)) {
-    for (const NodeId heir : bound_->transfer_targets) {
-      if (heir != node) {
-        out.push_back({{{}, TransferAt{node, next_request(EventKind::kTransfer), heir}},
+    for (const NodeId successor : bound_->transfer_targets) {
+      if (successor != node) {
+        out.push_back({{{}, TransferAt{node, next_request(EventKind::kTransfer), successor}},
                        EventKind::kTransfer});
       }
     }

@@ -95,13 +95,13 @@ std::optional<std::string> heirs_hold_everything(const CoreCluster& cluster) {
       continue;
     }
     const BasicStatus leader = cluster.at(message.from);
-    const BasicStatus heir = cluster.at(message.to);
+    const BasicStatus successor = cluster.at(message.to);
     const bool under_way = leader.role == Role::kLeader && leader.term == message.term &&
-                           heir.term == message.term &&
+                           successor.term == message.term &&
                            cluster.raft(message.from).status().transferring;
-    if (under_way && heir.last != leader.last) {
+    if (under_way && successor.last != leader.last) {
       return "Transfer (dissertation 3.10): the target may campaign, but lacks entries: " +
-             raft::describe(heir);
+             raft::describe(successor);
     }
   }
   return std::nullopt;

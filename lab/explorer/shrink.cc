@@ -197,7 +197,7 @@ Replayed replay(const Script& script, const CoreCluster::Sink& trace, TraceForma
     result.violation = trouble_after(cluster, script.core);
   }
   for (const NodeId node : cluster.nodes()) {
-    result.standing += cluster.up(node) ? cluster.raft(node).describe() + "\n" : "";
+    result.node_states += cluster.up(node) ? cluster.raft(node).describe() + "\n" : "";
   }
   return result;
 }

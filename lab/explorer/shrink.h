@@ -29,7 +29,7 @@ struct Replayed {
   std::optional<std::string> violation;
   std::size_t taken = 0;           // steps until the violation, or all of them
   std::size_t without_effect = 0;  // steps that were impossible
-  std::string standing;            // a line for each node, which describes its last state
+  std::string node_states;         // a line for each node, which describes its last state
 };
 
 Replayed replay(const Script& script, const CoreCluster::Sink& trace = {},

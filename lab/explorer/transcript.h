@@ -73,7 +73,7 @@ class TranscriptRunner {
   void trace(const std::string& line);
   void print(std::string line) { output_.push_back(std::move(line)); }
   void fail(const std::string& why) { failures_.push_back(why); }
-  void misunderstood(const std::string& why);
+  void reject_syntax(const std::string& why);
   [[nodiscard]] bool knows(NodeId node) const;
   [[nodiscard]] std::optional<Filter> filter_of(const Words& words);
   std::optional<NodeId> node_of(std::string_view word);
@@ -99,7 +99,7 @@ class TranscriptRunner {
   Show show_ = Show::kAll;
   bool was_follower_ = false;  // whether the last event was at a follower
   bool violation_expected_ = false;
-  std::optional<std::string> misunderstood_;
+  std::optional<std::string> syntax_error_;
   std::vector<std::string> output_;
   std::vector<std::string> failures_;
 };

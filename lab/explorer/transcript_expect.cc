@@ -122,7 +122,7 @@ std::optional<std::string> TranscriptRunner::unmet_role(std::string_view role, N
       return at.role == each ? Unmet{} : "it is a " + std::string{describe(at.role)};
     }
   }
-  misunderstood("'" + std::string{role} + "' is not a condition; docs/transcripts.md lists them");
+  reject_syntax("'" + std::string{role} + "' is not a condition; docs/transcripts.md lists them");
   return std::nullopt;
 }
 
@@ -144,7 +144,7 @@ std::optional<std::string> TranscriptRunner::unmet_number(std::string_view what,
                                                           std::string_view wanted) {
   const auto* const number = std::ranges::find(kNumbers, what, &Number::name);
   if (number == kNumbers.end()) {
-    misunderstood("'" + std::string{what} + "' is not a condition; docs/transcripts.md lists them");
+    reject_syntax("'" + std::string{what} + "' is not a condition; docs/transcripts.md lists them");
     return std::nullopt;
   }
   const std::string found = number->of(cluster_, node);
@@ -156,7 +156,7 @@ std::optional<std::string> TranscriptRunner::unmet_answer(const Words& words) {
   const bool none = words[0] == "no";
   const auto id = parse_number(words.size() > 1 ? words[none ? 2 : 1] : "");
   if (!id) {
-    misunderstood("answer: expected the number of a request");
+    reject_syntax("answer: expected the number of a request");
     return std::nullopt;
   }
   Unmet found;

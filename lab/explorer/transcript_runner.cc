@@ -46,7 +46,7 @@ TranscriptRunner::TranscriptRunner(CoreCluster::Setup setup) : cluster_(std::mov
 }
 
 Result<void> TranscriptRunner::command(std::string_view line) {
-  misunderstood_.reset();
+  syntax_error_.reset();
   if (!own_command(split(line))) {
     auto parsed = parse_step(line);
     if (!parsed) {
@@ -55,8 +55,8 @@ Result<void> TranscriptRunner::command(std::string_view line) {
     step(std::move(parsed).value());
   }
   collect_answers();
-  if (misunderstood_) {
-    return invalid(*misunderstood_);
+  if (syntax_error_) {
+    return invalid(*syntax_error_);
   }
   return {};
 }
@@ -75,7 +75,7 @@ bool TranscriptRunner::own_command(const Words& words) {
     if (const auto duration = parse_duration(words.size() == 2 ? words[1] : "")) {
       run(duration.value());
     } else {
-      misunderstood("run: expected a duration such as 300ms");
+      reject_syntax("run: expected a duration such as 300ms");
     }
   } else if (verb == "elect") {
     if (const auto id = node()) {
@@ -210,7 +210,7 @@ std::optional<Filter> TranscriptRunner::filter_of(const Words& words) {
   }
   const auto parsed = parse_step(line);
   if (!parsed) {
-    misunderstood(parsed.error().message);
+    reject_syntax(parsed.error().message);
     return std::nullopt;
   }
   const Pick& pick = std::get<Drop>(parsed.value().action).pick;
@@ -290,7 +290,7 @@ void TranscriptRunner::show(std::string_view what) {
   const auto* const level =
       std::ranges::find(kLevels, what, &std::pair<std::string_view, Show>::first);
   if (level == kLevels.end()) {
-    misunderstood("show: expected all, changes or nothing");
+    reject_syntax("show: expected all, changes or nothing");
     return;
   }
   show_ = level->second;
@@ -349,9 +349,9 @@ void TranscriptRunner::collect_answers() {
   }
 }
 
-void TranscriptRunner::misunderstood(const std::string& why) {
-  if (!misunderstood_) {
-    misunderstood_ = why;
+void TranscriptRunner::reject_syntax(const std::string& why) {
+  if (!syntax_error_) {
+    syntax_error_ = why;
   }
 }
 
@@ -362,7 +362,7 @@ bool TranscriptRunner::knows(NodeId node) const {
 std::optional<NodeId> TranscriptRunner::node_of(std::string_view word) {
   const auto number = parse_number(word);
   if (!number || !knows(NodeId{*number})) {
-    misunderstood("'" + std::string{word} + "': expected the number of a node");
+    reject_syntax("'" + std::string{word} + "': expected the number of a node");
     return std::nullopt;
   }
   return NodeId{*number};

@@ -11,23 +11,23 @@ namespace {
 
 // The maximum size in bytes of an encoded pair without its key and value. It is also the maximum
 // size of the encoded response without its pairs.
-constexpr std::size_t kMostBesideTexts = 96;
+constexpr std::size_t kMaxEncodingOverhead = 96;
 
 }  // namespace
 
 // Encodes the answer as several messages of the same type, one after the other. Protobuf readers
 // merge them into one.
 std::optional<Bytes> encode_range(const pb::ResponseHeader& header, kv::RangeResponse response,
-                                  std::size_t most) {
+                                  std::size_t max_bytes) {
   QUORATE_ASSERT(response.unread == nullptr);
-  std::size_t room = kMostBesideTexts;
+  std::size_t room = kMaxEncodingOverhead;
   for (const kv::KeyValue& pair : response.kvs) {
-    room += kMostBesideTexts + pair.key.size() + pair.value.size();
+    room += kMaxEncodingOverhead + pair.key.size() + pair.value.size();
   }
   BytesBuilder encoded{room};
   const auto append = [&](const pb::RangeResponse& part) {
     const std::size_t size = part.ByteSizeLong();
-    const bool fits = encoded.size() + size <= most;
+    const bool fits = encoded.size() + size <= max_bytes;
     if (fits) {
       std::uint8_t* at = reinterpret_cast<std::uint8_t*>(encoded.extend(size).data());
       part.SerializeWithCachedSizesToArray(at);

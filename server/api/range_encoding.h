@@ -10,9 +10,9 @@
 
 namespace quorate::server {
 
-// Returns the encoded etcdserverpb::RangeResponse, or nothing if it is longer than `most` bytes.
-// Frees each pair as soon as it is encoded.
+// Returns the encoded etcdserverpb::RangeResponse, or nothing if it is longer than `max_bytes`
+// bytes. Frees each pair as soon as it is encoded.
 std::optional<Bytes> encode_range(const etcdserverpb::ResponseHeader& header,
-                                  kv::RangeResponse response, std::size_t most);
+                                  kv::RangeResponse response, std::size_t max_bytes);
 
 }  // namespace quorate::server

@@ -76,47 +76,48 @@ rpc::Status learner_refusal(const rpc::Metadata& client) {
 }
 
 std::optional<kv::ClusterSettings::MinorVersion> least_version(
-    const Status& standing, const kv::ClusterSettings& settings) {
-  std::optional<kv::ClusterSettings::MinorVersion> least;
-  for (const NodeId member : standing.configuration.members()) {
+    const Status& raft_status, const kv::ClusterSettings& settings) {
+  std::optional<kv::ClusterSettings::MinorVersion> lowest;
+  for (const NodeId member : raft_status.configuration.members()) {
     const kv::ClusterSettings::MinorVersion its = attributes_of(settings, member).version;
     if (its.major == 0) {
       return std::nullopt;
     }
-    if (!least) {
-      least = its;
+    if (!lowest) {
+      lowest = its;
     }
-    const std::uint32_t commands = std::min(least->commands, its.commands);
-    least = std::min(*least, its);
-    least->commands = commands;
+    const std::uint32_t commands = std::min(lowest->commands, its.commands);
+    lowest = std::min(*lowest, its);
+    lowest->commands = commands;
   }
-  return least;
+  return lowest;
 }
 
 void raise_cluster_version(Backend& backend, std::function<void(const rpc::Status&)> done) {
-  backend.raft_status([&backend, done = std::move(done)](Result<Status> standing) {
-    if (!standing) {
+  backend.raft_status([&backend, done = std::move(done)](Result<Status> raft_status) {
+    if (!raft_status) {
       done(status_of(fault::kStoreFailed));
       return;
     }
-    backend.read_store(Freshness::kImmediate, [&backend, done, standing = std::move(*standing)](
-                                                  const rpc::Status& status, kv::Store* store) {
-      if (!status.ok()) {
-        done(status);
-        return;
-      }
-      const auto least = least_version(standing, store->settings());
-      const kv::ClusterSettings::MinorVersion known = store->settings().cluster_version();
-      kv::ClusterSettings::MinorVersion next = std::max(known, least.value_or(known));
-      next.commands = std::max(known.commands, least.value_or(known).commands);
-      if (next == known) {
-        done({});
-        return;
-      }
-      backend.propose(
-          {server_itself(), kv::ClusterVersionRequest{next.major, next.minor, next.commands}},
-          [done](const rpc::Status& raised, const kv::StoreOutcome&) { done(raised); });
-    });
+    backend.read_store(
+        Freshness::kImmediate, [&backend, done, raft_status = std::move(*raft_status)](
+                                   const rpc::Status& status, kv::Store* store) {
+          if (!status.ok()) {
+            done(status);
+            return;
+          }
+          const auto lowest = least_version(raft_status, store->settings());
+          const kv::ClusterSettings::MinorVersion known = store->settings().cluster_version();
+          kv::ClusterSettings::MinorVersion next = std::max(known, lowest.value_or(known));
+          next.commands = std::max(known.commands, lowest.value_or(known).commands);
+          if (next == known) {
+            done({});
+            return;
+          }
+          backend.propose(
+              {server_itself(), kv::ClusterVersionRequest{next.major, next.minor, next.commands}},
+              [done](const rpc::Status& raised, const kv::StoreOutcome&) { done(raised); });
+        });
   });
 }
 

@@ -31,7 +31,7 @@ std::optional<kv::ClusterSettings::MinorVersion> downgrade_target(
 void describe_versions(ServiceContext& context, std::function<void(std::string json)> done);
 
 // Returns the lowest version of all members, or nullopt if a member has not published its version.
-std::optional<kv::ClusterSettings::MinorVersion> least_version(const Status& standing,
+std::optional<kv::ClusterSettings::MinorVersion> least_version(const Status& raft_status,
                                                                const kv::ClusterSettings& settings);
 
 // Raises the cluster version if all members support a higher one. The leader calls this

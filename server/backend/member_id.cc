@@ -62,17 +62,20 @@ ClusterId cluster_id(std::vector<NodeId> members) {
 // digits.
 std::string with_hexadecimal_ids(std::string_view text) {
   constexpr std::size_t kFewestDigits = 10;
-  const auto is_of_word = [](char c) { return std::isalnum(static_cast<unsigned char>(c)) != 0; };
+  const auto is_word_character = [](char c) {
+    return std::isalnum(static_cast<unsigned char>(c)) != 0;
+  };
   std::string out;
   for (std::size_t at = 0; at < text.size();) {
     const char* const begin = text.data() + at;
     const char* const end = text.data() + text.size();
     std::uint64_t id = 0;
-    const bool may_begin = *begin == 'n' && (at == 0 || !is_of_word(text[at - 1]));
+    const bool may_begin = *begin == 'n' && (at == 0 || !is_word_character(text[at - 1]));
     const auto [rest, error] =
         may_begin ? std::from_chars(begin + 1, end, id) : std::from_chars_result{begin, {}};
     const auto length = static_cast<std::size_t>(rest - begin);
-    if (length > kFewestDigits && error == std::errc{} && (rest == end || !is_of_word(*rest))) {
+    if (length > kFewestDigits && error == std::errc{} &&
+        (rest == end || !is_word_character(*rest))) {
       out += hex_of_number(id);
       at += length;
     } else {

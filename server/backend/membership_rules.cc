@@ -272,14 +272,14 @@ Location location_of(NodeId id, std::vector<env::Address> addresses) {
 }
 
 std::vector<NodeId> permanent_learners(const Configuration& configuration, const Members& members) {
-  std::vector<NodeId> lasting;
+  std::vector<NodeId> learners;
   for (const NodeId id : configuration.learners) {
     const Location* member = members.find(id);
     if (member == nullptr || !member->promote) {
-      lasting.push_back(id);
+      learners.push_back(id);
     }
   }
-  return lasting;
+  return learners;
 }
 
 }  // namespace quorate::server

@@ -70,10 +70,10 @@ void read_store_as(ServiceContext& context, Freshness freshness,
               read_store_as(context, freshness, now, reader);
               return;
             }
-            context.backend.read_store(freshness,
-                                       [now, reader](const rpc::Status& again, kv::Store* there) {
-                                         reader(again, *now, there);
-                                       });
+            context.backend.read_store(
+                freshness, [now, reader](const rpc::Status& again, kv::Store* current_store) {
+                  reader(again, *now, current_store);
+                });
           };
         });
   });

@@ -74,16 +74,16 @@ std::shared_ptr<const ClientIdentity> identify(ServiceContext& context, rpc::Cal
   return who;
 }
 
-// Calls `go` with the store if the client is an administrator, and otherwise answers with an error.
-// `go` runs on the applier, between two batches.
+// Calls `proceed` with the store if the client is an administrator, and otherwise answers with an
+// error. `proceed` runs on the applier, between two batches.
 template <class Response, class Go>
 void run_as_administrator(ServiceContext& context, rpc::Call& call,
-                          const rpc::TypedReply<Response>& answer, Go go) {
+                          const rpc::TypedReply<Response>& answer, Go proceed) {
   const auto who = identify(context, call, answer);
   if (!who) {
     return;
   }
-  context.backend.read_store(Freshness::kLocal, [who, answer, go = std::move(go)](
+  context.backend.read_store(Freshness::kLocal, [who, answer, proceed = std::move(proceed)](
                                                     const rpc::Status& status, kv::Store* store) {
     if (!status.ok()) {
       answer(status);
@@ -91,7 +91,7 @@ void run_as_administrator(ServiceContext& context, rpc::Call& call,
     }
     const auto refusal = store->auth().check_administrator(who->caller());
     if (refusal == kv::StoreRefusal::kNone) {
-      go(*store);
+      proceed(*store);
     } else {
       answer(status_of(refusal));
     }

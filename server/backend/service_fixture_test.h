@@ -46,7 +46,9 @@ class MemoryBackend final : public Backend {
   [[nodiscard]] int proposals() const { return proposals_; }
   [[nodiscard]] kv::Store& store() { return store_; }
   // Sets the function that receives the changes of each batch.
-  void tell(std::function<void(kv::AppliedBatch&)> told) { feed_.told = std::move(told); }
+  void tell(std::function<void(kv::AppliedBatch&)> reported) {
+    feed_.reported = std::move(reported);
+  }
 
   void propose(const kv::StoreCommand& command, CommandCallback callback) override {
     if (fault_) {
@@ -216,22 +218,23 @@ class MemoryBackend final : public Backend {
   TestPeers requests_{*this};
   TestPeers other_requests_{*this};
   std::function<void()> before_looking_;
-  struct Told final : kv::ApplyListener {
+  struct BatchListener final : kv::ApplyListener {
     void applied(kv::AppliedBatch& applied) override {
-      if (told) {
-        // The receiver may propose another command, which changes `applied` before told() returns.
+      if (reported) {
+        // The receiver may propose another command, which changes `applied` before reported()
+        // returns.
         kv::AppliedBatch own = std::exchange(applied, {});
-        told(own);
+        reported(own);
       }
     }
-    std::function<void(kv::AppliedBatch&)> told;
+    std::function<void(kv::AppliedBatch&)> reported;
   };
 
   static Result<void> fail_to_write(const std::string& /*path*/, std::string_view /*bytes*/) {
     return Error{ErrorCode::kIo, "the disk is broken"};
   }
 
-  Told feed_;
+  BatchListener feed_;
   kv::Store store_;
   std::string failure_;
   std::optional<Fault> fault_;

@@ -28,7 +28,7 @@ constexpr std::size_t kReadBytes = std::size_t{1} << 20U;
 constexpr std::uint64_t kBoltMarkAt = 16;
 constexpr std::string_view kBoltMark = "\xed\xda\x0c\xed";
 
-Error wrong(const std::string& path, const Error& error) {
+Error file_error(const std::string& path, const Error& error) {
   return {error.code, fmt::format("{}: {}", path, error.message)};
 }
 
@@ -128,7 +128,7 @@ Result<SnapshotFile> open_snapshot(env::Files& files, const std::string& path, b
   auto checked = check_kind(snapshot);
   checked = checked ? check_size(snapshot, check_digest) : checked;
   checked = checked ? check_content(snapshot, check_digest) : checked;
-  return checked ? Result<SnapshotFile>{std::move(snapshot)} : wrong(path, checked.error());
+  return checked ? Result<SnapshotFile>{std::move(snapshot)} : file_error(path, checked.error());
 }
 
 Result<kv::ArchiveReader> read_snapshot(SnapshotFile& snapshot,
@@ -141,13 +141,13 @@ Result<kv::ArchiveReader> read_snapshot(SnapshotFile& snapshot,
         return part;
       });
   if (!reader) {
-    return wrong(snapshot.path, reader.error());
+    return file_error(snapshot.path, reader.error());
   }
   kv::EngineBatch batch;
   for (;;) {
     const auto more = reader->next(batch);
     if (!more) {
-      return wrong(snapshot.path, more.error());
+      return file_error(snapshot.path, more.error());
     }
     if (!more.value()) {
       return reader;

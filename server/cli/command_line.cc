@@ -49,9 +49,10 @@ std::string unknown_subcommand_error(const CLI::App& app, const std::string& nam
     }
   }
   std::string text = fmt::format("{}: there is no subcommand '{}'; ", name_of_app, word);
-  const std::string_view near = nearest(word, names);
-  if (const std::size_t far = edit_distance(word, near); far <= 2 && far < word.size()) {
-    return fmt::format("{}did you mean '{}'?", text, near);
+  const std::string_view suggestion = nearest(word, names);
+  if (const std::size_t distance = edit_distance(word, suggestion);
+      distance <= 2 && distance < word.size()) {
+    return fmt::format("{}did you mean '{}'?", text, suggestion);
   }
   text += "the subcommands are ";
   for (const std::string_view name : names) {

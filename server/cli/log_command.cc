@@ -41,17 +41,17 @@ int verify(const std::string& directory) {
   if (!whole) {
     return print_error("quorate log", whole.error());
   }
-  const auto met = KnownPeers::load(files, env::join(directory, kKnownPeersFile));
-  if (!met) {
-    print_line(met.error().message);
+  const auto known_peers = KnownPeers::load(files, env::join(directory, kKnownPeersFile));
+  if (!known_peers) {
+    print_line(known_peers.error().message);
   }
-  const bool all = *whole && met;
+  const bool all = *whole && known_peers;
   print_line(all ? "no corruption was found" : "corruption was found; the lines above say where");
   return all ? 0 : 1;
 }
 
-int force(const std::string& directory, bool sure) {
-  if (!sure) {
+int force(const std::string& directory, bool confirmed) {
+  if (!confirmed) {
     std::fprintf(
         stderr,
         "quorate log: force-new-cluster: this loses all entries that only the other members have, "
@@ -95,11 +95,12 @@ void add_log_command(CLI::App& app, int& exit_code) {
 
   CLI::App* alone = command->add_subcommand("force-new-cluster",
                                             "UNSAFE: make this node the only member of its groups");
-  auto sure = std::make_shared<bool>(false);
+  auto confirmed = std::make_shared<bool>(false);
   alone->add_option("DIR", *directory, "The directory of a node that is not running")->required();
-  alone->add_flag("--i-have-lost-the-majority", *sure,
+  alone->add_flag("--i-have-lost-the-majority", *confirmed,
                   "Confirm that entries of the other members are lost, even acknowledged ones");
-  alone->callback([directory, sure, &exit_code] { exit_code = force(node_in(*directory), *sure); });
+  alone->callback(
+      [directory, confirmed, &exit_code] { exit_code = force(node_in(*directory), *confirmed); });
 }
 
 }  // namespace quorate::cli

@@ -4,12 +4,12 @@
 
 namespace quorate::client {
 
-std::optional<CallEvent> CallEventQueue::next(std::optional<Duration> patience) {
+std::optional<CallEvent> CallEventQueue::next(std::optional<Duration> timeout) {
   MutexLock lock{mutex_};
   const auto has_events = [this]() QUORATE_REQUIRES(mutex_) { return !events_.empty(); };
-  if (!patience) {
+  if (!timeout) {
     changed_.wait(lock, has_events);
-  } else if (!changed_.wait_for(lock, *patience, has_events)) {
+  } else if (!changed_.wait_for(lock, *timeout, has_events)) {
     return std::nullopt;
   }
   CallEvent first = std::move(events_.front());
@@ -21,10 +21,10 @@ std::optional<CallEvent> CallEventQueue::next(std::optional<Duration> patience) 
   waiting->second -= first.bytes.size();
   if (waiting->second == 0) {
     waiting_.erase(waiting);
-    const auto hear = empty_;
+    const auto callback = on_empty_;
     lock.unlock();
-    if (hear) {
-      hear(first.call);
+    if (callback) {
+      callback(first.call);
     }
   }
   return first;
@@ -57,9 +57,9 @@ void CallEventQueue::forget(CallId call) {
   waiting_.erase(call);
 }
 
-void CallEventQueue::on_empty(std::function<void(CallId)> hear) {
+void CallEventQueue::on_empty(std::function<void(CallId)> callback) {
   const MutexLock lock{mutex_};
-  empty_ = std::move(hear);
+  on_empty_ = std::move(callback);
 }
 
 }  // namespace quorate::client

@@ -29,8 +29,8 @@ struct CallEvent {
 
 class CallEventQueue {
  public:
-  // Returns the next element, or nullopt after `patience`. Waits forever if `patience` is not set.
-  std::optional<CallEvent> next(std::optional<Duration> patience = std::nullopt);
+  // Returns the next element, or nullopt after `timeout`. Waits forever if `timeout` is not set.
+  std::optional<CallEvent> next(std::optional<Duration> timeout = std::nullopt);
   // Adds an element that wakes up the waiting thread. Any thread may call this.
   void wake_up(int what);
 
@@ -43,14 +43,14 @@ class CallEventQueue {
   void forget(CallId call);
   // Sets a function that next() calls when it has removed the last queued message of a call. Null
   // removes the function.
-  void on_empty(std::function<void(CallId)> hear);
+  void on_empty(std::function<void(CallId)> callback);
 
  private:
   Mutex mutex_;
   std::condition_variable_any changed_;
   std::deque<CallEvent> events_ QUORATE_GUARDED_BY(mutex_);
   std::map<CallId, std::size_t> waiting_ QUORATE_GUARDED_BY(mutex_);  // queued message bytes
-  std::function<void(CallId)> empty_ QUORATE_GUARDED_BY(mutex_);
+  std::function<void(CallId)> on_empty_ QUORATE_GUARDED_BY(mutex_);
 };
 
 }  // namespace quorate::client

@@ -138,7 +138,7 @@ void ClusterClient::cancel(CallId call) {
         found->connection->session().cancel(found->stream);
       }
       found->queue->forget(call);
-      over_.push_back(std::move(calls_.extract(call).mapped()));
+      ended_calls_.push_back(std::move(calls_.extract(call).mapped()));
     }
     done->set_value();
   });
@@ -193,7 +193,7 @@ void ClusterClient::work() {
   std::erase_if(old_connections_, [](const std::unique_ptr<EndpointConnection>& connection) {
     return connection->is_closed() || !connection->session().has_calls();
   });
-  over_.clear();
+  ended_calls_.clear();
   actor_->alarm(wheel_.next());
 }
 
@@ -352,7 +352,7 @@ void ClusterClient::report(Call& call, rpc::Status status) {
   event.status = std::move(status);
   call.queue->put(std::move(event));
   call.alarm.cancel();
-  over_.push_back(std::move(calls_.extract(call.id).mapped()));
+  ended_calls_.push_back(std::move(calls_.extract(call.id).mapped()));
 }
 
 }  // namespace quorate::client

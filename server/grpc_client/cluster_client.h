@@ -91,7 +91,7 @@ class ClusterClient final : private EndpointConnectionOwner {
   const ClientOptions options_;
   env::TimerWheel wheel_;
   std::map<CallId, std::unique_ptr<Call>> calls_;
-  std::vector<std::unique_ptr<Call>> over_;  // ended calls; destroyed at the end of the turn
+  std::vector<std::unique_ptr<Call>> ended_calls_;  // ended calls; destroyed at the end of the turn
   std::unique_ptr<EndpointConnection> connection_;
   std::vector<std::unique_ptr<EndpointConnection>> old_connections_;  // accept no new calls
   std::size_t endpoint_ = 0;

@@ -53,7 +53,7 @@ rpc::Code code_of_reset(std::uint32_t error) {
   }
 }
 
-std::optional<rpc::Status> told_status(const http::Headers& fields) {
+std::optional<rpc::Status> reported_status(const http::Headers& fields) {
   const auto text = fields.find("grpc-status");
   if (!text) {
     return std::nullopt;
@@ -70,8 +70,8 @@ std::optional<rpc::Status> told_status(const http::Headers& fields) {
 }  // namespace
 
 CallEnd end_of(const http::Headers& fields, std::uint32_t error) {
-  if (auto told = told_status(fields)) {
-    return {std::move(*told), false, true};
+  if (auto reported = reported_status(fields)) {
+    return {std::move(*reported), false, true};
   }
   if (error == NGHTTP2_REFUSED_STREAM) {
     return {

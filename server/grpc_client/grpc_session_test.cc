@@ -16,7 +16,7 @@ using http::testing::kRange;
 using http::testing::kWatch;
 namespace pb = etcdserverpb;
 
-struct Ear final : CallListener {
+struct RecordingListener final : CallListener {
   void on_message(std::string_view bytes) override {
     messages.emplace_back(bytes);
     if (after_message) {
@@ -35,8 +35,9 @@ struct Ear final : CallListener {
 
 class ClientSessionTest : public ::testing::Test {
  protected:
-  GrpcSession::Id begin(const char* path, Ear& ear, const std::string& first, bool all = true) {
-    const auto id = session_.begin({"a:1", path, {}, {}}, ear);
+  GrpcSession::Id begin(const char* path, RecordingListener& listener, const std::string& first,
+                        bool all = true) {
+    const auto id = session_.begin({"a:1", path, {}, {}}, listener);
     session_.send(id, first);
     if (all) {
       session_.close_sending(id);
@@ -66,52 +67,52 @@ class ClientSessionTest : public ::testing::Test {
 
 TEST_F(ClientSessionTest, ACallReceivesItsResponse) {
   EXPECT_FALSE(session_.is_ready());
-  Ear ear;
-  begin(kRange, ear, http::testing::range_of("abc"));
+  RecordingListener listener;
+  begin(kRange, listener, http::testing::range_of("abc"));
   exchange();
   EXPECT_TRUE(session_.is_ready());
-  ASSERT_EQ(ear.messages.size(), 1U);
+  ASSERT_EQ(listener.messages.size(), 1U);
   pb::RangeResponse answer;
-  ASSERT_TRUE(answer.ParseFromString(ear.messages[0]));
+  ASSERT_TRUE(answer.ParseFromString(listener.messages[0]));
   EXPECT_EQ(answer.count(), 3);
-  EXPECT_EQ(ear.end(), "OK");
+  EXPECT_EQ(listener.end(), "OK");
   EXPECT_FALSE(session_.has_calls());
 }
 
 TEST_F(ClientSessionTest, AnErrorHasTheServersCodeAndText) {
-  Ear ear;
-  begin(kRange, ear, http::testing::range_of("fail"));
+  RecordingListener listener;
+  begin(kRange, listener, http::testing::range_of("fail"));
   exchange();
-  EXPECT_EQ(ear.end(), "FailedPrecondition: 100% wrong\n");
-  EXPECT_TRUE(ear.ends[0].from_server);
-  EXPECT_FALSE(ear.ends[0].not_executed);
+  EXPECT_EQ(listener.end(), "FailedPrecondition: 100% wrong\n");
+  EXPECT_TRUE(listener.ends[0].from_server);
+  EXPECT_FALSE(listener.ends[0].not_executed);
 }
 
 TEST_F(ClientSessionTest, AnUnknownMethodIsUnimplemented) {
-  Ear ear;
-  begin("/etcdserverpb.KV/Nothing", ear, "");
+  RecordingListener listener;
+  begin("/etcdserverpb.KV/Nothing", listener, "");
   exchange();
-  EXPECT_EQ(ear.ends.at(0).status.code, rpc::Code::kUnimplemented);
+  EXPECT_EQ(listener.ends.at(0).status.code, rpc::Code::kUnimplemented);
 }
 
 TEST_F(ClientSessionTest, AStreamTransfersMessagesInBothDirections) {
-  Ear ear;
-  const auto id = begin(kKeepAlive, ear, http::testing::lease_of(7), false);
+  RecordingListener listener;
+  const auto id = begin(kKeepAlive, listener, http::testing::lease_of(7), false);
   exchange();
-  EXPECT_EQ(ear.messages.size(), 1U);
+  EXPECT_EQ(listener.messages.size(), 1U);
   session_.send(id, http::testing::lease_of(8));
   exchange();
-  EXPECT_EQ(ear.messages.size(), 2U);
-  EXPECT_TRUE(ear.ends.empty());
+  EXPECT_EQ(listener.messages.size(), 2U);
+  EXPECT_TRUE(listener.ends.empty());
   session_.close_sending(id);
   exchange();
-  EXPECT_EQ(ear.end(), "OK");
+  EXPECT_EQ(listener.end(), "OK");
 }
 
 TEST_F(ClientSessionTest, MetadataAndDeadlineReachTheServer) {
-  Ear ear;
+  RecordingListener listener;
   http::Headers metadata{{"token", "secret"}, {"hasleader", "true"}};
-  const auto id = session_.begin({"a:1", kRange, std::chrono::seconds{5}, metadata}, ear);
+  const auto id = session_.begin({"a:1", kRange, std::chrono::seconds{5}, metadata}, listener);
   session_.send(id, http::testing::range_of("a"));
   session_.close_sending(id);
   exchange();
@@ -120,43 +121,43 @@ TEST_F(ClientSessionTest, MetadataAndDeadlineReachTheServer) {
 }
 
 TEST_F(ClientSessionTest, MessagesWaitAtTheServerDuringAPause) {
-  Ear ear;
-  const auto id = begin(kWatch, ear, http::testing::watch_of("a", 300));
-  ear.after_message = [&] { session_.accept_messages(id, false); };
+  RecordingListener listener;
+  const auto id = begin(kWatch, listener, http::testing::watch_of("a", 300));
+  listener.after_message = [&] { session_.accept_messages(id, false); };
   exchange();
-  EXPECT_EQ(ear.messages.size(), 1U);
+  EXPECT_EQ(listener.messages.size(), 1U);
   EXPECT_GT(world_.seen.streams.at(0).unsent_bytes(), 0U);
   for (std::size_t i = 2; i <= 300; ++i) {
-    EXPECT_TRUE(ear.ends.empty());
+    EXPECT_TRUE(listener.ends.empty());
     session_.accept_messages(id, true);
     exchange();
-    ASSERT_EQ(ear.messages.size(), i);
+    ASSERT_EQ(listener.messages.size(), i);
   }
-  EXPECT_EQ(ear.end(), "OK");
+  EXPECT_EQ(listener.end(), "OK");
 }
 
 TEST_F(ClientSessionTest, ACallCanBeCancelledWhileItReceivesAMessage) {
-  Ear ear;
-  const auto id = begin(kWatch, ear, http::testing::watch_of("a", 300));
-  ear.after_message = [&] { session_.cancel(id); };
+  RecordingListener listener;
+  const auto id = begin(kWatch, listener, http::testing::watch_of("a", 300));
+  listener.after_message = [&] { session_.cancel(id); };
   exchange();
-  EXPECT_EQ(ear.messages.size(), 1U);
-  EXPECT_TRUE(ear.ends.empty());
+  EXPECT_EQ(listener.messages.size(), 1U);
+  EXPECT_TRUE(listener.ends.empty());
   EXPECT_FALSE(session_.has_calls());
   EXPECT_TRUE(world_.seen.streams.at(0).over());
 }
 
 TEST_F(ClientSessionTest, AMessageThatIsTooLongEndsOnlyItsCall) {
   world_.seen.held.clear();
-  Ear ear;
-  begin(kRange, ear, http::testing::range_of("hold"));
+  RecordingListener listener;
+  begin(kRange, listener, http::testing::range_of("hold"));
   exchange();
   pb::RangeResponse answer;
   answer.add_kvs()->set_value(std::string(100'000, 'v'));
   world_.seen.held.at(0).send(Bytes::copy_of(answer.SerializeAsString()));
   exchange();
-  EXPECT_EQ(ear.ends.at(0).status.code, rpc::Code::kResourceExhausted);
-  Ear next;
+  EXPECT_EQ(listener.ends.at(0).status.code, rpc::Code::kResourceExhausted);
+  RecordingListener next;
   begin(kRange, next, http::testing::range_of("abc"));
   exchange();
   EXPECT_EQ(next.end(), "OK");
@@ -164,10 +165,10 @@ TEST_F(ClientSessionTest, AMessageThatIsTooLongEndsOnlyItsCall) {
 
 TEST_F(ClientSessionTest, UnsentCallsAreUntouchedWhenTheConnectionIsLost) {
   exchange();
-  Ear sent;
+  RecordingListener sent;
   begin(kRange, sent, http::testing::range_of("hold"));
   exchange();
-  Ear unsent;
+  RecordingListener unsent;
   begin(kRange, unsent, http::testing::range_of("a"));
   session_.lost("cut");
   EXPECT_EQ(sent.end(), "Unavailable: cut");
@@ -177,18 +178,18 @@ TEST_F(ClientSessionTest, UnsentCallsAreUntouchedWhenTheConnectionIsLost) {
 }
 
 TEST_F(ClientSessionTest, NoCallBeginsWhileTheServerShutsDown) {
-  Ear ear;
-  begin(kRange, ear, http::testing::range_of("hold"));
+  RecordingListener listener;
+  begin(kRange, listener, http::testing::range_of("hold"));
   exchange();
   server_.session().drain();
   exchange();
   world_.pass(std::chrono::seconds{2});
   exchange();
   EXPECT_TRUE(session_.is_leaving());
-  EXPECT_TRUE(ear.ends.empty());
+  EXPECT_TRUE(listener.ends.empty());
   world_.seen.held.at(0).finish({});
   exchange();
-  EXPECT_EQ(ear.ends.size(), 1U);
+  EXPECT_EQ(listener.ends.size(), 1U);
 }
 
 TEST(ClientSession, BytesThatAreNotHttp2EndTheSession) {

@@ -12,9 +12,9 @@ namespace {
 
 constexpr std::string_view kPreface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 // How long the client has to close the connection after the session has ended.
-constexpr Duration kLeavingTime = std::chrono::seconds{2};
+constexpr Duration kLingerTime = std::chrono::seconds{2};
 // How much longer a closing connection stays open while the client still reads the last output.
-constexpr Duration kReadingTime = std::chrono::seconds{30};
+constexpr Duration kReadingLingerTime = std::chrono::seconds{30};
 // The number of received bytes that a connection processes in one turn.
 constexpr std::size_t kBytesPerTurn = 4096;
 
@@ -94,26 +94,26 @@ void Connection::confirm_protocol() {
 }
 
 bool Connection::client_is_reading() {
-  const std::uint64_t taken = handed_ - stream_->unsent();
-  return std::exchange(taken_, taken) != taken && taken < handed_;
+  const std::uint64_t taken = sent_bytes_ - stream_->unsent();
+  return std::exchange(drained_bytes_, taken) != taken && taken < sent_bytes_;
 }
 
 void Connection::on_timeout() {
   if (state_ == ConnectionState::kLeaving && client_is_reading()) {
-    context_.wheel.set(alarm_, context_.now() + kReadingTime);
+    context_.wheel.set(alarm_, context_.now() + kReadingLingerTime);
     return;
   }
   close();
 }
 
 void Connection::want(bool more) {
-  session_wants_ = more;
+  session_wants_input_ = more;
   update_reading();
 }
 
 void Connection::update_reading() {
   if (state_ != ConnectionState::kClosed) {
-    stream_->want(session_wants_ && reads_);
+    stream_->want(session_wants_input_ && reads_);
   }
 }
 
@@ -163,7 +163,7 @@ void Connection::append(std::string_view piece) {
 
 void Connection::send_gathered() {
   if (const Bytes gathered = owner_.output_buffer().take(); !gathered.empty()) {
-    handed_ += gathered.size();
+    sent_bytes_ += gathered.size();
     stream_->send(std::span{&gathered, 1});
   }
 }
@@ -172,7 +172,7 @@ void Connection::drained() {
   if (state_ == ConnectionState::kLeaving && closes_when_sent_) {
     close();
   } else if (state_ == ConnectionState::kLeaving) {
-    context_.wheel.set(alarm_, context_.now() + kLeavingTime);
+    context_.wheel.set(alarm_, context_.now() + kLingerTime);
   } else if (state_ == ConnectionState::kSpeaking && full_) {
     full_ = false;
     owner_.flush_later(*this);
@@ -204,7 +204,7 @@ void Connection::leave() {
     return;
   }
   stream_->want(true);
-  context_.wheel.set(alarm_, context_.now() + kLeavingTime);
+  context_.wheel.set(alarm_, context_.now() + kLingerTime);
 }
 
 void Connection::close() {

@@ -96,12 +96,13 @@ class Connection final : public MeteredConnection, private env::StreamEvents, pr
   std::unique_ptr<Session> session_;
   ConnectionState state_ = ConnectionState::kListening;
   std::string begun_;  // received bytes, while the protocol is unknown
-  bool session_wants_ = true;
+  bool session_wants_input_ = true;
   bool full_ = false;  // so much output is unsent that no more is produced
   bool reads_ = true;  // false: stops reading, because too much output is unsent
   bool protocol_confirmed_ = false;
-  std::uint64_t handed_ = 0;       // bytes that were passed to the stream
-  std::uint64_t taken_ = 0;        // bytes that had left the stream at the last client_is_reading()
+  std::uint64_t sent_bytes_ = 0;  // bytes that were passed to the stream
+  std::uint64_t drained_bytes_ =
+      0;                           // bytes that had left the stream at the last client_is_reading()
   bool closes_when_sent_ = false;  // in state `leaving`: closes as soon as the output is sent
   env::CallbackTimer alarm_;
 };

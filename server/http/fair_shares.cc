@@ -17,7 +17,7 @@ constexpr Duration kLongestRun{500};
 constexpr Duration kPause = std::chrono::milliseconds{10};
 // The memory of a pending request without its message, roughly.
 constexpr std::size_t kRequestOverhead = 1024;
-constexpr Duration kForgetInterval = std::chrono::seconds{10};
+constexpr Duration kCleanupInterval = std::chrono::seconds{10};
 
 }  // namespace
 
@@ -81,10 +81,10 @@ void FairShares::identify(MeteredConnection& connection, const std::string& user
 
 // Removes the clients that have left. This needs no timer, because they have no effect on others.
 void FairShares::forget_clients(Instant now) {
-  if (now < next_forgetting_) {
+  if (now < next_cleanup_) {
     return;
   }
-  next_forgetting_ = now + kForgetInterval;
+  next_cleanup_ = now + kCleanupInterval;
   std::erase_if(clients_, [this](const auto& entry) {
     const ClientShare& client = entry.second;
     return client.connections.empty() && !client.is_scheduled && *client.pending_bytes == 0 &&
@@ -182,7 +182,7 @@ void FairShares::request_turn(MeteredConnection& connection) {
 void FairShares::schedule(ClientShare& client) {
   client.is_scheduled = !client.waiting_for_turn.empty();
   if (client.is_scheduled) {
-    client.used_time = std::max(client.used_time, least_used_time_);
+    client.used_time = std::max(client.used_time, min_used_time_);
     ready_.emplace(client.used_time, &client);
   }
 }
@@ -208,7 +208,7 @@ Instant FairShares::run(const std::function<Instant()>& clock) {
 // Gives a turn to the client that has used the least time. Returns the time after the turn.
 Instant FairShares::give_turn(Instant began, const std::function<Instant()>& clock) {
   ClientShare& client = *ready_.extract(ready_.begin()).mapped();
-  least_used_time_ = client.used_time;
+  min_used_time_ = client.used_time;
   if (!client.waiting_for_turn.empty()) {  // otherwise its connections were closed meanwhile
     MeteredConnection& connection = *client.waiting_for_turn.front();
     dequeue(connection);

@@ -119,10 +119,10 @@ class FairShares {
   std::set<ClientShare*, std::less<>> with_waiting_handshakes_;
   std::multimap<Duration, ClientShare*> ready_;          // by used time
   std::deque<std::pair<Instant, ClientShare*>> paused_;  // with the end of the pause
-  Duration least_used_time_{0};                          // of the client that had the last turn
+  Duration min_used_time_{0};                            // of the client that had the last turn
   std::size_t connections_ = 0;
   std::size_t memory_ = 0;
-  Instant next_forgetting_;
+  Instant next_cleanup_;
 };
 
 }  // namespace quorate::http

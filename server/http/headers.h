@@ -31,10 +31,10 @@ class Headers {
     const HeaderPosition entry{static_cast<std::uint32_t>(text_.size()),
                                static_cast<std::uint32_t>(name.size()),
                                static_cast<std::uint32_t>(value.size())};
-    if (size_ < kFew) {
-      few_[size_] = entry;
+    if (size_ < kInlineHeaders) {
+      inline_[size_] = entry;
     } else {
-      more_.push_back(entry);
+      overflow_.push_back(entry);
     }
     ++size_;
     text_ += name;
@@ -65,7 +65,7 @@ class Headers {
   [[nodiscard]] std::size_t bytes() const { return text_.size() + 32 * size_; }
   void clear() {
     text_.clear();
-    more_.clear();
+    overflow_.clear();
     size_ = 0;
   }
 
@@ -76,15 +76,16 @@ class Headers {
     std::uint32_t value;
   };
   // Number of headers that need no extra allocation. A gRPC call has eight or nine.
-  static constexpr std::size_t kFew = 12;
+  static constexpr std::size_t kInlineHeaders = 12;
 
   [[nodiscard]] const HeaderPosition& entry(std::size_t i) const {
-    return i < kFew ? few_[i] : more_[i - kFew];
+    return i < kInlineHeaders ? inline_[i] : overflow_[i - kInlineHeaders];
   }
 
   std::string text_;
-  std::array<HeaderPosition, kFew> few_;  // the first kFew headers; more_ has the others
-  std::vector<HeaderPosition> more_;
+  std::array<HeaderPosition, kInlineHeaders>
+      inline_;  // the first kInlineHeaders headers; overflow_ has the others
+  std::vector<HeaderPosition> overflow_;
   std::size_t size_ = 0;
 };
 

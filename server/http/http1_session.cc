@@ -153,8 +153,8 @@ Http1Session::Http1Session(SessionContext& context, SessionOwner& owner)
       owner_(owner),
       parser_(context.options.max_header_bytes),
       alarm_([this](Instant) {
-        const bool reads_on = !current_ && parser_.is_between() && owner_.client_is_reading();
-        if (reads_on) {
+        const bool keeps_reading = !current_ && parser_.is_between() && owner_.client_is_reading();
+        if (keeps_reading) {
           wait_for_client();
         } else {
           owner_.on_timeout();
@@ -164,7 +164,7 @@ Http1Session::Http1Session(SessionContext& context, SessionOwner& owner)
 }
 
 void Http1Session::receive(std::string_view bytes) {
-  if (over_) {
+  if (has_ended_) {
     return;
   }
   pending_ += bytes;
@@ -180,11 +180,11 @@ void Http1Session::advance() {
   }
   std::string bytes = std::exchange(pending_, {});
   std::string_view left = bytes;
-  while (!over_ && process_next(left)) {
+  while (!has_ended_ && process_next(left)) {
   }
   pending_ = left;
   advancing_ = false;
-  if (over_) {
+  if (has_ended_) {
     pending_.clear();
     alarm_.cancel();
   } else {
@@ -197,7 +197,7 @@ void Http1Session::advance() {
 bool Http1Session::process_next(std::string_view& bytes) {
   if (current_ && current_->finished && (current_->received_all || last_)) {
     end_exchange();
-    return !over_;
+    return !has_ended_;
   }
   if (current_ && current_->received_all) {
     return false;
@@ -245,7 +245,7 @@ void Http1Session::begin_exchange() {
 // call stack.
 void Http1Session::end_exchange() {
   if (last_) {
-    over_ = true;
+    has_ended_ = true;
     read_everything_ = current_->received_all;
   }
   finished_.push_back(std::move(current_));
@@ -254,14 +254,14 @@ void Http1Session::end_exchange() {
 void Http1Session::refuse() {
   read_everything_ = false;
   // If the response has begun, the error can no longer be reported to the client.
-  const bool can_tell = !current_ || !current_->has_answered;
+  const bool can_respond = !current_ || !current_->has_answered;
   if (current_) {
     lost();
   }
-  if (can_tell) {
+  if (can_respond) {
     out_.append(plain_answer(parser_.status(), parser_.error(), "connection: close\r\n"));
   }
-  over_ = true;
+  has_ended_ = true;
 }
 
 void Http1Session::wait_for_client() {
@@ -303,7 +303,7 @@ std::size_t Http1Session::memory() const {
 void Http1Session::drain() {
   last_ = true;
   if (!current_) {
-    over_ = true;
+    has_ended_ = true;
     owner_.has_output();
   }
 }
@@ -319,7 +319,7 @@ bool Http1Session::on_half_close() {
 }
 
 void Http1Session::lost() {
-  over_ = true;
+  has_ended_ = true;
   alarm_.cancel();
   if (current_ && current_->receiver && !current_->finished) {
     current_->finished = true;

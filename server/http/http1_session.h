@@ -27,7 +27,7 @@ class Http1Session final : public Session {
   void receive(std::string_view bytes) override;
   std::string_view produce() override;
   [[nodiscard]] std::size_t memory() const override;
-  [[nodiscard]] bool is_over() const override { return over_ && out_.empty(); }
+  [[nodiscard]] bool is_over() const override { return has_ended_ && out_.empty(); }
   [[nodiscard]] bool has_read_everything() const override { return read_everything_; }
   void drain() override;
   bool on_half_close() override;
@@ -87,7 +87,7 @@ class Http1Session final : public Session {
   std::string sending_;
   bool advancing_ = false;
   bool last_ = false;  // no further request is served
-  bool over_ = false;
+  bool has_ended_ = false;
   bool head_begun_ = false;
   bool held_back_ = false;       // the next pipelined request waits until the last response is sent
   bool read_everything_ = true;  // all requests so far were valid and read to their end

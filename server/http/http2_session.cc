@@ -22,7 +22,7 @@ struct Http2Session::Callbacks {
   static int begin_headers(nghttp2_session* /*handle*/, const nghttp2_frame* frame, void* user) {
     return guarded(user, [&](Http2Session& session) {
       session.context_.wheel.set(session.head_alarm_,
-                                 session.heard_ + session.context_.options.header_deadline);
+                                 session.last_received_ + session.context_.options.header_deadline);
       if (frame->headers.cat == NGHTTP2_HCAT_REQUEST) {
         session.begin_stream(frame->hd.stream_id);
       }
@@ -94,7 +94,7 @@ Http2Session::Http2Session(SessionContext& context, SessionOwner& owner)
       pings_(context.options.min_ping_interval),
       resets_(context.options.reset_burst, context.options.resets_a_second),
       backlog_(std::make_shared<rpc::SendBacklog>(context.options.max_client_bytes / 2)),
-      heard_(context.now()),
+      last_received_(context.now()),
       head_alarm_([this](Instant) { owner_.on_timeout(); }),
       keepalive_alarm_([this](Instant now) { check_alive(now); }),
       notice_alarm_([this](Instant) { send_last_goaway(); }) {
@@ -119,7 +119,7 @@ Http2Session::Http2Session(SessionContext& context, SessionOwner& owner)
   nghttp2_submit_settings(handle_, NGHTTP2_FLAG_NONE, settings.data(), settings.size());
   nghttp2_session_set_local_window_size(
       handle_, NGHTTP2_FLAG_NONE, 0, static_cast<std::int32_t>(context.options.connection_window));
-  context_.wheel.set(keepalive_alarm_, heard_ + context.options.keepalive_interval);
+  context_.wheel.set(keepalive_alarm_, last_received_ + context.options.keepalive_interval);
   owner_.has_output();
 }
 
@@ -163,7 +163,7 @@ void Http2Session::receive(std::string_view bytes) {
   if (state_ == Http2State::kBroken || state_ == Http2State::kEnding) {
     return;
   }
-  heard_ = context_.now();
+  last_received_ = context_.now();
   pinged_ = false;
   const ssize_t used = nghttp2_session_mem_recv(
       handle_, reinterpret_cast<const std::uint8_t*>(bytes.data()), bytes.size());
@@ -243,7 +243,7 @@ void Http2Session::end_stream(std::int32_t id) {
   }
   const auto ended = remove_stream(*found);
   ended->lost();
-  if (!ended->seen && !resets_.reset(heard_)) {
+  if (!ended->seen && !resets_.reset(last_received_)) {
     // The client has cancelled too many calls, so the session ends and ignores all further input.
     nghttp2_session_terminate_session(handle_, NGHTTP2_ENHANCE_YOUR_CALM);
   }
@@ -305,7 +305,7 @@ void Http2Session::ping_received(bool is_answer) {
     if (state_ == Http2State::kNoticed) {
       send_last_goaway();
     }
-  } else if (!pings_.ping(heard_, streams_ != nullptr)) {
+  } else if (!pings_.ping(last_received_, streams_ != nullptr)) {
     refuse_pings();
   }
 }
@@ -330,8 +330,8 @@ void Http2Session::check_alive(Instant now) {
     }
     return;
   }
-  if (now < heard_ + options.keepalive_interval) {
-    context_.wheel.set(keepalive_alarm_, heard_ + options.keepalive_interval);
+  if (now < last_received_ + options.keepalive_interval) {
+    context_.wheel.set(keepalive_alarm_, last_received_ + options.keepalive_interval);
     return;
   }
   pinged_ = true;

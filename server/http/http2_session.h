@@ -43,13 +43,13 @@ class PingPolicy {
   explicit PingPolicy(Duration min_interval) : min_interval_(min_interval) {}
 
   // The server calls this when it sends headers or data. It resets the limit on the client's pings.
-  void served() { forgiven_ = true; }
+  void served() { reset_strikes_ = true; }
   // Counts a ping. Returns false if the client has sent too many.
   bool ping(Instant now, bool has_streams) {
     const Instant before = last_;
     last_ = now;
-    if (forgiven_) {
-      forgiven_ = false;
+    if (reset_strikes_) {
+      reset_strikes_ = false;
       strikes_ = 0;
       return true;
     }
@@ -66,27 +66,27 @@ class PingPolicy {
 
   Duration min_interval_;
   Instant last_;
-  bool forgiven_ = false;
+  bool reset_strikes_ = false;
   int strikes_ = 0;
 };
 
 // ResetPolicy: limits how many calls a client may cancel before it has received any part of the
 // response. Such calls cost the client nothing, but the server does their work. The client may
-// cancel `burst` calls without a pause, and after that `a_second` calls per second.
+// cancel `burst` calls without a pause, and after that `per_second` calls per second.
 class ResetPolicy {
  public:
-  ResetPolicy(std::uint64_t burst, std::uint64_t a_second)
-      : each_(Duration{std::chrono::seconds{1}} / std::max<std::uint64_t>(a_second, 1)),
-        resets_(each_ * burst) {}
+  ResetPolicy(std::uint64_t burst, std::uint64_t per_second)
+      : cost_per_reset_(Duration{std::chrono::seconds{1}} / std::max<std::uint64_t>(per_second, 1)),
+        resets_(cost_per_reset_ * burst) {}
 
   // Counts a cancelled call. Returns false if the client has cancelled too many.
   bool reset(Instant now) {
-    resets_.charge(now, each_);
+    resets_.charge(now, cost_per_reset_);
     return resets_.within_limit_at() <= now;
   }
 
  private:
-  Duration each_;
+  Duration cost_per_reset_;
   TokenBucket resets_;
 };
 
@@ -154,7 +154,7 @@ class Http2Session final : public Session, public CallbackExceptions<Http2Sessio
   PingPolicy pings_;
   ResetPolicy resets_;
   const std::shared_ptr<rpc::SendBacklog> backlog_;
-  Instant heard_;                  // when the client last sent data
+  Instant last_received_;          // when the client last sent data
   bool pinged_ = false;            // no data has arrived since the last keepalive ping
   env::CallbackTimer head_alarm_;  // timeout for incomplete request headers
   env::CallbackTimer keepalive_alarm_;

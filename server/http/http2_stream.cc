@@ -38,7 +38,8 @@ void Http2HeadCheck::field(std::string_view name, std::string_view value) {
   const bool readable = nghttp2_check_header_name(name_bytes, name.size()) != 0 &&
                         nghttp2_check_header_value(value_bytes, value.size()) != 0;
   const bool is_pseudo = name.starts_with(':');
-  sound_ = sound_ && readable && (is_pseudo ? pseudo_field(name, value) : plain_field(name, value));
+  is_valid_ =
+      is_valid_ && readable && (is_pseudo ? pseudo_field(name, value) : plain_field(name, value));
 }
 
 // Returns whether a pseudo-header is valid. Each may occur once, and before all other headers.
@@ -148,30 +149,30 @@ void Http2Stream::begin() {
 }
 
 void Http2Stream::received(std::string_view bytes) {
-  came_ += bytes.size();
+  received_bytes_ += bytes.size();
   if (receiver_ && !finished_) {
     receiver_->received(bytes);
     count_request();
   }
   session_.consume(id_, bytes.size());
   dropped_ += finished_ ? bytes.size() : 0;
-  if (drops_request_ && dropped_ > kMostHeardOut) {
+  if (drops_request_ && dropped_ > kMaxDiscardedBytes) {
     drops_request_ = false;
     session_.reset_stream(id_);
   }
-  if (came_ > head_.content_length().value_or(came_)) {
+  if (received_bytes_ > head_.content_length().value_or(received_bytes_)) {
     refuse_malformed();
   }
 }
 
 bool Http2Stream::keeps_reading_request() {
-  drops_request_ =
-      !request_.get("content-type").starts_with("application/grpc") && dropped_ <= kMostHeardOut;
+  drops_request_ = !request_.get("content-type").starts_with("application/grpc") &&
+                   dropped_ <= kMaxDiscardedBytes;
   return drops_request_;
 }
 
 void Http2Stream::remote_ended() {
-  if (came_ != head_.content_length().value_or(came_)) {
+  if (received_bytes_ != head_.content_length().value_or(received_bytes_)) {
     refuse_malformed();
     return;
   }

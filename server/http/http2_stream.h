@@ -27,7 +27,7 @@ class Http2HeadCheck {
   // Checks one header. Requires: called for all headers, in the order in which they arrived.
   void field(std::string_view name, std::string_view value);
   // Returns whether all headers were valid and no required one is missing.
-  [[nodiscard]] bool well_formed() const { return sound_ && method_ && scheme_ && path_; }
+  [[nodiscard]] bool well_formed() const { return is_valid_ && method_ && scheme_ && path_; }
   // Returns the value of `content-length`, if the request has one.
   [[nodiscard]] std::optional<std::uint64_t> content_length() const { return content_length_; }
 
@@ -35,7 +35,7 @@ class Http2HeadCheck {
   bool pseudo_field(std::string_view name, std::string_view value);
   bool plain_field(std::string_view name, std::string_view value);
 
-  bool sound_ = true;
+  bool is_valid_ = true;
   bool plain_began_ = false;
   bool method_ = false;
   bool scheme_ = false;
@@ -92,7 +92,7 @@ class Http2Stream final : public Exchange {
  private:
   static constexpr std::size_t kUsualHead = 256;
   static constexpr std::size_t kOverhead = 2048;  // the memory of a stream and its call, roughly
-  static constexpr std::size_t kMostHeardOut = std::size_t{1} << 20U;
+  static constexpr std::size_t kMaxDiscardedBytes = std::size_t{1} << 20U;
 
   void submit_head(int status, const Headers& fields, bool is_all);
   void resume();
@@ -103,7 +103,7 @@ class Http2Stream final : public Exchange {
   Http2Session& session_;
   std::int32_t id_;
   Http2HeadCheck head_;
-  std::uint64_t came_ = 0;  // received bytes of the body
+  std::uint64_t received_bytes_ = 0;  // received bytes of the body
   Headers request_;
   Headers trailers_;
   std::unique_ptr<Receiver> receiver_;

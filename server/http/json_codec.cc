@@ -278,7 +278,7 @@ std::string print_json(const Message& message) {
 }
 
 void JsonSplitter::add(std::string_view bytes) {
-  if (!garbled_) {
+  if (!is_malformed_) {
     buffer_ += bytes;
   }
 }
@@ -308,14 +308,14 @@ std::optional<std::string> JsonSplitter::next() {
   if (scanned_ == 0) {
     const std::size_t first = buffer_.find_first_not_of(" \t\r\n");
     buffer_.erase(0, first);
-    garbled_ = garbled_ || (!buffer_.empty() && buffer_[0] != '{');
+    is_malformed_ = is_malformed_ || (!buffer_.empty() && buffer_[0] != '{');
   }
-  if (garbled_) {
+  if (is_malformed_) {
     return std::nullopt;
   }
   const bool whole = scan();
   if (scanned_ > max_size_) {
-    garbled_ = too_long_ = true;
+    is_malformed_ = too_long_ = true;
     return std::nullopt;
   }
   if (!whole) {

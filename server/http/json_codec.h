@@ -36,7 +36,7 @@ class JsonSplitter {
   std::optional<std::string> next();
   // Returns whether the stream contains anything but objects, or an object that is too long. In
   // this case, next() returns no more objects.
-  [[nodiscard]] bool is_garbled() const { return garbled_; }
+  [[nodiscard]] bool is_garbled() const { return is_malformed_; }
   [[nodiscard]] bool is_too_long() const { return too_long_; }
   // Returns whether the last object is incomplete.
   [[nodiscard]] bool is_within() const { return !buffer_.empty(); }
@@ -51,7 +51,7 @@ class JsonSplitter {
   std::size_t depth_ = 0;
   bool in_string_ = false;
   bool escaped_ = false;
-  bool garbled_ = false;
+  bool is_malformed_ = false;
   bool too_long_ = false;
 };
 

@@ -193,7 +193,7 @@ void Server::close_all() {
 void Server::drain(std::function<void()> drained) {
   {
     const MutexLock lock{mutex_};
-    drain_asked_ = std::move(drained);
+    drain_request_ = std::move(drained);
   }
   actor_->wake();
 }
@@ -201,11 +201,11 @@ void Server::drain(std::function<void()> drained) {
 void Server::begin_to_drain() {
   {
     const MutexLock lock{mutex_};
-    if (!drain_asked_) {
+    if (!drain_request_) {
       return;
     }
-    drained_ = std::move(*drain_asked_);
-    drain_asked_.reset();
+    drained_ = std::move(*drain_request_);
+    drain_request_.reset();
   }
   draining_ = true;
   listeners_.clear();
@@ -224,11 +224,13 @@ void Server::begin_to_drain() {
 Result<StartedServer> start_server(env::Env& env, const HttpOptions& options,
                                    const rpc::Router& router,
                                    std::vector<ListenAddress> listen_addresses) {
-  std::promise<Result<std::vector<env::Address>>> told;
-  auto server = std::make_unique<Server>(
-      env, options, router, std::move(listen_addresses),
-      [&told](Result<std::vector<env::Address>> where) { told.set_value(std::move(where)); });
-  auto where = told.get_future().get();
+  std::promise<Result<std::vector<env::Address>>> listening_result;
+  auto server =
+      std::make_unique<Server>(env, options, router, std::move(listen_addresses),
+                               [&listening_result](Result<std::vector<env::Address>> where) {
+                                 listening_result.set_value(std::move(where));
+                               });
+  auto where = listening_result.get_future().get();
   if (!where) {
     return where.error();
   }
@@ -236,9 +238,9 @@ Result<StartedServer> start_server(env::Env& env, const HttpOptions& options,
 }
 
 void stop_server(std::unique_ptr<Server> server) {
-  std::promise<void> told;
-  server->drain([&told] { told.set_value(); });
-  told.get_future().wait();
+  std::promise<void> listening_result;
+  server->drain([&listening_result] { listening_result.set_value(); });
+  listening_result.get_future().wait();
 }
 
 }  // namespace quorate::http

@@ -89,7 +89,7 @@ class Server final : private ConnectionOwner {
   env::CallbackTimer drain_alarm_;
 
   Mutex mutex_;
-  std::optional<std::function<void()>> drain_asked_ QUORATE_GUARDED_BY(mutex_);
+  std::optional<std::function<void()>> drain_request_ QUORATE_GUARDED_BY(mutex_);
 
   env::Worker json_worker_;            // converts long requests and answers
   std::unique_ptr<env::Actor> actor_;  // declared last, so that it ends before the other members

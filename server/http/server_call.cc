@@ -48,10 +48,10 @@ rpc::RequestTicket ServerCall::admit(std::size_t bytes) {
 }
 
 bool ServerCall::pass_message(std::string_view message) {
-  if (over_) {
+  if (has_ended_) {
     return false;
   }
-  if (!method_.client_streams && given_ > 0) {
+  if (!method_.client_streams && delivered_messages_ > 0) {
     fail({rpc::Code::kInternal,
           fmt::format("{} accepts one message, but the client sent more", method_.path)});
     return false;
@@ -60,21 +60,21 @@ bool ServerCall::pass_message(std::string_view message) {
   if (!ticket_) {
     return false;
   }
-  ++given_;
+  ++delivered_messages_;
   rpc::MethodCounts::add(method_.counts->messages_received, 1);
   rpc::MethodCounts::add(method_.counts->bytes_received, message.size());
   handler_->on_message(message);
   if (method_.client_streams) {
     ticket_.reset();  // an idle stream has no pending request
   }
-  return !over_;
+  return !has_ended_;
 }
 
 void ServerCall::pass_end() {
-  if (over_) {
+  if (has_ended_) {
     return;
   }
-  if (!method_.client_streams && given_ == 0) {
+  if (!method_.client_streams && delivered_messages_ == 0) {
     fail({rpc::Code::kInternal,
           fmt::format("{} needs a message, but the client sent none", method_.path)});
     return;
@@ -83,7 +83,7 @@ void ServerCall::pass_end() {
 }
 
 void ServerCall::expect_more(bool expected) {
-  if (expected && !over_) {
+  if (expected && !has_ended_) {
     call_context_.wheel.set(request_timer_,
                             call_context_.now() + call_context_.options.body_deadline);
   } else {
@@ -123,7 +123,7 @@ std::optional<std::string> ServerCall::exceeded_limit() const {
 // The response of a call without a stream is always sent, because it may report a write that was
 // done. Services check Reply::has_room() before they create a large response.
 void ServerCall::send(const Bytes& message) {
-  if (over_) {
+  if (has_ended_) {
     return;
   }
   QUORATE_ASSERT(method_.server_streams || sent_ == 0,
@@ -151,7 +151,7 @@ void ServerCall::send_exempt(const Bytes& message) {
 }
 
 void ServerCall::send_unchecked(const Bytes& message) {
-  if (over_) {
+  if (has_ended_) {
     return;
   }
   if (message.size() > call_context_.options.max_answer_bytes) {
@@ -166,7 +166,7 @@ void ServerCall::send_unchecked(const Bytes& message) {
 }
 
 void ServerCall::finish(const rpc::Status& status) {
-  if (over_) {
+  if (has_ended_) {
     return;
   }
   if (status.ok() && !method_.server_streams && sent_ == 0) {
@@ -179,7 +179,7 @@ void ServerCall::finish(const rpc::Status& status) {
 }
 
 void ServerCall::fail(const rpc::Status& status) {
-  if (over_) {
+  if (has_ended_) {
     return;
   }
   end(status.code);
@@ -187,7 +187,7 @@ void ServerCall::fail(const rpc::Status& status) {
 }
 
 void ServerCall::on_sent() {
-  if (over_) {
+  if (has_ended_) {
     return;
   }
   const std::size_t unsent = exchange_.unsent();
@@ -207,7 +207,7 @@ void ServerCall::on_end(std::function<void(rpc::Code)> callback) {
 }
 
 void ServerCall::end(rpc::Code code) {
-  if (!std::exchange(over_, true)) {
+  if (!std::exchange(has_ended_, true)) {
     method_.counts->ended(code);
     if (on_end_) {
       on_end_(code);

@@ -58,10 +58,12 @@ class ServerCall : public Receiver, public rpc::Call, private rpc::ReplyReceiver
   void pass_end();
   // Ends the call because of an error of the client or an exceeded limit.
   void fail(const rpc::Status& status);
-  [[nodiscard]] bool is_over() const { return over_; }
+  [[nodiscard]] bool is_over() const { return has_ended_; }
 
   // Returns whether the call still needs the one message of a method without a client stream.
-  [[nodiscard]] bool lacks_message() const { return !method_.client_streams && given_ == 0; }
+  [[nodiscard]] bool lacks_message() const {
+    return !method_.client_streams && delivered_messages_ == 0;
+  }
   // Starts or stops the timeout for an incomplete request. The call fails if no data arrives within
   // Options::body_deadline.
   void expect_more(bool expected);
@@ -94,10 +96,10 @@ class ServerCall : public Receiver, public rpc::Call, private rpc::ReplyReceiver
   std::unique_ptr<rpc::Handler> handler_;
   env::CallbackTimer deadline_alarm_;
   env::CallbackTimer request_timer_;
-  std::size_t given_ = 0;
+  std::size_t delivered_messages_ = 0;
   std::size_t sent_ = 0;
   rpc::ExemptBytes exempt_;
-  bool over_ = false;
+  bool has_ended_ = false;
   std::function<void(rpc::Code)> on_end_;
 };
 

@@ -72,7 +72,7 @@ Lessor::LeaseList Lessor::all_of(const kv::Leases& leases) {
 void Lessor::begin(const LeaseList& leases) {
   loop_.assert_on_loop();
   leases_.clear();
-  endings_.clear();
+  expiries_.clear();
   for (const auto& [id, terms] : leases) {
     MeasuredLease& lease = leases_[id];
     lease.granted = terms.granted_ttl;
@@ -119,7 +119,7 @@ void Lessor::start_measuring(Term term) {
     }
     measuring_ = true;
     for (auto& [id, lease] : leases_) {
-      lease.ending = lease.unsure = false;
+      lease.revoking = lease.outcome_unknown = false;
       extend(id, lease, now);
     }
     if (checkpoint_interval_ > Duration{0}) {
@@ -133,48 +133,49 @@ void Lessor::extend(std::int64_t id, MeasuredLease& lease, Instant now) {
   const std::int64_t seconds = lease.remaining > 0 ? lease.remaining : lease.granted;
   lease.ends = now + std::chrono::seconds{seconds};
   lease.known = now;
-  endings_.emplace(lease.ends, id);
-  if (endings_.begin()->second == id) {
+  expiries_.emplace(lease.ends, id);
+  if (expiries_.begin()->second == id) {
     loop_.set(next_end_, std::max(lease.ends, now + kCheckInterval));
   }
 }
 
 void Lessor::stop_measuring(std::int64_t id, MeasuredLease& lease) {
-  endings_.erase({lease.ends, id});
+  expiries_.erase({lease.ends, id});
   lease.ends = kNever;
 }
 
 // ---- Renewals and queries
 
 void Lessor::repeat_requests(std::int64_t id) {
-  if (const auto meanwhile = delayed_requests_.extract(id)) {
-    for (const DelayedRequest& question : meanwhile.mapped()) {
+  if (const auto delayed = delayed_requests_.extract(id)) {
+    for (const DelayedRequest& question : delayed.mapped()) {
       question();
     }
   }
 }
 
-void Lessor::confirmed(std::int64_t id, bool renews, const Told& told) {
-  backend_.confirm([this, id, renews, told](const rpc::Status& status) {
+void Lessor::confirmed(std::int64_t id, bool renews, const TtlCallback& callback) {
+  backend_.confirm([this, id, renews, callback](const rpc::Status& status) {
     if (!status.ok() || !measuring_) {
-      told(std::nullopt);
+      callback(std::nullopt);
       return;
     }
     const auto at = leases_.find(id);
     if (at == leases_.end()) {
-      told(LeaseTtl{});
+      callback(LeaseTtl{});
       return;
     }
-    if (at->second.ending) {
-      delayed_requests_[id].emplace_back([this, id, renews, told] { confirmed(id, renews, told); });
+    if (at->second.revoking) {
+      delayed_requests_[id].emplace_back(
+          [this, id, renews, callback] { confirmed(id, renews, callback); });
       return;
     }
     if (renews && at->second.remaining > 0) {
       at->second.known = loop_.now();  // prevents a new checkpoint while the old one is removed
-      remove_checkpoint_and_renew(id, told);
+      remove_checkpoint_and_renew(id, callback);
       return;
     }
-    told(time_of(id, at->second, renews));
+    callback(time_of(id, at->second, renews));
   });
 }
 
@@ -190,15 +191,16 @@ LeaseTtl Lessor::time_of(std::int64_t id, MeasuredLease& lease, bool renews) {
 
 // Renews a lease that has a checkpoint. Removes the checkpoint before the client gets the response,
 // because the next leader would otherwise continue with the shorter TTL.
-void Lessor::remove_checkpoint_and_renew(std::int64_t id, const Told& told) {
-  backend_.propose_as_leader({server_itself(), kv::LeaseCheckpointRequest{{{id, 0}}}},
-                             [this, id, told](const rpc::Status& status, const kv::StoreOutcome&) {
-                               if (status.ok()) {
-                                 confirmed(id, true, told);
-                               } else {
-                                 told(std::nullopt);
-                               }
-                             });
+void Lessor::remove_checkpoint_and_renew(std::int64_t id, const TtlCallback& callback) {
+  backend_.propose_as_leader(
+      {server_itself(), kv::LeaseCheckpointRequest{{{id, 0}}}},
+      [this, id, callback](const rpc::Status& status, const kv::StoreOutcome&) {
+        if (status.ok()) {
+          confirmed(id, true, callback);
+        } else {
+          callback(std::nullopt);
+        }
+      });
 }
 
 // Writes a checkpoint for long leases. The remaining TTL is rounded up, because a lease must not
@@ -214,7 +216,8 @@ void Lessor::write_checkpoints(Instant now) {
       break;
     }
     const Duration left = lease.ends - now;
-    if (!lease.ending && left > checkpoint_interval_ && lease.known + checkpoint_interval_ <= now) {
+    if (!lease.revoking && left > checkpoint_interval_ &&
+        lease.known + checkpoint_interval_ <= now) {
       lease.remaining = seconds_of(left + std::chrono::seconds{1} - Duration{1});
       lease.known = now;
       notes.leases.push_back({id, lease.remaining});
@@ -234,13 +237,13 @@ void Lessor::write_checkpoints(Instant now) {
 void Lessor::end_due(Instant now) {
   std::vector<std::int64_t> due;
   Instant next = kNever;
-  for (const auto& [ends, id] : endings_) {
+  for (const auto& [ends, id] : expiries_) {
     if (ends > now || due.size() == kRevocationsAtOnce) {
       next = std::min(next, std::max(ends, now + kCheckInterval));
       break;
     }
     const MeasuredLease& lease = leases_.at(id);
-    if ((!lease.ending || lease.unsure) && lease.again <= now) {
+    if ((!lease.revoking || lease.outcome_unknown) && lease.again <= now) {
       due.push_back(id);
     }
     next = now + kCheckInterval;
@@ -257,11 +260,11 @@ void Lessor::end(std::int64_t id) {
   backend_.confirm([this, id](const rpc::Status& status) {
     const auto at = leases_.find(id);
     if (!status.ok() || !measuring_ || at == leases_.end() ||
-        (at->second.ending && !at->second.unsure) || at->second.ends > loop_.now()) {
+        (at->second.revoking && !at->second.outcome_unknown) || at->second.ends > loop_.now()) {
       return;
     }
-    at->second.ending = true;
-    const bool doubted = std::exchange(at->second.unsure, false);
+    at->second.revoking = true;
+    const bool doubted = std::exchange(at->second.outcome_unknown, false);
     // Only this member may append the command to the log. If a later leader appended it, the
     // command could end a lease that this leader has renewed.
     backend_.propose_as_leader(
@@ -271,8 +274,8 @@ void Lessor::end(std::int64_t id) {
           // `doubted` means that the outcome of an earlier revocation was unknown. It is still
           // unknown if this command did not reach the log.
           const bool taken = status.ok() || outcome.refusal != kv::StoreRefusal::kNone;
-          const bool unsure = status == status_of(fault::kTimedOut) || (doubted && !taken);
-          ended(id, term, status.ok(), unsure);
+          const bool outcome_unknown = status == status_of(fault::kTimedOut) || (doubted && !taken);
+          ended(id, term, status.ok(), outcome_unknown);
         });
   });
 }
@@ -280,16 +283,16 @@ void Lessor::end(std::int64_t id) {
 // Handles the outcome of a revocation. If the outcome is unknown, the command may still be applied.
 // So renewals and queries of the lease wait until a repeated revocation has a known outcome, or a
 // new term begins. An outcome from an earlier term does not change the lease.
-void Lessor::ended(std::int64_t id, Term term, bool done, bool unsure) {
+void Lessor::ended(std::int64_t id, Term term, bool done, bool outcome_unknown) {
   if (done) {
     backend_.stats().count(&ServerStats::Values::leases_ended);
   }
   const auto at = leases_.find(id);
-  if (!done && term == term_ && at != leases_.end() && at->second.ending) {
-    at->second.ending = at->second.unsure = unsure;
+  if (!done && term == term_ && at != leases_.end() && at->second.revoking) {
+    at->second.revoking = at->second.outcome_unknown = outcome_unknown;
     at->second.again = loop_.now() + kRevocationRetry;
   }
-  if (!unsure) {
+  if (!outcome_unknown) {
     repeat_requests(id);
   }
 }

@@ -74,33 +74,33 @@ class Lessor {
 
   // Receives the TTL, or nullopt if this member is not the leader, because only the leader knows
   // it.
-  using Told = std::function<void(std::optional<LeaseTtl>)>;
-  void renew(std::int64_t id, const Told& told) { confirmed(id, true, told); }
-  void query(std::int64_t id, const Told& told) { confirmed(id, false, told); }
+  using TtlCallback = std::function<void(std::optional<LeaseTtl>)>;
+  void renew(std::int64_t id, const TtlCallback& callback) { confirmed(id, true, callback); }
+  void query(std::int64_t id, const TtlCallback& callback) { confirmed(id, false, callback); }
 
  private:
   struct MeasuredLease {
     std::int64_t granted = 0;
-    std::int64_t remaining = 0;  // TTL at the last checkpoint; 0: the full TTL
-    Instant ends = kNever;       // kNever: this member does not measure it
-    bool ending = false;         // a revocation was proposed
-    bool unsure = false;         // the outcome of the revocation is unknown, so it is repeated
-    Instant known;               // time of the last renewal or checkpoint
-    Instant again;               // a failed revocation is not repeated before this time
+    std::int64_t remaining = 0;    // TTL at the last checkpoint; 0: the full TTL
+    Instant ends = kNever;         // kNever: this member does not measure it
+    bool revoking = false;         // a revocation was proposed
+    bool outcome_unknown = false;  // the outcome of the revocation is unknown, so it is repeated
+    Instant known;                 // time of the last renewal or checkpoint
+    Instant again;                 // a failed revocation is not repeated before this time
   };
   using Expiry = std::pair<Instant, std::int64_t>;
   using DelayedRequest = std::function<void()>;
 
   void repeat_requests(std::int64_t id);
-  void confirmed(std::int64_t id, bool renews, const Told& told);
+  void confirmed(std::int64_t id, bool renews, const TtlCallback& callback);
   LeaseTtl time_of(std::int64_t id, MeasuredLease& lease, bool renews);
-  void remove_checkpoint_and_renew(std::int64_t id, const Told& told);
+  void remove_checkpoint_and_renew(std::int64_t id, const TtlCallback& callback);
   void extend(std::int64_t id, MeasuredLease& lease, Instant now);
   void stop_measuring(std::int64_t id, MeasuredLease& lease);
   void start_measuring(Term term);
   void end_due(Instant now);
   void end(std::int64_t id);
-  void ended(std::int64_t id, Term term, bool done, bool unsure);
+  void ended(std::int64_t id, Term term, bool done, bool outcome_unknown);
   void write_checkpoints(Instant now);
 
   env::Executor& loop_;
@@ -110,7 +110,7 @@ class Lessor {
   bool measuring_ = false;  // this member is the leader and has extended all leases
   Term term_;
   std::map<std::int64_t, MeasuredLease> leases_;
-  std::set<Expiry> endings_;
+  std::set<Expiry> expiries_;
   // Renewals and queries that arrived while their lease was being revoked, by lease. The lessor
   // processes them again when the outcome of the revocation is known, or when this member is no
   // longer the leader.

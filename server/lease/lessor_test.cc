@@ -107,12 +107,12 @@ TEST_F(LessorTest, NoCheckpointIsWrittenWhileARenewalRemovesTheOldOne) {
   pass(minutes{6});
   backend.hold();
   members[leader]->env.pass(minutes{6});
-  std::optional<LeaseTtl> told;
-  members[leader]->lessor.renew(kLease, [&](auto time) { told = time; });
+  std::optional<LeaseTtl> reported;
+  members[leader]->lessor.renew(kLease, [&](auto time) { reported = time; });
   members[leader]->env.turn();
   backend.let_go();
-  ASSERT_TRUE(told.has_value());
-  EXPECT_EQ(told->left, kHalfAnHour);
+  ASSERT_TRUE(reported.has_value());
+  EXPECT_EQ(reported->left, kHalfAnHour);
   lead(1);
   EXPECT_EQ(left(), kHalfAnHour);
 }
@@ -123,12 +123,12 @@ TEST_F(LessorTest, ARenewalIsAnsweredWhenTheOutcomeOfTheRevocationIsKnown) {
   for (const bool fails : {true, false}) {
     backend.hold();
     pass(minutes{31});
-    std::optional<LeaseTtl> told;
-    members[leader]->lessor.renew(kLease, [&](auto time) { told = time; });
-    EXPECT_FALSE(told.has_value());
+    std::optional<LeaseTtl> reported;
+    members[leader]->lessor.renew(kLease, [&](auto time) { reported = time; });
+    EXPECT_FALSE(reported.has_value());
     backend.let_go(fails ? std::optional{fault::kNoLeader} : std::nullopt);
-    ASSERT_TRUE(told.has_value());
-    EXPECT_EQ(told->left, fails ? kHalfAnHour : 0);
+    ASSERT_TRUE(reported.has_value());
+    EXPECT_EQ(reported->left, fails ? kHalfAnHour : 0);
   }
 }
 
@@ -138,18 +138,18 @@ TEST_F(LessorTest, ARenewalWaitsWhileTheOutcomeOfARevocationIsUnknown) {
   begin(Duration{0});
   backend.hold();
   pass(minutes{31});
-  std::optional<LeaseTtl> told;
-  members[leader]->lessor.renew(kLease, [&](auto time) { told = time; });
+  std::optional<LeaseTtl> reported;
+  members[leader]->lessor.renew(kLease, [&](auto time) { reported = time; });
   backend.let_go(fault::kTimedOut);
-  EXPECT_FALSE(told.has_value());
+  EXPECT_FALSE(reported.has_value());
   backend.hold();
   pass(minutes{1});
   backend.let_go(fault::kTooManyRequests);
-  EXPECT_FALSE(told.has_value()) << "the first may still be in the log";
+  EXPECT_FALSE(reported.has_value()) << "the first may still be in the log";
   backend.propose({server_itself(), kv::LeaseRevokeRequest{kLease}},
                   [](const rpc::Status&, const kv::StoreOutcome&) {});
-  ASSERT_TRUE(told.has_value());
-  EXPECT_EQ(told->left, 0);
+  ASSERT_TRUE(reported.has_value());
+  EXPECT_EQ(reported->left, 0);
 }
 
 TEST_F(LessorTest, AFailedRevocationIsRepeatedSoonEvenIfAnotherLeaseLastsLonger) {

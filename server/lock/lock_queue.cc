@@ -13,7 +13,7 @@ namespace quorate::server {
 namespace {
 
 // Time after which a read is repeated if the member was too busy.
-constexpr Duration kLooksWhenBusy = std::chrono::milliseconds{10};
+constexpr Duration kBusyRetryInterval = std::chrono::milliseconds{10};
 
 rpc::Status may_read_queue(const kv::Store& store, const ClientIdentity& who,
                            const std::string& prefix) {
@@ -24,7 +24,7 @@ rpc::Status may_read_queue(const kv::Store& store, const ClientIdentity& who,
 }  // namespace
 
 LockQueues::LockQueues(env::Executor& loop, Backend& backend)
-    : loop_(loop), backend_(backend), next_read_([this](Instant) { ask_again(); }) {}
+    : loop_(loop), backend_(backend), next_read_([this](Instant) { retry_reads(); }) {}
 
 // ---- Reading queues
 
@@ -40,13 +40,13 @@ void LockQueues::read(Freshness freshness, ContinuingStoreReader read) {
         return [this, freshness, read] {
           refused_.emplace_back(freshness, read);
           if (!next_read_.is_set()) {
-            loop_.set(next_read_, loop_.now() + kLooksWhenBusy);
+            loop_.set(next_read_, loop_.now() + kBusyRetryInterval);
           }
         };
       });
 }
 
-void LockQueues::ask_again() {
+void LockQueues::retry_reads() {
   for (auto& [freshness, read] : std::exchange(refused_, {})) {
     this->read(freshness, std::move(read));
   }
@@ -145,7 +145,7 @@ LockQueues::WaitNumber LockQueues::observe(std::string prefix, ClientIdentity wh
 
 void LockQueues::read_first_key(WaitNumber number, Freshness freshness) {
   Observer& observer = observers_.at(number);
-  observer.looking = true;
+  observer.is_reading = true;
   read(freshness, [this, number, prefix = observer.prefix, who = observer.who](
                       const rpc::Status& status, kv::Store* store) {
     const rpc::Status may = status.ok() ? may_read_queue(*store, who, prefix) : status;
@@ -158,7 +158,7 @@ void LockQueues::read_first_key(WaitNumber number, Freshness freshness) {
 void LockQueues::on_first_key(WaitNumber number, const QueueEnd& first) {
   loop_.assert_on_loop();
   const auto at = observers_.find(number);
-  if (at == observers_.end() || !at->second.looking) {
+  if (at == observers_.end() || !at->second.is_reading) {
     return;
   }
   Observer& observer = at->second;
@@ -168,7 +168,7 @@ void LockQueues::on_first_key(WaitNumber number, const QueueEnd& first) {
     end(first.status);
     return;
   }
-  observer.looking = false;
+  observer.is_reading = false;
   observer.first = first.pair ? std::string{first.pair->key.text()} : std::string{};
   if (first.pair && !report(observer, *first.pair, first.revision)) {
     forget(number);
@@ -178,7 +178,7 @@ void LockQueues::on_first_key(WaitNumber number, const QueueEnd& first) {
 // Passes a value to the observer, unless the observer has already received it. The same value can
 // come again when the queue is read again, for example after a change of the auth rules.
 bool LockQueues::report(Observer& observer, const kv::KeyValue& first, std::int64_t revision) {
-  return std::exchange(observer.told, first.mod_revision) == first.mod_revision ||
+  return std::exchange(observer.reported_revision, first.mod_revision) == first.mod_revision ||
          observer.on_value(first, revision);
 }
 
@@ -189,12 +189,12 @@ void LockQueues::applied(const kv::AppliedBatch& applied) {
   if (applied.auth_changed || applied.replaced) {
     read_all_first_keys();
   }
-  std::vector<std::pair<WaitNumber, const kv::ChangeEvent*>> heard;
+  std::vector<std::pair<WaitNumber, const kv::ChangeEvent*>> matches;
   for (const kv::ChangeEvent& event : applied.events) {
     affected_.find(event.kv.key.text(),
-                   [&](WaitNumber number) { heard.emplace_back(number, &event); });
+                   [&](WaitNumber number) { matches.emplace_back(number, &event); });
   }
-  for (const auto& [number, event] : heard) {
+  for (const auto& [number, event] : matches) {
     on_event(number, *event, applied.revision);
   }
   if (applied.replaced) {
@@ -211,7 +211,7 @@ void LockQueues::applied(const kv::AppliedBatch& applied) {
 void LockQueues::read_all_first_keys() {
   std::vector<WaitNumber> following;
   for (const auto& [number, observer] : observers_) {
-    if (!observer.looking) {
+    if (!observer.is_reading) {
       following.push_back(number);
     }
   }
@@ -233,7 +233,7 @@ void LockQueues::on_event(WaitNumber number, const kv::ChangeEvent& event, std::
   }
   Observer& observer = at->second;
   const std::string_view key = event.kv.key.text();
-  if (observer.looking || (!observer.first.empty() && key != observer.first)) {
+  if (observer.is_reading || (!observer.first.empty() && key != observer.first)) {
     return;
   }
   if (is_gone) {

@@ -70,9 +70,9 @@ class LockQueues {
     ClientIdentity who;
     OnValue on_value;
     EndCallback end;
-    bool looking = true;    // ignores events while the first key is being read
-    std::string first;      // the first key; empty if the queue is empty
-    std::int64_t told = 0;  // the mod revision of the last reported value
+    bool is_reading = true;              // ignores events while the first key is being read
+    std::string first;                   // the first key; empty if the queue is empty
+    std::int64_t reported_revision = 0;  // the mod revision of the last reported value
   };
   struct QueueEnd {
     rpc::Status status;
@@ -91,7 +91,7 @@ class LockQueues {
   void read_all_first_keys();
   void on_event(WaitNumber number, const kv::ChangeEvent& event, std::int64_t revision);
   static bool report(Observer& observer, const kv::KeyValue& first, std::int64_t revision);
-  void ask_again();
+  void retry_reads();
 
   env::Executor& loop_;
   Backend& backend_;

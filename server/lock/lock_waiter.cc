@@ -84,7 +84,7 @@ void LockWaiter::queued(const kv::TxnResponse& response, std::int64_t revision) 
 // call. The other call can no longer delete it, because a call deletes a key only if no other call
 // has changed the key since.
 void LockWaiter::take_over_key(const kv::KeyValue& found) {
-  if (over_) {
+  if (has_ended_) {
     return;
   }
   created_ = found.create_revision;
@@ -101,9 +101,9 @@ void LockWaiter::take_over_key(const kv::KeyValue& found) {
           return;
         }
         if (!std::get<kv::TxnResponse>(outcome.response).succeeded) {
-          if (!self->over_) {
-            self->queue();
-          }  // the key was changed or deleted
+          if (!self->has_ended_) {
+            self->queue();  // the key was changed or deleted
+          }
           return;
         }
         self->changed_ = outcome.revision;
@@ -118,7 +118,7 @@ void LockWaiter::take_over_key(const kv::KeyValue& found) {
 // Records that the key exists. Returns false if the client has left meanwhile.
 bool LockWaiter::take_key() {
   has_key_ = true;
-  return !over_;
+  return !has_ended_;
 }
 
 void LockWaiter::wait() {
@@ -133,7 +133,7 @@ void LockWaiter::wait() {
                        self->end(status, 0);
                      }
                    });
-  turn_ = over_ ? 0 : turn;
+  turn_ = has_ended_ ? 0 : turn;
 }
 
 void LockWaiter::check_own_key() {
@@ -146,10 +146,10 @@ void LockWaiter::check_own_key() {
       const kv::IndexedKey* key = store->keys().index().find(self->key_);
       // Another call with the same lease may have deleted the key and created it again. The key is
       // then at the end of the queue.
-      const bool there =
+      const bool exists =
           key != nullptr && key->is_live() && key->newest().create_revision == self->created_;
       end = refusal != kv::StoreRefusal::kNone ? status_of(refusal)
-            : there                            ? rpc::Status{}
+            : exists                           ? rpc::Status{}
                                                : status_of(self->options_.if_deleted);
     }
     const std::int64_t revision = end.ok() ? store->keys().revision() : 0;
@@ -160,7 +160,7 @@ void LockWaiter::check_own_key() {
 // Reports the result. After a failure, deletes the key, because other clients would wait for a key
 // that no client holds.
 void LockWaiter::end(const rpc::Status& status, std::int64_t revision) {
-  if (std::exchange(over_, true)) {
+  if (std::exchange(has_ended_, true)) {
     return;
   }
   if (!status.ok() && has_key_) {
@@ -170,7 +170,7 @@ void LockWaiter::end(const rpc::Status& status, std::int64_t revision) {
 }
 
 void LockWaiter::leave() {
-  if (std::exchange(over_, true)) {
+  if (std::exchange(has_ended_, true)) {
     return;
   }
   queues_.forget(turn_);

@@ -80,7 +80,7 @@ class LockWaiter : public std::enable_shared_from_this<LockWaiter> {
   bool found_ = false;        // another call had created the key
 
   bool has_key_ = false;
-  bool over_ = false;  // the result was reported, or the client has left
+  bool has_ended_ = false;  // the result was reported, or the client has left
   LockQueues::WaitNumber turn_ = 0;
 };
 

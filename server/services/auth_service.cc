@@ -65,22 +65,22 @@ AuthContext auth_context(ServiceContext& context, env::Worker& worker, const rpc
   return {context, worker, env::without_port(call.peer())};
 }
 
-// Calls `go_on` if the client has logged in, or if authentication is disabled. Hashing a password
+// Calls `proceed` if the client has logged in, or if authentication is disabled. Hashing a password
 // takes long, so anonymous clients must not be able to request it.
 template <class Response>
 void if_logged_in(ServiceContext& context, const std::shared_ptr<const ClientIdentity>& who,
-                  const rpc::TypedReply<Response>& answer, const std::function<void()>& go_on) {
+                  const rpc::TypedReply<Response>& answer, const std::function<void()>& proceed) {
   context.backend.read_store(
-      Freshness::kLocal, [who, answer, go_on](const rpc::Status& status, kv::Store* store) {
+      Freshness::kLocal, [who, answer, proceed](const rpc::Status& status, kv::Store* store) {
         if (!status.ok()) {
           answer(status);
           return;
         }
-        const bool nobody = who->user.empty();
-        const auto refusal =
-            nobody ? store->auth().check_administrator(who->caller()) : kv::StoreRefusal::kNone;
+        const bool is_anonymous = who->user.empty();
+        const auto refusal = is_anonymous ? store->auth().check_administrator(who->caller())
+                                          : kv::StoreRefusal::kNone;
         if (refusal == kv::StoreRefusal::kNone) {
-          go_on();
+          proceed();
         } else {
           answer(status_of(refusal));
         }
@@ -157,51 +157,51 @@ PasswordData find_password(const kv::Auth& auth, const std::string& name) {
   return {{}, user->password_hash, auth.revision()};
 }
 
-using Asked = std::shared_ptr<const pb::AuthenticateRequest>;
+using SharedLoginRequest = std::shared_ptr<const pb::AuthenticateRequest>;
 using AuthenticateAnswer = rpc::TypedReply<pb::AuthenticateResponse>;
 
-void compare_password(const AuthContext& with, const Asked& asked,
+void compare_password(const AuthContext& with, const SharedLoginRequest& login_request,
                       const AuthenticateAnswer& answer);
 
 // Proposes a new token. If the auth rules have changed since the password was compared, the
 // password may have changed, too. Then discards the token, and compares the password again.
-void issue_token(const AuthContext& with, const Asked& asked, std::int64_t auth_revision,
-                 const AuthenticateAnswer& answer) {
+void issue_token(const AuthContext& with, const SharedLoginRequest& login_request,
+                 std::int64_t auth_revision, const AuthenticateAnswer& answer) {
   const auto created = with.context.tokens.create(
-      asked->name(), auth_revision,
+      login_request->name(), auth_revision,
       hex_of_number(with.context.random()) + hex_of_number(with.context.random()));
   if (!created) {
     answer(status_of(fault::kCannotSign));
     return;
   }
   const std::string& token = *created;
-  const auto tell = response_callback(
+  const auto respond = response_callback(
       with.context, answer,
       [token](auto& response, const kv::StoreOutcome&) { response.set_token(token); });
   kv::Caller caller = server_itself();
   caller.auth_revision = auth_revision;
   // The members need not know a signed token, so it stays out of their logs.
   const std::string logged_token = with.context.tokens.are_signed() ? "" : token;
-  with.context.backend.propose({caller, kv::AuthenticateRequest{asked->name(), logged_token}},
-                               [with, asked, auth_revision, answer, tell](
-                                   const rpc::Status& status, const kv::StoreOutcome& outcome) {
-                                 if (!status.ok()) {
-                                   tell(status, outcome);
-                                   return;
-                                 }
-                                 with.context.backend.read_store(
-                                     Freshness::kLocal,
-                                     [=](const rpc::Status& seen, kv::Store* store) {
-                                       if (seen.ok() && store->auth().revision() != auth_revision) {
-                                         compare_password(with, asked, answer);
-                                       } else {
-                                         tell(seen, outcome);
-                                       }
-                                     });
-                               });
+  with.context.backend.propose(
+      {caller, kv::AuthenticateRequest{login_request->name(), logged_token}},
+      [with, login_request, auth_revision, answer, respond](const rpc::Status& status,
+                                                            const kv::StoreOutcome& outcome) {
+        if (!status.ok()) {
+          respond(status, outcome);
+          return;
+        }
+        with.context.backend.read_store(
+            Freshness::kLocal, [=](const rpc::Status& seen, kv::Store* store) {
+              if (seen.ok() && store->auth().revision() != auth_revision) {
+                compare_password(with, login_request, answer);
+              } else {
+                respond(seen, outcome);
+              }
+            });
+      });
 }
 
-void compare_password(const AuthContext& with, const Asked& asked,
+void compare_password(const AuthContext& with, const SharedLoginRequest& login_request,
                       const AuthenticateAnswer& answer) {
   with.context.backend.read_store(
       Freshness::kLinearizable, [=](const rpc::Status& status, kv::Store* store) {
@@ -209,7 +209,7 @@ void compare_password(const AuthContext& with, const Asked& asked,
           answer(status);
           return;
         }
-        const PasswordData found = find_password(store->auth(), asked->name());
+        const PasswordData found = find_password(store->auth(), login_request->name());
         if (!found.status.ok()) {
           answer(found.status);
           return;
@@ -218,8 +218,8 @@ void compare_password(const AuthContext& with, const Asked& asked,
           if (answer.over()) {
             return;  // the client has left, and other clients wait for the worker
           }
-          if (is_password(asked->password(), found.hash)) {
-            issue_token(with, asked, found.auth_revision, answer);
+          if (is_password(login_request->password(), found.hash)) {
+            issue_token(with, login_request, found.auth_revision, answer);
           } else {
             answer(status_of(kv::StoreRefusal::kAuthFailed));
           }
@@ -318,8 +318,8 @@ void role_get(ServiceContext& context, rpc::Call& call, const pb::AuthRoleGetReq
   answer_query(
       context, call, answer,
       [name](const kv::Auth& auth, const std::string& user) {
-        const kv::Auth::User* asks = auth.user(user);
-        return asks != nullptr && std::ranges::count(asks->roles, name) > 0;
+        const kv::Auth::User* calling_user = auth.user(user);
+        return calling_user != nullptr && std::ranges::count(calling_user->roles, name) > 0;
       },
       [name](pb::AuthRoleGetResponse& response, const kv::Auth& auth) {
         const kv::Auth::RolePermissions* role = auth.role(name);

@@ -64,12 +64,12 @@ void finish(ServiceContext& context, const std::shared_ptr<MembershipRequest>& r
                                    : std::nullopt);
     return;
   }
-  context.backend.raft_status([&context, request](const Result<Status>& standing) {
-    if (!standing) {
+  context.backend.raft_status([&context, request](const Result<Status>& raft_status) {
+    if (!raft_status) {
       request->answer(response_of(status_of(fault::kTimedOut)));
       return;
     }
-    const auto kept = std::make_shared<const Status>(*standing);
+    const auto kept = std::make_shared<const Status>(*raft_status);
     context.backend.read_store(
         Freshness::kLocal, [&context, request, kept](const rpc::Status& status, kv::Store* store) {
           request->answer(status.ok() ? response_of(status, members_of(*kept, store->settings(),
@@ -92,18 +92,18 @@ void apply_change(ServiceContext& context, const std::shared_ptr<MembershipReque
 
 void collect_leader_view(ServiceContext& context,
                          const std::shared_ptr<MembershipRequest>& request) {
-  context.backend.raft_status([&context, request](const Result<Status>& standing) {
-    if (!standing || standing->at.role != Role::kLeader) {
+  context.backend.raft_status([&context, request](const Result<Status>& raft_status) {
+    if (!raft_status || raft_status->at.role != Role::kLeader) {
       request->answer(std::nullopt);
       return;
     }
     LeaderView& with = request->leader_view;
     with.self = context.backend.self();
-    with.last = standing->at.last.index;
+    with.last = raft_status->at.last.index;
     with.is_strict = context.strict_reconfig_check;
     with.max_learners = context.limits.max_learners;
     with.reached_for = context.backend.reached_for();
-    for (const PeerStatus& peer : standing->peers) {
+    for (const PeerStatus& peer : raft_status->peers) {
       with.match[peer.id] = peer.match;
     }
     apply_change(context, request);
@@ -216,47 +216,47 @@ void member_promote(ServiceContext& context, rpc::Call& call,
 
 void member_list(ServiceContext& context, rpc::Call& call, const pb::MemberListRequest& message,
                  const rpc::TypedReply<pb::MemberListResponse>& answer) {
-  const bool asks = !context.anonymous_calls.are_permitted;
-  const auto who = asks ? identify(context, call, answer) : any_client();
+  const bool needs_login = !context.anonymous_calls.are_permitted;
+  const auto who = needs_login ? identify(context, call, answer) : any_client();
   if (!who) {
     return;
   }
   const auto freshness = message.linearizable() ? Freshness::kLinearizable : Freshness::kLocal;
-  read_store_as(context, freshness, who,
-                [&context, asks, answer](const rpc::Status& status, const ClientIdentity& now,
-                                         kv::Store* store) {
-                  if (!status.ok()) {
-                    answer(status);
-                    return;
-                  }
-                  const rpc::Status known =
-                      asks ? status_of(store->auth().check_user(now.caller())) : rpc::Status{};
-                  if (!known.ok()) {
-                    if (now.user.empty()) {
-                      context.anonymous_calls.on_refusal();
-                    }
-                    answer(known);
-                    return;
-                  }
-                  context.backend.raft_status([&context, answer](Result<Status> standing) {
-                    if (!standing) {
-                      answer(status_of(fault::kStoreFailed));
-                      return;
-                    }
-                    const auto kept = std::make_shared<const Status>(std::move(*standing));
-                    respond_from_store(
-                        context, Freshness::kLocal, any_client(), answer,
-                        [&context, kept](pb::MemberListResponse& response, const kv::Store& store,
-                                         const ClientIdentity&) {
-                          response.mutable_header()->clear_revision();
-                          for (pb::Member& member :
-                               members_of(*kept, store.settings(), context.peers_use_tls)) {
-                            *response.add_members() = std::move(member);
-                          }
-                          return rpc::Status{};
-                        });
-                  });
-                });
+  read_store_as(
+      context, freshness, who,
+      [&context, needs_login, answer](const rpc::Status& status, const ClientIdentity& now,
+                                      kv::Store* store) {
+        if (!status.ok()) {
+          answer(status);
+          return;
+        }
+        const rpc::Status known =
+            needs_login ? status_of(store->auth().check_user(now.caller())) : rpc::Status{};
+        if (!known.ok()) {
+          if (now.user.empty()) {
+            context.anonymous_calls.on_refusal();
+          }
+          answer(known);
+          return;
+        }
+        context.backend.raft_status([&context, answer](Result<Status> raft_status) {
+          if (!raft_status) {
+            answer(status_of(fault::kStoreFailed));
+            return;
+          }
+          const auto kept = std::make_shared<const Status>(std::move(*raft_status));
+          respond_from_store(context, Freshness::kLocal, any_client(), answer,
+                             [&context, kept](pb::MemberListResponse& response,
+                                              const kv::Store& store, const ClientIdentity&) {
+                               response.mutable_header()->clear_revision();
+                               for (pb::Member& member :
+                                    members_of(*kept, store.settings(), context.peers_use_tls)) {
+                                 *response.add_members() = std::move(member);
+                               }
+                               return rpc::Status{};
+                             });
+        });
+      });
 }
 
 // Begins a membership change on the leader. The leader first applies all committed commands, so

@@ -19,14 +19,14 @@ constexpr Duration kRevisionCheckInterval = std::chrono::minutes{5};
 constexpr int kChecksPerInterval = 10;
 
 // How often the CompactionCleaner looks for data that compactions have left behind.
-constexpr Duration kBetweenSweeps = std::chrono::seconds{10};
+constexpr Duration kSweepInterval = std::chrono::seconds{10};
 // The number of changes that the CompactionCleaner examines in one step. A step takes about a
 // millisecond. During the pause after it, the store does other work.
 constexpr std::size_t kStep = 500;
 constexpr Duration kPause = std::chrono::milliseconds{5};
 
 // The number of changes that a defragmentation examines between two batches. This takes a few ms.
-constexpr std::size_t kAtOnce = 4096;
+constexpr std::size_t kDefragmentBudget = 4096;
 
 }  // namespace
 
@@ -109,13 +109,13 @@ void AutoCompactor::add_revision(std::int64_t revision) {
 
 CompactionCleaner::CompactionCleaner(env::Executor& loop, Backend& backend)
     : loop_(loop), backend_(backend), next_([this](Instant now) { clean_step(now); }) {
-  loop_.post([this] { loop_.set(next_, loop_.now() + kBetweenSweeps); });
+  loop_.post([this] { loop_.set(next_, loop_.now() + kSweepInterval); });
 }
 
 // Removes some of the compacted data. This is also correct while commands are applied again after a
 // restart, because their outcomes do not depend on this data.
 void CompactionCleaner::clean_step(Instant now) {
-  loop_.set(next_, now + kBetweenSweeps);
+  loop_.set(next_, now + kSweepInterval);
   backend_.read_and_continue(
       Freshness::kImmediate, [this](const rpc::Status& status, kv::Store* store) {
         const auto more = status.ok() ? store->clean(kStep) : Result<bool>{false};
@@ -146,7 +146,7 @@ void Defragmenter::clean(StatusCallback done) {
       done(status);
       return;
     }
-    const auto more = store->clean(kAtOnce);
+    const auto more = store->clean(kDefragmentBudget);
     if (!more) {
       done(backend_.report_store_failure(more.error()));
       return;

@@ -27,7 +27,7 @@ struct ReportRequest {
   using Response = std::string;  // an encoded MemberReport
   static constexpr std::uint64_t kKind = kMemberReportRequest;
   static constexpr bool kRepeatable = true;
-  static constexpr Duration kPatience = std::chrono::seconds{2};
+  static constexpr Duration kReportTimeout = std::chrono::seconds{2};
   std::uint32_t max_age = 0;
 };
 void layout(auto& io, Is<ReportRequest> auto& v) { io("max_age", v.max_age); }
@@ -83,10 +83,10 @@ double in_seconds(Duration time) { return std::chrono::duration<double>{time}.co
 
 // Returns how many entries of the leader's log each peer lacks. Omits peers that have not answered
 // this leader yet, because their logs are unknown.
-std::map<std::uint64_t, std::uint64_t> lags_of(const Status& standing) {
+std::map<std::uint64_t, std::uint64_t> lags_of(const Status& raft_status) {
   std::map<std::uint64_t, std::uint64_t> lags;
-  const Index last = standing.at.last.index;
-  for (const PeerStatus& peer : standing.peers) {
+  const Index last = raft_status.at.last.index;
+  for (const PeerStatus& peer : raft_status.peers) {
     if (peer.match != Index{}) {
       lags[peer.id.value()] = last.value() - std::min(peer.match, last).value();
     }
@@ -201,9 +201,9 @@ void Console::start() {
   handle_forwarded_moves(context_);
   context_.backend.peers().handle<ReportRequest>(
       [this](NodeId /*from*/, const ReportRequest& request, const auto& respond) {
-        context_.backend.raft_status([this, request, respond](const Result<Status>& standing) {
-          loop_.run([this, request, respond, standing] {
-            respond(report(standing, request.max_age).SerializeAsString());
+        context_.backend.raft_status([this, request, respond](const Result<Status>& raft_status) {
+          loop_.run([this, request, respond, raft_status] {
+            respond(report(raft_status, request.max_age).SerializeAsString());
           });
         });
       });
@@ -245,12 +245,12 @@ void Console::begin_sample(Instant now) {
   values.set_write_p99(static_cast<float>(quantile_of(writes, 0.99)));
   values.set_sync_p50(static_cast<float>(quantile_of(syncs, 0.5)));
   values.set_sync_p99(static_cast<float>(quantile_of(syncs, 0.99)));
-  context_.backend.raft_status([this, now, values](const Result<Status>& standing) {
-    if (!standing || context_.backend.stats().store_is_full()) {
+  context_.backend.raft_status([this, now, values](const Result<Status>& raft_status) {
+    if (!raft_status || context_.backend.stats().store_is_full()) {
       return;  // the store would not answer, so the charts get a gap
     }
     TimedSample sample{now, values};
-    for (const auto& [peer, lag] : lags_of(*standing)) {
+    for (const auto& [peer, lag] : lags_of(*raft_status)) {
       sample.values.set_lag(std::max(sample.values.lag(), static_cast<float>(lag)));
     }
     context_.backend.read_store(Freshness::kImmediate,
@@ -279,7 +279,7 @@ void Console::finish_sample(const TimedSample& begun, std::uint64_t store_bytes)
 
 // ---- Reports
 
-Console::Report Console::report(const Result<Status>& standing, std::uint32_t max_age) const {
+Console::Report Console::report(const Result<Status>& raft_status, std::uint32_t max_age) const {
   loop_.assert_on_loop();
   const Instant now = loop_.now();
   Backend& backend = context_.backend;
@@ -290,9 +290,9 @@ Console::Report Console::report(const Result<Status>& standing, std::uint32_t ma
   own.set_term(backend.term().value());
   own.set_applied(backend.applied_index().value());
   own.set_disk_full(backend.stats().disk_is_full());
-  own.set_stopped(!standing || standing->at.stopped);
-  if (standing) {
-    const auto lags = lags_of(*standing);
+  own.set_stopped(!raft_status || raft_status->at.stopped);
+  if (raft_status) {
+    const auto lags = lags_of(*raft_status);
     own.mutable_lags()->insert(lags.begin(), lags.end());
   }
   for (const TimedSample& sample : samples_) {
@@ -353,13 +353,13 @@ void Console::overview(rpc::Call& call, std::uint32_t max_age,
     return;
   }
   const auto pending = std::make_shared<PendingOverview>(PendingOverview{answer, max_age});
-  context_.backend.raft_status([this, who, pending](const Result<Status>& standing) {
-    if (!standing) {
+  context_.backend.raft_status([this, who, pending](const Result<Status>& raft_status) {
+    if (!raft_status) {
       pending->answer(status_of(fault::kStoreFailed));
       return;
     }
-    const auto reader = [this, pending, standing](const rpc::Status& read,
-                                                  const ClientIdentity& now, kv::Store* store) {
+    const auto reader = [this, pending, raft_status](const rpc::Status& read,
+                                                     const ClientIdentity& now, kv::Store* store) {
       const rpc::Status known =
           read.ok() ? status_of(store->auth().check_user(now.caller())) : read;
       if (!known.ok()) {
@@ -368,7 +368,7 @@ void Console::overview(rpc::Call& call, std::uint32_t max_age,
       }
       describe_store(pending->response, *store);
       describe_caller(pending->response, store->auth(), now.caller());
-      auto members = members_of(*standing, store->settings(), context_.peers_use_tls);
+      auto members = members_of(*raft_status, store->settings(), context_.peers_use_tls);
       std::ranges::stable_sort(members, {}, &pb::Member::name);
       for (pb::Member& member : members) {
         *pending->response.add_members()->mutable_member() = std::move(member);

@@ -61,7 +61,7 @@ class Console {
 
   void begin_sample(Instant now);
   void finish_sample(const TimedSample& begun, std::uint64_t store_bytes);
-  [[nodiscard]] Report report(const Result<Status>& standing, std::uint32_t max_age) const;
+  [[nodiscard]] Report report(const Result<Status>& raft_status, std::uint32_t max_age) const;
   // Passes the member's report to `done`, or null if the member does not answer in time.
   void request_report(NodeId member, std::uint32_t max_age, std::function<void(Report*)> done);
   void overview(rpc::Call& call, std::uint32_t max_age,

@@ -66,8 +66,8 @@ struct SharedComparison {
   KeyComparison comparison QUORATE_GUARDED_BY(mutex);
 };
 
-void ask_members(Backend& backend, const KeyHash& ours, const std::vector<NodeId>& others,
-                 const OnAnswer& on_answer) {
+void request_hashes(Backend& backend, const KeyHash& ours, const std::vector<NodeId>& others,
+                    const OnAnswer& on_answer) {
   const auto shared = std::make_shared<SharedComparison>(others.size());
   for (const NodeId other : others) {
     backend.peers().ask(other, KeyHashRequest{ours.revision},
@@ -101,7 +101,7 @@ void compare_keys(Backend& backend, env::Worker& worker, const OnAnswer& on_answ
         on_answer({.different = {}, .is_alone = status.ok()}, kNoNode);
         return;
       }
-      ask_members(backend, ours, others, on_answer);
+      request_hashes(backend, ours, others, on_answer);
     });
   });
 }
@@ -140,14 +140,14 @@ CorruptionChecker::CorruptionChecker(env::Executor& loop, Backend& backend, env:
 // Starts a comparison if this member is the leader and the previous comparison has ended.
 void CorruptionChecker::check(Instant now) {
   loop_.set(next_, now + settings_.every);
-  if (backend_.leader() == backend_.self() && under_way_.expired()) {
+  if (backend_.leader() == backend_.self() && running_.expired()) {
     compare();
   }
 }
 
 void CorruptionChecker::compare() {
   const auto round = std::make_shared<const RunningComparison>();
-  under_way_ = round;
+  running_ = round;
   compare_keys(backend_, worker_, [this, round](const KeyComparison& /*so_far*/, NodeId different) {
     if (different != kNoNode) {
       raise(different);

@@ -55,7 +55,7 @@ struct KeyHashRequest {
   using Response = KeyHash;
   static constexpr std::uint64_t kKind = kKeyHashRequest;
   static constexpr bool kRepeatable = true;
-  static constexpr Duration kPatience = std::chrono::minutes{10};
+  static constexpr Duration kComparisonTimeout = std::chrono::minutes{10};
 
   std::int64_t revision = 0;
 };
@@ -85,7 +85,7 @@ class CorruptionChecker {
   env::Worker& worker_;
   const CorruptionCheckSettings settings_;
   env::CallbackTimer next_;
-  std::weak_ptr<const RunningComparison> under_way_;
+  std::weak_ptr<const RunningComparison> running_;
 };
 
 }  // namespace quorate::server

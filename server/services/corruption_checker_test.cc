@@ -51,9 +51,9 @@ class CorruptionCheckerTest : public ServiceTest {
   env::Worker other_worker{at_once};
   SteppedEnv env;
   env::Executor loop{env, "loop"};
-  std::vector<NodeId> told;
-  CorruptionChecker inspector{
-      loop, backend, worker, {hours{1}, [this](NodeId member) { told.push_back(member); }}};
+  std::vector<NodeId> reported;
+  CorruptionChecker checker{
+      loop, backend, worker, {hours{1}, [this](NodeId member) { reported.push_back(member); }}};
 };
 
 TEST_F(CorruptionCheckerTest, DifferentKeysRaiseTheAlarm) {
@@ -63,7 +63,7 @@ TEST_F(CorruptionCheckerTest, DifferentKeysRaiseTheAlarm) {
   put(backend, "v");
   put(other, "w");
   EXPECT_THAT(accused_after_an_hour(), ElementsAre(kOther.value()));
-  EXPECT_THAT(told, ElementsAre(kOther));
+  EXPECT_THAT(reported, ElementsAre(kOther));
 }
 
 TEST_F(CorruptionCheckerTest, AMemberThatHasCompactedRaisesNoAlarm) {

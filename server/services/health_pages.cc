@@ -86,25 +86,25 @@ void health(ServiceContext& context, const rpc::PageRequest& request, const rpc:
 
 using CheckCallback = std::function<void(const std::string& why)>;  // empty: the check has passed
 
-void check_corruption(ServiceContext& context, const CheckCallback& told) {
-  examine(context, "serializable=true&exclude=NOSPACE", told);
+void check_corruption(ServiceContext& context, const CheckCallback& callback) {
+  examine(context, "serializable=true&exclude=NOSPACE", callback);
 }
-void check_local_read(ServiceContext& context, const CheckCallback& told) {
-  examine(context, "serializable=true&exclude=NOSPACE&exclude=CORRUPT", told);
+void check_local_read(ServiceContext& context, const CheckCallback& callback) {
+  examine(context, "serializable=true&exclude=NOSPACE&exclude=CORRUPT", callback);
 }
-void check_confirmed_read(ServiceContext& context, const CheckCallback& told) {
-  examine(context, "exclude=NOSPACE&exclude=CORRUPT", told);
+void check_confirmed_read(ServiceContext& context, const CheckCallback& callback) {
+  examine(context, "exclude=NOSPACE&exclude=CORRUPT", callback);
 }
 // Checks whether this member is alive, that is, whether its store answers. A member also counts as
 // alive while the disk of its store is full or while it is fenced, because a restart would not
 // help.
-void check_life(ServiceContext& context, const CheckCallback& told) {
+void check_liveness(ServiceContext& context, const CheckCallback& callback) {
   const ServerStats& stats = context.backend.stats();
   if (stats.store_is_full() || stats.is_fenced()) {
-    told({});
+    callback({});
     return;
   }
-  check_local_read(context, told);
+  check_local_read(context, callback);
 }
 // Fails on a learner, so that a load balancer sends it no requests that it would refuse.
 void check_non_learner(ServiceContext& context, const CheckCallback& done) {
@@ -115,7 +115,7 @@ struct Check {
   const char* name;
   void (*examine)(ServiceContext&, const CheckCallback&);
 };
-constexpr std::array kLife{Check{"serializable_read", check_life}};
+constexpr std::array kLivenessChecks{Check{"serializable_read", check_liveness}};
 constexpr std::array kReadiness{
     Check{"data_corruption", check_corruption}, Check{"serializable_read", check_local_read},
     Check{"linearizable_read", check_confirmed_read}, Check{"non_learner", check_non_learner}};
@@ -202,7 +202,7 @@ void add_page(rpc::Router& router, ServiceContext& context, const char* path,
 
 void add_health_pages(rpc::Router& router, ServiceContext& context) {
   add_page(router, context, "/health", health);
-  add_checks(router, context, "/livez", kLife);
+  add_checks(router, context, "/livez", kLivenessChecks);
   add_checks(router, context, "/readyz", kReadiness);
   add_page(router, context, "/version", version);
 }

@@ -15,19 +15,19 @@ using Answered = std::function<void(const grpc_health::HealthCheckResponse&)>;
 // Checks whether this member can serve requests. If the disk of the store is full, does not read
 // the store, because it would not answer.
 void check(ServiceContext& context, const Answered& answered) {
-  const auto tell = [answered](bool serves) {
+  const auto respond = [answered](bool serves) {
     grpc_health::HealthCheckResponse response;
     response.set_status(serves ? grpc_health::HealthCheckResponse::SERVING
                                : grpc_health::HealthCheckResponse::NOT_SERVING);
     answered(response);
   };
   if (context.backend.stats().store_is_full()) {
-    tell(false);
+    respond(false);
     return;
   }
   context.backend.read_store(
       Freshness::kImmediate,
-      [tell](const rpc::Status& status, kv::Store* /*store*/) { tell(status.ok()); });
+      [respond](const rpc::Status& status, kv::Store* /*store*/) { respond(status.ok()); });
 }
 
 // Answers Health.Check. An empty service name means the server as a whole.

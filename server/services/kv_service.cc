@@ -291,14 +291,14 @@ void txn(ServiceContext& context, env::Worker* worker, rpc::Call& call,
 // Deletes the data that the compaction has made unnecessary, in small steps, and then answers.
 void clean_up(ServiceContext& context, const pb::CompactionResponse& response,
               const rpc::TypedReply<pb::CompactionResponse>& answer) {
-  constexpr std::size_t kAtATime = 1000;
+  constexpr std::size_t kChangesPerStep = 1000;
   context.backend.read_store(
       Freshness::kLocal, [&context, response, answer](const rpc::Status& status, kv::Store* store) {
         if (!status.ok()) {
           answer(status);
           return;
         }
-        const auto more = store->clean(kAtATime);
+        const auto more = store->clean(kChangesPerStep);
         if (!more) {
           answer(context.backend.report_store_failure(more.error()));
           return;

@@ -14,11 +14,11 @@ namespace {
 // Requests the remaining TTL of a lease from the leader, because other members do not know it. If
 // `renews` is set, the leader first renews the lease.
 void ask_leader(ServiceContext& context, std::int64_t id, bool renews,
-                std::function<void(const rpc::Status& status, LeaseTtl time)> told) {
+                std::function<void(const rpc::Status& status, LeaseTtl time)> callback) {
   context.backend.peers().ask_leader(
       kStoreGroup, LeaseRequest{id, renews},
-      [told = std::move(told)](const Outcome& outcome, const LeaseTtl& time) {
-        told(status_of(outcome), time);
+      [callback = std::move(callback)](const Outcome& outcome, const LeaseTtl& time) {
+        callback(status_of(outcome), time);
       });
 }
 
@@ -228,14 +228,14 @@ class KeepAlive final
 }  // namespace
 
 std::int64_t shortest_lease(Duration election_timeout) {
-  constexpr std::int64_t kLeast = 2;
-  return std::max(kLeast,
+  constexpr std::int64_t kMinTtl = 2;
+  return std::max(kMinTtl,
                   std::chrono::ceil<std::chrono::seconds>(election_timeout * 3 / 2).count());
 }
 
 void handle_lease_requests(PeerRequests& peers, Lessor& lessor) {
   peers.handle<LeaseRequest>(
-      [&lessor](NodeId /*from*/, const LeaseRequest& request, const Lessor::Told& respond) {
+      [&lessor](NodeId /*from*/, const LeaseRequest& request, const Lessor::TtlCallback& respond) {
         if (request.renews) {
           lessor.renew(request.id, respond);
         } else {

@@ -416,9 +416,9 @@ TEST_F(LockServicesTest, TheLeaderIsReadWithTheCurrentAuthRules) {
   backend.before_looking([this] { change_rules(); });
   v3electionpb::LeaderRequest request;
   request.set_name("E");
-  const auto told =
+  const auto reported =
       call<v3electionpb::LeaderResponse>("/v3electionpb.Election/Leader", request, "t");
-  EXPECT_EQ(told.status, (rpc::Status{rpc::Code::kUnknown, "election: no leader"}));
+  EXPECT_EQ(reported.status, (rpc::Status{rpc::Code::kUnknown, "election: no leader"}));
 }
 
 TEST_F(LockServicesTest, AnObserverReceivesEveryProclamationOfTheLeader) {

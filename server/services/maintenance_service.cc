@@ -23,9 +23,9 @@ std::string text_of(const kv::Alarm& alarm) {
                      pb::AlarmType_Name(type_of(alarm.kind)));
 }
 
-rpc::Status fill_status(const ServiceContext& context, const Status& standing,
+rpc::Status fill_status(const ServiceContext& context, const Status& raft_status,
                         const kv::Store& store, pb::StatusResponse& response) {
-  const BasicStatus& at = standing.at;
+  const BasicStatus& at = raft_status.at;
   response.set_version(context.version);
   const kv::ClusterSettings& settings = store.settings();
   if (settings.cluster_version().major != 0) {
@@ -67,12 +67,12 @@ void status(ServiceContext& context, rpc::Call& call, const pb::StatusRequest& /
   if (!who) {
     return;
   }
-  context.backend.raft_status([&context, who, answer](Result<Status> standing) {
-    if (!standing) {
+  context.backend.raft_status([&context, who, answer](Result<Status> raft_status) {
+    if (!raft_status) {
       answer(status_of(fault::kStoreFailed));
       return;
     }
-    const auto kept = std::make_shared<const Status>(std::move(*standing));
+    const auto kept = std::make_shared<const Status>(std::move(*raft_status));
     respond_from_store(context, Freshness::kImmediate, who, answer,
                        [&context, kept](pb::StatusResponse& response, const kv::Store& store,
                                         const ClientIdentity& now) {
@@ -198,18 +198,21 @@ void send_hash(ServiceContext& context, env::Worker& worker, kv::Store& store,
 
 void hash_kv(ServiceContext& context, env::Worker& worker, rpc::Call& call,
              const pb::HashKVRequest& message, const rpc::TypedReply<pb::HashKVResponse>& answer) {
-  const std::int64_t asked = message.revision();
-  run_as_administrator(context, call, answer, [&context, &worker, answer, asked](kv::Store& store) {
-    if (const auto refusal = store.check_hashable(asked); refusal != kv::StoreRefusal::kNone) {
-      answer(status_of(refusal));
-      return;
-    }
-    send_hash(context, worker, store, answer, [&worker, asked](const auto& view, auto& response) {
-      response.set_compact_revision(view.compacted);
-      response.set_hash_revision(asked > 0 ? asked : view.revision);
-      return kv::hash_at(view, response.hash_revision(), worker.ending());
-    });
-  });
+  const std::int64_t requested = message.revision();
+  run_as_administrator(
+      context, call, answer, [&context, &worker, answer, requested](kv::Store& store) {
+        if (const auto refusal = store.check_hashable(requested);
+            refusal != kv::StoreRefusal::kNone) {
+          answer(status_of(refusal));
+          return;
+        }
+        send_hash(context, worker, store, answer,
+                  [&worker, requested](const auto& view, auto& response) {
+                    response.set_compact_revision(view.compacted);
+                    response.set_hash_revision(requested > 0 ? requested : view.revision);
+                    return kv::hash_at(view, response.hash_revision(), worker.ending());
+                  });
+      });
 }
 
 void hash_all(ServiceContext& context, env::Worker& worker, rpc::Call& call,
@@ -226,12 +229,13 @@ void hash_all(ServiceContext& context, env::Worker& worker, rpc::Call& call,
 void move_leadership(ServiceContext& context, NodeId target,
                      std::function<void(const rpc::Status&)> done) {
   Backend& backend = context.backend;
-  backend.raft_status([&backend, target, done = std::move(done)](const Result<Status>& standing) {
-    if (!standing || standing->at.role != Role::kLeader) {
+  backend.raft_status([&backend, target,
+                       done = std::move(done)](const Result<Status>& raft_status) {
+    if (!raft_status || raft_status->at.role != Role::kLeader) {
       done(status_of(fault::kNotLeader));
       return;
     }
-    const auto& voters = standing->configuration.voters;
+    const auto& voters = raft_status->configuration.voters;
     if (std::ranges::find(voters, target) == voters.end()) {
       done(status_of(fault::kBadTransferee));
       return;
@@ -240,7 +244,7 @@ void move_leadership(ServiceContext& context, NodeId target,
       done({});
       return;
     }
-    backend.transfer(target, [&backend, done, term = standing->at.term](const Outcome& outcome) {
+    backend.transfer(target, [&backend, done, term = raft_status->at.term](const Outcome& outcome) {
       if (!outcome.done()) {
         done(status_of(fault::kTransferTimedOut));
         return;

@@ -30,19 +30,19 @@ void add_info(PrometheusWriter& text, const char* name, const char* help,
   text.add(1, labels);
 }
 
-void add_member(PrometheusWriter& text, const ServiceContext& context, const Status& standing) {
+void add_member(PrometheusWriter& text, const ServiceContext& context, const Status& raft_status) {
   text.gauge("etcd_server_has_leader", "1 if this member knows a leader.",
-             !standing.at.stopped && standing.at.leader != kNoNode);
+             !raft_status.at.stopped && raft_status.at.leader != kNoNode);
   text.gauge("etcd_server_is_leader", "1 if this member is the leader.",
-             !standing.at.stopped && standing.at.role == Role::kLeader);
+             !raft_status.at.stopped && raft_status.at.role == Role::kLeader);
   text.gauge("etcd_server_is_learner", "1 if this member is a learner.",
              context.backend.is_learner());
   text.counter("etcd_server_leader_changes_seen_total", "Leader changes that this member has seen.",
                context.backend.leader_changes());
   text.counter("etcd_server_proposals_committed_total", "The commit index.",
-               standing.at.committed.value());
+               raft_status.at.committed.value());
   text.counter("etcd_server_proposals_applied_total", "The applied index.",
-               standing.at.applied.value());
+               raft_status.at.applied.value());
   text.gauge("etcd_server_proposals_pending", "Commands without a result yet.",
              context.backend.pending());
   add_info(text, "etcd_server_id", "The id of this member.",
@@ -149,7 +149,7 @@ struct StoreValues {
   kv::Tally tally;
 };
 
-StoreValues look_at(const kv::Store& store) {
+StoreValues store_values_of(const kv::Store& store) {
   const kv::Keyspace& keys = store.keys();
   const kv::ClusterSettings& settings = store.settings();
   return {
@@ -257,10 +257,10 @@ void add_calls(PrometheusWriter& text, const rpc::Router& router,
                sum(router, &MethodCounts::bytes_sent));
   text.begin("etcd_server_client_requests_total", MetricKind::kCounter,
              "Calls by the client's API version.");
-  for (const auto& [who, count] : versions) {
-    text.add(
-        static_cast<double>(count),
-        fmt::format("{},{}", label("client_api_version", who.second), label("type", who.first)));
+  for (const auto& [type_and_version, count] : versions) {
+    text.add(static_cast<double>(count),
+             fmt::format("{},{}", label("client_api_version", type_and_version.second),
+                         label("type", type_and_version.first)));
   }
 }
 
@@ -328,12 +328,12 @@ double open_files() {
   return error ? 0 : static_cast<double>(std::distance(begin(files), end(files)) - 1);
 }
 
-double most_files() {
+double max_open_files() {
   rlimit limit{};
   return ::getrlimit(RLIMIT_NOFILE, &limit) == 0 ? static_cast<double>(limit.rlim_cur) : 0;
 }
 
-double most_memory() {
+double max_virtual_memory() {
   rlimit limit{};
   return ::getrlimit(RLIMIT_AS, &limit) == 0 ? static_cast<double>(limit.rlim_cur) : 0;
 }
@@ -350,17 +350,17 @@ double cpu_seconds() {
 void add_process(PrometheusWriter& text) {
   const ProcessValues now = read_process_values();
   const double open = open_files();
-  const double most = most_files();
+  const double file_limit = max_open_files();
   text.counter("process_cpu_seconds_total", "User and system CPU time in seconds.", cpu_seconds());
   text.gauge("process_resident_memory_bytes", "Resident memory in bytes.", now.resident_bytes);
   text.gauge("process_virtual_memory_bytes", "Virtual memory in bytes.", now.virtual_bytes);
   text.gauge("process_virtual_memory_max_bytes", "Limit of virtual memory in bytes.",
-             most_memory());
+             max_virtual_memory());
   text.gauge("process_start_time_seconds", "Start time in seconds since 1970.", now.started);
   text.gauge("process_open_fds", "Open file descriptors.", open);
-  text.gauge("process_max_fds", "Limit of open file descriptors.", most);
+  text.gauge("process_max_fds", "Limit of open file descriptors.", file_limit);
   text.gauge("os_fd_used", "Open file descriptors.", open);
-  text.gauge("os_fd_limit", "Limit of open file descriptors.", most);
+  text.gauge("os_fd_limit", "Limit of open file descriptors.", file_limit);
 }
 
 // ---- The page
@@ -377,10 +377,10 @@ struct Sources {
   std::shared_ptr<bool> running = std::make_shared<bool>();
 };
 
-std::string write_page(const Sources& from, const Status& standing,
+std::string write_page(const Sources& from, const Status& raft_status,
                        const std::optional<StoreValues>& stored) {
   PrometheusWriter text;
-  add_member(text, from.context, standing);
+  add_member(text, from.context, raft_status);
   if (stored) {
     add_store(text, *stored);
   }
@@ -397,9 +397,9 @@ std::string write_page(const Sources& from, const Status& standing,
 }
 
 // Adds the values of the process on the worker, because reading files in /proc may block.
-void show_page(const Sources& from, const rpc::Reply& reply, const Status& standing,
+void show_page(const Sources& from, const rpc::Reply& reply, const Status& raft_status,
                const std::optional<StoreValues>& stored) {
-  from.worker.run([reply, text = write_page(from, standing, stored)] {
+  from.worker.run([reply, text = write_page(from, raft_status, stored)] {
     PrometheusWriter process;
     add_process(process);
     reply.send_page({200, "text/plain; version=0.0.4; charset=utf-8", text + process.take()});
@@ -418,20 +418,20 @@ void show(const Sources& from, const rpc::Reply& reply) {
     show_error(reply, "too many requests for this page are running; try again later\n");
     return;
   }
-  from.context.backend.raft_status([from, reply](Result<Status> standing) {
-    if (!standing) {
-      show_error(reply, standing.error().message);
+  from.context.backend.raft_status([from, reply](Result<Status> raft_status) {
+    if (!raft_status) {
+      show_error(reply, raft_status.error().message);
       return;
     }
     const ServerStats& stats = from.context.backend.stats();
     if (stats.store_is_full() || stats.is_fenced()) {
-      show_page(from, reply, *standing, {});
+      show_page(from, reply, *raft_status, {});
       return;
     }
     from.context.backend.read_and_continue(
-        Freshness::kImmediate, [from, reply, known = std::move(*standing)](
+        Freshness::kImmediate, [from, reply, known = std::move(*raft_status)](
                                    const rpc::Status& status, const kv::Store* store) {
-          const auto stored = status.ok() ? std::optional{look_at(*store)} : std::nullopt;
+          const auto stored = status.ok() ? std::optional{store_values_of(*store)} : std::nullopt;
           return [from, reply, known, status, stored] {
             if (stored) {
               show_page(from, reply, known, stored);

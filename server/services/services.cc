@@ -42,7 +42,8 @@ Services::Services(env::Env& env, env::Executor& loop, Backend& backend,
     compactor_ = std::make_unique<AutoCompactor>(loop, backend, settings.retention);
   }
   if (settings.inspection.every > Duration{0}) {
-    inspector_ = std::make_unique<CorruptionChecker>(loop, backend, hashes_, settings.inspection);
+    corruption_checker_ =
+        std::make_unique<CorruptionChecker>(loop, backend, hashes_, settings.inspection);
   }
 }
 
@@ -122,21 +123,21 @@ void Services::applied(kv::AppliedBatch& applied) {
   const bool replaced = applied.replaced;
   const bool is_awaited = queues_.wants_events();
   if (is_awaited || applied.auth_changed || !applied.leases.empty() || !applied.tokens.empty()) {
-    kv::AppliedBatch told;
-    told.revision = applied.revision;
-    told.auth_revision = applied.auth_revision;
-    told.auth_enabled = applied.auth_enabled;
-    told.auth_changed = applied.auth_changed;
-    told.replaced = replaced;
-    told.leases = std::move(applied.leases);
-    told.tokens = std::move(applied.tokens);
+    kv::AppliedBatch notice;
+    notice.revision = applied.revision;
+    notice.auth_revision = applied.auth_revision;
+    notice.auth_enabled = applied.auth_enabled;
+    notice.auth_changed = applied.auth_changed;
+    notice.replaced = replaced;
+    notice.leases = std::move(applied.leases);
+    notice.tokens = std::move(applied.tokens);
     if (is_awaited) {
-      told.events = applied.events;
+      notice.events = applied.events;
     }
-    loop_.post([this, told = std::move(told)] {
-      tokens_.applied(told);
-      lessor_.applied(told);
-      queues_.applied(told);
+    loop_.post([this, notice = std::move(notice)] {
+      tokens_.applied(notice);
+      lessor_.applied(notice);
+      queues_.applied(notice);
     });
   }
   hub_.applied(applied);

@@ -155,8 +155,8 @@ class Services final : public kv::ApplyListener {
   kv::Store* store_ = nullptr;
   const bool measures_calls_;
   CallTimes call_times_;
-  std::unique_ptr<AutoCompactor> compactor_;      // null without automatic compaction
-  std::unique_ptr<CorruptionChecker> inspector_;  // null without regular comparisons
+  std::unique_ptr<AutoCompactor> compactor_;               // null without automatic compaction
+  std::unique_ptr<CorruptionChecker> corruption_checker_;  // null without regular comparisons
 };
 
 }  // namespace quorate::server

@@ -71,14 +71,14 @@ void SnapshotStreams::work() {
   mailbox_.take(arrived_);
   std::move(arrived_.begin(), arrived_.end(), std::back_inserter(streams_));
   arrived_.clear();
-  bool on = false;
+  bool has_progress = false;
   std::erase_if(streams_, [&](const std::unique_ptr<SnapshotStream>& stream) {
-    const StreamProgress went = turn(*stream);
-    on = on || went == StreamProgress::kOn;
-    return went == StreamProgress::kOver;
+    const StreamProgress progress = turn(*stream);
+    has_progress = has_progress || progress == StreamProgress::kOn;
+    return progress == StreamProgress::kOver;
   });
   const Instant now = env_.now();
-  actor_->alarm(streams_.empty() ? kNever : on ? now : now + kSlowClientPause);
+  actor_->alarm(streams_.empty() ? kNever : has_progress ? now : now + kSlowClientPause);
 }
 
 SnapshotStreams::StreamProgress SnapshotStreams::turn(SnapshotStream& stream) {

@@ -301,19 +301,19 @@ namespace {
 // Loads all values whose keys begin with `space`.
 template <class Map>
 Result<void> load_space(const EngineReader& engine, char space, const char* what, Map& into) {
-  std::string wrong;
+  std::string failure;
   auto scanned = engine.scan(std::string(1, space), std::string(1, static_cast<char>(space + 1)),
                              [&](std::string_view key, std::string_view value) {
                                wire::Decoder in{value, "auth"};
                                in(what, into[std::string{key.substr(1)}]);
                                in.expect_end();
-                               wrong = in.failed() ? in.error().message : std::string{};
-                               return wrong.empty();
+                               failure = in.failed() ? in.error().message : std::string{};
+                               return failure.empty();
                              });
   if (!scanned) {
     return scanned;
   }
-  return wrong.empty() ? Result<void>{} : corrupt(wrong);
+  return failure.empty() ? Result<void>{} : corrupt(failure);
 }
 
 }  // namespace

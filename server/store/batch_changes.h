@@ -30,7 +30,7 @@ class BatchChanges {
   [[nodiscard]] const Bytes* find(Revision revision) const {
     const auto at =
         std::lower_bound(records_.begin(), records_.end(), revision,
-                         [](const auto& record, Revision sought) { return record.first < sought; });
+                         [](const auto& record, Revision target) { return record.first < target; });
     return at != records_.end() && at->first == revision ? &at->second : nullptr;
   }
   [[nodiscard]] std::size_t changes() const { return records_.size(); }

@@ -28,11 +28,11 @@ Revision OperationExecutor::next() {
 Result<PutResponse> OperationExecutor::put(const PutRequest& request) {
   ++keys_.tally().puts;
   IndexedKey* known = keys_.index().find(request.key);
-  const bool there = known != nullptr && known->is_live();
-  QUORATE_ASSERT(there || (!request.ignore_value && !request.ignore_lease));
+  const bool exists = known != nullptr && known->is_live();
+  QUORATE_ASSERT(exists || (!request.ignore_value && !request.ignore_lease));
   PutResponse response;
   KeyValue old;
-  if (there && (request.prev_kv || request.ignore_value)) {
+  if (exists && (request.prev_kv || request.ignore_value)) {
     auto read = keys_.pair(known->newest().revision());
     if (!read) {
       return read.error();
@@ -41,8 +41,8 @@ Result<PutResponse> OperationExecutor::put(const PutRequest& request) {
   }
   const ChangeInfo* before = known != nullptr ? known->at(begun_at_) : nullptr;
   const Change change{.previous = before != nullptr ? before->revision() : Revision{},
-                      .create_revision = there ? known->newest().create_revision : begun_at_ + 1,
-                      .version = there ? known->newest().version + 1 : 1,
+                      .create_revision = exists ? known->newest().create_revision : begun_at_ + 1,
+                      .version = exists ? known->newest().version + 1 : 1,
                       .lease = request.ignore_lease ? known->lease() : request.lease,
                       .key = request.key,
                       .value = request.ignore_value ? old.value.text() : request.value};
@@ -51,7 +51,7 @@ Result<PutResponse> OperationExecutor::put(const PutRequest& request) {
   add_event(change, revision, record);
   leases_.attach(keys_.change(known, revision, change, std::move(record)), change.lease);
   response.revision = revision.main;
-  if (there && request.prev_kv) {
+  if (exists && request.prev_kv) {
     response.previous = std::move(old);
   }
   return response;
@@ -59,15 +59,15 @@ Result<PutResponse> OperationExecutor::put(const PutRequest& request) {
 
 Result<DeleteRangeResponse> OperationExecutor::delete_range(const DeleteRangeRequest& request) {
   ++keys_.tally().deletes;
-  std::vector<IndexedKey*> doomed;
+  std::vector<IndexedKey*> to_delete;
   keys_.index().scan({request.key, request.range_end}, [&](IndexedKey& key) {
     if (key.is_live()) {
-      doomed.push_back(&key);
+      to_delete.push_back(&key);
     }
     return true;
   });
   DeleteRangeResponse response;
-  for (IndexedKey* key : doomed) {
+  for (IndexedKey* key : to_delete) {
     if (request.prev_kv) {
       auto old = keys_.pair(key->newest().revision());
       if (!old) {
@@ -86,7 +86,7 @@ Result<DeleteRangeResponse> OperationExecutor::delete_range(const DeleteRangeReq
     leases_.attach(*key, 0);
     keys_.change(key, revision, change, std::move(record));
   }
-  response.deleted = static_cast<std::int64_t>(doomed.size());
+  response.deleted = static_cast<std::int64_t>(to_delete.size());
   response.revision = revision();
   return response;
 }
@@ -201,7 +201,7 @@ class CommandExecutor {
       refusal = StoreRefusal::kLeaseNotFound;
     }
     if (refusal == StoreRefusal::kNone && (request.ignore_value || request.ignore_lease) &&
-        !is_there(state_.keys, request.key)) {
+        !key_exists(state_.keys, request.key)) {
       refusal = StoreRefusal::kKeyNotFound;
     }
     return refusal != StoreRefusal::kNone ? Result<StoreOutcome>{refused(refusal)}

@@ -39,31 +39,31 @@ Result<bool> clean(Keyspace& keys, StorageEngine& engine, std::size_t budget) {
   QUORATE_ASSERT(!keys.is_clean());
   EngineBatch batch;
   Revision reached{keys.compacted(), 0};
-  std::size_t looked_at = 0;
+  std::size_t examined = 0;
   bool more = false;
-  std::optional<Error> wrong;
+  std::optional<Error> failure;
   const auto scanned =
       engine.scan(change_key(keys.cleaned()), change_key({keys.compacted() + 1, 0}),
                   [&](std::string_view key, std::string_view record) {
                     const auto stored = decode_stored_change(key, record);
                     if (!stored) {
-                      wrong = stored.error();
+                      failure = stored.error();
                       return false;
                     }
                     const auto& [revision, change] = *stored;
                     // A step must not end at the first change of the compacted revision, because
                     // this position means that cleaning is complete.
-                    if (looked_at >= budget && looked_at > 0 && revision != reached) {
+                    if (examined >= budget && examined > 0 && revision != reached) {
                       more = true;
                       reached = revision;
                       return false;
                     }
-                    ++looked_at;
+                    ++examined;
                     remove_obsolete(keys, revision, change, batch);
                     return true;
                   });
-  if (!scanned || wrong) {
-    return scanned ? *wrong : scanned.error();
+  if (!scanned || failure) {
+    return scanned ? *failure : scanned.error();
   }
   const std::size_t removed = batch.operations().size();
   std::string number;

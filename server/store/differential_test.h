@@ -229,14 +229,14 @@ class DifferentialTest final : public ApplyListener {
 
   void applied(AppliedBatch& applied) override {
     if (applied.replaced) {
-      told_.clear();
+      reported_.clear();
       for (const ReferenceStore::RecordedChange& each : reference_.all) {
-        told_.push_back(reference_.event_of(each));
+        reported_.push_back(reference_.event_of(each));
       }
     }
     for (ChangeEvent& event : applied.events) {
       ++tally_.events;
-      told_.push_back(std::move(event));
+      reported_.push_back(std::move(event));
     }
   }
 
@@ -257,7 +257,7 @@ class DifferentialTest final : public ApplyListener {
     }
     catch_up(log_.size() - encoded.size());
     EXPECT_EQ(store_->keys().bytes(), reference_.bytes());
-    compare_told();
+    compare_events();
   }
 
   // Executes the log from position `from` on. The outcomes must be the same as the first time.
@@ -276,10 +276,10 @@ class DifferentialTest final : public ApplyListener {
   }
 
   // The store must have reported every change once and in order.
-  void compare_told() {
-    ASSERT_EQ(told_.size(), reference_.all.size());
-    for (std::size_t i = 0; i < told_.size(); ++i) {
-      ASSERT_EQ(told_[i], reference_.event_of(reference_.all[i])) << i;
+  void compare_events() {
+    ASSERT_EQ(reported_.size(), reference_.all.size());
+    for (std::size_t i = 0; i < reported_.size(); ++i) {
+      ASSERT_EQ(reported_[i], reference_.event_of(reference_.all[i])) << i;
     }
   }
 
@@ -302,7 +302,7 @@ class DifferentialTest final : public ApplyListener {
     request.max_changes = 1 + requests_.random.below(20);
     const auto snapshot = store_->view();
     const std::vector<ChangeEvent> expected = reference_.events(request);
-    std::vector<ChangeEvent> told;
+    std::vector<ChangeEvent> reported;
     for (bool done = false; !done;) {
       const auto chunk = read_history(snapshot.value(), request);
       ASSERT_TRUE(chunk.ok());
@@ -310,12 +310,12 @@ class DifferentialTest final : public ApplyListener {
       if (chunk.value().compacted) {
         return;
       }
-      told.insert(told.end(), chunk.value().events.begin(), chunk.value().events.end());
+      reported.insert(reported.end(), chunk.value().events.begin(), chunk.value().events.end());
       ASSERT_EQ(chunk.value().next.sub, 0U);
       request.from = chunk.value().next;
       done = chunk.value().done;
     }
-    ASSERT_EQ(told, expected);
+    ASSERT_EQ(reported, expected);
   }
 
   void clean() {
@@ -338,14 +338,14 @@ class DifferentialTest final : public ApplyListener {
   void resume(const std::string& position) {
     const std::size_t from = position.empty() ? 0 : std::stoull(position);
     tally_.replayed += static_cast<int>(log_.size() - from);
-    told_.clear();
+    reported_.clear();
     for (const ReferenceStore::RecordedChange& each : reference_.all) {
       if (each.revision.main <= store_->keys().revision()) {
-        told_.push_back(reference_.event_of(each));
+        reported_.push_back(reference_.event_of(each));
       }
     }
     catch_up(from);
-    compare_told();
+    compare_events();
   }
 
   // Restores a snapshot in another store, and continues with that store.
@@ -381,7 +381,7 @@ class DifferentialTest final : public ApplyListener {
   ReferenceStore reference_;
   std::deque<std::string> log_;
   std::deque<StoreOutcome> answers_;
-  std::vector<ChangeEvent> told_;
+  std::vector<ChangeEvent> reported_;
   Tally tally_;
 };
 

@@ -49,26 +49,26 @@ void KeyIndexBuilder::add(std::string_view key, const ChangeInfo& info, std::int
 void KeyIndexBuilder::sort(std::span<Item> items, std::size_t depth, int rounds) {
   const auto by_part = [](const Item& a, const Item& b) { return a.part < b.part; };
   const auto by_key = [](const Item& a, const Item& b) { return comes_before(*a.key, *b.key); };
-  bool alike = true;
+  bool all_equal = true;
   bool ended = false;  // a key has no bytes after this part
   do {
     for (Item& item : items) {
       item.part = part_of(item.key->key(), depth);
-      alike = alike && item.part == items.front().part;
+      all_equal = all_equal && item.part == items.front().part;
       ended = ended || item.key->key().size() < depth + sizeof item.part;
     }
     depth += sizeof(Item::part);
-  } while (alike && !ended && items.size() > 1);
-  if (!alike) {
+  } while (all_equal && !ended && items.size() > 1);
+  if (!all_equal) {
     std::sort(items.begin(), items.end(), by_part);
   }
   for (auto from = items.begin(); from != items.end();) {
     const auto to = std::find_if(
         from, items.end(), [part = from->part](const Item& item) { return item.part != part; });
     if (to - from > 1) {
-      const bool go_on = std::all_of(
+      const bool can_continue = std::all_of(
           from, to, [depth](const Item& item) { return item.key->key().size() >= depth; });
-      if (go_on && rounds < kMostRounds) {
+      if (can_continue && rounds < kMostRounds) {
         sort({from, to}, depth, rounds + 1);
       } else {
         std::sort(from, to, by_key);
@@ -81,14 +81,14 @@ void KeyIndexBuilder::sort(std::span<Item> items, std::size_t depth, int rounds)
 // Prefetches the next keys, because keys that are neighbours after sorting can be far apart in
 // memory. Loads first the key itself, and later its slot in the hash table.
 void KeyIndexBuilder::prefetch_next(const KeyIndex& index, std::size_t at) const {
-  constexpr std::size_t kNear = 8;
-  if (at + 2 * kNear < items_.size()) {
-    const IndexedKey* later = items_[at + 2 * kNear].key;
+  constexpr std::size_t kPrefetchDistance = 8;
+  if (at + 2 * kPrefetchDistance < items_.size()) {
+    const IndexedKey* later = items_[at + 2 * kPrefetchDistance].key;
     __builtin_prefetch(later);
     __builtin_prefetch(later + 1);  // the bytes of the key
   }
-  if (at + kNear < items_.size()) {
-    index.by_name_.prefetch(*items_[at + kNear].key);
+  if (at + kPrefetchDistance < items_.size()) {
+    index.by_name_.prefetch(*items_[at + kPrefetchDistance].key);
   }
 }
 

@@ -99,13 +99,13 @@ Result<void> Keyspace::load(Leases& leases) {
 }
 
 Result<void> Keyspace::read_changes(KeyIndexBuilder& builder) {
-  std::optional<Error> wrong;
+  std::optional<Error> failure;
   const auto scanned = engine_.scan_long(
       std::string(1, kChangeSpace), std::string(1, kChangeSpace + 1),
       [&](std::string_view key, std::string_view record) {
         const auto stored = decode_stored_change(key, record);
         if (!stored) {
-          wrong = stored.error();
+          failure = stored.error();
           return false;
         }
         const auto& [revision, change] = *stored;
@@ -113,7 +113,7 @@ Result<void> Keyspace::read_changes(KeyIndexBuilder& builder) {
         revision_ = revision.main;
         return true;
       });
-  return wrong ? Result<void>{*wrong} : scanned;
+  return failure ? Result<void>{*failure} : scanned;
 }
 
 void Keyspace::build_index(KeyIndexBuilder& builder, Leases& leases) {

@@ -18,7 +18,7 @@ std::string lease_key(std::int64_t id) {
 
 Result<void> Leases::load(const EngineReader& engine) {
   clear();
-  std::optional<Error> wrong;
+  std::optional<Error> failure;
   auto scanned = engine.scan(std::string(1, kLeaseSpace), std::string(1, kLeaseSpace + 1),
                              [&](std::string_view key, std::string_view value) {
                                wire::Decoder name{key.substr(1), "lease"};
@@ -30,7 +30,7 @@ Result<void> Leases::load(const EngineReader& engine) {
                                in("remaining_ttl", terms.remaining_ttl);
                                in.expect_end();
                                if (name.failed() || in.failed()) {
-                                 wrong = name.failed() ? name.error() : in.error();
+                                 failure = name.failed() ? name.error() : in.error();
                                  return false;
                                }
                                leases_[id].terms = terms;
@@ -39,7 +39,7 @@ Result<void> Leases::load(const EngineReader& engine) {
   if (!scanned) {
     return scanned;
   }
-  return wrong ? corrupt(wrong->message) : Result<void>{};
+  return failure ? corrupt(failure->message) : Result<void>{};
 }
 
 StoreRefusal Leases::grant(const LeaseGrantRequest& request) {

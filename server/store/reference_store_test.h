@@ -127,20 +127,20 @@ class ReferenceStore {
   }
   // Returns the events that a watch for this request must receive.
   [[nodiscard]] std::vector<ChangeEvent> events(const HistoryRequest& request) const {
-    std::vector<ChangeEvent> told;
+    std::vector<ChangeEvent> reported;
     for (const RecordedChange& each : visible()) {
       const bool unwanted = each.tombstone ? request.no_delete : request.no_put;
       if (each.revision < request.from || unwanted ||
           !KeyRange{request.key, request.range_end}.contains(each.key)) {
         continue;
       }
-      told.push_back(event_of(each));
+      reported.push_back(event_of(each));
       const RecordedChange* before = at(each.key, each.revision.main - 1);
       if (request.prev_kv && before != nullptr && each.revision.main > compacted) {
-        told.back().previous = pair_of(*before);
+        reported.back().previous = pair_of(*before);
       }
     }
-    return told;
+    return reported;
   }
   [[nodiscard]] ChangeEvent event_of(const RecordedChange& change) const {
     return {.kind = change.tombstone ? EventKind::kDelete : EventKind::kPut,

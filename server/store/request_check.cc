@@ -254,14 +254,15 @@ Result<void> choose(const Keyspace& keys, const TxnRequest& request, TxnPath& pa
   return {};
 }
 
-// Calls `ask` for each operation that the transaction executes, and returns the first refusal.
-template <class Ask>
-StoreRefusal check_each(const TxnRequest& request, TxnPath::const_iterator& step, Ask& ask) {
+// Calls `visitor` for each operation that the transaction executes, and returns the first refusal.
+template <class Visitor>
+StoreRefusal check_each(const TxnRequest& request, TxnPath::const_iterator& step,
+                        Visitor& visitor) {
   const bool held = *step++;
   for (const RequestOp& each : held ? request.success : request.failure) {
     const auto* nested = std::get_if<TxnRequest>(&each.request);
     const StoreRefusal refusal =
-        nested != nullptr ? check_each(*nested, step, ask) : std::visit(ask, each.request);
+        nested != nullptr ? check_each(*nested, step, visitor) : std::visit(visitor, each.request);
     if (refusal != StoreRefusal::kNone) {
       return refusal;
     }
@@ -277,7 +278,7 @@ struct CheckPut {
 
   StoreRefusal operator()(const PutRequest& request) const {
     if ((request.ignore_value || request.ignore_lease) &&
-        (!is_there(keys, request.key) || deleted.covers({request.key, {}}))) {
+        (!key_exists(keys, request.key) || deleted.covers({request.key, {}}))) {
       return StoreRefusal::kKeyNotFound;
     }
     return request.lease != 0 && leases.find(request.lease) == nullptr
@@ -305,7 +306,7 @@ struct CheckRange {
 
 }  // namespace
 
-bool is_there(const Keyspace& keys, std::string_view key) {
+bool key_exists(const Keyspace& keys, std::string_view key) {
   const IndexedKey* known = keys.index().find(key);
   return known != nullptr && known->is_live();
 }

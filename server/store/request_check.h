@@ -34,7 +34,7 @@ bool only_reads(const TxnRequest& request);
 // of execution.
 using TxnPath = std::vector<bool>;
 
-bool is_there(const Keyspace& keys, std::string_view key);
+bool key_exists(const Keyspace& keys, std::string_view key);
 Result<TxnPath> choose_path(const Keyspace& keys, const TxnRequest& request);
 // Returns kNone if all operations on the path can be executed. Checks that the keys for
 // `ignore_value` and `ignore_lease` exist, that leases exist, and that revisions can be read.

@@ -19,9 +19,9 @@ namespace {
 
 constexpr std::string_view kStoreFormat = "2";
 // After each batch, the store looks for data that a compaction has made unnecessary. It examines
-// kCleaning changes, another kCleaning for each command, and two for each change in the batch. So
-// the cleaning keeps up with all writes.
-constexpr std::size_t kCleaning = 32;
+// kCleanupPerCommand changes, another kCleanupPerCommand for each command, and two for each change
+// in the batch. So the cleaning keeps up with all writes.
+constexpr std::size_t kCleanupPerCommand = 32;
 
 }  // namespace
 
@@ -87,7 +87,7 @@ Result<void> Store::apply(std::span<const Command> batch, std::string_view posit
   // storage engine is not the fault of a command, so all results are added before the batch runs.
   results.resize(results.size() + batch.size(), std::string{});
   QUORATE_RETURN_IF_ERROR(execute_batch(commands_, position, outcomes_));
-  const auto cleaned = clean(kCleaning * (1 + batch.size()) + 2 * changes_);
+  const auto cleaned = clean(kCleanupPerCommand * (1 + batch.size()) + 2 * changes_);
   return cleaned ? Result<void>{} : cleaned.error();
 }
 
@@ -244,8 +244,8 @@ Result<StoreOutcome> Store::read(const Caller& caller, const TxnRequest& request
   if (!outcome) {
     return fail(outcome.error());
   }
-  const auto lent = add_view({&outcome.value(), 1});
-  return lent ? std::move(outcome) : Result<StoreOutcome>{lent.error()};
+  const auto added = add_view({&outcome.value(), 1});
+  return added ? std::move(outcome) : Result<StoreOutcome>{added.error()};
 }
 
 Result<StoreView> Store::view() {

@@ -55,13 +55,13 @@ class HashSum {
 Result<std::uint64_t> hash_at(const StoreView& view, std::int64_t revision,
                               const std::atomic<bool>& cancelled) {
   HashSum sum{view.compacted};
-  std::optional<Error> wrong;
+  std::optional<Error> failure;
   const auto scanned =
       view.engine->scan(std::string(1, kChangeSpace), change_key({revision + 1, 0}),
                         [&](std::string_view key, std::string_view record) {
                           const auto stored = decode_stored_change(key, record);
                           if (!stored) {
-                            wrong = stored.error();
+                            failure = stored.error();
                             return false;
                           }
                           sum.add(key, *stored, record);
@@ -70,8 +70,8 @@ Result<std::uint64_t> hash_at(const StoreView& view, std::int64_t revision,
   if (cancelled.load()) {
     return cancellation();
   }
-  if (!scanned || wrong) {
-    return scanned ? *wrong : scanned.error();
+  if (!scanned || failure) {
+    return scanned ? *failure : scanned.error();
   }
   return sum.sum();
 }

@@ -311,16 +311,16 @@ TEST(Compaction, AKeyDeletedAndPutInOneRevisionCountsTheSameOnEveryMember) {
   HistoryRequest request;
   request.key = "b";
   request.from = {3, 0};
-  const auto told = [&] {
+  const auto reported = [&] {
     return read_history(fixture.store().view().value(), request).value().events.size();
   };
-  EXPECT_EQ(told(), 1U);
+  EXPECT_EQ(reported(), 1U);
   while (fixture.store().clean(100).value()) {
   }
   EXPECT_TRUE(fixture.store().flush().ok());
   fixture.crash();
   EXPECT_EQ(fixture.store().keys().bytes(), bytes);
-  EXPECT_EQ(told(), 1U);
+  EXPECT_EQ(reported(), 1U);
 }
 
 TEST(Compaction, ARestartNeverLowersTheRevision) {

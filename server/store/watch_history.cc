@@ -33,7 +33,7 @@ class ChunkReader {
   bool add(std::string_view key, std::string_view record) {
     const auto stored = decode_stored_change(key, record);
     if (!stored) {
-      wrong_ = stored.error();
+      failure_ = stored.error();
       return false;
     }
     const auto& [revision, change] = *stored;
@@ -43,7 +43,7 @@ class ChunkReader {
       return false;
     }
     last_main_ = revision.main;
-    ++looked_at_;
+    ++examined_;
     bytes_ += record.size();
     if (!KeyRange{request_.key, request_.range_end}.contains(change.key)) {
       return true;
@@ -58,8 +58,8 @@ class ChunkReader {
   }
 
   Result<void> finish() {
-    if (wrong_) {
-      return *wrong_;
+    if (failure_) {
+      return *failure_;
     }
     if (!ended_) {
       chunk_.done = true;
@@ -77,7 +77,7 @@ class ChunkReader {
 
  private:
   [[nodiscard]] bool is_full() const {
-    return looked_at_ > 0 && (bytes_ >= request_.max_bytes || looked_at_ >= request_.max_changes);
+    return examined_ > 0 && (bytes_ >= request_.max_bytes || examined_ >= request_.max_changes);
   }
 
   // If the compacted revision has changed the key several times, keeps only the event of the last
@@ -96,10 +96,10 @@ class ChunkReader {
   HistoryChunk& chunk_;
   absl::btree_set<std::string, std::less<>> changed_at_compacted_;
   std::int64_t last_main_ = 0;
-  std::size_t looked_at_ = 0;
+  std::size_t examined_ = 0;
   std::size_t bytes_ = 0;
   bool ended_ = false;
-  std::optional<Error> wrong_;
+  std::optional<Error> failure_;
 };
 
 }  // namespace

@@ -51,7 +51,7 @@ class HistoryTest : public ::testing::Test, public ApplyListener {
   }
   void applied(AppliedBatch& applied) override {
     for (const ChangeEvent& event : applied.events) {
-      told_.push_back(line_of(event));
+      reported_.push_back(line_of(event));
     }
     last_ = std::move(applied);
   }
@@ -59,7 +59,7 @@ class HistoryTest : public ::testing::Test, public ApplyListener {
     return read_history(fixture_.store().view().value(), request).value();
   }
 
-  std::vector<std::string> told_;
+  std::vector<std::string> reported_;
   AppliedBatch last_;
   StoreFixture fixture_{this};
 };
@@ -122,8 +122,8 @@ TEST_F(HistoryTest, FiltersRemoveEvents) {
 }
 
 TEST_F(HistoryTest, TheFeedReceivesEachChangeOnceAndInOrder) {
-  EXPECT_THAT(told_, ElementsAre("2.0 put a=1", "3.0 put b=1", "4.0 put c=1",
-                                 "5.0 delete a=", "5.1 delete b=", "5.2 delete c="));
+  EXPECT_THAT(reported_, ElementsAre("2.0 put a=1", "3.0 put b=1", "4.0 put c=1",
+                                     "5.0 delete a=", "5.1 delete b=", "5.2 delete c="));
   EXPECT_EQ(last_.revision, 5);
   fixture_.apply(LeaseGrantRequest{7, 60});
   ASSERT_EQ(last_.leases.size(), 1U);

@@ -15,14 +15,15 @@ constexpr std::size_t kSlowBytes = std::size_t{1} << 20U;
 // How often the hub tries again to send to slow clients, and to read from a busy store.
 constexpr Duration kRetryInterval = std::chrono::milliseconds{10};
 // The longest time per turn that the hub spends on watches that have fallen behind.
-constexpr Duration kCatchesUp = std::chrono::milliseconds{1};
+constexpr Duration kCatchUpSlice = std::chrono::milliseconds{1};
 // The most requests or watches that are handled in one turn. Other work can run between two turns.
 constexpr std::size_t kWatchesAtOnce = 1'000;
 // If the keys of the watches are longer than this on average, fewer watches are permitted.
 constexpr std::size_t kKeyBytesPerWatch = 256;
-constexpr std::size_t kMostEarly = 1'000'000;  // requests that wait for the store after a restart
+constexpr std::size_t kMaxEarlyRequests =
+    1'000'000;  // requests that wait for the store after a restart
 
-bool holds_nothing(std::string_view key, std::string_view range_end) {
+bool is_empty_range(std::string_view key, std::string_view range_end) {
   const kv::KeyRange range{key, range_end};
   return !range.is_single() && !range.is_unbounded() && range_end <= key;
 }
@@ -67,8 +68,8 @@ void WatchHub::applied(kv::AppliedBatch& applied) {
   batch.revision = applied.revision;
   batch.auth_changed = applied.auth_changed && applied.auth_enabled;
   batch.replaced = applied.replaced;
-  const bool says_nothing = applied.events.empty() && !batch.auth_changed && !batch.replaced;
-  if (says_nothing || !is_open_.load() || skips_batches_.load()) {
+  const bool is_empty = applied.events.empty() && !batch.auth_changed && !batch.replaced;
+  if (is_empty || !is_open_.load() || skips_batches_.load()) {
     return;
   }
   if (pending_bytes_.load() > settings_.max_pending_bytes) {
@@ -115,7 +116,7 @@ void WatchHub::half_close(StreamId stream) {
 }
 
 void WatchHub::close(StreamId stream) {
-  std::erase_if(early_requests_, [&](const EarlyRequest& asked) { return asked.id == stream; });
+  std::erase_if(early_requests_, [&](const EarlyRequest& early) { return early.id == stream; });
   // Larger streams are removed in later turns, because a connection can close thousands at once.
   if (!remove_stream(stream, 1)) {
     closed_streams_.push_back(stream);
@@ -156,21 +157,21 @@ void WatchHub::end_all(const rpc::Status& why) {
   }
 }
 
-void WatchHub::enqueue(EarlyRequest asked) {
+void WatchHub::enqueue(EarlyRequest early) {
   actor_->wake();
-  const auto at = streams_.find(asked.id);
+  const auto at = streams_.find(early.id);
   if (at == streams_.end()) {
     return;
   }
   if (is_store_ready_) {
-    answer(asked, at->second);
+    answer(early, at->second);
     return;
   }
-  if (early_requests_.size() >= kMostEarly) {
+  if (early_requests_.size() >= kMaxEarlyRequests) {
     at->second.stream.reply.finish(status_of(fault::kTooManyWatches));
     return;
   }
-  early_requests_.push_back(std::move(asked));
+  early_requests_.push_back(std::move(early));
   wait_for_store();
 }
 
@@ -186,7 +187,7 @@ void WatchHub::work() {
     closed_streams_.pop_front();
   }
   const bool more = catch_up_some() || !closed_streams_.empty();
-  ask_store();
+  send_store_requests();
   for (auto& [id, open] : streams_) {
     report_progress(open);
     finish_if_done(open);
@@ -194,12 +195,12 @@ void WatchHub::work() {
   const Instant now = env_.now();
   notify_idle(now);
   const bool idle = behind_.empty() && waiting_.empty() && !rules_changed_;
-  const Instant soon = idle ? kNever : now + kRetryInterval;
-  actor_->alarm(more ? now : std::min(soon, watches_.empty() ? kNever : next_notice_));
+  const Instant retry_at = idle ? kNever : now + kRetryInterval;
+  actor_->alarm(more ? now : std::min(retry_at, watches_.empty() ? kNever : next_notice_));
 }
 
-void WatchHub::ask_store() {
-  if (env_.now() < next_look_) {
+void WatchHub::send_store_requests() {
+  if (env_.now() < next_store_read_) {
     return;
   }
   if (rules_changed_) {
@@ -214,7 +215,7 @@ bool WatchHub::catch_up_some() {
   if (rules_changed_ || rules_unknown_ > 0) {
     return false;
   }
-  const Instant until = env_.now() + kCatchesUp;
+  const Instant until = env_.now() + kCatchUpSlice;
   std::size_t left = behind_.size();
   for (bool first = true; left > 0 && (first || env_.now() < until); --left, first = false) {
     const WatchKey key = behind_.front();
@@ -227,24 +228,24 @@ bool WatchHub::catch_up_some() {
   return left > 0;
 }
 
-void WatchHub::answer(EarlyRequest& asked, OpenStream& open) {
-  if (!asked.request) {
+void WatchHub::answer(EarlyRequest& early, OpenStream& open) {
+  if (!early.request) {
     open.half_closed = true;
-  } else if (asked.request->has_create_request()) {
-    if (asked.who.status.ok()) {
-      open.stream.who = std::move(asked.who);
-      create(asked.id, open, asked.request->create_request());
+  } else if (early.request->has_create_request()) {
+    if (early.who.status.ok()) {
+      open.stream.who = std::move(early.who);
+      create(early.id, open, early.request->create_request());
     } else {
-      refuse_in_turn(asked.id, reason_of(asked.who.status));
+      refuse_in_turn(early.id, reason_of(early.who.status));
     }
-    waiting_.back().reply = std::move(asked.reply);  // both cases have queued a response
-  } else if (asked.request->has_cancel_request()) {
-    const auto watch = open.watches.find(asked.request->cancel_request().watch_id());
+    waiting_.back().reply = std::move(early.reply);  // both cases have queued a response
+  } else if (early.request->has_cancel_request()) {
+    const auto watch = open.watches.find(early.request->cancel_request().watch_id());
     if (watch != open.watches.end()) {
       open.was_cancelled = true;
       end(watch->second, {});
     }
-  } else if (asked.request->has_progress_request()) {
+  } else if (early.request->has_progress_request()) {
     open.progress_wanted = true;
   }
 }
@@ -260,9 +261,9 @@ void WatchHub::wait_for_store() {
 }
 
 void WatchHub::on_store_ready(const rpc::Status& status) {
-  const bool nobody_leads =
+  const bool has_no_leader =
       status == status_of(fault::kNoLeader) || status == status_of(fault::kTimedOut);
-  if (nobody_leads) {
+  if (has_no_leader) {
     is_checking_store_ = false;
     if (!early_requests_.empty()) {
       wait_for_store();
@@ -270,9 +271,9 @@ void WatchHub::on_store_ready(const rpc::Status& status) {
     return;
   }
   for (std::size_t i = 0; i < kWatchesAtOnce && !early_requests_.empty(); ++i) {
-    EarlyRequest asked = std::move(early_requests_.front());
+    EarlyRequest early = std::move(early_requests_.front());
     early_requests_.pop_front();
-    answer(asked, streams_.at(asked.id));
+    answer(early, streams_.at(early.id));
   }
   is_store_ready_ = early_requests_.empty();  // if false, new requests wait behind the early ones
   if (!is_store_ready_) {
@@ -287,7 +288,7 @@ void WatchHub::create(StreamId stream, OpenStream& open, const pb::WatchCreateRe
     refuse_in_turn(stream, status_of(kv::StoreRefusal::kCompacted).message);
     return;
   }
-  if (holds_nothing(request.key(), request.range_end())) {
+  if (is_empty_range(request.key(), request.range_end())) {
     refuse_in_turn(stream, status_of(fault::kWatchRangeEmpty).message);
     return;
   }
@@ -367,7 +368,7 @@ void WatchHub::end(WatchKey key, const std::string& reason) {
   if (watch.announced) {
     cancel(key, 0, reason);
   } else {
-    watch.ended_for = reason;
+    watch.end_reason = reason;
   }
 }
 
@@ -397,19 +398,19 @@ void WatchHub::read_store_for_waiting() {
     return;
   }
   is_reading_store_ = true;
-  std::vector<WaitingWatch> viewers(std::min(waiting_.size(), kWatchesAtOnce));
-  for (std::size_t i = 0; i < viewers.size(); ++i) {
+  std::vector<WaitingWatch> waiters(std::min(waiting_.size(), kWatchesAtOnce));
+  for (std::size_t i = 0; i < waiters.size(); ++i) {
     if (const auto at = watches_.find(waiting_[i].watch); at != watches_.end()) {
       const Watch& watch = at->second;
-      viewers[i] = {
+      waiters[i] = {
           streams_.at(watch.stream).stream.who, watch.key, watch.range_end, watch.next, {}};
     }
   }
   context_.backend.read_store(
       Freshness::kLocal,
-      [this, viewers = std::move(viewers)](const rpc::Status& status, kv::Store* store) mutable {
-        post([this, viewed = check_waiting(std::move(viewers), status, store)] {
-          on_snapshot(viewed);
+      [this, waiters = std::move(waiters)](const rpc::Status& status, kv::Store* store) mutable {
+        post([this, result = check_waiting(std::move(waiters), status, store)] {
+          on_snapshot(result);
         });
       });
 }
@@ -417,46 +418,46 @@ void WatchHub::read_store_for_waiting() {
 // Creates a snapshot, and checks the permissions of the waiting watches. Runs on the applier, which
 // has already sent all earlier batches to the hub. So the hub misses no change between these
 // batches and the snapshot.
-WatchHub::SnapshotResult WatchHub::check_waiting(std::vector<WaitingWatch> viewers,
+WatchHub::SnapshotResult WatchHub::check_waiting(std::vector<WaitingWatch> waiters,
                                                  const rpc::Status& status, kv::Store* store) {
-  SnapshotResult viewed{status, {}, std::move(viewers)};
+  SnapshotResult result{status, {}, std::move(waiters)};
   if (!status.ok()) {
-    return viewed;
+    return result;
   }
   auto snapshot = store->view();
   if (!snapshot) {
-    viewed.status = context_.backend.report_store_failure(snapshot.error());
-    return viewed;
+    result.status = context_.backend.report_store_failure(snapshot.error());
+    return result;
   }
-  viewed.view = std::move(*snapshot);
-  for (WaitingWatch& each : viewed.viewers) {
+  result.view = std::move(*snapshot);
+  for (WaitingWatch& each : result.waiters) {
     each.status = status_of(still_permitted(store->auth(), each.who, {each.first, each.end},
                                             kv::PermissionKind::kRead));
     if (each.status.ok() && each.end.empty() &&
         is_unchanged(store->keys(), each.first, each.next)) {
-      each.next = {viewed.view.revision + 1, 0};
+      each.next = {result.view.revision + 1, 0};
     }
   }
-  return viewed;
+  return result;
 }
 
-void WatchHub::on_snapshot(const SnapshotResult& viewed) {
+void WatchHub::on_snapshot(const SnapshotResult& result) {
   is_reading_store_ = false;
-  if (is_busy(viewed.status)) {
-    next_look_ = env_.now() + kRetryInterval;
+  if (is_busy(result.status)) {
+    next_store_read_ = env_.now() + kRetryInterval;
     return;
   }
-  if (!viewed.status.ok()) {
+  if (!result.status.ok()) {
     waiting_.clear();
-    end_all(viewed.status);
+    end_all(result.status);
     return;
   }
-  revision_ = std::max(revision_, viewed.view.revision);
-  for (const WaitingWatch& viewer : viewed.viewers) {
+  revision_ = std::max(revision_, result.view.revision);
+  for (const WaitingWatch& waiter : result.waiters) {
     const PendingResponse first = std::move(waiting_.front());
     waiting_.pop_front();
     if (watches_.contains(first.watch)) {
-      start_watch(first.watch, viewer, viewed.view);
+      start_watch(first.watch, waiter, result.view);
     } else if (const auto open = streams_.find(first.stream);
                first.watch == 0 && open != streams_.end()) {
       --open->second.refusals;
@@ -465,16 +466,16 @@ void WatchHub::on_snapshot(const SnapshotResult& viewed) {
   }
 }
 
-void WatchHub::start_watch(WatchKey key, const WaitingWatch& viewer, const kv::StoreView& view) {
+void WatchHub::start_watch(WatchKey key, const WaitingWatch& waiter, const kv::StoreView& view) {
   Watch& watch = watches_.at(key);
   OpenStream& open = streams_.at(watch.stream);
-  if (!viewer.status.ok() && !watch.announced) {
-    refuse(open, reason_of(viewer.status));
+  if (!waiter.status.ok() && !watch.announced) {
+    refuse(open, reason_of(waiter.status));
     forget(key);
     return;
   }
-  if (!viewer.status.ok()) {
-    cancel(key, 0, reason_of(viewer.status));
+  if (!waiter.status.ok()) {
+    cancel(key, 0, reason_of(waiter.status));
     return;
   }
   if (!watch.announced) {
@@ -482,8 +483,8 @@ void WatchHub::start_watch(WatchKey key, const WaitingWatch& viewer, const kv::S
     response.set_created(true);
     open.stream.reply.send(rpc::encode(response));
     watch.announced = true;
-    if (watch.ended_for) {
-      cancel(key, 0, *watch.ended_for);
+    if (watch.end_reason) {
+      cancel(key, 0, *watch.end_reason);
       return;
     }
     watch.last_sent = env_.now();
@@ -491,7 +492,7 @@ void WatchHub::start_watch(WatchKey key, const WaitingWatch& viewer, const kv::S
       watch.next = {revision_ + 1, 0};  // the first revision after the one in the response's header
     }
   }
-  watch.next = std::max(watch.next, viewer.next);
+  watch.next = std::max(watch.next, waiter.next);
   const bool lacks_nothing = watch.next.main > revision_;
   if (lacks_nothing && !rules_changed_ && rules_unknown_ == 0) {
     watch.live = true;  // it lacks nothing, so it need not wait in `behind_`
@@ -598,18 +599,18 @@ bool WatchHub::join(Watch& watch) {
   return true;
 }
 
-void WatchHub::fall_behind(WatchKey key, Watch& watch, std::int64_t has_all_to) {
+void WatchHub::fall_behind(WatchKey key, Watch& watch, std::int64_t complete_revision) {
   watch.live = false;
-  watch.next = std::max(watch.next, kv::Revision{has_all_to + 1, 0});
+  watch.next = std::max(watch.next, kv::Revision{complete_revision + 1, 0});
   behind_.push_back(key);
 }
 
 // Makes all live watches fall behind. They continue with the recent batches in later turns.
-void WatchHub::pause_live_watches(std::int64_t has_all_to) {
+void WatchHub::pause_live_watches(std::int64_t complete_revision) {
   for (auto& [key, watch] : watches_) {
     if (watch.live) {
       watch.may_join = true;
-      fall_behind(key, watch, has_all_to);
+      fall_behind(key, watch, complete_revision);
     }
   }
 }
@@ -633,30 +634,30 @@ void WatchHub::check_permissions() {
   context_.backend.read_store(Freshness::kImmediate, [this, questions = std::move(questions)](
                                                          const rpc::Status& status,
                                                          kv::Store* store) {
-    PermissionResult ruled{status, {}};
+    PermissionResult checked{status, {}};
     for (const PermissionQuery& each : questions) {
       if (status.ok() && store->auth().enabled() &&
           !store->auth().has_access(each.user, {each.first, each.end}, kv::PermissionKind::kRead)) {
-        ruled.denied.push_back(each.key);
+        checked.denied.push_back(each.key);
       }
     }
-    post([this, ruled = std::move(ruled)] { on_permissions_checked(ruled); });
+    post([this, checked = std::move(checked)] { on_permissions_checked(checked); });
   });
 }
 
-void WatchHub::on_permissions_checked(const PermissionResult& ruled) {
+void WatchHub::on_permissions_checked(const PermissionResult& checked) {
   --rules_unknown_;
-  if (is_busy(ruled.status)) {
+  if (is_busy(checked.status)) {
     rules_changed_ = true;
-    next_look_ = env_.now() + kRetryInterval;
+    next_store_read_ = env_.now() + kRetryInterval;
     return;
   }
-  if (!ruled.status.ok()) {
-    end_all(ruled.status);
+  if (!checked.status.ok()) {
+    end_all(checked.status);
     return;
   }
   const std::string reason = reason_of(status_of(kv::StoreRefusal::kPermissionDenied));
-  for (const WatchKey key : ruled.denied) {
+  for (const WatchKey key : checked.denied) {
     if (watches_.contains(key)) {
       end(key, reason);
     }

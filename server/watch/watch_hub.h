@@ -122,9 +122,9 @@ class WatchHub {
     bool fragment = false;
     bool notify = false;
     bool live = false;
-    bool may_join = false;                 // `recent_` may contain all that the watch lacks
-    bool announced = false;                // the client knows that the watch exists
-    std::optional<std::string> ended_for;  // the reason, if the watch ended before `announced`
+    bool may_join = false;                  // `recent_` may contain all that the watch lacks
+    bool announced = false;                 // the client knows that the watch exists
+    std::optional<std::string> end_reason;  // the reason, if the watch ended before `announced`
     std::optional<kv::StoreView> view;
     Instant last_sent;
   };
@@ -183,7 +183,7 @@ class WatchHub {
   struct SnapshotResult {
     rpc::Status status;
     kv::StoreView view;
-    std::vector<WaitingWatch> viewers;  // for the first elements of `waiting_`, in order
+    std::vector<WaitingWatch> waiters;  // for the first elements of `waiting_`, in order
   };
   // The result of a check of the permissions of all watches.
   struct PermissionResult {
@@ -201,21 +201,21 @@ class WatchHub {
   void post(Task task);
   void work();
   // Starts reads of the store, unless the member was too busy a moment ago.
-  void ask_store();
+  void send_store_requests();
   bool catch_up_some();
   // Handles the first read of the store after the start. `status` is ok if the store has recovered
   // all changes from before the restart.
   void on_store_ready(const rpc::Status& status);
-  void on_snapshot(const SnapshotResult& viewed);
-  void on_permissions_checked(const PermissionResult& ruled);
+  void on_snapshot(const SnapshotResult& result);
+  void on_permissions_checked(const PermissionResult& checked);
   void on_history_read(const HistoryResult& read);
   void on_batch(Batch& batch);
   // Called when the hub was so far behind that the store has stopped sending batches.
   void on_batches_skipped();
 
-  void enqueue(EarlyRequest asked);
+  void enqueue(EarlyRequest early);
   void wait_for_store();
-  void answer(EarlyRequest& asked, OpenStream& open);
+  void answer(EarlyRequest& early, OpenStream& open);
   void create(StreamId stream, OpenStream& open, const pb::WatchCreateRequest& request);
   // Refuses a request after the responses to earlier requests, because clients match responses to
   // requests by their order.
@@ -228,10 +228,10 @@ class WatchHub {
   bool remove_stream(StreamId stream, std::size_t max_watches);
   void request_snapshot(WatchKey key, Watch& watch);
   void read_store_for_waiting();
-  SnapshotResult check_waiting(std::vector<WaitingWatch> viewers, const rpc::Status& status,
+  SnapshotResult check_waiting(std::vector<WaitingWatch> waiters, const rpc::Status& status,
                                kv::Store* store);
-  void start_watch(WatchKey key, const WaitingWatch& viewer, const kv::StoreView& view);
-  void pause_live_watches(std::int64_t has_all_to);
+  void start_watch(WatchKey key, const WaitingWatch& waiter, const kv::StoreView& view);
+  void pause_live_watches(std::int64_t complete_revision);
   void check_permissions();
   void catch_up(WatchKey key, Watch& watch);
   void read_history(WatchKey key, Watch& watch);
@@ -250,7 +250,7 @@ class WatchHub {
   static bool have_same_responses(const Watch& one, const Watch& other);
   // Makes all live watches read history, because the hub has not received the next changes.
   void make_all_fall_behind();
-  void fall_behind(WatchKey key, Watch& watch, std::int64_t has_all_to);
+  void fall_behind(WatchKey key, Watch& watch, std::int64_t complete_revision);
   void remember(Batch batch);
   void forget_recent();
   [[nodiscard]] bool may_report_progress(const Watch& watch) const;
@@ -294,7 +294,7 @@ class WatchHub {
   std::deque<PendingResponse> waiting_;  // requests that wait for a read of the store
   bool is_reading_store_ = false;        // a read of the store for `waiting_` is running
   // The earliest time of the next read of the store. Set when the member was too busy.
-  Instant next_look_ = Instant::min();
+  Instant next_store_read_ = Instant::min();
   bool rules_changed_ = false;     // the auth rules have changed, and permissions must be checked
   std::size_t rules_unknown_ = 0;  // number of running checks of permissions
   Instant next_notice_ = Instant::min();

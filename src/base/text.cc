@@ -111,7 +111,7 @@ std::string end_of_prefix(std::string prefix) {
 namespace {
 
 // A hundred years in microseconds. A longer duration would overflow an Instant.
-constexpr double kLongest = 1e6 * 3600 * 24 * 365 * 100;
+constexpr double kMaxMicros = 1e6 * 3600 * 24 * 365 * 100;
 constexpr std::array<std::pair<std::string_view, double>, 7> kMicrosecondsIn{
     {{"ns", 1e-3}, {"us", 1}, {"µs", 1}, {"ms", 1e3}, {"s", 1e6}, {"m", 6e7}, {"h", 3.6e9}}};
 
@@ -122,7 +122,7 @@ std::optional<Duration> parse_duration(std::string_view text) {
     return Duration{0};
   }
   double all = 0;
-  const bool said = !text.empty();
+  const bool has_text = !text.empty();
   while (!text.empty()) {
     double number = 0;
     const auto [end, error] =
@@ -137,7 +137,7 @@ std::optional<Duration> parse_duration(std::string_view text) {
     all += number * unit->second;
     text.remove_prefix(name.size());
   }
-  return said && all <= kLongest ? std::optional{Duration{std::llround(all)}} : std::nullopt;
+  return has_text && all <= kMaxMicros ? std::optional{Duration{std::llround(all)}} : std::nullopt;
 }
 #endif
 

@@ -101,8 +101,8 @@ AbiOutcome check_machine(const char* field, const quorate_machine* machine) {
                                                  {"machine.apply", machine->apply != nullptr},
                                                  {"machine.snapshot", machine->snapshot != nullptr},
                                                  {"machine.restore", machine->restore != nullptr}};
-  for (const auto& [name, there] : needed) {
-    if (!there) {
+  for (const auto& [name, is_set] : needed) {
+    if (!is_set) {
       return missing(name);
     }
   }

@@ -15,7 +15,7 @@ namespace {
 constexpr std::uint64_t kLastInstant = std::uint64_t{1} << 62U;
 // A core that starts at this time can run for 70,000 years before its deadlines exceed
 // kLastInstant.
-constexpr std::uint64_t kLastBeginning = kLastInstant / 2;
+constexpr std::uint64_t kMaxStartTime = kLastInstant / 2;
 constexpr std::uint64_t kLongestTime = std::uint64_t{24} * 3600 * 1'000'000;
 
 Error config_error(const char* name, const std::string& why) {
@@ -58,26 +58,26 @@ Result<void> check_times(const quorate_core_config& config) {
 Result<void> set_times(const quorate_core_config& config, TestOptions& options) {
   QUORATE_RETURN_IF_ERROR(check_times(config));
   const std::uint64_t heartbeat = or_default(config.heartbeat_us, 50'000);
-  const std::uint64_t least = or_default(config.election_min_us, 250'000);
-  const std::uint64_t most = or_default(config.election_max_us, 2 * least);
-  if (least < 2 * heartbeat) {
+  const std::uint64_t election_min = or_default(config.election_min_us, 250'000);
+  const std::uint64_t election_max = or_default(config.election_max_us, 2 * election_min);
+  if (election_min < 2 * heartbeat) {
     return config_error("election_min_us",
-                        std::to_string(least) + " us with a heartbeat of " +
+                        std::to_string(election_min) + " us with a heartbeat of " +
                             std::to_string(heartbeat) +
                             " us; must be at least two heartbeats, or one late message "
                             "causes an election");
   }
-  if (most < least) {
-    return config_error("election_max_us", std::to_string(most) + " us; must be at least " +
-                                               std::to_string(least) +
+  if (election_max < election_min) {
+    return config_error("election_max_us", std::to_string(election_max) + " us; must be at least " +
+                                               std::to_string(election_min) +
                                                ", which is election_min_us");
   }
-  const std::uint64_t resend = or_default(config.resend_us, least / 2);
+  const std::uint64_t resend = or_default(config.resend_us, election_min / 2);
   const auto duration = [](std::uint64_t micros) {
     return Duration{static_cast<Duration::rep>(micros)};
   };
-  options.set_timeouts(duration(heartbeat), duration(least));
-  options.election_jitter = duration(most - least);
+  options.set_timeouts(duration(heartbeat), duration(election_min));
+  options.election_jitter = duration(election_max - election_min);
   options.resend_timeout = duration(resend);
   options.snapshot_timeout = duration(or_default(config.snapshot_resend_us, resend));
   return {};
@@ -230,7 +230,7 @@ Result<Bytes> copy_input(const char* name, const void* bytes, std::size_t size) 
 }
 
 Result<CoreSetup> core_setup(const quorate_core_config& config) {
-  if (config.now > kLastBeginning) {
+  if (config.now > kMaxStartTime) {
     return config_error(
         "now", std::to_string(config.now) + " us; must be at most 2^61, counted from any origin");
   }

@@ -22,7 +22,7 @@ std::uint64_t in_micros(Instant at) {
 
 CoreDriver::CoreDriver(CoreSetup setup, Raft raft)
     : self_(setup.options.id),
-      least_between_reports_(setup.options.heartbeat_interval / 4),
+      min_report_interval_(setup.options.heartbeat_interval / 4),
       core_(std::move(raft)),
       storage_(std::move(setup.storage)),
       now_(setup.now),
@@ -99,7 +99,7 @@ AbiOutcome CoreDriver::step(Instant now, NodeId from, const Bytes& bytes, std::u
   if (std::holds_alternative<ReadIndex>(message.body)) {
     return refused(QUORATE_INVALID, "message: ReadIndex, which the C interface does not support");
   }
-  const bool asks = message_class(message.body) == MessageClass::kRequest;
+  const bool is_request = message_class(message.body) == MessageClass::kRequest;
   const auto* install = std::get_if<InstallSnapshot>(&message.body);
   const Index brought = install != nullptr ? install->snapshot.last.index : Index{};
   AbiOutcome outcome = pass_event(now, Received{std::move(message)});
@@ -109,7 +109,7 @@ AbiOutcome CoreDriver::step(Instant now, NodeId from, const Bytes& bytes, std::u
   if (brought > Index{}) {
     storage_.stage_received(brought, std::move(packet->content));
   }
-  request = asks ? ++requests_ : 0;
+  request = is_request ? ++requests_ : 0;
   collect({request, from});
   return outcome;
 }
@@ -184,7 +184,7 @@ AbiOutcome CoreDriver::unreachable(Instant now, NodeId peer) {
   // would send and report in an endless loop.
   now_ = std::max(now_, now);
   const auto [last, first] = reported_.try_emplace(peer, now_);
-  if (!first && now_ < last->second + least_between_reports_) {
+  if (!first && now_ < last->second + min_report_interval_) {
     return {};
   }
   last->second = now_;
@@ -221,10 +221,10 @@ std::uint64_t CoreDriver::request_answered_by(const Message& message, CoreReques
   if (request.number != 0 && message.to == request.from) {
     return std::exchange(request.number, 0);
   }
-  const auto asked = std::ranges::find(waiting_, message.to, &CoreRequest::from);
-  QUORATE_ASSERT(asked != waiting_.end(), "an answer without a request: " + describe(message));
-  const std::uint64_t number = asked->number;
-  waiting_.erase(asked);
+  const auto pending = std::ranges::find(waiting_, message.to, &CoreRequest::from);
+  QUORATE_ASSERT(pending != waiting_.end(), "an answer without a request: " + describe(message));
+  const std::uint64_t number = pending->number;
+  waiting_.erase(pending);
   return number;
 }
 

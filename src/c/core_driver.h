@@ -82,7 +82,7 @@ class CoreDriver {
   void pack_messages();
 
   NodeId self_;
-  Duration least_between_reports_;
+  Duration min_report_interval_;
   FailStopRaft core_;
   MemoryStorage storage_;
   Instant now_;

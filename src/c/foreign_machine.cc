@@ -25,17 +25,18 @@ const std::uint8_t* octets(std::string_view bytes) {
   return bytes.empty() ? nullptr : reinterpret_cast<const std::uint8_t*>(bytes.data());
 }
 
-// Calls a C function, which adds up to `most` results to `answers`. Catches exceptions, because the
-// function may be written in C++.
+// Calls a C function, which adds up to `max_size` results to `answers`. Catches exceptions, because
+// the function may be written in C++.
 template <class Call>
-Result<void> call_foreign(const char* name, std::size_t most, Sink::Answers& answers, Call call) {
+Result<void> call_foreign(const char* name, std::size_t max_size, Sink::Answers& answers,
+                          Call call) {
   return call_user_code(name, [&]() -> Result<void> {
-    Sink sink{most, answers};
+    Sink sink{max_size, answers};
     const int code = call(sink.handle());
     if (code != 0) {
       return invalid(std::string{name} + " returned " + std::to_string(code) + ": " +
-                     (sink.complaint().empty() ? "no reason was given by quorate_set_error()"
-                                               : sink.complaint()));
+                     (sink.error_text().empty() ? "no reason was given by quorate_set_error()"
+                                                : sink.error_text()));
     }
     return {};
   });
@@ -61,10 +62,10 @@ Result<void> call_without_result(const char* name, Call call) {
 
 }  // namespace
 
-Sink::Sink(std::size_t most, Answers& answers)
+Sink::Sink(std::size_t max_size, Answers& answers)
     : handle_(next_handle()),
       answers_(answers),
-      end_(answers.size() + most),
+      end_(answers.size() + max_size),
       outer_(innermost_sink()) {
   innermost_sink() = this;
 }
@@ -106,8 +107,8 @@ struct ForeignMachine::Instance {
 // A snapshot for which the C function snapshot() has returned. The destructor calls
 // finish_snapshot() if nothing else has called it.
 struct ForeignMachine::StartedSnapshot {
-  StartedSnapshot(std::shared_ptr<Instance> whose, void* what)
-      : instance(std::move(whose)), begun(what) {}
+  StartedSnapshot(std::shared_ptr<Instance> owner, void* what)
+      : instance(std::move(owner)), begun(what) {}
   StartedSnapshot(const StartedSnapshot&) = delete;
   StartedSnapshot& operator=(const StartedSnapshot&) = delete;
   ~StartedSnapshot() {
@@ -201,7 +202,7 @@ std::uint64_t ForeignMachine::hash() {
   return functions.hash == nullptr ? 0 : functions.hash(instance_->machine);
 }
 
-Result<std::string> ForeignMachine::ask(quorate_query query, void* context) const {
+Result<std::string> ForeignMachine::run_query(quorate_query query, void* context) const {
   return call_for_result(
       "query()", [&](quorate_sink sink) { return query(instance_->machine, context, sink); });
 }

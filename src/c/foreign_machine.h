@@ -20,8 +20,8 @@ class Sink {
  public:
   using Answers = std::vector<Result<std::string>>;
 
-  // The sink adds up to `most` results to `answers`.
-  Sink(std::size_t most, Answers& answers);
+  // The sink adds up to `max_size` results to `answers`.
+  Sink(std::size_t max_size, Answers& answers);
   Sink(const Sink&) = delete;
   Sink& operator=(const Sink&) = delete;
   ~Sink();
@@ -32,15 +32,15 @@ class Sink {
 
   // Adds a result. Returns false if the call already has the maximum number of results.
   bool put(Result<std::string> answer);
-  void complain(std::string_view text) { complaint_ = text; }
+  void set_error(std::string_view text) { error_text_ = text; }
 
-  [[nodiscard]] const std::string& complaint() const { return complaint_; }
+  [[nodiscard]] const std::string& error_text() const { return error_text_; }
 
  private:
   quorate_sink handle_;
   Answers& answers_;
   std::size_t end_;  // the maximum size of `answers_`
-  std::string complaint_;
+  std::string error_text_;
   Sink* outer_;
 };
 
@@ -58,7 +58,7 @@ class ForeignMachine final : public StateMachine {
   std::uint64_t hash() override;
 
   // Executes a query. Requires: apply() is not running.
-  [[nodiscard]] Result<std::string> ask(quorate_query query, void* context) const;
+  [[nodiscard]] Result<std::string> run_query(quorate_query query, void* context) const;
 
  private:
   // The opened state machine. An unfinished snapshot shares it, and keeps it open.

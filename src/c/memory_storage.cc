@@ -9,7 +9,7 @@ namespace quorate::abi {
 namespace {
 
 constexpr std::size_t kSnapshotChecksum = 8;
-constexpr std::size_t kMostBesidePayload = 60;  // the overhead of an entry (quorate.h)
+constexpr std::size_t kMaxEntryOverhead = 60;  // the overhead of an entry (quorate.h)
 
 std::uint64_t checksum_for(NodeId self, const Bytes& snapshot) {
   return wire::checksum_of(snapshot.text()) ^ self.value() * 0x9e3779b97f4a7c15U;
@@ -63,12 +63,12 @@ Result<KeptState> decode_kept_state(const Bytes& bytes) {
 
 std::string MemoryStorage::encode_state() const {
   // Reserves the memory for all entries, because growing the string can take longer than encoding.
-  std::size_t most = 1024;
+  std::size_t max_bytes = 1024;
   for (const Entry& entry : state_.entries) {
-    most += entry.payload.size() + kMostBesidePayload;
+    max_bytes += entry.payload.size() + kMaxEntryOverhead;
   }
   std::string out;
-  out.reserve(most);
+  out.reserve(max_bytes);
   wire::encode(state_, out);
   append_little_endian(out, checksum_for(self_, snapshot_), kSnapshotChecksum);
   return out;

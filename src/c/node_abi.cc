@@ -86,10 +86,10 @@ AbiOutcome open_node(const quorate_node_config& config, quorate_node& handle) {
     return refused(options.error());
   }
   if (config.on_event != nullptr) {
-    options->on_event = [tell = config.on_event,
+    options->on_event = [callback = config.on_event,
                          context = config.event_context](const NodeEvent& event) {
       const quorate_event foreign = event_of(event);
-      tell(context, &foreign);
+      callback(context, &foreign);
     };
   }
   auto opened = Node::open(*options, [functions = *config.machine](GroupId group) {
@@ -129,13 +129,13 @@ AbiOutcome try_machine(const conformance::MachineUnderTest& tested, quorate_fail
 
 // Passes the query to the state machine. All state machines of a node that was opened by the C ABI
 // are of the type ForeignMachine.
-Outcome ask_machine(Outcome outcome, const StateMachine* machine, quorate_query query,
-                    void* context) {
+Outcome query_machine(Outcome outcome, const StateMachine* machine, quorate_query query,
+                      void* context) {
   const auto* foreign = dynamic_cast<const ForeignMachine*>(machine);
   if (!outcome.done() || foreign == nullptr) {
     return outcome;
   }
-  auto answer = foreign->ask(query, context);
+  auto answer = foreign->run_query(query, context);
   if (!answer) {
     Outcome failed = outcome;
     failed.fate = Fate::kFailed;
@@ -200,7 +200,7 @@ quorate_status quorate_set_error(quorate_sink sink, const char* text) {
     if (open == nullptr || text == nullptr) {
       return refused(open == nullptr ? QUORATE_BAD_HANDLE : QUORATE_INVALID, "");
     }
-    open->complain(text);
+    open->set_error(text);
     return {};
   });
 }
@@ -272,8 +272,8 @@ quorate_status quorate_node_close(quorate_node node, quorate_error* error) {
     const auto stopped = open.stop();
     // Waits until all other calls with this handle have returned. This takes little time, because a
     // stopped node refuses requests. Two references to the node belong to this call.
-    constexpr long kOurs = 2;
-    while (closed.use_count() > kOurs) {
+    constexpr long kOwnReferences = 2;
+    while (closed.use_count() > kOwnReferences) {
       std::this_thread::yield();
     }
     return stopped ? AbiOutcome{} : outcome_of_error(stopped.error());
@@ -329,7 +329,7 @@ quorate_status quorate_node_read(quorate_node node, uint64_t group, uint32_t kin
       open.group(GroupId{group})
           .read(*how, [promise = std::move(promise), query, context](
                           const Outcome& settled, const quorate::StateMachine* machine) {
-            promise->set_value(ask_machine(settled, machine, query, context));
+            promise->set_value(query_machine(settled, machine, query, context));
           });
       return future.get();
     });
@@ -384,11 +384,11 @@ quorate_status quorate_node_status(quorate_node node, uint64_t group, quorate_gr
     if (status == nullptr) {
       return missing("status");
     }
-    const auto standing = open.group(GroupId{group}).status().get();
-    if (!standing) {
-      return outcome_of_error(standing.error());
+    const auto group_status = open.group(GroupId{group}).status().get();
+    if (!group_status) {
+      return outcome_of_error(group_status.error());
     }
-    *status = owned_status(*standing).release();
+    *status = owned_status(*group_status).release();
     return AbiOutcome{};
   });
 }

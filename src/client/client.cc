@@ -26,8 +26,8 @@ namespace quorate::detail {
 namespace {
 
 // If a node answers nothing for this time, the client tries the next one, and doubles the time.
-constexpr Duration kFirstPatience = std::chrono::seconds{1};
-constexpr Duration kLongestPatience = std::chrono::seconds{8};
+constexpr Duration kFirstResponseTimeout = std::chrono::seconds{1};
+constexpr Duration kMaxResponseTimeout = std::chrono::seconds{8};
 constexpr Duration kPauseBetweenRounds = std::chrono::milliseconds{20};
 constexpr Duration kSearchBeforeForwarding = std::chrono::seconds{1};
 // The destructor waits this long for the group to close the session. Otherwise, the session
@@ -120,7 +120,7 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
       end_late_calls(now);
     }
     if (unanswered_ > 0 && silent_at_ <= now) {
-      patience_ = std::min(2 * patience_, kLongestPatience);
+      response_timeout_ = std::min(2 * response_timeout_, kMaxResponseTimeout);
       use_next_node(describe(addresses_[current_]) + " does not answer");
     }
     if (!calls_.empty() && !frames_.is_open() && connect_at_ <= now) {
@@ -220,7 +220,7 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
   }
 
   void send(std::uint64_t number, ClientRequestKind kind, std::string_view bytes, Instant now) {
-    silent_at_ = unanswered_++ == 0 ? now + patience_ : silent_at_;
+    silent_at_ = unanswered_++ == 0 ? now + response_timeout_ : silent_at_;
     if (kind == ClientRequestKind::kMembers) {
       // Waits for the answer until the call's deadline, instead of repeating the request at the
       // next node. A membership change can take long, and sessions do not deduplicate it.
@@ -241,7 +241,7 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
     }
     actor_->wake();
     --unanswered_;
-    silent_at_ = env_.now() + patience_;
+    silent_at_ = env_.now() + response_timeout_;
     positions_[response->node] = current_;
     Outcome& outcome = response->outcome;
     const auto call = calls_.find(response->number);
@@ -255,7 +255,7 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
       return;
     }
     searching_since_ = kNever;
-    patience_ = std::max(patience_ * 7 / 8, kFirstPatience);
+    response_timeout_ = std::max(response_timeout_ * 7 / 8, kFirstResponseTimeout);
     last_error_.clear();
     if (response->number == kOpening) {
       on_session_opened(outcome);
@@ -338,7 +338,7 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
     frames_.set_max_body(UINT32_MAX);
     may_forward_ = searching_since_ <= now - kSearchBeforeForwarding;
     unanswered_ = 1;  // the attempt to connect counts as a request, so that it can time out
-    silent_at_ = now + patience_;
+    silent_at_ = now + response_timeout_;
   }
   void line_opened() override {
     is_connected_ = true;
@@ -392,7 +392,7 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
   std::size_t current_ = 0;                  // the current node's position in addresses_
   std::map<NodeId, std::size_t> positions_;  // the same for each node that has answered
   std::uint64_t unanswered_ = 0;             // pending requests on the current connection
-  Duration patience_ = kFirstPatience;
+  Duration response_timeout_ = kFirstResponseTimeout;
   Instant silent_at_;                 // when the current node counts as failed
   Instant searching_since_ = kNever;  // the time of the first failure since the last result
   Instant connect_at_;

@@ -99,7 +99,7 @@ class MachineSuite {
 
   // Checks that two instances are in the same state: they must have the same hash, and return the
   // same results for the commands `next`.
-  void expect_alike(const char* check, Subject& one, Subject& other, Payloads next) {
+  void expect_same_state(const char* check, Subject& one, Subject& other, Payloads next) {
     findings_.expect(one.hash() == other.hash(), check,
                      "the hashes differ: " + std::to_string(one.hash()) + " and " +
                          std::to_string(other.hash()));
@@ -136,32 +136,33 @@ class MachineSuite {
     Subject one = fresh();
     Subject other = fresh();
     expect_same("is-deterministic", one.apply_one_by_one(all()), other.apply_one_by_one(all()));
-    expect_alike("is-deterministic", one, other, all());
+    expect_same_state("is-deterministic", one, other, all());
   }
 
   void batches_do_not_matter() {
     Subject one = fresh();
     Subject other = fresh();
     expect_same("batches-do-not-matter", one.apply_one_by_one(all()), other.apply(all()));
-    expect_alike("batches-do-not-matter", one, other, all());
+    expect_same_state("batches-do-not-matter", one, other, all());
   }
 
   void answers_nonsense() {
-    std::vector<std::string> nonsense{"", std::string(3, '\0'), "\xff\xfe", std::string(5000, '%')};
+    std::vector<std::string> invalid_commands{"", std::string(3, '\0'), "\xff\xfe",
+                                              std::string(5000, '%')};
     for (const std::string& command : all()) {
-      nonsense.push_back(command + "\x01");
-      nonsense.push_back(command.substr(0, command.size() / 2));
+      invalid_commands.push_back(command + "\x01");
+      invalid_commands.push_back(command.substr(0, command.size() / 2));
     }
     try {
       Subject one = fresh();
       Subject other = fresh();
       one.apply(first_half());
       other.apply(first_half());
-      const auto answers = one.apply_one_by_one(nonsense);
-      findings_.expect(answers.size() == nonsense.size(), "answers-nonsense",
+      const auto answers = one.apply_one_by_one(invalid_commands);
+      findings_.expect(answers.size() == invalid_commands.size(), "answers-nonsense",
                        "a command has no result");
-      expect_same("answers-nonsense", answers, other.apply_one_by_one(nonsense));
-      expect_alike("answers-nonsense", one, other, second_half());
+      expect_same("answers-nonsense", answers, other.apply_one_by_one(invalid_commands));
+      expect_same_state("answers-nonsense", one, other, second_half());
     } catch (const std::exception& failed) {
       findings_.add("answers-nonsense", failed.what());
     }
@@ -179,7 +180,7 @@ class MachineSuite {
       copy.apply(all());
     }
     copy.restore(folder, original.applied);
-    expect_alike(check, original, copy, second_half());
+    expect_same_state(check, original, copy, second_half());
   }
 
   void snapshot_is_of_its_moment() {
@@ -195,7 +196,7 @@ class MachineSuite {
     value_of("finishing a snapshot", finish());
     Subject copy = fresh();
     copy.restore(folder, first_half().size());
-    expect_alike(check, twin, copy, second_half());
+    expect_same_state(check, twin, copy, second_half());
   }
 
   void hash_tells_states_apart() {
@@ -249,7 +250,7 @@ class MachineSuite {
     Subject twin = fresh();
     twin.apply(all().first(there));
     subject.applied = there;
-    expect_alike(check, twin, subject, all());
+    expect_same_state(check, twin, subject, all());
   }
 
   const MachineUnderTest& tested_;

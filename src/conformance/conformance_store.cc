@@ -191,7 +191,7 @@ class StoreSuite {
     const char* const check = "a-core-begins-again";
     const std::string folder = scratch_.next();
     quorate_state before{};
-    for (int life = 0; life < 5; ++life) {
+    for (int restart = 0; restart < 5; ++restart) {
       auto store = open(folder);
       SingleMemberCore core{*store};
       const quorate_state now = core.state();
@@ -200,10 +200,10 @@ class StoreSuite {
           check, "the core has lost persisted data");
       core.lead();
       for (int i = 0; i < 10; ++i) {
-        core.propose("command " + std::to_string(life) + "/" + std::to_string(i));
+        core.propose("command " + std::to_string(restart) + "/" + std::to_string(i));
       }
-      if (life % 2 == 1) {
-        core.snapshot("after life " + std::to_string(life));
+      if (restart % 2 == 1) {
+        core.snapshot("after life " + std::to_string(restart));
       }
       before = core.state();
     }
@@ -232,7 +232,7 @@ namespace {
 
 constexpr const char* kCheck = "survives-kill-9";
 constexpr int kKills = 60;
-constexpr std::uint64_t kEndless = std::numeric_limits<std::uint64_t>::max();
+constexpr std::uint64_t kUnlimited = std::numeric_limits<std::uint64_t>::max();
 constexpr std::size_t kBytes = 100'000;  // large enough to need several writes
 
 // Returns the n-th state that the test stores. Every second state comes with a new snapshot.
@@ -245,8 +245,8 @@ std::string snapshot_of(std::uint64_t n) { return state_of(n - n % 2); }
 // state.
 [[noreturn]] void store_states(const StoreUnderTest& tested, const std::string& folder,
                                std::uint64_t next, std::uint64_t last, int pipe) {
-  Findings unheard;  // not reported: the parent notices that no more bytes arrive
-  unheard.run(kCheck, [&] {
+  Findings ignored;  // not reported: the parent notices that no more bytes arrive
+  ignored.run(kCheck, [&] {
     const auto store = open_store(tested, folder);
     for (bool done = true; done && next <= last; ++next) {
       const std::string state = state_of(next);
@@ -310,9 +310,9 @@ class StoringProcess {
  private:
   ssize_t read_pipe() {
     std::array<char, 256> bytes{};
-    const ssize_t heard = ::read(pipe_, bytes.data(), bytes.size());
-    stored_ += heard > 0 ? static_cast<std::uint64_t>(heard) : 0;
-    return heard;
+    const ssize_t received = ::read(pipe_, bytes.data(), bytes.size());
+    stored_ += received > 0 ? static_cast<std::uint64_t>(received) : 0;
+    return received;
   }
 
   pid_t process_ = 0;
@@ -322,7 +322,7 @@ class StoringProcess {
 
 // Returns what is wrong with the loaded data, or an empty text. `stored` is the number of states
 // for which store() has returned.
-std::string wrong_with(const CoreStore::StoredState& kept, std::uint64_t stored) {
+std::string find_problem(const CoreStore::StoredState& kept, std::uint64_t stored) {
   const std::uint64_t found = std::strtoull(kept.state.c_str(), nullptr, 10);
   if (found < stored) {
     return kept.state.empty() ? "the store is empty"
@@ -340,7 +340,7 @@ void check_kills(const StoreUnderTest& tested, const std::string& folder, Findin
   std::uint64_t stored = 0;
   for (int kill = 0; kill < kKills; ++kill) {
     // Every fifth process kills itself as soon as its third call of store() has returned.
-    StoringProcess writer{tested, folder, stored + 1, kill % 5 == 0 ? stored + 3 : kEndless};
+    StoringProcess writer{tested, folder, stored + 1, kill % 5 == 0 ? stored + 3 : kUnlimited};
     const bool has_begun = writer.has_stored(1);
     const Instant first = env::read_clock();
     if (!has_begun || !writer.has_stored(3)) {
@@ -353,8 +353,8 @@ void check_kills(const StoreUnderTest& tested, const std::string& folder, Findin
     ::ppoll(nullptr, 0, &timeout, nullptr);
     stored += writer.kill();
     const CoreStore::StoredState kept = value_of("load()", open_store(tested, folder)->load());
-    if (const std::string wrong = wrong_with(kept, stored); !wrong.empty()) {
-      findings.add(kCheck, wrong + ", after its process was killed");
+    if (const std::string problem = find_problem(kept, stored); !problem.empty()) {
+      findings.add(kCheck, problem + ", after its process was killed");
       return;
     }
     stored = std::strtoull(kept.state.c_str(), nullptr, 10);

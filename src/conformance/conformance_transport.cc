@@ -42,17 +42,17 @@ class MessageChecker {
       findings_.add("arrives-unchanged",
                     std::to_string(message.size()) + " bytes arrived with another content");
     }
-    here_.insert(test_message);
+    received_.insert(test_message);
     changed_.notify_all();
   }
   void will_send(const TestMessage& test_message) {
     const MutexLock lock{mutex_};
     sent_.insert(test_message);
   }
-  bool wait_for(const TestMessage& test_message, std::chrono::milliseconds most) {
+  bool wait_for(const TestMessage& test_message, std::chrono::milliseconds timeout) {
     MutexLock lock{mutex_};
     return changed_.wait_for(
-        lock, most, [&]() QUORATE_REQUIRES(mutex_) { return here_.contains(test_message); });
+        lock, timeout, [&]() QUORATE_REQUIRES(mutex_) { return received_.contains(test_message); });
   }
   std::vector<Failure> take_findings() {
     const MutexLock lock{mutex_};
@@ -64,7 +64,7 @@ class MessageChecker {
   Findings findings_ QUORATE_GUARDED_BY(mutex_);
   std::condition_variable_any changed_;
   std::set<TestMessage> sent_ QUORATE_GUARDED_BY(mutex_);
-  std::set<TestMessage> here_ QUORATE_GUARDED_BY(mutex_);
+  std::set<TestMessage> received_ QUORATE_GUARDED_BY(mutex_);
 };
 
 // Sends a message until it arrives, because the transport may lose some copies. Returns false if no
@@ -84,7 +84,7 @@ bool sends_until_received(CoreTransport& transport, MessageChecker& checker,
   return false;
 }
 
-void check_ways(const TransportUnderTest& tested, Findings& findings) {
+void check_directions(const TransportUnderTest& tested, Findings& findings) {
   const std::vector<std::uint64_t> members{1, 2, 70'000};
   auto checker = std::make_shared<MessageChecker>();
   auto transport = tested.make(
@@ -123,7 +123,7 @@ std::vector<Failure> check_core_transport(const TransportUnderTest& tested) {
     findings.add("the-suite-itself", "it needs `make` and `max_message_bytes`");
     return findings.take();
   }
-  findings.run("the-suite-itself", [&] { check_ways(tested, findings); });
+  findings.run("the-suite-itself", [&] { check_directions(tested, findings); });
   return findings.take();
 }
 

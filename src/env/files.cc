@@ -68,10 +68,10 @@ Result<void> write_all(Files& files, const std::string& path, std::string_view b
 }
 
 Result<void> replace(Files& files, const std::string& path, std::string_view bytes) {
-  const std::string aside = path + ".new";
-  auto done = write_all(files, aside, bytes);
+  const std::string temporary = path + ".new";
+  auto done = write_all(files, temporary, bytes);
   if (done) {
-    done = files.rename(aside, path);
+    done = files.rename(temporary, path);
   }
   return done ? files.sync_directory(path.substr(0, path.rfind('/'))) : done;
 }

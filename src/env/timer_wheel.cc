@@ -31,7 +31,7 @@ void TimerWheel::set(Timer& timer, Instant at) {
   // run() has handled all past ticks. So a timer with a time in the past belongs to the next tick.
   const std::int64_t tick = std::max(tick_of(at), done_ + 1);
   ListHead& slot = slots_[static_cast<std::size_t>(tick) % kSlots];
-  soonest_ = count_ == 0 ? tick : std::min(soonest_, tick);
+  earliest_ = count_ == 0 ? tick : std::min(earliest_, tick);
   timer.at_ = at;
   timer.wheel_ = this;
   timer.next_ = &slot;
@@ -53,8 +53,8 @@ void TimerWheel::run(Instant now) {
     }
   }
   done_ = std::max(done_, last);
-  if (count_ > 0 && soonest_ <= done_) {
-    find_soonest();
+  if (count_ > 0 && earliest_ <= done_) {
+    find_earliest();
   }
 }
 
@@ -80,13 +80,13 @@ void TimerWheel::run_slot(ListHead& slot, Instant now) {
 
 // Finds the next slot that is not empty. Its timers may belong to a later rotation of the wheel.
 // Then run() is called once without effect.
-void TimerWheel::find_soonest() {
-  soonest_ = done_ + 1;
-  while (!slots_[static_cast<std::size_t>(soonest_) % kSlots].is_set()) {
-    ++soonest_;
+void TimerWheel::find_earliest() {
+  earliest_ = done_ + 1;
+  while (!slots_[static_cast<std::size_t>(earliest_) % kSlots].is_set()) {
+    ++earliest_;
   }
 }
 
-Instant TimerWheel::next() const { return count_ == 0 ? kNever : instant((soonest_ + 1) * kTick); }
+Instant TimerWheel::next() const { return count_ == 0 ? kNever : instant((earliest_ + 1) * kTick); }
 
 }  // namespace quorate::env

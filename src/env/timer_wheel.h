@@ -76,13 +76,13 @@ class TimerWheel {
 
   static std::int64_t tick_of(Instant at) { return micros(at) / kTick; }
   void run_slot(ListHead& slot, Instant now);
-  void find_soonest();
+  void find_earliest();
 
   std::array<ListHead, kSlots> slots_;
   ListHead mark_;  // marks the end of the timers that run_slot() must handle
   std::size_t count_ = 0;
-  std::int64_t done_ = -1;    // all ticks up to this one have been handled
-  std::int64_t soonest_ = 0;  // no timer is set for an earlier tick
+  std::int64_t done_ = -1;     // all ticks up to this one have been handled
+  std::int64_t earliest_ = 0;  // no timer is set for an earlier tick
 };
 
 }  // namespace quorate::env

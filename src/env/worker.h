@@ -43,11 +43,11 @@ class Worker {
 
  private:
   void turn() {
-    mailbox_.take(came_);
-    for (auto& [client, work] : came_) {
+    mailbox_.take(incoming_);
+    for (auto& [client, work] : incoming_) {
       queues_[client].push_back(std::move(work));
     }
-    came_.clear();
+    incoming_.clear();
     if (queues_.empty()) {
       return;
     }
@@ -68,7 +68,7 @@ class Worker {
   std::atomic<bool> ending_{false};
   Env& env_;
   Mailbox<std::pair<std::string, Work>> mailbox_;
-  std::vector<std::pair<std::string, Work>> came_;
+  std::vector<std::pair<std::string, Work>> incoming_;
   std::map<std::string, std::deque<Work>> queues_;  // by client; none is empty
   std::string last_client_;
   std::unique_ptr<Actor> actor_;

@@ -150,14 +150,14 @@ Result<std::shared_ptr<ForkedCall>> ForkedCall::begin(const Function& function,
     return env::refused("connect to", "a child process", errno);
   }
   env::Descriptor ours{ends[0]};
-  const env::Descriptor childs{ends[1]};
+  const env::Descriptor child_socket{ends[1]};
   const pid_t child = ::fork();
   if (child < 0) {
     return env::refused("fork", "a child process", errno);
   }
   if (child == 0) {
     ::close(ours.number());  // otherwise the child would not notice the end of its parent
-    run_child(childs.number(), function, limit);
+    run_child(child_socket.number(), function, limit);
   }
   return std::shared_ptr<ForkedCall>{new ForkedCall{std::move(ours), child, limit}};
 }

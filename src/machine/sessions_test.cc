@@ -17,7 +17,7 @@ namespace {
 using ::testing::HasSubstr;
 
 // Appends each command to a text, and returns the length of the text.
-class Diary : public MemoryMachine {
+class RecordingMachine : public MemoryMachine {
  public:
   std::string execute(std::string_view command) override {
     text_ += command;
@@ -34,14 +34,16 @@ class Diary : public MemoryMachine {
   std::string text_;
 };
 
-std::unique_ptr<MemoryMachine> diary() { return with_sessions(std::make_unique<Diary>()); }
+std::unique_ptr<MemoryMachine> recording_machine() {
+  return with_sessions(std::make_unique<RecordingMachine>());
+}
 
 Session open_in(MemoryMachine& machine, std::uint64_t lifetime) {
   return std::move(Session::from_result(machine.execute(Session::open_command(lifetime))).value());
 }
 
 TEST(Sessions, ARepeatedCommandReturnsTheFirstResult) {
-  const auto machine = diary();
+  const auto machine = recording_machine();
   Session session = open_in(*machine, 100);
   const auto command = session.command("once");
   const std::string first = machine->execute(command.bytes);
@@ -52,7 +54,7 @@ TEST(Sessions, ARepeatedCommandReturnsTheFirstResult) {
 }
 
 TEST(Sessions, ARepeatedCommandIsRejectedForTheSameReason) {
-  struct Full : Diary {
+  struct Full : RecordingMachine {
     std::string execute(std::string_view /*command*/) override {
       throw Rejected("page " + std::to_string(++page) + " is full");
     }
@@ -70,7 +72,7 @@ TEST(Sessions, ARepeatedCommandIsRejectedForTheSameReason) {
 
 // The hash 0 means that a state machine has no hash.
 TEST(Sessions, TheHashCoversTheStateMachineAndTheSessions) {
-  struct Hashed : Diary {
+  struct Hashed : RecordingMachine {
     explicit Hashed(std::uint64_t hash) : hash_{hash} {}
     std::uint64_t hash() override { return hash_; }
     std::uint64_t hash_;
@@ -85,11 +87,11 @@ TEST(Sessions, TheHashCoversTheStateMachineAndTheSessions) {
 }
 
 TEST(Sessions, SnapshotsContainTheSessions) {
-  const auto machine = diary();
+  const auto machine = recording_machine();
   Session session = open_in(*machine, 100);
   const auto command = session.command("once");
   const std::string first = machine->execute(command.bytes);
-  const auto other = diary();
+  const auto other = recording_machine();
   ASSERT_TRUE(other->load(machine->save()).ok());
   EXPECT_EQ(other->save(), machine->save());
   EXPECT_EQ(other->execute(command.bytes), first);
@@ -98,7 +100,7 @@ TEST(Sessions, SnapshotsContainTheSessions) {
 }
 
 TEST(Sessions, ACommandOfAnEndedSessionIsRefused) {
-  const auto machine = diary();
+  const auto machine = recording_machine();
   Session session = open_in(*machine, 3);
   Session busy = open_in(*machine, 100);
   const auto command = session.command("late");
@@ -113,14 +115,14 @@ TEST(Sessions, ACommandOfAnEndedSessionIsRefused) {
 }
 
 TEST(Sessions, ACommandWithoutASessionIsRefused) {
-  const auto machine = diary();
+  const auto machine = recording_machine();
   Session session = open_in(*machine, 3);
   EXPECT_FALSE(session.result(1, machine->execute("by itself")).ok());
   EXPECT_THAT(machine->save(), ::testing::Not(HasSubstr("by itself")));
 }
 
 TEST(Sessions, AClosedSessionRefusesCommands) {
-  const auto machine = diary();
+  const auto machine = recording_machine();
   Session session = open_in(*machine, 3);
   const auto command = session.command("x");
   machine->execute(session.close_command());
@@ -129,7 +131,7 @@ TEST(Sessions, AClosedSessionRefusesCommands) {
 }
 
 TEST(Sessions, ACommandThatWasGivenUpDoesNotBlockLaterOnes) {
-  const auto machine = diary();
+  const auto machine = recording_machine();
   Session session = open_in(*machine, 1'000'000);
   session.give_up(session.command("nobody knows").sequence);
   for (int i = 0; i < 3000; ++i) {
@@ -139,7 +141,7 @@ TEST(Sessions, ACommandThatWasGivenUpDoesNotBlockLaterOnes) {
 }
 
 TEST(Sessions, ALateCopyOfARefusedCommandHasNoEffect) {
-  const auto machine = diary();
+  const auto machine = recording_machine();
   Session session = open_in(*machine, 1'000'000);
   std::vector<std::pair<std::uint64_t, std::string>> results;
   for (int i = 0; i < 1024; ++i) {
@@ -163,7 +165,7 @@ TEST(Sessions, ALateCopyOfARefusedCommandHasNoEffect) {
 static_assert(!std::is_copy_constructible_v<Session> && !std::is_copy_assignable_v<Session>);
 
 TEST(Sessions, ASessionThatWasMovedFromIsRefused) {
-  const auto machine = diary();
+  const auto machine = recording_machine();
   Session session = open_in(*machine, 100);
   Session moved = std::move(session);
   const auto command = moved.command("x");
@@ -175,7 +177,7 @@ TEST(Sessions, ASessionThatWasMovedFromIsRefused) {
 }
 
 TEST(Sessions, AClientThatReusesANumberIsRefused) {
-  const auto machine = diary();
+  const auto machine = recording_machine();
   const std::string opened = machine->execute(Session::open_command(100));
   machine->execute(Session::from_result(opened).value().command("first life").bytes);
   Session again = std::move(Session::from_result(opened).value());
@@ -188,7 +190,7 @@ TEST(Sessions, AClientThatReusesANumberIsRefused) {
 }
 
 TEST(Sessions, ARestartedClientContinuesItsSavedSession) {
-  const auto machine = diary();
+  const auto machine = recording_machine();
   std::string saved;
   Session::NumberedCommand under_way;
   {
@@ -207,7 +209,7 @@ TEST(Sessions, ARestartedClientContinuesItsSavedSession) {
 }
 
 TEST(Sessions, AnIncompleteSavedSessionIsRefused) {
-  const auto machine = diary();
+  const auto machine = recording_machine();
   Session session = open_in(*machine, 100);
   for (int i = 0; i < 200; ++i) {
     session.command("x");
@@ -246,11 +248,11 @@ TEST(Sessions, ALoadedTableRecognizesExecutedCommands) {
 TEST(Sessions, WithoutAStateMachineTheResultIsNull) { EXPECT_EQ(with_sessions(nullptr), nullptr); }
 
 TEST(Sessions, AnIncompleteSnapshotIsRefused) {
-  const auto machine = diary();
+  const auto machine = recording_machine();
   open_in(*machine, 3);
   const std::string saved = machine->save();
   for (std::size_t size = 0; size < saved.size(); ++size) {
-    EXPECT_FALSE(diary()->load(saved.substr(0, size)).ok()) << size;
+    EXPECT_FALSE(recording_machine()->load(saved.substr(0, size)).ok()) << size;
   }
 }
 
@@ -259,7 +261,7 @@ TEST(Sessions, AnIncompleteSnapshotIsRefused) {
 TEST(Sessions, EachCommandTakesEffectOnceHoweverOftenItIsSent) {
   for (std::uint64_t seed = 1; seed <= 50; ++seed) {
     Random random{seed};
-    auto machine = diary();
+    auto machine = recording_machine();
     std::vector<Session> sessions;
     std::vector<std::string> sent;
     std::map<std::string, std::string> results;
@@ -280,12 +282,12 @@ TEST(Sessions, EachCommandTakesEffectOnceHoweverOftenItIsSent) {
       repeats += fresh ? 0 : 1;
       ASSERT_EQ(result, first->second);
       if (random.one_in(10)) {
-        auto other = diary();
+        auto other = recording_machine();
         ASSERT_TRUE(other->load(machine->save()).ok());
         machine = std::move(other);
       }
     }
-    const std::string text = dynamic_cast<const Diary&>(machine->query_target()).save();
+    const std::string text = dynamic_cast<const RecordingMachine&>(machine->query_target()).save();
     EXPECT_EQ(static_cast<std::size_t>(std::ranges::count(text, '<')), results.size())
         << "seed " << seed;
     EXPECT_GT(repeats, 20U);

@@ -18,19 +18,19 @@ constexpr std::size_t kMostUnsent = 4096;
 
 // ---- Outbound connections
 
-OutboundConnection::OutboundConnection(TransportContext& around, NodeId peer, Channel channel,
+OutboundConnection::OutboundConnection(TransportContext& context, NodeId peer, Channel channel,
                                        std::vector<env::Address> addresses)
-    : context_(around),
+    : context_(context),
       peer_(peer),
       channel_(channel),
       addresses_(std::move(addresses)),
-      due_(around.env.now()),
-      queue_(around.options.queue[place_of(channel)]) {
+      due_(context.env.now()),
+      queue_(context.options.queue[place_of(channel)]) {
   context_.reschedule();
 }
 
 void OutboundConnection::end() {
-  line_.close();
+  stream_.close();
   queue_.clear();
   set_state(OutboundState::kEnded, kNever);
 }
@@ -52,7 +52,8 @@ bool OutboundConnection::set_addresses(const std::vector<env::Address>& addresse
   if (found == addresses.end() && state_ != OutboundState::kUp) {
     return false;
   }
-  place_ = found == addresses.end() ? 0 : static_cast<std::size_t>(found - addresses.begin());
+  address_index_ =
+      found == addresses.end() ? 0 : static_cast<std::size_t>(found - addresses.begin());
   addresses_ = addresses;
   return true;
 }
@@ -63,9 +64,9 @@ void OutboundConnection::connect_now() {
   // operating system would wait for seconds before it tries again. Then dials the first address
   // now.
   const bool is_late = context_.env.now() - dialed_ >= context_.options.dial_timeout;
-  if (state_ == OutboundState::kDialing && (place_ != 0 || is_late)) {
-    line_.close();
-    place_ = 0;
+  if (state_ == OutboundState::kDialing && (address_index_ != 0 || is_late)) {
+    stream_.close();
+    address_index_ = 0;
     state_ = OutboundState::kWaiting;
   }
   if (state_ == OutboundState::kWaiting) {
@@ -87,7 +88,7 @@ void OutboundConnection::dial() {
   dialed_ = context_.env.now();
   const int factor = 1 << std::min(failures_, kMostDoublings);
   set_state(OutboundState::kDialing, dialed_ + factor * context_.options.dial_timeout);
-  line_.begin(context_.options.layer.connect(context_.actor.connect(address()), address()));
+  stream_.begin(context_.options.layer.connect(context_.actor.connect(address()), address()));
 }
 
 Hello OutboundConnection::hello() const {
@@ -104,11 +105,11 @@ void OutboundConnection::line_opened() {
     round_trip_ = now - dialed_;
   }
   set_state(OutboundState::kGreeting, now + round_trip_ + context_.options.greeting_timeout);
-  line_.send_frame(FrameType::kHello, false, encode(hello()));
+  stream_.send_frame(FrameType::kHello, false, encode(hello()));
 }
 
 void OutboundConnection::line_received(Frame frame) {
-  context_.ask_for_turn();
+  context_.request_turn();
   if (state_ == OutboundState::kGreeting && frame.type == FrameType::kWelcome) {
     on_welcome(frame.body);
     return;
@@ -166,13 +167,14 @@ void OutboundConnection::on_refusal(const Bytes& body) {
 }
 
 void OutboundConnection::refuse(const HandshakeRefusal& why) {
-  const bool has_moved = why.reason == RefusalReason::kWrongNode && place_ != 0;
+  const bool has_moved = why.reason == RefusalReason::kWrongNode && address_index_ != 0;
   // It is not a mistake if another node uses a former address of the peer, so it is not reported.
   if (!has_moved) {
     context_.notice("refused " + text_of(peer_) + why.text,
                     "the connection to " + name() + " is refused: " + why.text);
   }
-  const bool elsewhere = why.reason == RefusalReason::kWrongNode && place_ + 1 < addresses_.size();
+  const bool elsewhere =
+      why.reason == RefusalReason::kWrongNode && address_index_ + 1 < addresses_.size();
   lose(Error{ErrorCode::kInvalid, why.text},
        elsewhere ? next_delay() : context_.options.retry_after_refusal);
   context_.events.refused(peer_, channel_, why);
@@ -183,7 +185,7 @@ void OutboundConnection::on_connected(const Hello& host) {
   up_since_ = now;
   unanswered_ = 0;
   unsent_at_ping_ = 0;
-  given_ = moved_at_ping_ = 0;
+  sent_bytes_ = moved_at_ping_ = 0;
   pongs_due_ = 0;
   timed_since_.reset();
   set_state(OutboundState::kUp, context_.next_beat(now));
@@ -201,29 +203,29 @@ SendResult OutboundConnection::send(FrameType type, bool skippable, const Bytes&
   } else if (!queue_.add(type, skippable, body)) {
     return SendResult::kQueueFull;
   }
-  context_.ask_for_turn();
+  context_.request_turn();
   return SendResult::kQueued;
 }
 
 void OutboundConnection::flush() {
-  if (queue_.empty() || line_.unsent() >= context_.options.window) {
+  if (queue_.empty() || stream_.unsent() >= context_.options.window) {
     return;
   }
   const std::size_t before = queue_.bytes();
-  queue_.take(context_.options.window - line_.unsent(), context_.pieces);
-  given_ += before - queue_.bytes();
-  line_.send(context_.pieces);
+  queue_.take(context_.options.window - stream_.unsent(), context_.pieces);
+  sent_bytes_ += before - queue_.bytes();
+  stream_.send(context_.pieces);
   context_.pieces.clear();
 }
 
 void OutboundConnection::line_drained() {
   if (!queue_.empty()) {
-    context_.ask_for_turn();
+    context_.request_turn();
   }
 }
 
 std::size_t OutboundConnection::queued() const {
-  return queue_.bytes() + (line_.is_open() ? line_.unsent() : 0);
+  return queue_.bytes() + (stream_.is_open() ? stream_.unsent() : 0);
 }
 
 // ---- Timers
@@ -253,8 +255,8 @@ void OutboundConnection::run(Instant now) {
 // Returns whether the peer has accepted some of the bytes that were unsent at the last ping. A
 // large transfer can delay a pong, so this progress also shows that the peer is alive.
 bool OutboundConnection::is_moving() {
-  const std::size_t unsent = line_.unsent();
-  const std::uint64_t moved = given_ - std::min<std::uint64_t>(given_, unsent);
+  const std::size_t unsent = stream_.unsent();
+  const std::uint64_t moved = sent_bytes_ - std::min<std::uint64_t>(sent_bytes_, unsent);
   const bool moving = unsent_at_ping_ > 0 && moved > moved_at_ping_;
   unsent_at_ping_ = unsent;
   moved_at_ping_ = moved;
@@ -276,7 +278,7 @@ void OutboundConnection::ping(Instant now) {
   if (pongs_due_++ == 0) {
     timed_since_ = now;
   }
-  line_.send_frame(FrameType::kPing, true, {});
+  stream_.send_frame(FrameType::kPing, true, {});
   set_state(OutboundState::kUp, context_.next_beat(now));
 }
 
@@ -331,8 +333,8 @@ void OutboundConnection::fail(const Error& why) {
 void OutboundConnection::lose(const Error& why, Duration retry) {
   const bool was_up = state_ == OutboundState::kUp;
   // After an established connection is lost, the next attempt uses the same address.
-  place_ = was_up ? place_ : (place_ + 1) % addresses_.size();
-  line_.close();
+  address_index_ = was_up ? address_index_ : (address_index_ + 1) % addresses_.size();
+  stream_.close();
   queue_.clear();
   set_state(OutboundState::kWaiting, context_.env.now() + retry);
   if (was_up) {
@@ -342,13 +344,13 @@ void OutboundConnection::lose(const Error& why, Duration retry) {
 
 // ---- Inbound connections
 
-InboundConnection::InboundConnection(TransportContext& around, std::unique_ptr<env::Stream> stream,
+InboundConnection::InboundConnection(TransportContext& context, std::unique_ptr<env::Stream> stream,
                                      Greeted greeted)
-    : context_(around),
-      greeted_(std::move(greeted)),
+    : context_(context),
+      on_greeted_(std::move(greeted)),
       from_(stream->peer()),
-      due_(around.env.now() + around.options.greeting_timeout) {
-  line_.begin(std::move(stream));
+      due_(context.env.now() + context.options.greeting_timeout) {
+  stream_.begin(std::move(stream));
   context_.reschedule();
 }
 
@@ -359,14 +361,14 @@ void InboundConnection::set_state(InboundState state, Instant due) {
 }
 
 void InboundConnection::end() {
-  line_.close();
+  stream_.close();
   set_state(InboundState::kEnded, kNever);
 }
 
 // ---- Receiving
 
 void InboundConnection::line_received(Frame frame) {
-  context_.ask_for_turn();
+  context_.request_turn();
   if (state_ == InboundState::kUp && is_owners(frame.type)) {
     context_.events.received(caller_.from, caller_.channel, std::move(frame));
     return;
@@ -383,8 +385,8 @@ void InboundConnection::line_received(Frame frame) {
 void InboundConnection::transport_frame(const Frame& frame) {
   if (frame.type == FrameType::kPing) {
     pinged_ = true;
-    if (line_.unsent() < kMostUnsent) {
-      line_.send_frame(FrameType::kPong, true, {});
+    if (stream_.unsent() < kMostUnsent) {
+      stream_.send_frame(FrameType::kPong, true, {});
     }
   } else if (frame.skippable) {
     ++context_.counters.frames_skipped;
@@ -397,7 +399,7 @@ void InboundConnection::transport_frame(const Frame& frame) {
 
 void InboundConnection::hello(const Frame& frame) {
   if (frame.type == FrameType::kEnquiry) {
-    enquiry(frame);
+    on_enquiry(frame);
     return;
   }
   if (frame.type != FrameType::kHello) {
@@ -426,13 +428,13 @@ void InboundConnection::hello(const Frame& frame) {
 
 // Answers a node that has no cluster yet. That node closes the connection after it has read the
 // response.
-void InboundConnection::enquiry(const Frame& frame) {
+void InboundConnection::on_enquiry(const Frame& frame) {
   const auto report = context_.events.on_discovery_request(frame.body);
   if (!report) {
     refuse({RefusalReason::kNotAdmitted, report.error().message});
     return;
   }
-  line_.send_frame(FrameType::kReport, false, *report);
+  stream_.send_frame(FrameType::kReport, false, *report);
   set_state(InboundState::kLeaving, context_.env.now() + context_.options.greeting_timeout);
 }
 
@@ -443,10 +445,10 @@ void InboundConnection::welcome() {
   host.versions = {version, version};
   host.channel = caller_.channel;
   host.features &= caller_.features;
-  line_.send_frame(FrameType::kWelcome, false, encode(host));
-  line_.set_max_body(context_.options.max_frame);
+  stream_.send_frame(FrameType::kWelcome, false, encode(host));
+  stream_.set_max_body(context_.options.max_frame);
   set_state(InboundState::kUp, context_.next_beat(context_.env.now()));
-  greeted_(*this);
+  on_greeted_(*this);
 }
 
 // Sends the refusal. The connection stays open until the peer closes it or a timeout expires,
@@ -457,7 +459,7 @@ void InboundConnection::refuse(const HandshakeRefusal& why) {
     context_.notice("refused " + text_of(caller_.from) + why.text,
                     "a connection from " + from_ + " is refused: " + why.text);
   }
-  line_.send_frame(FrameType::kRefusal, false, encode(why));
+  stream_.send_frame(FrameType::kRefusal, false, encode(why));
   set_state(InboundState::kLeaving, context_.env.now() + context_.options.greeting_timeout);
 }
 
@@ -483,15 +485,15 @@ void InboundConnection::run(Instant now) {
   }
   // On a slow connection, a large frame can take longer than several ping intervals, and the peer's
   // pings wait behind it. kReading tells the peer that this node is alive.
-  const bool came = line_.came();
+  const bool has_received = stream_.has_received();
   const bool pinged = std::exchange(pinged_, false);
-  if (came && !pinged && line_.unsent() < kMostUnsent) {
-    line_.send_frame(FrameType::kReading, true, {});
+  if (has_received && !pinged && stream_.unsent() < kMostUnsent) {
+    stream_.send_frame(FrameType::kReading, true, {});
   }
-  silent_beats_ = came ? 0 : silent_beats_ + 1;
+  missed_heartbeats_ = has_received ? 0 : missed_heartbeats_ + 1;
   // This node waits for pings longer than the peer waits for their answers, because the first ping
   // arrives late on a slow connection.
-  if (silent_beats_ > 2 * context_.options.max_unanswered) {
+  if (missed_heartbeats_ > 2 * context_.options.max_unanswered) {
     ++context_.counters.silent;
     end();
     return;

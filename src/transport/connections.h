@@ -39,17 +39,17 @@ struct TransportContext {
   TransportCounters counters;
   std::vector<Bytes> pieces;      // scratch memory for OutboundConnection::flush()
   bool schedule_changed = false;  // a deadline has changed
-  bool turn_asked_for = false;
+  bool turn_requested = false;
 
   // Wakes the actor, so that it calls turn().
-  void ask_for_turn() {
-    if (!std::exchange(turn_asked_for, true)) {
+  void request_turn() {
+    if (!std::exchange(turn_requested, true)) {
       actor.wake();
     }
   }
   void reschedule() {
     schedule_changed = true;
-    ask_for_turn();
+    request_turn();
   }
   // Returns the time of the next ping. All connections send their pings at the same times, so that
   // an idle node wakes up only once for all of them.
@@ -60,21 +60,21 @@ struct TransportContext {
   // Reports `text` to the owner, but each kind of event only once a minute. `what` identifies the
   // kind.
   void notice(const std::string& what, const std::string& text) {
-    constexpr Duration kQuiet = std::chrono::minutes{1};
+    constexpr Duration kNoticeInterval = std::chrono::minutes{1};
     constexpr std::size_t kMostRemembered = 1000;
     const Instant now = env.now();
-    if (said_.size() >= kMostRemembered) {
-      said_.clear();
+    if (reported_.size() >= kMostRemembered) {
+      reported_.clear();
     }
-    const auto [found, is_new] = said_.try_emplace(what, now);
-    if (is_new || now - found->second >= kQuiet) {
+    const auto [found, is_new] = reported_.try_emplace(what, now);
+    if (is_new || now - found->second >= kNoticeInterval) {
       found->second = now;
       events.on_problem(text);
     }
   }
 
  private:
-  std::map<std::string, Instant> said_;
+  std::map<std::string, Instant> reported_;
 };
 
 // Keeps one channel to one peer connected, and sends its frames.
@@ -84,7 +84,7 @@ struct TransportContext {
 class OutboundConnection final : private FrameStream::Owner {
  public:
   // Tries the addresses one after another. Requires: there is at least one.
-  OutboundConnection(TransportContext& around, NodeId peer, Channel channel,
+  OutboundConnection(TransportContext& context, NodeId peer, Channel channel,
                      std::vector<env::Address> addresses);
 
   // Closes the connection. No event follows.
@@ -105,7 +105,7 @@ class OutboundConnection final : private FrameStream::Owner {
 
   [[nodiscard]] bool is_up() const { return state_ == OutboundState::kUp; }
   // Returns the address that is being tried, or that is connected.
-  [[nodiscard]] const env::Address& address() const { return addresses_[place_]; }
+  [[nodiscard]] const env::Address& address() const { return addresses_[address_index_]; }
   [[nodiscard]] std::size_t queued() const;
 
  private:
@@ -136,8 +136,8 @@ class OutboundConnection final : private FrameStream::Owner {
   const NodeId peer_;
   const Channel channel_;
   std::vector<env::Address> addresses_;
-  std::size_t place_ = 0;  // the current address in `addresses_`
-  FrameStream line_{*this};
+  std::size_t address_index_ = 0;  // the current address in `addresses_`
+  FrameStream stream_{*this};
   OutboundState state_ = OutboundState::kWaiting;
   Instant due_;
   int failures_ = 0;  // consecutive failures
@@ -149,7 +149,7 @@ class OutboundConnection final : private FrameStream::Owner {
   int pongs_due_ = 0;                   // pings of this connection without a pong
   std::optional<Instant> timed_since_;  // when the only outstanding ping was sent
   std::size_t unsent_at_ping_ = 0;
-  std::uint64_t given_ = 0;  // bytes passed to the stream since the connection was established
+  std::uint64_t sent_bytes_ = 0;  // bytes passed to the stream since the connection was established
   std::uint64_t moved_at_ping_ = 0;
 };
 
@@ -162,7 +162,8 @@ class InboundConnection final : private FrameStream::Owner {
   // Called when the handshake has succeeded.
   using Greeted = std::function<void(InboundConnection&)>;
 
-  InboundConnection(TransportContext& around, std::unique_ptr<env::Stream> stream, Greeted greeted);
+  InboundConnection(TransportContext& context, std::unique_ptr<env::Stream> stream,
+                    Greeted greeted);
 
   void end();
   void run(Instant now);
@@ -188,7 +189,7 @@ class InboundConnection final : private FrameStream::Owner {
   void line_corrupt(const Error& why) override { give_up(why.message); }
 
   void hello(const Frame& frame);
-  void enquiry(const Frame& frame);
+  void on_enquiry(const Frame& frame);
   void refuse(const HandshakeRefusal& why);
   void welcome();
   void transport_frame(const Frame& frame);
@@ -196,8 +197,8 @@ class InboundConnection final : private FrameStream::Owner {
   void set_state(InboundState state, Instant due);
 
   TransportContext& context_;
-  Greeted greeted_;
-  FrameStream line_{*this};
+  Greeted on_greeted_;
+  FrameStream stream_{*this};
   std::string from_;  // the peer's address, for log lines
   InboundState state_ = InboundState::kGreeting;
   Instant due_;
@@ -205,7 +206,7 @@ class InboundConnection final : private FrameStream::Owner {
   // True if the peer has sent a ping in the current ping interval. It is also true in the first
   // interval, because the peer does not have to send a ping in that one.
   bool pinged_ = true;
-  int silent_beats_ = 0;
+  int missed_heartbeats_ = 0;
 };
 
 }  // namespace quorate::net

@@ -28,7 +28,7 @@ void FrameStream::send_frame(FrameType type, bool skippable, std::string_view bo
 }
 
 void FrameStream::received(std::string_view bytes) {
-  came_ = true;
+  has_received_ = true;
   const std::uint64_t mine = begun_;
   Frame frame;
   while (begun_ == mine) {

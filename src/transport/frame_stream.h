@@ -55,7 +55,7 @@ class FrameStream final : private env::StreamEvents {
   [[nodiscard]] std::size_t reserved() const { return reader_.reserved(); }
   [[nodiscard]] std::string peer() const { return stream_->peer(); }
   // Returns whether any bytes have arrived since the last call.
-  [[nodiscard]] bool came() { return std::exchange(came_, false); }
+  [[nodiscard]] bool has_received() { return std::exchange(has_received_, false); }
   // Sets the maximum size of a body, beginning with the next frame. The default is kMaxGreeting.
   void set_max_body(std::size_t bytes) { reader_.set_max_body(bytes); }
 
@@ -70,7 +70,7 @@ class FrameStream final : private env::StreamEvents {
   FrameReader reader_{kMaxGreeting};
   // Changes with begin() and close(), so that received() notices when a handler has called them.
   std::uint64_t begun_ = 0;
-  bool came_ = false;
+  bool has_received_ = false;
 };
 
 }  // namespace quorate::net

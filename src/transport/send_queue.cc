@@ -63,9 +63,9 @@ void SendQueue::drop_oldest() {
   bytes_ -= oldest.bytes;
 }
 
-void SendQueue::take(std::size_t most, std::vector<Bytes>& into) {
+void SendQueue::take(std::size_t max_bytes, std::vector<Bytes>& into) {
   std::size_t taken = 0;
-  while (!frames_.empty() && taken < most) {
+  while (!frames_.empty() && taken < max_bytes) {
     const Waiting frame = frames_.front();
     frames_.pop_front();
     for (std::uint32_t i = 0; i < frame.pieces; ++i) {

@@ -25,8 +25,8 @@ class SendQueue {
   // frames.
   std::size_t add_dropping_oldest(FrameType type, bool skippable, const Bytes& body);
 
-  // Moves frames into `into` until their size reaches `most`. Frames are not split.
-  void take(std::size_t most, std::vector<Bytes>& into);
+  // Moves frames into `into` until their size reaches `max_bytes`. Frames are not split.
+  void take(std::size_t max_bytes, std::vector<Bytes>& into);
   void clear();
 
   [[nodiscard]] std::size_t bytes() const { return bytes_; }

@@ -16,9 +16,9 @@ Bytes bytes(std::size_t size, char letter) { return Bytes::copy_of(std::string(s
 bool add(SendQueue& outbox, const Bytes& body) { return outbox.add(kKind, false, body); }
 
 // Returns the bodies that a FrameReader finds in the output.
-std::vector<std::string> taken(SendQueue& outbox, std::size_t most = kAll) {
+std::vector<std::string> taken(SendQueue& outbox, std::size_t max_bytes = kAll) {
   std::vector<Bytes> pieces;
-  outbox.take(most, pieces);
+  outbox.take(max_bytes, pieces);
   FrameReader reader{std::size_t{1} << 20U};
   std::vector<std::string> bodies;
   for (const Bytes& piece : pieces) {

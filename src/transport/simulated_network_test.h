@@ -56,19 +56,19 @@ class World {
   // The size of the kernel's send buffer. Its bytes count as sent, but are still in transit.
   std::size_t kernel = 0;
   // If true, the network drops everything, and no node notices that a connection was closed.
-  bool swallows = false;
+  bool drops_data = false;
   std::size_t flip_at = ~std::size_t{0};  // the byte that is corrupted, counted over all streams
   std::size_t delivered = 0;
   std::size_t connects = 0;
 
   [[nodiscard]] Instant now() const { return now_; }
   void at(Instant time, std::function<void()> what) {
-    agenda_.emplace(std::pair{std::max(time, now_), ++sequence_}, std::move(what));
+    scheduled_.emplace(std::pair{std::max(time, now_), ++sequence_}, std::move(what));
   }
   void after(Duration delay, std::function<void()> what) { at(now_ + delay, std::move(what)); }
   void run_for(Duration time) {
     const Instant end = now_ + time;
-    while (!agenda_.empty() && agenda_.begin()->first.first <= end) {
+    while (!scheduled_.empty() && scheduled_.begin()->first.first <= end) {
       step();
     }
     now_ = end;
@@ -80,7 +80,7 @@ class World {
   bool run_until(const std::function<bool()>& so) {
     const Instant end = now_ + std::chrono::minutes{1};
     while (!so()) {
-      if (agenda_.empty() || agenda_.begin()->first.first > end) {
+      if (scheduled_.empty() || scheduled_.begin()->first.first > end) {
         return false;
       }
       step();
@@ -97,7 +97,7 @@ class World {
     near->peer = env::describe(to);
     after(latency, [this, near, to, host = calling_host] {
       const auto listener = listeners.find(to.port);
-      if (near->events == nullptr || swallows) {
+      if (near->events == nullptr || drops_data) {
         return;
       }
       if (listener == listeners.end()) {
@@ -151,7 +151,7 @@ class World {
       bytes[flip_at - start] = static_cast<char>(bytes[flip_at - start] ^ 0x20);
     }
     const auto end = to.lock();
-    if (!end || swallows) {
+    if (!end || drops_data) {
       return;
     }
     end->unread += bytes;
@@ -167,16 +167,16 @@ class World {
 
  private:
   void step() {
-    const auto next = agenda_.begin();
+    const auto next = scheduled_.begin();
     now_ = std::max(now_, next->first.first);
     const auto what = std::move(next->second);
-    agenda_.erase(next);
+    scheduled_.erase(next);
     what();
   }
 
   Instant now_ = instant(1'000'000);
   std::uint64_t sequence_ = 0;
-  std::map<std::pair<Instant, std::uint64_t>, std::function<void()>> agenda_;
+  std::map<std::pair<Instant, std::uint64_t>, std::function<void()>> scheduled_;
 };
 
 inline WorldStream::~WorldStream() {
@@ -185,7 +185,7 @@ inline WorldStream::~WorldStream() {
   world_.after(world_.latency + Duration{1}, [&world = world_, end = end_] {
     world.after(world.latency, [&world, end] {
       end->open = false;
-      if (const auto other = end->other.lock(); other && !world.swallows) {
+      if (const auto other = end->other.lock(); other && !world.drops_data) {
         world.close(other, other->peer + " closed the connection");
       }
     });

@@ -32,42 +32,42 @@ Result<env::Address> Transport::listen(const env::Address& at) {
 void Transport::accept(std::unique_ptr<env::Stream> stream) {
   std::size_t ungreeted = 0;
   std::map<std::string, std::size_t> of_host;
-  for (const auto& guest : guests_) {
-    if (guest->is_greeting()) {
+  for (const auto& inbound : inbound_) {
+    if (inbound->is_greeting()) {
       ++ungreeted;
-      ++of_host[guest->host()];
+      ++of_host[inbound->host()];
     }
   }
-  if (guests_.size() >= context_->options.max_accepted ||
+  if (inbound_.size() >= context_->options.max_accepted ||
       ungreeted >= context_->options.max_ungreeted) {
     ++context_->counters.over_cap;
     context_->notice("cap", "a connection from " + stream->peer() +
                                 " exceeds a limit, so one is closed: " +
-                                std::to_string(guests_.size()) + " connections are open, " +
+                                std::to_string(inbound_.size()) + " connections are open, " +
                                 std::to_string(ungreeted) + " of them without a handshake");
-    if (guests_.size() >= context_->options.max_accepted) {
+    if (inbound_.size() >= context_->options.max_accepted) {
       return;
     }
-    const auto count = [&](const auto& guest) {
-      return guest->is_greeting() ? of_host[guest->host()] : 0;
+    const auto count = [&](const auto& inbound) {
+      return inbound->is_greeting() ? of_host[inbound->host()] : 0;
     };
-    (*std::ranges::max_element(guests_, {}, count))->end();
+    (*std::ranges::max_element(inbound_, {}, count))->end();
   }
-  guests_.push_back(std::make_unique<InboundConnection>(
+  inbound_.push_back(std::make_unique<InboundConnection>(
       *context_, context_->options.layer.accept(std::move(stream)),
-      [this](InboundConnection& guest) { greeted(guest); }));
+      [this](InboundConnection& inbound) { greeted(inbound); }));
 }
 
 // Closes the previous connection of this peer and channel, which the peer has given up. Then ends
 // the delay before this node's next attempt to connect to the peer.
-void Transport::greeted(InboundConnection& guest) {
-  for (const auto& other : guests_) {
-    if (other.get() != &guest && other->is_up() && other->peer() == guest.peer() &&
-        other->channel() == guest.channel()) {
+void Transport::greeted(InboundConnection& inbound) {
+  for (const auto& other : inbound_) {
+    if (other.get() != &inbound && other->is_up() && other->peer() == inbound.peer() &&
+        other->channel() == inbound.channel()) {
       other->end();
     }
   }
-  if (const auto peer = peers_.find(guest.peer()); peer != peers_.end()) {
+  if (const auto peer = peers_.find(inbound.peer()); peer != peers_.end()) {
     for (const auto& link : peer->second.links) {
       link->connect_now();
     }
@@ -109,12 +109,12 @@ void Transport::remove_peer(NodeId peer) {
     }
     peers_.erase(found);
   }
-  for (const auto& guest : guests_) {
-    if (guest->is_up() && guest->peer() == peer) {
-      guest->end();
+  for (const auto& inbound : inbound_) {
+    if (inbound->is_up() && inbound->peer() == peer) {
+      inbound->end();
     }
   }
-  context_->ask_for_turn();
+  context_->request_turn();
 }
 
 bool Transport::is_replaced(NodeId peer) const {
@@ -157,11 +157,11 @@ std::size_t Transport::queued(NodeId peer, Channel channel) const {
 
 // ---- Turns
 
-void Transport::begin_turn() { context_->turn_asked_for = true; }
+void Transport::begin_turn() { context_->turn_requested = true; }
 
 Instant Transport::turn() {
-  // Until the end of this turn, ask_for_turn() does not need to wake the actor.
-  context_->turn_asked_for = true;
+  // Until the end of this turn, request_turn() does not need to wake the actor.
+  context_->turn_requested = true;
   reap();
   if (context_->schedule_changed || wake_at_ <= context_->env.now()) {
     run_due();
@@ -171,14 +171,14 @@ Instant Transport::turn() {
       link->flush();  // calls no event handler
     }
   }
-  context_->turn_asked_for = false;
+  context_->turn_requested = false;
   return wake_at_;
 }
 
 // Destroys closed connections. This is safe here, because none of their event handlers is running.
 void Transport::reap() {
   removed_.clear();
-  std::erase_if(guests_, [](const auto& guest) { return guest->is_over(); });
+  std::erase_if(inbound_, [](const auto& inbound) { return inbound->is_over(); });
 }
 
 void Transport::run_due() {
@@ -193,9 +193,9 @@ void Transport::run_due() {
   for (OutboundConnection* link : links) {
     link->run(now);
   }
-  // NOLINTNEXTLINE(modernize-loop-convert): a handler may append to `guests_`
-  for (std::size_t i = 0; i < guests_.size(); ++i) {
-    guests_[i]->run(now);
+  // NOLINTNEXTLINE(modernize-loop-convert): a handler may append to `inbound_`
+  for (std::size_t i = 0; i < inbound_.size(); ++i) {
+    inbound_[i]->run(now);
   }
   context_->schedule_changed = false;
   wake_at_ = kNever;
@@ -204,8 +204,8 @@ void Transport::run_due() {
       wake_at_ = std::min(wake_at_, link->due());
     }
   }
-  for (const auto& guest : guests_) {
-    wake_at_ = std::min(wake_at_, guest->due());
+  for (const auto& inbound : inbound_) {
+    wake_at_ = std::min(wake_at_, inbound->due());
   }
 }
 

@@ -174,7 +174,7 @@ class Transport {
   };
 
   void accept(std::unique_ptr<env::Stream> stream);
-  void greeted(InboundConnection& guest);
+  void greeted(InboundConnection& inbound);
   void reap();
   void run_due();
   [[nodiscard]] OutboundConnection* link(NodeId peer, Channel channel) const;
@@ -182,7 +182,7 @@ class Transport {
   std::unique_ptr<TransportContext> context_;
   std::vector<std::unique_ptr<env::Listener>> listeners_;
   std::map<NodeId, Peer> peers_;
-  std::vector<std::unique_ptr<InboundConnection>> guests_;
+  std::vector<std::unique_ptr<InboundConnection>> inbound_;
   // Removed connections. The next turn destroys them, when none of their event handlers is running.
   std::vector<std::unique_ptr<OutboundConnection>> removed_;
   Instant wake_at_ = kNever;

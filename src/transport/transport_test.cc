@@ -22,7 +22,7 @@ using ::testing::IsEmpty;
 using ::testing::Not;
 using ::testing::SizeIs;
 
-constexpr FrameType kLetter = FrameType{16};
+constexpr FrameType kTestFrame = FrameType{16};
 constexpr ClusterId kCluster{77};
 
 // A node that records its events as text.
@@ -55,7 +55,7 @@ class Node : public TransportEvents {
   void knows(const Node& other) { transport->set_peer(other.id(), other.address); }
   [[nodiscard]] NodeId id() const { return NodeId{address.port - 1000U}; }
   SendResult send(const Node& to, std::string_view text, Channel channel = Channel::kLog) {
-    return transport->send(to.id(), channel, kLetter, Bytes::copy_of(text));
+    return transport->send(to.id(), channel, kTestFrame, Bytes::copy_of(text));
   }
   void wake() { actor_->wake(); }
   [[nodiscard]] bool reaches(const Node& other) const {
@@ -78,8 +78,9 @@ class Node : public TransportEvents {
     events.push_back("down " + at(peer, channel) + ": " + why.message);
   }
   void received(NodeId peer, Channel channel, Frame frame) override {
-    letters.push_back(at(peer, channel) + " " + std::string{frame.body.text().substr(0, 40)});
-    on_letter(peer);
+    received_frames.push_back(at(peer, channel) + " " +
+                              std::string{frame.body.text().substr(0, 40)});
+    on_test_frame(peer);
   }
   void refused(NodeId peer, Channel channel, const HandshakeRefusal& why) override {
     refusals.push_back(at(peer, channel) + " " + why.text);
@@ -92,9 +93,9 @@ class Node : public TransportEvents {
   }
 
   std::string refuses;
-  std::vector<std::string> events, letters, refusals, notices, questions;
+  std::vector<std::string> events, received_frames, refusals, notices, questions;
   std::vector<Duration> round_trips;
-  std::function<void(NodeId)> on_letter = [](NodeId) {};
+  std::function<void(NodeId)> on_test_frame = [](NodeId) {};
   std::function<void()> in_turn = [] {};
   int turns = 0;
 
@@ -124,7 +125,7 @@ class Net : public ::testing::Test {
     for (std::size_t i = 0; i < frames; ++i) {
       ASSERT_EQ(a.send(b, std::string(size, 'x')), SendResult::kQueued);
     }
-    ASSERT_TRUE(world_.run_until([&] { return b.letters.size() == frames; }));
+    ASSERT_TRUE(world_.run_until([&] { return b.received_frames.size() == frames; }));
     EXPECT_EQ(world_.connects, 6U);
   }
   void introduce(Node& a, Node& b) {
@@ -154,7 +155,7 @@ TEST_F(Net, FramesOfOneChannelArriveInOrder) {
     EXPECT_EQ(a.send(b, text), SendResult::kQueued);
   }
   world_.run_for(10ms);
-  EXPECT_THAT(b.letters, ElementsAre("1/log one", "1/log two", "1/log three"));
+  EXPECT_THAT(b.received_frames, ElementsAre("1/log one", "1/log two", "1/log three"));
 }
 
 TEST_F(Net, PingsMeasureTheRoundTrip) {
@@ -173,10 +174,10 @@ TEST_F(Net, AnEventHandlerMaySendFrames) {
   Node a{world_, 1};
   Node b{world_, 2};
   introduce(a, b);
-  b.on_letter = [&](NodeId) { b.send(a, "answer", Channel::kControl); };
+  b.on_test_frame = [&](NodeId) { b.send(a, "answer", Channel::kControl); };
   a.send(b, "question");
-  ASSERT_TRUE(world_.run_until([&] { return !a.letters.empty(); }));
-  EXPECT_THAT(a.letters, ElementsAre("2/control answer"));
+  ASSERT_TRUE(world_.run_until([&] { return !a.received_frames.empty(); }));
+  EXPECT_THAT(a.received_frames, ElementsAre("2/control answer"));
 }
 
 TEST_F(Net, FramesSentInATurnLeaveWithoutAnotherTurn) {
@@ -188,7 +189,7 @@ TEST_F(Net, FramesSentInATurnLeaveWithoutAnotherTurn) {
   a.in_turn = [&] { a.send(b, "now"); };
   a.wake();
   world_.run_for(10ms);
-  EXPECT_THAT(b.letters, ElementsAre("1/log now"));
+  EXPECT_THAT(b.received_frames, ElementsAre("1/log now"));
   EXPECT_EQ(a.turns, before + 1);
 }
 
@@ -199,7 +200,7 @@ TEST_F(Net, FramesMayArriveByteByByte) {
   introduce(a, b);
   a.send(b, "whole");
   world_.run_for(100ms);
-  EXPECT_THAT(b.letters, ElementsAre("1/log whole"));
+  EXPECT_THAT(b.received_frames, ElementsAre("1/log whole"));
 }
 
 TEST_F(Net, SendingWithoutAConnectionIsRefused) {
@@ -215,10 +216,10 @@ TEST_F(Net, ALargeBodyArrivesAsOneFrame) {
   Node b{world_, 2};
   introduce(a, b);
   std::size_t got = 0;
-  b.on_letter = [&](NodeId) { got = b.letters.back().size(); };
+  b.on_test_frame = [&](NodeId) { got = b.received_frames.back().size(); };
   EXPECT_EQ(a.send(b, "head " + std::string(3 << 20, 'x')), SendResult::kQueued);
   ASSERT_TRUE(world_.run_until([&] { return got > 0; }));
-  EXPECT_THAT(b.letters.back(), HasSubstr("head xxxx"));
+  EXPECT_THAT(b.received_frames.back(), HasSubstr("head xxxx"));
 }
 
 // ---- Corruption
@@ -237,8 +238,8 @@ TEST_F(Net, ACorruptByteAtMostBreaksAConnection) {
     a.send(b, "payload");
     world.run_for(50ms);
     bytes = std::max(bytes, std::min<std::size_t>(world.delivered, 600));
-    EXPECT_LE(b.letters.size(), 1U);
-    for (const std::string& letter : b.letters) {
+    EXPECT_LE(b.received_frames.size(), 1U);
+    for (const std::string& letter : b.received_frames) {
       EXPECT_EQ(letter, "1/log payload") << flip;
     }
     EXPECT_TRUE(world.run_until([&] { return a.reaches(b); })) << flip;
@@ -408,7 +409,7 @@ TEST_F(Net, TheAddressesOfAPeerAreTriedInTurn) {
   EXPECT_THAT(a.transport->addresses_of(b.id()), SizeIs(3));
   EXPECT_EQ(a.send(b, "found"), SendResult::kQueued);
   world_.run_for(10ms);
-  EXPECT_THAT(b.letters, ElementsAre("1/log found"));
+  EXPECT_THAT(b.received_frames, ElementsAre("1/log found"));
 }
 
 // While a peer is down, another node may use its former address. A log line would tempt the
@@ -461,9 +462,9 @@ TEST_F(Net, UnknownFramesAreIgnoredOnlyIfTheyAreSkippable) {
   world_.run_until([&] { return caller.opened; });
   caller.greet(2, 1);
   caller.say(FrameType{9}, true, "from the future");
-  caller.say(kLetter, false, "hello");
+  caller.say(kTestFrame, false, "hello");
   world_.run_for(10ms);
-  EXPECT_THAT(a.letters, ElementsAre("2/log hello"));
+  EXPECT_THAT(a.received_frames, ElementsAre("2/log hello"));
   EXPECT_EQ(a.transport->counters().frames_skipped, 1U);
   caller.say(FrameType{9}, false, "that matters");
   world_.run_for(10ms);
@@ -483,9 +484,9 @@ TEST_F(Net, FramesBeforeTheHandshakeAreRejected) {
   Node a{world_, 1};
   Caller caller{world_, a.address};
   world_.run_until([&] { return caller.opened; });
-  caller.say(kLetter, true, "let me in");
+  caller.say(kTestFrame, true, "let me in");
   world_.run_for(10ms);
-  EXPECT_THAT(a.letters, IsEmpty());
+  EXPECT_THAT(a.received_frames, IsEmpty());
   EXPECT_THAT(caller.lost, HasSubstr("closed"));
 }
 
@@ -567,10 +568,10 @@ TEST_F(Net, ARestartedPeerIsConnectedAgainAtOnce) {
 TEST_F(Net, AnAttemptFromBeforeTheLinkWorkedIsRepeatedWhenThePeerConnects) {
   Node a{world_, 1};
   Node b{world_, 2};
-  world_.swallows = true;
+  world_.drops_data = true;
   a.knows(b);
   world_.run_for(5s);
-  world_.swallows = false;
+  world_.drops_data = false;
   b.knows(a);
   const Instant works_since = world_.now();
   ASSERT_TRUE(world_.run_until([&] { return a.reaches(b); }));
@@ -585,10 +586,10 @@ TEST_F(Net, ASlowDialDoesNotDelayTheConnectionToARestartedPeer) {
   ASSERT_TRUE(world_.run_until([&] { return world_.connects == kChannels; }));
   world_.latency = usual_latency;
   world_.run_for(900ms);  // the dial succeeds
-  world_.swallows = true;
+  world_.drops_data = true;
   b = nullptr;  // the peer loses power before it has answered the handshake
   world_.run_for(10ms);
-  world_.swallows = false;
+  world_.drops_data = false;
   b = std::make_unique<Node>(world_, 2);
   b->knows(a);
   const Instant back = world_.now();
@@ -600,14 +601,14 @@ TEST_F(Net, UnansweredPingsCloseAHalfOpenConnection) {
   Node a{world_, 1};
   Node b{world_, 2};
   introduce(a, b);
-  world_.swallows = true;
+  world_.drops_data = true;
   world_.run_for(1s);
   EXPECT_TRUE(a.reaches(b));
   world_.run_for(2s);
   EXPECT_FALSE(a.reaches(b));
   EXPECT_THAT(a.events, Contains(HasSubstr("down 2/log: n2 at host:1002 did not answer 3")));
   EXPECT_GE(b.transport->counters().silent, 3U);
-  world_.swallows = false;
+  world_.drops_data = false;
   EXPECT_TRUE(world_.run_until([&] { return both_reach(a, b); }));
 }
 
@@ -618,7 +619,7 @@ TEST_F(Net, ASuspensionDuringTheDialDoesNotDelayTheDetectionOfAHalfOpenConnectio
   ASSERT_TRUE(world_.run_until([&] { return world_.connects == kChannels; }));
   world_.suspend(100s);
   ASSERT_TRUE(world_.run_until([&] { return a.reaches(b); }));
-  world_.swallows = true;
+  world_.drops_data = true;
   world_.run_for(3s);
   EXPECT_FALSE(a.reaches(b));
 }
@@ -644,7 +645,7 @@ TEST_F(Net, ARemovedPeerIsDisconnectedAndNotConnectedAgain) {
   b.transport->remove_peer(a.id());
   world_.run_for(10s);
   EXPECT_THAT(a.events, IsEmpty());
-  EXPECT_THAT(a.letters, IsEmpty());
+  EXPECT_THAT(a.received_frames, IsEmpty());
   EXPECT_EQ(a.send(b, "x"), SendResult::kNotConnected);
   EXPECT_EQ(world_.connects, 6U);
 }
@@ -653,11 +654,11 @@ TEST_F(Net, AnEventHandlerMayRemoveThePeer) {
   Node a{world_, 1};
   Node b{world_, 2};
   introduce(a, b);
-  b.on_letter = [&](NodeId peer) { b.transport->remove_peer(peer); };
+  b.on_test_frame = [&](NodeId peer) { b.transport->remove_peer(peer); };
   a.send(b, "one");
   a.send(b, "two");
   world_.run_for(10ms);
-  EXPECT_THAT(b.letters, ElementsAre("1/log one"));
+  EXPECT_THAT(b.received_frames, ElementsAre("1/log one"));
 }
 
 TEST_F(Net, ANewAddressReplacesTheOldOne) {
@@ -688,7 +689,7 @@ TEST_F(Net, AFullLogChannelRefusesFramesUntilThereIsRoomAgain) {
   EXPECT_LE(a.transport->queued(b.id(), Channel::kLog), 110'000U);
   ASSERT_TRUE(world_.run_until([&] { return a.send(b, text) == SendResult::kQueued; }));
   world_.run_for(1s);
-  EXPECT_EQ(b.letters.size(), static_cast<std::size_t>(sent) + 1);
+  EXPECT_EQ(b.received_frames.size(), static_cast<std::size_t>(sent) + 1);
 }
 
 TEST_F(Net, AFullControlChannelDropsTheOldestFrames) {
@@ -704,8 +705,8 @@ TEST_F(Net, AFullControlChannelDropsTheOldestFrames) {
   }
   world_.run_for(1s);
   EXPECT_EQ(a.transport->counters().frames_dropped, 91U);
-  ASSERT_EQ(b.letters.size(), 9U);
-  EXPECT_THAT(b.letters.back(), HasSubstr("1/control 99"));
+  ASSERT_EQ(b.received_frames.size(), 9U);
+  EXPECT_THAT(b.received_frames.back(), HasSubstr("1/control 99"));
 }
 
 // The stream transmits 1 MB/s, so 20 MB take 20 seconds.
@@ -724,17 +725,17 @@ TEST_F(Net, ALargeTransferDelaysNoHeartbeatAndKeepsTheConnectionOpen) {
   Duration slowest{};
   for (int i = 0; i < 100; ++i) {
     fill();
-    const std::size_t before = b.letters.size();
+    const std::size_t before = b.received_frames.size();
     const Instant start = world_.now();
     a.send(b, "heartbeat", Channel::kControl);
     ASSERT_TRUE(world_.run_until(
-        [&] { return std::ranges::count(b.letters, "1/control heartbeat") == i + 1; }));
+        [&] { return std::ranges::count(b.received_frames, "1/control heartbeat") == i + 1; }));
     slowest = std::max(slowest, world_.now() - start);
     world_.run_for(200ms);
-    ASSERT_GE(b.letters.size(), before);
+    ASSERT_GE(b.received_frames.size(), before);
   }
   EXPECT_LT(slowest, 1ms);
-  ASSERT_TRUE(world_.run_until([&] { return b.letters.size() == 120; }));
+  ASSERT_TRUE(world_.run_until([&] { return b.received_frames.size() == 120; }));
   EXPECT_EQ(world_.connects, 6U);
 }
 

@@ -71,10 +71,11 @@ std::uint8_t Decoder::limited(std::uint8_t value, std::uint8_t last) {
   return 0;
 }
 
-bool Decoder::check_count(std::uint64_t count, std::size_t smallest, std::size_t most) {
-  if (count > most) {
-    fail(std::to_string(count) + " elements, but at most " + std::to_string(most) + " are allowed");
-  } else if (count > rest_.size() / smallest) {
+bool Decoder::check_count(std::uint64_t count, std::size_t min_size, std::size_t max_count) {
+  if (count > max_count) {
+    fail(std::to_string(count) + " elements, but at most " + std::to_string(max_count) +
+         " are allowed");
+  } else if (count > rest_.size() / min_size) {
     fail(std::to_string(count) + " elements expected, but only " + std::to_string(rest_.size()) +
          " bytes left");
   }

@@ -172,7 +172,7 @@ class Decoder {
   }
 
   std::uint8_t limited(std::uint8_t value, std::uint8_t last);
-  bool check_count(std::uint64_t count, std::size_t smallest, std::size_t most);
+  bool check_count(std::uint64_t count, std::size_t min_size, std::size_t max_count);
   std::uint64_t long_number();
   Bytes to_bytes(std::string_view text) const;
 

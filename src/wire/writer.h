@@ -43,7 +43,7 @@ class WriterTo {
 };
 using Writer = WriterTo<std::string>;
 
-template <std::size_t kMost>
+template <std::size_t kCapacity>
 class ArrayWriter {  // NOLINT(cppcoreguidelines-pro-type-member-init): written before it is read
  public:
   [[nodiscard]] std::string_view text() const { return {bytes_.data(), size_}; }
@@ -51,7 +51,7 @@ class ArrayWriter {  // NOLINT(cppcoreguidelines-pro-type-member-init): written 
   void number(std::uint64_t value) { size_ += write_varint(value, bytes_.data() + size_); }
 
  private:
-  std::array<char, kMost> bytes_;
+  std::array<char, kCapacity> bytes_;
   std::size_t size_ = 0;
 };
 

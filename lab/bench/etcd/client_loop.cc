@@ -206,12 +206,12 @@ Result<void> ClientLoop::write_all() {
   return {};
 }
 
-Result<void> ClientLoop::turn(Duration patience) {
+Result<void> ClientLoop::turn(Duration timeout) {
   if (auto written = write_all(); !written) {
     return written;
   }
   std::array<epoll_event, 128> events{};
-  const auto nanoseconds = std::max<std::int64_t>(0, std::chrono::nanoseconds{patience}.count());
+  const auto nanoseconds = std::max<std::int64_t>(0, std::chrono::nanoseconds{timeout}.count());
   const timespec wait{nanoseconds / 1'000'000'000, nanoseconds % 1'000'000'000};
   const int ready = ::epoll_pwait2(epoll_.number(), events.data(), events.size(), &wait, nullptr);
   for (int i = 0; i < ready; ++i) {
@@ -229,10 +229,10 @@ Result<void> ClientLoop::turn(Duration patience) {
 }
 
 Result<std::string> ClientLoop::ask(GrpcConnection& connection, std::string_view path,
-                                    std::string_view message, Duration patience) {
+                                    std::string_view message, Duration timeout) {
   OneAnswer answer;
   connection.begin(path, message, false, answer);
-  const Instant end = env::read_clock() + patience;
+  const Instant end = env::read_clock() + timeout;
   while (!answer.over()) {
     // Ignores the errors of turn(). If this connection is lost, `answer` has already received the
     // end of the call, and this call does not need the other connections.

@@ -70,13 +70,13 @@ class ClientLoop {
   // Opens a connection to the port. It exists until drop() or the end of this loop.
   Result<GrpcConnection*> connect(const ClientPort& port);
   void drop(GrpcConnection* connection);
-  // Sends all requests, waits up to `patience` for data, and reads the data. If a connection is
+  // Sends all requests, waits up to `timeout` for data, and reads the data. If a connection is
   // lost, drops it and returns an error.
-  Result<void> turn(Duration patience);
+  Result<void> turn(Duration timeout);
 
   // Makes a call, and returns the response. Meanwhile, other calls continue.
   Result<std::string> ask(GrpcConnection& connection, std::string_view path,
-                          std::string_view message, Duration patience);
+                          std::string_view message, Duration timeout);
 
  private:
   struct Driven {
@@ -93,8 +93,8 @@ class ClientLoop {
 // Makes a call, and returns the response as a Protobuf message.
 template <class Response, class Request>
 Result<Response> ask(ClientLoop& loop, GrpcConnection& connection, std::string_view path,
-                     const Request& request, Duration patience = std::chrono::seconds{60}) {
-  const auto bytes = loop.ask(connection, path, request.SerializeAsString(), patience);
+                     const Request& request, Duration timeout = std::chrono::seconds{60}) {
+  const auto bytes = loop.ask(connection, path, request.SerializeAsString(), timeout);
   if (!bytes) {
     return bytes.error();
   }

@@ -70,7 +70,7 @@ class Loader {
       go_on(*caller, begun_);
     }
     while (busy_ > 0 || (!idle_.empty() && more(env::read_clock()))) {
-      QUORATE_RETURN_IF_ERROR(loop_.turn(patience()));
+      QUORATE_RETURN_IF_ERROR(loop_.turn(timeout()));
       if (setting_.interrupted->load()) {
         return Error{ErrorCode::kIo, "interrupted"};
       }
@@ -106,7 +106,7 @@ class Loader {
     const Instant end = begun_ + load_.length;
     return failure_.empty() && (load_.rate > 0 ? due_of(calls_) < end : now < end);
   }
-  [[nodiscard]] Duration patience() const {
+  [[nodiscard]] Duration timeout() const {
     return load_.rate > 0 && !idle_.empty()
                ? std::clamp(due_of(calls_) - env::read_clock(), Duration{0}, kSlice)
                : kSlice;

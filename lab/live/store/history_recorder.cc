@@ -27,7 +27,7 @@ void HistoryRecorder::tick() {
       if (source.exchange == nullptr || source.exchange->has_ended()) {
         watch(member, *connection);
       }
-      ask_for_hash(member, *connection);
+      request_hash(member, *connection);
     }
   }
   environment_.after(kBetweenLooks, [this] { tick(); });
@@ -68,7 +68,7 @@ void HistoryRecorder::on_message(std::size_t member, std::string_view message) {
   }
 }
 
-void HistoryRecorder::ask_for_hash(std::size_t member, storesim::MemberConnection& connection) {
+void HistoryRecorder::request_hash(std::size_t member, storesim::MemberConnection& connection) {
   etcdserverpb::HashKVRequest request;
   request.set_revision(ledger_.last());
   environment_.ask(

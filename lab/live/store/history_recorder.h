@@ -39,7 +39,7 @@ class HistoryRecorder {
   void tick();
   void watch(std::size_t member, storesim::MemberConnection& connection);
   void on_message(std::size_t member, std::string_view message);
-  void ask_for_hash(std::size_t member, storesim::MemberConnection& connection);
+  void request_hash(std::size_t member, storesim::MemberConnection& connection);
   void note(const std::string& wrong);
 
   storesim::ClientEnvironment& environment_;

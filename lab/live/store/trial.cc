@@ -51,8 +51,8 @@ T Trial::wait_until(const std::function<std::optional<T>()>& look) {
   return answer.get_future().get();
 }
 
-bool Trial::wait_for(std::size_t operations, Duration patience) {
-  const Instant end = env_.now() + patience;
+bool Trial::wait_for(std::size_t operations, Duration timeout) {
+  const Instant end = env_.now() + timeout;
   std::optional<std::size_t> goal;
   return wait_until<bool>([&]() -> std::optional<bool> {
     const std::size_t done = clients_.keys().counts().done;
@@ -122,8 +122,8 @@ std::string Trial::what_is_missing(const std::set<std::size_t>& members) {
   return caught_up ? std::string{} : "some watches have not received all events";
 }
 
-storesim::Verdict Trial::judge(const std::set<std::size_t>& members, Duration patience) {
-  const Instant end = env_.now() + patience;
+storesim::Verdict Trial::evaluate(const std::set<std::size_t>& members, Duration timeout) {
+  const Instant end = env_.now() + timeout;
   environment_.run([this] { clients_.wind_down(); });
   return wait_until<storesim::Verdict>([&]() -> std::optional<storesim::Verdict> {
     const std::string wrong =

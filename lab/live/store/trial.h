@@ -28,12 +28,12 @@ class Trial {
   Trial& operator=(const Trial&) = delete;
 
   // Waits until the clients have completed this number of additional operations on keys. Returns
-  // false if this takes longer than `patience`.
-  bool wait_for(std::size_t operations, Duration patience);
+  // false if this takes longer than `timeout`.
+  bool wait_for(std::size_t operations, Duration timeout);
   // Returns the member that considers itself the leader, or nullopt.
   std::optional<std::size_t> leader();
   // Stops the clients, waits until these members are equal, and checks all results. Call it once.
-  storesim::Verdict judge(const std::set<std::size_t>& members, Duration patience);
+  storesim::Verdict evaluate(const std::set<std::size_t>& members, Duration timeout);
 
  private:
   template <class T>

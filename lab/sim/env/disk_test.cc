@@ -398,9 +398,9 @@ TEST_F(DiskTest, RotSomewhereReturnsTheCorruptPlace) {
   EXPECT_FALSE(disk.damage_somewhere().has_value());
   durable_file("/a", block('a', 8192));
   durable_file("/b", block('b', 8192));
-  const auto rotten = disk.damage_somewhere("b");
-  ASSERT_TRUE(rotten.has_value());
-  EXPECT_EQ(rotten->path, "/b");
+  const auto damaged = disk.damage_somewhere("b");
+  ASSERT_TRUE(damaged.has_value());
+  EXPECT_EQ(damaged->path, "/b");
   EXPECT_EQ(content("/a"), block('a', 8192));
   EXPECT_NE(content("/b"), block('b', 8192));
 }

@@ -42,7 +42,7 @@ constexpr std::size_t kStack = std::size_t{1} << 20U;
 }  // namespace
 
 // The stack, and the information that the sanitizers need at each change of the stack.
-struct Fiber::Machinery {
+struct Fiber::Implementation {
   // The exceptions that the function is throwing or handling. The C++ runtime stores them for each
   // real thread, and not for each fiber. So every switch between fibers must exchange them.
   struct Exceptions {
@@ -141,19 +141,19 @@ struct Fiber::Machinery {
   }
 };
 
-Fiber::Fiber() : machinery_(std::make_unique<Machinery>()) {
-  machinery_->guard = static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));
-  void* memory = ::mmap(nullptr, kStack + machinery_->guard, PROT_READ | PROT_WRITE,
+Fiber::Fiber() : implementation_(std::make_unique<Implementation>()) {
+  implementation_->guard = static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));
+  void* memory = ::mmap(nullptr, kStack + implementation_->guard, PROT_READ | PROT_WRITE,
                         MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
   if (memory == MAP_FAILED) {
     throw std::bad_alloc{};
   }
-  machinery_->memory = static_cast<char*>(memory);
+  implementation_->memory = static_cast<char*>(memory);
   // Protects the memory below the stack, so that a stack overflow causes a segmentation fault.
-  ::mprotect(memory, machinery_->guard, PROT_NONE);
-  ucontext_t& context = machinery_->inside.context();
+  ::mprotect(memory, implementation_->guard, PROT_NONE);
+  ucontext_t& context = implementation_->inside.context();
   ::getcontext(&context);
-  context.uc_stack.ss_sp = machinery_->memory + machinery_->guard;
+  context.uc_stack.ss_sp = implementation_->memory + implementation_->guard;
   context.uc_stack.ss_size = kStack;
   context.uc_link = nullptr;
   const auto self = reinterpret_cast<std::uintptr_t>(this);
@@ -163,9 +163,9 @@ Fiber::Fiber() : machinery_(std::make_unique<Machinery>()) {
 
 Fiber::~Fiber() {
 #if defined(QUORATE_FIBER_TSAN)
-  __tsan_destroy_fiber(machinery_->tsan_inside);
+  __tsan_destroy_fiber(implementation_->tsan_inside);
 #endif
-  ::munmap(machinery_->memory, kStack + machinery_->guard);
+  ::munmap(implementation_->memory, kStack + implementation_->guard);
 }
 
 void Fiber::enter(unsigned high, unsigned low) {
@@ -174,11 +174,11 @@ void Fiber::enter(unsigned high, unsigned low) {
 }
 
 void Fiber::run() {
-  machinery_->arrived_inside();
+  implementation_->arrived_inside();
   while (true) {
     body_();
     body_ = nullptr;
-    machinery_->out();
+    implementation_->out();
   }
 }
 
@@ -189,9 +189,9 @@ void Fiber::start(std::function<void()> body) {
 
 void Fiber::resume() {
   QUORATE_ASSERT(!idle());
-  machinery_->into();
+  implementation_->into();
 }
 
-void Fiber::pause() { machinery_->out(); }
+void Fiber::pause() { implementation_->out(); }
 
 }  // namespace quorate::simenv

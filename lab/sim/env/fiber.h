@@ -29,12 +29,12 @@ class Fiber {
   [[nodiscard]] bool idle() const { return !body_; }
 
  private:
-  struct Machinery;
+  struct Implementation;
   void run();
   static void enter(unsigned high, unsigned low);
 
   std::function<void()> body_;
-  std::unique_ptr<Machinery> machinery_;
+  std::unique_ptr<Implementation> implementation_;
 };
 
 }  // namespace quorate::simenv

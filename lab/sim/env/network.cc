@@ -85,7 +85,7 @@ void Network::mended() {
     }
   }
   for (const auto& end : ends()) {
-    end->ask_for_credit();
+    end->request_credit();
   }
 }
 

@@ -247,12 +247,12 @@ void SimulatedActor::body() {
     deliver_events();
   }
   while (!at_turn_end_.empty() && open()) {
-    std::swap(attending_, at_turn_end_);
-    for (const auto& ready : attending_) {
+    std::swap(dispatching_, at_turn_end_);
+    for (const auto& ready : dispatching_) {
       count_call();
       ready->turn_ended();
     }
-    attending_.clear();
+    dispatching_.clear();
   }
 }
 
@@ -266,16 +266,16 @@ void SimulatedActor::work(bool due) {
 }
 
 void SimulatedActor::deliver_events() {
-  std::swap(attending_, ready_);
-  for (const auto& ready : attending_) {
+  std::swap(dispatching_, ready_);
+  for (const auto& ready : dispatching_) {
     count_call();
     ready->deliver_events();
   }
-  attending_.clear();
+  dispatching_.clear();
 }
 
 void SimulatedActor::ended() {
-  attending_.clear();
+  dispatching_.clear();
   if (const auto waiting = std::exchange(waits_for_end_, nullptr)) {
     waiting->wake_up();
   }
@@ -305,7 +305,7 @@ void SimulatedActor::end() {
     unwind();
   }
   ready_.clear();
-  attending_.clear();
+  dispatching_.clear();
   at_turn_end_.clear();
   work_ = nullptr;
 }

@@ -133,7 +133,7 @@ class SimulatedActor final : public SimulatedThread {
   Instant alarm_ = kNever;            // a time of the machine's clock
   Instant alarm_scheduled_ = kNever;  // the simulated time of the next alarm event in the queue
   std::vector<std::shared_ptr<EventSource>> ready_;
-  std::vector<std::shared_ptr<EventSource>> attending_;
+  std::vector<std::shared_ptr<EventSource>> dispatching_;
   std::vector<std::shared_ptr<EventSource>> at_turn_end_;
   std::shared_ptr<SimulatedThread> waits_for_end_;
   bool alarm_in_the_past_ = false;

@@ -241,7 +241,7 @@ void StreamEnd::take_credit() {
   }
 }
 
-void StreamEnd::ask_for_credit() {
+void StreamEnd::request_credit() {
   if (unsent_ > 0 && state_ == State::kOpen && !credit_scheduled_ && is_reached()) {
     credit_scheduled_ = true;
     event_queue().schedule(network_.arrival(*other_, machine(), 0), shared_from_this(), kCredit);
@@ -249,13 +249,13 @@ void StreamEnd::ask_for_credit() {
 }
 
 // Takes a random number of bytes from the queue, because TCP can divide data anywhere.
-StreamEnd::Piece StreamEnd::cut_piece(std::size_t most) {
+StreamEnd::Piece StreamEnd::cut_piece(std::size_t max_bytes) {
   Random& random = network_.random();
   const std::uint64_t kind = random.below(16);
   const std::size_t drawn = kind == 0   ? random.between(1, 32)
                             : kind <= 2 ? random.between(1, 1500)
                                         : kLargestPiece;
-  const std::size_t size = std::min({most, unsent_, drawn});
+  const std::size_t size = std::min({max_bytes, unsent_, drawn});
   Piece piece;
   piece.bytes.reserve(size);
   while (piece.bytes.size() < size) {
@@ -374,7 +374,7 @@ void StreamEnd::deliver_received() {
     received_.pop_front();
     consumed_ += bytes.size();
     if (const auto far = far_.lock()) {
-      far->ask_for_credit();
+      far->request_credit();
     }
     events_->received(bytes);
   }

@@ -53,7 +53,7 @@ class StreamEnd final : public EventHandler,
   // data that it has already accepted, or resets the connection.
   void end_by_system(bool reset);
   // Schedules a check whether the peer has read data, so that there is room for more.
-  void ask_for_credit();
+  void request_credit();
   // Sends the data that waits for the link. Returns false if the link is still cut.
   bool try_again();
 
@@ -82,7 +82,7 @@ class StreamEnd final : public EventHandler,
   void create_peer(const std::shared_ptr<Port>& port);
   void accepted();
   void send_queued();
-  Piece cut_piece(std::size_t most);
+  Piece cut_piece(std::size_t max_bytes);
   void put_on_the_wire(Piece piece);
   void arrive();
   void deliver(StreamEnd& to, Piece piece);

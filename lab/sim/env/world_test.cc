@@ -38,37 +38,37 @@ struct WorldTest : testing::Test {
 // ---- Time and actors
 
 TEST_F(WorldTest, AlarmsFollowTheClockOfTheirMachine) {
-  Instant rang;
+  Instant fired_at;
   box.machine.drift_clock(100'000);  // 10 % too fast
   const Instant begun = world.now();
   on_first([&](env::Actor& actor) { actor.alarm(box->env.now() + seconds{11}); });
-  box->first.always = [&](env::Actor&) { rang = world.now(); };
+  box->first.always = [&](env::Actor&) { fired_at = world.now(); };
   world.run_for(seconds{20});
-  EXPECT_GE(rang - begun, milliseconds{9990});
-  EXPECT_LE(rang - begun, milliseconds{10010});
+  EXPECT_GE(fired_at - begun, milliseconds{9990});
+  EXPECT_LE(fired_at - begun, milliseconds{10010});
 }
 
 TEST_F(WorldTest, AClockJumpMakesAnAlarmDue) {
-  Instant rang;
+  Instant fired_at;
   on_first([&](env::Actor& actor) { actor.alarm(box->env.now() + seconds{3600}); });
-  box->first.always = [&](env::Actor&) { rang = world.now(); };
+  box->first.always = [&](env::Actor&) { fired_at = world.now(); };
   world.run_for(seconds{1});
-  EXPECT_EQ(rang, Instant{});
+  EXPECT_EQ(fired_at, Instant{});
   box.machine.jump_clock(seconds{3600});
   world.run_for(seconds{1});
-  EXPECT_NE(rang, Instant{});
+  EXPECT_NE(fired_at, Instant{});
 }
 
 TEST_F(WorldTest, ANewAlarmReplacesTheOldOne) {
-  int rang = 0;
+  int fired_at = 0;
   on_first([&](env::Actor& actor) {
     actor.alarm(box->env.now() + milliseconds{1});
     actor.alarm(box->env.now() + milliseconds{5});
     actor.alarm(box->env.now() + milliseconds{3});
   });
-  box->first.always = [&](env::Actor&) { ++rang; };
+  box->first.always = [&](env::Actor&) { ++fired_at; };
   world.run_for(seconds{1});
-  EXPECT_EQ(rang, 1);
+  EXPECT_EQ(fired_at, 1);
 }
 
 TEST_F(WorldTest, SeveralWakesMayLeadToOneCall) {

@@ -55,14 +55,15 @@ class Run {
     add_faults();
     for (std::size_t i = 0; i < setup.clients && setup.sessions; ++i) {
       // One client in four has short sessions, which expire if it sends nothing for a while.
-      persistent_.emplace_back(world_, setup.seed * 100 + i, i % 4 == 0 ? 20 : 10'000,
-                               [this](const std::string& bytes, SessionClient::Answered answered) {
-                                 propose_somewhere(bytes, std::move(answered));
-                               });
+      session_clients_.emplace_back(
+          world_, setup.seed * 100 + i, i % 4 == 0 ? 20 : 10'000,
+          [this](const std::string& bytes, SessionClient::Answered answered) {
+            propose_somewhere(bytes, std::move(answered));
+          });
     }
   }
 
-  RunReport judge() {
+  RunReport evaluate() {
     if (setup_.faults) {
       faults_.start();
     }
@@ -102,7 +103,7 @@ class Run {
       run_with_damaged_disks();
     }
     check_violations();
-    check_history(history_, kept_, report_);
+    check_history(history_, is_checked_, report_);
     fill_report();
     setup_.trace = {};  // keeps the shutdown of the machines out of the trace
     return report_;
@@ -231,11 +232,11 @@ class Run {
   // Each request has its own time and random generator. So a run can be repeated without some
   // requests, while the others stay the same.
   void run_clients(Duration length) {
-    asking_until_ = world_.now() + length;
+    requests_end_ = world_.now() + length;
     for (std::size_t client = 0; client < clients_.size(); ++client) {
       schedule_request(client);
     }
-    world_.run_until(asking_until_);
+    world_.run_until(requests_end_);
   }
 
   void schedule_request(std::size_t client) {
@@ -243,7 +244,7 @@ class Run {
     Random random{setup_.seed * 0x9e3779b97f4a7c15U + number};
     const Duration pause = random.between(Duration{1}, 2 * setup_.pause);
     world_.after(pause, [this, client, number, random] {
-      if (world_.now() >= asking_until_) {
+      if (world_.now() >= requests_end_) {
         return;
       }
       const bool left_out =
@@ -279,13 +280,13 @@ class Run {
     }
     operation.call = world_.now();
     history_.push_back(operation);
-    kept_.push_back(true);
+    is_checked_.push_back(true);
     observer_.trace_call(asked, operation);
     if (setup_.sessions && operation.act != sim::Act::kGet) {
       send_in_session(client, place, operation);
       return;
     }
-    world_.after(patience_,
+    world_.after(timeout_,
                  [this, client, place] { answered(client, place, quorate::Fate::kUnknown, {}); });
     open_requests_[place] = {asked.value() - 1, machine(asked.value() - 1).life()};
     send(*node, client, place, operation);
@@ -319,7 +320,7 @@ class Run {
 
   void send_in_session(std::size_t client, std::size_t place, const sim::Operation& operation) {
     const Bytes command = Registers::command(operation.act, operation.key, operation.argument);
-    persistent_[client].run(
+    session_clients_[client].run(
         std::string{command.text()}, [this, client, place](std::optional<std::string> result) {
           const auto fate = result ? quorate::Fate::kDone : quorate::Fate::kUnknown;
           answered(client, place, fate, std::move(result).value_or(std::string{}));
@@ -359,11 +360,11 @@ class Run {
       case quorate::Fate::kFailed:
         count("refused request", 1);
         --report_.begun;
-        kept_[place] = false;  // the operation had no effect
+        is_checked_[place] = false;  // the operation had no effect
         break;
       case quorate::Fate::kUnknown:
         count("unknown outcome", 1);
-        kept_[place] = operation.act != sim::Act::kGet;
+        is_checked_[place] = operation.act != sim::Act::kGet;
         break;
     }
     observer_.trace_return(operation, fate);
@@ -424,7 +425,7 @@ class Run {
       faults_.cut_some_links(machine(damaged()), 2 * length, random);
     });
     world_.after(crash, [this, random = fault.random]() mutable {
-      if (world_.now() < asking_until_) {
+      if (world_.now() < requests_end_) {
         machine(damaged()).crash(Survival::kAny);
         disks_.corrupt_recent_entry(random);
         faults_.crash_again(machine(damaged()), random.between(1, 4), random);
@@ -460,7 +461,7 @@ class Run {
     observer_.trace_fault("damaged disks of all nodes");
     heal();
     run_clients(std::chrono::seconds{5});
-    world_.run_for(2 * patience_);
+    world_.run_for(2 * timeout_);
     for (std::size_t i = 0; i < setup_.nodes; ++i) {
       count("halted node", status_of(i) || membership_.is_retired(NodeId{i + 1}) ? 0 : 1);
     }
@@ -749,7 +750,7 @@ class Run {
     report_.simulated = world_.now() - Instant{};
     report_.counts.insert(faults_.counts().begin(), faults_.counts().end());
     report_.faults = faults_.events();
-    for (const SessionClient& client : persistent_) {
+    for (const SessionClient& client : session_clients_) {
       count("command repeated in a session", client.counts().again);
       count("session that ended during a command", client.counts().ended);
     }
@@ -759,7 +760,7 @@ class Run {
   const RequestRoute route_ =
       setup_.through_leader ? RequestRoute::kThroughLeader : RequestRoute::kThisMember;
   // After this time, a client gives up. The outcome of its request is then unknown.
-  const Duration patience_ = std::chrono::seconds{3} + 5 * setup_.delays.round_trip();
+  const Duration timeout_ = std::chrono::seconds{3} + 5 * setup_.delays.round_trip();
   const Duration recovery_time_ = time_to_recover(setup_.core, setup_.delays);
   RunReport report_;
   Random random_;
@@ -768,8 +769,8 @@ class Run {
   std::map<std::size_t, std::string> refusals_;  // by node: why it has refused to start
   std::vector<Duration> apply_delays_;           // by node: how long it takes to apply a batch
   std::vector<sim::Operation> history_;
-  std::vector<bool> kept_;  // by operation; false: it had no effect, so it is not checked
-  Instant asking_until_;
+  std::vector<bool> is_checked_;  // by operation; false: it had no effect, so it is not checked
+  Instant requests_end_;
   std::size_t waiting_ = 0;
   // The unanswered requests. The key is an index in history_. The value is the index of the
   // machine, and its life() when the request was sent.
@@ -783,11 +784,11 @@ class Run {
   Faults faults_;
   LivenessCheck liveness_{world_, recovery_time_, liveness_callbacks(), report_};
   std::vector<Client> clients_;
-  std::vector<SessionClient> persistent_;  // one for each client; empty without sessions
+  std::vector<SessionClient> session_clients_;  // one for each client; empty without sessions
 };
 
 }  // namespace
 
-RunReport run_cluster(const ClusterSetup& setup) { return Run{setup}.judge(); }
+RunReport run_cluster(const ClusterSetup& setup) { return Run{setup}.evaluate(); }
 
 }  // namespace quorate::simenv

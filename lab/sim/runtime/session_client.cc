@@ -55,8 +55,8 @@ void SessionClient::repeat_until_answered(std::uint64_t task, const std::string&
     }
   });
   // In one of ten cases, the client repeats the command before an answer can arrive.
-  const Duration patience = random_.one_in(10) ? Duration{500} : Duration{300'000};
-  world_.after(random_.between(patience, 2 * patience), [this, task, bytes, answered] {
+  const Duration timeout = random_.one_in(10) ? Duration{500} : Duration{300'000};
+  world_.after(random_.between(timeout, 2 * timeout), [this, task, bytes, answered] {
     counts_.again += task == task_ ? 1 : 0;
     repeat_until_answered(task, bytes, answered);
   });

@@ -75,14 +75,14 @@ Error error_of(const char* what, const std::string& folder, const rocksdb::Statu
                bool counts) {
   std::string why = status.ToString();
   std::ranges::replace(why, '\n', ' ');
-  const auto says = [&why](int error) {
+  const auto mentions = [&why](int error) {
     return why.find(std::strerror(error)) != std::string::npos;
   };
-  const bool damaged = status.IsCorruption() || says(ENOENT);  // ENOENT: a file is missing
+  const bool damaged = status.IsCorruption() || mentions(ENOENT);  // ENOENT: a file is missing
   const ErrorCode code = damaged              ? ErrorCode::kCorrupt
                          : status.IsNoSpace() ? ErrorCode::kExhausted
                                               : ErrorCode::kIo;
-  if ((damaged || says(EIO)) && counts) {
+  if ((damaged || mentions(EIO)) && counts) {
     why += how_to_rebuild(std::filesystem::path{folder}.parent_path().string());
   }
   return {code, fmt::format("{} {}: {}", what, folder, why)};
@@ -91,19 +91,19 @@ Error error_of(const char* what, const std::string& folder, const rocksdb::Statu
 // Checks the checksums of all tables in `folder`, except for files that are also in `known`. A
 // large store takes minutes, so the function stops between two tables if the process is ending.
 rocksdb::Status verify_tables(const std::string& folder, const std::string& known,
-                              const std::stop_token& ending) {
+                              const std::stop_token& stop_token) {
   const rocksdb::Options options;  // each table contains its own checksum type
   std::error_code error;
   rocksdb::Status status;
   for (std::filesystem::directory_iterator at{folder, error}, end;
        status.ok() && !error && at != end; at.increment(error)) {
-    if (ending.stop_requested()) {
+    if (stop_token.stop_requested()) {
       return rocksdb::Status::Aborted("the process is ending");
     }
-    std::error_code not_there;
+    std::error_code missing;
     const std::filesystem::path old = std::filesystem::path{known} / at->path().filename();
     if (at->path().extension() == ".sst" &&
-        (known.empty() || !std::filesystem::equivalent(at->path(), old, not_there))) {
+        (known.empty() || !std::filesystem::equivalent(at->path(), old, missing))) {
       status = rocksdb::VerifySstFileChecksum(options, rocksdb::EnvOptions{}, at->path().string());
     }
   }
@@ -120,22 +120,23 @@ std::string how_to_rebuild(const std::string& store) {
       store);
 }
 
-Database::Database(std::string folder, bool verified, std::stop_token ending,
+Database::Database(std::string folder, bool verified, std::stop_token stop_token,
                    std::function<void(bool full)> disk_is_full)
     : folder_(std::move(folder)),
       verified_(verified),
-      full_disk_(std::make_shared<FullDiskRetry>(std::move(ending), std::move(disk_is_full))),
+      full_disk_(std::make_shared<FullDiskRetry>(std::move(stop_token), std::move(disk_is_full))),
       flush_rate_(std::make_shared<FlushRate>()) {}
 
 Result<std::unique_ptr<Database>> Database::open(const std::string& folder,
                                                  const RocksOptions& tuning, bool verify,
-                                                 const std::stop_token& ending) {
+                                                 const std::stop_token& stop_token) {
   std::stop_source no_waits;
   no_waits.request_stop();
-  std::unique_ptr<Database> opened{new Database{
-      folder, verify, tuning.waits_for_room ? ending : no_waits.get_token(), tuning.disk_is_full}};
+  std::unique_ptr<Database> opened{
+      new Database{folder, verify, tuning.waits_for_room ? stop_token : no_waits.get_token(),
+                   tuning.disk_is_full}};
   if (verify) {  // before RocksDB rewrites any table
-    if (const auto status = verify_tables(folder, {}, ending); !status.ok()) {
+    if (const auto status = verify_tables(folder, {}, stop_token); !status.ok()) {
       return opened->failed("cannot verify", status);
     }
   }
@@ -244,8 +245,9 @@ Result<void> Database::checkpoint(const std::string& folder) {
 }
 
 Result<void> Database::verify_checkpoint(const std::string& checkpoint, const std::string& known,
-                                         const std::string& folder, const std::stop_token& ending) {
-  const rocksdb::Status status = verify_tables(checkpoint, known, ending);
+                                         const std::string& folder,
+                                         const std::stop_token& stop_token) {
+  const rocksdb::Status status = verify_tables(checkpoint, known, stop_token);
   return status.ok() ? Result<void>{} : error_of("cannot verify", folder, status, true);
 }
 

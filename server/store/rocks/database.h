@@ -42,14 +42,14 @@ class Database {
   // and all of its tables are checked first.
   static Result<std::unique_ptr<Database>> open(const std::string& folder,
                                                 const RocksOptions& tuning, bool verify,
-                                                const std::stop_token& ending);
+                                                const std::stop_token& stop_token);
   Database(const Database&) = delete;
   Database& operator=(const Database&) = delete;
   // Does not flush. Deletes the folder if delete_on_close() was called.
   ~Database();
 
   // If the disk is full, write() and flush() wait until there is space, or until a stop is
-  // requested through `ending`.
+  // requested through `stop_token`.
   Result<void> write(const EngineBatch& batch);
   Result<void> flush();
   // Rewrites all files to free the space of removed keys. This takes long. Any thread may call it.
@@ -61,7 +61,8 @@ class Database {
   // in the older checkpoint `known`. A checkpoint shares its files with the database, so kCorrupt
   // means that the database itself is damaged.
   static Result<void> verify_checkpoint(const std::string& checkpoint, const std::string& known,
-                                        const std::string& folder, const std::stop_token& ending);
+                                        const std::string& folder,
+                                        const std::stop_token& stop_token);
   Result<std::optional<Bytes>> get(const rocksdb::ReadOptions& options, std::string_view key) const;
   Result<void> scan(const rocksdb::ReadOptions& options, std::string_view from, std::string_view to,
                     EngineReader::Visit visit) const;
@@ -73,7 +74,7 @@ class Database {
   void delete_on_close() { deletes_folder_ = true; }
 
  private:
-  Database(std::string folder, bool verified, std::stop_token ending,
+  Database(std::string folder, bool verified, std::stop_token stop_token,
            std::function<void(bool full)> disk_is_full);
   [[nodiscard]] rocksdb::ColumnFamilyHandle* family_of(std::string_view key) const;
   [[nodiscard]] Error failed(const char* what, const rocksdb::Status& status) const;

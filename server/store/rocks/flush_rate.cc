@@ -12,8 +12,8 @@ namespace {
 // RocksDB writes its files in this many pieces per second. A sync of the Raft log waits for at most
 // one piece.
 constexpr std::int64_t kPiecesPerSecond = 100;
-constexpr std::chrono::milliseconds kMoment{1};
-constexpr int kMostGivenWay = 100;
+constexpr std::chrono::milliseconds kMinWait{1};
+constexpr int kMaxYields = 100;
 
 // A rate limiter with a monotonic clock. RocksDB's own limiter uses the system time: if that is set
 // back by hours, it blocks for hours.
@@ -38,14 +38,14 @@ class MonotonicLimiter final : public rocksdb::RateLimiter {
     MutexLock lock{mutex_};
     const bool is_flush = priority != rocksdb::Env::IO_LOW;
     flushes_ += is_flush ? 1 : 0;
-    for (int given_way = 0;;) {
+    for (int yields = 0;;) {
       const auto early = next_ - now();
-      const bool gives_way = !is_flush && flushes_ > 0 && given_way < kMostGivenWay;
-      if (early.count() <= 0 && !gives_way) {
+      const bool should_yield = !is_flush && flushes_ > 0 && yields < kMaxYields;
+      if (early.count() <= 0 && !should_yield) {
         break;
       }
-      given_way += early.count() <= 0 ? 1 : 0;
-      lock.wait_for(changed_, std::max<std::chrono::nanoseconds>(early, kMoment));
+      yields += early.count() <= 0 ? 1 : 0;
+      lock.wait_for(changed_, std::max<std::chrono::nanoseconds>(early, kMinWait));
     }
     flushes_ -= is_flush ? 1 : 0;
     next_ = now() + std::chrono::microseconds{bytes * 1'000'000 / rate_};

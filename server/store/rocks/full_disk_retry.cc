@@ -13,7 +13,7 @@ constexpr std::chrono::milliseconds kPause{10};
 // again. So the destructor reports that the disk is no longer full. It reports nothing if the
 // process is ending, because the disk may still be full.
 FullDiskRetry::~FullDiskRetry() {
-  if (!ending_.stop_requested()) {
+  if (!stop_token_.stop_requested()) {
     set_full(false);
   }
 }
@@ -37,8 +37,8 @@ int FullDiskRetry::recoveries() {
 
 bool FullDiskRetry::pause() {
   MutexLock lock{mutex_};
-  changed_.wait_for(lock, ending_, kPause, [] { return false; });
-  return !ending_.stop_requested();
+  changed_.wait_for(lock, stop_token_, kPause, [] { return false; });
+  return !stop_token_.stop_requested();
 }
 
 // Waits until the disk is no longer full. Returns true if the caller should repeat its write,
@@ -47,8 +47,9 @@ bool FullDiskRetry::pause() {
 bool FullDiskRetry::wait(int before) {
   MutexLock lock{mutex_};
   const bool was_full = is_full_ || recoveries_ > before;
-  return changed_.wait(lock, ending_, [this]() QUORATE_REQUIRES(mutex_) { return !is_full_; }) &&
-         was_full;
+  return changed_.wait(lock, stop_token_, [this]() QUORATE_REQUIRES(mutex_) {
+    return !is_full_;
+  }) && was_full;
 }
 
 // Ignores compactions that do not fit on the disk: RocksDB postpones them and accepts writes.

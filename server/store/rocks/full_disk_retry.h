@@ -21,9 +21,9 @@ class FullDiskRetry final : public rocksdb::EventListener {
   using OnStateChange = std::function<void(bool full)>;
 
   // Calls `on_change`, on any thread, when the disk becomes full, when there is space again, and
-  // when the database is closed. All waiting ends when a stop is requested through `ending`.
-  explicit FullDiskRetry(std::stop_token ending, OnStateChange on_change = {})
-      : ending_(std::move(ending)), on_change_(std::move(on_change)) {}
+  // when the database is closed. All waiting ends when a stop is requested through `stop_token`.
+  explicit FullDiskRetry(std::stop_token stop_token, OnStateChange on_change = {})
+      : stop_token_(std::move(stop_token)), on_change_(std::move(on_change)) {}
   FullDiskRetry(const FullDiskRetry&) = delete;
   FullDiskRetry& operator=(const FullDiskRetry&) = delete;
   ~FullDiskRetry() override;
@@ -40,7 +40,7 @@ class FullDiskRetry final : public rocksdb::EventListener {
   bool wait(int before);
   void set_full(bool full);
 
-  const std::stop_token ending_;
+  const std::stop_token stop_token_;
   const OnStateChange on_change_;
   Mutex mutex_;
   std::condition_variable_any changed_;

@@ -15,8 +15,8 @@ void fill(FullDiskRetry& disk) {
 }
 
 TEST(FullDiskRetry, AWriteIsRepeatedWhenTheDiskHasSpaceAgain) {
-  std::vector<bool> told;
-  FullDiskRetry disk{{}, [&](bool full) { told.push_back(full); }};
+  std::vector<bool> reported;
+  FullDiskRetry disk{{}, [&](bool full) { reported.push_back(full); }};
   int tries = 0;
   const Status done = disk.run([&] {
     if (++tries == 2) {
@@ -28,18 +28,18 @@ TEST(FullDiskRetry, AWriteIsRepeatedWhenTheDiskHasSpaceAgain) {
   });
   EXPECT_TRUE(done.ok());
   EXPECT_EQ(tries, 2);
-  EXPECT_EQ(told, (std::vector<bool>{true, false}));
+  EXPECT_EQ(reported, (std::vector<bool>{true, false}));
 }
 
 TEST(FullDiskRetry, ACompactionThatDoesNotFitIsNotReportedAsAFullDisk) {
-  std::vector<bool> told;
-  FullDiskRetry disk{{}, [&](bool full) { told.push_back(full); }};
+  std::vector<bool> reported;
+  FullDiskRetry disk{{}, [&](bool full) { reported.push_back(full); }};
   Status full = Status::NoSpace();
   disk.OnBackgroundError(rocksdb::BackgroundErrorReason::kCompaction, &full);
-  EXPECT_TRUE(told.empty());
+  EXPECT_TRUE(reported.empty());
   fill(disk);
   disk.OnBackgroundError(rocksdb::BackgroundErrorReason::kCompaction, &full);
-  EXPECT_EQ(told, std::vector<bool>{true}) << "nor is it over by that";
+  EXPECT_EQ(reported, std::vector<bool>{true}) << "nor is it over by that";
 }
 
 // RocksDB returns Incomplete if a write needs a flush while a compaction has no space.
@@ -57,12 +57,12 @@ TEST(FullDiskRetry, AnIncompleteWriteIsRepeated) {
 // Installing a snapshot closes the old database. RocksDB then does not report the end of its
 // recovery from a full disk.
 TEST(FullDiskRetry, ClosingTheDatabaseReportsThatTheDiskIsNoLongerFull) {
-  std::vector<bool> told;
+  std::vector<bool> reported;
   {
-    FullDiskRetry disk{{}, [&](bool full) { told.push_back(full); }};
+    FullDiskRetry disk{{}, [&](bool full) { reported.push_back(full); }};
     fill(disk);
   }
-  EXPECT_EQ(told, (std::vector<bool>{true, false}));
+  EXPECT_EQ(reported, (std::vector<bool>{true, false}));
 }
 
 // A process must be able to end while its disk is full.

@@ -199,11 +199,11 @@ Result<void> check_free_space(const std::string& from, const std::string& to) {
 }
 
 Result<void> move_files(const std::string& from, const std::string& to,
-                        const std::stop_token& ending) {
+                        const std::stop_token& stop_token) {
   std::error_code error;
   bool copies = false;
   for (fs::directory_iterator at{from, error}, end; !error && at != end; at.increment(error)) {
-    if (ending.stop_requested()) {
+    if (stop_token.stop_requested()) {
       return Error{ErrorCode::kIo, fmt::format("{}: the process is ending", to)};
     }
     const fs::path target = fs::path{to} / at->path().filename();
@@ -255,7 +255,7 @@ Result<void> RocksEngine::open() {
   }
   QUORATE_RETURN_IF_ERROR(find_live());
   QUORATE_RETURN_IF_ERROR(remove_obsolete_files());
-  auto opened = Database::open(path_of(kState, live_), tuning_, false, ending_);
+  auto opened = Database::open(path_of(kState, live_), tuning_, false, stop_token_);
   if (!opened) {
     return opened.error();
   }
@@ -345,16 +345,17 @@ StorageEngine::Shrink RocksEngine::shrink() {
 // snapshot, which were already verified. Then it moves the files to `folder`, or copies them if
 // that is on another file system. Writes continue in the meantime.
 Result<std::function<Result<void>()>> RocksEngine::checkpoint(const std::string& folder) {
-  const std::string beside = path_of(kCopy, ++copies_);
-  QUORATE_RETURN_IF_ERROR(database_->checkpoint(beside));
-  return std::function<Result<void>()>{[=, state = path_of(kState, live_), ending = ending_] {
-    const fs::path known = fs::path{folder}.parent_path() / "before" / "files";
-    auto done = Database::verify_checkpoint(beside, known.string(), state, ending);
-    done = done ? move_files(beside, folder, ending) : done;
-    std::error_code ignored;
-    fs::remove_all(beside, ignored);
-    return done;
-  }};
+  const std::string copy_path = path_of(kCopy, ++copies_);
+  QUORATE_RETURN_IF_ERROR(database_->checkpoint(copy_path));
+  return std::function<Result<void>()>{
+      [=, state = path_of(kState, live_), stop_token = stop_token_] {
+        const fs::path known = fs::path{folder}.parent_path() / "before" / "files";
+        auto done = Database::verify_checkpoint(copy_path, known.string(), state, stop_token);
+        done = done ? move_files(copy_path, folder, stop_token) : done;
+        std::error_code ignored;
+        fs::remove_all(copy_path, ignored);
+        return done;
+      }};
 }
 
 Result<void> RocksEngine::install(const std::string& folder, const EngineBatch& amend) {
@@ -371,7 +372,7 @@ Result<void> RocksEngine::install(const std::string& folder, const EngineBatch& 
     return io_error(staged, error);
   }
   QUORATE_RETURN_IF_ERROR(write_live_file(folder_, next));
-  auto opened = Database::open(path_of(kState, next), tuning_, false, ending_);
+  auto opened = Database::open(path_of(kState, next), tuning_, false, stop_token_);
   if (!opened) {
     return opened.error();
   }
@@ -405,7 +406,7 @@ Result<void> RocksEngine::stage(const std::string& from, const std::string& stag
   if (error) {
     return io_error(staged, error);
   }
-  auto opened = Database::open(staged, tuning_, true, ending_);
+  auto opened = Database::open(staged, tuning_, true, stop_token_);
   if (!opened) {
     return opened.error();
   }

@@ -38,9 +38,12 @@ class RocksEngine final : public StorageEngine {
  public:
   // Does not access the folder before open(). The destructor does not flush, because the Raft log
   // contains the lost writes. If the disk is full, writes wait until there is space, and fail when
-  // a stop is requested through `ending`.
-  explicit RocksEngine(std::string folder, RocksOptions tuning = {}, std::stop_token ending = {})
-      : folder_(std::move(folder)), tuning_(std::move(tuning)), ending_(std::move(ending)) {}
+  // a stop is requested through `stop_token`.
+  explicit RocksEngine(std::string folder, RocksOptions tuning = {},
+                       std::stop_token stop_token = {})
+      : folder_(std::move(folder)),
+        tuning_(std::move(tuning)),
+        stop_token_(std::move(stop_token)) {}
 
   Result<void> open() override;
   [[nodiscard]] Result<std::optional<Bytes>> get(std::string_view key) const override;
@@ -65,7 +68,7 @@ class RocksEngine final : public StorageEngine {
 
   std::string folder_;
   RocksOptions tuning_;
-  std::stop_token ending_;
+  std::stop_token stop_token_;
   std::uint64_t live_ = 0;
   std::uint64_t copies_ = 0;  // number of checkpoints since the start
   std::shared_ptr<Database> database_;

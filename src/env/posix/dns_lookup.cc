@@ -20,7 +20,7 @@ namespace quorate::env {
 namespace {
 
 constexpr int kMaxLookups = 64;
-std::atomic<int> lookups_under_way{0};
+std::atomic<int> running_lookups{0};
 
 // Appends the addresses to `found`, and returns the result of getaddrinfo().
 int call_getaddrinfo(const Address& address, int flags, std::vector<SocketAddress>& found) {
@@ -92,8 +92,8 @@ Result<std::shared_ptr<DnsLookup>> DnsLookup::start(const Address& address) {
   if (!lookup->done_.valid()) {
     return refused("look up", address.host, errno);
   }
-  if (lookups_under_way.fetch_add(1) >= kMaxLookups) {
-    lookups_under_way.fetch_sub(1);
+  if (running_lookups.fetch_add(1) >= kMaxLookups) {
+    running_lookups.fetch_sub(1);
     return Error{ErrorCode::kExhausted,
                  "cannot look up " + address.host + ": " + std::to_string(kMaxLookups) +
                      " lookups are running already; does the DNS server respond?"};
@@ -101,10 +101,10 @@ Result<std::shared_ptr<DnsLookup>> DnsLookup::start(const Address& address) {
   try {
     start_thread("names", [lookup] {
       lookup->run();
-      lookups_under_way.fetch_sub(1);
+      running_lookups.fetch_sub(1);
     }).detach();
   } catch (const std::system_error& error) {
-    lookups_under_way.fetch_sub(1);
+    running_lookups.fetch_sub(1);
     return Error{ErrorCode::kExhausted, "cannot look up " + address.host + ": " + error.what()};
   }
   return lookup;
@@ -133,24 +133,26 @@ void DnsLookup::run() {
 namespace {
 
 constexpr std::size_t kMostNames = 64;
-constexpr Duration kGoodFor = std::chrono::seconds{30};
+constexpr Duration kCacheLifetime = std::chrono::seconds{30};
 
 }  // namespace
 
 // Ignores the lookup if the cache already has one of this name, because the earlier one ends first.
 void AddressCache::keep(std::shared_ptr<DnsLookup> lookup) {
-  const bool is_new = std::ranges::find(kept_, lookup->name(), &DnsLookup::name) == kept_.end();
-  if (is_new && kept_.size() < kMostNames) {
-    kept_.push_back(std::move(lookup));
+  const bool is_new =
+      std::ranges::find(lookups_, lookup->name(), &DnsLookup::name) == lookups_.end();
+  if (is_new && lookups_.size() < kMostNames) {
+    lookups_.push_back(std::move(lookup));
   }
 }
 
 std::vector<SocketAddress> AddressCache::find(const Address& name, Instant now) {
-  std::erase_if(kept_, [now](const auto& lookup) {
-    return lookup->is_answered() && (!lookup->answer() || lookup->answered_at() + kGoodFor < now);
+  std::erase_if(lookups_, [now](const auto& lookup) {
+    return lookup->is_answered() &&
+           (!lookup->answer() || lookup->answered_at() + kCacheLifetime < now);
   });
-  const auto found = std::ranges::find(kept_, name, &DnsLookup::name);
-  const bool is_known = found != kept_.end() && (*found)->is_answered();
+  const auto found = std::ranges::find(lookups_, name, &DnsLookup::name);
+  const bool is_known = found != lookups_.end() && (*found)->is_answered();
   return is_known ? (*found)->answer().value() : std::vector<SocketAddress>{};
 }
 

@@ -78,8 +78,8 @@ class AddressCache {
   void sort_by_responsiveness(std::vector<SocketAddress>& found) const;
 
  private:
-  std::vector<std::shared_ptr<DnsLookup>> kept_;  // at most one for each name
-  std::vector<Address> unresponsive_;             // the most recent one last
+  std::vector<std::shared_ptr<DnsLookup>> lookups_;  // at most one for each name
+  std::vector<Address> unresponsive_;                // the most recent one last
 };
 
 }  // namespace quorate::env

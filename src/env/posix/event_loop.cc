@@ -14,14 +14,14 @@ namespace {
 
 // If an actor blocks the loop's thread for this long, a helper thread takes the loop over. So one
 // helper checks the loop at this interval.
-constexpr Duration kPatience = std::chrono::milliseconds{5};
+constexpr Duration kTakeoverDelay = std::chrono::milliseconds{5};
 // Helpers stop checking the loop if no actor that may block has run on it for this long.
-constexpr Duration kCalm = std::chrono::milliseconds{100};
+constexpr Duration kWatchPeriod = std::chrono::milliseconds{100};
 // If the calls of an actor take longer than this on average, it always runs on a helper thread.
-constexpr Duration kSlow{500};
+constexpr Duration kSlowCall{500};
 // An idle helper thread ends after this time, unless it is the only idle one. The time is short,
 // because idle helpers take turns: periodic work would otherwise keep all of them alive.
-constexpr std::chrono::seconds kIdle{2};
+constexpr std::chrono::seconds kIdleTimeout{2};
 // Actors can wake each other. Woken actors run at most this many times before the loop polls the
 // sockets again.
 constexpr int kMostRounds = 8;
@@ -30,7 +30,7 @@ constexpr const char* kLoopName = "loop";
 constexpr const char* kHelperName = "worker";
 
 // The actor that this thread is running, or null.
-thread_local const EventLoop::ActorState* this_task = nullptr;
+thread_local const EventLoop::ActorState* this_actor = nullptr;
 // The loop that this thread is running. Null while the thread runs an actor that may block.
 thread_local const EventLoop* this_loop = nullptr;
 
@@ -43,9 +43,9 @@ void EventLoop::ActorState::call(Instant now) {
   if (alarm_ <= micros(now)) {
     alarm_ = micros(kNever);
   }
-  this_task = this;
+  this_actor = this;
   work_();
-  this_task = nullptr;
+  this_actor = nullptr;
 }
 
 std::shared_ptr<EventLoop::ActorState> EventLoop::start(std::string name, ActorKind kind,
@@ -77,7 +77,7 @@ void EventLoop::wake_loop() {
 }
 
 void EventLoop::end(const std::shared_ptr<ActorState>& actor, const Actor::Work& last) {
-  QUORATE_ASSERT(this_task != actor.get(), "an actor cannot end itself");
+  QUORATE_ASSERT(this_actor != actor.get(), "an actor cannot end itself");
   MutexLock lock{mutex_};
   if (actor->ended_) {
     return;
@@ -109,7 +109,7 @@ void EventLoop::turn() {
   this_loop = this;
   wait_for_events();
   reactor_->dispatch();
-  const Instant until = read_clock() + kPatience;  // when the sockets are polled again
+  const Instant until = read_clock() + kTakeoverDelay;  // when the sockets are polled again
   for (int round = 0; round < kMostRounds; ++round) {
     woken_ = false;  // reset before the actors are checked, so that no wake-up is lost
     add_and_remove_actors();
@@ -194,7 +194,7 @@ bool EventLoop::run(std::shared_ptr<ActorState> actor) {
     return true;
   }
   actor->busy_ = true;
-  if (actor->kind_ == ActorKind::kLong || actor->average_duration_ > kSlow) {
+  if (actor->kind_ == ActorKind::kLong || actor->average_duration_ > kSlowCall) {
     waiting_.push_back(std::move(actor));
     start_missing_helpers();
     helpers_.notify_one();
@@ -246,7 +246,7 @@ void EventLoop::call(ActorState& actor) {
   mutex_.unlock();
   const Instant before = read_clock();
   actor.call(before);
-  const Duration took = std::min(read_clock() - before, kPatience);
+  const Duration took = std::min(read_clock() - before, kTakeoverDelay);
   mutex_.lock();
   // The average falls faster than it rises, because a single long call may only mean that the
   // thread was preempted.
@@ -276,30 +276,30 @@ void EventLoop::release_actor(ActorState& actor) {
 // false if the thread is not needed any more.
 bool EventLoop::run_helper_step(MutexLock& lock) {
   const Instant now = read_clock();
-  const bool is_to_watch =
-      !watched_ && (blocking_actor_ != nullptr || now - blocking_since_ < kCalm);
+  const bool should_watch =
+      !watched_ && (blocking_actor_ != nullptr || now - blocking_since_ < kWatchPeriod);
   if (!waiting_.empty()) {
     const std::shared_ptr<ActorState> actor = std::move(waiting_.front());
     waiting_.pop_front();
-    if (is_to_watch) {
+    if (should_watch) {
       helpers_.notify_one();
     }
     run_until_idle(*actor);
     return true;
   }
-  if (blocking_actor_ != nullptr && now - blocking_since_ >= kPatience) {
+  if (blocking_actor_ != nullptr && now - blocking_since_ >= kTakeoverDelay) {
     take_over();
     return true;
   }
   ++idle_;
-  watched_ = watched_ || is_to_watch;
-  const std::chrono::microseconds patience = is_to_watch ? kPatience : Duration{kIdle};
-  const bool was_called = lock.wait_for(helpers_, patience);
-  watched_ = watched_ && !is_to_watch;
+  watched_ = watched_ || should_watch;
+  const std::chrono::microseconds timeout = should_watch ? kTakeoverDelay : Duration{kIdleTimeout};
+  const bool was_notified = lock.wait_for(helpers_, timeout);
+  watched_ = watched_ && !should_watch;
   --idle_;
   // wait_for() can report a timeout although the thread was notified at that moment. So the thread
   // looks for work once more.
-  if (was_called || is_to_watch || !waiting_.empty() || blocking_actor_ != nullptr) {
+  if (was_notified || should_watch || !waiting_.empty() || blocking_actor_ != nullptr) {
     return true;
   }
   flush_thread_cache();

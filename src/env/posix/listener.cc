@@ -98,22 +98,24 @@ class ListeningSocket final : public EventHandler {
 
 class PosixListener final : public Listener {
  public:
-  PosixListener(std::shared_ptr<Reactor> reactor, std::unique_ptr<ListeningSocket> door,
+  PosixListener(std::shared_ptr<Reactor> reactor, std::unique_ptr<ListeningSocket> listening,
                 Address address)
-      : reactor_(std::move(reactor)), door_(std::move(door)), address_(std::move(address)) {}
+      : reactor_(std::move(reactor)),
+        listening_(std::move(listening)),
+        address_(std::move(address)) {}
   ~PosixListener() override {
     if (address_.is_path()) {
       ::unlink(address_.host.c_str());
     }
-    door_->close();
-    reactor_->destroy_later(std::move(door_));
+    listening_->close();
+    reactor_->destroy_later(std::move(listening_));
   }
 
   [[nodiscard]] Address address() const override { return address_; }
 
  private:
   std::shared_ptr<Reactor> reactor_;
-  std::unique_ptr<ListeningSocket> door_;
+  std::unique_ptr<ListeningSocket> listening_;
   Address address_;
 };
 
@@ -200,10 +202,10 @@ Result<std::unique_ptr<Listener>> listen_at(std::shared_ptr<Reactor> reactor, co
   if (!clock.valid()) {
     return cannot_listen(at, errno);
   }
-  auto door = std::make_unique<ListeningSocket>(reactor, std::move(*socket), std::move(clock),
-                                                std::move(accept));
+  auto listening = std::make_unique<ListeningSocket>(reactor, std::move(*socket), std::move(clock),
+                                                     std::move(accept));
   return std::unique_ptr<Listener>{std::make_unique<PosixListener>(
-      std::move(reactor), std::move(door), Address{at.host, address_of(bound).port})};
+      std::move(reactor), std::move(listening), Address{at.host, address_of(bound).port})};
 }
 
 }  // namespace quorate::env

@@ -180,7 +180,7 @@ void Connection::ready(std::uint32_t what) {
       break;
   }
   const bool over = (what & (EPOLLERR | EPOLLHUP)) != 0;
-  if (want_ && (over || (what & EPOLLIN) != 0)) {
+  if (wants_input_ && (over || (what & EPOLLIN) != 0)) {
     receive();
   } else if (over) {
     fail(lost(peer_, pending_error(socket_.number())));
@@ -255,12 +255,12 @@ void Connection::flush() {
 void Connection::write_some() {
   std::array<iovec, kMostPieces> vectors;  // NOLINT(cppcoreguidelines-pro-type-member-init)
   const std::size_t count = std::min(queue_.size(), kMostPieces);
-  std::size_t asked = 0;
+  std::size_t requested = 0;
   for (std::size_t i = 0; i < count; ++i) {
     const std::string_view text = queue_[i].text();
     const std::size_t skip = i == 0 ? sent_of_first_ : 0;
     vectors[i] = {const_cast<char*>(text.data()) + skip, text.size() - skip};
-    asked += text.size() - skip;
+    requested += text.size() - skip;
   }
   msghdr message{};
   message.msg_iov = vectors.data();
@@ -275,7 +275,7 @@ void Connection::write_some() {
     return;
   }
   sent(static_cast<std::size_t>(taken));
-  full_ = static_cast<std::size_t>(taken) < asked;
+  full_ = static_cast<std::size_t>(taken) < requested;
 }
 
 void Connection::sent(std::size_t bytes) {
@@ -295,14 +295,14 @@ void Connection::sending_failed(int number) {
   queue_.clear();
   unsent_ = sent_of_first_ = 0;
   ::shutdown(socket_.number(), SHUT_RDWR);
-  if (!want_) {
+  if (!wants_input_) {
     failure_ = lost(peer_, number);
     end_turn_later();
   }
 }
 
 void Connection::want(bool more) {
-  want_ = more;
+  wants_input_ = more;
   if (state_ == SocketState::kOpen) {
     watch_for();
   }
@@ -312,7 +312,7 @@ void Connection::want(bool more) {
 void Connection::watch_for() {
   std::uint32_t what = EPOLLOUT;
   if (state_ == SocketState::kOpen) {
-    what = (want_ ? EPOLLIN : 0U) | (full_ ? EPOLLOUT : 0U);
+    what = (wants_input_ ? EPOLLIN : 0U) | (full_ ? EPOLLOUT : 0U);
     what |= EPOLLERR;  // epoll always reports this event; with it, `watched_` is never 0
   }
   if (watched_ == 0) {

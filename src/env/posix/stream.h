@@ -75,7 +75,7 @@ class Connection final : public EventHandler {
   Ring<Bytes> queue_;
   std::size_t sent_of_first_ = 0;
   std::size_t unsent_ = 0;
-  bool want_ = true;
+  bool wants_input_ = true;
   bool full_ = false;     // the socket's send buffer is full
   int send_failure_ = 0;  // errno of a failed send; received data may still be read
   bool at_turn_end_ = false;

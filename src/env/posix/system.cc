@@ -18,19 +18,19 @@ namespace {
 
 // Signals that no thread blocks: faults of the thread itself, and SIGPROF for profilers. If a fault
 // were blocked, the process would end without calling the program's signal handler.
-constexpr std::array kLeftOpen = {SIGSEGV, SIGBUS, SIGFPE,  SIGILL,
-                                  SIGTRAP, SIGSYS, SIGABRT, SIGPROF};
+constexpr std::array kUnblockedSignals = {SIGSEGV, SIGBUS, SIGFPE,  SIGILL,
+                                          SIGTRAP, SIGSYS, SIGABRT, SIGPROF};
 
 // Blocks signals while a thread is started, because a new thread inherits the mask of its creator.
 class SignalsBlocked {
  public:
   SignalsBlocked() {
-    sigset_t most;
-    ::sigfillset(&most);
-    for (const int signal : kLeftOpen) {
-      ::sigdelset(&most, signal);
+    sigset_t blocked_signals;
+    ::sigfillset(&blocked_signals);
+    for (const int signal : kUnblockedSignals) {
+      ::sigdelset(&blocked_signals, signal);
     }
-    ::pthread_sigmask(SIG_BLOCK, &most, &before_);
+    ::pthread_sigmask(SIG_BLOCK, &blocked_signals, &before_);
   }
   SignalsBlocked(const SignalsBlocked&) = delete;
   SignalsBlocked& operator=(const SignalsBlocked&) = delete;

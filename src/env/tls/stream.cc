@@ -353,8 +353,8 @@ std::string TlsStream::user() const {
 }
 
 void TlsStream::want(bool more) {
-  wants_ = more;
-  if (!is_shaking_) {
+  wants_input_ = more;
+  if (!is_in_handshake_step_) {
     below_->want(more);
   }
 }
@@ -416,11 +416,11 @@ void TlsStream::begin_session() {
 
 // Passes the received bytes to OpenSSL. This takes about a millisecond, so it runs on another
 // thread if the port has one for it. Meanwhile, the stream reads nothing.
-void TlsStream::shake_hands() {
+void TlsStream::continue_handshake() {
   if (session_ == nullptr) {
     begin_session();
   }
-  is_shaking_ = true;
+  is_in_handshake_step_ = true;
   const auto step = std::make_shared<HandshakeStep>();
   auto work = [session = session_, input = std::exchange(input_, {}), step,
                client = is_client() ? std::string{} : peer()] {
@@ -437,11 +437,11 @@ void TlsStream::shake_hands() {
 }
 
 void TlsStream::on_step(const HandshakeStep& step) {
-  is_shaking_ = false;
+  is_in_handshake_step_ = false;
   if (state_ != TlsState::kHandshake) {
     return;  // the connection was closed during this step
   }
-  below_->want(wants_);
+  below_->want(wants_input_);
   flush();
   input_.insert(0, step.rest);
   if (!step.error.empty()) {
@@ -449,7 +449,7 @@ void TlsStream::on_step(const HandshakeStep& step) {
   } else if (step.done) {
     on_established();
   } else if (!input_.empty()) {
-    shake_hands();
+    continue_handshake();
   }
 }
 
@@ -495,7 +495,7 @@ void TlsStream::reject(const std::string& why) {
     return;
   }
   port_->report_rejection(peer(), why);
-  if (!speaks_tls_) {
+  if (!peer_uses_tls_) {
     const Bytes answer = Bytes::copy_of(kAnswerWithoutTls);
     below_->send({&answer, 1});
   } else if (SSL_is_init_finished(session_->ssl.get()) != 0) {  // otherwise OpenSSL sends an alert
@@ -580,7 +580,7 @@ void TlsStream::received(std::string_view bytes) {
     return;
   }
   input_ += bytes;
-  speaks_tls_ = session_ != nullptr ? speaks_tls_ : input_.front() == kHandshakeRecord;
+  peer_uses_tls_ = session_ != nullptr ? peer_uses_tls_ : input_.front() == kHandshakeRecord;
   if (session_ == nullptr && permits_plain_text_) {
     const auto uses_tls = begins_with_tls(input_);
     if (!uses_tls) {
@@ -591,8 +591,8 @@ void TlsStream::received(std::string_view bytes) {
       return;
     }
   }
-  if (!is_shaking_) {
-    shake_hands();
+  if (!is_in_handshake_step_) {
+    continue_handshake();
   }
 }
 

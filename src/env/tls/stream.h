@@ -129,7 +129,7 @@ class TlsStream final : public env::Stream, private env::StreamEvents {
   struct Session;
   struct HandshakeStep;
 
-  void opened() override { shake_hands(); }
+  void opened() override { continue_handshake(); }
   void received(std::string_view bytes) override;
   void drained() override;
   bool half_closed() override;
@@ -137,7 +137,7 @@ class TlsStream final : public env::Stream, private env::StreamEvents {
 
   [[nodiscard]] bool is_client() const { return !host_.empty(); }
   void begin_session();
-  void shake_hands();
+  void continue_handshake();
   void on_step(const HandshakeStep& step);
   void on_established();
   void use_plain_text();
@@ -155,13 +155,13 @@ class TlsStream final : public env::Stream, private env::StreamEvents {
   std::shared_ptr<TlsStream*> self_;  // points to null after the destructor
   env::StreamEvents* events_ = nullptr;
   TlsState state_ = TlsState::kHandshake;
-  bool is_shaking_ = false;   // a step of the handshake is running
-  bool speaks_tls_ = false;   // the first received byte can begin a TLS handshake
-  bool wants_ = true;         // the last value of want()
-  std::string input_;         // received during the handshake, and not processed yet
-  std::vector<Bytes> early_;  // data that was sent before the handshake was complete
-  std::size_t sent_ = 0;      // bytes of plain text since the last drained()
-  std::string failure_;       // the reason of kRejected
+  bool is_in_handshake_step_ = false;  // a step of the handshake is running
+  bool peer_uses_tls_ = false;         // the first received byte can begin a TLS handshake
+  bool wants_input_ = true;            // the last value of want()
+  std::string input_;                  // received during the handshake, and not processed yet
+  std::vector<Bytes> early_;           // data that was sent before the handshake was complete
+  std::size_t sent_ = 0;               // bytes of plain text since the last drained()
+  std::string failure_;                // the reason of kRejected
 };
 
 }  // namespace quorate::tls

@@ -136,7 +136,7 @@ static quorate_machine tally_machine(void) {
   return machine;
 }
 
-static int ask_total(void* machine, void* context, quorate_sink answer) {
+static int query_total(void* machine, void* context, quorate_sink answer) {
   CHECK(context == &kept_sink);
   char text[kText];
   const int size = snprintf(text, sizeof text, "%" PRId64, ((tally*)machine)->total);
@@ -271,8 +271,8 @@ static void check_total(quorate_node node, const char* expected) {
   quorate_outcome* outcome = NULL;
   quorate_status status = QUORATE_NO_EFFECT;
   while (has_no_effect(status)) {
-    status = quorate_node_read(node, 1, QUORATE_READ_LINEARIZABLE, ask_total, &kept_sink, &outcome,
-                               &error);
+    status = quorate_node_read(node, 1, QUORATE_READ_LINEARIZABLE, query_total, &kept_sink,
+                               &outcome, &error);
   }
   CHECK(status == QUORATE_OK);
   CHECK(strcmp(copy_and_free(outcome).result, expected) == 0);
@@ -361,11 +361,11 @@ static void test_a_follower_says_who_leads(void) {
   for (size_t i = 0; i < kMembers; ++i) {
     open_node(&c, i, QUORATE_START_NEW);
   }
-  for (int told = 0; !told; sched_yield()) {
+  for (int notified = 0; !notified; sched_yield()) {
     const size_t leader = propose(&c, "1", NULL);
     const size_t follower = (leader + 1) % kMembers;
     const quorate_status status = quorate_node_propose(c.nodes[follower], 1, "1", 1, NULL, &error);
-    told = status == QUORATE_NOT_LEADER && error.leader == leader + 1;
+    notified = status == QUORATE_NOT_LEADER && error.leader == leader + 1;
   }
   CHECK(strstr(error.message, "leads") != NULL);
   close_nodes(&c);
@@ -475,10 +475,10 @@ static void* use_shared_node(void* argument) {
     CHECK(proposed == QUORATE_OK || proposed == QUORATE_BAD_HANDLE || proposed == QUORATE_UNKNOWN ||
           has_no_effect(proposed));
     quorate_group_status* status = NULL;
-    const quorate_status told = quorate_node_status(w->shared, 1, &status, &error);
+    const quorate_status notified = quorate_node_status(w->shared, 1, &status, &error);
     quorate_group_status_free(status);
-    if (told != QUORATE_OK) {
-      CHECK(told == QUORATE_BAD_HANDLE || told == QUORATE_NOT_FOUND);
+    if (notified != QUORATE_OK) {
+      CHECK(notified == QUORATE_BAD_HANDLE || notified == QUORATE_NOT_FOUND);
       return NULL;
     }
   }
@@ -659,7 +659,7 @@ static void test_calls_at_the_wrong_time(void) {
   CHECK(quorate_node_propose(node, 1, NULL, 0, NULL, &error) == QUORATE_OK);
   CHECK_REFUSED(quorate_node_propose_async(node, 1, "1", 1, NULL, NULL, &error), QUORATE_INVALID,
                 "done");
-  CHECK_REFUSED(quorate_node_read(node, 1, 9, ask_total, NULL, NULL, &error), QUORATE_INVALID,
+  CHECK_REFUSED(quorate_node_read(node, 1, 9, query_total, NULL, NULL, &error), QUORATE_INVALID,
                 "kind");
   CHECK_REFUSED(quorate_node_read(node, 1, 1, NULL, NULL, NULL, &error), QUORATE_INVALID, "query");
   CHECK(quorate_node_read(node, 1, 3, use_sinks_wrongly, NULL, &outcome, &error) == QUORATE_OK);
@@ -682,7 +682,7 @@ static void test_calls_at_the_wrong_time(void) {
   CHECK(quorate_node_close(node, &error) == QUORATE_OK);
   CHECK_REFUSED(quorate_node_close(node, &error), QUORATE_BAD_HANDLE, "closed");
   CHECK_REFUSED(quorate_node_propose(node, 1, "1", 1, NULL, &error), QUORATE_BAD_HANDLE, "closed");
-  CHECK_REFUSED(quorate_node_read(node, 1, 1, ask_total, NULL, NULL, &error), QUORATE_BAD_HANDLE,
+  CHECK_REFUSED(quorate_node_read(node, 1, 1, query_total, NULL, NULL, &error), QUORATE_BAD_HANDLE,
                 "closed");
   CHECK(quorate_node_status(node, 1, &status, &error) == QUORATE_BAD_HANDLE);
 }

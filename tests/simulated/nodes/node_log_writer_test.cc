@@ -28,7 +28,7 @@ class Writer final : public simenv::Program, public DriverMailbox {
     actor = std::make_unique<LogWriter>(env, *wal, *this, [] {}, 250ms, nullptr);
   }
   void post(DriverTask task) override {
-    told += std::holds_alternative<CoreEvent>(task) ? 1 : 0;
+    reported += std::holds_alternative<CoreEvent>(task) ? 1 : 0;
     if (const auto* answer = std::get_if<RepairCompleted>(&task)) {
       mended = answer->done;
       change = answer->change;
@@ -40,7 +40,7 @@ class Writer final : public simenv::Program, public DriverMailbox {
     }
   }
 
-  std::size_t told = 0;
+  std::size_t reported = 0;
   std::optional<bool> mended;
   Repairs::LogChange change;
   std::unique_ptr<wal::Wal> wal;
@@ -65,7 +65,7 @@ class LogWriterTest : public ::testing::Test {
       tasks.push_back({std::move(persist), GroupId{group}});
     }
     writer().actor->put_all(tasks);
-    EXPECT_TRUE(world.run_until([&] { return writer().told == groups; }, 20s));
+    EXPECT_TRUE(world.run_until([&] { return writer().reported == groups; }, 20s));
   }
   // Records that the losses were repaired. Returns false if the disk is full.
   bool settle() { return repair({GroupId{}, MarkLossesRepaired{}}); }

@@ -85,10 +85,10 @@ class NodeRepair : public quorate::testing::SimulatedNodes {
     for (std::uint64_t page = kPage; page < kLargest; page += kPage) {
       disk(i).copy_from(whole);
       ASSERT_TRUE(disk(i).damage(segment(i), page, DamageKind::kPage)) << "no page was enough";
-      std::string told;
-      const auto read =
-          wal::verify(disk(i).files(), "/data", [&told](const std::string& line) { told += line; });
-      if (read && told.find("their content is unknown") != std::string::npos) {
+      std::string reported;
+      const auto read = wal::verify(disk(i).files(), "/data",
+                                    [&reported](const std::string& line) { reported += line; });
+      if (read && reported.find("their content is unknown") != std::string::npos) {
         return;
       }
     }
@@ -122,47 +122,47 @@ class NodeRepair : public quorate::testing::SimulatedNodes {
 
 TEST_F(NodeRepair, Rule12ACorruptEntryIsFetchedFromAnotherMember) {
   write_some();
-  const std::size_t hurt = other_than(leader());
-  machine(hurt).crash(Survival::kNone);
-  damage_value(hurt, std::string(300, 'C'));
-  machine(hurt).start();
+  const std::size_t victim = other_than(leader());
+  machine(victim).crash(Survival::kNone);
+  damage_value(victim, std::string(300, 'C'));
+  machine(victim).start();
   world.run_for(100ms);
-  EXPECT_EQ(get(hurt, "k2"), std::string(300, 'C'));
+  EXPECT_EQ(get(victim, "k2"), std::string(300, 'C'));
   EXPECT_TRUE(noted("the log is repaired"));
 }
 
 // No write follows the last entry. So only the end marker proves that this entry was durable.
 TEST_F(NodeRepair, Rule11ACorruptLastEntryIsFoundAfterAnOrderlyStop) {
   put_until_done("last", std::string(300, 'L'));
-  const std::size_t hurt = leader();
-  machine(hurt).stop();
-  ASSERT_TRUE(world.run_until([&] { return machine(hurt).down(); }, kPatience));
-  last_entry_rots(hurt);
+  const std::size_t victim = leader();
+  machine(victim).stop();
+  ASSERT_TRUE(world.run_until([&] { return machine(victim).down(); }, kPatience));
+  last_entry_rots(victim);
 }
 
 TEST_F(NodeRepair, Rule11ACorruptLastEntryIsFoundAfterARestartWithoutWrites) {
   put_until_done("last", std::string(300, 'L'));
-  const std::size_t hurt = leader();
-  machine(hurt).crash(Survival::kAll);
-  world.network().isolate(machine(hurt));
-  start(hurt);
+  const std::size_t victim = leader();
+  machine(victim).crash(Survival::kAll);
+  world.network().isolate(machine(victim));
+  start(victim);
   world.run_for(1s);
-  machine(hurt).crash(Survival::kNone);
+  machine(victim).crash(Survival::kNone);
   world.network().heal();
-  last_entry_rots(hurt);
+  last_entry_rots(victim);
 }
 
 // The damaged page still returns an error after each restart of the node.
 TEST_F(NodeRepair, Rule12AnUnreadableEntryIsFetchedFromAnotherMember) {
   write_some();
-  const std::size_t hurt = other_than(leader());
-  machine(hurt).crash(Survival::kNone);
-  damage_value(hurt, std::string(300, 'C'), DamageKind::kDead);
+  const std::size_t victim = other_than(leader());
+  machine(victim).crash(Survival::kNone);
+  damage_value(victim, std::string(300, 'C'), DamageKind::kDead);
   for (int i = 0; i < 2; ++i) {
-    start(hurt);
-    EXPECT_EQ(get(hurt, "k2"), std::string(300, 'C'));
+    start(victim);
+    EXPECT_EQ(get(victim, "k2"), std::string(300, 'C'));
     world.run_for(1s);
-    machine(hurt).crash(Survival::kNone);
+    machine(victim).crash(Survival::kNone);
   }
   EXPECT_EQ(times_noted("the log is repaired"), 1U);
 }
@@ -178,19 +178,20 @@ TEST_F(NodeRepair, Scenario37NodesThatHaveEachLostASectorRepairEachOther) {
 // A failed write stops the node, but a failed read is only repeated.
 TEST_F(NodeRepair, Rule12AReadErrorDuringARepairIsNotFinal) {
   write_some();
-  const std::size_t hurt = other_than(leader());
-  machine(hurt).crash(Survival::kNone);
-  damage_value(hurt, std::string(300, 'C'));
-  world.network().isolate(machine(hurt));
-  machine(hurt).start();
+  const std::size_t victim = other_than(leader());
+  machine(victim).crash(Survival::kNone);
+  damage_value(victim, std::string(300, 'C'));
+  world.network().isolate(machine(victim));
+  machine(victim).start();
   world.run_for(1s);
   std::string why;
-  node(hurt).status(kGroup, [&why](const Result<Status>& told) { why = told.error().message; });
+  node(victim).status(kGroup,
+                      [&why](const Result<Status>& reported) { why = reported.error().message; });
   world.run_for(10ms);
   EXPECT_THAT(why, HasSubstr("are corrupt"));
-  disk(hurt).inject({.call = simenv::Call::kRead, .path = "/log/", .times = 3});
+  disk(victim).inject({.call = simenv::Call::kRead, .path = "/log/", .times = 3});
   world.network().heal();
-  EXPECT_EQ(get(hurt, "k2"), std::string(300, 'C'));
+  EXPECT_EQ(get(victim, "k2"), std::string(300, 'C'));
   EXPECT_TRUE(noted("the log is repaired"));
   EXPECT_FALSE(noted("the disk has failed"));
 }
@@ -199,23 +200,23 @@ TEST_F(NodeRepair, Rule12AReadErrorDuringARepairIsNotFinal) {
 // free. This must only delay the start. Each round lets another read fail.
 TEST_F(NodeRepair, Rule12AFullDiskOnlyDelaysTheStartOfARepairedReplica) {
   write_some();
-  const std::size_t hurt = other_than(leader());
+  const std::size_t victim = other_than(leader());
   int delayed = 0;
   for (std::uint32_t read = 0; read < 6; ++read) {
-    machine(hurt).crash(Survival::kNone);
+    machine(victim).crash(Survival::kNone);
     SCOPED_TRACE(read);
-    damage_value(hurt, std::string(300, static_cast<char>('C' + read)));
-    world.network().isolate(machine(hurt));
-    machine(hurt).start();
+    damage_value(victim, std::string(300, static_cast<char>('C' + read)));
+    world.network().isolate(machine(victim));
+    machine(victim).start();
     world.run_for(1s);
-    disk(hurt).inject({.call = simenv::Call::kRead,
-                       .path = "/log/",
-                       .code = ErrorCode::kExhausted,
-                       .skip = read,
-                       .times = 2});
+    disk(victim).inject({.call = simenv::Call::kRead,
+                         .path = "/log/",
+                         .code = ErrorCode::kExhausted,
+                         .skip = read,
+                         .times = 2});
     world.network().heal();
-    EXPECT_EQ(get(hurt, "k0"), std::string(300, 'A'));
-    disk(hurt).clear_faults();
+    EXPECT_EQ(get(victim, "k0"), std::string(300, 'A'));
+    disk(victim).clear_faults();
     delayed += noted("cannot start: ") ? 1 : 0;
     world.run_for(1s);
   }
@@ -226,53 +227,53 @@ TEST_F(NodeRepair, Rule12AFullDiskOnlyDelaysTheStartOfARepairedReplica) {
 // with all entries that a leader had when the replica asked for them.
 TEST_F(NodeRepair, Rule12AReplicaWithAnUnidentifiedLossDoesNotVoteUntilItHasCaughtUp) {
   write_some();
-  const std::size_t hurt = other_than(leader());
-  const std::size_t one = other_than(hurt);
-  const std::size_t other = third(hurt, one);
-  for (const std::size_t each : {hurt, one, other}) {
+  const std::size_t victim = other_than(leader());
+  const std::size_t one = other_than(victim);
+  const std::size_t other = third(victim, one);
+  for (const std::size_t each : {victim, one, other}) {
     machine(each).crash(Survival::kNone);
   }
-  lose_what_nobody_can_name(hurt);
-  start(hurt);
+  lose_what_nobody_can_name(victim);
+  start(victim);
   start(one);
   world.run_for(10s);
   EXPECT_FALSE(is_leader(one)) << "it had the vote of a node that may have acknowledged more";
   Members alone;
-  alone.set({NodeId{hurt + 1}, {"n", 1}, false});
+  alone.set({NodeId{victim + 1}, {"n", 1}, false});
   // Meanwhile, the replica of a new group may start, because it has lost nothing.
-  EXPECT_EQ(fate_of(begin(hurt, GroupId{8}, alone)), Fate::kDone);
+  EXPECT_EQ(fate_of(begin(victim, GroupId{8}, alone)), Fate::kDone);
   world.run_for(1s);
-  EXPECT_GT(term_of(hurt, GroupId{8}), Term{});
-  machine(hurt).crash(Survival::kNone);
-  start(hurt);
-  EXPECT_EQ(fate_of(join(hurt, GroupId{8})), Fate::kRefused) << "it is there";
-  EXPECT_GT(term_of(hurt, GroupId{8}), Term{});
+  EXPECT_GT(term_of(victim, GroupId{8}), Term{});
+  machine(victim).crash(Survival::kNone);
+  start(victim);
+  EXPECT_EQ(fate_of(join(victim, GroupId{8})), Fate::kRefused) << "it is there";
+  EXPECT_GT(term_of(victim, GroupId{8}), Term{});
   start(other);
   put_until_done("after", "1");
-  EXPECT_EQ(get(hurt, "k2"), std::string(300, 'C'));
-  EXPECT_EQ(get(hurt, "after"), "1");
+  EXPECT_EQ(get(victim, "k2"), std::string(300, 'C'));
+  EXPECT_EQ(get(victim, "after"), "1");
   EXPECT_TRUE(noted("has lost unknown entries"));
   machine(other).crash(Survival::kNone);
   put_until_done("with its vote", "2");
-  machine(hurt).crash(Survival::kNone);
-  start(hurt);
-  EXPECT_EQ(get(hurt, "with its vote"), "2");
+  machine(victim).crash(Survival::kNone);
+  start(victim);
+  EXPECT_EQ(get(victim, "with its vote"), "2");
   EXPECT_EQ(times_noted("has lost unknown entries"), 2U) << "what was dealt with is told again";
 }
 
 // A replica that has never received anything cannot have lost anything.
 TEST_F(NodeRepair, Rule12AReplicaThatHasNeverReceivedAnythingStartsInSpiteOfALoss) {
   write_some();
-  const std::size_t hurt = other_than(leader());
-  EXPECT_EQ(fate_of(join(hurt, GroupId{8})), Fate::kDone);
+  const std::size_t victim = other_than(leader());
+  EXPECT_EQ(fate_of(join(victim, GroupId{8})), Fate::kDone);
   world.run_for(1s);
-  machine(hurt).crash(Survival::kNone);
-  lose_what_nobody_can_name(hurt);
-  start(hurt);
-  EXPECT_EQ(fate_of(join(hurt, GroupId{9})), Fate::kDone) << "nor has one that joins now";
-  EXPECT_EQ(get(hurt, "k2"), std::string(300, 'C'));
+  machine(victim).crash(Survival::kNone);
+  lose_what_nobody_can_name(victim);
+  start(victim);
+  EXPECT_EQ(fate_of(join(victim, GroupId{9})), Fate::kDone) << "nor has one that joins now";
+  EXPECT_EQ(get(victim, "k2"), std::string(300, 'C'));
   EXPECT_EQ(times_noted("the log is repaired"), 1U);
-  EXPECT_EQ(term_of(hurt, GroupId{8}), Term{});
+  EXPECT_EQ(term_of(victim, GroupId{8}), Term{});
 }
 
 // The replica has also lost the configuration with the other members. So it must ask all nodes that
@@ -385,75 +386,75 @@ TEST_F(NodeRepairOfARunningLeader, ANewSnapshotReplacesAnUnreadablePage) {
 // A replica keeps the entries before its snapshot only for other members, and does not need them.
 TEST_F(NodeRepairOfARunningLeader, ACorruptEntryThatTheSnapshotContainsDoesNotPreventTheStart) {
   write_some();
-  const std::size_t hurt = other_than(leader());
+  const std::size_t victim = other_than(leader());
   const auto answer = std::make_shared<std::optional<Outcome>>();
-  node(hurt).snapshot(kGroup, [answer](const Outcome& outcome) { *answer = outcome; });
+  node(victim).snapshot(kGroup, [answer](const Outcome& outcome) { *answer = outcome; });
   ASSERT_EQ(fate_of(answer), Fate::kDone);
   world.run_for(100ms);
-  machine(hurt).crash(Survival::kNone);
-  damage_value(hurt, std::string(300, 'T'));  // the newest value
-  start(hurt);
-  EXPECT_EQ(get(hurt, "k19", ReadKind::kLocal), std::string(300, 'T'));
+  machine(victim).crash(Survival::kNone);
+  damage_value(victim, std::string(300, 'T'));  // the newest value
+  start(victim);
+  EXPECT_EQ(get(victim, "k19", ReadKind::kLocal), std::string(300, 'T'));
   EXPECT_FALSE(noted("the log is repaired"));
 }
 
 // After this restart, the state machine has to apply the whole log again.
 TEST_F(NodeRepairOfARunningLeader, AStateMachineThatNeedsALostPageRecoversAfterARestart) {
   write_some();
-  const std::size_t hurt = other_than(leader());
-  machine(hurt).crash(Survival::kNone);
-  start(hurt);
-  damage_between(hurt, 'C', 'R', DamageKind::kPage);
+  const std::size_t victim = other_than(leader());
+  machine(victim).crash(Survival::kNone);
+  start(victim);
+  damage_between(victim, 'C', 'R', DamageKind::kPage);
   world.run_for(5s);
   EXPECT_FALSE(noted("restart this node")) << "it may only be for now that it cannot be read";
   world.run_for(20s);
   EXPECT_EQ(times_noted("restart this node"), 1U);
-  machine(hurt).crash(Survival::kNone);
-  start(hurt);
-  EXPECT_EQ(get(hurt, "k7"), std::string(300, 'H'));
+  machine(victim).crash(Survival::kNone);
+  start(victim);
+  EXPECT_EQ(get(victim, "k7"), std::string(300, 'H'));
 }
 
 // Such a leader commits commands, but cannot answer them.
 TEST_F(NodeRepairOfARunningLeader, ALeaderWhoseStateMachineNeedsALostPageTransfersItsLeadership) {
   write_some();
   const std::size_t first = leader();
-  const std::size_t hurt = other_than(first);
-  machine(hurt).crash(Survival::kNone);
-  start(hurt);
-  damage_between(hurt, 'C', 'R', DamageKind::kPage);
+  const std::size_t victim = other_than(first);
+  machine(victim).crash(Survival::kNone);
+  start(victim);
+  damage_between(victim, 'C', 'R', DamageKind::kPage);
   world.run_for(1500ms);
   const auto answer = std::make_shared<std::optional<Outcome>>();
-  node(first).transfer(kGroup, NodeId{hurt + 1},
+  node(first).transfer(kGroup, NodeId{victim + 1},
                        [answer](const Outcome& outcome) { *answer = outcome; });
   ASSERT_EQ(fate_of(answer), Fate::kDone);
   world.run_for(2s);
-  EXPECT_NE(leader(), hurt);
+  EXPECT_NE(leader(), victim);
 }
 
 // The other members have the corrupt entry only in their snapshots.
 TEST_F(NodeRepairOfARunningLeader,
        AStateMachineThatNeedsAnEntryThatOthersHaveCompactedRecoversAfterARestart) {
   write_some();
-  const std::size_t hurt = other_than(leader());
-  machine(hurt).crash(Survival::kNone);
-  for (const std::size_t other : {other_than(hurt), third(hurt, other_than(hurt))}) {
+  const std::size_t victim = other_than(leader());
+  machine(victim).crash(Survival::kNone);
+  for (const std::size_t other : {other_than(victim), third(victim, other_than(victim))}) {
     const auto answer = std::make_shared<std::optional<Outcome>>();
     node(other).snapshot(kGroup, [answer](const Outcome& outcome) { *answer = outcome; });
     ASSERT_EQ(fate_of(answer), Fate::kDone);
   }
-  const std::size_t away = other_than(hurt);
+  const std::size_t away = other_than(victim);
   machine(away).crash(Survival::kNone);
-  start(hurt);
-  damage_value(hurt, std::string(300, 'F'));
+  start(victim);
+  damage_value(victim, std::string(300, 'F'));
   world.run_for(60s);
   EXPECT_TRUE(noted("no other member has sent it yet"));
   EXPECT_FALSE(noted("the state machine of this node has failed")) << "who is away may have it";
   start(away);
   world.run_for(60s);
   EXPECT_EQ(times_noted("the state machine of this node has failed"), 1U);
-  machine(hurt).crash(Survival::kNone);
-  start(hurt);
-  EXPECT_EQ(get(hurt, "k7"), std::string(300, 'H'));
+  machine(victim).crash(Survival::kNone);
+  start(victim);
+  EXPECT_EQ(get(victim, "k7"), std::string(300, 'H'));
 }
 
 // ---- Entries that were never committed
@@ -527,10 +528,10 @@ class NodeRepairOfUncommittedEntries : public NodeRepair {
 
 TEST_F(NodeRepairOfUncommittedEntries, TheyAreDeletedWhenTheNextLeaderHasAppendedItsFirstEntry) {
   put_until_done("base", "0");
-  const std::size_t hurt = leader();
-  lose_an_entry_that_was_never_sent(hurt);
-  start_again(hurt);
-  expect_takes_part(hurt);
+  const std::size_t victim = leader();
+  lose_an_entry_that_was_never_sent(victim);
+  start_again(victim);
+  expect_takes_part(victim);
 }
 
 // Only two voters remain, and each needs the vote of the other one.
@@ -541,10 +542,10 @@ TEST_F(NodeRepairOfUncommittedEntries, AMemberThatWasRemovedLongAgoIsNotWaitedFo
   change(first, kGroup, voters({first, third(first, removed)}));
   machine(removed).crash(Survival::kNone);
   put_until_done("after", "1");
-  const std::size_t hurt = leader();
-  lose_an_entry_that_was_never_sent(hurt);
-  start_again(hurt);
-  expect_takes_part(hurt);
+  const std::size_t victim = leader();
+  lose_an_entry_that_was_never_sent(victim);
+  start_again(victim);
+  expect_takes_part(victim);
 }
 
 TEST_F(NodeRepairOfUncommittedEntries, AMemberThatWasReplacedIsNotWaitedFor) {
@@ -554,10 +555,10 @@ TEST_F(NodeRepairOfUncommittedEntries, AMemberThatWasReplacedIsNotWaitedFor) {
   change(first, kGroup, voters({first, third(first, replaced), add_newcomer()}));
   machine(replaced).crash(Survival::kNone);
   put_until_done("after", "1");
-  const std::size_t hurt = leader();
-  lose_an_entry_that_was_never_sent(hurt);
-  start_again(hurt);
-  expect_takes_part(hurt);
+  const std::size_t victim = leader();
+  lose_an_entry_that_was_never_sent(victim);
+  start_again(victim);
+  expect_takes_part(victim);
 }
 
 // This replica was the only voter once, and could commit entries alone. Now there are three voters.
@@ -581,12 +582,12 @@ TEST_F(NodeRepairOfUncommittedEntries, AFormerSingleVoterIsRepairedLikeAnyOther)
 // the other known member.
 TEST_F(NodeRepairOfUncommittedEntries, AMemberThatTheReplicaDoesNotKnowHelpsToo) {
   put_until_done("base", "0");
-  const std::size_t hurt = leader();
-  const std::size_t known = other_than(hurt);
-  const std::size_t replaced = third(hurt, known);
-  lose_an_entry_that_was_never_sent(hurt);
+  const std::size_t victim = leader();
+  const std::size_t known = other_than(victim);
+  const std::size_t replaced = third(victim, known);
+  lose_an_entry_that_was_never_sent(victim);
   const std::size_t unknown = add_newcomer();
-  change(leader(), kGroup, voters({hurt, known, unknown}));
+  change(leader(), kGroup, voters({victim, known, unknown}));
   machine(replaced).crash(Survival::kNone);
   const auto led = std::make_shared<std::optional<Outcome>>();
   if (leader() != unknown) {
@@ -595,26 +596,26 @@ TEST_F(NodeRepairOfUncommittedEntries, AMemberThatTheReplicaDoesNotKnowHelpsToo)
     EXPECT_EQ(fate_of(led), Fate::kDone);
   }
   world.network().heal();
-  disconnect(hurt, known);
-  start(hurt);
-  expect_takes_part(hurt);
+  disconnect(victim, known);
+  start(victim);
+  expect_takes_part(victim);
 }
 
 // An older copy of the directory would lack acknowledged entries.
 TEST_F(NodeRepairOfUncommittedEntries, TheErrorForAnUnrepairableLogAdvisesToReplaceTheNode) {
   const GroupId group{8};
-  const std::size_t hurt = leader();
+  const std::size_t victim = leader();
   Members alone;
-  alone.set(location(hurt));
-  ASSERT_EQ(fate_of(begin(hurt, group, alone)), Fate::kDone);
+  alone.set(location(victim));
+  ASSERT_EQ(fate_of(begin(victim, group, alone)), Fate::kDone);
   world.run_for(1s);
-  append_three(hurt, group);
-  machine(hurt).crash(Survival::kAll);
-  damage_value(hurt, value_of('X'));
-  machine(hurt).start();
+  append_three(victim, group);
+  machine(victim).crash(Survival::kAll);
+  damage_value(victim, value_of('X'));
+  machine(victim).start();
   world.run_for(1s);
   EXPECT_TRUE(noted("remove this node and add it as a new one with an empty directory"));
-  EXPECT_FALSE(up(hurt));
+  EXPECT_FALSE(up(victim));
 }
 
 // An operator forces a member to continue alone although the others still run. X is committed, but
@@ -622,23 +623,23 @@ TEST_F(NodeRepairOfUncommittedEntries, TheErrorForAnUnrepairableLogAdvisesToRepl
 TEST_F(NodeRepairOfUncommittedEntries, AMemberThatWasForcedToContinueAloneProvesNothing) {
   put_until_done("base", "0");
   world.run_for(1s);
-  const std::size_t hurt = leader();
-  const std::size_t forced = other_than(hurt);
-  const std::size_t holder = third(hurt, forced);
+  const std::size_t victim = leader();
+  const std::size_t forced = other_than(victim);
+  const std::size_t holder = third(victim, forced);
   machine(forced).crash(Survival::kAll);
-  append_three(hurt);
+  append_three(victim);
   ASSERT_EQ(get(holder, "X"), value_of('X'));
-  machine(hurt).crash(Survival::kAll);
+  machine(victim).crash(Survival::kAll);
   machine(holder).crash(Survival::kAll);
-  damage_value(hurt, value_of('X'));
+  damage_value(victim, value_of('X'));
   ASSERT_TRUE(force_new_cluster(disk(forced).files(), "/data").ok());
   start(forced);
-  start(hurt);
+  start(victim);
   world.run_for(10s);
   EXPECT_FALSE(noted("the log is repaired"));
   EXPECT_TRUE(noted("was excluded when a member was forced to continue alone"));
   start(holder);
-  EXPECT_EQ(get(hurt, "X"), value_of('X'));
+  EXPECT_EQ(get(victim, "X"), value_of('X'));
 }
 
 class NodeRepairOfAQuiescentGroup : public NodeRepairOfUncommittedEntries {
@@ -652,12 +653,12 @@ class NodeRepairOfAQuiescentGroup : public NodeRepairOfUncommittedEntries {
 TEST_F(NodeRepairOfAQuiescentGroup, WakesUpForAnEntryThatItLacks) {
   put_until_done("base", "0");
   world.run_for(3s);
-  const std::size_t hurt = leader();
+  const std::size_t victim = leader();
   ASSERT_TRUE(asleep(0) && asleep(1) && asleep(2));
-  lose_an_entry_that_was_never_sent(hurt);
-  EXPECT_TRUE(asleep(other_than(hurt)) && asleep(third(hurt, other_than(hurt))));
-  start_again(hurt);
-  expect_takes_part(hurt);
+  lose_an_entry_that_was_never_sent(victim);
+  EXPECT_TRUE(asleep(other_than(victim)) && asleep(third(victim, other_than(victim))));
+  start_again(victim);
+  expect_takes_part(victim);
 }
 
 // The replica needs a snapshot up to the end of the leader's log, which is not committed yet.
@@ -665,12 +666,12 @@ TEST_F(NodeRepairOfUncommittedEntries, NoMemberTakesASnapshotThatCannotRepairThe
   write_some();
   const std::size_t first = leader();
   const std::size_t other = other_than(first);
-  const std::size_t hurt = third(first, other);
-  machine(hurt).crash(Survival::kNone);
-  lose_what_nobody_can_name(hurt);
+  const std::size_t victim = third(first, other);
+  machine(victim).crash(Survival::kNone);
+  lose_what_nobody_can_name(victim);
   machine(other).hang_disk(true);
   append_three(first);
-  start(hurt);
+  start(victim);
   world.run_for(1s);
   EXPECT_FALSE(noted("was taken"));
   machine(other).hang_disk(false);
@@ -695,13 +696,13 @@ TEST_F(NodeRepairWithLongTimeouts, AReplicaDoesNotWaitForEntriesThatALeaderHasLo
   write_some();
   const std::size_t first = leader();
   const std::size_t other = other_than(first);
-  const std::size_t hurt = third(first, other);
-  machine(hurt).crash(Survival::kNone);
-  lose_what_nobody_can_name(hurt);
+  const std::size_t victim = third(first, other);
+  machine(victim).crash(Survival::kNone);
+  lose_what_nobody_can_name(victim);
   disconnect(first, other);
   machine(first).hang_disk(true);
   append_three(first);
-  start(hurt);
+  start(victim);
   world.run_for(500ms);
   ASSERT_EQ(leader(), first) << "only a leader reports where its log ends";
   machine(first).crash(Survival::kNone);
@@ -718,30 +719,30 @@ TEST_F(NodeRepairWithLongTimeouts, ACommittedEntryIsKeptThoughAllOthersHaveLacke
   put_until_done("base", "0");
   world.run_for(1s);
   const std::size_t old_leader = leader();
-  const std::size_t hurt = other_than(old_leader);
-  const std::size_t holder = third(old_leader, hurt);
+  const std::size_t victim = other_than(old_leader);
+  const std::size_t holder = third(old_leader, victim);
   world.network().link(machine(old_leader), machine(holder)).latency = {800ms, 800ms, 0};
   world.run_for(4s);
   ASSERT_EQ(leader(), old_leader);
   machine(old_leader).hang_disk(true);
   append_three(old_leader);
-  machine(hurt).crash(Survival::kAll);
-  damage_value(hurt, value_of('X'));
-  start(hurt);
-  disconnect(hurt, old_leader);
+  machine(victim).crash(Survival::kAll);
+  damage_value(victim, value_of('X'));
+  start(victim);
+  disconnect(victim, old_leader);
   world.run_for(500ms);
-  disconnect(hurt, holder);
+  disconnect(victim, holder);
   world.run_for(1500ms);
   ASSERT_EQ(get(holder, "X"), value_of('X')) << "it was not committed";
   machine(old_leader).crash(Survival::kNone);
   machine(old_leader).hang_disk(false);
   world.network().isolate(machine(holder));
-  reconnect(hurt, old_leader);
+  reconnect(victim, old_leader);
   start(old_leader);
   world.run_for(15s);
   EXPECT_FALSE(noted("the log is repaired")) << "only the member that is cut off has the entry";
   world.network().heal();
-  EXPECT_EQ(get(hurt, "X"), value_of('X'));
+  EXPECT_EQ(get(victim, "X"), value_of('X'));
   EXPECT_EQ(times_noted("the log is repaired"), 1U);
 }
 

@@ -232,8 +232,8 @@ TEST_F(NodeRules, TheSizeOfAllWaitingCommandsIsLimited) {
   for (int i = 0; i < 80; ++i) {
     answers.push_back(put(first, "a", std::string(1U << 20U, 'x')));
   }
-  const auto told = [](const Answer& answer) { return answer->has_value(); };
-  EXPECT_EQ(std::ranges::count_if(answers, told), 80 - 64);
+  const auto reported = [](const Answer& answer) { return answer->has_value(); };
+  EXPECT_EQ(std::ranges::count_if(answers, reported), 80 - 64);
   EXPECT_EQ((*answers.back())->why, Refusal::kBusy);
   for (const Answer& answer : answers) {
     fate_of(answer);

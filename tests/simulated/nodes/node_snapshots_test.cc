@@ -44,11 +44,11 @@ class NodeSnapshots : public quorate::testing::SimulatedNodes {
     world.run_for(100ms);  // until the snapshot is recorded, and the log is compacted
   }
   // Stops a follower, and takes a snapshot at the leader. Returns the leader and the follower.
-  std::pair<std::size_t, std::size_t> leave_somebody_behind(std::size_t bytes) {
+  std::pair<std::size_t, std::size_t> leave_follower_behind(std::size_t bytes) {
     put_until_done("large", std::string(bytes, 'x'));
-    return leave_somebody_behind();
+    return leave_follower_behind();
   }
-  std::pair<std::size_t, std::size_t> leave_somebody_behind() {
+  std::pair<std::size_t, std::size_t> leave_follower_behind() {
     const std::size_t first = leader();
     const std::size_t behind = other_than(first);
     machine(behind).crash(Survival::kNone);
@@ -84,7 +84,7 @@ class NodeSnapshots : public quorate::testing::SimulatedNodes {
   }
   void lose_the_leaders(DamageKind damage_kind) {
     write_some('a');
-    const auto [first, behind] = leave_somebody_behind();
+    const auto [first, behind] = leave_follower_behind();
     rot_snapshots(first, damage_kind);
     start(behind);
     EXPECT_EQ(get(behind, "k7"), std::string(300, 'b'));
@@ -93,18 +93,18 @@ class NodeSnapshots : public quorate::testing::SimulatedNodes {
   }
   void lose_at_rest(DamageKind damage_kind) {
     write_some('a');
-    const std::size_t hurt = other_than(leader());
-    take_snapshot(hurt);
-    machine(hurt).crash(Survival::kNone);
-    rot_snapshots(hurt, damage_kind);
-    start(hurt);
-    EXPECT_FALSE(runs(hurt)) << "it would begin with nothing";
-    EXPECT_EQ(get(hurt, "k7"), std::string(300, 'a'));
+    const std::size_t victim = other_than(leader());
+    take_snapshot(victim);
+    machine(victim).crash(Survival::kNone);
+    rot_snapshots(victim, damage_kind);
+    start(victim);
+    EXPECT_FALSE(runs(victim)) << "it would begin with nothing";
+    EXPECT_EQ(get(victim, "k7"), std::string(300, 'a'));
     EXPECT_TRUE(noted("the snapshot on this node is corrupt"));
     EXPECT_TRUE(noted("the log is repaired"));
-    machine(hurt).crash(Survival::kNone);
-    start(hurt);
-    EXPECT_EQ(get(hurt, "k7"), std::string(300, 'a')) << "what it fetched is its own now";
+    machine(victim).crash(Survival::kNone);
+    start(victim);
+    EXPECT_EQ(get(victim, "k7"), std::string(300, 'a')) << "what it fetched is its own now";
   }
   bool runs(std::size_t i) {
     auto answer = std::make_shared<std::optional<bool>>();
@@ -121,7 +121,7 @@ class NodesWithABandwidthLimit : public NodeSnapshots {
 
 // The transfer takes longer than all timeouts of the sender and the receiver.
 TEST_F(NodesWithABandwidthLimit, ASnapshotArrivesAtThePermittedRate) {
-  const auto [first, behind] = leave_somebody_behind(1'000'000);
+  const auto [first, behind] = leave_follower_behind(1'000'000);
   start(behind);
   world.run_for(99s);
   EXPECT_EQ(get(behind, "k7", ReadKind::kLocal), "");
@@ -130,7 +130,7 @@ TEST_F(NodesWithABandwidthLimit, ASnapshotArrivesAtThePermittedRate) {
 }
 
 TEST_F(NodeSnapshots, APausedStateMachineReceivesASnapshotAndLaterCommandsWhenItResumes) {
-  const auto [first, behind] = leave_somebody_behind(10);
+  const auto [first, behind] = leave_follower_behind(10);
   start(behind);
   node(behind).set_paused(kGroup, true, [](const Outcome&) {});
   machine(third(first, behind)).crash(Survival::kNone);
@@ -216,59 +216,59 @@ TEST_F(NodeSnapshots, Scenario17TwoOfThreeNodesMayHaveACorruptSnapshot) {
 
 TEST_F(NodeSnapshots, Scenario17ANodeFetchesASnapshotIfItsOwnIsMissing) {
   write_some('a');
-  const std::size_t hurt = other_than(leader());
-  take_snapshot(hurt);
-  machine(hurt).crash(Survival::kNone);
-  for (const std::string& path : snapshot_files(hurt)) {
-    ASSERT_TRUE(disk(hurt).lose(path));
+  const std::size_t victim = other_than(leader());
+  take_snapshot(victim);
+  machine(victim).crash(Survival::kNone);
+  for (const std::string& path : snapshot_files(victim)) {
+    ASSERT_TRUE(disk(victim).lose(path));
   }
-  start(hurt);
-  EXPECT_EQ(get(hurt, "k7"), std::string(300, 'a'));
+  start(victim);
+  EXPECT_EQ(get(victim, "k7"), std::string(300, 'a'));
 }
 
-// A state machine whose snapshots cannot be restored while `rotten` is true.
-class RottenInside : public simenv::Registers {
+// A state machine whose snapshots cannot be restored while `is_corrupt` is true.
+class CorruptInside : public simenv::Registers {
  public:
-  RottenInside(env::Files& files, Persistence persistence, const bool& rotten)
-      : Registers(files, std::move(persistence)), files_(files), rotten_(rotten) {}
+  CorruptInside(env::Files& files, Persistence persistence, const bool& is_corrupt)
+      : Registers(files, std::move(persistence)), files_(files), is_corrupt_(is_corrupt) {}
 
   Result<FinishSnapshot> snapshot(const std::string& folder) override {
-    return rotten_ ? FinishSnapshot{[this, folder] {
+    return is_corrupt_ ? FinishSnapshot{[this, folder] {
       return env::write_all(files_, folder + "/registers", "what has rotted");
     }}
-                   : Registers::snapshot(folder);
+                       : Registers::snapshot(folder);
   }
 
  private:
   env::Files& files_;
-  const bool& rotten_;
+  const bool& is_corrupt_;
 };
 
 class NodeSnapshotsThatCannotBeRestored : public NodeSnapshots {
  protected:
   std::unique_ptr<simenv::Registers> make_registers(
       env::Env& env, simenv::Registers::Persistence persistence) override {
-    return std::make_unique<RottenInside>(env.files(), std::move(persistence), rotten_);
+    return std::make_unique<CorruptInside>(env.files(), std::move(persistence), is_corrupt_);
   }
-  bool rotten_ = false;
+  bool is_corrupt_ = false;
 };
 
 // The snapshot cannot be restored, although its checksums are correct. The fetched one has the same
 // position, and must replace it.
 TEST_F(NodeSnapshotsThatCannotBeRestored, Scenario17ANodeFetchesASnapshotIfItsOwnCannotBeRestored) {
   write_some('a');
-  const std::size_t hurt = other_than(leader());
+  const std::size_t victim = other_than(leader());
   world.run_for(1s);  // until it has all entries that the others have
-  rotten_ = true;
-  take_snapshot(hurt);
-  rotten_ = false;
-  machine(hurt).crash(Survival::kNone);
-  start(hurt);
-  EXPECT_EQ(get(hurt, "k7"), std::string(300, 'a'));
+  is_corrupt_ = true;
+  take_snapshot(victim);
+  is_corrupt_ = false;
+  machine(victim).crash(Survival::kNone);
+  start(victim);
+  EXPECT_EQ(get(victim, "k7"), std::string(300, 'a'));
   EXPECT_TRUE(noted("the snapshot on this node is corrupt"));
-  machine(hurt).crash(Survival::kNone);
-  start(hurt);
-  EXPECT_EQ(get(hurt, "k7"), std::string(300, 'a')) << "what it fetched is its own now";
+  machine(victim).crash(Survival::kNone);
+  start(victim);
+  EXPECT_EQ(get(victim, "k7"), std::string(300, 'a')) << "what it fetched is its own now";
 }
 
 // Records for each snapshot whether the state machine could reuse files of the previous one.
@@ -314,19 +314,19 @@ class SnapshotsOfDurableStateMachines : public NodeSnapshots {
 // The node must find the corruption at its start, although no member needs the snapshot yet.
 TEST_F(SnapshotsOfDurableStateMachines, Scenario17AreVerifiedWhenTheirNodeStarts) {
   write_some('a');
-  const std::size_t hurt = other_than(leader());
-  take_snapshot(hurt);
-  machine(hurt).crash(Survival::kNone);
-  rot_snapshots(hurt);
-  start(hurt);
-  EXPECT_EQ(get(hurt, "k7"), std::string(300, 'a'));
+  const std::size_t victim = other_than(leader());
+  take_snapshot(victim);
+  machine(victim).crash(Survival::kNone);
+  rot_snapshots(victim);
+  start(victim);
+  EXPECT_EQ(get(victim, "k7"), std::string(300, 'a'));
   world.run_for(1s);
   EXPECT_TRUE(noted("is corrupt; a new one is taken"));
   EXPECT_FALSE(noted("the snapshot on this node is corrupt")) << "it began without it";
-  machine(hurt).crash(Survival::kNone);
-  ASSERT_TRUE(disk(hurt).lose("/registers"));
-  start(hurt);
-  EXPECT_EQ(get(hurt, "k7"), std::string(300, 'a'));
+  machine(victim).crash(Survival::kNone);
+  ASSERT_TRUE(disk(victim).lose("/registers"));
+  start(victim);
+  EXPECT_EQ(get(victim, "k7"), std::string(300, 'a'));
   EXPECT_FALSE(noted("the snapshot on this node is corrupt")) << "the new one is whole";
 }
 
@@ -391,7 +391,7 @@ TEST_F(NodesWithoutSnapshots, TheLogIsDeletedUpToThePersistedState) {
 // Each flush replaces the recorded snapshot by a newer one without files. This must not interrupt
 // the transfer to the follower.
 TEST_F(NodesWithoutSnapshots, AFollowerGetsASnapshotInSpiteOfManyWrites) {
-  const auto [first, behind] = leave_somebody_behind(8U << 20U);
+  const auto [first, behind] = leave_follower_behind(8U << 20U);
   for (char letter = 'c'; letter <= 'l'; ++letter) {
     write_some(letter);  // a flush deletes the files of the snapshot
   }
@@ -427,7 +427,7 @@ TEST_F(NodesWithoutSnapshots, ASnapshotIsNotRepeatedAtOnceIfTheDiskWasFull) {
 
 // The leader must keep a snapshot until it has arrived, although it takes newer ones meanwhile.
 TEST_F(NodeSnapshots, Scenario15ASnapshotArrivesAlthoughNewerOnesAreMade) {
-  const auto [first, behind] = leave_somebody_behind(8U << 20U);
+  const auto [first, behind] = leave_follower_behind(8U << 20U);
   world.network().link(machine(first), machine(behind)).bytes_per_us = 2;  // the transfer takes 4 s
   start(behind);
   int made = 0;
@@ -446,20 +446,20 @@ TEST_F(NodeSnapshots, Scenario15ASnapshotArrivesAlthoughNewerOnesAreMade) {
 TEST_F(NodeSnapshots, Scenario15AFencedReplicaGetsASnapshotAlthoughNewerOnesAreMade) {
   put_until_done("large", std::string(8U << 20U, 'x'));
   world.run_for(1s);
-  const std::size_t hurt = other_than(leader());
-  take_snapshot(hurt);
-  machine(hurt).crash(Survival::kNone);
-  rot_snapshots(hurt);
+  const std::size_t victim = other_than(leader());
+  take_snapshot(victim);
+  machine(victim).crash(Survival::kNone);
+  rot_snapshots(victim);
   std::vector<std::size_t> others;
   for (std::size_t i = 0; i < kCount; ++i) {
-    if (i != hurt) {
+    if (i != victim) {
       others.push_back(i);
-      world.network().link(machine(i), machine(hurt)).bytes_per_us = 2;  // the transfer takes 4 s
+      world.network().link(machine(i), machine(victim)).bytes_per_us = 2;  // the transfer takes 4 s
     }
   }
-  start(hurt);
+  start(victim);
   int made = 0;
-  for (; made < 60 && !runs(hurt); ++made) {
+  for (; made < 60 && !runs(victim); ++made) {
     put_until_done("again", std::to_string(made));
     take_snapshot(others[0]);
     take_snapshot(others[1]);
@@ -471,7 +471,7 @@ TEST_F(NodeSnapshots, Scenario15AFencedReplicaGetsASnapshotAlthoughNewerOnesAreM
 
 // The follower must request several of the 32 pieces at the same time.
 TEST_F(NodeSnapshots, ATransferDoesNotWaitForEachPiece) {
-  const auto [first, behind] = leave_somebody_behind(8U << 20U);
+  const auto [first, behind] = leave_follower_behind(8U << 20U);
   world.network().link(machine(behind), machine(first)).latency = {60ms, 60ms, 0};
   start(behind);
   ASSERT_TRUE(world.run_until([&] { return !arriving(behind).empty(); }, kPatience));
@@ -483,7 +483,7 @@ TEST_F(NodeSnapshots, ATransferDoesNotWaitForEachPiece) {
 // After a broken connection, only the pieces in transit are sent again. This also applies if the
 // connection breaks several times while newer snapshots are taken. A transfer has no timeout.
 TEST_F(NodeSnapshots, Scenario15ATransferContinuesAfterABrokenConnection) {
-  const auto [first, behind] = leave_somebody_behind(4U << 20U);
+  const auto [first, behind] = leave_follower_behind(4U << 20U);
   world.network().link(machine(first), machine(behind)).bytes_per_us = 1;  // the transfer takes 4 s
   start(behind);
   std::set<std::string> begun;
@@ -514,7 +514,7 @@ TEST_F(NodeSnapshots, ASnapshotOfAnEarlierTermIsSoonOfferedAgain) {
   put_until_done("large", std::string(300U << 10U, 'x'));  // the snapshot has two pieces
   for (int round = 0; round < 100; ++round) {
     world.run_for(5s);  // until all nodes are connected, and have the same log
-    const auto [first, behind] = leave_somebody_behind();
+    const auto [first, behind] = leave_follower_behind();
     // The first compaction keeps the entries for a follower that has recently installed a snapshot.
     write_some('c');
     take_snapshot(first);
@@ -587,7 +587,7 @@ class NodeSnapshotsRestoredSlowly : public NodeSnapshots {
 // A second snapshot arrives while the state machine still reads the files of the first one.
 TEST_F(NodeSnapshotsRestoredSlowly, ASnapshotIsKeptUntilTheStateMachineHasRestoredIt) {
   write_some('a');
-  const std::size_t behind = leave_somebody_behind().second;
+  const std::size_t behind = leave_follower_behind().second;
   start(behind);
   ASSERT_TRUE(world.run_until(
       [&] { return !snapshot_files(behind).empty() && arriving(behind).empty(); }, kPatience));
@@ -612,13 +612,13 @@ TEST_F(NodeSnapshots, AnUnfinishedSnapshotIsDeletedIfTheDiskIsFull) {
   for (int i = 0; i < 20; ++i) {
     put_until_done("k" + std::to_string(i), std::string(50'000, 'a'));
   }
-  const std::size_t hurt = other_than(leader());
+  const std::size_t victim = other_than(leader());
   world.run_for(1s);
-  disk(hurt).set_quota(disk(hurt).used_bytes() + 900'000);
+  disk(victim).set_quota(disk(victim).used_bytes() + 900'000);
   const auto answer = std::make_shared<std::optional<Outcome>>();
-  node(hurt).snapshot(kGroup, [answer](const Outcome& outcome) { *answer = outcome; });
+  node(victim).snapshot(kGroup, [answer](const Outcome& outcome) { *answer = outcome; });
   EXPECT_EQ(fate_of(answer), Fate::kRefused);
-  EXPECT_TRUE(snapshot_files(hurt).empty());
+  EXPECT_TRUE(snapshot_files(victim).empty());
 }
 
 }  // namespace

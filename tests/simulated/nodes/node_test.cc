@@ -33,7 +33,7 @@ constexpr GroupId kGroup{1};
 const std::vector<NodeId> kThree = {NodeId{1}, NodeId{2}, NodeId{3}};
 
 // Records the events of all nodes, and prints them if the test fails.
-class Diary final : public RuntimeObserver {
+class EventRecorder final : public RuntimeObserver {
  public:
   void on_state_change(GroupId group, const BasicStatus& at, StateChange what) override {
     note("group " + std::to_string(group.value()) + " " + describe(at) + ": " + describe(what));
@@ -95,7 +95,7 @@ class NodeTest : public ::testing::Test {
     nodes_.clear();
     std::filesystem::remove_all(directory_);
     if (HasFailure()) {
-      std::fputs(diary_.text().c_str(), stderr);
+      std::fputs(recorder_.text().c_str(), stderr);
     }
   }
 
@@ -116,7 +116,7 @@ class NodeTest : public ::testing::Test {
   void start(NodeId id) {
     auto node = Runtime::open(
         env_, options_of(id), [this](GroupId) { return std::make_unique<Registers>(env_.files()); },
-        &diary_);
+        &recorder_);
     ASSERT_TRUE(node.ok()) << node.error().message;
     nodes_[id] = std::move(node.value());
   }
@@ -130,8 +130,8 @@ class NodeTest : public ::testing::Test {
   }
 
   // Calls `ask` with a callback, and returns the outcome that the callback receives.
-  template <class Ask>
-  Outcome wait(Ask ask) {
+  template <class Request>
+  Outcome wait(Request ask) {
     auto promise = std::make_shared<std::promise<Outcome>>();
     auto future = promise->get_future();
     ask([promise](Outcome outcome) { promise->set_value(std::move(outcome)); });
@@ -192,7 +192,7 @@ class NodeTest : public ::testing::Test {
 
   std::filesystem::path directory_;
   env::PosixEnv env_;
-  Diary diary_;
+  EventRecorder recorder_;
   Members members_;
   std::map<NodeId, std::unique_ptr<Runtime>> nodes_;
 };
@@ -201,9 +201,9 @@ class NodeTest : public ::testing::Test {
 // have the entry only in their snapshots.
 TEST_F(NodeTest, ASnapshotReplacesACorruptEntryThatOthersHaveCompacted) {
   begin_cluster();
-  const Index rotten = put("a", std::string(1000, 'R')).position.index;
-  Index last = rotten;
-  while (last.value() < rotten.value() + options_of(NodeId{1}).core.compaction_tail) {
+  const Index is_corrupt = put("a", std::string(1000, 'R')).position.index;
+  Index last = is_corrupt;
+  while (last.value() < is_corrupt.value() + options_of(NodeId{1}).core.compaction_tail) {
     last = put("b", "after it").position.index;
   }
   for (const NodeId id : kThree) {
@@ -242,7 +242,7 @@ TEST_F(NodeTest, ASingleMemberWithACorruptEntryRefusesToStart) {
   ASSERT_TRUE(flip_a_byte_of(directory_ / "1" / "log", std::string(1000, 'R')));
   const auto node = Runtime::open(
       env_, options_of(NodeId{1}),
-      [this](GroupId) { return std::make_unique<Registers>(env_.files()); }, &diary_);
+      [this](GroupId) { return std::make_unique<Registers>(env_.files()); }, &recorder_);
   ASSERT_FALSE(node.ok());
   EXPECT_EQ(node.error().code, ErrorCode::kCorrupt);
   EXPECT_THAT(node.error().message, ::testing::HasSubstr("segment"));
@@ -265,7 +265,7 @@ TEST_F(NodeTest, ANewerFormatIsRefusedAndChangesNothingOnTheDisk) {
     const auto before = files_in(home);
     const auto node = Runtime::open(
         env_, options_of(NodeId{1}),
-        [this](GroupId) { return std::make_unique<Registers>(env_.files()); }, &diary_);
+        [this](GroupId) { return std::make_unique<Registers>(env_.files()); }, &recorder_);
     ASSERT_FALSE(node.ok());
     EXPECT_THAT(node.error().message, ::testing::HasSubstr(name));
     EXPECT_THAT(node.error().message, ::testing::HasSubstr("version"));
@@ -299,15 +299,15 @@ class NodeWithABrokenGroup : public NodeTest {
   }
   // Checks that no group starts if the state machine of group 2 fails to open.
   void expect_that_nothing_begins() {
-    const auto said = diary_.text();
+    const auto said = recorder_.text();
     const auto machines = [this](GroupId group) -> std::unique_ptr<StateMachine> {
       return group == GroupId{2} ? std::make_unique<Broken>(env_.files())
                                  : std::make_unique<Registers>(env_.files());
     };
-    const auto node = Runtime::open(env_, options_of(NodeId{1}), machines, &diary_);
+    const auto node = Runtime::open(env_, options_of(NodeId{1}), machines, &recorder_);
     ASSERT_FALSE(node.ok());
     EXPECT_THAT(node.error().message, ::testing::HasSubstr("is damaged"));
-    EXPECT_EQ(diary_.text(), said) << "somebody has begun";
+    EXPECT_EQ(recorder_.text(), said) << "somebody has begun";
   }
 };
 

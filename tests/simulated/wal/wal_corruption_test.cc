@@ -298,18 +298,18 @@ TEST_F(WalCorruption, AnUnreadablePageIsReportedWhileTheLogIsOpen) {
   EXPECT_EQ(log.read(1, 1, 12).size(), 12U) << "that had passed";
   ASSERT_TRUE(
       log.disk.damage(LogOnDisk::segment_path(1), 2 * kFirstBatch, simenv::DamageKind::kDead));
-  int told = 0;
+  int reported = 0;
   for (std::uint64_t at = 1; at <= 12; ++at) {
     const auto found = log.wal->read(GroupId{1}, Index{at}, Index{12}, 0);
     if (found && !found.value().lost) {
       EXPECT_EQ(found.value().entries.front(), checked.now().at(GroupId{1}).entries.at(Index{at}));
       continue;
     }
-    ++told;
+    ++reported;
     EXPECT_TRUE(found.ok() || found.error().code == ErrorCode::kCorrupt) << error_of(found);
   }
-  EXPECT_GT(told, 0);
-  EXPECT_LT(told, 12);
+  EXPECT_GT(reported, 0);
+  EXPECT_LT(reported, 12);
 }
 
 // When an open log becomes corrupt, a read must return the entries, or name the first lost one. One
@@ -519,13 +519,13 @@ TEST_F(WalCorruption, LaterLossesAreReportedAgain) {
   log.wal.reset();
   const auto bytes = read_all(log.disk.files(), LogOnDisk::segment_path(1), kTiny);
   const std::uint64_t end = bytes.value().rfind(std::string(1000, 'x'));
-  std::size_t told = 0;
+  std::size_t reported = 0;
   for (std::uint64_t page = kFirstBatch + kPage; page + kPage <= end; page += kPage) {
     LogOnDisk other;
     ASSERT_TRUE(open_changed(other, zero(page, kPage)).ok());
-    told += other.opened.unknown.size();
+    reported += other.opened.unknown.size();
   }
-  EXPECT_GT(told, 0U);
+  EXPECT_GT(reported, 0U);
 }
 
 TEST_F(WalCorruption, DamageToBothCopiesOfTheHardStateCountsAsALostDisk) {
@@ -727,7 +727,7 @@ TEST_F(WalCorruption, ATruncationAlsoRemovesTheLossesBehindIt) {
 // deleted until this entry is repaired or compacted.
 struct WalCorruptionOfAnIdleGroup : ::testing::Test {
   LogOnDisk log;
-  std::vector<LostEntry> told;
+  std::vector<LostEntry> reported;
 
   void SetUp() override {
     log.options.segment_bytes = 16U << 10U;
@@ -744,22 +744,22 @@ struct WalCorruptionOfAnIdleGroup : ::testing::Test {
     const std::string bytes = env::read_all(log.disk.files(), path, 1U << 20U).value();
     ASSERT_TRUE(log.disk.damage(path, bytes.find("entry 2/1"), simenv::DamageKind::kBit));
     write_on(1, 200);
-    ASSERT_THAT(told, SizeIs(1));
-    EXPECT_EQ(told[0].position, (LogPosition{Index{2}, Term{1}}));
+    ASSERT_THAT(reported, SizeIs(1));
+    EXPECT_EQ(reported[0].position, (LogPosition{Index{2}, Term{1}}));
     EXPECT_GT(log.wal->segments(), 8U);
   }
   void write_on(std::uint64_t first, std::uint64_t last) {
     for (std::uint64_t i = first; i <= last; ++i) {
       write_busily(log, 2, i);
       if (const auto rot = log.wal->take_corrupt_entry()) {
-        told.push_back(*rot);
+        reported.push_back(*rot);
       }
     }
   }
   void expect_nothing_is_pinned() {
     write_on(201, 400);
     EXPECT_LE(log.wal->segments(), 5U);
-    EXPECT_THAT(told, SizeIs(1));
+    EXPECT_THAT(reported, SizeIs(1));
   }
 };
 
