@@ -5,6 +5,8 @@
 #include <charconv>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "server/api/client_errors.h"
 #include "server/auth/credentials.h"
 #include "server/backend/member_attributes.h"
@@ -44,20 +46,19 @@ std::optional<kv::ClusterSettings::MinorVersion> parse_version(std::string_view 
 }
 
 std::string describe_version(const kv::ClusterSettings::MinorVersion& version) {
-  return version.major == 0
-             ? "not_decided"
-             : std::to_string(version.major) + "." + std::to_string(version.minor) + ".0";
+  return version.major == 0 ? "not_decided" : fmt::format("{}.{}.0", version.major, version.minor);
 }
 
 void describe_versions(ServiceContext& context, std::function<void(std::string json)> done) {
   const auto respond = [&context,
                         done = std::move(done)](const kv::ClusterSettings::MinorVersion& cluster) {
     const std::string storage = cluster.major == 0 ? "unknown" : describe_version(cluster);
-    done(R"({"etcdserver":")" + context.version + R"(","etcdcluster":")" +
-         describe_version(cluster) + R"(","storage":")" + storage + "\"}");
+    done(fmt::format(R"({{"etcdserver":"{}","etcdcluster":"{}","storage":"{}"}})", context.version,
+                     describe_version(cluster), storage));
   };
   if (context.backend.stats().store_is_full()) {
-    return respond({});
+    respond({});
+    return;
   }
   context.backend.read_store(Freshness::kImmediate,
                              [respond](const rpc::Status& status, kv::Store* store) {
@@ -75,40 +76,43 @@ rpc::Status learner_refusal(const rpc::Metadata& client) {
 }
 
 std::optional<kv::ClusterSettings::MinorVersion> least_version(
-    const Status& standing, const kv::ClusterSettings& settings) {
-  std::optional<kv::ClusterSettings::MinorVersion> least;
-  for (const NodeId member : standing.configuration.members()) {
+    const Status& raft_status, const kv::ClusterSettings& settings) {
+  std::optional<kv::ClusterSettings::MinorVersion> lowest;
+  for (const NodeId member : raft_status.configuration.members()) {
     const kv::ClusterSettings::MinorVersion its = attributes_of(settings, member).version;
     if (its.major == 0) {
       return std::nullopt;
     }
-    if (!least) {
-      least = its;
+    if (!lowest) {
+      lowest = its;
     }
-    const std::uint32_t commands = std::min(least->commands, its.commands);
-    least = std::min(*least, its);
-    least->commands = commands;
+    const std::uint32_t commands = std::min(lowest->commands, its.commands);
+    lowest = std::min(*lowest, its);
+    lowest->commands = commands;
   }
-  return least;
+  return lowest;
 }
 
 void raise_cluster_version(Backend& backend, std::function<void(const rpc::Status&)> done) {
-  backend.raft_status([&backend, done = std::move(done)](Result<Status> standing) {
-    if (!standing) {
-      return done(status_of(fault::kStoreFailed));
+  backend.raft_status([&backend, done = std::move(done)](Result<Status> raft_status) {
+    if (!raft_status) {
+      done(status_of(fault::kStoreFailed));
+      return;
     }
     backend.read_store(
-        Freshness::kImmediate, [&backend, done, standing = std::move(standing.value())](
+        Freshness::kImmediate, [&backend, done, raft_status = std::move(*raft_status)](
                                    const rpc::Status& status, kv::Store* store) {
           if (!status.ok()) {
-            return done(status);
+            done(status);
+            return;
           }
-          const auto least = least_version(standing, store->settings());
+          const auto lowest = least_version(raft_status, store->settings());
           const kv::ClusterSettings::MinorVersion known = store->settings().cluster_version();
-          kv::ClusterSettings::MinorVersion next = std::max(known, least.value_or(known));
-          next.commands = std::max(known.commands, least.value_or(known).commands);
+          kv::ClusterSettings::MinorVersion next = std::max(known, lowest.value_or(known));
+          next.commands = std::max(known.commands, lowest.value_or(known).commands);
           if (next == known) {
-            return done({});
+            done({});
+            return;
           }
           backend.propose(
               {server_itself(), kv::ClusterVersionRequest{next.major, next.minor, next.commands}},
@@ -153,19 +157,25 @@ void handle_action(ServiceContext& context, const pb::DowngradeRequest& message,
                    const kv::Store& store, const rpc::TypedReply<pb::DowngradeResponse>& answer) {
   const std::string cluster = describe_version(store.settings().cluster_version());
   if (message.action() == pb::DowngradeRequest::CANCEL) {
-    return store.settings().fact(kDowngradeFact).empty()
-               ? answer(status_of(fault::kNoDowngrade))
-               : propose_downgrade(context, {}, cluster, answer);
+    if (store.settings().fact(kDowngradeFact).empty()) {
+      answer(status_of(fault::kNoDowngrade));
+    } else {
+      propose_downgrade(context, {}, cluster, answer);
+    }
+    return;
   }
   if (message.action() != pb::DowngradeRequest::VALIDATE &&
       message.action() != pb::DowngradeRequest::ENABLE) {
-    return answer(status_of(fault::kUnknownMethod));
+    answer(status_of(fault::kUnknownMethod));
+    return;
   }
   if (const rpc::Status valid = validate(store, message.version()); !valid.ok()) {
-    return answer(valid);
+    answer(valid);
+    return;
   }
   if (message.action() == pb::DowngradeRequest::ENABLE) {
-    return propose_downgrade(context, message.version(), cluster, answer);
+    propose_downgrade(context, message.version(), cluster, answer);
+    return;
   }
   pb::DowngradeResponse response;
   context.fill(*response.mutable_header(), store.keys().revision());
@@ -183,12 +193,15 @@ void downgrade(ServiceContext& context, rpc::Call& call, const pb::DowngradeRequ
                 [&context, answer, message](const rpc::Status& status, const ClientIdentity& now,
                                             kv::Store* store) {
                   if (!status.ok()) {
-                    return answer(status);
+                    answer(status);
+                    return;
                   }
                   const auto refusal = store->auth().check_administrator(now.caller());
-                  refusal == kv::StoreRefusal::kNone
-                      ? handle_action(context, message, *store, answer)
-                      : answer(status_of(refusal));
+                  if (refusal == kv::StoreRefusal::kNone) {
+                    handle_action(context, message, *store, answer);
+                  } else {
+                    answer(status_of(refusal));
+                  }
                 });
 }
 

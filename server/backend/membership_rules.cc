@@ -4,6 +4,8 @@
 #include <string_view>
 #include <utility>
 
+#include "base/assert.h"
+
 namespace quorate::server {
 namespace {
 
@@ -29,7 +31,7 @@ Result<MembershipView> view_of(const Configuration& now) {
   }
   MembershipView view;
   view.configuration = now.final_form();
-  view.members = std::move(members.value());
+  view.members = std::move(*members);
   view.learners = permanent_learners(view.configuration, view.members);
   for (const NodeId id : view.configuration.members()) {
     if (std::ranges::count(view.learners, id) == 0) {
@@ -143,13 +145,13 @@ ChangeDecision add(const MemberChange& change, MembershipView view, const Leader
   if (view.configuration.contains(change.id)) {
     return refused_for(fault::kMemberExists);
   }
-  if (is_taken(addresses.value(), kNoNode, view.members)) {
+  if (is_taken(*addresses, kNoNode, view.members)) {
     return refused_for(fault::kPeerUrlExists);
   }
   if (!as_voter && view.learners.size() >= with.max_learners) {
     return refused_for(fault::kTooManyLearners);
   }
-  Location location = location_of(change.id, std::move(addresses.value()));
+  Location location = location_of(change.id, std::move(*addresses));
   location.promote = as_voter;
   view.members.set(std::move(location));
   auto& learners = view.configuration.learners;
@@ -185,10 +187,10 @@ ChangeDecision update(const MemberChange& change, MembershipView view) {
   if (!addresses) {
     return refused_for(fault::kBadMemberUrls);
   }
-  if (is_taken(addresses.value(), change.id, view.members)) {
+  if (is_taken(*addresses, change.id, view.members)) {
     return refused_for(fault::kPeerUrlExists);
   }
-  Location location = location_of(change.id, std::move(addresses.value()));
+  Location location = location_of(change.id, std::move(*addresses));
   location.promote = known->promote;
   view.members.set(std::move(location));
   view.configuration.context = view.members.encode();
@@ -219,13 +221,13 @@ ChangeDecision decide_change(const MemberChange& change, const Configuration& no
   switch (change.kind) {
     case ChangeKind::kAdd:
     case ChangeKind::kAddLearner:
-      return add(change, std::move(view.value()), leader_view);
+      return add(change, std::move(*view), leader_view);
     case ChangeKind::kRemove:
-      return remove(change, std::move(view.value()), leader_view);
+      return remove(change, std::move(*view), leader_view);
     case ChangeKind::kUpdate:
-      return update(change, std::move(view.value()));
+      return update(change, std::move(*view));
     case ChangeKind::kPromote:
-      return promote(change, std::move(view.value()), leader_view);
+      return promote(change, std::move(*view), leader_view);
   }
   return refused_for(fault::kBadRequest);
 }
@@ -248,7 +250,7 @@ Result<std::vector<env::Address>> addresses_of(std::vector<std::string> peer_url
     if (!parsed) {
       return parsed.error();
     }
-    addresses.push_back(std::move(parsed.value().at));
+    addresses.push_back(std::move(parsed->at));
   }
   return addresses;
 }
@@ -262,6 +264,7 @@ std::vector<std::string> urls_of(const Location& location, bool with_tls) {
 }
 
 Location location_of(NodeId id, std::vector<env::Address> addresses) {
+  QUORATE_ASSERT(!addresses.empty());
   Location location{id, std::move(addresses.front()), false};
   addresses.erase(addresses.begin());
   location.others = std::move(addresses);
@@ -269,14 +272,14 @@ Location location_of(NodeId id, std::vector<env::Address> addresses) {
 }
 
 std::vector<NodeId> permanent_learners(const Configuration& configuration, const Members& members) {
-  std::vector<NodeId> lasting;
+  std::vector<NodeId> learners;
   for (const NodeId id : configuration.learners) {
     const Location* member = members.find(id);
     if (member == nullptr || !member->promote) {
-      lasting.push_back(id);
+      learners.push_back(id);
     }
   }
-  return lasting;
+  return learners;
 }
 
 }  // namespace quorate::server

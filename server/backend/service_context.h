@@ -76,22 +76,27 @@ std::shared_ptr<const ClientIdentity> identify(ServiceContext& context, rpc::Cal
   return who;
 }
 
-// Calls `go` with the store if the client is an administrator, and otherwise answers with an error.
-// `go` runs on the applier, between two batches.
+// Calls `proceed` with the store if the client is an administrator, and otherwise answers with an
+// error. `proceed` runs on the applier, between two batches.
 template <class Response, class Go>
 void run_as_administrator(ServiceContext& context, rpc::Call& call,
-                          const rpc::TypedReply<Response>& answer, Go go) {
+                          const rpc::TypedReply<Response>& answer, Go proceed) {
   const auto who = identify(context, call, answer);
   if (!who) {
     return;
   }
-  context.backend.read_store(Freshness::kLocal, [who, answer, go = std::move(go)](
+  context.backend.read_store(Freshness::kLocal, [who, answer, proceed = std::move(proceed)](
                                                     const rpc::Status& status, kv::Store* store) {
     if (!status.ok()) {
-      return answer(status);
+      answer(status);
+      return;
     }
     const auto refusal = store->auth().check_administrator(who->caller());
-    refusal == kv::StoreRefusal::kNone ? go(*store) : answer(status_of(refusal));
+    if (refusal == kv::StoreRefusal::kNone) {
+      proceed(*store);
+    } else {
+      answer(status_of(refusal));
+    }
   });
 }
 
@@ -123,7 +128,8 @@ CommandCallback response_callback(ServiceContext& context, rpc::TypedReply<Respo
       raise_no_space_alarm(context);
     }
     if (!status.ok()) {
-      return answer(status);
+      answer(status);
+      return;
     }
     Response response;
     context.fill(*response.mutable_header(), outcome.revision);
@@ -163,17 +169,23 @@ void respond_from_store(ServiceContext& context, Freshness freshness,
                 [&context, freshness, who, answer = std::move(answer), fill = std::move(fill)](
                     const rpc::Status& status, const ClientIdentity& now, kv::Store* store) {
                   if (!status.ok()) {
-                    return answer(status);
+                    answer(status);
+                    return;
                   }
                   if (!answer.has_room()) {
-                    return answer.when_room([&context, freshness, who, answer, fill] {
+                    answer.when_room([&context, freshness, who, answer, fill] {
                       respond_from_store(context, freshness, who, answer, fill);
                     });
+                    return;
                   }
                   Response response;
                   context.fill(*response.mutable_header(), store->keys().revision());
                   const rpc::Status filled = fill(response, *store, now);
-                  filled.ok() ? answer(response) : answer(filled);
+                  if (filled.ok()) {
+                    answer(response);
+                  } else {
+                    answer(filled);
+                  }
                 });
 }
 // Returns an empty client, for methods that do not check who the client is.

@@ -6,6 +6,8 @@
 #include <stop_token>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "base/text.h"
 #include "server/auth/sha256.h"
 #include "server/backend/cluster_backend.h"
@@ -26,8 +28,8 @@ constexpr std::size_t kReadBytes = std::size_t{1} << 20U;
 constexpr std::uint64_t kBoltMarkAt = 16;
 constexpr std::string_view kBoltMark = "\xed\xda\x0c\xed";
 
-Error wrong(const std::string& path, const Error& error) {
-  return {error.code, path + ": " + error.message};
+Error file_error(const std::string& path, const Error& error) {
+  return {error.code, fmt::format("{}: {}", path, error.message)};
 }
 
 Result<std::string> read_at(env::File& file, std::uint64_t at, std::size_t bytes) {
@@ -36,7 +38,7 @@ Result<std::string> read_at(env::File& file, std::uint64_t at, std::size_t bytes
   if (!read) {
     return read.error();
   }
-  text.resize(read.value());
+  text.resize(*read);
   return text;
 }
 
@@ -48,11 +50,11 @@ Result<std::string> digest_of(env::File& file, std::uint64_t bytes) {
     if (!part) {
       return part.error();
     }
-    if (part.value().empty()) {
+    if (part->empty()) {
       return corrupt("it became shorter while it was read");
     }
-    digest.add(part.value());
-    at += part.value().size();
+    digest.add(*part);
+    at += part->size();
   }
   return digest.finish();
 }
@@ -75,8 +77,9 @@ Result<void> check_size(SnapshotFile& snapshot, bool check_digest) {
   const bool has_digest = rest == kDigestBytes;
   if (rest != 0 && !has_digest) {
     return corrupt(
-        "it is cut short, or data was added to it: its size of " + std::to_string(snapshot.size) +
-        " bytes is not a multiple of 512 plus 32 for the SHA-256; save the snapshot again");
+        fmt::format("it is cut short, or data was added to it: its size of {} bytes is not a "
+                    "multiple of 512 plus 32 for the SHA-256; save the snapshot again",
+                    snapshot.size));
   }
   if (!has_digest && check_digest) {
     return corrupt(
@@ -92,7 +95,7 @@ Result<void> check_content(SnapshotFile& snapshot, bool check_digest) {
   if (!digest) {
     return digest.error();
   }
-  snapshot.digest = std::move(digest.value());
+  snapshot.digest = std::move(*digest);
   if (!check_digest) {
     return {};
   }
@@ -100,7 +103,7 @@ Result<void> check_content(SnapshotFile& snapshot, bool check_digest) {
   if (!stored) {
     return stored.error();
   }
-  return stored.value() == snapshot.digest
+  return *stored == snapshot.digest
              ? Result<void>{}
              : Result<void>{corrupt("it was altered: its content does not match the SHA-256 at its "
                                     "end; use another copy")};
@@ -116,16 +119,16 @@ Result<SnapshotFile> open_snapshot(env::Files& files, const std::string& path, b
   if (!file) {
     return file.error();
   }
-  snapshot.file = std::move(file.value());
+  snapshot.file = std::move(*file);
   const auto size = snapshot.file->size();
   if (!size) {
     return size.error();
   }
-  snapshot.size = size.value();
+  snapshot.size = *size;
   auto checked = check_kind(snapshot);
   checked = checked ? check_size(snapshot, check_digest) : checked;
   checked = checked ? check_content(snapshot, check_digest) : checked;
-  return checked ? Result<SnapshotFile>{std::move(snapshot)} : wrong(path, checked.error());
+  return checked ? Result<SnapshotFile>{std::move(snapshot)} : file_error(path, checked.error());
 }
 
 Result<kv::ArchiveReader> read_snapshot(SnapshotFile& snapshot,
@@ -138,13 +141,13 @@ Result<kv::ArchiveReader> read_snapshot(SnapshotFile& snapshot,
         return part;
       });
   if (!reader) {
-    return wrong(snapshot.path, reader.error());
+    return file_error(snapshot.path, reader.error());
   }
   kv::EngineBatch batch;
   for (;;) {
-    const auto more = reader.value().next(batch);
+    const auto more = reader->next(batch);
     if (!more) {
-      return wrong(snapshot.path, more.error());
+      return file_error(snapshot.path, more.error());
     }
     if (!more.value()) {
       return reader;
@@ -159,12 +162,11 @@ Result<SnapshotStatus> status_of_snapshot(env::Files& files, const std::string& 
     return snapshot.error();
   }
   const auto read =
-      read_snapshot(snapshot.value(), [](kv::EngineBatch& /*batch*/) { return Result<void>{}; });
+      read_snapshot(*snapshot, [](kv::EngineBatch& /*batch*/) { return Result<void>{}; });
   if (!read) {
     return read.error();
   }
-  return SnapshotStatus{read.value().hash(), read.value().head().revision, read.value().pairs(),
-                        snapshot.value().size};
+  return SnapshotStatus{read->hash(), read->head().revision, read->pairs(), snapshot->size};
 }
 
 namespace {
@@ -183,9 +185,10 @@ Result<ServerConfig> config_for_restore(env::Env& env, const RestoreOptions& opt
   serving.data_dir = data_dir;
   serving.initial_cluster = options.initial_cluster;
   // The token contains the digest, so members with different contents belong to different clusters.
-  serving.initial_cluster_token = options.initial_cluster_token + "/" + hex_of_bytes(digest);
+  serving.initial_cluster_token =
+      fmt::format("{}/{}", options.initial_cluster_token, hex_of_bytes(digest));
   if (options.bump_revision > 0) {
-    serving.initial_cluster_token += "+" + std::to_string(options.bump_revision);
+    serving.initial_cluster_token += fmt::format("+{}", options.bump_revision);
   }
   serving.initial_advertise_peer_urls = options.initial_advertise_peer_urls;
   return make_server_config(serving, env);
@@ -210,11 +213,12 @@ Result<kv::ArchiveHead> copy_records(kv::StorageEngine& map, SnapshotFile& snaps
   if (!read) {
     return read.error();
   }
-  kv::ArchiveHead head = read.value().head();
+  kv::ArchiveHead head = read->head();
   if (bump > kHighestRevision - head.revision) {
-    return invalid("--bump-revision: revision " + std::to_string(head.revision) + " plus " +
-                   std::to_string(bump) +
-                   " leaves too few revisions for later changes; give less, such as 1000000000");
+    return invalid(
+        fmt::format("--bump-revision: revision {} plus {} leaves too few revisions for later "
+                    "changes; give less, such as 1000000000",
+                    head.revision, bump));
   }
   if (bump > 0) {
     kv::EngineBatch amend;
@@ -232,10 +236,9 @@ Result<void> check_store(std::unique_ptr<kv::StorageEngine> map, const kv::Archi
   QUORATE_RETURN_IF_ERROR(store.open());
   return store.keys().revision() == head.revision
              ? Result<void>{}
-             : Result<void>{corrupt("its newest change has revision " +
-                                    std::to_string(store.keys().revision()) +
-                                    ", but its head contains revision " +
-                                    std::to_string(head.revision) + "; use another copy")};
+             : Result<void>{corrupt(fmt::format("its newest change has revision {}, but its head "
+                                                "contains revision {}; use another copy",
+                                                store.keys().revision(), head.revision))};
 }
 
 SnapshotMeta meta_of(const ServerConfig& config) {
@@ -260,20 +263,18 @@ Result<void> create_node_directory(env::Env& env, const ServerConfig& config,
     return directory.error();
   }
   const SnapshotMeta meta = meta_of(config);
-  wal::SnapshotStore snapshots{env.files(), directory.value().snapshots()};
+  wal::SnapshotStore snapshots{env.files(), directory->snapshots()};
   const auto folder = snapshots.begin(kStoreGroup, meta.last);
   if (!folder) {
     return folder.error();
   }
-  const auto finish = map.checkpoint(folder.value());
+  const auto finish = map.checkpoint(*folder);
   if (!finish) {
     return finish.error();
   }
-  if (auto finished = finish.value()(); !finished) {
-    return finished;
-  }
+  QUORATE_RETURN_IF_ERROR(finish.value()());
   QUORATE_RETURN_IF_ERROR(snapshots.seal(kStoreGroup, meta));
-  auto opened = wal::Wal::open(env.files(), std::move(directory.value()), log);
+  auto opened = wal::Wal::open(env.files(), std::move(*directory), log);
   if (!opened) {
     return opened.error();
   }
@@ -281,7 +282,7 @@ Result<void> create_node_directory(env::Env& env, const ServerConfig& config,
   write.group = kStoreGroup;
   write.hard_state = HardState{kSnapshotPosition.term, kNoNode};
   write.received_snapshot = meta;
-  wal::Wal& wal = *opened.value().wal;
+  wal::Wal& wal = *opened->wal;
   auto done = wal.write(std::span{&write, 1});
   done = done ? wal.sync() : done;
   return done ? wal.append_end_marker() : done;
@@ -312,12 +313,13 @@ Result<std::int64_t> make_directory(env::Env& env, const RestoreOptions& options
     if (!filled) {
       return filled.error();
     }
-    head = std::move(filled.value());
+    head = std::move(*filled);
     QUORATE_RETURN_IF_ERROR(create_node_directory(env, config, map, env::join(path, "node")));
   }
   auto map = std::make_unique<kv::RocksEngine>(scratch, fail_on_full_disk());
   if (auto checked = check_store(std::move(map), head); !checked) {
-    return Error{checked.error().code, snapshot.path + ": " + checked.error().message};
+    return Error{checked.error().code,
+                 fmt::format("{}: {}", snapshot.path, checked.error().message)};
   }
   done = env::remove_all(env.files(), scratch);
   done = done ? store_member_name(path, options.name, env.files()) : done;
@@ -336,9 +338,10 @@ Result<void> check_options(env::Env& env, const RestoreOptions& options,
         "before the restore have missed events");
   }
   if (env.files().exists(data_dir)) {
-    return invalid("--data-dir: " + data_dir +
-                   " is there already; give a directory that does not exist, and the restore "
-                   "creates it");
+    return invalid(
+        fmt::format("--data-dir: {} is there already; give a directory that does not exist, and "
+                    "the restore creates it",
+                    data_dir));
   }
   return {};
 }
@@ -355,12 +358,12 @@ Result<RestoredMember> restore_snapshot(env::Env& env, const RestoreOptions& opt
   if (!snapshot) {
     return snapshot.error();
   }
-  const auto config = config_for_restore(env, options, data_dir, snapshot.value().digest);
+  const auto config = config_for_restore(env, options, data_dir, snapshot->digest);
   if (!config) {
     return config.error();
   }
   const std::string staged = data_dir + ".restoring";
-  const auto revision = make_directory(env, options, config.value(), snapshot.value(), staged);
+  const auto revision = make_directory(env, options, *config, *snapshot, staged);
   if (!revision) {
     (void)env::remove_all(env.files(), staged);  // the next restore removes leftovers
     return revision.error();
@@ -370,7 +373,7 @@ Result<RestoredMember> restore_snapshot(env::Env& env, const RestoreOptions& opt
   if (!done) {
     return done.error();
   }
-  return RestoredMember{data_dir, config.value().self, config.value().cluster, revision.value()};
+  return RestoredMember{data_dir, config->self, config->cluster, *revision};
 }
 
 }  // namespace quorate::server

@@ -4,7 +4,7 @@
 //
 //     router.add(unary<PutRequest, PutResponse>(
 //         "/etcdserverpb.KV/Put",
-//         [](Call& call, const PutRequest& request, Answer<PutResponse> answer) {
+//         [](Call& call, const PutRequest& request, TypedReply<PutResponse> answer) {
 //           propose(request, [answer](const Outcome& outcome) { answer(response_of(outcome)); });
 //         }));
 //
@@ -76,7 +76,8 @@ class UnaryHandler final : public Handler {
   void on_message(std::string_view bytes) override {
     Request request;
     if (!decode(bytes, request)) {
-      return call_.finish(malformed_message());
+      call_.finish(malformed_message());
+      return;
     }
     (*body_)(call_, request, TypedReply<Response>{call_.reply()});
   }

@@ -69,19 +69,19 @@ ClusterClient::~ClusterClient() {
 void ClusterClient::post(std::function<void()> task) { tasks_.put(std::move(task), *actor_); }
 
 void ClusterClient::set_token(std::string token) {
-  const std::lock_guard hold{mutex_};
+  const MutexLock lock{mutex_};
   token_ = std::move(token);
 }
 
 std::string ClusterClient::last_error() const {
-  const std::lock_guard hold{mutex_};
+  const MutexLock lock{mutex_};
   return last_error_;
 }
 
 CallId ClusterClient::begin(CallRequest request, std::shared_ptr<CallEventQueue> queue) {
   CallId id = 0;
   {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     id = ++last_;
     std::erase_if(queues_, [](const auto& known) { return known.expired(); });
     queues_.push_back(queue);
@@ -138,7 +138,7 @@ void ClusterClient::cancel(CallId call) {
         found->connection->session().cancel(found->stream);
       }
       found->queue->forget(call);
-      over_.push_back(std::move(calls_.extract(call).mapped()));
+      ended_calls_.push_back(std::move(calls_.extract(call).mapped()));
     }
     done->set_value();
   });
@@ -193,7 +193,7 @@ void ClusterClient::work() {
   std::erase_if(old_connections_, [](const std::unique_ptr<EndpointConnection>& connection) {
     return connection->is_closed() || !connection->session().has_calls();
   });
-  over_.clear();
+  ended_calls_.clear();
   actor_->alarm(wheel_.next());
 }
 
@@ -219,7 +219,7 @@ void ClusterClient::next_endpoint(const std::string& why) {
     old_connections_.push_back(std::move(connection_));
   }
   {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     last_error_ = why;
   }
   const auto count = static_cast<int>(options_.endpoints.size());
@@ -255,7 +255,7 @@ void ClusterClient::start(Call& call) {
     call.alarm.cancel();
   }
   {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     if (!token_.empty() && !call.request.no_token) {
       head.metadata.add("token", token_);
     }
@@ -311,7 +311,8 @@ void ClusterClient::on_end(Call& call, const CallEnd& end) {
   }
   if (!again) {
     // The server may notice the timeout before the client does. The text is the same in both cases.
-    return report(call, end.status.code == rpc::Code::kDeadlineExceeded ? late() : end.status);
+    report(call, end.status.code == rpc::Code::kDeadlineExceeded ? late() : end.status);
+    return;
   }
   // If the call times out later, on_timeout() reports the last status that came from a server,
   // because the status of a lost connection explains less.
@@ -329,10 +330,12 @@ void ClusterClient::on_timeout(Call& call) {
     call.connection->session().cancel(call.stream);
   }
   if (!call.before.ok()) {
-    return report(call, call.before);
+    report(call, call.before);
+    return;
   }
   if (call.deadline == kNever) {
-    return report(call, {rpc::Code::kUnavailable, last_error()});
+    report(call, {rpc::Code::kUnavailable, last_error()});
+    return;
   }
   report(call, late());
 }
@@ -340,7 +343,7 @@ void ClusterClient::on_timeout(Call& call) {
 void ClusterClient::report(Call& call, rpc::Status status) {
   if (status.ok()) {
     failures_ = 0;
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     last_error_.clear();
   }
   CallEvent event;
@@ -349,7 +352,7 @@ void ClusterClient::report(Call& call, rpc::Status status) {
   event.status = std::move(status);
   call.queue->put(std::move(event));
   call.alarm.cancel();
-  over_.push_back(std::move(calls_.extract(call.id).mapped()));
+  ended_calls_.push_back(std::move(calls_.extract(call.id).mapped()));
 }
 
 }  // namespace quorate::client

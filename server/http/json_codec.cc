@@ -153,7 +153,7 @@ class MessageBuilder final : public nlohmann::json::json_sax_t {
       return fail("it is not an object");
     }
     if (++values_ > max_values_) {
-      return fail("it has more than " + std::to_string(max_values_) + " values; split the request");
+      return fail(fmt::format("it has more than {} values; split the request", max_values_));
     }
     return true;
   }
@@ -263,7 +263,7 @@ bool is_strict_base64(std::string_view text) {
 Result<void> parse_json(std::string_view text, Message& into, std::size_t max_values) {
   MessageBuilder builder{into, max_values};
   if (!nlohmann::json::sax_parse(text, &builder)) {
-    return invalid("the JSON text is invalid: " + builder.error());
+    return invalid(fmt::format("the JSON text is invalid: {}", builder.error()));
   }
   return {};
 }
@@ -278,7 +278,7 @@ std::string print_json(const Message& message) {
 }
 
 void JsonSplitter::add(std::string_view bytes) {
-  if (!garbled_) {
+  if (!is_malformed_) {
     buffer_ += bytes;
   }
 }
@@ -308,14 +308,14 @@ std::optional<std::string> JsonSplitter::next() {
   if (scanned_ == 0) {
     const std::size_t first = buffer_.find_first_not_of(" \t\r\n");
     buffer_.erase(0, first);
-    garbled_ = garbled_ || (!buffer_.empty() && buffer_[0] != '{');
+    is_malformed_ = is_malformed_ || (!buffer_.empty() && buffer_[0] != '{');
   }
-  if (garbled_) {
+  if (is_malformed_) {
     return std::nullopt;
   }
   const bool whole = scan();
   if (scanned_ > max_size_) {
-    garbled_ = too_long_ = true;
+    is_malformed_ = too_long_ = true;
     return std::nullopt;
   }
   if (!whole) {

@@ -6,6 +6,8 @@
 #include <tuple>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "base/text.h"
 #include "server/grpc/typed_handlers.h"
 #include "server/http/grpc_headers.h"
@@ -27,7 +29,7 @@ std::size_t text_limit(const rpc::Method& method, const HttpOptions& options) {
 
 rpc::Status larger_than(std::size_t limit) {
   return {rpc::Code::kResourceExhausted,
-          "the message is larger than the limit of " + std::to_string(limit) + " bytes"};
+          fmt::format("the message is larger than the limit of {} bytes", limit)};
 }
 
 // Converts a request to protobuf's encoding. Returns the message or an error status.
@@ -46,10 +48,11 @@ rpc::ReplyPart encode_request(std::string_view json, const Route& route,
 
 // Returns the line that reports an error at the end of a stream.
 std::string stream_error_json(int web_status, const rpc::Status& status) {
-  return R"({"error":{"grpc_code":)" + std::to_string(static_cast<int>(status.code)) +
-         R"(,"http_code":)" + std::to_string(web_status) + R"(,"message":)" +
-         json_quoted(status.message) + R"(,"http_status":)" + json_quoted(reason_of(web_status)) +
-         "}}\n";
+  return fmt::format(
+      R"({{"error":{{"grpc_code":{},"http_code":{},"message":{},"http_status":{}}}}})"
+      "\n",
+      static_cast<int>(status.code), web_status, json_quoted(status.message),
+      json_quoted(reason_of(web_status)));
 }
 
 // Another actor converts requests and responses above this size, so that they do not delay other
@@ -116,8 +119,9 @@ class GatewayCall::ConversionQueue final : private rpc::ReplyReceiver {
   void push(rpc::ReplyPart part) {
     if (std::holds_alternative<Bytes>(part)) {
       if (unpaced_bytes_ >= call_.call_context_.options.max_stream_bytes) {
-        return call_.fail({rpc::Code::kResourceExhausted,
-                           "too many responses wait for their conversion to JSON; use gRPC"});
+        call_.fail({rpc::Code::kResourceExhausted,
+                    "too many responses wait for their conversion to JSON; use gRPC"});
+        return;
       }
       unpaced_bytes_ += message_size(part);
     }
@@ -170,8 +174,8 @@ int web_status_of(rpc::Code code) { return kWebStatuses.at(static_cast<std::size
 
 std::string error_json(const rpc::Status& status) {
   const std::string text = json_quoted(status.message);
-  return R"({"error":)" + text + R"(,"message":)" + text + R"(,"code":)" +
-         std::to_string(static_cast<int>(status.code)) + "}";
+  return fmt::format(R"({{"error":{},"message":{},"code":{}}})", text, text,
+                     static_cast<int>(status.code));
 }
 
 void add_cors(Headers& fields, const HttpOptions& options, const Headers& request) {
@@ -213,7 +217,8 @@ void GatewayCall::ended() {
     return;
   }
   if (splitter_.is_within()) {
-    return refuse({rpc::Code::kInvalidArgument, "the request body ended within a JSON object"});
+    refuse({rpc::Code::kInvalidArgument, "the request body ended within a JSON object"});
+    return;
   }
   if (lacks_message()) {
     parse_object("{}");
@@ -244,7 +249,8 @@ void GatewayCall::take_objects() {
 
 void GatewayCall::parse_object(std::string text) {
   if (method_.client_streams || text.size() < kLong || !call_context_.run_in_background) {
-    return pass_parsed(encode_request(text, route_, call_context_.options));
+    pass_parsed(encode_request(text, route_, call_context_.options));
+    return;
   }
   if (rpc::RequestTicket ticket = admit(text.size())) {
     long_request_ = std::make_unique<LongRequest>(*this, std::move(text), std::move(ticket));
@@ -294,7 +300,7 @@ void GatewayCall::put_message(const Bytes& message) {
   if (!std::exchange(responded_, true)) {
     exchange_.respond(200, head());
   }
-  exchange_.write(Bytes::copy_of(R"({"result":)" + std::string{json.text()} + "}\n"));
+  exchange_.write(Bytes::copy_of(fmt::format("{{\"result\":{}}}\n", json.text())));
 }
 
 void GatewayCall::put_end(const rpc::Status& status) {

@@ -4,6 +4,8 @@
 #include <future>
 #include <utility>
 
+#include "env/mutex.h"
+
 namespace quorate::http {
 namespace {
 
@@ -18,25 +20,25 @@ constexpr std::size_t kLeastRoom = 1024;
 class Server::Mailbox final : public rpc::ReplyMailbox {
  public:
   void put(rpc::ReplyTask task) override {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     tasks_.push_back(std::move(task));
     if (tasks_.size() == 1 && actor_ != nullptr) {
       actor_->wake();
     }
   }
   void take(std::vector<rpc::ReplyTask>& into) {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     tasks_.swap(into);
   }
   void set_actor(env::Actor* actor) {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     actor_ = actor;
   }
 
  private:
-  std::mutex mutex_;
-  std::vector<rpc::ReplyTask> tasks_;
-  env::Actor* actor_ = nullptr;
+  Mutex mutex_;
+  std::vector<rpc::ReplyTask> tasks_ QUORATE_GUARDED_BY(mutex_);
+  env::Actor* actor_ QUORATE_GUARDED_BY(mutex_) = nullptr;
 };
 
 Server::Server(env::Env& env, HttpOptions options, const rpc::Router& router,
@@ -144,10 +146,11 @@ void Server::start_listening() {
         });
     if (!listener) {
       listeners_.clear();
-      return listening_(listener.error());
+      listening_(listener.error());
+      return;
     }
     addresses.push_back(listener.value()->address());
-    listeners_.push_back(std::move(listener.value()));
+    listeners_.push_back(std::move(*listener));
   }
   listening_(std::move(addresses));
 }
@@ -189,20 +192,20 @@ void Server::close_all() {
 
 void Server::drain(std::function<void()> drained) {
   {
-    const std::lock_guard hold{mutex_};
-    drain_asked_ = std::move(drained);
+    const MutexLock lock{mutex_};
+    drain_request_ = std::move(drained);
   }
   actor_->wake();
 }
 
 void Server::begin_to_drain() {
   {
-    const std::lock_guard hold{mutex_};
-    if (!drain_asked_) {
+    const MutexLock lock{mutex_};
+    if (!drain_request_) {
       return;
     }
-    drained_ = std::move(*drain_asked_);
-    drain_asked_.reset();
+    drained_ = std::move(*drain_request_);
+    drain_request_.reset();
   }
   draining_ = true;
   listeners_.clear();
@@ -221,21 +224,23 @@ void Server::begin_to_drain() {
 Result<StartedServer> start_server(env::Env& env, const HttpOptions& options,
                                    const rpc::Router& router,
                                    std::vector<ListenAddress> listen_addresses) {
-  std::promise<Result<std::vector<env::Address>>> told;
-  auto server = std::make_unique<Server>(
-      env, options, router, std::move(listen_addresses),
-      [&told](Result<std::vector<env::Address>> where) { told.set_value(std::move(where)); });
-  auto where = told.get_future().get();
+  std::promise<Result<std::vector<env::Address>>> listening_result;
+  auto server =
+      std::make_unique<Server>(env, options, router, std::move(listen_addresses),
+                               [&listening_result](Result<std::vector<env::Address>> where) {
+                                 listening_result.set_value(std::move(where));
+                               });
+  auto where = listening_result.get_future().get();
   if (!where) {
     return where.error();
   }
-  return StartedServer{std::move(server), std::move(where.value())};
+  return StartedServer{std::move(server), std::move(*where)};
 }
 
 void stop_server(std::unique_ptr<Server> server) {
-  std::promise<void> told;
-  server->drain([&told] { told.set_value(); });
-  told.get_future().wait();
+  std::promise<void> listening_result;
+  server->drain([&listening_result] { listening_result.set_value(); });
+  listening_result.get_future().wait();
 }
 
 }  // namespace quorate::http

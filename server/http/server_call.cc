@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "base/assert.h"
 
 namespace quorate::http {
@@ -46,40 +48,42 @@ rpc::RequestTicket ServerCall::admit(std::size_t bytes) {
 }
 
 bool ServerCall::pass_message(std::string_view message) {
-  if (over_) {
+  if (has_ended_) {
     return false;
   }
-  if (!method_.client_streams && given_ > 0) {
-    fail({rpc::Code::kInternal, method_.path + " accepts one message, but the client sent more"});
+  if (!method_.client_streams && delivered_messages_ > 0) {
+    fail({rpc::Code::kInternal,
+          fmt::format("{} accepts one message, but the client sent more", method_.path)});
     return false;
   }
   ticket_ = admit(message.size());
   if (!ticket_) {
     return false;
   }
-  ++given_;
+  ++delivered_messages_;
   rpc::MethodCounts::add(method_.counts->messages_received, 1);
   rpc::MethodCounts::add(method_.counts->bytes_received, message.size());
   handler_->on_message(message);
   if (method_.client_streams) {
     ticket_.reset();  // an idle stream has no pending request
   }
-  return !over_;
+  return !has_ended_;
 }
 
 void ServerCall::pass_end() {
-  if (over_) {
+  if (has_ended_) {
     return;
   }
-  if (!method_.client_streams && given_ == 0) {
-    return fail(
-        {rpc::Code::kInternal, method_.path + " needs a message, but the client sent none"});
+  if (!method_.client_streams && delivered_messages_ == 0) {
+    fail({rpc::Code::kInternal,
+          fmt::format("{} needs a message, but the client sent none", method_.path)});
+    return;
   }
   handler_->on_half_close();
 }
 
 void ServerCall::expect_more(bool expected) {
-  if (expected && !over_) {
+  if (expected && !has_ended_) {
     call_context_.wheel.set(request_timer_,
                             call_context_.now() + call_context_.options.body_deadline);
   } else {
@@ -99,19 +103,19 @@ void ServerCall::on_reply(rpc::ReplyPart part) {
   } else if (const auto* status = std::get_if<rpc::Status>(&part)) {
     finish(*status);
   } else {
-    QUORATE_ASSERT(false, method_.path + " is a call, but its reply is a page");
+    QUORATE_ASSERT(false, fmt::format("{} is a call, but its reply is a page", method_.path));
   }
 }
 
 std::optional<std::string> ServerCall::exceeded_limit() const {
   const HttpOptions& options = call_context_.options;
   if (exempt_.counted(exchange_.unsent()) >= options.max_stream_bytes) {
-    return std::to_string(options.max_stream_bytes) + " bytes are unsent for this call";
+    return fmt::format("{} bytes are unsent for this call", options.max_stream_bytes);
   }
   const rpc::SendBacklog* backlog = channel_->backlog.get();
   if (backlog != nullptr &&
       backlog->exempt.counted(backlog->unsent()) >= options.max_client_bytes) {
-    return std::to_string(options.max_client_bytes) + " bytes are unsent for this client";
+    return fmt::format("{} bytes are unsent for this client", options.max_client_bytes);
   }
   return std::nullopt;
 }
@@ -119,17 +123,19 @@ std::optional<std::string> ServerCall::exceeded_limit() const {
 // The response of a call without a stream is always sent, because it may report a write that was
 // done. Services check Reply::has_room() before they create a large response.
 void ServerCall::send(const Bytes& message) {
-  if (over_) {
+  if (has_ended_) {
     return;
   }
   QUORATE_ASSERT(method_.server_streams || sent_ == 0,
-                 method_.path + " must send only one response");
+                 fmt::format("{} must send only one response", method_.path));
   if (!method_.server_streams) {
-    return send_exempt(message);
+    send_exempt(message);
+    return;
   }
   if (const auto bound = exceeded_limit()) {
-    return fail({rpc::Code::kResourceExhausted,
-                 "more than " + *bound + "; read faster or request less data"});
+    fail({rpc::Code::kResourceExhausted,
+          fmt::format("more than {}; read faster or request less data", *bound)});
+    return;
   }
   send_unchecked(message);
 }
@@ -145,11 +151,12 @@ void ServerCall::send_exempt(const Bytes& message) {
 }
 
 void ServerCall::send_unchecked(const Bytes& message) {
-  if (over_) {
+  if (has_ended_) {
     return;
   }
   if (message.size() > call_context_.options.max_answer_bytes) {
-    return fail(rpc::answer_too_large());
+    fail(rpc::answer_too_large());
+    return;
   }
   ++sent_;
   rpc::MethodCounts::add(method_.counts->messages_sent, 1);
@@ -159,12 +166,13 @@ void ServerCall::send_unchecked(const Bytes& message) {
 }
 
 void ServerCall::finish(const rpc::Status& status) {
-  if (over_) {
+  if (has_ended_) {
     return;
   }
   if (status.ok() && !method_.server_streams && sent_ == 0) {
     end(rpc::Code::kInternal);
-    return put_end({rpc::Code::kInternal, method_.path + " ended without a response"});
+    put_end({rpc::Code::kInternal, fmt::format("{} ended without a response", method_.path)});
+    return;
   }
   if (!status.ok()) {
     fail(status);
@@ -175,7 +183,7 @@ void ServerCall::finish(const rpc::Status& status) {
 }
 
 void ServerCall::fail(const rpc::Status& status) {
-  if (over_) {
+  if (has_ended_) {
     return;
   }
   if (method_.counts->on_failure) {
@@ -186,7 +194,7 @@ void ServerCall::fail(const rpc::Status& status) {
 }
 
 void ServerCall::on_sent() {
-  if (over_) {
+  if (has_ended_) {
     return;
   }
   const std::size_t unsent = exchange_.unsent();
@@ -196,7 +204,8 @@ void ServerCall::on_sent() {
 
 void ServerCall::on_end(std::function<void(rpc::Code)> callback) {
   if (!on_end_) [[likely]] {
-    return on_end_.swap(callback);
+    on_end_.swap(callback);
+    return;
   }
   on_end_ = [first = std::move(on_end_), second = std::move(callback)](rpc::Code code) {
     first(code);
@@ -205,7 +214,7 @@ void ServerCall::on_end(std::function<void(rpc::Code)> callback) {
 }
 
 void ServerCall::end(rpc::Code code) {
-  if (!std::exchange(over_, true)) {
+  if (!std::exchange(has_ended_, true)) {
     method_.counts->ended(code);
     if (on_end_) {
       on_end_(code);

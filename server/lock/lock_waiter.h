@@ -80,7 +80,7 @@ class LockWaiter : public std::enable_shared_from_this<LockWaiter> {
   bool found_ = false;        // another call had created the key
 
   bool has_key_ = false;
-  bool over_ = false;  // the result was reported, or the client has left
+  bool has_ended_ = false;  // the result was reported, or the client has left
   LockQueues::WaitNumber turn_ = 0;
 };
 
@@ -114,7 +114,8 @@ class LockWaiterCall : public rpc::StreamHandler<Request, Response> {
         [&context = context_, answer, fill = std::move(fill)](
             const rpc::Status& status, const LockWaiter& waiter, std::int64_t revision) {
           if (!status.ok()) {
-            return answer(status);
+            answer(status);
+            return;
           }
           Response response;
           context.fill(*response.mutable_header(), revision);

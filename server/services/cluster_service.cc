@@ -19,10 +19,14 @@ namespace quorate::server {
 constexpr std::uint8_t last_of(MemberChange::ChangeKind) { return 4; }
 
 static void layout(auto& io, Is<MemberChange> auto& v) {
-  io("kind", v.kind), io("id", v.id), io("peer_urls", v.peer_urls);
+  io("kind", v.kind);
+  io("id", v.id);
+  io("peer_urls", v.peer_urls);
 }
 static void layout(auto& io, Is<MemberChangeResponse> auto& v) {
-  io("code", v.code), io("message", v.message), io("members", v.members);
+  io("code", v.code);
+  io("message", v.message);
+  io("members", v.members);
 }
 
 namespace {
@@ -52,17 +56,20 @@ struct MembershipRequest {
 void finish(ServiceContext& context, const std::shared_ptr<MembershipRequest>& request,
             const Outcome& outcome) {
   if (outcome.fate == Fate::kUnknown) {
-    return request->answer(response_of(status_of(fault::kTimedOut)));
+    request->answer(response_of(status_of(fault::kTimedOut)));
+    return;
   }
   if (!outcome.done()) {
-    return request->answer(request->fault ? std::optional{response_of(status_of(*request->fault))}
-                                          : std::nullopt);
+    request->answer(request->fault ? std::optional{response_of(status_of(*request->fault))}
+                                   : std::nullopt);
+    return;
   }
-  context.backend.raft_status([&context, request](const Result<Status>& standing) {
-    if (!standing) {
-      return request->answer(response_of(status_of(fault::kTimedOut)));
+  context.backend.raft_status([&context, request](const Result<Status>& raft_status) {
+    if (!raft_status) {
+      request->answer(response_of(status_of(fault::kTimedOut)));
+      return;
     }
-    const auto kept = std::make_shared<const Status>(standing.value());
+    const auto kept = std::make_shared<const Status>(*raft_status);
     context.backend.read_store(
         Freshness::kLocal, [&context, request, kept](const rpc::Status& status, kv::Store* store) {
           request->answer(status.ok() ? response_of(status, members_of(*kept, store->settings(),
@@ -85,17 +92,18 @@ void apply_change(ServiceContext& context, const std::shared_ptr<MembershipReque
 
 void collect_leader_view(ServiceContext& context,
                          const std::shared_ptr<MembershipRequest>& request) {
-  context.backend.raft_status([&context, request](const Result<Status>& standing) {
-    if (!standing || standing.value().at.role != Role::kLeader) {
-      return request->answer(std::nullopt);
+  context.backend.raft_status([&context, request](const Result<Status>& raft_status) {
+    if (!raft_status || raft_status->at.role != Role::kLeader) {
+      request->answer(std::nullopt);
+      return;
     }
     LeaderView& with = request->leader_view;
     with.self = context.backend.self();
-    with.last = standing.value().at.last.index;
+    with.last = raft_status->at.last.index;
     with.is_strict = context.strict_reconfig_check;
     with.max_learners = context.limits.max_learners;
     with.reached_for = context.backend.reached_for();
-    for (const PeerStatus& peer : standing.value().peers) {
+    for (const PeerStatus& peer : raft_status->peers) {
       with.match[peer.id] = peer.match;
     }
     apply_change(context, request);
@@ -122,7 +130,8 @@ void answer_when_known(ServiceContext& context, const rpc::TypedReply<Response>&
   const bool stays = std::ranges::any_of(
       response.members(), [self](const pb::Member& each) { return each.id() == self.value(); });
   if (!stays) {
-    return answer_with(context, answer, std::move(response));
+    answer_with(context, answer, std::move(response));
+    return;
   }
   context.backend.read_store(
       Freshness::kLinearizable,
@@ -153,14 +162,17 @@ void forward_change(ServiceContext& context, rpc::Call& call,
         [&context, answer, id = change.id](const Outcome& outcome,
                                            const MemberChangeResponse& changed) {
           if (!outcome.done()) {
-            return answer(status_of(outcome));
+            answer(status_of(outcome));
+            return;
           }
           if (changed.code != 0) {
-            return answer(rpc::Status{static_cast<rpc::Code>(changed.code), changed.message});
+            answer(rpc::Status{static_cast<rpc::Code>(changed.code), changed.message});
+            return;
           }
           pb::MemberListResponse list;
           if (!list.ParseFromString(changed.members)) {
-            return answer(status_of(fault::kTimedOut));
+            answer(status_of(fault::kTimedOut));
+            return;
           }
           Response response;
           *response.mutable_members() = list.members();
@@ -176,7 +188,8 @@ void member_add(ServiceContext& context, rpc::Call& call, const pb::MemberAddReq
   change.kind = message.islearner() ? ChangeKind::kAddLearner : ChangeKind::kAdd;
   change.peer_urls = {message.peerurls().begin(), message.peerurls().end()};
   if (!addresses_of(change.peer_urls)) {
-    return answer(status_of(fault::kBadMemberUrls));
+    answer(status_of(fault::kBadMemberUrls));
+    return;
   }
   change.id = added_member_id(change.peer_urls, context.date());
   forward_change(context, call, answer, change);
@@ -203,44 +216,47 @@ void member_promote(ServiceContext& context, rpc::Call& call,
 
 void member_list(ServiceContext& context, rpc::Call& call, const pb::MemberListRequest& message,
                  const rpc::TypedReply<pb::MemberListResponse>& answer) {
-  const bool asks = !context.anonymous_calls.are_permitted;
-  const auto who = asks ? identify(context, call, answer) : any_client();
+  const bool needs_login = !context.anonymous_calls.are_permitted;
+  const auto who = needs_login ? identify(context, call, answer) : any_client();
   if (!who) {
     return;
   }
   const auto freshness = message.linearizable() ? Freshness::kLinearizable : Freshness::kLocal;
-  read_store_as(context, freshness, who,
-                [&context, asks, answer](const rpc::Status& status, const ClientIdentity& now,
-                                         kv::Store* store) {
-                  if (!status.ok()) {
-                    return answer(status);
-                  }
-                  const rpc::Status known =
-                      asks ? status_of(store->auth().check_user(now.caller())) : rpc::Status{};
-                  if (!known.ok()) {
-                    if (now.user.empty()) {
-                      context.anonymous_calls.on_refusal();
-                    }
-                    return answer(known);
-                  }
-                  context.backend.raft_status([&context, answer](Result<Status> standing) {
-                    if (!standing) {
-                      return answer(status_of(fault::kStoreFailed));
-                    }
-                    const auto kept = std::make_shared<const Status>(std::move(standing.value()));
-                    respond_from_store(
-                        context, Freshness::kLocal, any_client(), answer,
-                        [&context, kept](pb::MemberListResponse& response, const kv::Store& store,
-                                         const ClientIdentity&) {
-                          response.mutable_header()->clear_revision();
-                          for (pb::Member& member :
-                               members_of(*kept, store.settings(), context.peers_use_tls)) {
-                            *response.add_members() = std::move(member);
-                          }
-                          return rpc::Status{};
-                        });
-                  });
-                });
+  read_store_as(
+      context, freshness, who,
+      [&context, needs_login, answer](const rpc::Status& status, const ClientIdentity& now,
+                                      kv::Store* store) {
+        if (!status.ok()) {
+          answer(status);
+          return;
+        }
+        const rpc::Status known =
+            needs_login ? status_of(store->auth().check_user(now.caller())) : rpc::Status{};
+        if (!known.ok()) {
+          if (now.user.empty()) {
+            context.anonymous_calls.on_refusal();
+          }
+          answer(known);
+          return;
+        }
+        context.backend.raft_status([&context, answer](Result<Status> raft_status) {
+          if (!raft_status) {
+            answer(status_of(fault::kStoreFailed));
+            return;
+          }
+          const auto kept = std::make_shared<const Status>(std::move(*raft_status));
+          respond_from_store(context, Freshness::kLocal, any_client(), answer,
+                             [&context, kept](pb::MemberListResponse& response,
+                                              const kv::Store& store, const ClientIdentity&) {
+                               response.mutable_header()->clear_revision();
+                               for (pb::Member& member :
+                                    members_of(*kept, store.settings(), context.peers_use_tls)) {
+                                 *response.add_members() = std::move(member);
+                               }
+                               return rpc::Status{};
+                             });
+        });
+      });
 }
 
 // Begins a membership change on the leader. The leader first applies all committed commands, so
@@ -248,7 +264,8 @@ void member_list(ServiceContext& context, rpc::Call& call, const pb::MemberListR
 void change_members(ServiceContext& context, const MemberChange& change,
                     std::function<void(const std::optional<MemberChangeResponse>&)> answer) {
   if (context.backend.leader() != context.backend.self()) {
-    return answer(std::nullopt);
+    answer(std::nullopt);
+    return;
   }
   const auto request = std::make_shared<MembershipRequest>();
   request->change = change;
@@ -256,7 +273,8 @@ void change_members(ServiceContext& context, const MemberChange& change,
   context.backend.read_store(Freshness::kLinearizable,
                              [&context, request](const rpc::Status& status, kv::Store* store) {
                                if (!status.ok()) {
-                                 return request->answer(std::nullopt);
+                                 request->answer(std::nullopt);
+                                 return;
                                }
                                request->leader_view.started = started_members(store->settings());
                                collect_leader_view(context, request);

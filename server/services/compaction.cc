@@ -5,6 +5,8 @@
 #include <cstddef>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "server/api/client_errors.h"
 #include "server/auth/credentials.h"
 #include "server/backend/service_context.h"
@@ -17,14 +19,14 @@ constexpr Duration kRevisionCheckInterval = std::chrono::minutes{5};
 constexpr int kChecksPerInterval = 10;
 
 // How often the CompactionCleaner looks for data that compactions have left behind.
-constexpr Duration kBetweenSweeps = std::chrono::seconds{10};
+constexpr Duration kSweepInterval = std::chrono::seconds{10};
 // The number of changes that the CompactionCleaner examines in one step. A step takes about a
 // millisecond. During the pause after it, the store does other work.
 constexpr std::size_t kStep = 500;
 constexpr Duration kPause = std::chrono::milliseconds{5};
 
 // The number of changes that a defragmentation examines between two batches. This takes a few ms.
-constexpr std::size_t kAtOnce = 4096;
+constexpr std::size_t kDefragmentBudget = 4096;
 
 }  // namespace
 
@@ -78,7 +80,11 @@ void AutoCompactor::check(Instant now) {
   backend_.read_and_continue(
       Freshness::kLocal, [this](const rpc::Status& status, kv::Store* store) {
         const std::int64_t revision = status.ok() ? store->keys().revision() : 0;
-        return [this, revision] { revision > 0 ? add_revision(revision) : void(); };
+        return [this, revision] {
+          if (revision > 0) {
+            add_revision(revision);
+          }
+        };
       });
 }
 
@@ -93,7 +99,7 @@ void AutoCompactor::add_revision(std::int64_t revision) {
       {server_itself(), kv::CompactRequest{*upto}},
       [this, upto = *upto](const rpc::Status& status, const kv::StoreOutcome& /*outcome*/) {
         if (status.ok()) {
-          backend_.audit("KV/Compact", "revision: " + std::to_string(upto));
+          backend_.audit("KV/Compact", fmt::format("revision: {}", upto));
         }
         if (status.ok() || status == status_of(kv::StoreRefusal::kCompacted)) {
           schedule_.done(loop_.now(), upto);
@@ -103,20 +109,20 @@ void AutoCompactor::add_revision(std::int64_t revision) {
 
 CompactionCleaner::CompactionCleaner(env::Executor& loop, Backend& backend)
     : loop_(loop), backend_(backend), next_([this](Instant now) { clean_step(now); }) {
-  loop_.post([this] { loop_.set(next_, loop_.now() + kBetweenSweeps); });
+  loop_.post([this] { loop_.set(next_, loop_.now() + kSweepInterval); });
 }
 
 // Removes some of the compacted data. This is also correct while commands are applied again after a
 // restart, because their outcomes do not depend on this data.
 void CompactionCleaner::clean_step(Instant now) {
-  loop_.set(next_, now + kBetweenSweeps);
+  loop_.set(next_, now + kSweepInterval);
   backend_.read_and_continue(
       Freshness::kImmediate, [this](const rpc::Status& status, kv::Store* store) {
         const auto more = status.ok() ? store->clean(kStep) : Result<bool>{false};
         if (!more) {
           backend_.report_store_failure(more.error());
         }
-        const bool is_left = more && more.value();
+        const bool is_left = more && *more;
         return [this, is_left] {
           if (is_left) {
             loop_.set(next_, loop_.now() + kPause);
@@ -137,19 +143,23 @@ void Defragmenter::clean(StatusCallback done) {
   backend_.read_store(Freshness::kLocal, [this, done = std::move(done)](const rpc::Status& status,
                                                                         kv::Store* store) {
     if (!status.ok()) {
-      return done(status);
+      done(status);
+      return;
     }
-    const auto more = store->clean(kAtOnce);
+    const auto more = store->clean(kDefragmentBudget);
     if (!more) {
-      return done(backend_.report_store_failure(more.error()));
+      done(backend_.report_store_failure(more.error()));
+      return;
     }
     if (more.value()) {
-      return clean(done);
+      clean(done);
+      return;
     }
     worker_.run([this, done, shrink = store->shrink()] {
       const auto shrunk = shrink(cancelled_);
       if (!shrunk && cancelled_.load()) {
-        return done(status_of(fault::kStopped));
+        done(status_of(fault::kStopped));
+        return;
       }
       const auto status = shrunk ? rpc::Status{} : backend_.report_store_failure(shrunk.error());
       // The old files still use space, because the last snapshot contains hard links to them. A new

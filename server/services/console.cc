@@ -37,7 +37,8 @@ struct ForwardedMoveResult {
   std::string message;
 };
 void layout(auto& io, Is<ForwardedMoveResult> auto& v) {
-  io("code", v.code), io("message", v.message);
+  io("code", v.code);
+  io("message", v.message);
 }
 
 struct ForwardedMove {
@@ -57,7 +58,11 @@ void forward_move(ServiceContext& context, rpc::Call& call, const pb::MoveLeader
           const rpc::Status moved =
               outcome.done() ? rpc::Status{static_cast<rpc::Code>(result.code), result.message}
                              : status_of(outcome);
-          moved.ok() ? answer(pb::MoveLeaderResponse{}) : answer(moved);
+          if (moved.ok()) {
+            answer(pb::MoveLeaderResponse{});
+          } else {
+            answer(moved);
+          }
         });
   });
 }
@@ -78,10 +83,10 @@ double in_seconds(Duration time) { return std::chrono::duration<double>{time}.co
 
 // Returns how many entries of the leader's log each peer lacks. Omits peers that have not answered
 // this leader yet, because their logs are unknown.
-std::map<std::uint64_t, std::uint64_t> lags_of(const Status& standing) {
+std::map<std::uint64_t, std::uint64_t> lags_of(const Status& raft_status) {
   std::map<std::uint64_t, std::uint64_t> lags;
-  const Index last = standing.at.last.index;
-  for (const PeerStatus& peer : standing.peers) {
+  const Index last = raft_status.at.last.index;
+  for (const PeerStatus& peer : raft_status.peers) {
     if (peer.match != Index{}) {
       lags[peer.id.value()] = last.value() - std::min(peer.match, last).value();
     }
@@ -196,9 +201,9 @@ void Console::start() {
   handle_forwarded_moves(context_);
   context_.backend.peers().handle<ReportRequest>(
       [this](NodeId /*from*/, const ReportRequest& request, const auto& respond) {
-        context_.backend.raft_status([this, request, respond](const Result<Status>& standing) {
-          loop_.run([this, request, respond, standing] {
-            respond(report(standing, request.max_age).SerializeAsString());
+        context_.backend.raft_status([this, request, respond](const Result<Status>& raft_status) {
+          loop_.run([this, request, respond, raft_status] {
+            respond(report(raft_status, request.max_age).SerializeAsString());
           });
         });
       });
@@ -240,12 +245,12 @@ void Console::begin_sample(Instant now) {
   values.set_write_p99(static_cast<float>(quantile_of(writes, 0.99)));
   values.set_sync_p50(static_cast<float>(quantile_of(syncs, 0.5)));
   values.set_sync_p99(static_cast<float>(quantile_of(syncs, 0.99)));
-  context_.backend.raft_status([this, now, values](const Result<Status>& standing) {
-    if (!standing || context_.backend.stats().store_is_full()) {
+  context_.backend.raft_status([this, now, values](const Result<Status>& raft_status) {
+    if (!raft_status || context_.backend.stats().store_is_full()) {
       return;  // the store would not answer, so the charts get a gap
     }
     TimedSample sample{now, values};
-    for (const auto& [peer, lag] : lags_of(standing.value())) {
+    for (const auto& [peer, lag] : lags_of(*raft_status)) {
       sample.values.set_lag(std::max(sample.values.lag(), static_cast<float>(lag)));
     }
     context_.backend.read_store(Freshness::kImmediate,
@@ -274,7 +279,8 @@ void Console::finish_sample(const TimedSample& begun, std::uint64_t store_bytes)
 
 // ---- Reports
 
-Console::Report Console::report(const Result<Status>& standing, std::uint32_t max_age) const {
+Console::Report Console::report(const Result<Status>& raft_status, std::uint32_t max_age) const {
+  loop_.assert_on_loop();
   const Instant now = loop_.now();
   Backend& backend = context_.backend;
   Report own;
@@ -284,9 +290,9 @@ Console::Report Console::report(const Result<Status>& standing, std::uint32_t ma
   own.set_term(backend.term().value());
   own.set_applied(backend.applied_index().value());
   own.set_disk_full(backend.stats().disk_is_full());
-  own.set_stopped(!standing || standing.value().at.stopped);
-  if (standing) {
-    const auto lags = lags_of(standing.value());
+  own.set_stopped(!raft_status || raft_status->at.stopped);
+  if (raft_status) {
+    const auto lags = lags_of(*raft_status);
     own.mutable_lags()->insert(lags.begin(), lags.end());
   }
   for (const TimedSample& sample : samples_) {
@@ -306,7 +312,8 @@ void Console::request_report(NodeId member, std::uint32_t max_age,
         loop_.run([this, done, has_answered = outcome.done(), encoded] {
           Report received;
           if (!has_answered || !received.ParseFromString(encoded)) {
-            return done(nullptr);
+            done(nullptr);
+            return;
           }
           context_.backend.stats().leaders().merge(received.leader_changes(), loop_.now());
           received.clear_leader_changes();
@@ -316,6 +323,7 @@ void Console::request_report(NodeId member, std::uint32_t max_age,
 }
 
 void Console::on_leader_change() {
+  loop_.assert_on_loop();
   const NodeId leader = context_.backend.leader();
   if (!settings_.page.empty() && started_ != kNever && leader != kNoNode) {
     request_report(leader, 0, [](Report* /*report*/) {});
@@ -335,28 +343,32 @@ struct Console::PendingOverview {
 // there is none.
 void Console::overview(rpc::Call& call, std::uint32_t max_age,
                        const rpc::TypedReply<OverviewResponse>& answer) {
+  loop_.assert_on_loop();
   if (context_.backend.stats().store_is_full()) {
-    return answer(status_of(fault::kDiskFull));
+    answer(status_of(fault::kDiskFull));
+    return;
   }
   const auto who = identify(context_, call, answer);
   if (!who) {
     return;
   }
   const auto pending = std::make_shared<PendingOverview>(PendingOverview{answer, max_age});
-  context_.backend.raft_status([this, who, pending](const Result<Status>& standing) {
-    if (!standing) {
-      return pending->answer(status_of(fault::kStoreFailed));
+  context_.backend.raft_status([this, who, pending](const Result<Status>& raft_status) {
+    if (!raft_status) {
+      pending->answer(status_of(fault::kStoreFailed));
+      return;
     }
-    const auto reader = [this, pending, standing](const rpc::Status& read,
-                                                  const ClientIdentity& now, kv::Store* store) {
+    const auto reader = [this, pending, raft_status](const rpc::Status& read,
+                                                     const ClientIdentity& now, kv::Store* store) {
       const rpc::Status known =
           read.ok() ? status_of(store->auth().check_user(now.caller())) : read;
       if (!known.ok()) {
-        return pending->answer(known);
+        pending->answer(known);
+        return;
       }
       describe_store(pending->response, *store);
       describe_caller(pending->response, store->auth(), now.caller());
-      auto members = members_of(standing.value(), store->settings(), context_.peers_use_tls);
+      auto members = members_of(*raft_status, store->settings(), context_.peers_use_tls);
       std::ranges::stable_sort(members, {}, &pb::Member::name);
       for (pb::Member& member : members) {
         *pending->response.add_members()->mutable_member() = std::move(member);
@@ -369,6 +381,7 @@ void Console::overview(rpc::Call& call, std::uint32_t max_age,
 
 // Requests a report from each member, including this one, and then answers the client.
 void Console::collect_reports(const std::shared_ptr<PendingOverview>& pending) {
+  loop_.assert_on_loop();
   const auto count_report = [this, pending] {
     if (--pending->missing_reports > 0) {
       return;

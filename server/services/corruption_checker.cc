@@ -1,9 +1,9 @@
 #include "server/services/corruption_checker.h"
 
-#include <mutex>
 #include <utility>
 #include <vector>
 
+#include "env/mutex.h"
 #include "server/backend/service_context.h"
 #include "server/store/store_hash.h"
 
@@ -31,18 +31,21 @@ void hash(Backend& backend, env::Worker& worker, std::int64_t revision,
   backend.read_store(Freshness::kLinearizable, [&backend, &worker, revision, callback](
                                                    const rpc::Status& status, kv::Store* store) {
     if (!status.ok()) {
-      return callback({});
+      callback({});
+      return;
     }
     const kv::StoreRefusal refusal = store->check_hashable(revision);
     if (refusal != kv::StoreRefusal::kNone) {
       const bool is_behind = refusal == kv::StoreRefusal::kFutureRevision;
-      return callback({is_behind ? store->keys().revision() : 0});
+      callback({is_behind ? store->keys().revision() : 0});
+      return;
     }
     auto snapshot = store->view();
     if (!snapshot) {
-      return callback({});
+      callback({});
+      return;
     }
-    worker.run([&backend, &worker, revision, callback, view = std::move(snapshot.value())] {
+    worker.run([&backend, &worker, revision, callback, view = std::move(*snapshot)] {
       const std::int64_t at = revision > 0 ? revision : view.revision;
       const Instant begun = worker.now();
       const auto hash = kv::hash_at(view, at, worker.ending());
@@ -56,15 +59,21 @@ void hash(Backend& backend, env::Worker& worker, std::int64_t revision,
 // `different` is the member that has just answered if its keys differ, and otherwise kNoNode.
 using OnAnswer = std::function<void(const KeyComparison& so_far, NodeId different)>;
 
-void ask_members(Backend& backend, const KeyHash& ours, const std::vector<NodeId>& others,
-                 const OnAnswer& on_answer) {
-  const auto shared = std::make_shared<std::pair<std::mutex, KeyComparison>>();
-  shared->second.pending = others.size();
+struct SharedComparison {
+  explicit SharedComparison(std::size_t pending) { comparison.pending = pending; }
+
+  Mutex mutex;
+  KeyComparison comparison QUORATE_GUARDED_BY(mutex);
+};
+
+void request_hashes(Backend& backend, const KeyHash& ours, const std::vector<NodeId>& others,
+                    const OnAnswer& on_answer) {
+  const auto shared = std::make_shared<SharedComparison>(others.size());
   for (const NodeId other : others) {
     backend.peers().ask(other, KeyHashRequest{ours.revision},
                         [=](const Outcome& outcome, const KeyHash& theirs) {
-                          auto& [mutex, comparison] = *shared;
-                          const std::lock_guard lock{mutex};
+                          const MutexLock lock{shared->mutex};
+                          KeyComparison& comparison = shared->comparison;
                           const bool is_different = outcome.done() && differ(ours, theirs);
                           --comparison.pending;
                           if (is_different) {
@@ -81,16 +90,18 @@ void ask_members(Backend& backend, const KeyHash& ours, const std::vector<NodeId
 void compare_keys(Backend& backend, env::Worker& worker, const OnAnswer& on_answer) {
   hash(backend, worker, 0, [&backend, on_answer](const KeyHash& ours) {
     if (ours.revision == 0) {
-      return on_answer({}, kNoNode);
+      on_answer({}, kNoNode);
+      return;
     }
     backend.raft_status([&backend, on_answer, ours](const Result<Status>& status) {
       std::vector<NodeId> others =
           status ? status.value().configuration.members() : std::vector<NodeId>{};
       std::erase(others, backend.self());
       if (others.empty()) {
-        return on_answer({.different = {}, .is_alone = status.ok()}, kNoNode);
+        on_answer({.different = {}, .is_alone = status.ok()}, kNoNode);
+        return;
       }
-      ask_members(backend, ours, others, on_answer);
+      request_hashes(backend, ours, others, on_answer);
     });
   });
 }
@@ -129,14 +140,14 @@ CorruptionChecker::CorruptionChecker(env::Executor& loop, Backend& backend, env:
 // Starts a comparison if this member is the leader and the previous comparison has ended.
 void CorruptionChecker::check(Instant now) {
   loop_.set(next_, now + settings_.every);
-  if (backend_.leader() == backend_.self() && under_way_.expired()) {
+  if (backend_.leader() == backend_.self() && running_.expired()) {
     compare();
   }
 }
 
 void CorruptionChecker::compare() {
   const auto round = std::make_shared<const RunningComparison>();
-  under_way_ = round;
+  running_ = round;
   compare_keys(backend_, worker_, [this, round](const KeyComparison& /*so_far*/, NodeId different) {
     if (different != kNoNode) {
       raise(different);

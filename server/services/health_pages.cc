@@ -8,6 +8,8 @@
 #include <string_view>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "server/backend/cluster_version.h"
 
 namespace quorate::server {
@@ -20,8 +22,8 @@ constexpr int kUnavailable = 503;
 
 // Returns whether the query contains this parameter, such as `name=value` or `name`.
 bool has(std::string_view query, std::string_view word) {
-  const std::string padded = "&" + std::string{query} + "&";
-  return padded.find("&" + std::string{word} + "&") != std::string::npos;
+  const std::string padded = fmt::format("&{}&", query);
+  return padded.find(fmt::format("&{}&", word)) != std::string::npos;
 }
 
 // Returns whether the query contains the parameter `verbose`, with any value or without one.
@@ -48,20 +50,23 @@ void examine(ServiceContext& context, const std::string& query,
              std::function<void(std::string why)> done) {
   const ServerStats& stats = context.backend.stats();
   if (stats.is_fenced()) {
-    return done("THE MEMBER IS FENCED; SEE ITS LOG");
+    done("THE MEMBER IS FENCED; SEE ITS LOG");
+    return;
   }
   const bool serializable = has(query, "serializable=true");
   if (!serializable && context.backend.leader() == kNoNode) {
-    return done("RAFT NO LEADER");
+    done("RAFT NO LEADER");
+    return;
   }
   if (stats.store_is_full() || (!serializable && stats.disk_is_full())) {
-    return done(kFullDisk);
+    done(kFullDisk);
+    return;
   }
   context.backend.read_store(
       serializable ? Freshness::kImmediate : Freshness::kLinearizable,
       [query, done = std::move(done)](const rpc::Status& status, kv::Store* store) {
         done(status.ok() ? unhealthy_reason(store->settings(), query)
-                         : "RANGE ERROR:" + status.message);
+                         : fmt::format("RANGE ERROR:{}", status.message));
       });
 }
 
@@ -72,8 +77,8 @@ void health(ServiceContext& context, const rpc::PageRequest& request, const rpc:
     const std::string word = why.empty() ? "true" : "false";
     // etcd 3.4 gives no reason, and its users may compare the whole page.
     const std::string reason = context.version.starts_with("3.4.") ? "" : R"(","reason":")" + why;
-    reply.send_page(
-        {why.empty() ? kOk : kUnavailable, kText, R"({"health":")" + word + reason + "\"}"});
+    reply.send_page({why.empty() ? kOk : kUnavailable, kText,
+                     fmt::format(R"({{"health":"{}{}"}})", word, reason)});
   });
 }
 
@@ -81,24 +86,25 @@ void health(ServiceContext& context, const rpc::PageRequest& request, const rpc:
 
 using CheckCallback = std::function<void(const std::string& why)>;  // empty: the check has passed
 
-void check_corruption(ServiceContext& context, const CheckCallback& told) {
-  examine(context, "serializable=true&exclude=NOSPACE", told);
+void check_corruption(ServiceContext& context, const CheckCallback& callback) {
+  examine(context, "serializable=true&exclude=NOSPACE", callback);
 }
-void check_local_read(ServiceContext& context, const CheckCallback& told) {
-  examine(context, "serializable=true&exclude=NOSPACE&exclude=CORRUPT", told);
+void check_local_read(ServiceContext& context, const CheckCallback& callback) {
+  examine(context, "serializable=true&exclude=NOSPACE&exclude=CORRUPT", callback);
 }
-void check_confirmed_read(ServiceContext& context, const CheckCallback& told) {
-  examine(context, "exclude=NOSPACE&exclude=CORRUPT", told);
+void check_confirmed_read(ServiceContext& context, const CheckCallback& callback) {
+  examine(context, "exclude=NOSPACE&exclude=CORRUPT", callback);
 }
 // Checks whether this member is alive, that is, whether its store answers. A member also counts as
 // alive while the disk of its store is full or while it is fenced, because a restart would not
 // help.
-void check_life(ServiceContext& context, const CheckCallback& told) {
+void check_liveness(ServiceContext& context, const CheckCallback& callback) {
   const ServerStats& stats = context.backend.stats();
   if (stats.store_is_full() || stats.is_fenced()) {
-    return told({});
+    callback({});
+    return;
   }
-  check_local_read(context, told);
+  check_local_read(context, callback);
 }
 // Fails on a learner, so that a load balancer sends it no requests that it would refuse.
 void check_non_learner(ServiceContext& context, const CheckCallback& done) {
@@ -109,7 +115,7 @@ struct Check {
   const char* name;
   void (*examine)(ServiceContext&, const CheckCallback&);
 };
-constexpr std::array kLife{Check{"serializable_read", check_life}};
+constexpr std::array kLivenessChecks{Check{"serializable_read", check_liveness}};
 constexpr std::array kReadiness{
     Check{"data_corruption", check_corruption}, Check{"serializable_read", check_local_read},
     Check{"linearizable_read", check_confirmed_read}, Check{"non_learner", check_non_learner}};
@@ -126,13 +132,15 @@ class CheckRun : public std::enable_shared_from_this<CheckRun> {
 
   void go_on() {
     if (checks_.empty()) {
-      return show();
+      show();
+      return;
     }
     const Check& check = checks_.front();
     checks_ = checks_.subspan(1);
     if (has(request_.query, std::string{"exclude="} + check.name)) {
-      text_ += "[+]" + std::string{check.name} + " excluded: ok\n";
-      return go_on();
+      text_ += fmt::format("[+]{} excluded: ok\n", check.name);
+      go_on();
+      return;
     }
     check.examine(context_, [self = shared_from_this(), &check](const std::string& why) {
       self->found(check.name, why);
@@ -142,12 +150,15 @@ class CheckRun : public std::enable_shared_from_this<CheckRun> {
 
  private:
   void found(const std::string& name, const std::string& why) {
-    text_ += why.empty() ? "[+]" + name + " ok\n" : "[-]" + name + " failed: " + why + "\n";
+    text_ += why.empty() ? fmt::format("[+]{} ok\n", name)
+                         : fmt::format("[-]{} failed: {}\n", name, why);
     failed_ = failed_ || !why.empty();
   }
   void show() {
     if (failed_) {
-      return reply_.send_page({kUnavailable, kText, text_ + request_.path + " check failed\n"});
+      reply_.send_page(
+          {kUnavailable, kText, fmt::format("{}{} check failed\n", text_, request_.path)});
+      return;
     }
     reply_.send_page({kOk, kText, is_verbose(request_.query) ? text_ + "ok" : "ok"});
   }
@@ -170,7 +181,7 @@ void add_checks(rpc::Router& router, ServiceContext& context, const std::string&
   };
   add(path, checks);
   for (std::size_t i = 0; i < checks.size(); ++i) {
-    add(path + "/" + checks[i].name, checks.subspan(i, 1));
+    add(fmt::format("{}/{}", path, checks[i].name), checks.subspan(i, 1));
   }
 }
 
@@ -191,7 +202,7 @@ void add_page(rpc::Router& router, ServiceContext& context, const char* path,
 
 void add_health_pages(rpc::Router& router, ServiceContext& context) {
   add_page(router, context, "/health", health);
-  add_checks(router, context, "/livez", kLife);
+  add_checks(router, context, "/livez", kLivenessChecks);
   add_checks(router, context, "/readyz", kReadiness);
   add_page(router, context, "/version", version);
 }

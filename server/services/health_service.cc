@@ -15,18 +15,19 @@ using Answered = std::function<void(const grpc_health::HealthCheckResponse&)>;
 // Checks whether this member can serve requests. If the disk of the store is full, does not read
 // the store, because it would not answer.
 void check(ServiceContext& context, const Answered& answered) {
-  const auto tell = [answered](bool serves) {
+  const auto respond = [answered](bool serves) {
     grpc_health::HealthCheckResponse response;
     response.set_status(serves ? grpc_health::HealthCheckResponse::SERVING
                                : grpc_health::HealthCheckResponse::NOT_SERVING);
     answered(response);
   };
   if (context.backend.stats().store_is_full()) {
-    return tell(false);
+    respond(false);
+    return;
   }
   context.backend.read_store(
       Freshness::kImmediate,
-      [tell](const rpc::Status& status, kv::Store* /*store*/) { tell(status.ok()); });
+      [respond](const rpc::Status& status, kv::Store* /*store*/) { respond(status.ok()); });
 }
 
 // Answers Health.Check. An empty service name means the server as a whole.
@@ -34,7 +35,8 @@ void check_health(ServiceContext& context, rpc::Call& /*call*/,
                   const grpc_health::HealthCheckRequest& message,
                   const rpc::TypedReply<grpc_health::HealthCheckResponse>& answer) {
   if (!message.service().empty()) {
-    return answer(status_of(fault::kUnknownService));
+    answer(status_of(fault::kUnknownService));
+    return;
   }
   check(context, answer);
 }
@@ -50,7 +52,8 @@ class WatchHealth final
     if (!request.service().empty()) {
       grpc_health::HealthCheckResponse response;
       response.set_status(grpc_health::HealthCheckResponse::SERVICE_UNKNOWN);
-      return send(response);
+      send(response);
+      return;
     }
     check(context_, [reply = call().reply()](const grpc_health::HealthCheckResponse& response) {
       reply.send(rpc::encode(response));

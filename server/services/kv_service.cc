@@ -30,12 +30,17 @@ void answer_range(ServiceContext& context, const RangeCall& range_call,
   context.backend.stats().served(context.now() - range_call.began, "read-only range ",
                                  [&] { return describe(to_request(*range_call.message)); });
   if (!found) {
-    return answer(context.backend.report_store_failure(found.error()));
+    answer(context.backend.report_store_failure(found.error()));
+    return;
   }
   pb::ResponseHeader header;
-  context.fill(header, found.value().revision);
-  auto encoded = encode_range(header, std::move(found.value()), context.limits.max_answer_bytes);
-  encoded ? answer.encoded(std::move(*encoded)) : answer(rpc::answer_too_large());
+  context.fill(header, found->revision);
+  auto encoded = encode_range(header, std::move(*found), context.limits.max_answer_bytes);
+  if (encoded) {
+    answer.encoded(std::move(*encoded));
+  } else {
+    answer(rpc::answer_too_large());
+  }
 }
 
 void read_range(ServiceContext& context, env::Worker* worker, const RangeCall& range_call);
@@ -53,27 +58,32 @@ void read_range_when_room(ServiceContext& context, env::Worker* worker,
 void read_plan(ServiceContext& context, env::Worker* worker, kv::Store& store, kv::RangePlan plan,
                const RangeCall& range_call) {
   if (!range_call.answer.has_room()) {
-    return read_range_when_room(context, worker, range_call);
+    read_range_when_room(context, worker, range_call);
+    return;
   }
   kv::ReadBudget budget;
   const auto all = store.fetch_first(plan, budget);
   if (!all) {
-    return answer_range(context, range_call, all.error());
+    answer_range(context, range_call, all.error());
+    return;
   }
   if (all.value() || worker == nullptr) {
-    return answer_range(context, range_call, store.fetch(std::move(plan)));
+    answer_range(context, range_call, store.fetch(std::move(plan)));
+    return;
   }
   auto snapshot = store.view();
   if (!snapshot) {
-    return range_call.answer(context.backend.report_store_failure(snapshot.error()));
+    range_call.answer(context.backend.report_store_failure(snapshot.error()));
+    return;
   }
   const auto kept = std::make_shared<kv::RangePlan>(std::move(plan));
-  worker->run([&context, worker, range_call, kept, view = std::move(snapshot.value())] {
+  worker->run([&context, worker, range_call, kept, view = std::move(*snapshot)] {
     if (range_call.answer.over()) {
       return;
     }
     if (!range_call.answer.has_room()) {
-      return read_range_when_room(context, worker, range_call);
+      read_range_when_room(context, worker, range_call);
+      return;
     }
     answer_range(context, range_call, kv::fetch_range(std::move(*kept), [&](kv::Revision revision) {
                    return kv::read_record(*view.engine, revision);
@@ -88,24 +98,29 @@ void read_range(ServiceContext& context, env::Worker* worker, const RangeCall& r
                 [&context, worker, range_call](const rpc::Status& status, const ClientIdentity& who,
                                                kv::Store* store) {
                   if (!status.ok()) {
-                    return range_call.answer(status);
+                    range_call.answer(status);
+                    return;
                   }
                   kv::RangePlan plan;
                   const auto refusal =
                       store->plan(who.caller(), to_request(*range_call.message), plan);
-                  refusal == kv::StoreRefusal::kNone
-                      ? read_plan(context, worker, *store, std::move(plan), range_call)
-                      : range_call.answer(status_of(refusal));
+                  if (refusal == kv::StoreRefusal::kNone) {
+                    read_plan(context, worker, *store, std::move(plan), range_call);
+                  } else {
+                    range_call.answer(status_of(refusal));
+                  }
                 });
 }
 
 void range(ServiceContext& context, env::Worker* worker, rpc::Call& call,
            const pb::RangeRequest& message, const AnswerRange& answer) {
   if (context.backend.is_learner() && !message.serializable()) {
-    return answer(learner_refusal(call.metadata()));
+    answer(learner_refusal(call.metadata()));
+    return;
   }
   if (const auto refusal = kv::check(to_request(message)); refusal != kv::StoreRefusal::kNone) {
-    return answer(status_of(refusal));
+    answer(status_of(refusal));
+    return;
   }
   if (const auto who = identify(context, call, answer)) {
     read_range(context, worker,
@@ -117,7 +132,8 @@ void put(ServiceContext& context, rpc::Call& call, const pb::PutRequest& message
          const rpc::TypedReply<pb::PutResponse>& answer) {
   const kv::PutRequest request = to_request(message);
   if (const auto refusal = kv::check(request); refusal != kv::StoreRefusal::kNone) {
-    return answer(status_of(refusal));
+    answer(status_of(refusal));
+    return;
   }
   if (const auto who = identify(context, call, answer)) {
     propose(context, who, request, answer,
@@ -131,7 +147,8 @@ void delete_range(ServiceContext& context, rpc::Call& call, const pb::DeleteRang
                   const rpc::TypedReply<pb::DeleteRangeResponse>& answer) {
   const kv::DeleteRangeRequest request = to_request(message);
   if (const auto refusal = kv::check(request); refusal != kv::StoreRefusal::kNone) {
-    return answer(status_of(refusal));
+    answer(status_of(refusal));
+    return;
   }
   if (const auto who = identify(context, call, answer)) {
     propose(context, who, request, answer,
@@ -158,7 +175,8 @@ using AnswerTxn = rpc::TypedReply<pb::TxnResponse>;
 
 void answer_txn(ServiceContext& context, const AnswerTxn& answer, kv::StoreOutcome& outcome) {
   if (const auto completed = kv::read_unread_ranges(outcome); !completed) {
-    return answer(context.backend.report_store_failure(completed.error()));
+    answer(context.backend.report_store_failure(completed.error()));
+    return;
   }
   pb::TxnResponse response;
   context.fill(*response.mutable_header(), outcome.revision);
@@ -170,7 +188,8 @@ void answer_txn(ServiceContext& context, const AnswerTxn& answer, kv::StoreOutco
 void finish_txn(env::Worker* worker, kv::StoreOutcome outcome,
                 std::function<void(kv::StoreOutcome&)> finish) {
   if (!outcome.view || worker == nullptr) {
-    return finish(outcome);
+    finish(outcome);
+    return;
   }
   worker->run([finish = std::move(finish),
                kept = std::make_shared<kv::StoreOutcome>(std::move(outcome))] { finish(*kept); });
@@ -204,7 +223,8 @@ void read_txn(ServiceContext& context, env::Worker* worker, const TxnCall& txn_c
       [&context, worker, txn_call](const rpc::Status& status, const ClientIdentity& who,
                                    kv::Store* store) {
         if (!status.ok()) {
-          return txn_call.answer(status);
+          txn_call.answer(status);
+          return;
         }
         if (waits_for_room(context, worker, txn_call)) {
           return;
@@ -214,11 +234,12 @@ void read_txn(ServiceContext& context, env::Worker* worker, const TxnCall& txn_c
         }
         const Instant began = context.now();
         auto outcome = store->read(who.caller(), to_request(*txn_call.message));
-        if (!outcome || !outcome.value().ok()) {
-          return txn_call.answer(outcome ? status_of(outcome.value().refusal)
-                                         : context.backend.report_store_failure(outcome.error()));
+        if (!outcome || !outcome->ok()) {
+          txn_call.answer(outcome ? status_of(outcome->refusal)
+                                  : context.backend.report_store_failure(outcome.error()));
+          return;
         }
-        finish_txn(worker, std::move(outcome.value()),
+        finish_txn(worker, std::move(*outcome),
                    [&context, worker, txn_call, began](kv::StoreOutcome& read) {
                      if (read.view && waits_for_room(context, worker, txn_call)) {
                        return;
@@ -236,18 +257,21 @@ void txn(ServiceContext& context, env::Worker* worker, rpc::Call& call,
   const kv::TxnRequest request = to_request(message);
   if (const auto refusal = kv::check(request, context.limits.max_txn_operations);
       refusal != kv::StoreRefusal::kNone) {
-    return answer(status_of(refusal));
+    answer(status_of(refusal));
+    return;
   }
   if (const rpc::Status status = check_operations(message); !status.ok()) {
-    return answer(status);
+    answer(status);
+    return;
   }
   auto who = identify(context, call, answer);
   if (!who) {
     return;
   }
   if (kv::only_reads(request)) {
-    return read_txn(context, worker,
-                    {std::make_shared<const pb::TxnRequest>(message), std::move(who), answer});
+    read_txn(context, worker,
+             {std::make_shared<const pb::TxnRequest>(message), std::move(who), answer});
+    return;
   }
   propose_as(context, who, request,
              [&context, worker, answer](const rpc::Status& status, kv::StoreOutcome outcome) {
@@ -255,7 +279,8 @@ void txn(ServiceContext& context, env::Worker* worker, rpc::Call& call,
                  raise_no_space_alarm(context);
                }
                if (!status.ok()) {
-                 return answer(status);
+                 answer(status);
+                 return;
                }
                finish_txn(worker, std::move(outcome), [&context, answer](kv::StoreOutcome& done) {
                  answer_txn(context, answer, done);
@@ -266,17 +291,23 @@ void txn(ServiceContext& context, env::Worker* worker, rpc::Call& call,
 // Deletes the data that the compaction has made unnecessary, in small steps, and then answers.
 void clean_up(ServiceContext& context, const pb::CompactionResponse& response,
               const rpc::TypedReply<pb::CompactionResponse>& answer) {
-  constexpr std::size_t kAtATime = 1000;
+  constexpr std::size_t kChangesPerStep = 1000;
   context.backend.read_store(
       Freshness::kLocal, [&context, response, answer](const rpc::Status& status, kv::Store* store) {
         if (!status.ok()) {
-          return answer(status);
+          answer(status);
+          return;
         }
-        const auto more = store->clean(kAtATime);
+        const auto more = store->clean(kChangesPerStep);
         if (!more) {
-          return answer(context.backend.report_store_failure(more.error()));
+          answer(context.backend.report_store_failure(more.error()));
+          return;
         }
-        more.value() ? clean_up(context, response, answer) : answer(response);
+        if (more.value()) {
+          clean_up(context, response, answer);
+        } else {
+          answer(response);
+        }
       });
 }
 
@@ -291,11 +322,16 @@ void compact(ServiceContext& context, rpc::Call& call, const pb::CompactionReque
       context, who, kv::CompactRequest{message.revision()},
       [&context, answer, physical](const rpc::Status& status, const kv::StoreOutcome& outcome) {
         if (!status.ok()) {
-          return answer(status);
+          answer(status);
+          return;
         }
         pb::CompactionResponse response;
         context.fill(*response.mutable_header(), outcome.revision);
-        physical ? clean_up(context, response, answer) : answer(response);
+        if (physical) {
+          clean_up(context, response, answer);
+        } else {
+          answer(response);
+        }
       });
 }
 

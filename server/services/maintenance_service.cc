@@ -6,6 +6,8 @@
 #include <variant>
 #include <vector>
 
+#include <fmt/format.h>
+
 #include "server/backend/cluster_version.h"
 #include "server/proto/maintenance.pb.h"
 #include "server/store/store_hash.h"
@@ -17,13 +19,13 @@ pb::AlarmType type_of(kv::AlarmKind kind) { return static_cast<pb::AlarmType>(ki
 
 // Describes an alarm as etcd's Status does.
 std::string text_of(const kv::Alarm& alarm) {
-  return "memberID:" + std::to_string(alarm.member) +
-         " alarm:" + pb::AlarmType_Name(type_of(alarm.kind)) + " ";
+  return fmt::format("memberID:{} alarm:{} ", alarm.member,
+                     pb::AlarmType_Name(type_of(alarm.kind)));
 }
 
-rpc::Status fill_status(const ServiceContext& context, const Status& standing,
+rpc::Status fill_status(const ServiceContext& context, const Status& raft_status,
                         const kv::Store& store, pb::StatusResponse& response) {
-  const BasicStatus& at = standing.at;
+  const BasicStatus& at = raft_status.at;
   response.set_version(context.version);
   const kv::ClusterSettings& settings = store.settings();
   if (settings.cluster_version().major != 0) {
@@ -65,11 +67,12 @@ void status(ServiceContext& context, rpc::Call& call, const pb::StatusRequest& /
   if (!who) {
     return;
   }
-  context.backend.raft_status([&context, who, answer](Result<Status> standing) {
-    if (!standing) {
-      return answer(status_of(fault::kStoreFailed));
+  context.backend.raft_status([&context, who, answer](Result<Status> raft_status) {
+    if (!raft_status) {
+      answer(status_of(fault::kStoreFailed));
+      return;
     }
-    const auto kept = std::make_shared<const Status>(std::move(standing.value()));
+    const auto kept = std::make_shared<const Status>(std::move(*raft_status));
     respond_from_store(context, Freshness::kImmediate, who, answer,
                        [&context, kept](pb::StatusResponse& response, const kv::Store& store,
                                         const ClientIdentity& now) {
@@ -101,16 +104,17 @@ void alarm(ServiceContext& context, rpc::Call& call, const pb::AlarmRequest& mes
   }
   if (message.action() != pb::AlarmRequest::ACTIVATE &&
       message.action() != pb::AlarmRequest::DEACTIVATE) {
-    return respond_to_user(context, who, answer,
-                           [kind = message.alarm()](pb::AlarmResponse& response,
-                                                    const kv::Store& store, const ClientIdentity&) {
-                             auto alarms = store.settings().alarms();
-                             std::erase_if(alarms, [kind](const kv::Alarm& each) {
-                               return kind != pb::NONE && type_of(each.kind) != kind;
-                             });
-                             fill_alarms(response, alarms);
-                             return rpc::Status{};
-                           });
+    respond_to_user(context, who, answer,
+                    [kind = message.alarm()](pb::AlarmResponse& response, const kv::Store& store,
+                                             const ClientIdentity&) {
+                      auto alarms = store.settings().alarms();
+                      std::erase_if(alarms, [kind](const kv::Alarm& each) {
+                        return kind != pb::NONE && type_of(each.kind) != kind;
+                      });
+                      fill_alarms(response, alarms);
+                      return rpc::Status{};
+                    });
+    return;
   }
   kv::AlarmRequest request;
   request.activate = message.action() == pb::AlarmRequest::ACTIVATE;
@@ -133,7 +137,11 @@ void defragment(ServiceContext& context, Defragmenter& defragmenter, rpc::Call& 
                 const rpc::TypedReply<pb::DefragmentResponse>& answer) {
   run_as_administrator(context, call, answer, [&defragmenter, answer](kv::Store& /*store*/) {
     defragmenter.run([answer](const rpc::Status& status) {
-      status.ok() ? answer(pb::DefragmentResponse{}) : answer(status);
+      if (status.ok()) {
+        answer(pb::DefragmentResponse{});
+      } else {
+        answer(status);
+      }
     });
   });
 }
@@ -143,7 +151,11 @@ void move_leader(ServiceContext& context, rpc::Call& call, const pb::MoveLeaderR
   const NodeId target{message.targetid()};
   run_as_administrator(context, call, answer, [&context, answer, target](kv::Store& /*store*/) {
     move_leadership(context, target, [answer](const rpc::Status& moved) {
-      moved.ok() ? answer(pb::MoveLeaderResponse{}) : answer(moved);
+      if (moved.ok()) {
+        answer(pb::MoveLeaderResponse{});
+      } else {
+        answer(moved);
+      }
     });
   });
 }
@@ -162,9 +174,10 @@ void send_hash(ServiceContext& context, env::Worker& worker, kv::Store& store,
                const rpc::TypedReply<Response>& answer, auto hash_of) {
   auto snapshot = store.view();
   if (!snapshot) {
-    return answer(context.backend.report_store_failure(snapshot.error()));
+    answer(context.backend.report_store_failure(snapshot.error()));
+    return;
   }
-  worker.run([&context, &worker, answer, hash_of, view = std::move(snapshot.value())] {
+  worker.run([&context, &worker, answer, hash_of, view = std::move(*snapshot)] {
     if (answer.over()) {
       return;
     }
@@ -173,28 +186,33 @@ void send_hash(ServiceContext& context, env::Worker& worker, kv::Store& store,
     const auto hash = hash_of(view, response);
     context.backend.stats().worked(MachineWork::kHash, worker.now() - begun);
     if (!hash) {
-      return answer(worker.ending().load() ? status_of(fault::kStopped)
-                                           : context.backend.report_store_failure(hash.error()));
+      answer(worker.ending().load() ? status_of(fault::kStopped)
+                                    : context.backend.report_store_failure(hash.error()));
+      return;
     }
     context.fill(*response.mutable_header(), view.revision);
-    response.set_hash(folded(hash.value()));
+    response.set_hash(folded(*hash));
     answer(response);
   });
 }
 
 void hash_kv(ServiceContext& context, env::Worker& worker, rpc::Call& call,
              const pb::HashKVRequest& message, const rpc::TypedReply<pb::HashKVResponse>& answer) {
-  const std::int64_t asked = message.revision();
-  run_as_administrator(context, call, answer, [&context, &worker, answer, asked](kv::Store& store) {
-    if (const auto refusal = store.check_hashable(asked); refusal != kv::StoreRefusal::kNone) {
-      return answer(status_of(refusal));
-    }
-    send_hash(context, worker, store, answer, [&worker, asked](const auto& view, auto& response) {
-      response.set_compact_revision(view.compacted);
-      response.set_hash_revision(asked > 0 ? asked : view.revision);
-      return kv::hash_at(view, response.hash_revision(), worker.ending());
-    });
-  });
+  const std::int64_t requested = message.revision();
+  run_as_administrator(
+      context, call, answer, [&context, &worker, answer, requested](kv::Store& store) {
+        if (const auto refusal = store.check_hashable(requested);
+            refusal != kv::StoreRefusal::kNone) {
+          answer(status_of(refusal));
+          return;
+        }
+        send_hash(context, worker, store, answer,
+                  [&worker, requested](const auto& view, auto& response) {
+                    response.set_compact_revision(view.compacted);
+                    response.set_hash_revision(requested > 0 ? requested : view.revision);
+                    return kv::hash_at(view, response.hash_revision(), worker.ending());
+                  });
+      });
 }
 
 void hash_all(ServiceContext& context, env::Worker& worker, rpc::Call& call,
@@ -211,26 +229,30 @@ void hash_all(ServiceContext& context, env::Worker& worker, rpc::Call& call,
 void move_leadership(ServiceContext& context, NodeId target,
                      std::function<void(const rpc::Status&)> done) {
   Backend& backend = context.backend;
-  backend.raft_status([&backend, target, done = std::move(done)](const Result<Status>& standing) {
-    if (!standing || standing.value().at.role != Role::kLeader) {
-      return done(status_of(fault::kNotLeader));
+  backend.raft_status([&backend, target,
+                       done = std::move(done)](const Result<Status>& raft_status) {
+    if (!raft_status || raft_status->at.role != Role::kLeader) {
+      done(status_of(fault::kNotLeader));
+      return;
     }
-    const auto& voters = standing.value().configuration.voters;
+    const auto& voters = raft_status->configuration.voters;
     if (std::ranges::find(voters, target) == voters.end()) {
-      return done(status_of(fault::kBadTransferee));
+      done(status_of(fault::kBadTransferee));
+      return;
     }
     if (target == backend.self()) {
-      return done({});
+      done({});
+      return;
     }
-    backend.transfer(target,
-                     [&backend, done, term = standing.value().at.term](const Outcome& outcome) {
-                       if (!outcome.done()) {
-                         return done(status_of(fault::kTransferTimedOut));
-                       }
-                       // The Raft driver reports this outcome, so this runs on the event loop.
-                       backend.stats().leaders().set_end(term, quoratepb::LeaderChange::MOVED);
-                       done({});
-                     });
+    backend.transfer(target, [&backend, done, term = raft_status->at.term](const Outcome& outcome) {
+      if (!outcome.done()) {
+        done(status_of(fault::kTransferTimedOut));
+        return;
+      }
+      // The Raft driver reports this outcome, so this runs on the event loop.
+      backend.stats().leaders().set_end(term, quoratepb::LeaderChange::MOVED);
+      done({});
+    });
   });
 }
 
@@ -238,12 +260,12 @@ void raise_alarm(Backend& backend, const kv::Alarm& alarm) {
   kv::AlarmRequest request;
   request.activate = true;
   request.alarm = alarm;
-  backend.propose({server_itself(), request},
-                  [&backend, alarm](const rpc::Status& status, const kv::StoreOutcome&) {
-                    if (status.ok()) {
-                      backend.audit("Maintenance/Alarm", text_of(alarm) + "action: ACTIVATE");
-                    }
-                  });
+  backend.propose({server_itself(), request}, [&backend, alarm](const rpc::Status& status,
+                                                                const kv::StoreOutcome&) {
+    if (status.ok()) {
+      backend.audit("Maintenance/Alarm", fmt::format("{}action: ACTIVATE", text_of(alarm)));
+    }
+  });
 }
 
 void raise_no_space_alarm(ServiceContext& context) {

@@ -14,6 +14,8 @@
 #include <system_error>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "base/prometheus_writer.h"
 #include "base/text.h"
 #include "server/backend/cluster_version.h"
@@ -28,19 +30,19 @@ void add_info(PrometheusWriter& text, const char* name, const char* help,
   text.add(1, labels);
 }
 
-void add_member(PrometheusWriter& text, const ServiceContext& context, const Status& standing) {
+void add_member(PrometheusWriter& text, const ServiceContext& context, const Status& raft_status) {
   text.gauge("etcd_server_has_leader", "1 if this member knows a leader.",
-             !standing.at.stopped && standing.at.leader != kNoNode);
+             !raft_status.at.stopped && raft_status.at.leader != kNoNode);
   text.gauge("etcd_server_is_leader", "1 if this member is the leader.",
-             !standing.at.stopped && standing.at.role == Role::kLeader);
+             !raft_status.at.stopped && raft_status.at.role == Role::kLeader);
   text.gauge("etcd_server_is_learner", "1 if this member is a learner.",
              context.backend.is_learner());
   text.counter("etcd_server_leader_changes_seen_total", "Leader changes that this member has seen.",
                context.backend.leader_changes());
   text.counter("etcd_server_proposals_committed_total", "The commit index.",
-               standing.at.committed.value());
+               raft_status.at.committed.value());
   text.counter("etcd_server_proposals_applied_total", "The applied index.",
-               standing.at.applied.value());
+               raft_status.at.applied.value());
   text.gauge("etcd_server_proposals_pending", "Commands without a result yet.",
              context.backend.pending());
   add_info(text, "etcd_server_id", "The id of this member.",
@@ -51,8 +53,8 @@ void add_member(PrometheusWriter& text, const ServiceContext& context, const Sta
 
 void add_peers(PrometheusWriter& text, NodeId self, const ServerStats::Values& values) {
   const auto both = [&](NodeId peer) {
-    return label("Local", hex_of_number(self.value())) + "," +
-           label("Remote", hex_of_number(peer.value()));
+    return fmt::format("{},{}", label("Local", hex_of_number(self.value())),
+                       label("Remote", hex_of_number(peer.value())));
   };
   text.begin("etcd_network_active_peers", MetricKind::kGauge, "1 if the peer is connected.");
   for (const auto& [id, peer] : values.peers) {
@@ -154,7 +156,7 @@ struct StoreValues {
   kv::Tally tally;
 };
 
-StoreValues look_at(const kv::Store& store) {
+StoreValues store_values_of(const kv::Store& store) {
   const kv::Keyspace& keys = store.keys();
   const kv::ClusterSettings& settings = store.settings();
   return {
@@ -207,9 +209,9 @@ std::string type_of(const rpc::Method& method) {
 // Returns the labels of a method such as `/etcdserverpb.KV/Put`.
 std::string labels_of(const rpc::Method& method) {
   const std::size_t slash = method.path.rfind('/');
-  return label("grpc_method", method.path.substr(slash + 1)) + "," +
-         label("grpc_service", method.path.substr(1, slash - 1)) + "," +
-         label("grpc_type", type_of(method));
+  return fmt::format("{},{},{}", label("grpc_method", method.path.substr(slash + 1)),
+                     label("grpc_service", method.path.substr(1, slash - 1)),
+                     label("grpc_type", type_of(method)));
 }
 
 double read(const MethodCounts::AtomicCount& number) {
@@ -240,8 +242,9 @@ void add_handled(PrometheusWriter& text, const rpc::Router& router) {
   for (const auto& [path, method] : router.methods()) {
     const std::string labels = labels_of(method);
     for (std::size_t code = 0; code < rpc::kCodes; ++code) {
-      text.add(read(method.counts->handled.at(code)),
-               label("grpc_code", name_of(static_cast<rpc::Code>(code))) + "," + labels);
+      text.add(
+          read(method.counts->handled.at(code)),
+          fmt::format("{},{}", label("grpc_code", name_of(static_cast<rpc::Code>(code))), labels));
     }
   }
 }
@@ -261,9 +264,10 @@ void add_calls(PrometheusWriter& text, const rpc::Router& router,
                sum(router, &MethodCounts::bytes_sent));
   text.begin("etcd_server_client_requests_total", MetricKind::kCounter,
              "Calls by the client's API version.");
-  for (const auto& [who, count] : versions) {
+  for (const auto& [type_and_version, count] : versions) {
     text.add(static_cast<double>(count),
-             label("client_api_version", who.second) + "," + label("type", who.first));
+             fmt::format("{},{}", label("client_api_version", type_and_version.second),
+                         label("type", type_and_version.first)));
   }
 }
 
@@ -273,8 +277,8 @@ void add_request_times(PrometheusWriter& text, const CallTimes& times) {
   for (const auto& [key, histogram] : times.request_times()) {
     const auto& [type, succeeded] = key;
     if (histogram.count() > 0) {
-      text.add(histogram,
-               label("success", succeeded ? "true" : "false") + "," + label("type", type));
+      text.add(histogram, fmt::format("{},{}", label("success", succeeded ? "true" : "false"),
+                                      label("type", type)));
     }
   }
 }
@@ -331,12 +335,12 @@ double open_files() {
   return error ? 0 : static_cast<double>(std::distance(begin(files), end(files)) - 1);
 }
 
-double most_files() {
+double max_open_files() {
   rlimit limit{};
   return ::getrlimit(RLIMIT_NOFILE, &limit) == 0 ? static_cast<double>(limit.rlim_cur) : 0;
 }
 
-double most_memory() {
+double max_virtual_memory() {
   rlimit limit{};
   return ::getrlimit(RLIMIT_AS, &limit) == 0 ? static_cast<double>(limit.rlim_cur) : 0;
 }
@@ -353,17 +357,17 @@ double cpu_seconds() {
 void add_process(PrometheusWriter& text) {
   const ProcessValues now = read_process_values();
   const double open = open_files();
-  const double most = most_files();
+  const double file_limit = max_open_files();
   text.counter("process_cpu_seconds_total", "User and system CPU time in seconds.", cpu_seconds());
   text.gauge("process_resident_memory_bytes", "Resident memory in bytes.", now.resident_bytes);
   text.gauge("process_virtual_memory_bytes", "Virtual memory in bytes.", now.virtual_bytes);
   text.gauge("process_virtual_memory_max_bytes", "Limit of virtual memory in bytes.",
-             most_memory());
+             max_virtual_memory());
   text.gauge("process_start_time_seconds", "Start time in seconds since 1970.", now.started);
   text.gauge("process_open_fds", "Open file descriptors.", open);
-  text.gauge("process_max_fds", "Limit of open file descriptors.", most);
+  text.gauge("process_max_fds", "Limit of open file descriptors.", file_limit);
   text.gauge("os_fd_used", "Open file descriptors.", open);
-  text.gauge("os_fd_limit", "Limit of open file descriptors.", most);
+  text.gauge("os_fd_limit", "Limit of open file descriptors.", file_limit);
 }
 
 // ---- The page
@@ -380,10 +384,10 @@ struct Sources {
   std::shared_ptr<bool> running = std::make_shared<bool>();
 };
 
-std::string write_page(const Sources& from, const Status& standing,
+std::string write_page(const Sources& from, const Status& raft_status,
                        const std::optional<StoreValues>& stored) {
   PrometheusWriter text;
-  add_member(text, from.context, standing);
+  add_member(text, from.context, raft_status);
   if (stored) {
     add_store(text, *stored);
   }
@@ -401,9 +405,9 @@ std::string write_page(const Sources& from, const Status& standing,
 }
 
 // Adds the values of the process on the worker, because reading files in /proc may block.
-void show_page(const Sources& from, const rpc::Reply& reply, const Status& standing,
+void show_page(const Sources& from, const rpc::Reply& reply, const Status& raft_status,
                const std::optional<StoreValues>& stored) {
-  from.worker.run([reply, text = write_page(from, standing, stored)] {
+  from.worker.run([reply, text = write_page(from, raft_status, stored)] {
     PrometheusWriter process;
     add_process(process);
     reply.send_page({200, "text/plain; version=0.0.4; charset=utf-8", text + process.take()});
@@ -419,22 +423,29 @@ void show_error(const rpc::Reply& reply, const std::string& why) {
 void show(const Sources& from, const rpc::Reply& reply) {
   constexpr int kMostRunning = 32;  // more would delay the commands of other clients
   if (from.running.use_count() > kMostRunning) {
-    return show_error(reply, "too many requests for this page are running; try again later\n");
+    show_error(reply, "too many requests for this page are running; try again later\n");
+    return;
   }
-  from.context.backend.raft_status([from, reply](Result<Status> standing) {
-    if (!standing) {
-      return show_error(reply, standing.error().message);
+  from.context.backend.raft_status([from, reply](Result<Status> raft_status) {
+    if (!raft_status) {
+      show_error(reply, raft_status.error().message);
+      return;
     }
     const ServerStats& stats = from.context.backend.stats();
     if (stats.store_is_full() || stats.is_fenced()) {
-      return show_page(from, reply, standing.value(), {});
+      show_page(from, reply, *raft_status, {});
+      return;
     }
     from.context.backend.read_and_continue(
-        Freshness::kImmediate, [from, reply, known = std::move(standing.value())](
+        Freshness::kImmediate, [from, reply, known = std::move(*raft_status)](
                                    const rpc::Status& status, const kv::Store* store) {
-          const auto stored = status.ok() ? std::optional{look_at(*store)} : std::nullopt;
+          const auto stored = status.ok() ? std::optional{store_values_of(*store)} : std::nullopt;
           return [from, reply, known, status, stored] {
-            stored ? show_page(from, reply, known, stored) : show_error(reply, status.message);
+            if (stored) {
+              show_page(from, reply, known, stored);
+            } else {
+              show_error(reply, status.message);
+            }
           };
         });
   });

@@ -7,6 +7,8 @@
 #include <string_view>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "base/text.h"
 #include "server/backend/cluster_version.h"
 #include "server/backend/member_attributes.h"
@@ -24,18 +26,18 @@ std::string json_array(const auto& items, auto to_json) {
     text += text.empty() ? "" : ",";
     text += to_json(item);
   }
-  return "[" + text + "]";
+  return fmt::format("[{}]", text);
 }
 
 std::string json_of_member(const pb::Member& member) {
-  std::string text = R"({"id":)" + std::to_string(member.id());
-  text += R"(,"peerURLs":)" + json_array(member.peerurls(), json_quoted);
+  std::string text = fmt::format(R"({{"id":{},"peerURLs":{})", member.id(),
+                                 json_array(member.peerurls(), json_quoted));
   if (member.islearner()) {
     text += R"(,"isLearner":true)";
   }
   if (!member.name().empty()) {
-    text += R"(,"name":)" + json_quoted(member.name());
-    text += R"(,"clientURLs":)" + json_array(member.clienturls(), json_quoted);
+    text += fmt::format(R"(,"name":{},"clientURLs":{})", json_quoted(member.name()),
+                        json_array(member.clienturls(), json_quoted));
   }
   return text + "}";
 }
@@ -44,13 +46,15 @@ std::string json_of_member(const pb::Member& member) {
 void describe_members(ServiceContext& context, const std::function<void(std::string)>& done) {
   context.backend.raft_status([&context, done](const Result<Status>& raft) {
     if (!raft || context.backend.stats().store_is_full()) {
-      return done({});
+      done({});
+      return;
     }
-    context.backend.read_store(Freshness::kImmediate, [&context, done, raft = raft.value()](
+    context.backend.read_store(Freshness::kImmediate, [&context, done, raft = *raft](
                                                           const rpc::Status& status,
                                                           kv::Store* store) {
       if (!status.ok()) {
-        return done({});
+        done({});
+        return;
       }
       done(json_array(members_of(raft, store->settings(), context.peers_use_tls), json_of_member));
     });
@@ -58,10 +62,13 @@ void describe_members(ServiceContext& context, const std::function<void(std::str
 }
 
 Bytes http_response(ClusterId cluster, const std::string& json) {
-  std::string text = json.empty() ? "HTTP/1.1 503 Service Unavailable" : "HTTP/1.1 200 OK";
-  text += "\r\nConnection: close\r\nContent-Type: application/json";
-  text += "\r\nX-Etcd-Cluster-ID: " + hex_of_number(cluster.value());
-  text += "\r\nContent-Length: " + std::to_string(json.size()) + "\r\n\r\n" + json;
+  const std::string text = fmt::format(
+      "HTTP/1.1 {}\r\n"
+      "Connection: close\r\n"
+      "Content-Type: application/json\r\n"
+      "X-Etcd-Cluster-ID: {:x}\r\n"
+      "Content-Length: {}\r\n\r\n{}",
+      json.empty() ? "503 Service Unavailable" : "200 OK", cluster.value(), json.size(), json);
   return Bytes::copy_of(std::string_view{text});
 }
 
@@ -89,7 +96,8 @@ class PeerPageStream final : public env::Stream, private env::StreamEvents {
   void closed(const Error& why) override { events_->closed(why); }
   void received(std::string_view bytes) override {
     if (protocol_ == Protocol::kOther) {
-      return events_->received(bytes);
+      events_->received(bytes);
+      return;
     }
     if (protocol_ == Protocol::kHttp) {
       return;  // the headers of the request do not matter

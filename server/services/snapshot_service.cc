@@ -25,21 +25,27 @@ class SnapshotCall final : public rpc::StreamHandler<pb::SnapshotRequest, pb::Sn
   void on_request(const pb::SnapshotRequest& /*request*/) override {
     auto who = std::make_shared<ClientIdentity>(context_.tokens.identify(call().metadata()));
     if (!who->status.ok()) {
-      return call().finish(who->status);
+      call().finish(who->status);
+      return;
     }
     context_.backend.read_store(
         Freshness::kLocal, [&context = context_, &streams = streams_, who, reply = call().reply()](
                                const rpc::Status& status, kv::Store* store) {
           if (!status.ok()) {
-            return reply.finish(status);
+            reply.finish(status);
+            return;
           }
           const auto refusal = store->auth().check_administrator(who->caller());
           if (refusal != kv::StoreRefusal::kNone) {
-            return reply.finish(status_of(refusal));
+            reply.finish(status_of(refusal));
+            return;
           }
           auto view = store->view();
-          view ? streams.open(std::move(view.value()), store->keys().bytes(), reply)
-               : reply.finish(context.backend.report_store_failure(view.error()));
+          if (view) {
+            streams.open(std::move(*view), store->keys().bytes(), reply);
+          } else {
+            reply.finish(context.backend.report_store_failure(view.error()));
+          }
         });
   }
 
@@ -65,14 +71,14 @@ void SnapshotStreams::work() {
   mailbox_.take(arrived_);
   std::move(arrived_.begin(), arrived_.end(), std::back_inserter(streams_));
   arrived_.clear();
-  bool on = false;
+  bool has_progress = false;
   std::erase_if(streams_, [&](const std::unique_ptr<SnapshotStream>& stream) {
-    const StreamProgress went = turn(*stream);
-    on = on || went == StreamProgress::kOn;
-    return went == StreamProgress::kOver;
+    const StreamProgress progress = turn(*stream);
+    has_progress = has_progress || progress == StreamProgress::kOn;
+    return progress == StreamProgress::kOver;
   });
   const Instant now = env_.now();
-  actor_->alarm(streams_.empty() ? kNever : on ? now : now + kSlowClientPause);
+  actor_->alarm(streams_.empty() ? kNever : has_progress ? now : now + kSlowClientPause);
 }
 
 SnapshotStreams::StreamProgress SnapshotStreams::turn(SnapshotStream& stream) {
@@ -92,9 +98,9 @@ SnapshotStreams::StreamProgress SnapshotStreams::turn(SnapshotStream& stream) {
   if (!piece) {
     return fail(stream, piece.error());
   }
-  if (!piece.value().empty()) {
-    stream.waiting += piece.value();
-    stream.digest.add(piece.value());
+  if (!piece->empty()) {
+    stream.waiting += *piece;
+    stream.digest.add(*piece);
     return StreamProgress::kOn;
   }
   if (!stream.waiting.empty()) {

@@ -286,10 +286,14 @@ StoreRefusal Auth::changed() {
 
 // Defines how users and roles are encoded in the storage engine.
 void layout(auto& io, Is<Auth::User> auto& v) {
-  io("password_hash", v.password_hash), io("no_password", v.no_password), io("roles", v.roles);
+  io("password_hash", v.password_hash);
+  io("no_password", v.no_password);
+  io("roles", v.roles);
 }
 void layout(auto& io, Is<Permission> auto& v) {
-  io("kind", v.kind), io("key", v.key), io("range_end", v.range_end);
+  io("kind", v.kind);
+  io("key", v.key);
+  io("range_end", v.range_end);
 }
 
 namespace {
@@ -297,19 +301,19 @@ namespace {
 // Loads all values whose keys begin with `space`.
 template <class Map>
 Result<void> load_space(const EngineReader& engine, char space, const char* what, Map& into) {
-  std::string wrong;
+  std::string failure;
   auto scanned = engine.scan(std::string(1, space), std::string(1, static_cast<char>(space + 1)),
                              [&](std::string_view key, std::string_view value) {
                                wire::Decoder in{value, "auth"};
                                in(what, into[std::string{key.substr(1)}]);
                                in.expect_end();
-                               wrong = in.failed() ? in.error().message : std::string{};
-                               return wrong.empty();
+                               failure = in.failed() ? in.error().message : std::string{};
+                               return failure.empty();
                              });
   if (!scanned) {
     return scanned;
   }
-  return wrong.empty() ? Result<void>{} : corrupt(wrong);
+  return failure.empty() ? Result<void>{} : corrupt(failure);
 }
 
 }  // namespace
@@ -326,7 +330,8 @@ Result<void> Auth::load(const EngineReader& engine) {
   }
   if (stored.value()) {
     wire::Decoder in{*stored.value(), "auth"};
-    in("enabled", enabled_), in("revision", revision_);
+    in("enabled", enabled_);
+    in("revision", revision_);
     in.expect_end();
     if (in.failed()) {
       return corrupt(in.error().message);

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "base/little_endian.h"
 #include "server/store/record_format.h"
 #include "wire/decoder.h"
@@ -111,17 +113,19 @@ Result<ArchiveReader> ArchiveReader::open(std::uint64_t size, ReadFunction read)
   if (!first) {
     return first.error();
   }
-  wire::Decoder in{first.value().body, "header"};
+  wire::Decoder in{first->body, "header"};
   const std::uint64_t format = in.number();
-  if (first.value().kind == kHeadBlock && !in.failed() && format != kArchiveFormat) {
-    return invalid("it has format " + std::to_string(format) +
-                   ", but this program supports only format " + std::to_string(kArchiveFormat) +
-                   "; use the version of quorate that created it, or a newer one");
+  if (first->kind == kHeadBlock && !in.failed() && format != kArchiveFormat) {
+    return invalid(
+        fmt::format("it has format {}, but this program supports only format {}; use the version "
+                    "of quorate that created it, or a newer one",
+                    format, kArchiveFormat));
   }
-  in("revision", reader.head_.revision), in("compacted", reader.head_.compacted);
+  in("revision", reader.head_.revision);
+  in("compacted", reader.head_.compacted);
   in("version", reader.head_.version);
   in.expect_end();
-  if (first.value().kind != kHeadBlock || in.failed()) {
+  if (first->kind != kHeadBlock || in.failed()) {
     return reader.altered("it does not begin with a header");
   }
   return reader;
@@ -129,11 +133,12 @@ Result<ArchiveReader> ArchiveReader::open(std::uint64_t size, ReadFunction read)
 
 Result<std::string> ArchiveReader::take(std::size_t bytes) {
   if (at_ + bytes > size_) {
-    return corrupt("it is cut short: it ends at byte " + std::to_string(size_) +
-                   ", but more data must follow; create a new snapshot");
+    return corrupt(fmt::format(
+        "it is cut short: it ends at byte {}, but more data must follow; create a new snapshot",
+        size_));
   }
   auto taken = read_(bytes);
-  if (taken && taken.value().size() < bytes) {
+  if (taken && taken->size() < bytes) {
     return corrupt("it became shorter while it was read");
   }
   at_ += bytes;
@@ -145,7 +150,7 @@ Result<ArchiveReader::ArchiveBlock> ArchiveReader::block() {
   if (!frame) {
     return frame.error();
   }
-  const std::string_view text = frame.value();
+  const std::string_view text = *frame;
   const std::uint64_t size = read_little_endian(text.substr(1, 4));
   const std::uint64_t checksum = read_little_endian(text.substr(5, 8));
   if (size > kLargestBlock) {
@@ -155,11 +160,11 @@ Result<ArchiveReader::ArchiveBlock> ArchiveReader::block() {
   if (!body) {
     return body.error();
   }
-  if (checksum_of(text[0], body.value()) != checksum) {
+  if (checksum_of(text[0], *body) != checksum) {
     return altered("the checksum of a block is wrong");
   }
   hash_ = hash_ * 31 + static_cast<std::uint32_t>(checksum ^ (checksum >> 32U));
-  return ArchiveBlock{text[0], std::move(body.value())};
+  return ArchiveBlock{text[0], std::move(*body)};
 }
 
 Result<bool> ArchiveReader::next(EngineBatch& batch) {
@@ -168,14 +173,14 @@ Result<bool> ArchiveReader::next(EngineBatch& batch) {
   if (!read) {
     return read.error();
   }
-  if (read.value().kind == kPairsBlock) {
-    const auto done = read_pairs(read.value().body, batch);
+  if (read->kind == kPairsBlock) {
+    const auto done = read_pairs(read->body, batch);
     return done ? Result<bool>{true} : done.error();
   }
-  if (read.value().kind != kEndBlock) {
+  if (read->kind != kEndBlock) {
     return altered("a block has an unknown type");
   }
-  const auto done = finish(read.value().body);
+  const auto done = finish(read->body);
   return done ? Result<bool>{false} : done.error();
 }
 
@@ -208,13 +213,12 @@ Result<void> ArchiveReader::finish(const std::string& body) {
   if (!padding) {
     return padding.error();
   }
-  const bool zeros = std::ranges::all_of(padding.value(), [](char c) { return c == '\0'; });
+  const bool zeros = std::ranges::all_of(*padding, [](char c) { return c == '\0'; });
   return zeros ? Result<void>{} : Result<void>{altered("it contains data after its end")};
 }
 
 Error ArchiveReader::altered(const std::string& what) const {
-  return corrupt("it was altered before byte " + std::to_string(at_) + ": " + what +
-                 "; use another copy");
+  return corrupt(fmt::format("it was altered before byte {}: {}; use another copy", at_, what));
 }
 
 void raise_revision(const ArchiveHead& head, std::int64_t bump, EngineBatch& amend) {

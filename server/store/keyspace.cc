@@ -4,6 +4,8 @@
 #include <optional>
 #include <vector>
 
+#include <fmt/format.h>
+
 #include "base/assert.h"
 #include "wire/decoder.h"
 #include "wire/encoder.h"
@@ -85,12 +87,10 @@ Result<void> Keyspace::load(Leases& leases) {
   if (!compacted || !cleaned) {
     return compacted ? cleaned.error() : compacted.error();
   }
-  compacted_ = compacted.value();
-  cleaned_ = {cleaned.value(), 0};
+  compacted_ = *compacted;
+  cleaned_ = {*cleaned, 0};
   KeyIndexBuilder builder;
-  if (auto read = read_changes(builder); !read) {
-    return read;
-  }
+  QUORATE_RETURN_IF_ERROR(read_changes(builder));
   build_index(builder, leases);
   // The cleaner may have removed the newest change. Then the compacted revision is the newest one.
   revision_ = std::max(revision_, compacted_);
@@ -99,21 +99,21 @@ Result<void> Keyspace::load(Leases& leases) {
 }
 
 Result<void> Keyspace::read_changes(KeyIndexBuilder& builder) {
-  std::optional<Error> wrong;
+  std::optional<Error> failure;
   const auto scanned = engine_.scan_long(
       std::string(1, kChangeSpace), std::string(1, kChangeSpace + 1),
       [&](std::string_view key, std::string_view record) {
         const auto stored = decode_stored_change(key, record);
         if (!stored) {
-          wrong = stored.error();
+          failure = stored.error();
           return false;
         }
-        const auto& [revision, change] = stored.value();
+        const auto& [revision, change] = *stored;
         builder.add(change.key, info_of(revision, change, record.size()), change.lease);
         revision_ = revision.main;
         return true;
       });
-  return wrong ? Result<void>{*wrong} : scanned;
+  return failure ? Result<void>{*failure} : scanned;
 }
 
 void Keyspace::build_index(KeyIndexBuilder& builder, Leases& leases) {
@@ -164,11 +164,11 @@ Result<KeyValue> Keyspace::pair(Revision revision) const {
   if (!found) {
     return found.error();
   }
-  const auto change = decode_change(found.value().text());
+  const auto change = decode_change(found->text());
   if (!change) {
     return change.error();
   }
-  return key_value_of(found.value(), change.value(), revision);
+  return key_value_of(*found, *change, revision);
 }
 
 StoreRefusal Keyspace::compact(std::int64_t revision) {
@@ -222,9 +222,10 @@ Result<Bytes> read_record(const EngineReader& engine, Revision revision) {
     return found.error();
   }
   if (!found.value()) {
-    return corrupt("the change at revision " + describe(revision) +
-                   " is missing from the store; replace this member's data with that of another "
-                   "member");
+    return corrupt(
+        fmt::format("the change at revision {} is missing from the store; replace this member's "
+                    "data with that of another member",
+                    describe(revision)));
   }
   return std::move(*found.value());
 }

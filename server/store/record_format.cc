@@ -3,6 +3,9 @@
 #include <cstring>
 #include <optional>
 
+#include <fmt/format.h>
+
+#include "base/assert.h"
 #include "wire/decoder.h"
 #include "wire/encoder.h"
 
@@ -102,13 +105,14 @@ Result<StoredChange> decode_stored_change(std::string_view key, std::string_view
   }
   const auto change = decode_change(record);
   if (!change) {
-    return corrupt("the change at revision " + describe(*revision) +
-                   " is damaged: " + change.error().message);
+    return corrupt(fmt::format("the change at revision {} is damaged: {}", describe(*revision),
+                               change.error().message));
   }
-  return StoredChange{*revision, change.value()};
+  return StoredChange{*revision, *change};
 }
 
 KeyValue key_value_of(const Bytes& record, const Change& change, Revision revision) {
+  QUORATE_ASSERT(change.key.size() + change.value.size() <= record.size());
   const std::size_t value_at = record.size() - change.value.size();
   const auto part = [&](std::size_t at, std::size_t size) {
     return size == 0 ? Bytes{} : record.part(at, size);

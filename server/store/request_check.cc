@@ -215,7 +215,7 @@ Result<bool> is_true(const Keyspace& keys, const Compare& compare) {
     any = true;
     if (compare.target == CompareTarget::kValue) {
       const auto pair = keys.pair(key.newest().revision());
-      held = pair ? Result<bool>{compares(compare.result, pair.value().value.text(), compare.value)}
+      held = pair ? Result<bool>{compares(compare.result, pair->value.text(), compare.value)}
                   : pair.error();
     } else {
       held = compares(compare.result, number_of(compare.target, key.newest(), key.lease()),
@@ -245,25 +245,24 @@ Result<void> choose(const Keyspace& keys, const TxnRequest& request, TxnPath& pa
   if (!held) {
     return held.error();
   }
-  path.push_back(held.value());
+  path.push_back(*held);
   for (const RequestOp& each : held.value() ? request.success : request.failure) {
     if (const auto* nested = std::get_if<TxnRequest>(&each.request)) {
-      if (auto chosen = choose(keys, *nested, path); !chosen) {
-        return chosen;
-      }
+      QUORATE_RETURN_IF_ERROR(choose(keys, *nested, path));
     }
   }
   return {};
 }
 
-// Calls `ask` for each operation that the transaction executes, and returns the first refusal.
-template <class Ask>
-StoreRefusal check_each(const TxnRequest& request, TxnPath::const_iterator& step, Ask& ask) {
+// Calls `visitor` for each operation that the transaction executes, and returns the first refusal.
+template <class Visitor>
+StoreRefusal check_each(const TxnRequest& request, TxnPath::const_iterator& step,
+                        Visitor& visitor) {
   const bool held = *step++;
   for (const RequestOp& each : held ? request.success : request.failure) {
     const auto* nested = std::get_if<TxnRequest>(&each.request);
     const StoreRefusal refusal =
-        nested != nullptr ? check_each(*nested, step, ask) : std::visit(ask, each.request);
+        nested != nullptr ? check_each(*nested, step, visitor) : std::visit(visitor, each.request);
     if (refusal != StoreRefusal::kNone) {
       return refusal;
     }
@@ -279,7 +278,7 @@ struct CheckPut {
 
   StoreRefusal operator()(const PutRequest& request) const {
     if ((request.ignore_value || request.ignore_lease) &&
-        (!is_there(keys, request.key) || deleted.covers({request.key, {}}))) {
+        (!key_exists(keys, request.key) || deleted.covers({request.key, {}}))) {
       return StoreRefusal::kKeyNotFound;
     }
     return request.lease != 0 && leases.find(request.lease) == nullptr
@@ -307,7 +306,7 @@ struct CheckRange {
 
 }  // namespace
 
-bool is_there(const Keyspace& keys, std::string_view key) {
+bool key_exists(const Keyspace& keys, std::string_view key) {
   const IndexedKey* known = keys.index().find(key);
   return known != nullptr && known->is_live();
 }

@@ -4,6 +4,8 @@
 #include <utility>
 #include <variant>
 
+#include <fmt/format.h>
+
 #include "base/assert.h"
 #include "server/store/command_execution.h"
 #include "server/store/compaction_cleanup.h"
@@ -17,9 +19,9 @@ namespace {
 
 constexpr std::string_view kStoreFormat = "2";
 // After each batch, the store looks for data that a compaction has made unnecessary. It examines
-// kCleaning changes, another kCleaning for each command, and two for each change in the batch. So
-// the cleaning keeps up with all writes.
-constexpr std::size_t kCleaning = 32;
+// kCleanupPerCommand changes, another kCleanupPerCommand for each command, and two for each change
+// in the batch. So the cleaning keeps up with all writes.
+constexpr std::size_t kCleanupPerCommand = 32;
 
 }  // namespace
 
@@ -56,9 +58,10 @@ Result<void> Store::load() {
     return format.error();
   }
   if (format.value() && format.value()->text() != kStoreFormat) {
-    return corrupt("the data has format " + std::string{format.value()->text()} +
-                   ", but this member supports only format " + std::string{kStoreFormat} +
-                   "; start it with the version of quorate that wrote the data, or a newer one");
+    return corrupt(
+        fmt::format("the data has format {}, but this member supports only format {}; start it "
+                    "with the version of quorate that wrote the data, or a newer one",
+                    format.value()->text(), kStoreFormat));
   }
   if (!format.value()) {
     pending_.put(std::string{kFormatKey}, kStoreFormat);
@@ -83,10 +86,8 @@ Result<void> Store::apply(std::span<const Command> batch, std::string_view posit
   // If the batch fails, the node blames the first command without a result. A failure of the
   // storage engine is not the fault of a command, so all results are added before the batch runs.
   results.resize(results.size() + batch.size(), std::string{});
-  if (auto executed = execute_batch(commands_, position, outcomes_); !executed) {
-    return executed;
-  }
-  const auto cleaned = clean(kCleaning * (1 + batch.size()) + 2 * changes_);
+  QUORATE_RETURN_IF_ERROR(execute_batch(commands_, position, outcomes_));
+  const auto cleaned = clean(kCleanupPerCommand * (1 + batch.size()) + 2 * changes_);
   return cleaned ? Result<void>{} : cleaned.error();
 }
 
@@ -109,7 +110,7 @@ Result<void> Store::execute_batch(std::span<const std::string_view> commands,
     if (!outcome) {
       return fail(outcome.error());
     }
-    outcomes.push_back(std::move(outcome.value()));
+    outcomes.push_back(std::move(*outcome));
   }
   auto committed = commit(position);
   return committed ? add_view(std::span{outcomes}.last(commands.size())) : committed;
@@ -127,7 +128,7 @@ Result<void> Store::add_view(std::span<StoreOutcome> outcomes) {
     if (!view) {
       return fail(view.error());
     }
-    each.view = std::move(view.value());
+    each.view = std::move(*view);
   }
   return {};
 }
@@ -145,7 +146,7 @@ Result<StoreOutcome> Store::execute(std::string_view bytes) {
         .refusal = StoreRefusal::kMalformed, .revision = keys_.revision(), .response = {}};
   }
   StoreState state{keys_, leases_, auth_, settings_, listener_ != nullptr ? &applied_ : nullptr};
-  return kv::execute(state, command.value());
+  return kv::execute(state, *command);
 }
 
 Result<void> Store::commit(std::string_view position) {
@@ -211,7 +212,7 @@ Result<StoreOutcome> Store::range(const Caller& caller, const RangeRequest& requ
     if (!fetched) {
       return fetched.error();
     }
-    outcome.response = std::move(fetched.value());
+    outcome.response = std::move(*fetched);
   }
   return outcome;
 }
@@ -243,8 +244,8 @@ Result<StoreOutcome> Store::read(const Caller& caller, const TxnRequest& request
   if (!outcome) {
     return fail(outcome.error());
   }
-  const auto lent = add_view({&outcome.value(), 1});
-  return lent ? std::move(outcome) : Result<StoreOutcome>{lent.error()};
+  const auto added = add_view({&outcome.value(), 1});
+  return added ? std::move(outcome) : Result<StoreOutcome>{added.error()};
 }
 
 Result<StoreView> Store::view() {
@@ -255,7 +256,7 @@ Result<StoreView> Store::view() {
   if (!view) {
     return fail(view.error());
   }
-  return StoreView{std::move(view.value()), keys_.revision(), keys_.compacted()};
+  return StoreView{std::move(*view), keys_.revision(), keys_.compacted()};
 }
 
 Result<bool> Store::clean(std::size_t budget) {
@@ -306,7 +307,7 @@ Result<void> Store::restore(const std::string& folder, std::string_view position
 
 std::uint64_t Store::hash() {
   const auto current = view();
-  const auto hash = current ? hash_all(current.value()) : current.error();
+  const auto hash = current ? hash_all(*current) : current.error();
   return hash ? hash.value() : 0;
 }
 

@@ -55,23 +55,23 @@ class HashSum {
 Result<std::uint64_t> hash_at(const StoreView& view, std::int64_t revision,
                               const std::atomic<bool>& cancelled) {
   HashSum sum{view.compacted};
-  std::optional<Error> wrong;
+  std::optional<Error> failure;
   const auto scanned =
       view.engine->scan(std::string(1, kChangeSpace), change_key({revision + 1, 0}),
                         [&](std::string_view key, std::string_view record) {
                           const auto stored = decode_stored_change(key, record);
                           if (!stored) {
-                            wrong = stored.error();
+                            failure = stored.error();
                             return false;
                           }
-                          sum.add(key, stored.value(), record);
+                          sum.add(key, *stored, record);
                           return !cancelled.load(std::memory_order_relaxed);
                         });
   if (cancelled.load()) {
     return cancellation();
   }
-  if (!scanned || wrong) {
-    return scanned ? *wrong : scanned.error();
+  if (!scanned || failure) {
+    return scanned ? *failure : scanned.error();
   }
   return sum.sum();
 }
@@ -81,7 +81,7 @@ Result<std::uint64_t> hash_all(const StoreView& view, const std::atomic<bool>& c
   if (!changes) {
     return changes;
   }
-  std::uint64_t sum = changes.value();
+  std::uint64_t sum = *changes;
   const auto scanned =
       view.engine->scan(std::string_view{}, std::string_view{"\xff"},
                         [&](std::string_view key, std::string_view value) {

@@ -86,19 +86,19 @@ AbiOutcome open_node(const quorate_node_config& config, quorate_node& handle) {
     return refused(options.error());
   }
   if (config.on_event != nullptr) {
-    options.value().on_event = [tell = config.on_event,
-                                context = config.event_context](const NodeEvent& event) {
+    options->on_event = [callback = config.on_event,
+                         context = config.event_context](const NodeEvent& event) {
       const quorate_event foreign = event_of(event);
-      tell(context, &foreign);
+      callback(context, &foreign);
     };
   }
-  auto opened = Node::open(options.value(), [functions = *config.machine](GroupId group) {
+  auto opened = Node::open(*options, [functions = *config.machine](GroupId group) {
     return std::make_unique<ForeignMachine>(functions, group);
   });
   if (!opened) {
     return outcome_of_error(opened.error());
   }
-  handle = NodeHandles::instance().add(std::make_shared<Node>(std::move(opened.value())));
+  handle = NodeHandles::instance().add(std::make_shared<Node>(std::move(*opened)));
   return {};
 }
 
@@ -129,20 +129,20 @@ AbiOutcome try_machine(const conformance::MachineUnderTest& tested, quorate_fail
 
 // Passes the query to the state machine. All state machines of a node that was opened by the C ABI
 // are of the type ForeignMachine.
-Outcome ask_machine(Outcome outcome, const StateMachine* machine, quorate_query query,
-                    void* context) {
+Outcome query_machine(Outcome outcome, const StateMachine* machine, quorate_query query,
+                      void* context) {
   const auto* foreign = dynamic_cast<const ForeignMachine*>(machine);
   if (!outcome.done() || foreign == nullptr) {
     return outcome;
   }
-  auto answer = foreign->ask(query, context);
+  auto answer = foreign->run_query(query, context);
   if (!answer) {
     Outcome failed = outcome;
     failed.fate = Fate::kFailed;
     failed.detail = answer.error().message;
     return failed;
   }
-  outcome.result = std::move(answer.value());
+  outcome.result = std::move(*answer);
   return outcome;
 }
 
@@ -184,7 +184,7 @@ using quorate::Outcome;
 quorate_status quorate_put(quorate_sink sink, const void* bytes, size_t size) {
   return guarded(nullptr, [&] {
     const auto result = command_of(bytes, size);
-    return result ? put_result(sink, std::string{result.value()}) : refused(result.error());
+    return result ? put_result(sink, std::string{*result}) : refused(result.error());
   });
 }
 
@@ -200,7 +200,7 @@ quorate_status quorate_set_error(quorate_sink sink, const char* text) {
     if (open == nullptr || text == nullptr) {
       return refused(open == nullptr ? QUORATE_BAD_HANDLE : QUORATE_INVALID, "");
     }
-    open->complain(text);
+    open->set_error(text);
     return {};
   });
 }
@@ -272,8 +272,8 @@ quorate_status quorate_node_close(quorate_node node, quorate_error* error) {
     const auto stopped = open.stop();
     // Waits until all other calls with this handle have returned. This takes little time, because a
     // stopped node refuses requests. Two references to the node belong to this call.
-    constexpr long kOurs = 2;
-    while (closed.use_count() > kOurs) {
+    constexpr long kOwnReferences = 2;
+    while (closed.use_count() > kOwnReferences) {
       std::this_thread::yield();
     }
     return stopped ? AbiOutcome{} : outcome_of_error(stopped.error());
@@ -285,10 +285,10 @@ quorate_status quorate_node_propose(quorate_node node, uint64_t group, const voi
   set_output<quorate_outcome*>(outcome, nullptr);
   return waiting_on_node(node, "quorate_node_propose", error, [&](Node& open) {
     const auto command = command_of(bytes, size);
-    return command ? return_outcome(
-                         outcome,
-                         [&] { return open.group(GroupId{group}).propose(command.value()).get(); })
-                   : refused(command.error());
+    return command
+               ? return_outcome(outcome,
+                                [&] { return open.group(GroupId{group}).propose(*command).get(); })
+               : refused(command.error());
   });
 }
 
@@ -303,7 +303,7 @@ quorate_status quorate_node_propose_async(quorate_node node, uint64_t group, con
     if (!command) {
       return refused(command.error());
     }
-    open.group(GroupId{group}).propose(command.value(), [done, context](const Outcome& settled) {
+    open.group(GroupId{group}).propose(*command, [done, context](const Outcome& settled) {
       const AbiOutcome how = outcome_of_request(settled);
       const quorate_outcome outcome = outcome_in_c(settled);
       quorate_error failure;
@@ -327,9 +327,9 @@ quorate_status quorate_node_read(quorate_node node, uint64_t group, uint32_t kin
       auto promise = std::make_shared<std::promise<Outcome>>();
       auto future = promise->get_future();
       open.group(GroupId{group})
-          .read(how.value(), [promise = std::move(promise), query, context](
-                                 const Outcome& settled, const quorate::StateMachine* machine) {
-            promise->set_value(ask_machine(settled, machine, query, context));
+          .read(*how, [promise = std::move(promise), query, context](
+                          const Outcome& settled, const quorate::StateMachine* machine) {
+            promise->set_value(query_machine(settled, machine, query, context));
           });
       return future.get();
     });
@@ -340,9 +340,8 @@ quorate_status quorate_node_add(quorate_node node, uint64_t group, const quorate
                                 quorate_error* error) {
   return waiting_on_node(node, "quorate_node_add", error, [&](Node& open) {
     auto added = member_of("member", member);
-    return added
-               ? outcome_of_request(open.group(GroupId{group}).add(std::move(added.value())).get())
-               : refused(added.error());
+    return added ? outcome_of_request(open.group(GroupId{group}).add(std::move(*added)).get())
+                 : refused(added.error());
   });
 }
 
@@ -385,11 +384,11 @@ quorate_status quorate_node_status(quorate_node node, uint64_t group, quorate_gr
     if (status == nullptr) {
       return missing("status");
     }
-    const auto standing = open.group(GroupId{group}).status().get();
-    if (!standing) {
-      return outcome_of_error(standing.error());
+    const auto group_status = open.group(GroupId{group}).status().get();
+    if (!group_status) {
+      return outcome_of_error(group_status.error());
     }
-    *status = owned_status(standing.value()).release();
+    *status = owned_status(*group_status).release();
     return AbiOutcome{};
   });
 }

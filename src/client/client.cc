@@ -11,6 +11,7 @@
 #include <map>
 #include <optional>
 
+#include "base/assert.h"
 #include "env/mailbox.h"
 #include "env/posix/env.h"
 #include "env/posix/system.h"
@@ -25,8 +26,8 @@ namespace quorate::detail {
 namespace {
 
 // If a node answers nothing for this time, the client tries the next one, and doubles the time.
-constexpr Duration kFirstPatience = std::chrono::seconds{1};
-constexpr Duration kLongestPatience = std::chrono::seconds{8};
+constexpr Duration kFirstResponseTimeout = std::chrono::seconds{1};
+constexpr Duration kMaxResponseTimeout = std::chrono::seconds{8};
 constexpr Duration kPauseBetweenRounds = std::chrono::milliseconds{20};
 constexpr Duration kSearchBeforeForwarding = std::chrono::seconds{1};
 // The destructor waits this long for the group to close the session. Otherwise, the session
@@ -72,8 +73,9 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
   // Passes a call to the actor, or refuses it immediately. Thread-safe.
   void submit(RemoteCall call, const RequestOptions& options, Done&& done) {
     if (!usable_ || call.bytes.size() > kMaxCommandBytes) {
-      return done(refused(Refusal::kInvalid,
-                          usable_ ? "the command is too large" : usable_.error().message));
+      done(refused(Refusal::kInvalid,
+                   usable_ ? "the command is too large" : usable_.error().message));
+      return;
     }
     call.deadline = env_.now() + *Interrupter::deadline_of(
                                      {.deadline = options.deadline.value_or(settings_.deadline)});
@@ -98,14 +100,14 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
       if (!address) {
         return invalid("addresses: " + address.error().message);
       }
-      addresses_.push_back(address.value());
+      addresses_.push_back(*address);
     }
     const auto credentials = load_tls_files("tls", settings_.tls, kClientProtocol);
     if (!credentials || addresses_.empty()) {
       return credentials ? invalid("addresses: empty; name the client ports of the nodes")
                          : credentials.error();
     }
-    layer_ = tls::layer_of(credentials.value());
+    layer_ = tls::layer_of(*credentials);
     return {};
   }
 
@@ -118,7 +120,7 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
       end_late_calls(now);
     }
     if (unanswered_ > 0 && silent_at_ <= now) {
-      patience_ = std::min(2 * patience_, kLongestPatience);
+      response_timeout_ = std::min(2 * response_timeout_, kMaxResponseTimeout);
       use_next_node(describe(addresses_[current_]) + " does not answer");
     }
     if (!calls_.empty() && !frames_.is_open() && connect_at_ <= now) {
@@ -195,7 +197,8 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
       }
       const bool is_command = call.kind == ClientRequestKind::kCommand;
       if (is_command && !session_) {
-        return open_session(now);
+        open_session(now);
+        return;
       }
       if (call.closes_session) {
         call.numbered.bytes = session_->close_command();
@@ -217,7 +220,7 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
   }
 
   void send(std::uint64_t number, ClientRequestKind kind, std::string_view bytes, Instant now) {
-    silent_at_ = unanswered_++ == 0 ? now + patience_ : silent_at_;
+    silent_at_ = unanswered_++ == 0 ? now + response_timeout_ : silent_at_;
     if (kind == ClientRequestKind::kMembers) {
       // Waits for the answer until the call's deadline, instead of repeating the request at the
       // next node. A membership change can take long, and sessions do not deduplicate it.
@@ -232,12 +235,13 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
   void line_received(net::Frame frame) override {
     auto response = decode_client_message<ClientResponse>(frame, kClientResponseFrame);
     if (!response || unanswered_ == 0) {
-      return line_corrupt(response ? invalid("the node sent a response without a request")
-                                   : response.error());
+      line_corrupt(response ? invalid("the node sent a response without a request")
+                            : response.error());
+      return;
     }
     actor_->wake();
     --unanswered_;
-    silent_at_ = env_.now() + patience_;
+    silent_at_ = env_.now() + response_timeout_;
     positions_[response->node] = current_;
     Outcome& outcome = response->outcome;
     const auto call = calls_.find(response->number);
@@ -246,11 +250,12 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
     }
     const bool is_invalid = outcome.fate == Fate::kRefused && outcome.why == Refusal::kInvalid;
     if (!outcome.done() && !is_invalid) {
-      return use_next_node(describe(addresses_[current_]) + " answers " + describe(outcome),
-                           outcome.leader);
+      use_next_node(describe(addresses_[current_]) + " answers " + describe(outcome),
+                    outcome.leader);
+      return;
     }
     searching_since_ = kNever;
-    patience_ = std::max(patience_ * 7 / 8, kFirstPatience);
+    response_timeout_ = std::max(response_timeout_ * 7 / 8, kFirstResponseTimeout);
     last_error_.clear();
     if (response->number == kOpening) {
       on_session_opened(outcome);
@@ -262,11 +267,12 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
   void on_session_opened(const Outcome& outcome) {
     is_opening_ = false;
     if (!outcome.done()) {
-      return refuse_commands(outcome);
+      refuse_commands(outcome);
+      return;
     }
     auto opened = Session::from_result(outcome.result);
     if (opened) {
-      session_ = std::move(opened.value());
+      session_ = std::move(*opened);
     } else {
       use_next_node(opened.error().message);
     }
@@ -286,14 +292,17 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
   void on_result(Calls::iterator at, Outcome outcome) {
     RemoteCall& call = at->second;
     if (!outcome.done()) {  // another node may have accepted an earlier copy
-      return finish(at, call.may_have_effect ? unknown(outcome.detail) : std::move(outcome));
+      finish(at, call.may_have_effect ? unknown(outcome.detail) : std::move(outcome));
+      return;
     }
     if (call.kind != ClientRequestKind::kCommand || call.closes_session) {
-      return finish(at, std::move(outcome));
+      finish(at, std::move(outcome));
+      return;
     }
     auto result = session_->result(call.numbered.sequence, outcome.result);
     if (result) {
-      return finish(at, done_at(outcome.position, std::move(result.value())));
+      finish(at, done_at(outcome.position, std::move(*result)));
+      return;
     }
     if (result.error().code == ErrorCode::kNotFound) {
       has_session_ended_ = true;
@@ -307,6 +316,7 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
   // Drops the session that has ended, and prepares the commands for a new one. Only commands that
   // have certainly had no effect can be sent again. Requires: no request is unanswered.
   void replace_session() {
+    QUORATE_ASSERT(unanswered_ == 0);
     has_session_ended_ = false;
     for (auto each = calls_.begin(); each != calls_.end();) {
       const auto call = each++;
@@ -328,7 +338,7 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
     frames_.set_max_body(UINT32_MAX);
     may_forward_ = searching_since_ <= now - kSearchBeforeForwarding;
     unanswered_ = 1;  // the attempt to connect counts as a request, so that it can time out
-    silent_at_ = now + patience_;
+    silent_at_ = now + response_timeout_;
   }
   void line_opened() override {
     is_connected_ = true;
@@ -382,7 +392,7 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
   std::size_t current_ = 0;                  // the current node's position in addresses_
   std::map<NodeId, std::size_t> positions_;  // the same for each node that has answered
   std::uint64_t unanswered_ = 0;             // pending requests on the current connection
-  Duration patience_ = kFirstPatience;
+  Duration response_timeout_ = kFirstResponseTimeout;
   Instant silent_at_;                 // when the current node counts as failed
   Instant searching_since_ = kNever;  // the time of the first failure since the last result
   Instant connect_at_;
@@ -396,8 +406,11 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
 ClientBase::ClientBase(const std::vector<std::string>& addresses, const ClientSettings& settings)
     : connector_(new Connector(addresses, settings), [](Connector* connector) {
         const auto close = [connector] { delete connector; };
-        UserCallbackScope::is_active() ? env::start_thread("quorate-close", close).detach()
-                                       : close();
+        if (UserCallbackScope::is_active()) {
+          env::start_thread("quorate-close", close).detach();
+        } else {
+          close();
+        }
       }) {}
 
 void ClientBase::send(std::string request, ClientRequestKind kind, const RequestOptions& options,

@@ -1,11 +1,11 @@
 // The conformance suite for CoreTransport.
 #include <condition_variable>
-#include <mutex>
 #include <set>
 #include <stdexcept>
 #include <tuple>
 
 #include "conformance/conformance_helpers.h"
+#include "env/mutex.h"
 
 namespace quorate::conformance {
 namespace {
@@ -29,7 +29,7 @@ std::string text_of(const TestMessage& test_message) {
 class MessageChecker {
  public:
   void arrived(std::uint64_t to, std::uint64_t from, std::string_view message) {
-    const std::scoped_lock lock{mutex_};
+    const MutexLock lock{mutex_};
     const TestMessage test_message{from, to, message.size()};
     if (!sent_.contains(test_message)) {
       const bool sent_by_others = std::ranges::any_of(sent_, [&](const TestMessage& each) {
@@ -42,28 +42,29 @@ class MessageChecker {
       findings_.add("arrives-unchanged",
                     std::to_string(message.size()) + " bytes arrived with another content");
     }
-    here_.insert(test_message);
+    received_.insert(test_message);
     changed_.notify_all();
   }
   void will_send(const TestMessage& test_message) {
-    const std::scoped_lock lock{mutex_};
+    const MutexLock lock{mutex_};
     sent_.insert(test_message);
   }
-  bool wait_for(const TestMessage& test_message, std::chrono::milliseconds most) {
-    std::unique_lock lock{mutex_};
-    return changed_.wait_for(lock, most, [&] { return here_.contains(test_message); });
+  bool wait_for(const TestMessage& test_message, std::chrono::milliseconds timeout) {
+    MutexLock lock{mutex_};
+    return changed_.wait_for(
+        lock, timeout, [&]() QUORATE_REQUIRES(mutex_) { return received_.contains(test_message); });
   }
   std::vector<Failure> take_findings() {
-    const std::scoped_lock lock{mutex_};
+    const MutexLock lock{mutex_};
     return findings_.take();
   }
 
  private:
-  std::mutex mutex_;
-  Findings findings_;
-  std::condition_variable changed_;
-  std::set<TestMessage> sent_;
-  std::set<TestMessage> here_;
+  Mutex mutex_;
+  Findings findings_ QUORATE_GUARDED_BY(mutex_);
+  std::condition_variable_any changed_;
+  std::set<TestMessage> sent_ QUORATE_GUARDED_BY(mutex_);
+  std::set<TestMessage> received_ QUORATE_GUARDED_BY(mutex_);
 };
 
 // Sends a message until it arrives, because the transport may lose some copies. Returns false if no
@@ -83,7 +84,7 @@ bool sends_until_received(CoreTransport& transport, MessageChecker& checker,
   return false;
 }
 
-void check_ways(const TransportUnderTest& tested, Findings& findings) {
+void check_directions(const TransportUnderTest& tested, Findings& findings) {
   const std::vector<std::uint64_t> members{1, 2, 70'000};
   auto checker = std::make_shared<MessageChecker>();
   auto transport = tested.make(
@@ -122,7 +123,7 @@ std::vector<Failure> check_core_transport(const TransportUnderTest& tested) {
     findings.add("the-suite-itself", "it needs `make` and `max_message_bytes`");
     return findings.take();
   }
-  findings.run("the-suite-itself", [&] { check_ways(tested, findings); });
+  findings.run("the-suite-itself", [&] { check_directions(tested, findings); });
   return findings.take();
 }
 

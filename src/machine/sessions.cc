@@ -47,9 +47,9 @@ std::string Sessions::execute(std::string_view command, const Run& run) {
   if (!decoded) {
     return encode(session::SessionResult{session::SessionRefused{}});
   }
-  return state_->table.execute(
-      Index{state_->taken}, decoded.value(),
-      [&run](std::string_view payload) { return run_payload(run, payload); });
+  return state_->table.execute(Index{state_->taken}, *decoded, [&run](std::string_view payload) {
+    return run_payload(run, payload);
+  });
 }
 
 // Returns the number of commands, followed by the encoded table.
@@ -67,7 +67,7 @@ Result<void> Sessions::load(std::string_view saved) {
                  "sessions: cut short, or saved by a state machine without sessions: " +
                      (table ? std::string{"no number"} : table.error().message)};
   }
-  *state_ = {std::move(table.value()), *taken};
+  *state_ = {std::move(*table), *taken};
   return {};
 }
 

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/assert.h"
 #include "env/stream.h"
 #include "transport/frame.h"
 
@@ -45,13 +46,16 @@ class FrameStream final : private env::StreamEvents {
   [[nodiscard]] bool is_open() const { return stream_ != nullptr; }
 
   // Sends complete frames. Requires: is_open().
-  void send(std::span<const Bytes> frames) { stream_->send(frames); }
+  void send(std::span<const Bytes> frames) {
+    QUORATE_ASSERT(is_open());
+    stream_->send(frames);
+  }
   void send_frame(FrameType type, bool skippable, std::string_view body);
   [[nodiscard]] std::size_t unsent() const { return stream_->unsent(); }
   [[nodiscard]] std::size_t reserved() const { return reader_.reserved(); }
   [[nodiscard]] std::string peer() const { return stream_->peer(); }
   // Returns whether any bytes have arrived since the last call.
-  [[nodiscard]] bool came() { return std::exchange(came_, false); }
+  [[nodiscard]] bool has_received() { return std::exchange(has_received_, false); }
   // Sets the maximum size of a body, beginning with the next frame. The default is kMaxGreeting.
   void set_max_body(std::size_t bytes) { reader_.set_max_body(bytes); }
 
@@ -66,7 +70,7 @@ class FrameStream final : private env::StreamEvents {
   FrameReader reader_{kMaxGreeting};
   // Changes with begin() and close(), so that received() notices when a handler has called them.
   std::uint64_t begun_ = 0;
-  bool came_ = false;
+  bool has_received_ = false;
 };
 
 }  // namespace quorate::net

@@ -27,9 +27,11 @@ bool StreamEnd::is_reached() const { return !drops_data_ && network_.open(*other
 void StreamEnd::on_event(std::uint32_t what) {
   switch (static_cast<What>(what)) {
     case kConnect:
-      return try_to_connect();
+      try_to_connect();
+      return;
     case kRefused:
-      return fail({ErrorCode::kIo, "cannot connect to " + peer_ + ": Connection refused"});
+      fail({ErrorCode::kIo, "cannot connect to " + peer_ + ": Connection refused"});
+      return;
     case kOpened:
       if (state_ == State::kConnecting) {
         state_ = State::kOpen;
@@ -38,13 +40,17 @@ void StreamEnd::on_event(std::uint32_t what) {
       }
       return;
     case kAccept:
-      return accepted();
+      accepted();
+      return;
     case kArrive:
-      return arrive();
+      arrive();
+      return;
     case kCredit:
-      return take_credit();
+      take_credit();
+      return;
     case kReset:
-      return fail_by_reset();
+      fail_by_reset();
+      return;
   }
 }
 
@@ -63,11 +69,13 @@ void StreamEnd::try_to_connect() {
     return;
   }
   if (other_ == nullptr) {
-    return fail({ErrorCode::kIo, "cannot connect to " + peer_ + ": unknown host name"});
+    fail({ErrorCode::kIo, "cannot connect to " + peer_ + ": unknown host name"});
+    return;
   }
   if (!reaches() || !is_reached() || !other_->powered()) {
     if (++attempts_ > kMaxAttempts) {
-      return fail({ErrorCode::kIo, "cannot connect to " + peer_ + ": Connection timed out"});
+      fail({ErrorCode::kIo, "cannot connect to " + peer_ + ": Connection timed out"});
+      return;
     }
     event_queue().schedule(event_queue().now() + kConnectAgain * (1U << (attempts_ - 1)),
                            shared_from_this(), kConnect);
@@ -233,7 +241,7 @@ void StreamEnd::take_credit() {
   }
 }
 
-void StreamEnd::ask_for_credit() {
+void StreamEnd::request_credit() {
   if (unsent_ > 0 && state_ == State::kOpen && !credit_scheduled_ && is_reached()) {
     credit_scheduled_ = true;
     event_queue().schedule(network_.arrival(*other_, machine(), 0), shared_from_this(), kCredit);
@@ -241,13 +249,13 @@ void StreamEnd::ask_for_credit() {
 }
 
 // Takes a random number of bytes from the queue, because TCP can divide data anywhere.
-StreamEnd::Piece StreamEnd::cut_piece(std::size_t most) {
+StreamEnd::Piece StreamEnd::cut_piece(std::size_t max_bytes) {
   Random& random = network_.random();
   const std::uint64_t kind = random.below(16);
   const std::size_t drawn = kind == 0   ? random.between(1, 32)
                             : kind <= 2 ? random.between(1, 1500)
                                         : kLargestPiece;
-  const std::size_t size = std::min({most, unsent_, drawn});
+  const std::size_t size = std::min({max_bytes, unsent_, drawn});
   Piece piece;
   piece.bytes.reserve(size);
   while (piece.bytes.size() < size) {
@@ -366,7 +374,7 @@ void StreamEnd::deliver_received() {
     received_.pop_front();
     consumed_ += bytes.size();
     if (const auto far = far_.lock()) {
-      far->ask_for_credit();
+      far->request_credit();
     }
     events_->received(bytes);
   }

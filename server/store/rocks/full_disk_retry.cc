@@ -13,7 +13,7 @@ constexpr std::chrono::milliseconds kPause{10};
 // again. So the destructor reports that the disk is no longer full. It reports nothing if the
 // process is ending, because the disk may still be full.
 FullDiskRetry::~FullDiskRetry() {
-  if (!ending_.stop_requested()) {
+  if (!stop_token_.stop_requested()) {
     set_full(false);
   }
 }
@@ -31,23 +31,25 @@ rocksdb::Status FullDiskRetry::run(const std::function<rocksdb::Status()>& act) 
 }
 
 int FullDiskRetry::recoveries() {
-  const std::lock_guard hold{mutex_};
+  const MutexLock lock{mutex_};
   return recoveries_;
 }
 
 bool FullDiskRetry::pause() {
-  std::unique_lock hold{mutex_};
-  changed_.wait_for(hold, ending_, kPause, [] { return false; });
-  return !ending_.stop_requested();
+  MutexLock lock{mutex_};
+  changed_.wait_for(lock, stop_token_, kPause, [] { return false; });
+  return !stop_token_.stop_requested();
 }
 
 // Waits until the disk is no longer full. Returns true if the caller should repeat its write,
 // because the disk was full meanwhile. `before` is the result of recoveries() before the first
 // attempt.
 bool FullDiskRetry::wait(int before) {
-  std::unique_lock hold{mutex_};
+  MutexLock lock{mutex_};
   const bool was_full = is_full_ || recoveries_ > before;
-  return changed_.wait(hold, ending_, [this] { return !is_full_; }) && was_full;
+  return changed_.wait(lock, stop_token_, [this]() QUORATE_REQUIRES(mutex_) {
+    return !is_full_;
+  }) && was_full;
 }
 
 // Ignores compactions that do not fit on the disk: RocksDB postpones them and accepts writes.
@@ -64,7 +66,7 @@ void FullDiskRetry::OnErrorRecoveryCompleted(rocksdb::Status /*error*/) { set_fu
 void FullDiskRetry::set_full(bool full) {
   bool changes = false;
   {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     changes = is_full_ != full;
     recoveries_ += is_full_ && !full ? 1 : 0;
     is_full_ = full;

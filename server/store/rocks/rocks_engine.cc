@@ -5,7 +5,6 @@
 #include <deque>
 #include <filesystem>
 #include <fstream>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -14,7 +13,11 @@
 #include <utility>
 #include <vector>
 
+#include <fmt/format.h>
+
+#include "base/result.h"
 #include "base/text.h"
+#include "env/mutex.h"
 #include "env/posix/files.h"
 
 namespace quorate::kv {
@@ -39,8 +42,10 @@ class PieceQueue {
  public:
   // Returns false if the queue has ended.
   bool put(PairBatch piece) {
-    std::unique_lock hold{mutex_};
-    changed_.wait(hold, [this] { return ended_ || pieces_.size() < kMostPieces; });
+    MutexLock lock{mutex_};
+    while (!ended_ && pieces_.size() >= kMostPieces) {
+      lock.wait(changed_);
+    }
     if (ended_) {
       return false;
     }
@@ -50,8 +55,10 @@ class PieceQueue {
   }
   // Returns the next piece, or nullopt if the queue is empty and has ended.
   std::optional<PairBatch> take() {
-    std::unique_lock hold{mutex_};
-    changed_.wait(hold, [this] { return ended_ || !pieces_.empty(); });
+    MutexLock lock{mutex_};
+    while (!ended_ && pieces_.empty()) {
+      lock.wait(changed_);
+    }
     if (pieces_.empty()) {
       return std::nullopt;
     }
@@ -61,16 +68,16 @@ class PieceQueue {
     return piece;
   }
   void end() {
-    const std::lock_guard hold{mutex_};
+    const MutexLock lock{mutex_};
     ended_ = true;
     changed_.notify_all();
   }
 
  private:
-  std::mutex mutex_;
+  Mutex mutex_;
   std::condition_variable changed_;
-  std::deque<PairBatch> pieces_;
-  bool ended_ = false;
+  std::deque<PairBatch> pieces_ QUORATE_GUARDED_BY(mutex_);
+  bool ended_ QUORATE_GUARDED_BY(mutex_) = false;
 };
 
 Result<void> fill(PieceQueue& queue, const std::function<Result<void>(EngineReader::Visit)>& scan) {
@@ -139,14 +146,13 @@ std::optional<std::uint64_t> number_behind(std::string_view prefix, std::string_
 }
 
 Error io_error(const std::string& path, const std::error_code& error) {
-  return {ErrorCode::kIo, path + ": " + error.message()};
+  return {ErrorCode::kIo, fmt::format("{}: {}", path, error.message())};
 }
 
 // Makes a state the current one: writes its name into the file `live`, atomically and durably.
 Result<void> write_live_file(const std::string& folder, std::uint64_t number) {
   env::PosixFiles files;
-  return env::replace(files, env::join(folder, kLive),
-                      std::string{kState} + std::to_string(number) + "\n");
+  return env::replace(files, env::join(folder, kLive), fmt::format("{}{}\n", kState, number));
 }
 
 // Makes all files of the folder and their names durable.
@@ -156,7 +162,7 @@ Result<void> sync_all(const std::string& folder) {
   if (!entries) {
     return entries.error();
   }
-  for (const env::DirectoryEntry& entry : entries.value()) {
+  for (const env::DirectoryEntry& entry : *entries) {
     if (entry.directory) {
       continue;
     }
@@ -187,25 +193,23 @@ Result<void> check_free_space(const std::string& from, const std::string& to) {
   }
   return bytes <= room
              ? Result<void>{}
-             : Error{ErrorCode::kExhausted,
-                     to + ": a copy of the store needs " + std::to_string(bytes) +
-                         " bytes, but the disk has only " + std::to_string(room) + " bytes free"};
+             : Error{ErrorCode::kExhausted, fmt::format("{}: a copy of the store needs {} bytes, "
+                                                        "but the disk has only {} bytes free",
+                                                        to, bytes, room)};
 }
 
 Result<void> move_files(const std::string& from, const std::string& to,
-                        const std::stop_token& ending) {
+                        const std::stop_token& stop_token) {
   std::error_code error;
   bool copies = false;
   for (fs::directory_iterator at{from, error}, end; !error && at != end; at.increment(error)) {
-    if (ending.stop_requested()) {
-      return Error{ErrorCode::kIo, to + ": the process is ending"};
+    if (stop_token.stop_requested()) {
+      return Error{ErrorCode::kIo, fmt::format("{}: the process is ending", to)};
     }
     const fs::path target = fs::path{to} / at->path().filename();
     fs::rename(at->path(), target, error);
     if (error == std::errc::cross_device_link) {
-      if (auto found = copies ? Result<void>{} : check_free_space(from, to); !found) {
-        return found;
-      }
+      QUORATE_RETURN_IF_ERROR(copies ? Result<void>{} : check_free_space(from, to));
       copies = true;
       error.clear();
       fs::copy_file(at->path(), target, error);
@@ -249,17 +253,13 @@ Result<void> RocksEngine::open() {
   if (error) {
     return io_error(folder_, error);
   }
-  if (auto found = find_live(); !found) {
-    return found;
-  }
-  if (auto removed = remove_obsolete_files(); !removed) {
-    return removed;
-  }
-  auto opened = Database::open(path_of(kState, live_), tuning_, false, ending_);
+  QUORATE_RETURN_IF_ERROR(find_live());
+  QUORATE_RETURN_IF_ERROR(remove_obsolete_files());
+  auto opened = Database::open(path_of(kState, live_), tuning_, false, stop_token_);
   if (!opened) {
     return opened.error();
   }
-  database_ = std::move(opened.value());
+  database_ = std::move(*opened);
   return {};
 }
 
@@ -272,8 +272,8 @@ Result<void> RocksEngine::find_live() {
   const bool has_file = file && std::getline(file, name);
   const auto number = number_behind(kState, name);
   if (has_file && !number) {
-    return corrupt(folder_ + "/" + kLive + " contains no valid name of a state: '" + name + "'" +
-                   how_to_rebuild(folder_));
+    return corrupt(fmt::format("{}/{} contains no valid name of a state: '{}'{}", folder_, kLive,
+                               name, how_to_rebuild(folder_)));
   }
   live_ = number.value_or(1);
   std::error_code error;
@@ -282,8 +282,9 @@ Result<void> RocksEngine::find_live() {
   }
   for (fs::directory_iterator at{folder_, error}, end; !error && at != end; at.increment(error)) {
     if (const std::string found = at->path().filename(); number_behind(kState, found)) {
-      return corrupt(folder_ + " contains " + found + ", but " + folder_ + "/" + kLive +
-                     (has_file ? " names " + name : " is missing") + how_to_rebuild(folder_));
+      return corrupt(fmt::format("{} contains {}, but {}/{}{}{}", folder_, found, folder_, kLive,
+                                 has_file ? fmt::format(" names {}", name) : " is missing",
+                                 how_to_rebuild(folder_)));
     }
   }
   return error ? Result<void>{io_error(folder_, error)} : write_live_file(folder_, live_);
@@ -344,16 +345,17 @@ StorageEngine::Shrink RocksEngine::shrink() {
 // snapshot, which were already verified. Then it moves the files to `folder`, or copies them if
 // that is on another file system. Writes continue in the meantime.
 Result<std::function<Result<void>()>> RocksEngine::checkpoint(const std::string& folder) {
-  const std::string beside = path_of(kCopy, ++copies_);
-  QUORATE_RETURN_IF_ERROR(database_->checkpoint(beside));
-  return std::function<Result<void>()>{[=, state = path_of(kState, live_), ending = ending_] {
-    const fs::path known = fs::path{folder}.parent_path() / "before" / "files";
-    auto done = Database::verify_checkpoint(beside, known.string(), state, ending);
-    done = done ? move_files(beside, folder, ending) : done;
-    std::error_code ignored;
-    fs::remove_all(beside, ignored);
-    return done;
-  }};
+  const std::string copy_path = path_of(kCopy, ++copies_);
+  QUORATE_RETURN_IF_ERROR(database_->checkpoint(copy_path));
+  return std::function<Result<void>()>{
+      [=, state = path_of(kState, live_), stop_token = stop_token_] {
+        const fs::path known = fs::path{folder}.parent_path() / "before" / "files";
+        auto done = Database::verify_checkpoint(copy_path, known.string(), state, stop_token);
+        done = done ? move_files(copy_path, folder, stop_token) : done;
+        std::error_code ignored;
+        fs::remove_all(copy_path, ignored);
+        return done;
+      }};
 }
 
 Result<void> RocksEngine::install(const std::string& folder, const EngineBatch& amend) {
@@ -369,15 +371,13 @@ Result<void> RocksEngine::install(const std::string& folder, const EngineBatch& 
   if (error) {
     return io_error(staged, error);
   }
-  if (auto named = write_live_file(folder_, next); !named) {
-    return named;
-  }
-  auto opened = Database::open(path_of(kState, next), tuning_, false, ending_);
+  QUORATE_RETURN_IF_ERROR(write_live_file(folder_, next));
+  auto opened = Database::open(path_of(kState, next), tuning_, false, stop_token_);
   if (!opened) {
     return opened.error();
   }
   database_->delete_on_close();
-  database_ = std::move(opened.value());
+  database_ = std::move(*opened);
   live_ = next;
   return {};
 }
@@ -406,18 +406,18 @@ Result<void> RocksEngine::stage(const std::string& from, const std::string& stag
   if (error) {
     return io_error(staged, error);
   }
-  auto opened = Database::open(staged, tuning_, true, ending_);
+  auto opened = Database::open(staged, tuning_, true, stop_token_);
   if (!opened) {
     return opened.error();
   }
   auto amended = opened.value()->write(amend);
   amended = amended ? opened.value()->flush() : amended;
-  opened.value().reset();
+  opened->reset();
   return amended ? sync_all(staged) : amended;
 }
 
 std::string RocksEngine::path_of(std::string_view kind, std::uint64_t number) const {
-  return folder_ + "/" + std::string{kind} + std::to_string(number);
+  return fmt::format("{}/{}{}", folder_, kind, number);
 }
 
 }  // namespace quorate::kv

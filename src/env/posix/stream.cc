@@ -88,10 +88,11 @@ void Connection::look_up(const Address& to) {
   auto lookup = DnsLookup::start(to);
   if (!lookup) {
     failure_ = lookup.error();
-    return end_turn_later();
+    end_turn_later();
+    return;
   }
   state_ = SocketState::kLookingUp;
-  lookup_ = std::move(lookup.value());
+  lookup_ = std::move(*lookup);
   reactor_.watch(lookup_->descriptor(), EPOLLIN, *this);
 }
 
@@ -100,7 +101,8 @@ void Connection::looked_up() {
   const auto lookup = std::exchange(lookup_, nullptr);
   state_ = SocketState::kConnecting;
   if (!lookup->answer()) {
-    return fail(lookup->answer().error());
+    fail(lookup->answer().error());
+    return;
   }
   try_each(lookup->answer().value());
 }
@@ -123,11 +125,13 @@ void Connection::connect_next() {
     number = errno;
   }
   if (number == 0) {
-    return watch_for();
+    watch_for();
+    return;
   }
   candidates_.pop_back();
   if (!candidates_.empty()) {
-    return connect_next();
+    connect_next();
+    return;
   }
   failure_ = unreachable(peer_, number);
   end_turn_later();
@@ -149,11 +153,13 @@ void Connection::connected() {
     if (!queue_.empty()) {
       end_turn_later();
     }
-    return events_->opened();
+    events_->opened();
+    return;
   }
   candidates_.pop_back();
   if (!candidates_.empty()) {
-    return connect_next();
+    connect_next();
+    return;
   }
   fail(unreachable(peer_, number));
 }
@@ -163,16 +169,18 @@ void Connection::connected() {
 void Connection::ready(std::uint32_t what) {
   switch (state_) {
     case SocketState::kLookingUp:
-      return looked_up();
+      looked_up();
+      return;
     case SocketState::kConnecting:
-      return connected();
+      connected();
+      return;
     case SocketState::kClosed:
       return;
     case SocketState::kOpen:
       break;
   }
   const bool over = (what & (EPOLLERR | EPOLLHUP)) != 0;
-  if (want_ && (over || (what & EPOLLIN) != 0)) {
+  if (wants_input_ && (over || (what & EPOLLIN) != 0)) {
     receive();
   } else if (over) {
     fail(lost(peer_, pending_error(socket_.number())));
@@ -221,7 +229,8 @@ void Connection::turn_ended() {
     return;
   }
   if (failure_) {
-    return fail(*std::exchange(failure_, std::nullopt));
+    fail(*std::exchange(failure_, std::nullopt));
+    return;
   }
   if (state_ == SocketState::kOpen && full_) {
     watch_for();
@@ -246,12 +255,12 @@ void Connection::flush() {
 void Connection::write_some() {
   std::array<iovec, kMostPieces> vectors;  // NOLINT(cppcoreguidelines-pro-type-member-init)
   const std::size_t count = std::min(queue_.size(), kMostPieces);
-  std::size_t asked = 0;
+  std::size_t requested = 0;
   for (std::size_t i = 0; i < count; ++i) {
     const std::string_view text = queue_[i].text();
     const std::size_t skip = i == 0 ? sent_of_first_ : 0;
     vectors[i] = {const_cast<char*>(text.data()) + skip, text.size() - skip};
-    asked += text.size() - skip;
+    requested += text.size() - skip;
   }
   msghdr message{};
   message.msg_iov = vectors.data();
@@ -266,7 +275,7 @@ void Connection::write_some() {
     return;
   }
   sent(static_cast<std::size_t>(taken));
-  full_ = static_cast<std::size_t>(taken) < asked;
+  full_ = static_cast<std::size_t>(taken) < requested;
 }
 
 void Connection::sent(std::size_t bytes) {
@@ -286,14 +295,14 @@ void Connection::sending_failed(int number) {
   queue_.clear();
   unsent_ = sent_of_first_ = 0;
   ::shutdown(socket_.number(), SHUT_RDWR);
-  if (!want_) {
+  if (!wants_input_) {
     failure_ = lost(peer_, number);
     end_turn_later();
   }
 }
 
 void Connection::want(bool more) {
-  want_ = more;
+  wants_input_ = more;
   if (state_ == SocketState::kOpen) {
     watch_for();
   }
@@ -303,7 +312,7 @@ void Connection::want(bool more) {
 void Connection::watch_for() {
   std::uint32_t what = EPOLLOUT;
   if (state_ == SocketState::kOpen) {
-    what = (want_ ? EPOLLIN : 0U) | (full_ ? EPOLLOUT : 0U);
+    what = (wants_input_ ? EPOLLIN : 0U) | (full_ ? EPOLLOUT : 0U);
     what |= EPOLLERR;  // epoll always reports this event; with it, `watched_` is never 0
   }
   if (watched_ == 0) {

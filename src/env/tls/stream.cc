@@ -218,7 +218,11 @@ struct TlsStream::Session {
     SSL_set_app_data(ssl.get(), this);
     SSL_set_verify(ssl.get(), SSL_get_verify_mode(ssl.get()), check_certificate);
     SSL_set_msg_callback(ssl.get(), count_message);
-    is_client ? SSL_set_connect_state(ssl.get()) : SSL_set_accept_state(ssl.get());
+    if (is_client) {
+      SSL_set_connect_state(ssl.get());
+    } else {
+      SSL_set_accept_state(ssl.get());
+    }
   }
 
   // Checks whether these credentials accept the certificate of the other side.
@@ -349,8 +353,8 @@ std::string TlsStream::user() const {
 }
 
 void TlsStream::want(bool more) {
-  wants_ = more;
-  if (!is_shaking_) {
+  wants_input_ = more;
+  if (!is_in_handshake_step_) {
     below_->want(more);
   }
 }
@@ -396,7 +400,8 @@ struct TlsStream::HandshakeStep {
 void TlsStream::begin_session() {
   session_ = std::make_shared<Session>(port_->credentials_, is_client());
   if (!is_client()) {
-    return port_->add_handshake(*this);
+    port_->add_handshake(*this);
+    return;
   }
   SSL* const ssl = session_->ssl.get();
   X509_VERIFY_PARAM* const expected = SSL_get0_param(ssl);
@@ -411,11 +416,11 @@ void TlsStream::begin_session() {
 
 // Passes the received bytes to OpenSSL. This takes about a millisecond, so it runs on another
 // thread if the port has one for it. Meanwhile, the stream reads nothing.
-void TlsStream::shake_hands() {
+void TlsStream::continue_handshake() {
   if (session_ == nullptr) {
     begin_session();
   }
-  is_shaking_ = true;
+  is_in_handshake_step_ = true;
   const auto step = std::make_shared<HandshakeStep>();
   auto work = [session = session_, input = std::exchange(input_, {}), step,
                client = is_client() ? std::string{} : peer()] {
@@ -423,7 +428,8 @@ void TlsStream::shake_hands() {
   };
   if (!port_->options_.offload) {
     work();
-    return on_step(*step);
+    on_step(*step);
+    return;
   }
   below_->want(false);
   port_->offload(peer(),
@@ -431,11 +437,11 @@ void TlsStream::shake_hands() {
 }
 
 void TlsStream::on_step(const HandshakeStep& step) {
-  is_shaking_ = false;
+  is_in_handshake_step_ = false;
   if (state_ != TlsState::kHandshake) {
     return;  // the connection was closed during this step
   }
-  below_->want(wants_);
+  below_->want(wants_input_);
   flush();
   input_.insert(0, step.rest);
   if (!step.error.empty()) {
@@ -443,7 +449,7 @@ void TlsStream::on_step(const HandshakeStep& step) {
   } else if (step.done) {
     on_established();
   } else if (!input_.empty()) {
-    shake_hands();
+    continue_handshake();
   }
 }
 
@@ -451,7 +457,8 @@ void TlsStream::on_established() {
   // The credentials may have been replaced since the handshake began, and the handshake of a
   // resumed session checks no certificate.
   if (const auto allowed = session_->check(*port_->credentials_); !allowed) {
-    return reject(allowed.error().message);
+    reject(allowed.error().message);
+    return;
   }
   state_ = TlsState::kOpen;
   port_->remove_handshake(*this);
@@ -478,7 +485,8 @@ void TlsStream::use_plain_text() {
 
 void TlsStream::reject(const std::string& why) {
   if (is_client() && below_->unsent() == 0) {
-    return fail("the TLS connection to " + peer() + " failed: " + why);
+    fail("the TLS connection to " + peer() + " failed: " + why);
+    return;
   }
   if (is_client()) {
     // The connection stays open until drained(), so that the server receives OpenSSL's alert.
@@ -487,7 +495,7 @@ void TlsStream::reject(const std::string& why) {
     return;
   }
   port_->report_rejection(peer(), why);
-  if (!speaks_tls_) {
+  if (!peer_uses_tls_) {
     const Bytes answer = Bytes::copy_of(kAnswerWithoutTls);
     below_->send({&answer, 1});
   } else if (SSL_is_init_finished(session_->ssl.get()) != 0) {  // otherwise OpenSSL sends an alert
@@ -561,27 +569,30 @@ void TlsStream::drained() {
 
 void TlsStream::received(std::string_view bytes) {
   if (state_ == TlsState::kOpen) {
-    return read(bytes);
+    read(bytes);
+    return;
   }
   if (state_ == TlsState::kPlainText) {
-    return events_->received(bytes);
+    events_->received(bytes);
+    return;
   }
   if (state_ != TlsState::kHandshake) {
     return;
   }
   input_ += bytes;
-  speaks_tls_ = session_ != nullptr ? speaks_tls_ : input_.front() == kHandshakeRecord;
+  peer_uses_tls_ = session_ != nullptr ? peer_uses_tls_ : input_.front() == kHandshakeRecord;
   if (session_ == nullptr && permits_plain_text_) {
     const auto uses_tls = begins_with_tls(input_);
     if (!uses_tls) {
       return;
     }
     if (!*uses_tls) {
-      return use_plain_text();
+      use_plain_text();
+      return;
     }
   }
-  if (!is_shaking_) {
-    shake_hands();
+  if (!is_in_handshake_step_) {
+    continue_handshake();
   }
 }
 

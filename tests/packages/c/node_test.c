@@ -14,26 +14,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "check.h"
+
 enum { kMembers = 3, kPath = 256, kText = 64 };
-
-static atomic_int failures;
-static _Thread_local quorate_error error;  // of this thread's last call
-
-#define CHECK(condition)                                                                           \
-  do {                                                                                             \
-    if (!(condition)) {                                                                            \
-      ++failures;                                                                                  \
-      fprintf(stderr, "%s:%d: %s does not hold; last error: %s\n", __FILE__, __LINE__, #condition, \
-              error.message);                                                                      \
-    }                                                                                              \
-  } while (0)
-
-// Checks the status of a call, and that the error message contains a text.
-#define CHECK_REFUSED(call, expected, text)       \
-  do {                                            \
-    CHECK((call) == (expected));                  \
-    CHECK(strstr(error.message, (text)) != NULL); \
-  } while (0)
 
 // ---- A state machine: a sum, with counters of the calls
 
@@ -94,7 +77,8 @@ static int apply_tally(void* machine, const quorate_command* commands, size_t co
 }
 
 static int begin_snapshot(void* machine, const char* folder, void** begun, quorate_sink sink) {
-  (void)folder, (void)sink;
+  (void)folder;
+  (void)sink;
   int64_t* copy = malloc(sizeof *copy);
   if (copy == NULL) {
     return 1;
@@ -106,7 +90,8 @@ static int begin_snapshot(void* machine, const char* folder, void** begun, quora
 }
 
 static int finish_snapshot(void* machine, void* begun, const char* folder, quorate_sink sink) {
-  (void)machine, (void)sink;
+  (void)machine;
+  (void)sink;
   int failed = 0;
   if (folder != NULL) {
     char path[kPath];
@@ -151,7 +136,7 @@ static quorate_machine tally_machine(void) {
   return machine;
 }
 
-static int ask_total(void* machine, void* context, quorate_sink answer) {
+static int query_total(void* machine, void* context, quorate_sink answer) {
   CHECK(context == &kept_sink);
   char text[kText];
   const int size = snprintf(text, sizeof text, "%" PRId64, ((tally*)machine)->total);
@@ -161,7 +146,8 @@ static int ask_total(void* machine, void* context, quorate_sink answer) {
 }
 
 static int fail_to_answer(void* machine, void* context, quorate_sink answer) {
-  (void)machine, (void)context;
+  (void)machine;
+  (void)context;
   quorate_set_error(answer, "not today");
   return 2;
 }
@@ -285,8 +271,8 @@ static void check_total(quorate_node node, const char* expected) {
   quorate_outcome* outcome = NULL;
   quorate_status status = QUORATE_NO_EFFECT;
   while (has_no_effect(status)) {
-    status = quorate_node_read(node, 1, QUORATE_READ_LINEARIZABLE, ask_total, &kept_sink, &outcome,
-                               &error);
+    status = quorate_node_read(node, 1, QUORATE_READ_LINEARIZABLE, query_total, &kept_sink,
+                               &outcome, &error);
   }
   CHECK(status == QUORATE_OK);
   CHECK(strcmp(copy_and_free(outcome).result, expected) == 0);
@@ -375,11 +361,11 @@ static void test_a_follower_says_who_leads(void) {
   for (size_t i = 0; i < kMembers; ++i) {
     open_node(&c, i, QUORATE_START_NEW);
   }
-  for (int told = 0; !told; sched_yield()) {
+  for (int notified = 0; !notified; sched_yield()) {
     const size_t leader = propose(&c, "1", NULL);
     const size_t follower = (leader + 1) % kMembers;
     const quorate_status status = quorate_node_propose(c.nodes[follower], 1, "1", 1, NULL, &error);
-    told = status == QUORATE_NOT_LEADER && error.leader == leader + 1;
+    notified = status == QUORATE_NOT_LEADER && error.leader == leader + 1;
   }
   CHECK(strstr(error.message, "leads") != NULL);
   close_nodes(&c);
@@ -489,10 +475,10 @@ static void* use_shared_node(void* argument) {
     CHECK(proposed == QUORATE_OK || proposed == QUORATE_BAD_HANDLE || proposed == QUORATE_UNKNOWN ||
           has_no_effect(proposed));
     quorate_group_status* status = NULL;
-    const quorate_status told = quorate_node_status(w->shared, 1, &status, &error);
+    const quorate_status notified = quorate_node_status(w->shared, 1, &status, &error);
     quorate_group_status_free(status);
-    if (told != QUORATE_OK) {
-      CHECK(told == QUORATE_BAD_HANDLE || told == QUORATE_NOT_FOUND);
+    if (notified != QUORATE_OK) {
+      CHECK(notified == QUORATE_BAD_HANDLE || notified == QUORATE_NOT_FOUND);
       return NULL;
     }
   }
@@ -628,10 +614,9 @@ static void test_wrong_options(void) {
   BROKEN(config.forward = 2, QUORATE_INVALID, "config.forward: 2");
   BROKEN(config.reserved = 7, QUORATE_INVALID, "config.reserved: 7");
   BROKEN(config.heartbeat_ms = UINT64_MAX, QUORATE_INVALID, "config.heartbeat_ms");
-  BROKEN((config.lease_reads = 1, config.quiesce_after_ms = 1000), QUORATE_INVALID, "lease_reads");
-  BROKEN((config.tls_certificate = "n.pem", config.tls_key = "n.key",
-          config.tls_trusted_ca = "no-ca.pem"),
-         QUORATE_INVALID, "no-ca.pem");
+  BROKEN(config.lease_reads = 1; config.quiesce_after_ms = 1000, QUORATE_INVALID, "lease_reads");
+  BROKEN(config.tls_certificate = "n.pem"; config.tls_key = "n.key";
+         config.tls_trusted_ca = "no-ca.pem", QUORATE_INVALID, "no-ca.pem");
   struct stat there;
   CHECK(stat(c.directories[0], &there) != 0);  // the failed calls have not created the directory
 }
@@ -642,7 +627,8 @@ static void* put_elsewhere(void* sink) {
 }
 
 static int use_sinks_wrongly(void* machine, void* context, quorate_sink answer) {
-  (void)machine, (void)context;
+  (void)machine;
+  (void)context;
   CHECK(quorate_put(answer, NULL, 1) == QUORATE_INVALID);
   CHECK(quorate_put(answer, "1", SIZE_MAX) == QUORATE_INVALID);
   CHECK(quorate_put((quorate_sink){0}, "1", 1) == QUORATE_BAD_HANDLE);
@@ -673,7 +659,7 @@ static void test_calls_at_the_wrong_time(void) {
   CHECK(quorate_node_propose(node, 1, NULL, 0, NULL, &error) == QUORATE_OK);
   CHECK_REFUSED(quorate_node_propose_async(node, 1, "1", 1, NULL, NULL, &error), QUORATE_INVALID,
                 "done");
-  CHECK_REFUSED(quorate_node_read(node, 1, 9, ask_total, NULL, NULL, &error), QUORATE_INVALID,
+  CHECK_REFUSED(quorate_node_read(node, 1, 9, query_total, NULL, NULL, &error), QUORATE_INVALID,
                 "kind");
   CHECK_REFUSED(quorate_node_read(node, 1, 1, NULL, NULL, NULL, &error), QUORATE_INVALID, "query");
   CHECK(quorate_node_read(node, 1, 3, use_sinks_wrongly, NULL, &outcome, &error) == QUORATE_OK);
@@ -696,7 +682,7 @@ static void test_calls_at_the_wrong_time(void) {
   CHECK(quorate_node_close(node, &error) == QUORATE_OK);
   CHECK_REFUSED(quorate_node_close(node, &error), QUORATE_BAD_HANDLE, "closed");
   CHECK_REFUSED(quorate_node_propose(node, 1, "1", 1, NULL, &error), QUORATE_BAD_HANDLE, "closed");
-  CHECK_REFUSED(quorate_node_read(node, 1, 1, ask_total, NULL, NULL, &error), QUORATE_BAD_HANDLE,
+  CHECK_REFUSED(quorate_node_read(node, 1, 1, query_total, NULL, NULL, &error), QUORATE_BAD_HANDLE,
                 "closed");
   CHECK(quorate_node_status(node, 1, &status, &error) == QUORATE_BAD_HANDLE);
 }
@@ -706,7 +692,10 @@ static void test_calls_at_the_wrong_time(void) {
 static int apply_by_the_clock(void* machine, const quorate_command* commands, size_t count,
                               const void* position, size_t position_size, quorate_sink results) {
   static int clock;
-  (void)machine, (void)commands, (void)position, (void)position_size;
+  (void)machine;
+  (void)commands;
+  (void)position;
+  (void)position_size;
   for (size_t i = 0; i < count; ++i) {
     char text[kText];
     const int size = snprintf(text, sizeof text, "%d", ++clock);
