@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { kText = 32, kLine = 256, kPath = 4096, kMostMembers = 9 };
+enum { kText = 32, kLine = 256, kPath = 4096, kMaxMembers = 9 };
 
 /* ---- The state machine: a sum in memory. A snapshot of it is one file. */
 
@@ -137,11 +137,11 @@ static void answer(quorate_node node, char* line) {
 }
 
 int main(int count, char** words) {
-  quorate_member members[kMostMembers];
+  quorate_member members[kMaxMembers];
   quorate_node_config config;
   quorate_node node;
   quorate_error error;
-  if (count < 4 || count > kMostMembers + 3 || quorate_node_config_init(&config) != QUORATE_OK) {
+  if (count < 4 || count > kMaxMembers + 3 || quorate_node_config_init(&config) != QUORATE_OK) {
     fprintf(stderr, "usage: counter_c DIRECTORY ADDRESS [--new] MEMBER_ADDRESS...\n");
     return 2;
   }

@@ -9,7 +9,7 @@
 namespace quorate::bench {
 namespace {
 
-constexpr Duration kAnswerPatience = std::chrono::seconds{60};
+constexpr Duration kAnswerTimeout = std::chrono::seconds{60};
 constexpr Duration kToElect = std::chrono::seconds{60};
 constexpr Duration kBetweenLooks = std::chrono::milliseconds{20};
 constexpr Duration kQuiesceAfter = std::chrono::seconds{1};
@@ -124,7 +124,7 @@ class ManyGroups {
       if (tags[i].empty()) {
         continue;
       }
-      const auto text = cluster_.at(i).await(tags[i], work_.busy + kAnswerPatience);
+      const auto text = cluster_.at(i).await(tags[i], work_.busy + kAnswerTimeout);
       const auto answer = text ? parse_load_answer(text.value()) : text.error();
       if (!answer) {
         return answer.error();
@@ -183,7 +183,7 @@ class ManyGroups {
   Result<UsedByAll> used() {
     UsedByAll all;
     for (std::size_t i = 0; i < LocalCluster::kSize; ++i) {
-      const auto answer = cluster_.at(i).ask("usage", kAnswerPatience);
+      const auto answer = cluster_.at(i).ask("usage", kAnswerTimeout);
       if (!answer) {
         return answer.error();
       }

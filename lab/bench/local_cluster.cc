@@ -15,8 +15,8 @@
 namespace quorate::bench {
 namespace {
 
-constexpr Duration kPatience = std::chrono::seconds{60};
-constexpr Duration kLoadPatience = std::chrono::minutes{60};
+constexpr Duration kWaitTimeout = std::chrono::seconds{60};
+constexpr Duration kLoadTimeout = std::chrono::minutes{60};
 
 bool is_free(std::uint16_t port) {
   const env::Descriptor socket{::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)};
@@ -112,7 +112,7 @@ Result<void> LocalCluster::start_all() {
 }
 
 Result<std::uint64_t> LocalCluster::request_number(std::size_t which, const std::string& request) {
-  const auto answer = at(which).ask(request, kPatience);
+  const auto answer = at(which).ask(request, kWaitTimeout);
   if (!answer) {
     return answer.error();
   }
@@ -148,7 +148,7 @@ Result<void> LocalCluster::create(std::uint64_t first, std::uint64_t count) {
   }
   for (std::size_t i = 0; i < kSize; ++i) {
     if (runs(i)) {
-      QUORATE_RETURN_IF_ERROR(at(i).await(tags[i], kPatience));
+      QUORATE_RETURN_IF_ERROR(at(i).await(tags[i], kWaitTimeout));
     }
   }
   return {};
@@ -163,7 +163,7 @@ Result<std::size_t> LocalCluster::leader() {
       places.push_back(i);
     }
   }
-  const auto first = Child::first_to_answer(running, "commit 1", kPatience);
+  const auto first = Child::first_to_answer(running, "commit 1", kWaitTimeout);
   for (Child* child : running) {
     child->send("cease");
   }
@@ -176,7 +176,7 @@ Result<double> LocalCluster::cpu_of_others(std::size_t than) {
     if (!runs(i) || i == than) {
       continue;
     }
-    const auto answer = at(i).ask("usage", kPatience);
+    const auto answer = at(i).ask("usage", kWaitTimeout);
     if (!answer) {
       return answer.error();
     }
@@ -207,7 +207,7 @@ Result<LocalCluster::LoadFigures> LocalCluster::load_once(std::size_t leader,
   if (!before) {
     return before.error();
   }
-  const auto answer = at(leader).ask("load 1 " + arguments, kLoadPatience);
+  const auto answer = at(leader).ask("load 1 " + arguments, kLoadTimeout);
   if (!answer) {
     return answer.error();
   }

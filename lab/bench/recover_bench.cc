@@ -9,7 +9,7 @@ namespace quorate::bench {
 namespace {
 
 constexpr std::size_t kThird = 2;  // this member starts empty, and then catches up
-constexpr Duration kRecoverPatience = std::chrono::minutes{10};
+constexpr Duration kRecoverTimeout = std::chrono::minutes{10};
 constexpr Duration kBetweenAsking = std::chrono::milliseconds{5};
 
 double seconds_since(Instant begun) {
@@ -55,7 +55,7 @@ class Recovery {
   Result<Finding> catch_up(const char* work) {
     const Instant begun = env::read_clock();
     QUORATE_RETURN_IF_ERROR(cluster_.start(kThird));
-    QUORATE_RETURN_IF_ERROR(cluster_.at(kThird).ask("create 1 1", kRecoverPatience));
+    QUORATE_RETURN_IF_ERROR(cluster_.at(kThird).ask("create 1 1", kRecoverTimeout));
     QUORATE_RETURN_IF_ERROR(wait_until_applied(kThird));
     const double seconds = seconds_since(begun);
     const double megabytes = static_cast<double>(work_.entries) * work_.payload / 1e6;
@@ -64,7 +64,7 @@ class Recovery {
 
  private:
   Result<void> wait_until_applied(std::size_t which) {
-    const Instant end = env::read_clock() + kRecoverPatience;
+    const Instant end = env::read_clock() + kRecoverTimeout;
     while (env::read_clock() < end) {
       const auto applied = cluster_.applied_index(which);
       if (!applied) {

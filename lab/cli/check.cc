@@ -205,7 +205,7 @@ struct CheckOptions {
 
 struct Job {
   const sim::Bound* bound = nullptr;
-  sim::SearchPulse pulse;
+  sim::SearchHeartbeat heartbeat;
   std::atomic<bool> running{false};
   std::optional<Result<sim::Verdict>> verdict;
   double seconds = 0;
@@ -257,7 +257,7 @@ class Checks {
     sim::SearchLimits limits;
     limits.states = options_.states;
     try {
-      return sim::check_bound(*job.bound, size, limits, &job.pulse);
+      return sim::check_bound(*job.bound, size, limits, &job.heartbeat);
     } catch (const AssertionFailed& failed) {
       return invalid(failed.what());
     }
@@ -282,16 +282,16 @@ class Checks {
     const Job& job = *jobs_[place];
     const std::string of = std::to_string(place + 1) + " of " + std::to_string(jobs_.size());
     return std::string{job.bound->name} + " (" + of +
-           "): " + std::to_string(job.pulse.states.load()) + " states, depth " +
-           std::to_string(job.pulse.depth.load()) + ", " +
-           std::to_string(job.pulse.frontier.load()) + " to expand";
+           "): " + std::to_string(job.heartbeat.states.load()) + " states, depth " +
+           std::to_string(job.heartbeat.depth.load()) + ", " +
+           std::to_string(job.heartbeat.frontier.load()) + " to expand";
   }
 
   void show_progress() {
     std::string line;
     std::uint64_t states = 0;
     for (std::size_t i = 0; i < jobs_.size(); ++i) {
-      states += jobs_[i]->pulse.states.load();
+      states += jobs_[i]->heartbeat.states.load();
       if (jobs_[i]->running) {
         line += (line.empty() ? "" : " | ") + node_states(i);
       }
@@ -448,7 +448,7 @@ void add_check_command(CLI::App& app, int& exit_code) {
       ->check(CLI::Range(1U, 64U))
       ->capture_default_str();
   command->add_option("--states", options->states, "Stop each search after this number of states")
-      ->check(CLI::Range(std::uint64_t{1}, kLargestNumber));
+      ->check(CLI::Range(std::uint64_t{1}, kMaxNumber));
   RandomCheck& random = options->random;
   auto* seeds = command->add_option("--random", random.seeds,
                                     "Check random runs instead: a seed, or a range such as 1..500");

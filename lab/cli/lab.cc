@@ -214,7 +214,7 @@ void add_lab_command(CLI::App& app, int& exit_code) {
       ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{100'000'000}))
       ->capture_default_str();
   command->add_option("--seed", arguments->seed, "First seed; the same seed gives the same run")
-      ->check(CLI::Range(std::uint64_t{0}, kLargestNumber))
+      ->check(CLI::Range(std::uint64_t{0}, kMaxNumber))
       ->capture_default_str();
   command->add_option("--jobs", arguments->jobs, "Number of tests that run at the same time")
       ->check(CLI::Range(std::size_t{1}, std::size_t{1024}))

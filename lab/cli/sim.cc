@@ -278,7 +278,7 @@ void add_sim_command(CLI::App& app, int& exit_code) {
   command->footer(kSimFooter);
   CLI::Option* seed =
       command->add_option("--seed", arguments->seed, "The seed, which determines the whole run")
-          ->check(CLI::Range(std::uint64_t{0}, kLargestNumber))
+          ->check(CLI::Range(std::uint64_t{0}, kMaxNumber))
           ->capture_default_str();
   CLI::Option* seeds =
       command->add_option("--seeds", arguments->seeds, "Run all seeds of a range, such as 1..500")

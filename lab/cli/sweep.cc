@@ -16,7 +16,7 @@ namespace quorate::cli {
 namespace {
 
 constexpr std::uint64_t kRunTwice = 100;
-constexpr std::uint64_t kMostFailures = 10;  // more would only repeat them
+constexpr std::uint64_t kMaxFailures = 10;  // more would only repeat them
 
 class Sweeper {
  public:
@@ -48,7 +48,7 @@ class Sweeper {
       std::uint64_t seed = 0;
       {
         const std::lock_guard lock{mutex_};
-        if (next_ > sweep_.last || failed_ >= kMostFailures) {
+        if (next_ > sweep_.last || failed_ >= kMaxFailures) {
           return;
         }
         seed = next_++;

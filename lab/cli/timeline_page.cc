@@ -26,7 +26,7 @@ namespace quorate::cli {
 namespace {
 
 // JavaScript cannot represent larger numbers, such as the ids of servers. They become texts.
-constexpr std::uint64_t kLargestExactNumber = std::uint64_t{1} << 53U;
+constexpr std::uint64_t kMaxExactNumber = std::uint64_t{1} << 53U;
 
 bool skip(std::string_view& rest, std::string_view prefix) {
   const bool found = rest.starts_with(prefix);
@@ -127,9 +127,8 @@ bool TimelinePage::add(std::string_view line, std::size_t trace) {
     if (const auto [end, error] = std::from_chars(rest.data(), rest.data() + rest.size(), value);
         error == std::errc{}) {
       rest.remove_prefix(static_cast<std::size_t>(end - rest.data()));
-      type = value < kLargestExactNumber ? "number" : "text";
-      value =
-          value < kLargestExactNumber ? value : texts_.index_of(json_quoted(std::to_string(value)));
+      type = value < kMaxExactNumber ? "number" : "text";
+      value = value < kMaxExactNumber ? value : texts_.index_of(json_quoted(std::to_string(value)));
     } else if (const bool truth = skip(rest, "true"); truth || skip(rest, "false")) {
       type = "boolean";
       value = truth ? 1 : 0;

@@ -9,7 +9,7 @@
 namespace quorate::sim {
 namespace {
 
-constexpr std::size_t kMostStepsToSettle = 10'000;
+constexpr std::size_t kMaxStepsToSettle = 10'000;
 
 class Prelude {
  public:
@@ -61,7 +61,7 @@ class Prelude {
 
   Result<void> settle(std::string_view names) {
     const std::vector<NodeId> among = nodes_in(names);
-    for (std::size_t steps = 0; steps < kMostStepsToSettle; ++steps) {
+    for (std::size_t steps = 0; steps < kMaxStepsToSettle; ++steps) {
       const auto step = next_step(among);
       if (!step) {
         return {};

@@ -298,14 +298,14 @@ std::vector<Step> steps_of(BoundedCluster world, const std::vector<BoundedCluste
 }
 
 Result<Verdict> check_bound(const Bound& bound, Size size, SearchLimits limits,
-                            SearchPulse* pulse) {
+                            SearchHeartbeat* heartbeat) {
   auto prepared = prepare(bound);
   if (!prepared) {
     return prepared.error();
   }
   const BoundedCluster world{bound, prepared.value().cluster,
                              size == Size::kSmall ? bound.small : bound.large};
-  auto explored = explore(world, limits, pulse);
+  auto explored = explore(world, limits, heartbeat);
   Verdict verdict{.states = explored.states,
                   .transitions = explored.transitions,
                   .depth = explored.depth,

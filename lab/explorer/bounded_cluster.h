@@ -76,6 +76,6 @@ struct Verdict {
 // Visits the states of a bound until it finds a violation. Returns an error if a step of
 // Bound::prelude is impossible.
 Result<Verdict> check_bound(const Bound& bound, Size size, SearchLimits limits = {},
-                            SearchPulse* pulse = nullptr);
+                            SearchHeartbeat* heartbeat = nullptr);
 
 }  // namespace quorate::sim

@@ -13,9 +13,9 @@ namespace quorate::sim {
 namespace {
 
 // It is a bug if a core wants more ticks than this while its clock does not advance.
-constexpr int kMostTicksWithoutProgress = 100;
+constexpr int kMaxTicksWithoutProgress = 100;
 // It is a bug if one step completes more writes, reads and batches than this.
-constexpr int kMostCompletionsInAStep = 100'000;
+constexpr int kMaxCompletionsInAStep = 100'000;
 
 std::vector<Entry> entries_on(const Disk& disk, const LoadEntries& read) {
   std::vector<Entry> entries;
@@ -236,7 +236,7 @@ void CoreCluster::advance(Node& node, Instant until) {
   int idle = 0;
   while (!violation_ && node.up() && node.wake_at <= until) {
     idle = node.wake_at <= node.clock ? idle + 1 : 0;
-    if (idle > kMostTicksWithoutProgress) {
+    if (idle > kMaxTicksWithoutProgress) {
       record_violation(text_of(node.id) + " sets its timer to the past again and again");
       return;
     }
@@ -338,7 +338,7 @@ bool CoreCluster::finish_read(Node& node, bool fails) {
 }
 
 void CoreCluster::complete_instant_operations(Node& node) {
-  for (int i = 0; i < kMostCompletionsInAStep && !violation_ && node.up(); ++i) {
+  for (int i = 0; i < kMaxCompletionsInAStep && !violation_ && node.up(); ++i) {
     const bool write = setup_->instant_disk && finish_write(node);
     const bool apply = !write && setup_->instant_apply && !violation_ && finish_apply(node);
     const bool read = !write && !apply && setup_->instant_disk && finish_read(node, false);

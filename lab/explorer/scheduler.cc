@@ -6,7 +6,7 @@
 namespace quorate::sim {
 namespace {
 
-constexpr int kMostStepsToRest = 20'000;
+constexpr int kMaxStepsToRest = 20'000;
 
 bool among(const std::vector<NodeId>& nodes, NodeId node) {
   return std::ranges::find(nodes, node) != nodes.end();
@@ -30,7 +30,7 @@ Pick exactly(const InFlight& message) {
 }
 
 bool Scheduler::stabilize() {
-  for (int i = 0; i < kMostStepsToRest; ++i) {
+  for (int i = 0; i < kMaxStepsToRest; ++i) {
     if (cluster_.violation() || (!finish_one() && !deliver_one())) {
       return true;
     }
@@ -86,7 +86,7 @@ bool Scheduler::run(Duration duration, const OnTime& on_time) {
   }
   passed_ = Duration{0};
   bool rests = stabilize();
-  for (int i = 0; i < kMostStepsToRest && !cluster_.violation(); ++i) {
+  for (int i = 0; i < kMaxStepsToRest && !cluster_.violation(); ++i) {
     NodeId next;
     Duration soonest = Duration::max();
     for (std::size_t n = 0; n < began_.size(); ++n) {

@@ -43,7 +43,7 @@ struct SearchLimits {
 };
 
 // The progress of a search. Another thread may read it, and stop the search.
-struct SearchPulse {
+struct SearchHeartbeat {
   std::atomic<std::uint64_t> states{0};
   std::atomic<std::uint64_t> transitions{0};
   std::atomic<std::uint64_t> frontier{0};  // states that are not expanded yet
@@ -67,8 +67,8 @@ class Search {
  public:
   using Move = typename World::Move;
 
-  explicit Search(World root, SearchLimits limits = {}, SearchPulse* pulse = nullptr)
-      : root_(std::move(root)), limits_(limits), pulse_(pulse) {}
+  explicit Search(World root, SearchLimits limits = {}, SearchHeartbeat* heartbeat = nullptr)
+      : root_(std::move(root)), limits_(limits), heartbeat_(heartbeat) {}
 
   Explored<Move> run() {
     origins_.push_back({});
@@ -149,15 +149,15 @@ class Search {
 
   [[nodiscard]] bool cut() const {
     return origins_.size() >= limits_.states ||
-           (pulse_ != nullptr && pulse_->stop.load(std::memory_order_relaxed));
+           (heartbeat_ != nullptr && heartbeat_->stop.load(std::memory_order_relaxed));
   }
 
   void report(std::uint64_t frontier) {
-    if (pulse_ != nullptr) {
-      pulse_->states.store(origins_.size(), std::memory_order_relaxed);
-      pulse_->transitions.store(explored_.transitions, std::memory_order_relaxed);
-      pulse_->frontier.store(frontier, std::memory_order_relaxed);
-      pulse_->depth.store(explored_.depth, std::memory_order_relaxed);
+    if (heartbeat_ != nullptr) {
+      heartbeat_->states.store(origins_.size(), std::memory_order_relaxed);
+      heartbeat_->transitions.store(explored_.transitions, std::memory_order_relaxed);
+      heartbeat_->frontier.store(frontier, std::memory_order_relaxed);
+      heartbeat_->depth.store(explored_.depth, std::memory_order_relaxed);
     }
   }
 
@@ -212,7 +212,7 @@ class Search {
 
   World root_;
   SearchLimits limits_;
-  SearchPulse* pulse_;
+  SearchHeartbeat* heartbeat_;
   std::vector<Origin> origins_;  // the origin of each state, in the order of discovery
   FingerprintSet seen_;
   std::vector<Move> moves_;
@@ -223,8 +223,8 @@ class Search {
 
 template <Explorable World>
 Explored<typename World::Move> explore(World root, SearchLimits limits = {},
-                                       SearchPulse* pulse = nullptr) {
-  return Search<World>{std::move(root), limits, pulse}.run();
+                                       SearchHeartbeat* heartbeat = nullptr) {
+  return Search<World>{std::move(root), limits, heartbeat}.run();
 }
 
 }  // namespace quorate::sim

@@ -100,12 +100,12 @@ TEST(SearchTest, ASearchStopsAtTheLimitOfStates) {
 }
 
 TEST(SearchTest, AnotherThreadCanReadTheProgressAndStopTheSearch) {
-  SearchPulse pulse;
-  EXPECT_TRUE(explore(Board{.size = 4}, {}, &pulse).exhausted);
-  EXPECT_EQ(pulse.states.load(), 16U);
-  EXPECT_EQ(pulse.frontier.load(), 0U);
-  pulse.stop = true;
-  EXPECT_FALSE(explore(Board{.size = 4}, {}, &pulse).exhausted);
+  SearchHeartbeat heartbeat;
+  EXPECT_TRUE(explore(Board{.size = 4}, {}, &heartbeat).exhausted);
+  EXPECT_EQ(heartbeat.states.load(), 16U);
+  EXPECT_EQ(heartbeat.frontier.load(), 0U);
+  heartbeat.stop = true;
+  EXPECT_FALSE(explore(Board{.size = 4}, {}, &heartbeat).exhausted);
 }
 
 TEST(FingerprintSetTest, StoresCollidingFingerprintsAndZero) {

@@ -15,7 +15,7 @@ namespace quorate::lab {
 namespace {
 
 constexpr const char* kAppliedFile = "applied";
-constexpr std::uint64_t kLargestSnapshot = 1U << 24U;
+constexpr std::uint64_t kMaxSnapshot = 1U << 24U;
 
 }  // namespace
 
@@ -57,7 +57,7 @@ Result<StateMachine::FinishSnapshot> LabMachine::snapshot(const std::string& fol
 }
 
 Result<void> LabMachine::restore(const std::string& folder, std::string_view position) {
-  const auto content = env::read_all(files_, env::join(folder, kAppliedFile), kLargestSnapshot);
+  const auto content = env::read_all(files_, env::join(folder, kAppliedFile), kMaxSnapshot);
   if (!content) {
     return content.error();
   }

@@ -11,7 +11,7 @@
 namespace quorate::lab {
 namespace {
 
-constexpr Duration kPatience = std::chrono::seconds{30};  // the time limit for answers
+constexpr Duration kWaitTimeout = std::chrono::seconds{30};  // the time limit for answers
 
 const std::atomic<bool> kNotInterrupted{false};
 const bench::Setting kSetting{{}, &kNotInterrupted, {}};
@@ -71,7 +71,7 @@ void ProcessCluster::run(const Task<>& scenario) {
 // ---- The peers
 
 std::string ProcessCluster::ask(Peer peer, const std::string& request) const {
-  auto answer = peers_[peer].child->ask(request, kPatience);
+  auto answer = peers_[peer].child->ask(request, kWaitTimeout);
   if (!answer) {
     throw Failed{"peer " + std::to_string(peer) + ", request '" + request +
                  "': " + answer.error().message};

@@ -6,7 +6,7 @@
 namespace quorate::playground {
 namespace {
 
-constexpr std::size_t kLongestAction = 80;
+constexpr std::size_t kMaxAction = 80;
 constexpr std::array<std::string_view, 7> kVerbsOfSteps = {
     "crash", "restart", "campaign", "snapshot", "propose", "transfer", "change"};
 
@@ -30,19 +30,19 @@ constexpr std::array kVerbsOfFaults = {
 // Returns the node at the beginning of a word such as `1` or `1->2`, or kNoNode.
 NodeId node_of(std::string_view word) {
   const std::uint64_t id = sim::parse_number(word.substr(0, word.find("->"))).value_or(0);
-  return id <= kMostNodes ? NodeId{id} : kNoNode;
+  return id <= kMaxNodes ? NodeId{id} : kNoNode;
 }
 
 }  // namespace
 
 Result<UserAction> parse_action(std::string_view text) {
-  const Error unknown = invalid("'" + std::string{text.substr(0, kLongestAction)} +
+  const Error unknown = invalid("'" + std::string{text.substr(0, kMaxAction)} +
                                 "' is not an action; docs/playground.md lists the actions");
   std::string_view rest = text;
   const std::string_view verb = take_word(rest);
   const NodeId node = node_of(take_word(rest));
   // The options of steps are not allowed, because `bytes=` could exhaust the memory.
-  if (node == kNoNode || text.size() > kLongestAction || text.find('=') != std::string_view::npos) {
+  if (node == kNoNode || text.size() > kMaxAction || text.find('=') != std::string_view::npos) {
     return unknown;
   }
   if (std::ranges::find(kVerbsOfSteps, verb) != kVerbsOfSteps.end()) {

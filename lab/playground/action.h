@@ -19,8 +19,8 @@
 
 namespace quorate::playground {
 
-// The nodes have the ids 1 to kMostNodes.
-inline constexpr std::uint64_t kMostNodes = 9;
+// The nodes have the ids 1 to kMaxNodes.
+inline constexpr std::uint64_t kMaxNodes = 9;
 
 struct Fault {
   enum class Kind : std::uint8_t { kFrozen, kSlowDisk, kSlowLink, kCutLink, kOneWayCut };

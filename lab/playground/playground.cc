@@ -9,7 +9,7 @@ namespace {
 
 constexpr Duration kTimeBetweenCopies = std::chrono::milliseconds{100};
 // The page keeps all records of a run, so the length of a run is limited.
-constexpr Duration kLongestRun = std::chrono::minutes{10};
+constexpr Duration kMaxRun = std::chrono::minutes{10};
 
 }  // namespace
 
@@ -46,15 +46,15 @@ Result<void> Playground::dispatch(std::string_view verb, std::string_view argume
     return invalid("'" + std::string{verb} + " " + std::string{arguments} +
                    "' is not a command; lab/playground/playground.h lists the commands");
   }
-  seek(instant(static_cast<std::int64_t>(std::min<std::uint64_t>(*time, kLongestRun.count()))));
+  seek(instant(static_cast<std::int64_t>(std::min<std::uint64_t>(*time, kMaxRun.count()))));
   return {};
 }
 
 Result<void> Playground::start(std::string_view arguments) {
   const std::uint64_t members = sim::parse_number(take_word(arguments)).value_or(0);
   const std::optional<std::uint64_t> seed = sim::parse_number(take_word(arguments));
-  if (members < 1 || members > kMostNodes || !seed) {
-    return invalid("a run needs 1 to " + std::to_string(kMostNodes) +
+  if (members < 1 || members > kMaxNodes || !seed) {
+    return invalid("a run needs 1 to " + std::to_string(kMaxNodes) +
                    " nodes, and a seed that is a whole number");
   }
   *this = Playground{};
@@ -76,7 +76,7 @@ void Playground::seek(Instant time) {
 
 void Playground::step() {
   bool at_node = false;
-  while (!at_node && next_event() <= Instant{} + kLongestRun) {
+  while (!at_node && next_event() <= Instant{} + kMaxRun) {
     at_node = execute_next();
   }
   now_ = std::max(now_, cluster_.now());

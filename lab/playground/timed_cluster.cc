@@ -16,7 +16,7 @@ constexpr std::uint64_t kEntriesShown = 12;
 
 sim::CoreCluster make_cluster(const ClusterOptions& options) {
   sim::CoreCluster::Setup setup;
-  for (std::uint64_t id = 1; id <= kMostNodes; ++id) {
+  for (std::uint64_t id = 1; id <= kMaxNodes; ++id) {
     setup.nodes.emplace_back(id);
     if (id <= options.members) {
       setup.bootstrap.voters.emplace_back(id);
@@ -29,7 +29,7 @@ sim::CoreCluster make_cluster(const ClusterOptions& options) {
   setup.options.check_quorum = !options.basic_raft;
   setup.options.empty_entry = !options.basic_raft;
   sim::CoreCluster cluster{std::move(setup)};
-  for (std::uint64_t id = options.members + 1; id <= kMostNodes; ++id) {
+  for (std::uint64_t id = options.members + 1; id <= kMaxNodes; ++id) {
     cluster.apply({{}, sim::Crash{NodeId{id}}});
   }
   return cluster;

@@ -69,7 +69,7 @@ class TimedCluster {
     std::deque<Interval> writes;  // outstanding, oldest first
     Interval timer;
     // The messages to each other node arrive in order, unless the fault of the link changes.
-    std::array<Instant, kMostNodes> last_arrival{};
+    std::array<Instant, kMaxNodes> last_arrival{};
   };
   struct Due {
     enum class Kind : std::uint8_t { kWrite, kTimer, kMessage };
@@ -102,7 +102,7 @@ class TimedCluster {
   std::shared_ptr<std::vector<std::string>> trace_;
   Random random_;
   Instant now_{};
-  std::array<Host, kMostNodes> hosts_;
+  std::array<Host, kMaxNodes> hosts_;
   std::vector<Transit> transits_;
   std::vector<Fault> faults_;
   std::optional<std::string> violation_;

@@ -79,8 +79,8 @@ inline constexpr Fault kDowngradeFormat{Code::kInvalidArgument,
                                         "etcdserver: wrong downgrade target version format"};
 inline constexpr Fault kDowngradeTarget{Code::kInvalidArgument,
                                         "etcdserver: invalid downgrade target version"};
-inline constexpr Fault kDowngradeUnderWay{Code::kFailedPrecondition,
-                                          "etcdserver: cluster has a downgrade job in progress"};
+inline constexpr Fault kDowngradeInProgress{Code::kFailedPrecondition,
+                                            "etcdserver: cluster has a downgrade job in progress"};
 inline constexpr Fault kNoDowngrade{Code::kFailedPrecondition,
                                     "etcdserver: no inflight downgrade job"};
 inline constexpr Fault kUnknownMethod{Code::kUnknown, "etcdserver: unknown method"};

@@ -12,11 +12,11 @@ namespace quorate::server {
 namespace {
 
 // A longer key is cut off after this number of bytes.
-constexpr std::size_t kMostBytes = 200;
+constexpr std::size_t kMaxBytes = 200;
 
 std::string quoted(std::string_view text) {
   std::string out = "\"";
-  for (const char c : text.substr(0, kMostBytes)) {
+  for (const char c : text.substr(0, kMaxBytes)) {
     const auto byte = static_cast<unsigned char>(c);
     if (c == '"' || c == '\\') {
       out += {'\\', c};
@@ -26,7 +26,7 @@ std::string quoted(std::string_view text) {
       out += "\\x" + hex_of_bytes({&c, 1});
     }
   }
-  return out + (text.size() > kMostBytes ? "...\"" : "\"");
+  return out + (text.size() > kMaxBytes ? "...\"" : "\"");
 }
 
 // The names of the commands, in the order of kv::Request.

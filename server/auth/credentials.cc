@@ -16,7 +16,7 @@
 namespace quorate::server {
 namespace {
 
-constexpr std::size_t kMostNeverValid = 4096;
+constexpr std::size_t kMaxNeverValid = 4096;
 
 // Converts a password into a text that crypt() accepts. bcrypt uses only the first 72 bytes, and
 // crypt() refuses texts of several hundred bytes. crypt() also stops at the first NUL, so the bytes
@@ -41,9 +41,9 @@ std::string encode_for_crypt(const std::string& password) {
 
 }  // namespace
 
-kv::StoreRefusal still_permitted(const kv::Auth& auth, const ClientIdentity& who,
+kv::StoreRefusal still_permitted(const kv::Auth& auth, const ClientIdentity& identity,
                                  kv::KeyRange range, kv::PermissionKind kind) {
-  kv::Caller caller = who.caller();
+  kv::Caller caller = identity.caller();
   if (caller.auth_revision > 0) {
     caller.auth_revision = auth.revision();
   }
@@ -88,7 +88,7 @@ void Tokens::on_caught_up(const std::string& token) {
   if (!identify({.token = token}).user.empty()) {
     return;
   }
-  if (never_valid_.size() >= kMostNeverValid) {
+  if (never_valid_.size() >= kMaxNeverValid) {
     never_valid_.clear();
   }
   never_valid_.insert(std::hash<std::string>{}(token));
@@ -134,8 +134,8 @@ void Tokens::forget_old(Instant now) {
 }
 
 std::string hash_password(const std::string& password, unsigned cost) {
-  QUORATE_ASSERT(cost >= kLeastBcryptCost);
-  QUORATE_ASSERT(cost <= kMostBcryptCost);
+  QUORATE_ASSERT(cost >= kMinBcryptCost);
+  QUORATE_ASSERT(cost <= kMaxBcryptCost);
   std::array<char, CRYPT_GENSALT_OUTPUT_SIZE> setting{};
   const char* made = ::crypt_gensalt_rn("$2b$", cost, nullptr, 0, setting.data(), setting.size());
   QUORATE_ASSERT(made != nullptr, "the system's libcrypt does not offer bcrypt");

@@ -39,11 +39,11 @@ struct ClientIdentity {
 
 // Returns whether a long-running call may still access `range`. The auth rules may have changed
 // since the call started.
-kv::StoreRefusal still_permitted(const kv::Auth& auth, const ClientIdentity& who,
+kv::StoreRefusal still_permitted(const kv::Auth& auth, const ClientIdentity& identity,
                                  kv::KeyRange range, kv::PermissionKind kind);
 
 // Returns the identity of the server itself, which may do everything.
-inline kv::Caller server_itself() {
+inline kv::Caller server_caller() {
   kv::Caller caller;
   caller.server = true;
   return caller;
@@ -128,11 +128,11 @@ class Tokens {
 // bcrypt is slow on purpose. Requires: these functions are not called on the event loop.
 
 inline constexpr std::size_t kBcryptPasswordBytes = 72;  // bcrypt ignores the rest of a password
-inline constexpr unsigned kLeastBcryptCost = 4;
-inline constexpr unsigned kMostBcryptCost = 31;
+inline constexpr unsigned kMinBcryptCost = 4;
+inline constexpr unsigned kMaxBcryptCost = 31;
 
 // Returns a hash such as `$2b$10$...`, with a random salt. Requires: `cost` is from
-// kLeastBcryptCost to kMostBcryptCost.
+// kMinBcryptCost to kMaxBcryptCost.
 std::string hash_password(const std::string& password, unsigned cost);
 bool is_password(const std::string& password, const std::string& hash);
 

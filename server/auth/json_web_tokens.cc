@@ -193,10 +193,10 @@ std::optional<std::string> JsonWebTokens::create(const std::string& user, std::i
 
 std::optional<std::string> JsonWebTokens::user_of(std::string_view token, std::int64_t now,
                                                   std::int64_t revision) const {
-  constexpr std::size_t kMostVerified = 4096;
+  constexpr std::size_t kMaxVerified = 4096;
   auto known = verified_.find(token);
   if (known == verified_.end()) {
-    if (verified_.size() == kMostVerified) {
+    if (verified_.size() == kMaxVerified) {
       verified_.clear();
     }
     known = verified_.emplace(token, verify(token)).first;

@@ -70,7 +70,7 @@ TEST_F(ClusterBackendTest, AClientLearnsAtOnceThatTheDiskIsFull) {
   event.kind = NodeEvent::Kind::kDiskFull;
   observer.on_event(event);
   EXPECT_EQ(rpc::describe(propose(command)), "Unavailable: the disk of this member is full");
-  EXPECT_EQ(propose({server_itself(), kv::CompactRequest{1}}), status_of(fault::kStopped));
+  EXPECT_EQ(propose({server_caller(), kv::CompactRequest{1}}), status_of(fault::kStopped));
   event.kind = NodeEvent::Kind::kDiskHasSpace;
   observer.on_event(event);
   EXPECT_EQ(propose(command), status_of(fault::kStopped));
@@ -81,7 +81,7 @@ TEST_F(ClusterBackendTest, AClientLearnsAtOnceThatTheDiskIsFull) {
 TEST_F(ClusterBackendTest, OnlyCommandsOfClientsHaveASizeLimit) {
   const std::string large(settings().max_command_bytes, 'x');
   EXPECT_EQ(propose({{}, kv::RoleAddRequest{large}}), status_of(fault::kRequestTooLarge));
-  EXPECT_EQ(propose({server_itself(), kv::RoleAddRequest{large}}), status_of(fault::kStopped));
+  EXPECT_EQ(propose({server_caller(), kv::RoleAddRequest{large}}), status_of(fault::kStopped));
 }
 
 TEST_F(ClusterBackendTest, AnErrorShowsWhetherARequestMayHaveTakenEffect) {

@@ -75,8 +75,8 @@ rpc::Status learner_refusal(const rpc::Metadata& client) {
   return status;
 }
 
-std::optional<kv::ClusterSettings::MinorVersion> least_version(
-    const Status& raft_status, const kv::ClusterSettings& settings) {
+std::optional<kv::ClusterSettings::MinorVersion> min_version(const Status& raft_status,
+                                                             const kv::ClusterSettings& settings) {
   std::optional<kv::ClusterSettings::MinorVersion> lowest;
   for (const NodeId member : raft_status.configuration.members()) {
     const kv::ClusterSettings::MinorVersion its = attributes_of(settings, member).version;
@@ -106,7 +106,7 @@ void raise_cluster_version(Backend& backend, std::function<void(const rpc::Statu
             done(status);
             return;
           }
-          const auto lowest = least_version(raft_status, store->settings());
+          const auto lowest = min_version(raft_status, store->settings());
           const kv::ClusterSettings::MinorVersion known = store->settings().cluster_version();
           kv::ClusterSettings::MinorVersion next = std::max(known, lowest.value_or(known));
           next.commands = std::max(known.commands, lowest.value_or(known).commands);
@@ -115,7 +115,7 @@ void raise_cluster_version(Backend& backend, std::function<void(const rpc::Statu
             return;
           }
           backend.propose(
-              {server_itself(), kv::ClusterVersionRequest{next.major, next.minor, next.commands}},
+              {server_caller(), kv::ClusterVersionRequest{next.major, next.minor, next.commands}},
               [done](const rpc::Status& raised, const kv::StoreOutcome&) { done(raised); });
         });
   });
@@ -141,13 +141,13 @@ rpc::Status validate(const kv::Store& store, const std::string& target) {
     return status_of(fault::kDowngradeTarget);
   }
   return store.settings().fact(kDowngradeFact).empty() ? rpc::Status{}
-                                                       : status_of(fault::kDowngradeUnderWay);
+                                                       : status_of(fault::kDowngradeInProgress);
 }
 
 void propose_downgrade(ServiceContext& context, const std::string& target,
                        const std::string& cluster,
                        const rpc::TypedReply<pb::DowngradeResponse>& answer) {
-  propose(context, {server_itself(), kv::FactRequest{kDowngradeFact, target}}, answer,
+  propose(context, {server_caller(), kv::FactRequest{kDowngradeFact, target}}, answer,
           [cluster](pb::DowngradeResponse& response, const kv::StoreOutcome&) {
             response.set_version(cluster);
           });
@@ -185,11 +185,11 @@ void handle_action(ServiceContext& context, const pb::DowngradeRequest& message,
 
 void downgrade(ServiceContext& context, rpc::Call& call, const pb::DowngradeRequest& message,
                const rpc::TypedReply<pb::DowngradeResponse>& answer) {
-  const auto who = identify(context, call, answer);
-  if (!who) {
+  const auto identity = identify(context, call, answer);
+  if (!identity) {
     return;
   }
-  read_store_as(context, Freshness::kLinearizable, who,
+  read_store_as(context, Freshness::kLinearizable, identity,
                 [&context, answer, message](const rpc::Status& status, const ClientIdentity& now,
                                             kv::Store* store) {
                   if (!status.ok()) {

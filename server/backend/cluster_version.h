@@ -31,8 +31,8 @@ std::optional<kv::ClusterSettings::MinorVersion> downgrade_target(
 void describe_versions(ServiceContext& context, std::function<void(std::string json)> done);
 
 // Returns the lowest version of all members, or nullopt if a member has not published its version.
-std::optional<kv::ClusterSettings::MinorVersion> least_version(const Status& raft_status,
-                                                               const kv::ClusterSettings& settings);
+std::optional<kv::ClusterSettings::MinorVersion> min_version(const Status& raft_status,
+                                                             const kv::ClusterSettings& settings);
 
 // Raises the cluster version if all members support a higher one. The leader calls this
 // periodically, because the last old member may have been updated or removed.

@@ -44,12 +44,12 @@ void LeaderHistory::set_end(Term term, Reason end) {
 }
 
 void LeaderHistory::insert(Term term, const Leadership& leadership) {
-  constexpr std::size_t kMostChanges = 50;
+  constexpr std::size_t kMaxChanges = 50;
   Leadership& known = leaderships_.try_emplace(term, leadership).first->second;
   known.since = std::min(known.since, leadership.since);
   known.reason = std::max(known.reason, leadership.reason);  // UNKNOWN is the lowest value
   known.end = std::max(known.end, leadership.end);
-  if (leaderships_.size() > kMostChanges) {
+  if (leaderships_.size() > kMaxChanges) {
     leaderships_.erase(leaderships_.begin());
   }
 }

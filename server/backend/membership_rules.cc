@@ -238,8 +238,8 @@ Result<std::vector<env::Address>> addresses_of(std::vector<std::string> peer_url
   }
   // The URLs become part of Raft's configuration, which the members copy and compare often.
   constexpr std::size_t kMaxUrls = 64;
-  constexpr std::size_t kLongestUrl = 1024;
-  const auto is_too_long = [](const std::string& url) { return url.size() > kLongestUrl; };
+  constexpr std::size_t kMaxUrl = 1024;
+  const auto is_too_long = [](const std::string& url) { return url.size() > kMaxUrl; };
   if (peer_urls.size() > kMaxUrls || std::ranges::any_of(peer_urls, is_too_long)) {
     return invalid("a member may have at most 64 URLs of 1,024 bytes");
   }

@@ -31,7 +31,7 @@ struct ServiceLimits {
   std::size_t max_txn_operations = 128;
   unsigned bcrypt_cost = 10;
   std::int64_t shortest_lease = 2;  // in seconds; shorter leases are granted with this TTL
-  std::size_t max_answer_bytes = rpc::kLargestMessage;
+  std::size_t max_answer_bytes = rpc::kMaxMessage;
   std::size_t max_learners = 1;
 };
 
@@ -68,12 +68,12 @@ struct ServiceContext {
 template <class Response>
 std::shared_ptr<const ClientIdentity> identify(ServiceContext& context, rpc::Call& call,
                                                const rpc::TypedReply<Response>& answer) {
-  auto who = std::make_shared<ClientIdentity>(context.tokens.identify(call.metadata()));
-  if (!who->status.ok()) {
-    answer(who->status);
+  auto identity = std::make_shared<ClientIdentity>(context.tokens.identify(call.metadata()));
+  if (!identity->status.ok()) {
+    answer(identity->status);
     return nullptr;
   }
-  return who;
+  return identity;
 }
 
 // Calls `proceed` with the store if the client is an administrator, and otherwise answers with an
@@ -81,17 +81,17 @@ std::shared_ptr<const ClientIdentity> identify(ServiceContext& context, rpc::Cal
 template <class Response, class Go>
 void run_as_administrator(ServiceContext& context, rpc::Call& call,
                           const rpc::TypedReply<Response>& answer, Go proceed) {
-  const auto who = identify(context, call, answer);
-  if (!who) {
+  const auto identity = identify(context, call, answer);
+  if (!identity) {
     return;
   }
-  context.backend.read_store(Freshness::kLocal, [who, answer, proceed = std::move(proceed)](
+  context.backend.read_store(Freshness::kLocal, [identity, answer, proceed = std::move(proceed)](
                                                     const rpc::Status& status, kv::Store* store) {
     if (!status.ok()) {
       answer(status);
       return;
     }
-    const auto refusal = store->auth().check_administrator(who->caller());
+    const auto refusal = store->auth().check_administrator(identity->caller());
     if (refusal == kv::StoreRefusal::kNone) {
       proceed(*store);
     } else {
@@ -110,11 +110,11 @@ void raise_no_space_alarm(ServiceContext& context);
 // Proposes a client's command. If this member lags behind, the command has an outdated auth
 // revision, and the store refuses it. Then this function identifies the client again, and proposes
 // the command once more.
-void propose_as(ServiceContext& context, const std::shared_ptr<const ClientIdentity>& who,
+void propose_as(ServiceContext& context, const std::shared_ptr<const ClientIdentity>& identity,
                 const kv::Request& request, CommandCallback callback);
 // Grants a lease with a random id. Consecutive ids would be unsafe, because a restored store does
 // not know which ids clients still use.
-void grant_new_lease(ServiceContext& context, const std::shared_ptr<const ClientIdentity>& who,
+void grant_new_lease(ServiceContext& context, const std::shared_ptr<const ClientIdentity>& identity,
                      std::int64_t ttl, CommandCallback callback);
 
 // Returns a callback that answers the client. `fill` fills in the response from the outcome of the
@@ -138,9 +138,10 @@ CommandCallback response_callback(ServiceContext& context, rpc::TypedReply<Respo
   };
 }
 template <class Response, class Fill>
-void propose(ServiceContext& context, const std::shared_ptr<const ClientIdentity>& who,
+void propose(ServiceContext& context, const std::shared_ptr<const ClientIdentity>& identity,
              const kv::Request& request, rpc::TypedReply<Response> answer, Fill fill) {
-  propose_as(context, who, request, response_callback(context, std::move(answer), std::move(fill)));
+  propose_as(context, identity, request,
+             response_callback(context, std::move(answer), std::move(fill)));
 }
 // Proposes a command of the server itself, or one whose client was checked with the current auth
 // rules.
@@ -151,30 +152,30 @@ void propose(ServiceContext& context, const kv::StoreCommand& command,
 }
 
 // Receives the store, and the client as identified by the store's current auth rules.
-using ClientStoreReader =
-    std::function<void(const rpc::Status& status, const ClientIdentity& who, kv::Store* store)>;
+using ClientStoreReader = std::function<void(const rpc::Status& status,
+                                             const ClientIdentity& identity, kv::Store* store)>;
 // Reads the store for a client. If the auth rules have changed since the client was identified by
 // its token, first identifies the client again.
 void read_store_as(ServiceContext& context, Freshness freshness,
-                   const std::shared_ptr<const ClientIdentity>& who, ClientStoreReader reader);
+                   const std::shared_ptr<const ClientIdentity>& identity, ClientStoreReader reader);
 
 // Reads the store for a client. `fill` fills in the response. If `fill` returns an error, the
 // client receives this error instead. The response is created only when the client has read its
 // earlier answers, so that answers do not accumulate in memory.
 template <class Response, class Fill>
 void respond_from_store(ServiceContext& context, Freshness freshness,
-                        const std::shared_ptr<const ClientIdentity>& who,
+                        const std::shared_ptr<const ClientIdentity>& identity,
                         rpc::TypedReply<Response> answer, Fill fill) {
-  read_store_as(context, freshness, who,
-                [&context, freshness, who, answer = std::move(answer), fill = std::move(fill)](
+  read_store_as(context, freshness, identity,
+                [&context, freshness, identity, answer = std::move(answer), fill = std::move(fill)](
                     const rpc::Status& status, const ClientIdentity& now, kv::Store* store) {
                   if (!status.ok()) {
                     answer(status);
                     return;
                   }
                   if (!answer.has_room()) {
-                    answer.when_room([&context, freshness, who, answer, fill] {
-                      respond_from_store(context, freshness, who, answer, fill);
+                    answer.when_room([&context, freshness, identity, answer, fill] {
+                      respond_from_store(context, freshness, identity, answer, fill);
                     });
                     return;
                   }
@@ -196,9 +197,9 @@ inline std::shared_ptr<const ClientIdentity> any_client() {
 // Reads the store for a user, and answers like respond_from_store(). While authentication is
 // disabled, accepts any client.
 template <class Response, class Fill>
-void respond_to_user(ServiceContext& context, const std::shared_ptr<const ClientIdentity>& who,
+void respond_to_user(ServiceContext& context, const std::shared_ptr<const ClientIdentity>& identity,
                      const rpc::TypedReply<Response>& answer, Fill fill) {
-  respond_from_store(context, Freshness::kLinearizable, who, answer,
+  respond_from_store(context, Freshness::kLinearizable, identity, answer,
                      [fill = std::move(fill)](Response& response, const kv::Store& store,
                                               const ClientIdentity& now) {
                        const rpc::Status known = status_of(store.auth().check_user(now.caller()));

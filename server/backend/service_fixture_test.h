@@ -367,7 +367,7 @@ class ServiceTest : public testing::Test {
     return call.is_finished();
   }
   void propose(kv::Request request) {
-    backend.propose({server_itself(), std::move(request)},
+    backend.propose({server_caller(), std::move(request)},
                     [](const rpc::Status& status, const kv::StoreOutcome&) {
                       EXPECT_TRUE(status.ok()) << status.message;
                     });

@@ -19,7 +19,7 @@ std::optional<std::pair<std::uint64_t, std::uint64_t>> parse_range(const std::st
   }
   const auto first = parse_integer<std::uint64_t>(text.substr(0, dots));
   const auto last = parse_integer<std::uint64_t>(text.substr(dots + 2));
-  if (!first || !last || *first > *last || *last > kLargestNumber) {
+  if (!first || !last || *first > *last || *last > kMaxNumber) {
     return std::nullopt;
   }
   return std::pair{*first, *last};

@@ -17,7 +17,7 @@ int print_error(const char* command, const Error& error);
 
 // The largest seed or count that an option accepts. CLI11 reads a number that is too large for 64
 // bits as UINT64_MAX, so this limit refuses it.
-constexpr std::uint64_t kLargestNumber = INT64_MAX;
+constexpr std::uint64_t kMaxNumber = INT64_MAX;
 
 // Parses an inclusive range of seeds such as `3..20`. Returns nullopt if the text is not a range.
 std::optional<std::pair<std::uint64_t, std::uint64_t>> parse_range(const std::string& text);

@@ -39,8 +39,8 @@ struct Status {
 };
 
 // The largest message that gRPC's client libraries accept and that can be converted to JSON.
-inline constexpr std::size_t kLargestMessage = 0x7fffffff;
-// Returns the error for a call whose response would exceed kLargestMessage.
+inline constexpr std::size_t kMaxMessage = 0x7fffffff;
+// Returns the error for a call whose response would exceed kMaxMessage.
 Status answer_too_large();
 
 // Returns the code as clients print it, such as `PermissionDenied`.

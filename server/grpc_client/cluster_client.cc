@@ -226,11 +226,11 @@ void ClusterClient::next_endpoint(const std::string& why) {
   endpoint_ = (endpoint_ + 1) % options_.endpoints.size();
   ++failures_;
   if (failures_ % count == 0) {
-    constexpr int kMostDoublings = 10;
-    const int rounds = std::min(failures_ / count - 1, kMostDoublings);
+    constexpr int kMaxDoublings = 10;
+    const int rounds = std::min(failures_ / count - 1, kMaxDoublings);
     pausing_ = true;
     wheel_.set(pause_alarm_,
-               now() + std::min(options_.first_pause * (1 << rounds), options_.longest_pause));
+               now() + std::min(options_.first_pause * (1 << rounds), options_.max_pause));
   }
 }
 
@@ -290,7 +290,7 @@ void ClusterClient::on_message(Call& call, std::string_view bytes) {
   event.kind = CallEvent::CallEventKind::kMessage;
   event.call = call.id;
   event.bytes = bytes;
-  if (call.queue->put(std::move(event)) > options_.most_waiting) {
+  if (call.queue->put(std::move(event)) > options_.max_queued_bytes) {
     call.connection->session().accept_messages(call.stream, false);
   }
 }

@@ -11,7 +11,7 @@ namespace quorate::client {
 namespace {
 
 // The connection takes no more data from the session while the stream has this many unsent bytes.
-constexpr std::size_t kMostUnsent = std::size_t{256} << 10U;
+constexpr std::size_t kMaxUnsent = std::size_t{256} << 10U;
 
 }  // namespace
 
@@ -50,7 +50,7 @@ void EndpointConnection::received(std::string_view bytes) {
 }
 
 void EndpointConnection::flush() {
-  while (!is_closed_ && stream_->unsent() < kMostUnsent) {
+  while (!is_closed_ && stream_->unsent() < kMaxUnsent) {
     const std::string_view piece = session_->produce();
     if (piece.empty()) {
       break;

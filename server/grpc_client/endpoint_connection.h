@@ -32,11 +32,11 @@ struct ClientOptions {
   Duration keepalive_time = std::chrono::seconds{10};
   Duration keepalive_timeout = std::chrono::seconds{6};
   // The client pauses when all endpoints have failed. Each pause is twice as long as the previous
-  // one, up to `longest_pause`.
+  // one, up to `max_pause`.
   Duration first_pause = std::chrono::milliseconds{50};
-  Duration longest_pause = std::chrono::seconds{1};
+  Duration max_pause = std::chrono::seconds{1};
   // Maximum size of a call's unread messages, in bytes. When it is exceeded, the server must wait.
-  std::size_t most_waiting = std::size_t{1} << 20U;
+  std::size_t max_queued_bytes = std::size_t{1} << 20U;
   GrpcSession::SessionOptions session;
   env::StreamLayer layer;  // adds TLS to the connections
 };

@@ -11,7 +11,7 @@ namespace {
 // A client may start this duration's quota of handshakes in one burst.
 constexpr Duration kHandshakeBurst = std::chrono::milliseconds{200};
 // run() begins no further turn after this time, because Raft runs on the same thread.
-constexpr Duration kLongestRun{500};
+constexpr Duration kMaxRun{500};
 // A client with many pending requests pauses after each turn. It must not stop completely, because
 // its requests may wait for its further input, such as the release of a lock.
 constexpr Duration kPause = std::chrono::milliseconds{10};
@@ -195,7 +195,7 @@ Instant FairShares::run(const std::function<Instant()>& clock) {
     schedule(*paused_.front().second);
     paused_.pop_front();
   }
-  const Instant until = now + kLongestRun;
+  const Instant until = now + kMaxRun;
   while (!ready_.empty() && now < until) {
     now = give_turn(now, clock);
   }

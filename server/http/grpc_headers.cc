@@ -11,11 +11,11 @@ namespace quorate::http {
 namespace {
 
 constexpr std::size_t kMaxTimeoutDigits = 8;
-constexpr Duration kLongestTimeout = std::chrono::hours{24 * 365};
-constexpr std::size_t kLongestMessage = 4096;
+constexpr Duration kMaxTimeout = std::chrono::hours{24 * 365};
+constexpr std::size_t kMaxStatusText = 4096;
 // Longer headers are cut off, because the services copy them for each message of a stream.
-constexpr std::size_t kLongestToken = 8192;
-constexpr std::size_t kLongestClientVersion = 64;
+constexpr std::size_t kMaxToken = 8192;
+constexpr std::size_t kMaxClientVersion = 64;
 constexpr std::string_view kHexDigits = "0123456789ABCDEF";
 
 std::optional<double> micros_of_unit(char unit) {
@@ -46,9 +46,9 @@ std::optional<Duration> read_timeout(std::string_view text, Duration zero) {
     return std::nullopt;
   }
   const double micros = static_cast<double>(count) * *unit;
-  return count == 0 ? zero
-                    : std::min(Duration{static_cast<std::int64_t>(std::min(micros, 1e18))},
-                               kLongestTimeout);
+  return count == 0
+             ? zero
+             : std::min(Duration{static_cast<std::int64_t>(std::min(micros, 1e18))}, kMaxTimeout);
 }
 
 }  // namespace
@@ -58,7 +58,7 @@ std::optional<Duration> parse_grpc_timeout(std::string_view text) {
 }
 
 std::optional<Duration> parse_gateway_timeout(std::string_view text) {
-  return read_timeout(text, kLongestTimeout);
+  return read_timeout(text, kMaxTimeout);
 }
 
 std::string format_grpc_timeout(Duration timeout) {
@@ -106,9 +106,9 @@ rpc::Metadata metadata_of(const Headers& request) {
   if (constexpr std::string_view kBearer = "Bearer "; token.starts_with(kBearer)) {
     token.remove_prefix(kBearer.size());
   }
-  metadata.token = token.substr(0, kLongestToken);
+  metadata.token = token.substr(0, kMaxToken);
   metadata.needs_leader = request.get("hasleader") == "true";
-  metadata.client_version = request.get("client-api-version").substr(0, kLongestClientVersion);
+  metadata.client_version = request.get("client-api-version").substr(0, kMaxClientVersion);
   return metadata;
 }
 
@@ -133,7 +133,7 @@ Headers trailers_of(const rpc::Status& status) {
     // The message may repeat text of the client, and stays in memory until the client reads it. So
     // its length is limited.
     fields.add("grpc-message",
-               percent_encode(std::string_view{status.message}.substr(0, kLongestMessage)));
+               percent_encode(std::string_view{status.message}.substr(0, kMaxStatusText)));
   }
   return fields;
 }

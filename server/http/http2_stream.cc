@@ -73,7 +73,7 @@ bool Http2HeadCheck::plain_field(std::string_view name, std::string_view value) 
 
 namespace {
 
-constexpr std::size_t kMostFields = 16;
+constexpr std::size_t kMaxFields = 16;
 
 class NameValues {
  public:
@@ -95,10 +95,10 @@ class NameValues {
 
  private:
   void add(std::string_view name, std::string_view value) {
-    QUORATE_ASSERT(size_ < kMostFields);
+    QUORATE_ASSERT(size_ < kMaxFields);
     values_[size_++] = name_and_value(name, value);
   }
-  std::array<nghttp2_nv, kMostFields> values_;
+  std::array<nghttp2_nv, kMaxFields> values_;
   std::size_t size_ = 0;
 };
 

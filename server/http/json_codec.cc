@@ -28,7 +28,7 @@ using google::protobuf::Reflection;
 // The maximum depth of nested objects. Transactions need far fewer, and protobuf allows 100.
 constexpr std::size_t kMaxDepth = 64;
 // An error repeats at most this many bytes of the client's text.
-constexpr std::size_t kLongestQuote = 200;
+constexpr std::size_t kMaxQuote = 200;
 
 const FieldDescriptor* field_of(const Descriptor& type, const std::string& name) {
   for (int i = 0; i < type.field_count(); ++i) {
@@ -41,7 +41,7 @@ const FieldDescriptor* field_of(const Descriptor& type, const std::string& name)
 
 // Returns the beginning of a text in ASCII, because the response must be valid UTF-8.
 std::string excerpt_of(std::string_view text) {
-  std::string excerpt{text.substr(0, kLongestQuote)};
+  std::string excerpt{text.substr(0, kMaxQuote)};
   std::ranges::replace_if(excerpt, [](char c) { return static_cast<unsigned char>(c) > '~'; }, '?');
   return excerpt;
 }

@@ -22,9 +22,9 @@ constexpr std::array<int, 17> kWebStatuses{200, 408, 500, 400, 504, 404, 409, 40
 // Returns the maximum length of a request message as JSON. Large messages consist mostly of base64,
 // which adds a third. The messages of a client stream are small, and are parsed on the event loop.
 std::size_t text_limit(const rpc::Method& method, const HttpOptions& options) {
-  constexpr std::size_t kLongestInStream = std::size_t{256} << 10U;
+  constexpr std::size_t kMaxInStream = std::size_t{256} << 10U;
   const std::size_t limit = options.max_message_bytes + options.max_message_bytes / 2;
-  return method.client_streams ? std::min(limit, kLongestInStream) : limit;
+  return method.client_streams ? std::min(limit, kMaxInStream) : limit;
 }
 
 rpc::Status larger_than(std::size_t limit) {

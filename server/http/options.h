@@ -62,7 +62,7 @@ struct HttpOptions {
   std::uint32_t connection_window = std::uint32_t{4} << 20U;
 
   // The largest response message. A call with a larger response fails.
-  std::size_t max_answer_bytes = rpc::kLargestMessage;
+  std::size_t max_answer_bytes = rpc::kMaxMessage;
 
   // ---- Slow clients
   //

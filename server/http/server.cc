@@ -9,10 +9,10 @@
 namespace quorate::http {
 namespace {
 
-constexpr Duration kLongestFlush{500};
+constexpr Duration kMaxFlush{500};
 
 constexpr std::size_t kBuilderSize = std::size_t{64} << 10U;
-constexpr std::size_t kLeastRoom = 1024;
+constexpr std::size_t kMinRoom = 1024;
 
 }  // namespace
 
@@ -102,10 +102,10 @@ void Server::work() {
 }
 
 // Writes the output of all connections in to_flush_. One event may concern thousands of them, so
-// this function stops after kLongestFlush and continues in the next turn. Otherwise, it would delay
+// this function stops after kMaxFlush and continues in the next turn. Otherwise, it would delay
 // heartbeats, which use the same thread.
 void Server::flush() {
-  const Instant until = env_.now() + kLongestFlush;
+  const Instant until = env_.now() + kMaxFlush;
   std::size_t done = 0;
   while (done < to_flush_.size() && env_.now() <= until) {
     Connection& next = *to_flush_[done++];
@@ -126,9 +126,9 @@ void Server::flush_later(Connection& connection) {
 }
 
 BytesBuilder& Server::output_buffer() {
-  if (builder_.size() == 0 && builder_.room() < kLeastRoom) {
+  if (builder_.size() == 0 && builder_.room() < kMinRoom) {
     builder_.recycle();
-    if (builder_.room() < kLeastRoom) {
+    if (builder_.room() < kMinRoom) {
       builder_ = BytesBuilder{kBuilderSize};
     }
   }

@@ -193,7 +193,7 @@ LeaseTtl Lessor::time_of(std::int64_t id, MeasuredLease& lease, bool renews) {
 // because the next leader would otherwise continue with the shorter TTL.
 void Lessor::remove_checkpoint_and_renew(std::int64_t id, const TtlCallback& callback) {
   backend_.propose_as_leader(
-      {server_itself(), kv::LeaseCheckpointRequest{{{id, 0}}}},
+      {server_caller(), kv::LeaseCheckpointRequest{{{id, 0}}}},
       [this, id, callback](const rpc::Status& status, const kv::StoreOutcome&) {
         if (status.ok()) {
           confirmed(id, true, callback);
@@ -227,7 +227,7 @@ void Lessor::write_checkpoints(Instant now) {
   loop_.set(next_checkpoint_,
             now + (all ? std::max(checkpoint_interval_ / 10, kCheckInterval) : kCheckInterval));
   if (!notes.leases.empty()) {
-    backend_.propose_as_leader({server_itself(), notes},
+    backend_.propose_as_leader({server_caller(), notes},
                                [](const rpc::Status&, const kv::StoreOutcome&) {});
   }
 }
@@ -268,7 +268,7 @@ void Lessor::end(std::int64_t id) {
     // Only this member may append the command to the log. If a later leader appended it, the
     // command could end a lease that this leader has renewed.
     backend_.propose_as_leader(
-        {server_itself(), kv::LeaseRevokeRequest{id}},
+        {server_caller(), kv::LeaseRevokeRequest{id}},
         [this, id, term = term_, doubted](const rpc::Status& status,
                                           const kv::StoreOutcome& outcome) {
           // `doubted` means that the outcome of an earlier revocation was unknown. It is still

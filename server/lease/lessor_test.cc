@@ -43,7 +43,7 @@ class LessorTest : public testing::Test {
   }
   void grant(std::int64_t id, std::int64_t seconds) {
     backend.propose(
-        {server_itself(), kv::LeaseGrantRequest{id, seconds}},
+        {server_caller(), kv::LeaseGrantRequest{id, seconds}},
         [](const rpc::Status& status, const kv::StoreOutcome&) { EXPECT_TRUE(status.ok()); });
   }
   void lead(std::size_t next) {
@@ -146,7 +146,7 @@ TEST_F(LessorTest, ARenewalWaitsWhileTheOutcomeOfARevocationIsUnknown) {
   pass(minutes{1});
   backend.let_go(fault::kTooManyRequests);
   EXPECT_FALSE(reported.has_value()) << "the first may still be in the log";
-  backend.propose({server_itself(), kv::LeaseRevokeRequest{kLease}},
+  backend.propose({server_caller(), kv::LeaseRevokeRequest{kLease}},
                   [](const rpc::Status&, const kv::StoreOutcome&) {});
   ASSERT_TRUE(reported.has_value());
   EXPECT_EQ(reported->left, 0);

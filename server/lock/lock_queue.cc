@@ -15,10 +15,11 @@ namespace {
 // Time after which a read is repeated if the member was too busy.
 constexpr Duration kBusyRetryInterval = std::chrono::milliseconds{10};
 
-rpc::Status may_read_queue(const kv::Store& store, const ClientIdentity& who,
+rpc::Status may_read_queue(const kv::Store& store, const ClientIdentity& identity,
                            const std::string& prefix) {
   const std::string end = end_of_prefix(prefix);
-  return status_of(still_permitted(store.auth(), who, {prefix, end}, kv::PermissionKind::kRead));
+  return status_of(
+      still_permitted(store.auth(), identity, {prefix, end}, kv::PermissionKind::kRead));
 }
 
 }  // namespace
@@ -64,7 +65,7 @@ LockQueues::QueueEnd LockQueues::read_queue_end(kv::Store& store, const std::str
   request.sort_order = order;
   request.sort_target = kv::SortTarget::kCreate;
   request.max_create_revision = before > 0 ? before - 1 : 0;
-  const auto outcome = store.range(server_itself(), request);
+  const auto outcome = store.range(server_caller(), request);
   const std::int64_t revision = store.keys().revision();
   if (!outcome) {
     return {backend_.report_store_failure(outcome.error()), {}, revision};
@@ -128,13 +129,13 @@ void LockQueues::wait_for_key(WaitNumber number, Wait& wait, std::string_view ke
 
 // ---- Observing
 
-LockQueues::WaitNumber LockQueues::observe(std::string prefix, ClientIdentity who, OnValue on_value,
-                                           EndCallback end) {
+LockQueues::WaitNumber LockQueues::observe(std::string prefix, ClientIdentity identity,
+                                           OnValue on_value, EndCallback end) {
   const WaitNumber number = ++last_;
   affected_.add({prefix, end_of_prefix(prefix)}, number);
   Observer& observer = observers_[number];
   observer.prefix = std::move(prefix);
-  observer.who = std::move(who);
+  observer.identity = std::move(identity);
   observer.on_value = std::move(on_value);
   observer.end = std::move(end);
   ++count_;
@@ -146,9 +147,9 @@ LockQueues::WaitNumber LockQueues::observe(std::string prefix, ClientIdentity wh
 void LockQueues::read_first_key(WaitNumber number, Freshness freshness) {
   Observer& observer = observers_.at(number);
   observer.is_reading = true;
-  read(freshness, [this, number, prefix = observer.prefix, who = observer.who](
+  read(freshness, [this, number, prefix = observer.prefix, identity = observer.identity](
                       const rpc::Status& status, kv::Store* store) {
-    const rpc::Status may = status.ok() ? may_read_queue(*store, who, prefix) : status;
+    const rpc::Status may = status.ok() ? may_read_queue(*store, identity, prefix) : status;
     const QueueEnd first =
         may.ok() ? read_queue_end(*store, prefix, kv::SortOrder::kAscend, 0) : QueueEnd{may, {}};
     return [this, number, first] { on_first_key(number, first); };

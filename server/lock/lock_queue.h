@@ -50,8 +50,9 @@ class LockQueues {
   // deleted.
   WaitNumber wait(std::string prefix, std::int64_t before, OnFirst on_first);
   // Observes the queue: reports each new value of its first key, also when another key becomes the
-  // first. Ends when `who` may no longer read the queue.
-  WaitNumber observe(std::string prefix, ClientIdentity who, OnValue on_value, EndCallback end);
+  // first. Ends when `identity` may no longer read the queue.
+  WaitNumber observe(std::string prefix, ClientIdentity identity, OnValue on_value,
+                     EndCallback end);
   // Ends a wait or an observation. Its callbacks are not called any more.
   void forget(WaitNumber number);
   // Reads the store like Backend::read(). If the member is too busy, repeats the read after a
@@ -67,7 +68,7 @@ class LockQueues {
   };
   struct Observer {
     std::string prefix;
-    ClientIdentity who;
+    ClientIdentity identity;
     OnValue on_value;
     EndCallback end;
     bool is_reading = true;              // ignores events while the first key is being read

@@ -34,7 +34,7 @@ void LockWaiter::enter() {
     return;
   }
   grant_new_lease(
-      context_, who_, kOwnLeaseTtl,
+      context_, identity_, kOwnLeaseTtl,
       [self = shared_from_this()](const rpc::Status& status, const kv::StoreOutcome& outcome) {
         if (!status.ok()) {
           self->end(status, 0);
@@ -56,7 +56,7 @@ void LockWaiter::queue() {
   kv::TxnRequest request = if_created_at(key_, 0, {put});
   request.failure.push_back({get});
   propose_as(
-      context_, who_, request,
+      context_, identity_, request,
       [self = shared_from_this()](const rpc::Status& status, const kv::StoreOutcome& outcome) {
         if (status.ok()) {
           self->queued(std::get<kv::TxnResponse>(outcome.response), outcome.revision);
@@ -94,7 +94,7 @@ void LockWaiter::take_over_key(const kv::KeyValue& found) {
   put.value = options_.value;
   put.lease = options_.lease;
   propose_as(
-      context_, who_, where(key_, kv::CompareTarget::kMod, found.mod_revision, {put}),
+      context_, identity_, where(key_, kv::CompareTarget::kMod, found.mod_revision, {put}),
       [self = shared_from_this()](const rpc::Status& status, const kv::StoreOutcome& outcome) {
         if (!status.ok()) {
           self->end(status, 0);
@@ -141,7 +141,7 @@ void LockWaiter::check_own_key() {
                                                                      kv::Store* store) {
     rpc::Status end = status;
     if (status.ok()) {
-      const auto refusal = still_permitted(store->auth(), *self->who_, {self->key_, {}},
+      const auto refusal = still_permitted(store->auth(), *self->identity_, {self->key_, {}},
                                            kv::PermissionKind::kReadWrite);
       const kv::IndexedKey* key = store->keys().index().find(self->key_);
       // Another call with the same lease may have deleted the key and created it again. The key is
@@ -201,7 +201,7 @@ void LockWaiter::delete_key() {
     removal.success.push_back({remove});
   }
   context_.backend.propose(
-      {server_itself(), where(key_, kv::CompareTarget::kMod, changed_, {removal})},
+      {server_caller(), where(key_, kv::CompareTarget::kMod, changed_, {removal})},
       [](const rpc::Status&, const kv::StoreOutcome&) {});
 }
 

@@ -22,8 +22,8 @@ inline std::string queue_prefix(std::string_view name) { return std::string{name
 // Keeps a call that waits for other clients from delaying the further requests of its own client. A
 // call with an unusually long name still counts as pending, which limits the memory of such names.
 inline void begin_long_wait(const rpc::Reply& reply, std::string_view name) {
-  constexpr std::size_t kLongestUsualName = 1024;
-  if (name.size() <= kLongestUsualName) {
+  constexpr std::size_t kMaxUsualName = 1024;
+  if (name.size() <= kMaxUsualName) {
     reply.release_ticket();
   }
 }
@@ -42,11 +42,11 @@ class LockWaiter : public std::enable_shared_from_this<LockWaiter> {
                                           std::int64_t revision)>;
 
   // Requires: `context` and `queues` outlive this object.
-  LockWaiter(ServiceContext& context, LockQueues& queues, std::shared_ptr<const ClientIdentity> who,
-             LockOptions options, LockCallback done)
+  LockWaiter(ServiceContext& context, LockQueues& queues,
+             std::shared_ptr<const ClientIdentity> identity, LockOptions options, LockCallback done)
       : context_(context),
         queues_(queues),
-        who_(std::move(who)),
+        identity_(std::move(identity)),
         options_(std::move(options)),
         done_(std::move(done)) {}
 
@@ -71,7 +71,7 @@ class LockWaiter : public std::enable_shared_from_this<LockWaiter> {
 
   ServiceContext& context_;
   LockQueues& queues_;
-  std::shared_ptr<const ClientIdentity> who_;
+  std::shared_ptr<const ClientIdentity> identity_;
   LockOptions options_;
   LockCallback done_;
   std::string key_;
@@ -104,13 +104,13 @@ class LockWaiterCall : public rpc::StreamHandler<Request, Response> {
   // called once for each call.
   void enter(LockWaiter::LockOptions options, Fill fill) {
     const rpc::TypedReply<Response> answer{this->call().reply()};
-    auto who = identify(context_, this->call(), answer);
-    if (!who) {
+    auto identity = identify(context_, this->call(), answer);
+    if (!identity) {
       return;
     }
     options.reply = this->call().reply();
     waiter_ = std::make_shared<LockWaiter>(
-        context_, queues_, std::move(who), std::move(options),
+        context_, queues_, std::move(identity), std::move(options),
         [&context = context_, answer, fill = std::move(fill)](
             const rpc::Status& status, const LockWaiter& waiter, std::int64_t revision) {
           if (!status.ok()) {

@@ -27,7 +27,7 @@ void publish_quota(Backend& backend, const ServeOptions& options, const OnPublis
     done({});
     return;
   }
-  backend.propose({server_itself(), kv::QuotaRequest{*options.quota_bytes}},
+  backend.propose({server_caller(), kv::QuotaRequest{*options.quota_bytes}},
                   [done](const rpc::Status& status, const kv::StoreOutcome&) { done(status); });
 }
 
@@ -38,7 +38,7 @@ void publish_attributes(Backend& backend, const ServeOptions& options, const OnP
                                     {version->major, version->minor, kv::kCommandVersion}};
   const std::string name = attributes_fact(backend.self());
   const std::string value = encode(attributes);
-  backend.propose({server_itself(), kv::FactRequest{name, value}},
+  backend.propose({server_caller(), kv::FactRequest{name, value}},
                   [done](const rpc::Status& status, const kv::StoreOutcome&) { done(status); });
 }
 

@@ -48,8 +48,9 @@ kv::Request command_of(const pb::AuthRoleGrantPermissionRequest& m) {
 template <class Request, class Response>
 void propose_unchanged(ServiceContext& context, rpc::Call& call, const Request& message,
                        const rpc::TypedReply<Response>& answer) {
-  if (const auto who = identify(context, call, answer)) {
-    propose(context, who, command_of(message), answer, [](Response&, const kv::StoreOutcome&) {});
+  if (const auto identity = identify(context, call, answer)) {
+    propose(context, identity, command_of(message), answer,
+            [](Response&, const kv::StoreOutcome&) {});
   }
 }
 
@@ -68,16 +69,16 @@ AuthContext auth_context(ServiceContext& context, env::Worker& worker, const rpc
 // Calls `proceed` if the client has logged in, or if authentication is disabled. Hashing a password
 // takes long, so anonymous clients must not be able to request it.
 template <class Response>
-void if_logged_in(ServiceContext& context, const std::shared_ptr<const ClientIdentity>& who,
+void if_logged_in(ServiceContext& context, const std::shared_ptr<const ClientIdentity>& identity,
                   const rpc::TypedReply<Response>& answer, const std::function<void()>& proceed) {
   context.backend.read_store(
-      Freshness::kLocal, [who, answer, proceed](const rpc::Status& status, kv::Store* store) {
+      Freshness::kLocal, [identity, answer, proceed](const rpc::Status& status, kv::Store* store) {
         if (!status.ok()) {
           answer(status);
           return;
         }
-        const bool is_anonymous = who->user.empty();
-        const auto refusal = is_anonymous ? store->auth().check_administrator(who->caller())
+        const bool is_anonymous = identity->user.empty();
+        const auto refusal = is_anonymous ? store->auth().check_administrator(identity->caller())
                                           : kv::StoreRefusal::kNone;
         if (refusal == kv::StoreRefusal::kNone) {
           proceed();
@@ -93,12 +94,12 @@ void if_logged_in(ServiceContext& context, const std::shared_ptr<const ClientIde
 template <class Request, class Response, class Make>
 void propose_hashed(const AuthContext& with, rpc::Call& call, const Request& message,
                     bool no_password, const rpc::TypedReply<Response>& answer, Make make) {
-  const auto who = identify(with.context, call, answer);
-  if (!who) {
+  const auto identity = identify(with.context, call, answer);
+  if (!identity) {
     return;
   }
   const auto kept = std::make_shared<const Request>(message);
-  const auto hash_and_log = [&context = with.context, answer, who, kept, no_password, make] {
+  const auto hash_and_log = [&context = with.context, answer, identity, kept, no_password, make] {
     if (answer.over()) {
       return;
     }
@@ -108,9 +109,10 @@ void propose_hashed(const AuthContext& with, rpc::Call& call, const Request& mes
                  ? kept->hashedpassword()
                  : hash_password(kept->password(), context.limits.bcrypt_cost);
     }
-    propose(context, who, make(*kept, hash), answer, [](Response&, const kv::StoreOutcome&) {});
+    propose(context, identity, make(*kept, hash), answer,
+            [](Response&, const kv::StoreOutcome&) {});
   };
-  if_logged_in(with.context, who, answer,
+  if_logged_in(with.context, identity, answer,
                [with, hash_and_log] { with.worker.run(hash_and_log, with.address); });
 }
 
@@ -178,7 +180,7 @@ void issue_token(const AuthContext& with, const SharedLoginRequest& login_reques
   const auto respond = response_callback(
       with.context, answer,
       [token](auto& response, const kv::StoreOutcome&) { response.set_token(token); });
-  kv::Caller caller = server_itself();
+  kv::Caller caller = server_caller();
   caller.auth_revision = auth_revision;
   // The members need not know a signed token, so it stays out of their logs.
   const std::string logged_token = with.context.tokens.are_signed() ? "" : token;
@@ -244,12 +246,12 @@ template <class Response, class Fill>
 void answer_query(ServiceContext& context, rpc::Call& call, const rpc::TypedReply<Response>& answer,
                   const std::function<bool(const kv::Auth&, const std::string& user)>& is_own,
                   const Fill& fill) {
-  const auto who = identify(context, call, answer);
-  if (!who) {
+  const auto identity = identify(context, call, answer);
+  if (!identity) {
     return;
   }
   respond_to_user(
-      context, who, answer,
+      context, identity, answer,
       [is_own, fill](Response& response, const kv::Store& store, const ClientIdentity& now) {
         const kv::Auth& auth = store.auth();
         if (!now.user.empty() && is_own && is_own(auth, now.user)) {
@@ -344,13 +346,13 @@ void role_list(ServiceContext& context, rpc::Call& call, const pb::AuthRoleListR
 
 void auth_status(ServiceContext& context, rpc::Call& call, const pb::AuthStatusRequest& /*message*/,
                  const rpc::TypedReply<pb::AuthStatusResponse>& answer) {
-  const auto who = identify(context, call, answer);
-  if (!who) {
+  const auto identity = identify(context, call, answer);
+  if (!identity) {
     return;
   }
   // A client needs no login to find out whether it must log in.
   respond_from_store(
-      context, Freshness::kLinearizable, who, answer,
+      context, Freshness::kLinearizable, identity, answer,
       [](pb::AuthStatusResponse& response, const kv::Store& store, const ClientIdentity&) {
         response.set_enabled(store.auth().enabled());
         response.set_authrevision(static_cast<std::uint64_t>(store.auth().revision()));

@@ -9,23 +9,23 @@ namespace quorate::server {
 namespace {
 
 TEST(Password, OnlyTheHashedPasswordMatches) {
-  const std::string hash = hash_password("secret", kLeastBcryptCost);
+  const std::string hash = hash_password("secret", kMinBcryptCost);
   EXPECT_TRUE(is_password("secret", hash));
   EXPECT_FALSE(is_password("secre", hash));
   EXPECT_FALSE(is_password("secret", "no hash"));
-  EXPECT_NE(hash, hash_password("secret", kLeastBcryptCost)) << "the salt differs";
+  EXPECT_NE(hash, hash_password("secret", kMinBcryptCost)) << "the salt differs";
 }
 
 // crypt() stops at a NUL and refuses long texts, so the server converts passwords before.
 TEST(Password, APasswordMayHaveAnyBytesAndAnyLength) {
   using std::string_literals::operator""s;
-  const std::string hash = hash_password("ab\0secret"s, kLeastBcryptCost);
+  const std::string hash = hash_password("ab\0secret"s, kMinBcryptCost);
   EXPECT_TRUE(is_password("ab\0secret"s, hash));
   EXPECT_FALSE(is_password("ab", hash));
   EXPECT_FALSE(is_password("ab\1secret"s, hash));
   const std::string longest(100'000, 'x');
-  EXPECT_TRUE(is_password(longest, hash_password(longest, kLeastBcryptCost)));
-  EXPECT_FALSE(is_password("", hash_password(longest, kLeastBcryptCost)));
+  EXPECT_TRUE(is_password(longest, hash_password(longest, kMinBcryptCost)));
+  EXPECT_FALSE(is_password("", hash_password(longest, kMinBcryptCost)));
 }
 
 class AuthenticateTest : public ServiceTest {
@@ -33,7 +33,7 @@ class AuthenticateTest : public ServiceTest {
   AuthenticateTest() {
     add_auth_service(router, context, worker);
     enable_auth();
-    propose(kv::UserAddRequest{"ann", hash_password("old", kLeastBcryptCost), false});
+    propose(kv::UserAddRequest{"ann", hash_password("old", kMinBcryptCost), false});
   }
   rpc::Status log_in(const std::string& password) {
     pb::AuthenticateRequest request;
@@ -88,7 +88,7 @@ TEST_F(AuthenticateTest, ADeletedUserCannotQueryItself) {
 
 TEST_F(AuthenticateTest, ALoginFailsIfThePasswordIsChangedMeanwhile) {
   const auto change = [this] {
-    propose(kv::UserChangePasswordRequest{"ann", hash_password("new", kLeastBcryptCost)});
+    propose(kv::UserChangePasswordRequest{"ann", hash_password("new", kMinBcryptCost)});
   };
   // Changes the password before the second read of the store, after the comparison of passwords.
   backend.before_looking([&] { backend.before_looking(change); });

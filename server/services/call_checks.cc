@@ -13,7 +13,7 @@ namespace {
 constexpr int kChecksPerTimeout = 3;
 // The most client versions that are counted separately. Clients can send any text as their version,
 // and each version needs memory in this process and in Prometheus.
-constexpr std::size_t kMostVersions = 32;
+constexpr std::size_t kMaxVersions = 32;
 // The most messages that a delayed stream buffers. The method later handles them without a pause.
 constexpr std::size_t kMaxDelayedMessages = 10'000;
 
@@ -176,12 +176,12 @@ void CallChecks::require_logins(rpc::Router& router) {
       return method.begin;
     }
     return [&tokens = context_.tokens, method](rpc::Call& call) -> std::unique_ptr<rpc::Handler> {
-      const ClientIdentity who = tokens.identify(call.metadata());
-      if (!tokens.enabled() || !who.user.empty()) {
+      const ClientIdentity identity = tokens.identify(call.metadata());
+      if (!tokens.enabled() || !identity.user.empty()) {
         return method.begin(call);
       }
       const rpc::Status why =
-          who.status.ok() ? status_of(kv::StoreRefusal::kUserEmpty) : who.status;
+          identity.status.ok() ? status_of(kv::StoreRefusal::kUserEmpty) : identity.status;
       return std::make_unique<RefusedCall>(method, call, why);
     };
   });
@@ -212,7 +212,7 @@ std::unique_ptr<rpc::Handler> CallChecks::begin(const rpc::Method& method, rpc::
 void CallChecks::count(const rpc::Method& method, const std::string& version) {
   std::pair<std::string, std::string> key{has_streams(method) ? "stream" : "unary",
                                           version.empty() ? "unknown" : version};
-  if (versions_.size() >= kMostVersions && !versions_.contains(key)) {
+  if (versions_.size() >= kMaxVersions && !versions_.contains(key)) {
     key.second = "other";
   }
   ++versions_[key];

@@ -217,13 +217,13 @@ void member_promote(ServiceContext& context, rpc::Call& call,
 void member_list(ServiceContext& context, rpc::Call& call, const pb::MemberListRequest& message,
                  const rpc::TypedReply<pb::MemberListResponse>& answer) {
   const bool needs_login = !context.anonymous_calls.are_permitted;
-  const auto who = needs_login ? identify(context, call, answer) : any_client();
-  if (!who) {
+  const auto identity = needs_login ? identify(context, call, answer) : any_client();
+  if (!identity) {
     return;
   }
   const auto freshness = message.linearizable() ? Freshness::kLinearizable : Freshness::kLocal;
   read_store_as(
-      context, freshness, who,
+      context, freshness, identity,
       [&context, needs_login, answer](const rpc::Status& status, const ClientIdentity& now,
                                       kv::Store* store) {
         if (!status.ok()) {

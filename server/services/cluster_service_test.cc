@@ -32,7 +32,7 @@ class ClusterServiceTest : public ServiceTest {
   }
   void has_started(NodeId member) {
     backend.propose(
-        {server_itself(), kv::FactRequest{attributes_fact(member), encode({"m", {"http://c"}})}},
+        {server_caller(), kv::FactRequest{attributes_fact(member), encode({"m", {"http://c"}})}},
         [](const rpc::Status& status, const kv::StoreOutcome&) { EXPECT_TRUE(status.ok()); });
   }
   AnswerOf<pb::MemberAddResponse> add(const std::string& url, bool learner = false) {
@@ -91,7 +91,7 @@ TEST_F(ClusterServiceTest, AMemberCanBeMovedAndRemoved) {
 TEST_F(ClusterServiceTest, WithAuthOnlyRootCanChangeMembers) {
   using namespace kv;
   const auto apply = [&](const Request& request) {
-    backend.propose({server_itself(), request},
+    backend.propose({server_caller(), request},
                     [](const rpc::Status& status, const kv::StoreOutcome&) {
                       EXPECT_TRUE(status.ok()) << status.message;
                     });

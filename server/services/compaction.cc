@@ -96,7 +96,7 @@ void AutoCompactor::add_revision(std::int64_t revision) {
     return;
   }
   backend_.propose_as_leader(
-      {server_itself(), kv::CompactRequest{*upto}},
+      {server_caller(), kv::CompactRequest{*upto}},
       [this, upto = *upto](const rpc::Status& status, const kv::StoreOutcome& /*outcome*/) {
         if (status.ok()) {
           backend_.audit("KV/Compact", fmt::format("revision: {}", upto));

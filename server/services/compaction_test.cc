@@ -66,7 +66,7 @@ TEST(AutoCompactionSchedule, WithoutARetentionNothingIsCompacted) {
 class AutoCompactorTest : public ServiceTest {
  protected:
   void propose(kv::Request request) {
-    backend.propose({server_itself(), std::move(request)},
+    backend.propose({server_caller(), std::move(request)},
                     [](const rpc::Status& status, const kv::StoreOutcome& /*outcome*/) {
                       EXPECT_TRUE(status.ok());
                     });

@@ -348,12 +348,12 @@ void Console::overview(rpc::Call& call, std::uint32_t max_age,
     answer(status_of(fault::kDiskFull));
     return;
   }
-  const auto who = identify(context_, call, answer);
-  if (!who) {
+  const auto identity = identify(context_, call, answer);
+  if (!identity) {
     return;
   }
   const auto pending = std::make_shared<PendingOverview>(PendingOverview{answer, max_age});
-  context_.backend.raft_status([this, who, pending](const Result<Status>& raft_status) {
+  context_.backend.raft_status([this, identity, pending](const Result<Status>& raft_status) {
     if (!raft_status) {
       pending->answer(status_of(fault::kStoreFailed));
       return;
@@ -375,7 +375,9 @@ void Console::overview(rpc::Call& call, std::uint32_t max_age,
       }
       loop_.post([this, pending] { collect_reports(pending); });
     };
-    loop_.run([this, who, reader] { read_store_as(context_, Freshness::kImmediate, who, reader); });
+    loop_.run([this, identity, reader] {
+      read_store_as(context_, Freshness::kImmediate, identity, reader);
+    });
   });
 }
 

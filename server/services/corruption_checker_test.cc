@@ -25,7 +25,7 @@ class CorruptionCheckerTest : public ServiceTest {
     handle_hash_requests(backend.others(), other, other_worker);
   }
   static void apply(MemoryBackend& member, kv::Request request) {
-    member.propose({server_itself(), std::move(request)},
+    member.propose({server_caller(), std::move(request)},
                    [](const rpc::Status& status, const kv::StoreOutcome& /*outcome*/) {
                      EXPECT_TRUE(status.ok()) << status.message;
                    });

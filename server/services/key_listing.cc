@@ -20,9 +20,9 @@ using quoratepb::ListKeysResponse;
 
 // A call ends when it has reached one of these limits. So it occupies the applier for a few
 // milliseconds at most.
-constexpr std::size_t kMostExaminedKeys = 10'000;
-constexpr std::size_t kMostExaminedBytes = std::size_t{1} << 20U;
-constexpr int kMostListedEntries = 200;
+constexpr std::size_t kMaxExaminedKeys = 10'000;
+constexpr std::size_t kMaxExaminedBytes = std::size_t{1} << 20U;
+constexpr int kMaxListedEntries = 200;
 
 // Returns whether the key passes all filters of the request. Requires: `leases` is sorted.
 bool passes_filters(const kv::IndexedKey& key, const ListKeysRequest& request) {
@@ -67,8 +67,8 @@ void fill_listing(ListKeysResponse& response, const kv::Keyspace& keys,
   std::size_t examined_keys = 0;
   std::size_t examined_bytes = 0;
   keys.index().scan({request.key(), request.range_end()}, [&](const kv::IndexedKey& key) {
-    if (examined_keys == kMostExaminedKeys || examined_bytes >= kMostExaminedBytes ||
-        response.entries_size() == kMostListedEntries) {
+    if (examined_keys == kMaxExaminedKeys || examined_bytes >= kMaxExaminedBytes ||
+        response.entries_size() == kMaxListedEntries) {
       response.set_next(std::string{key.key()});
       return false;
     }
@@ -93,7 +93,7 @@ void fill_key_history(KeyHistoryResponse& response, const kv::Keyspace& keys,
     if (change == nullptr || (change->is_tombstone() && change->main <= keys.compacted())) {
       return;
     }
-    if (response.changes_size() == kMostListedEntries) {
+    if (response.changes_size() == kMaxListedEntries) {
       response.set_more(true);
       return;
     }
@@ -109,11 +109,11 @@ template <class Response, class Request>
 void respond_to_reader(ServiceContext& context, rpc::Call& call, const Request& request,
                        const std::string& range_end, const rpc::TypedReply<Response>& answer,
                        void (*fill)(Response&, const kv::Keyspace&, const Request&)) {
-  const auto who = identify(context, call, answer);
-  if (!who) {
+  const auto identity = identify(context, call, answer);
+  if (!identity) {
     return;
   }
-  read_store_as(context, Freshness::kLocal, who,
+  read_store_as(context, Freshness::kLocal, identity,
                 [request, range_end, answer, fill](const rpc::Status& read,
                                                    const ClientIdentity& now, kv::Store* store) {
                   if (!read.ok()) {

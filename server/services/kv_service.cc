@@ -19,7 +19,7 @@ using AnswerRange = rpc::TypedReply<pb::RangeResponse>;
 
 struct RangeCall {
   std::shared_ptr<const pb::RangeRequest> message;
-  std::shared_ptr<const ClientIdentity> who;
+  std::shared_ptr<const ClientIdentity> identity;
   AnswerRange answer;
   Instant began;
 };
@@ -51,7 +51,7 @@ void read_range_when_room(ServiceContext& context, env::Worker* worker,
                           const RangeCall& range_call) {
   range_call.answer.when_room([&context, worker, range_call] {
     read_range(context, worker,
-               {range_call.message, range_call.who, range_call.answer, context.now()});
+               {range_call.message, range_call.identity, range_call.answer, context.now()});
   });
 }
 
@@ -94,16 +94,16 @@ void read_plan(ServiceContext& context, env::Worker* worker, kv::Store& store, k
 void read_range(ServiceContext& context, env::Worker* worker, const RangeCall& range_call) {
   const auto freshness =
       range_call.message->serializable() ? Freshness::kLocal : Freshness::kLinearizable;
-  read_store_as(context, freshness, range_call.who,
-                [&context, worker, range_call](const rpc::Status& status, const ClientIdentity& who,
-                                               kv::Store* store) {
+  read_store_as(context, freshness, range_call.identity,
+                [&context, worker, range_call](const rpc::Status& status,
+                                               const ClientIdentity& identity, kv::Store* store) {
                   if (!status.ok()) {
                     range_call.answer(status);
                     return;
                   }
                   kv::RangePlan plan;
                   const auto refusal =
-                      store->plan(who.caller(), to_request(*range_call.message), plan);
+                      store->plan(identity.caller(), to_request(*range_call.message), plan);
                   if (refusal == kv::StoreRefusal::kNone) {
                     read_plan(context, worker, *store, std::move(plan), range_call);
                   } else {
@@ -122,9 +122,10 @@ void range(ServiceContext& context, env::Worker* worker, rpc::Call& call,
     answer(status_of(refusal));
     return;
   }
-  if (const auto who = identify(context, call, answer)) {
-    read_range(context, worker,
-               {std::make_shared<const pb::RangeRequest>(message), who, answer, context.now()});
+  if (const auto identity = identify(context, call, answer)) {
+    read_range(
+        context, worker,
+        {std::make_shared<const pb::RangeRequest>(message), identity, answer, context.now()});
   }
 }
 
@@ -135,8 +136,8 @@ void put(ServiceContext& context, rpc::Call& call, const pb::PutRequest& message
     answer(status_of(refusal));
     return;
   }
-  if (const auto who = identify(context, call, answer)) {
-    propose(context, who, request, answer,
+  if (const auto identity = identify(context, call, answer)) {
+    propose(context, identity, request, answer,
             [](pb::PutResponse& response, const kv::StoreOutcome& outcome) {
               fill(response, std::get<kv::PutResponse>(outcome.response));
             });
@@ -150,8 +151,8 @@ void delete_range(ServiceContext& context, rpc::Call& call, const pb::DeleteRang
     answer(status_of(refusal));
     return;
   }
-  if (const auto who = identify(context, call, answer)) {
-    propose(context, who, request, answer,
+  if (const auto identity = identify(context, call, answer)) {
+    propose(context, identity, request, answer,
             [](pb::DeleteRangeResponse& response, const kv::StoreOutcome& outcome) {
               fill(response, std::get<kv::DeleteRangeResponse>(outcome.response));
             });
@@ -198,7 +199,7 @@ void finish_txn(env::Worker* worker, kv::StoreOutcome outcome,
 // A transaction that changes nothing. It is not written to the log.
 struct TxnCall {
   std::shared_ptr<const pb::TxnRequest> message;
-  std::shared_ptr<const ClientIdentity> who;
+  std::shared_ptr<const ClientIdentity> identity;
   AnswerTxn answer;
 };
 
@@ -219,8 +220,8 @@ void read_txn(ServiceContext& context, env::Worker* worker, const TxnCall& txn_c
   const auto freshness =
       is_serializable(*txn_call.message) ? Freshness::kLocal : Freshness::kLinearizable;
   read_store_as(
-      context, freshness, txn_call.who,
-      [&context, worker, txn_call](const rpc::Status& status, const ClientIdentity& who,
+      context, freshness, txn_call.identity,
+      [&context, worker, txn_call](const rpc::Status& status, const ClientIdentity& identity,
                                    kv::Store* store) {
         if (!status.ok()) {
           txn_call.answer(status);
@@ -233,7 +234,7 @@ void read_txn(ServiceContext& context, env::Worker* worker, const TxnCall& txn_c
           return;
         }
         const Instant began = context.now();
-        auto outcome = store->read(who.caller(), to_request(*txn_call.message));
+        auto outcome = store->read(identity.caller(), to_request(*txn_call.message));
         if (!outcome || !outcome->ok()) {
           txn_call.answer(outcome ? status_of(outcome->refusal)
                                   : context.backend.report_store_failure(outcome.error()));
@@ -264,16 +265,16 @@ void txn(ServiceContext& context, env::Worker* worker, rpc::Call& call,
     answer(status);
     return;
   }
-  auto who = identify(context, call, answer);
-  if (!who) {
+  auto identity = identify(context, call, answer);
+  if (!identity) {
     return;
   }
   if (kv::only_reads(request)) {
     read_txn(context, worker,
-             {std::make_shared<const pb::TxnRequest>(message), std::move(who), answer});
+             {std::make_shared<const pb::TxnRequest>(message), std::move(identity), answer});
     return;
   }
-  propose_as(context, who, request,
+  propose_as(context, identity, request,
              [&context, worker, answer](const rpc::Status& status, kv::StoreOutcome outcome) {
                if (outcome.refusal == kv::StoreRefusal::kNoSpace) {
                  raise_no_space_alarm(context);
@@ -313,13 +314,13 @@ void clean_up(ServiceContext& context, const pb::CompactionResponse& response,
 
 void compact(ServiceContext& context, rpc::Call& call, const pb::CompactionRequest& message,
              const rpc::TypedReply<pb::CompactionResponse>& answer) {
-  const auto who = identify(context, call, answer);
-  if (!who) {
+  const auto identity = identify(context, call, answer);
+  if (!identity) {
     return;
   }
   const bool physical = message.physical();
   propose_as(
-      context, who, kv::CompactRequest{message.revision()},
+      context, identity, kv::CompactRequest{message.revision()},
       [&context, answer, physical](const rpc::Status& status, const kv::StoreOutcome& outcome) {
         if (!status.ok()) {
           answer(status);

@@ -23,15 +23,15 @@ void ask_leader(ServiceContext& context, std::int64_t id, bool renews,
 }
 
 // Checks that the user exists, and has this permission for all keys of the lease.
-kv::StoreRefusal check_lease_keys(const kv::Store& store, const ClientIdentity& who,
+kv::StoreRefusal check_lease_keys(const kv::Store& store, const ClientIdentity& identity,
                                   std::int64_t id, kv::PermissionKind kind) {
   // An administrator may access all keys, and an unknown user may access no lease.
-  const kv::StoreRefusal refusal = store.auth().check_administrator(who.caller());
+  const kv::StoreRefusal refusal = store.auth().check_administrator(identity.caller());
   if (refusal != kv::StoreRefusal::kPermissionDenied) {
     return refusal;
   }
   for (const std::string& key : store.leases().keys(id)) {
-    if (!store.auth().has_access(who.user, {key, {}}, kind)) {
+    if (!store.auth().has_access(identity.user, {key, {}}, kind)) {
       return kv::StoreRefusal::kPermissionDenied;
     }
   }
@@ -42,7 +42,7 @@ kv::StoreRefusal check_lease_keys(const kv::Store& store, const ClientIdentity& 
 
 void grant(ServiceContext& context, rpc::Call& call, const pb::LeaseGrantRequest& message,
            const rpc::TypedReply<pb::LeaseGrantResponse>& answer) {
-  if (const auto who = identify(context, call, answer)) {
+  if (const auto identity = identify(context, call, answer)) {
     const std::int64_t ttl = std::max(message.ttl(), context.limits.shortest_lease);
     const CommandCallback settled = response_callback(
         context, answer, [](pb::LeaseGrantResponse& response, const kv::StoreOutcome& outcome) {
@@ -51,26 +51,26 @@ void grant(ServiceContext& context, rpc::Call& call, const pb::LeaseGrantRequest
           response.set_ttl(granted.ttl);
         });
     if (message.id() == 0) {
-      grant_new_lease(context, who, ttl, settled);
+      grant_new_lease(context, identity, ttl, settled);
     } else {
-      propose_as(context, who, kv::LeaseGrantRequest{message.id(), ttl}, settled);
+      propose_as(context, identity, kv::LeaseGrantRequest{message.id(), ttl}, settled);
     }
   }
 }
 
 void revoke(ServiceContext& context, rpc::Call& call, const pb::LeaseRevokeRequest& message,
             const rpc::TypedReply<pb::LeaseRevokeResponse>& answer) {
-  if (const auto who = identify(context, call, answer)) {
-    propose(context, who, kv::LeaseRevokeRequest{message.id()}, answer,
+  if (const auto identity = identify(context, call, answer)) {
+    propose(context, identity, kv::LeaseRevokeRequest{message.id()}, answer,
             [](pb::LeaseRevokeResponse&, const kv::StoreOutcome&) {});
   }
 }
 
 void leases(ServiceContext& context, rpc::Call& call, const pb::LeaseLeasesRequest& /*message*/,
             const rpc::TypedReply<pb::LeaseLeasesResponse>& answer) {
-  if (const auto who = identify(context, call, answer)) {
+  if (const auto identity = identify(context, call, answer)) {
     respond_to_user(
-        context, who, answer,
+        context, identity, answer,
         [](pb::LeaseLeasesResponse& response, const kv::Store& store, const ClientIdentity& now) {
           for (const std::int64_t id : store.leases().all()) {
             const auto refusal = check_lease_keys(store, now, id, kv::PermissionKind::kRead);
@@ -86,11 +86,11 @@ void leases(ServiceContext& context, rpc::Call& call, const pb::LeaseLeasesReque
 
 // Adds the keys that are attached to the lease. They are at least as recent as the leader's answer
 // about the TTL, because this read was confirmed after that answer.
-rpc::Status fill_keys(const kv::Store& store, const ClientIdentity& who,
+rpc::Status fill_keys(const kv::Store& store, const ClientIdentity& identity,
                       pb::LeaseTimeToLiveResponse& response) {
   for (const std::string& key : store.leases().keys(response.id())) {
     const auto refusal =
-        store.auth().check_access(who.caller(), {key, {}}, kv::PermissionKind::kRead);
+        store.auth().check_access(identity.caller(), {key, {}}, kv::PermissionKind::kRead);
     if (refusal != kv::StoreRefusal::kNone) {
       return status_of(refusal);
     }
@@ -102,19 +102,19 @@ rpc::Status fill_keys(const kv::Store& store, const ClientIdentity& who,
 void time_to_live(ServiceContext& context, rpc::Call& call,
                   const pb::LeaseTimeToLiveRequest& message,
                   const rpc::TypedReply<pb::LeaseTimeToLiveResponse>& answer) {
-  const auto who = identify(context, call, answer);
-  if (!who) {
+  const auto identity = identify(context, call, answer);
+  if (!identity) {
     return;
   }
   const std::int64_t id = message.id();
   const bool keys = message.keys();
   ask_leader(context, id, false,
-             [&context, answer, who, id, keys](const rpc::Status& status, LeaseTtl time) {
+             [&context, answer, identity, id, keys](const rpc::Status& status, LeaseTtl time) {
                if (!status.ok()) {
                  answer(status);
                  return;
                }
-               respond_to_user(context, who, answer,
+               respond_to_user(context, identity, answer,
                                [id, keys, time](pb::LeaseTimeToLiveResponse& response,
                                                 const kv::Store& store, const ClientIdentity& now) {
                                  response.set_id(id);
@@ -146,21 +146,21 @@ class KeepAlive final
       renew(context_, request.id(), open_, reply);
       return;
     }
-    if (who_->user.empty()) {  // authentication may have been enabled since the stream began
-      who_ = identify_client();
+    if (identity_->user.empty()) {  // authentication may have been enabled since the stream began
+      identity_ = identify_client();
     }
-    if (!who_->status.ok()) {
-      reply.finish(who_->status);
+    if (!identity_->status.ok()) {
+      reply.finish(identity_->status);
       return;
     }
     context_.backend.read_store(
-        Freshness::kLocal, [&context = context_, who = who_, id = request.id(), open = open_,
-                            reply](const rpc::Status& status, kv::Store* store) {
+        Freshness::kLocal, [&context = context_, identity = identity_, id = request.id(),
+                            open = open_, reply](const rpc::Status& status, kv::Store* store) {
           if (!status.ok()) {
             reply.finish(status);
             return;
           }
-          const auto refusal = check_lease_keys(*store, *who, id, kv::PermissionKind::kWrite);
+          const auto refusal = check_lease_keys(*store, *identity, id, kv::PermissionKind::kWrite);
           if (refusal == kv::StoreRefusal::kUserEmpty) {
             context.anonymous_calls.on_refusal();
           }
@@ -222,7 +222,7 @@ class KeepAlive final
 
   ServiceContext& context_;
   std::shared_ptr<OpenRequests> open_;
-  std::shared_ptr<const ClientIdentity> who_ = identify_client();
+  std::shared_ptr<const ClientIdentity> identity_ = identify_client();
 };
 
 }  // namespace

@@ -36,8 +36,8 @@ void unlock(ServiceContext& context, rpc::Call& call, const v3lockpb::UnlockRequ
     answer(status_of(kv::StoreRefusal::kEmptyKey));
     return;
   }
-  if (const auto who = identify(context, call, answer)) {
-    propose(context, who, remove, answer,
+  if (const auto identity = identify(context, call, answer)) {
+    propose(context, identity, remove, answer,
             [](v3lockpb::UnlockResponse&, const kv::StoreOutcome&) {});
   }
 }
@@ -78,15 +78,15 @@ void proclaim(ServiceContext& context, rpc::Call& call, const election::Proclaim
     answer(status_of(fault::kLeaderKeyMissing));
     return;
   }
-  const auto who = identify(context, call, answer);
-  if (!who) {
+  const auto identity = identify(context, call, answer);
+  if (!identity) {
     return;
   }
   kv::PutRequest put;
   put.key = message.leader().key();
   put.value = message.value();
   put.lease = message.leader().lease();
-  propose_as(context, who, if_created_at(put.key, message.leader().rev(), {put}),
+  propose_as(context, identity, if_created_at(put.key, message.leader().rev(), {put}),
              [&context, answer](const rpc::Status& status, const kv::StoreOutcome& outcome) {
                if (!status.ok()) {
                  answer(status);
@@ -110,10 +110,10 @@ void resign(ServiceContext& context, rpc::Call& call, const election::ResignRequ
     answer(status_of(fault::kLeaderKeyMissing));
     return;
   }
-  if (const auto who = identify(context, call, answer)) {
+  if (const auto identity = identify(context, call, answer)) {
     kv::DeleteRangeRequest remove;
     remove.key = message.leader().key();
-    propose(context, who, if_created_at(remove.key, message.leader().rev(), {remove}), answer,
+    propose(context, identity, if_created_at(remove.key, message.leader().rev(), {remove}), answer,
             [](election::ResignResponse&, const kv::StoreOutcome&) {});
   }
 }
@@ -133,12 +133,12 @@ Result<kv::StoreOutcome> first_of(kv::Store& store, const kv::Caller& caller,
 
 void leader(ServiceContext& context, rpc::Call& call, const election::LeaderRequest& message,
             const rpc::TypedReply<election::LeaderResponse>& answer) {
-  const auto who = identify(context, call, answer);
-  if (!who) {
+  const auto identity = identify(context, call, answer);
+  if (!identity) {
     return;
   }
   respond_from_store(
-      context, Freshness::kLinearizable, who, answer,
+      context, Freshness::kLinearizable, identity, answer,
       [&context, row = queue_prefix(message.name())](election::LeaderResponse& response,
                                                      kv::Store& store, const ClientIdentity& now) {
         const auto outcome = first_of(store, now.caller(), row);
@@ -166,14 +166,14 @@ class Observe final : public rpc::StreamHandler<election::LeaderRequest, electio
 
   void on_request(const election::LeaderRequest& request) override {
     const rpc::Reply reply = call().reply();
-    ClientIdentity who = context_.tokens.identify(call().metadata());
-    if (!who.status.ok()) {
-      call().finish(who.status);
+    ClientIdentity identity = context_.tokens.identify(call().metadata());
+    if (!identity.status.ok()) {
+      call().finish(identity.status);
       return;
     }
     begin_long_wait(reply, request.name());
     number_ = queues_.observe(
-        queue_prefix(request.name()), std::move(who),
+        queue_prefix(request.name()), std::move(identity),
         [&context = context_, reply](const kv::KeyValue& first, std::int64_t revision) {
           if (reply.over()) {
             return false;

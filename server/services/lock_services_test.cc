@@ -54,12 +54,12 @@ class LockServicesTest : public ServiceTest {
     add_lock_service(router, context, turns);
     add_election_service(router, context, turns);
     for (const std::int64_t lease : {1, 2, 3}) {
-      backend.propose({server_itself(), kv::LeaseGrantRequest{lease, 60}},
+      backend.propose({server_caller(), kv::LeaseGrantRequest{lease, 60}},
                       [](const rpc::Status&, const kv::StoreOutcome&) {});
     }
   }
   void revoke(std::int64_t lease) {
-    backend.propose({server_itself(), kv::LeaseRevokeRequest{lease}},
+    backend.propose({server_caller(), kv::LeaseRevokeRequest{lease}},
                     [](const rpc::Status&, const kv::StoreOutcome&) {});
   }
   Pending lock(std::int64_t lease, const std::string& token = {}) const {

@@ -63,17 +63,17 @@ rpc::Status fill_status(const ServiceContext& context, const Status& raft_status
 
 void status(ServiceContext& context, rpc::Call& call, const pb::StatusRequest& /*message*/,
             const rpc::TypedReply<pb::StatusResponse>& answer) {
-  const auto who = identify(context, call, answer);
-  if (!who) {
+  const auto identity = identify(context, call, answer);
+  if (!identity) {
     return;
   }
-  context.backend.raft_status([&context, who, answer](Result<Status> raft_status) {
+  context.backend.raft_status([&context, identity, answer](Result<Status> raft_status) {
     if (!raft_status) {
       answer(status_of(fault::kStoreFailed));
       return;
     }
     const auto kept = std::make_shared<const Status>(std::move(*raft_status));
-    respond_from_store(context, Freshness::kImmediate, who, answer,
+    respond_from_store(context, Freshness::kImmediate, identity, answer,
                        [&context, kept](pb::StatusResponse& response, const kv::Store& store,
                                         const ClientIdentity& now) {
                          const auto refusal = store.auth().check_user(now.caller());
@@ -98,13 +98,13 @@ void fill_alarms(pb::AlarmResponse& response, const Alarms& alarms) {
 
 void alarm(ServiceContext& context, rpc::Call& call, const pb::AlarmRequest& message,
            const rpc::TypedReply<pb::AlarmResponse>& answer) {
-  const auto who = identify(context, call, answer);
-  if (!who) {
+  const auto identity = identify(context, call, answer);
+  if (!identity) {
     return;
   }
   if (message.action() != pb::AlarmRequest::ACTIVATE &&
       message.action() != pb::AlarmRequest::DEACTIVATE) {
-    respond_to_user(context, who, answer,
+    respond_to_user(context, identity, answer,
                     [kind = message.alarm()](pb::AlarmResponse& response, const kv::Store& store,
                                              const ClientIdentity&) {
                       auto alarms = store.settings().alarms();
@@ -122,7 +122,7 @@ void alarm(ServiceContext& context, rpc::Call& call, const pb::AlarmRequest& mes
   request.alarm.kind = message.alarm() == pb::NOSPACE   ? kv::AlarmKind::kNoSpace
                        : message.alarm() == pb::CORRUPT ? kv::AlarmKind::kCorrupt
                                                         : kv::AlarmKind::kNone;
-  propose(context, who, request, answer,
+  propose(context, identity, request, answer,
           [](pb::AlarmResponse& response, const kv::StoreOutcome& outcome) {
             if (const auto* alarms = std::get_if<kv::AlarmResponse>(&outcome.response)) {
               fill_alarms(response, alarms->alarms);
@@ -260,7 +260,7 @@ void raise_alarm(Backend& backend, const kv::Alarm& alarm) {
   kv::AlarmRequest request;
   request.activate = true;
   request.alarm = alarm;
-  backend.propose({server_itself(), request}, [&backend, alarm](const rpc::Status& status,
+  backend.propose({server_caller(), request}, [&backend, alarm](const rpc::Status& status,
                                                                 const kv::StoreOutcome&) {
     if (status.ok()) {
       backend.audit("Maintenance/Alarm", fmt::format("{}action: ACTIVATE", text_of(alarm)));

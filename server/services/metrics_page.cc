@@ -421,8 +421,8 @@ void show_error(const rpc::Reply& reply, const std::string& why) {
 // Writes the page. While the disk of the store is full or the member is fenced, the store does not
 // answer, and the page omits the store's values.
 void show(const Sources& from, const rpc::Reply& reply) {
-  constexpr int kMostRunning = 32;  // more would delay the commands of other clients
-  if (from.running.use_count() > kMostRunning) {
+  constexpr int kMaxRunning = 32;  // more would delay the commands of other clients
+  if (from.running.use_count() > kMaxRunning) {
     show_error(reply, "too many requests for this page are running; try again later\n");
     return;
   }

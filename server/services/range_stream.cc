@@ -46,25 +46,25 @@ class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
  public:
   // The worker calls `on_idle` when send_next_part() must be called again.
   RangeCursor(ServiceContext& context, env::Worker& worker, rpc::Reply reply,
-              std::shared_ptr<const ClientIdentity> who, pb::RangeRequest request,
+              std::shared_ptr<const ClientIdentity> identity, pb::RangeRequest request,
               std::function<void()> on_idle)
       : context_(context),
         worker_(worker),
         reply_(std::move(reply)),
-        who_(std::move(who)),
+        identity_(std::move(identity)),
         request_(std::move(request)),
         on_idle_(std::move(on_idle)) {}
 
   void send_next_part() {
     const bool is_local = count_.has_value() || request_.serializable();
-    read_store_as(context_, is_local ? Freshness::kLocal : Freshness::kLinearizable, who_,
-                  [self = shared_from_this()](const rpc::Status& status, const ClientIdentity& who,
-                                              kv::Store* store) {
+    read_store_as(context_, is_local ? Freshness::kLocal : Freshness::kLinearizable, identity_,
+                  [self = shared_from_this()](const rpc::Status& status,
+                                              const ClientIdentity& identity, kv::Store* store) {
                     if (!status.ok()) {
                       self->reply_.finish(status);
                       return;
                     }
-                    self->plan_part(who, *store);
+                    self->plan_part(identity, *store);
                   });
   }
 
@@ -80,10 +80,10 @@ class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
   }
 
   // Checks the permission, and finds the keys of the next part. Runs on the applier.
-  void plan_part(const ClientIdentity& who, kv::Store& store) {
+  void plan_part(const ClientIdentity& identity, kv::Store& store) {
     const auto remaining = count_ ? std::optional{*count_ - sent_} : std::nullopt;
     kv::RangePlan plan;
-    const auto refusal = store.plan(who.caller(), next_request(), plan, remaining);
+    const auto refusal = store.plan(identity.caller(), next_request(), plan, remaining);
     if (refusal != kv::StoreRefusal::kNone) {
       reply_.finish(status_of(refusal));
       return;
@@ -141,7 +141,7 @@ class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
   ServiceContext& context_;
   env::Worker& worker_;
   const rpc::Reply reply_;
-  const std::shared_ptr<const ClientIdentity> who_;
+  const std::shared_ptr<const ClientIdentity> identity_;
   pb::RangeRequest request_;  // its key is the start of the next part
   const std::function<void()> on_idle_;
   std::int64_t sent_ = 0;  // the number of keys in the earlier parts
@@ -158,9 +158,10 @@ class RangeStream final : public rpc::StreamHandler<pb::RangeRequest, pb::RangeS
 
  private:
   void on_request(const pb::RangeRequest& request) override {
-    auto who = std::make_shared<const ClientIdentity>(context_.tokens.identify(call().metadata()));
-    if (!who->status.ok()) {
-      call().finish(who->status);
+    auto identity =
+        std::make_shared<const ClientIdentity>(context_.tokens.identify(call().metadata()));
+    if (!identity->status.ok()) {
+      call().finish(identity->status);
       return;
     }
     if (const rpc::Status status = check_streamed_range(to_request(request)); !status.ok()) {
@@ -174,7 +175,7 @@ class RangeStream final : public rpc::StreamHandler<pb::RangeRequest, pb::RangeS
         }
       });
     };
-    cursor_ = std::make_shared<RangeCursor>(context_, worker_, call().reply(), std::move(who),
+    cursor_ = std::make_shared<RangeCursor>(context_, worker_, call().reply(), std::move(identity),
                                             request, on_idle);
     advance();
   }

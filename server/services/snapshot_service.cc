@@ -23,19 +23,19 @@ class SnapshotCall final : public rpc::StreamHandler<pb::SnapshotRequest, pb::Sn
       : StreamHandler(call), context_(context), streams_(streams) {}
 
   void on_request(const pb::SnapshotRequest& /*request*/) override {
-    auto who = std::make_shared<ClientIdentity>(context_.tokens.identify(call().metadata()));
-    if (!who->status.ok()) {
-      call().finish(who->status);
+    auto identity = std::make_shared<ClientIdentity>(context_.tokens.identify(call().metadata()));
+    if (!identity->status.ok()) {
+      call().finish(identity->status);
       return;
     }
     context_.backend.read_store(
-        Freshness::kLocal, [&context = context_, &streams = streams_, who, reply = call().reply()](
-                               const rpc::Status& status, kv::Store* store) {
+        Freshness::kLocal, [&context = context_, &streams = streams_, identity,
+                            reply = call().reply()](const rpc::Status& status, kv::Store* store) {
           if (!status.ok()) {
             reply.finish(status);
             return;
           }
-          const auto refusal = store->auth().check_administrator(who->caller());
+          const auto refusal = store->auth().check_administrator(identity->caller());
           if (refusal != kv::StoreRefusal::kNone) {
             reply.finish(status_of(refusal));
             return;

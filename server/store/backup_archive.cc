@@ -24,7 +24,7 @@ constexpr std::size_t kFrame = 1 + 4 + 8;
 constexpr std::size_t kBlockBytes = std::size_t{64} << 10U;
 constexpr std::uint64_t kMultiple = 512;
 // The maximum size of a block in bytes. A larger number in the size field is a sign of damage.
-constexpr std::uint64_t kLargestBlock = std::uint64_t{1} << 30U;
+constexpr std::uint64_t kMaxBlock = std::uint64_t{1} << 30U;
 
 std::uint64_t checksum_of(char kind, std::string_view body) {
   return XXH3_64bits_withSeed(body.data(), body.size(), static_cast<unsigned char>(kind));
@@ -153,7 +153,7 @@ Result<ArchiveReader::ArchiveBlock> ArchiveReader::block() {
   const std::string_view text = *frame;
   const std::uint64_t size = read_little_endian(text.substr(1, 4));
   const std::uint64_t checksum = read_little_endian(text.substr(5, 8));
-  if (size > kLargestBlock) {
+  if (size > kMaxBlock) {
     return altered("a block is too large");
   }
   auto body = take(size);

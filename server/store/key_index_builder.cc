@@ -13,7 +13,7 @@ namespace quorate::kv {
 namespace {
 
 // The maximum depth of the recursion in sort(). At this depth, sort() compares whole keys.
-constexpr int kMostRounds = 32;
+constexpr int kMaxRounds = 32;
 
 // Returns the eight bytes of the key from position `depth` on as a number, which sorts like these
 // bytes. Zeros replace bytes after the end of the key.
@@ -68,7 +68,7 @@ void KeyIndexBuilder::sort(std::span<Item> items, std::size_t depth, int rounds)
     if (to - from > 1) {
       const bool can_continue = std::all_of(
           from, to, [depth](const Item& item) { return item.key->key().size() >= depth; });
-      if (can_continue && rounds < kMostRounds) {
+      if (can_continue && rounds < kMaxRounds) {
         sort({from, to}, depth, rounds + 1);
       } else {
         std::sort(from, to, by_key);

@@ -43,7 +43,7 @@ Result<void> Leases::load(const EngineReader& engine) {
 }
 
 StoreRefusal Leases::grant(const LeaseGrantRequest& request) {
-  if (request.ttl > kLargestTtl) {
+  if (request.ttl > kMaxTtl) {
     return StoreRefusal::kLeaseTtlTooLarge;
   }
   if (leases_.contains(request.id)) {

@@ -18,7 +18,7 @@
 namespace quorate::kv {
 
 // The maximum TTL in seconds.
-inline constexpr std::int64_t kLargestTtl = 9'000'000'000;
+inline constexpr std::int64_t kMaxTtl = 9'000'000'000;
 
 // Times are in seconds.
 struct LeaseTerms {

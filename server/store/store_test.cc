@@ -444,7 +444,7 @@ TEST(Leases, RevokingDeletesAllKeysInOneRevision) {
   StoreFixture fixture;
   EXPECT_EQ(fixture.apply(LeaseGrantRequest{7, 60}).refusal, StoreRefusal::kNone);
   EXPECT_EQ(fixture.apply(LeaseGrantRequest{7, 60}).refusal, StoreRefusal::kLeaseExists);
-  EXPECT_EQ(fixture.apply(LeaseGrantRequest{8, kLargestTtl + 1}).refusal,
+  EXPECT_EQ(fixture.apply(LeaseGrantRequest{8, kMaxTtl + 1}).refusal,
             StoreRefusal::kLeaseTtlTooLarge);
   EXPECT_EQ(fixture.put("a", "1", 9).refusal, StoreRefusal::kLeaseNotFound);
   fixture.put("b", "1", 7);

@@ -104,10 +104,10 @@ WatchHub::StreamId WatchHub::open(Stream stream) {
   return last_stream_;
 }
 
-void WatchHub::handle_request(StreamId stream, ClientIdentity who, const pb::WatchRequest& request,
-                              rpc::Reply reply) {
+void WatchHub::handle_request(StreamId stream, ClientIdentity identity,
+                              const pb::WatchRequest& request, rpc::Reply reply) {
   QUORATE_ASSERT(env_.is_on_loop());
-  enqueue({stream, std::move(who), request, std::move(reply)});
+  enqueue({stream, std::move(identity), request, std::move(reply)});
 }
 
 void WatchHub::half_close(StreamId stream) {
@@ -232,11 +232,11 @@ void WatchHub::answer(EarlyRequest& early, OpenStream& open) {
   if (!early.request) {
     open.half_closed = true;
   } else if (early.request->has_create_request()) {
-    if (early.who.status.ok()) {
-      open.stream.who = std::move(early.who);
+    if (early.identity.status.ok()) {
+      open.stream.identity = std::move(early.identity);
       create(early.id, open, early.request->create_request());
     } else {
-      refuse_in_turn(early.id, reason_of(early.who.status));
+      refuse_in_turn(early.id, reason_of(early.identity.status));
     }
     waiting_.back().reply = std::move(early.reply);  // both cases have queued a response
   } else if (early.request->has_cancel_request()) {
@@ -403,7 +403,7 @@ void WatchHub::read_store_for_waiting() {
     if (const auto at = watches_.find(waiting_[i].watch); at != watches_.end()) {
       const Watch& watch = at->second;
       waiters[i] = {
-          streams_.at(watch.stream).stream.who, watch.key, watch.range_end, watch.next, {}};
+          streams_.at(watch.stream).stream.identity, watch.key, watch.range_end, watch.next, {}};
     }
   }
   context_.backend.read_store(
@@ -431,7 +431,7 @@ WatchHub::SnapshotResult WatchHub::check_waiting(std::vector<WaitingWatch> waite
   }
   result.view = std::move(*snapshot);
   for (WaitingWatch& each : result.waiters) {
-    each.status = status_of(still_permitted(store->auth(), each.who, {each.first, each.end},
+    each.status = status_of(still_permitted(store->auth(), each.identity, {each.first, each.end},
                                             kv::PermissionKind::kRead));
     if (each.status.ok() && each.end.empty() &&
         is_unchanged(store->keys(), each.first, each.next)) {
@@ -629,7 +629,7 @@ void WatchHub::check_permissions() {
   std::vector<PermissionQuery> questions;
   for (const auto& [key, watch] : watches_) {
     questions.push_back(
-        {key, streams_.at(watch.stream).stream.who.user, watch.key, watch.range_end});
+        {key, streams_.at(watch.stream).stream.identity.user, watch.key, watch.range_end});
   }
   context_.backend.read_store(Freshness::kImmediate, [this, questions = std::move(questions)](
                                                          const rpc::Status& status,

@@ -53,7 +53,7 @@ class WatchHub {
   // A client's stream of watch requests.
   struct Stream {
     rpc::Reply reply;
-    ClientIdentity who;  // the user who created the newest accepted watch
+    ClientIdentity identity;  // the user who created the newest accepted watch
   };
   using StreamId = std::uint64_t;
 
@@ -83,10 +83,11 @@ class WatchHub {
   // ---- Only from the event loop
 
   StreamId open(Stream stream);
-  // Handles a request of the client. `who` is the client as identified when the request arrived. If
-  // its token is no longer valid, the hub refuses a new watch, but the stream stays open.
-  // The hub keeps `reply` while the request waits, so that it counts as pending for its client.
-  void handle_request(StreamId stream, ClientIdentity who, const pb::WatchRequest& request,
+  // Handles a request of the client. `identity` is the client as identified when the request
+  // arrived. If its token is no longer valid, the hub refuses a new watch, but the stream stays
+  // open. The hub keeps `reply` while the request waits, so that it counts as pending for its
+  // client.
+  void handle_request(StreamId stream, ClientIdentity identity, const pb::WatchRequest& request,
                       rpc::Reply reply = {});
   // Called when the client has closed its sending side. The stream ends when it has no watch left.
   void half_close(StreamId stream);
@@ -163,7 +164,7 @@ class WatchHub {
   };
   // A waiting watch for which the applier reads the store.
   struct WaitingWatch {
-    ClientIdentity who;
+    ClientIdentity identity;
     std::string first;
     std::string end;
     kv::Revision next;   // the first change that the watch may lack
@@ -172,7 +173,7 @@ class WatchHub {
 
   struct EarlyRequest {
     StreamId id{};
-    ClientIdentity who;
+    ClientIdentity identity;
     std::optional<pb::WatchRequest> request;  // nullopt: the client has closed its sending side
     rpc::Reply reply = {};
   };

@@ -16,7 +16,7 @@ constexpr std::uint64_t kLastInstant = std::uint64_t{1} << 62U;
 // A core that starts at this time can run for 70,000 years before its deadlines exceed
 // kLastInstant.
 constexpr std::uint64_t kMaxStartTime = kLastInstant / 2;
-constexpr std::uint64_t kLongestTime = std::uint64_t{24} * 3600 * 1'000'000;
+constexpr std::uint64_t kMaxTime = std::uint64_t{24} * 3600 * 1'000'000;
 
 Error config_error(const char* name, const std::string& why) {
   return invalid(std::string{"config."} + name + ": " + why);
@@ -48,7 +48,7 @@ Result<void> check_times(const quorate_core_config& config) {
                                     {config.election_max_us, "election_max_us"},
                                     {config.resend_us, "resend_us"},
                                     {config.snapshot_resend_us, "snapshot_resend_us"}}) {
-    if (value > kLongestTime) {
+    if (value > kMaxTime) {
       return config_error(name, std::to_string(value) + " us; must be at most a day");
     }
   }
@@ -84,9 +84,9 @@ Result<void> set_times(const quorate_core_config& config, TestOptions& options) 
 }
 
 Result<void> set_limits(const quorate_core_config& config, TestOptions& options) {
-  constexpr std::uint64_t kMost = std::numeric_limits<std::uint32_t>::max();
-  if (config.max_inflight_messages > kMost) {
-    return config_error("max_inflight_messages", "must be at most " + std::to_string(kMost));
+  constexpr std::uint64_t kMax = std::numeric_limits<std::uint32_t>::max();
+  if (config.max_inflight_messages > kMax) {
+    return config_error("max_inflight_messages", "must be at most " + std::to_string(kMax));
   }
   options.max_append_bytes = or_default(config.max_append_bytes, options.max_append_bytes);
   options.max_inflight_bytes = or_default(config.max_inflight_bytes, options.max_inflight_bytes);

@@ -46,10 +46,10 @@ Result<Url> Url::parse(std::string_view text) {
   const std::string_view scheme = end == std::string_view::npos ? "" : text.substr(0, end);
   std::string_view rest = scheme.empty() ? "" : text.substr(end + 3);
   if ((scheme == "unix" || scheme == "unixs") && !rest.empty()) {
-    constexpr std::size_t kLongestPath = 105;  // sockaddr_un also needs room for `./` and a zero
-    if (rest.size() > kLongestPath) {
+    constexpr std::size_t kMaxPath = 105;  // sockaddr_un also needs room for `./` and a zero
+    if (rest.size() > kMaxPath) {
       return invalid("'" + std::string{text} + "': the path of a socket may have at most " +
-                     std::to_string(kLongestPath) + " bytes; use a shorter one");
+                     std::to_string(kMaxPath) + " bytes; use a shorter one");
     }
     return Url{{(rest.starts_with('/') ? "" : "./") + std::string{rest}, 0}, scheme == "unixs"};
   }

@@ -25,7 +25,7 @@ constexpr int kPriority = 10;  // so that the child does not delay requests
 constexpr std::size_t kPage = 4096;
 constexpr std::size_t kHugePage = std::size_t{2} << 20U;
 // Larger mappings only reserve addresses, for example for a sanitizer.
-constexpr std::size_t kLargestHeap = std::size_t{64} << 30U;
+constexpr std::size_t kMaxHeap = std::size_t{64} << 30U;
 
 // Precedes each message from the child. The child sends any number of pieces, and then either kEnd,
 // or kException with the text of the exception.
@@ -134,7 +134,7 @@ void use_huge_pages() {
     std::istringstream fields{line};
     std::getline(fields >> std::hex >> begin >> dash >> end, rest);
     const bool is_heap = rest.starts_with(" rw-p 00000000 00:00 0");  // writable, and no file
-    if (!is_heap || end - begin > kLargestHeap) {
+    if (!is_heap || end - begin > kMaxHeap) {
       continue;
     }
     for (begin += -begin % kHugePage; begin + kHugePage <= end; begin += kHugePage) {

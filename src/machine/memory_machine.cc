@@ -28,7 +28,7 @@ constexpr std::uint64_t kLargeGrowth = std::uint64_t{64} << 20U;
 // the log for a second.
 constexpr std::uint64_t kBytesPerSync = std::uint64_t{1} << 20U;
 // After so many failed snapshots in a row, the state is saved in this process.
-constexpr int kMostFailures = 3;
+constexpr int kMaxFailures = 3;
 
 std::atomic<std::uint64_t> machines_in_process{0};
 
@@ -103,7 +103,7 @@ Result<void> MemoryMachine::apply(std::span<const Command> batch, std::string_vi
 
 Result<StateMachine::FinishSnapshot> MemoryMachine::snapshot(const std::string& folder) {
   const std::uint64_t estimate = history_->estimate();
-  if (estimate <= kSmallState || history_->failures >= kMostFailures || !may_fork()) {
+  if (estimate <= kSmallState || history_->failures >= kMaxFailures || !may_fork()) {
     std::string state = save();
     history_->size = state.size();
     history_->failures = 0;

@@ -31,14 +31,14 @@ inline Result<void> write_state(env::Files& files, const std::string& folder,
 
 // Returns the state, or kCorrupt if it does not match its checksum.
 inline Result<std::string> read_state(env::Files& files, const std::string& folder) {
-  constexpr std::uint64_t kLargestFile = std::uint64_t{1} << 40U;
-  auto state = env::read_all(files, env::join(folder, kStateFile), kLargestFile);
+  constexpr std::uint64_t kMaxFile = std::uint64_t{1} << 40U;
+  auto state = env::read_all(files, env::join(folder, kStateFile), kMaxFile);
   const std::string path = env::join(folder, kChecksumFile);
   QUORATE_RETURN_IF_ERROR(state);
   if (!files.exists(path)) {
     return corrupt(path + " is missing");
   }
-  const auto checksum = env::read_all(files, path, kLargestFile);
+  const auto checksum = env::read_all(files, path, kMaxFile);
   if (checksum && *checksum != std::to_string(wire::checksum_of(*state))) {
     return corrupt("the state does not match " + path);
   }

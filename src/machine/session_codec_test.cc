@@ -14,12 +14,12 @@ namespace {
 
 using ::testing::HasSubstr;
 
-constexpr std::uint64_t kMost = std::numeric_limits<std::uint64_t>::max();
+constexpr std::uint64_t kMax = std::numeric_limits<std::uint64_t>::max();
 
 TEST(SessionEnvelope, CommandsAreEqualAfterEncodingAndDecoding) {
   const std::vector<SessionCommand> commands{
-      OpenSession{1}, OpenSession{kMost}, CloseSession{SessionId{300}},
-      RunInSession{SessionId{7}, 1, 0, ""}, RunInSession{SessionId{kMost}, 300, 299, "payload"}};
+      OpenSession{1}, OpenSession{kMax}, CloseSession{SessionId{300}},
+      RunInSession{SessionId{7}, 1, 0, ""}, RunInSession{SessionId{kMax}, 300, 299, "payload"}};
   for (const SessionCommand& command : commands) {
     const std::string bytes = encode(command);
     const auto back = decode_command(bytes);

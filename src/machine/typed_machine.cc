@@ -15,7 +15,7 @@ namespace {
 
 constexpr std::uint64_t kSnapshotFormat = 1;
 // Limits timestamps and delays to about 30,000 years, so that their sums cannot overflow.
-constexpr Duration kLongestTime{std::int64_t{1} << 60U};
+constexpr Duration kMaxTime{std::int64_t{1} << 60U};
 
 static_assert(kTimeOnlyCommand.size() == kTimedHeadBytes &&
               kTimeOnlyCommand.front() == static_cast<char>(TimedKind::kTimeOnly));
@@ -84,7 +84,7 @@ std::string TypedMachineBase::execute(std::string_view entry) {
   }
   Duration leader_time{0};
   std::memcpy(&leader_time, entry.data() + 1, sizeof leader_time);
-  advance_time(Timestamp{std::clamp(leader_time, Duration{0}, kLongestTime)});
+  advance_time(Timestamp{std::clamp(leader_time, Duration{0}, kMaxTime)});
   entry.remove_prefix(kTimedHeadBytes);
   if (kind == TimedKind::kInSession) {
     return tables_->sessions.execute(
@@ -129,7 +129,7 @@ std::string TypedMachineBase::name_needed_version(const DecodingError& error,
 // timestamp, at the speed of the leader's clock.
 inline void TypedMachineBase::advance_time(Timestamp leader_time) {
   ahead_of_leader_ = std::max(ahead_of_leader_, now_ - leader_time);
-  now_ = std::min(leader_time + ahead_of_leader_, Timestamp{kLongestTime});
+  now_ = std::min(leader_time + ahead_of_leader_, Timestamp{kMaxTime});
   if (!tables_->timers.empty()) {
     run_expired_timers();
   }
@@ -151,7 +151,7 @@ void TypedMachineBase::run_expired_timers() {
 
 TimerId TypedMachineBase::start_timer(Duration delay, std::string command) {
   // The minimum delay prevents an endless loop in advance_time() if a timer restarts itself.
-  const TimerId timer{now_ + std::clamp(delay, Duration{1}, kLongestTime), ++started_timers_};
+  const TimerId timer{now_ + std::clamp(delay, Duration{1}, kMaxTime), ++started_timers_};
   tables_->timers.emplace(std::pair{timer.due, timer.number}, std::move(command));
   return timer;
 }

@@ -42,8 +42,8 @@ class CommandTimer {
     const bool expires = term != term_ || (due_ <= wall_clock && next_attempt_ <= now);
     term_ = term;
     next_attempt_ = expires ? now + kBetweenAttempts : next_attempt_;
-    wake_at_ = std::max(now + std::min(std::max(due_, wall_clock) - wall_clock, kLongestWait),
-                        next_attempt_);
+    wake_at_ =
+        std::max(now + std::min(std::max(due_, wall_clock) - wall_clock, kMaxWait), next_attempt_);
     return expires;
   }
   // Returns when the leader must call expire() again.
@@ -52,7 +52,7 @@ class CommandTimer {
  private:
   static constexpr Duration kBetweenAttempts = std::chrono::milliseconds{100};
   // The leader reads its wall clock at least this often, because the clock can jump forward.
-  static constexpr Duration kLongestWait = std::chrono::seconds{10};
+  static constexpr Duration kMaxWait = std::chrono::seconds{10};
 
   Timestamp due_;
   Term term_;

@@ -16,10 +16,10 @@ constexpr Duration kRetryWhenFull = std::chrono::seconds{1};
 constexpr std::uint64_t kMaxWriteBytes = std::uint64_t{64} << 20U;
 // If there is nothing to write for this time, the log writer appends an end marker. Damage before
 // an end marker is corruption, and not a torn write. The log writer extends this time by four times
-// the duration of the last write, up to kLongestIdle. Otherwise, on a slow disk, the marker's sync
+// the duration of the last write, up to kMaxIdle. Otherwise, on a slow disk, the marker's sync
 // would delay the writes of an election.
 constexpr Duration kIdle = std::chrono::milliseconds{100};
-constexpr Duration kLongestIdle = std::chrono::seconds{3};
+constexpr Duration kMaxIdle = std::chrono::seconds{3};
 constexpr Duration kBetweenWarnings = std::chrono::hours{1};
 
 // Returns the first command in the writes, or null if there is none.
@@ -89,7 +89,7 @@ void LogWriter::work() {
   if (durable == waiting_.size()) {
     recycle(waiting_);
     const Instant now = env_.now();
-    actor_->alarm(now + std::min(kIdle + 4 * (now - before), kLongestIdle));
+    actor_->alarm(now + std::min(kIdle + 4 * (now - before), kMaxIdle));
   } else {
     waiting_.erase(waiting_.begin(), waiting_.begin() + static_cast<std::ptrdiff_t>(durable));
     actor_->alarm(env_.now());

@@ -16,7 +16,7 @@ constexpr Duration kRound = std::chrono::seconds{1};
 // with a higher priority. A transfer that fails delays commands, so the pause doubles after each
 // attempt.
 constexpr Duration kFirstHandoverPause = std::chrono::seconds{1};
-constexpr Duration kLongestHandoverPause = std::chrono::seconds{32};
+constexpr Duration kMaxHandoverPause = std::chrono::seconds{32};
 // The limit of messages that wait for a write. It is enough for an answer to each append that a
 // leader has in flight. Without a limit, answers would accumulate while a disk hangs.
 constexpr std::size_t kMaxDeferredMessages = 256;
@@ -491,7 +491,7 @@ void Replica::prefer_better_leader(DriverTurn& turn) {
   handover_->committed = at.committed;
   handover_->next = turn.now + kFirstHandoverPause;
   if (best != nullptr && best->priority > self->priority) {
-    handover_->pause = std::min(2 * handover_->pause, kLongestHandoverPause);
+    handover_->pause = std::min(2 * handover_->pause, kMaxHandoverPause);
     handover_->next = turn.now + handover_->pause;
     ReplicaEvent request{TransferLeadership{{}, best->id},
                          {[](const Outcome&, StateMachine*) {}, kNever}};

@@ -12,7 +12,7 @@ namespace {
 
 // This node answers no pings while more bytes than this are unsent. Otherwise a peer that sends
 // pings but reads no pongs could fill the memory.
-constexpr std::size_t kMostUnsent = 4096;
+constexpr std::size_t kMaxUnsent = 4096;
 
 }  // namespace
 
@@ -83,10 +83,10 @@ void OutboundConnection::dial() {
   // The timeout doubles after each failure, up to four times its initial value. During one dial,
   // the operating system waits longer and longer between its attempts. So with a longer timeout,
   // this node would notice later that a broken link works again.
-  constexpr int kMostDoublings = 2;
+  constexpr int kMaxDoublings = 2;
   ++context_.counters.dials;
   dialed_ = context_.env.now();
-  const int factor = 1 << std::min(failures_, kMostDoublings);
+  const int factor = 1 << std::min(failures_, kMaxDoublings);
   set_state(OutboundState::kDialing, dialed_ + factor * context_.options.dial_timeout);
   stream_.begin(context_.options.layer.connect(context_.actor.connect(address()), address()));
 }
@@ -309,10 +309,10 @@ void OutboundConnection::line_corrupt(const Error& why) {
 Duration OutboundConnection::next_delay() {
   const auto& options = context_.options;
   Duration delay = options.first_retry;
-  for (int i = 0; i < failures_ && delay < options.longest_retry; ++i) {
+  for (int i = 0; i < failures_ && delay < options.max_retry_delay; ++i) {
     delay *= 2;
   }
-  delay = std::min(delay, options.longest_retry);
+  delay = std::min(delay, options.max_retry_delay);
   // A connection that lasted longer than the delay does not count as a failure. The next attempt
   // follows quickly, because heartbeats depend on it.
   if (state_ == OutboundState::kUp && context_.env.now() - up_since_ >= delay) {
@@ -385,7 +385,7 @@ void InboundConnection::line_received(Frame frame) {
 void InboundConnection::transport_frame(const Frame& frame) {
   if (frame.type == FrameType::kPing) {
     pinged_ = true;
-    if (stream_.unsent() < kMostUnsent) {
+    if (stream_.unsent() < kMaxUnsent) {
       stream_.send_frame(FrameType::kPong, true, {});
     }
   } else if (frame.skippable) {
@@ -487,7 +487,7 @@ void InboundConnection::run(Instant now) {
   // pings wait behind it. kReading tells the peer that this node is alive.
   const bool has_received = stream_.has_received();
   const bool pinged = std::exchange(pinged_, false);
-  if (has_received && !pinged && stream_.unsent() < kMostUnsent) {
+  if (has_received && !pinged && stream_.unsent() < kMaxUnsent) {
     stream_.send_frame(FrameType::kReading, true, {});
   }
   missed_heartbeats_ = has_received ? 0 : missed_heartbeats_ + 1;

@@ -62,9 +62,9 @@ struct TransportContext {
   void notice(Problem problem, NodeId peer, const std::string& text,
               const std::string& reason = {}) {
     constexpr Duration kNoticeInterval = std::chrono::minutes{1};
-    constexpr std::size_t kMostRemembered = 1000;
+    constexpr std::size_t kMaxRemembered = 1000;
     const Instant now = env.now();
-    if (reported_.size() >= kMostRemembered) {
+    if (reported_.size() >= kMaxRemembered) {
       reported_.clear();
     }
     const auto [found, is_new] = reported_.try_emplace({problem, peer, reason}, now);

@@ -47,10 +47,10 @@ struct TransportOptions {
   std::size_t window = std::size_t{512} << 10U;
 
   // The delay before the next attempt to connect. It begins with first_retry and doubles after each
-  // failure, up to longest_retry. Up to half of the delay is random. After a refusal, the delay is
-  // retry_after_refusal.
+  // failure, up to max_retry_delay. Up to half of the delay is random. After a refusal, the delay
+  // is retry_after_refusal.
   Duration first_retry = std::chrono::milliseconds{20};
-  Duration longest_retry = std::chrono::milliseconds{1000};
+  Duration max_retry_delay = std::chrono::milliseconds{1000};
   Duration retry_after_refusal = std::chrono::milliseconds{5000};
   // Timeouts for establishing the TCP connection, and for the handshake after it. Both are longer
   // for slow connections: dial_timeout doubles after each failure, up to four times its value, and

@@ -154,7 +154,7 @@ Result<DataDirectory> DataDirectory::create(env::Files& files, const std::string
   if (identity.cluster == ClusterId{} || identity.node == kNoNode) {
     return invalid("the cluster and the node of a directory must not be 0");
   }
-  if (segment_bytes < kSmallestSegment || segment_bytes % kPage != 0) {
+  if (segment_bytes < kMinSegment || segment_bytes % kPage != 0) {
     return invalid("segment_bytes is " + std::to_string(segment_bytes) +
                    "; it must be a multiple of 4096, and at least 16384");
   }

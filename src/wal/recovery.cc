@@ -178,8 +178,8 @@ Result<void> Recovery::read_headers(const Identity& identity, Segment& segment) 
         {segment.number, !found || found->first_broken, !found || found->second_broken});
   }
   if (!found) {
-    return size.value() < kSmallestSegment ? truncated(segment.path, size.value(), kSmallestSegment)
-                                           : rebuild_header(identity, segment);
+    return size.value() < kMinSegment ? truncated(segment.path, size.value(), kMinSegment)
+                                      : rebuild_header(identity, segment);
   }
   const SegmentHeader& header = found->header;
   if (found->version != kFormatVersion) {

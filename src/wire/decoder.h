@@ -27,8 +27,8 @@ namespace quorate::wire {
 // The minimum size of an encoded element of a list, and the maximum number of elements.
 template <class Element>
 struct ListLimits {
-  static constexpr std::size_t kSmallest = 1;
-  static constexpr std::size_t kMost = ~std::size_t{0};
+  static constexpr std::size_t kMinSize = 1;
+  static constexpr std::size_t kMaxCount = ~std::size_t{0};
 };
 
 class Decoder {
@@ -79,7 +79,7 @@ class Decoder {
  private:
   static constexpr std::size_t kNoElement = ~std::size_t{0};
   // The maximum depth of nested fields, for example of transactions within transactions.
-  static constexpr std::size_t kDeepest = 400;
+  static constexpr std::size_t kMaxDepth = 400;
   struct PathStep {
     const char* name;
     std::size_t element;
@@ -117,10 +117,10 @@ class Decoder {
   void read(std::vector<Element>& elements) {
     using Limits = ListLimits<Element>;
     const std::uint64_t count = number();
-    if (failed() || !check_count(count, Limits::kSmallest, Limits::kMost)) {
+    if (failed() || !check_count(count, Limits::kMinSize, Limits::kMaxCount)) {
       return;
     }
-    if constexpr (Limits::kSmallest > 1) {
+    if constexpr (Limits::kMinSize > 1) {
       elements.reserve(count);
     }
     for (std::size_t i = 0; i < count && !failed(); ++i) {
@@ -140,7 +140,7 @@ class Decoder {
       fail("type " + std::to_string(type) + " is unknown; written by a newer Quorate?");
       return;
     }
-    if (depth_ > kDeepest) {
+    if (depth_ > kMaxDepth) {
       fail("is nested too deeply");
       return;
     }

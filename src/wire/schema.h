@@ -27,13 +27,13 @@ namespace quorate::wire {
 // An entry consists at least of kind, term, index, payload size and checksum.
 template <>
 struct ListLimits<Entry> {
-  static constexpr std::size_t kSmallest = 8;
-  static constexpr std::size_t kMost = ~std::size_t{0};
+  static constexpr std::size_t kMinSize = 8;
+  static constexpr std::size_t kMaxCount = ~std::size_t{0};
 };
 template <>
 struct ListLimits<TermRun> {
-  static constexpr std::size_t kSmallest = 2;
-  static constexpr std::size_t kMost = AppendRejected::kMaxRuns;
+  static constexpr std::size_t kMinSize = 2;
+  static constexpr std::size_t kMaxCount = AppendRejected::kMaxRuns;
 };
 
 // ---- Values

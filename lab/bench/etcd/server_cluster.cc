@@ -154,8 +154,8 @@ Result<std::string> find_program(const std::string& name, const std::string& pac
 
 namespace {
 
-constexpr Duration kServingPatience = std::chrono::minutes{5};  // a long log may have to be read
-constexpr Duration kTryPatience = std::chrono::seconds{10};
+constexpr Duration kServingTimeout = std::chrono::minutes{5};  // a long log may have to be read
+constexpr Duration kTryTimeout = std::chrono::seconds{10};
 constexpr Duration kBetweenTries = std::chrono::milliseconds{5};
 
 std::string member_name(std::size_t which) { return "m" + std::to_string(which + 1); }
@@ -283,14 +283,14 @@ Result<void> ServerCluster::start_again(std::size_t which) {
 }
 
 Result<void> ServerCluster::await_read(std::size_t which, bool linearizable) {
-  const Instant end = env::read_clock() + kServingPatience;
+  const Instant end = env::read_clock() + kServingTimeout;
   std::string last = "it has not opened its port";
   while (env::read_clock() < end && processes_[which]->runs()) {
     ClientLoop loop;
     if (auto connection = loop.connect(port(which))) {
       const auto answer =
           ask<etcdserverpb::RangeResponse>(loop, *connection.value(), "/etcdserverpb.KV/Range",
-                                           some_read(linearizable), kTryPatience);
+                                           some_read(linearizable), kTryTimeout);
       if (answer) {
         return {};
       }
@@ -325,7 +325,7 @@ Result<void> ServerCluster::connect_idle_clients(ClientLoop& loop) const {
 }
 
 Result<std::size_t> ServerCluster::leader() {
-  const Instant end = env::read_clock() + kServingPatience;
+  const Instant end = env::read_clock() + kServingTimeout;
   while (env::read_clock() < end) {
     std::array<std::uint64_t, kSize> ids{};
     std::array<std::uint64_t, kSize> leaders{};

@@ -120,8 +120,8 @@ std::size_t bytes_of_idle_member(std::size_t which) {
 // the exit code. A few allocations are permitted, because some buffers grow once.
 int check_limits() {
   constexpr int kTimes = 10'000;
-  constexpr std::uint64_t kMostAllocations = kTimes / 1000;
-  constexpr std::size_t kMostBytes = 2048;
+  constexpr std::uint64_t kMaxAllocations = kTimes / 1000;
+  constexpr std::size_t kMaxBytes = 2048;
   ThreeCores cores;
   const std::size_t idle = std::max(bytes_of_idle_member(0), bytes_of_idle_member(1));
   const Bytes payload = Bytes::copy_of(std::string_view{std::string(256, 'x')});
@@ -135,9 +135,9 @@ int check_limits() {
     std::cout << "  " << std::left << std::setw(58) << what << ' ' << std::right << std::setw(8)
               << found << "   (limit: " << limit << ")\n";
   };
-  show("heap allocations for 10,000 proposals", made, kMostAllocations);
-  show("bytes of memory of an idle member", idle, kMostBytes);
-  return made <= kMostAllocations && idle <= kMostBytes ? 0 : 1;
+  show("heap allocations for 10,000 proposals", made, kMaxAllocations);
+  show("bytes of memory of an idle member", idle, kMaxBytes);
+  return made <= kMaxAllocations && idle <= kMaxBytes ? 0 : 1;
 }
 
 }  // namespace

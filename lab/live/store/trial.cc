@@ -131,7 +131,7 @@ storesim::Verdict Trial::evaluate(const std::set<std::size_t>& members, Duration
     if (!wrong.empty() && env_.now() < end && recorder_.wrong().empty()) {
       return std::nullopt;
     }
-    storesim::Verdict verdict = clients_.judge(recorder_.ledger());
+    storesim::Verdict verdict = clients_.evaluate(recorder_.ledger());
     if (!wrong.empty()) {
       verdict.wrong = verdict.wrong.empty() ? wrong : wrong + "; " + verdict.wrong;
     }

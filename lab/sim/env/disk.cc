@@ -10,7 +10,7 @@ namespace quorate::simenv {
 
 namespace {
 
-constexpr std::uint64_t kLargestFile = std::uint64_t{1} << 36U;
+constexpr std::uint64_t kMaxFile = std::uint64_t{1} << 36U;
 // The fingerprint of a write includes this number of bytes at each end.
 constexpr std::uint64_t kHashed = 512;
 
@@ -255,7 +255,7 @@ Result<void> SimulatedDisk::write(const std::string& path, Inode& inode, std::ui
     return outcome;
   }
   const Target target = resolve_target(path, inode, offset);
-  if (outcome && !bytes.empty() && target.offset > kLargestFile - bytes.size()) {
+  if (outcome && !bytes.empty() && target.offset > kMaxFile - bytes.size()) {
     return Error{ErrorCode::kIo, path + ": the file would be too large"};
   }
   if (outcome && !fits(target.inode->content, target.offset + bytes.size())) {
@@ -308,7 +308,7 @@ Result<void> SimulatedDisk::resize(const std::string& path, Inode& inode, std::u
   if (!begun) {
     return begun.error();
   }
-  if (size > kLargestFile) {
+  if (size > kMaxFile) {
     return Error{ErrorCode::kIo, path + ": the file would be too large"};
   }
   if (!fits(inode.content, size)) {

@@ -8,7 +8,7 @@
 namespace quorate::simenv {
 namespace {
 
-constexpr Duration kShortestGap = std::chrono::milliseconds{200};
+constexpr Duration kMinGap = std::chrono::milliseconds{200};
 constexpr Duration kShortest = std::chrono::milliseconds{100};
 constexpr std::uint64_t kLongFaultEvery = 8;
 
@@ -104,7 +104,7 @@ bool Faults::is_long(std::uint64_t number) const {
 
 void Faults::schedule(std::uint64_t number) {
   Fault fault{.number = number, .random = Random{setup_.seed * 0x9e3779b97f4a7c15U + number}};
-  Duration gap = fault.random.between(kShortestGap, kShortestGap + setup_.longest_gap);
+  Duration gap = fault.random.between(kMinGap, kMinGap + setup_.max_gap);
   gap += is_long(number - 1) ? setup_.extension : Duration{0};
   world_.after(gap, [this, fault = std::move(fault)] {
     if (stopped_) {
@@ -243,7 +243,7 @@ void Faults::cut(const std::vector<Link>& links, Duration length) {
   }
   end_after(length, [this, links] {
     for (const auto& [from, to] : links) {
-      world_.network().mend(*from, *to);
+      world_.network().restore_link(*from, *to);
     }
   });
 }

@@ -25,8 +25,8 @@ class Faults {
  public:
   struct Setup {
     std::uint64_t seed = 1;
-    Duration longest_gap = std::chrono::milliseconds{1500};  // between two faults
-    Duration longest = std::chrono::seconds{2};              // the maximum duration of a fault
+    Duration max_gap = std::chrono::milliseconds{1500};  // between two faults
+    Duration longest = std::chrono::seconds{2};          // the maximum duration of a fault
     // Every eighth fault lasts this much longer, and the next fault is delayed by the same time.
     // 0 disables long faults.
     Duration extension{0};

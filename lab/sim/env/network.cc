@@ -49,7 +49,7 @@ Link& Network::link(const Machine& from, const Machine& to) {
 
 void Network::cut(const Machine& from, const Machine& to) { ++link(from, to).cuts; }
 
-void Network::mend(const Machine& from, const Machine& to) {
+void Network::restore_link(const Machine& from, const Machine& to) {
   Link& one = link(from, to);
   if (one.cuts == 0) {
     return;

@@ -55,9 +55,9 @@ class Network {
 
   Link& link(const Machine& from, const Machine& to);
   // Cuts the link, and repairs it. After several calls of cut(), the link works again after the
-  // same number of calls of mend().
+  // same number of calls of restore_link().
   void cut(const Machine& from, const Machine& to);
-  void mend(const Machine& from, const Machine& to);
+  void restore_link(const Machine& from, const Machine& to);
   [[nodiscard]] bool open(const Machine& from, const Machine& to);
   // Cuts all links of the machine, in both directions.
   void isolate(const Machine& machine);

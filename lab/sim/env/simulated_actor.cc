@@ -99,10 +99,10 @@ void SimulatedThread::on_event(std::uint32_t what) {
 }
 
 void SimulatedThread::count_call() {
-  if (++calls_ > kMostCalls) {
+  if (++calls_ > kMaxCalls) {
     calls_ = 0;
     throw AssertionFailed{machine_.name() + "/" + name_ + " never yields: more than " +
-                          std::to_string(kMostCalls) + " calls in one piece of work"};
+                          std::to_string(kMaxCalls) + " calls in one piece of work"};
   }
 }
 
@@ -112,7 +112,7 @@ namespace {
 // processor were busy.
 constexpr Latency kDelay{Duration{1}, Duration{20}, 500, 50};
 constexpr Duration kPast{10};  // An alarm that is not further away than this counts as due.
-constexpr std::size_t kLongestName = 15;
+constexpr std::size_t kMaxName = 15;
 
 class ActorHandle final : public env::Actor {
  public:
@@ -191,7 +191,7 @@ std::shared_ptr<env::Notification> make_notification(Machine& machine) {
 
 std::unique_ptr<env::Actor> start_actor(Machine& machine, const std::string& name,
                                         env::Actor::Work work) {
-  QUORATE_ASSERT(name.size() <= kLongestName, name);
+  QUORATE_ASSERT(name.size() <= kMaxName, name);
   auto thread = std::make_shared<SimulatedActor>(machine, name, std::move(work));
   machine.add_thread(thread);
   return std::make_unique<ActorHandle>(std::move(thread));
@@ -322,7 +322,7 @@ void SimulatedActor::ended() {
 
 void SimulatedActor::check_spinning(bool only_alarm) {
   alarms_in_a_row_ = only_alarm && alarm_in_the_past_ ? alarms_in_a_row_ + 1 : 0;
-  if (alarms_in_a_row_ > kMostAlarms) {
+  if (alarms_in_a_row_ > kMaxAlarms) {
     throw AssertionFailed{machine().name() + "/" + name() +
                           " spins: its alarm is always in the past"};
   }

@@ -26,7 +26,7 @@ class Machine;
 class SimulatedThread : public EventHandler, public std::enable_shared_from_this<SimulatedThread> {
  public:
   // If one task calls the simulation more often than this, it counts as an infinite loop.
-  static constexpr std::uint32_t kMostCalls = 1'000'000;
+  static constexpr std::uint32_t kMaxCalls = 1'000'000;
 
   SimulatedThread(Machine& machine, std::string name);
 
@@ -56,7 +56,7 @@ class SimulatedThread : public EventHandler, public std::enable_shared_from_this
   void wake_up();
   // Throws PowerCut if the process has ended, unless a destructor is running.
   void throw_if_dead() const;
-  // Counts the calls to the simulation. Throws AssertionFailed if there are more than kMostCalls.
+  // Counts the calls to the simulation. Throws AssertionFailed if there are more than kMaxCalls.
   void count_call();
   // Returns whether the running code may receive the exception PowerCut.
   [[nodiscard]] virtual bool may_throw() const { return true; }
@@ -117,7 +117,7 @@ class SimulatedActor final : public SimulatedThread {
   enum What : std::uint32_t { kTurn, kAlarm };
   // If more consecutive turns than this begin with an alarm that was already due when it was set,
   // the actor counts as being in an infinite loop.
-  static constexpr std::uint32_t kMostAlarms = 10'000;
+  static constexpr std::uint32_t kMaxAlarms = 10'000;
 
   void body() override;
   void ended() override;

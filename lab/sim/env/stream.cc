@@ -10,7 +10,7 @@ namespace quorate::simenv {
 
 namespace {
 
-constexpr std::size_t kLargestPiece = std::size_t{64} << 10U;
+constexpr std::size_t kMaxPiece = std::size_t{64} << 10U;
 constexpr Duration kRetry{200'000};           // the longest delay after a link was repaired
 constexpr Duration kNameNotFound{1000};       // the duration of a failed name lookup
 constexpr Duration kConnectAgain{1'000'000};  // the first pause; each further one is twice as long
@@ -254,7 +254,7 @@ StreamEnd::Piece StreamEnd::cut_piece(std::size_t max_bytes) {
   const std::uint64_t kind = random.below(16);
   const std::size_t drawn = kind == 0   ? random.between(1, 32)
                             : kind <= 2 ? random.between(1, 1500)
-                                        : kLargestPiece;
+                                        : kMaxPiece;
   const std::size_t size = std::min({max_bytes, unsent_, drawn});
   Piece piece;
   piece.bytes.reserve(size);

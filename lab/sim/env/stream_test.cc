@@ -258,10 +258,10 @@ TEST_F(StreamTest, ACutLinkDelaysDataWithoutAnError) {
   EXPECT_EQ(server().all, "");
   EXPECT_EQ(client().all, "back");  // Only one direction is cut.
   world.network().cut(a.machine, b.machine);
-  world.network().mend(a.machine, b.machine);
+  world.network().restore_link(a.machine, b.machine);
   world.run_for(seconds{100});
   EXPECT_EQ(server().all, "");  // The link was cut twice.
-  world.network().mend(a.machine, b.machine);
+  world.network().restore_link(a.machine, b.machine);
   world.run_for(seconds{1});
   EXPECT_EQ(server().all, "there");
   EXPECT_TRUE(client().end.empty());

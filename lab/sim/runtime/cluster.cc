@@ -374,7 +374,7 @@ class Run {
 
   Faults::Setup fault_setup() {
     return {.seed = setup_.seed,
-            .longest_gap = Faults::Setup{}.longest_gap + 3 * setup_.delays.round_trip(),
+            .max_gap = Faults::Setup{}.max_gap + 3 * setup_.delays.round_trip(),
             .extension =
                 setup_.long_faults ? fault_extension(recovery_time_, setup_.length) : Duration{0},
             .clock_jumps = !setup_.core.lease_reads,  // lease reads are not safe if clocks jump
@@ -515,12 +515,12 @@ class Run {
                 }
               });
     };
-    const auto ask_status = [this](Machine& machine, const LivenessCheck::OnStatus& answered) {
+    const auto request_status = [this](Machine& machine, const LivenessCheck::OnStatus& answered) {
       node(machine.index())->status(kGroup, answered);
     };
     return {[this] { return machines_; },
             write,
-            ask_status,
+            request_status,
             damages_data() ? std::optional{damaged()} : std::nullopt,
             setup_.witness ? std::optional{damaged()} : std::nullopt,
             [this](Term term) { return observer_.leader_of(term); }};

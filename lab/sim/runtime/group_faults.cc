@@ -9,7 +9,7 @@ namespace {
 
 constexpr int kAttemptsToLeave = 10;
 constexpr Duration kBetweenAttemptsToLeave = std::chrono::milliseconds{100};
-constexpr Duration kLongestPause = std::chrono::seconds{2};
+constexpr Duration kMaxPause = std::chrono::seconds{2};
 
 void ignore_outcome(const Outcome& /*outcome*/) {}
 
@@ -64,7 +64,7 @@ void GroupFaults::pause(Faults::Fault& fault) {
   };
   set_paused(true);
   // A paused leader applies no write, so the pause must end within the limit of LivenessCheck.
-  world_.after(std::min(fault.length, kLongestPause), [set_paused] { set_paused(false); });
+  world_.after(std::min(fault.length, kMaxPause), [set_paused] { set_paused(false); });
 }
 
 // Removes the node from the members. As soon as the node knows this, it deletes its log.

@@ -28,7 +28,7 @@ Duration time_to_elect(const raft::Options& options, const Delays& delays) {
 Duration time_to_recover(const raft::Options& options, const Delays& delays) {
   const net::TransportOptions links;
   return time_to_elect(options, delays) + (links.max_unanswered + 1) * links.ping_interval +
-         links.longest_retry;
+         links.max_retry_delay;
 }
 
 bool has_lagging_peer(const Status& leader, NodeId witness) {
@@ -103,7 +103,7 @@ void LivenessCheck::compare_logs(const Node& witness) {
 // needed for a majority.
 void LivenessCheck::probe(Machine& machine) {
   cluster_.write(machine, [this] { written_at_ = world_.now(); });
-  cluster_.ask_status(machine, [this, &machine](const Result<Status>& status) {
+  cluster_.request_status(machine, [this, &machine](const Result<Status>& status) {
     const bool works = status && !status->at.stopped;
     const Configuration configuration = works ? status->configuration : Configuration{};
     Node& node = nodes_[&machine];

@@ -52,7 +52,7 @@ class LivenessCheck {
     // Sends a write to the node on a running machine, and calls the function if it succeeds.
     std::function<void(Machine&, const std::function<void()>&)> write;
     // Asks the node on a running machine for the status of its replica.
-    std::function<void(Machine&, const OnStatus&)> ask_status;
+    std::function<void(Machine&, const OnStatus&)> request_status;
     // The index of a machine that never counts as healthy, because it may lack committed entries.
     std::optional<std::size_t> unreliable;
     // The index of the machine whose node is a witness.

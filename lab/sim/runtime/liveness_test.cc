@@ -17,7 +17,7 @@ bool reports_outage(Index witness_last, NodeId leader) {
   LivenessCheck::Cluster cluster;
   cluster.machines = [&] { return machines; };
   cluster.write = [](Machine&, const std::function<void()>&) {};
-  cluster.ask_status = [&](Machine& machine, const LivenessCheck::OnStatus& answered) {
+  cluster.request_status = [&](Machine& machine, const LivenessCheck::OnStatus& answered) {
     Status status;
     status.at.id = NodeId{machine.index() + 1};
     status.at.last = {machine.index() == 2 ? witness_last : Index{5}, Term{1}};

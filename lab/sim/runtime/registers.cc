@@ -13,7 +13,7 @@
 namespace quorate::simenv {
 namespace {
 
-constexpr std::uint64_t kLargestState = std::uint64_t{1} << 30U;
+constexpr std::uint64_t kMaxStateBytes = std::uint64_t{1} << 30U;
 constexpr const char* kSnapshotFile = "registers";
 
 class InMemory final : public MemoryMachine {
@@ -83,7 +83,7 @@ Result<std::string> Registers::open() {
   if (persistence_.file.empty() || !files_.exists(persistence_.file)) {
     return std::string{};
   }
-  const auto bytes = env::read_all(files_, persistence_.file, kLargestState);
+  const auto bytes = env::read_all(files_, persistence_.file, kMaxStateBytes);
   if (!bytes) {
     return bytes.error();
   }
@@ -144,7 +144,7 @@ Result<StateMachine::FinishSnapshot> Registers::snapshot(const std::string& fold
 }
 
 Result<void> Registers::restore(const std::string& folder, std::string_view position) {
-  const auto bytes = env::read_all(files_, env::join(folder, kSnapshotFile), kLargestState);
+  const auto bytes = env::read_all(files_, env::join(folder, kSnapshotFile), kMaxStateBytes);
   if (!bytes) {
     return bytes.error();
   }

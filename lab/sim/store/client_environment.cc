@@ -43,7 +43,7 @@ void ClientEnvironment::ask_as(const std::string& token, MemberConnection& conne
     pending_.pop_front();
   }
   pending_.push_back(weak);
-  after(patience_, [pending] { pending->end(Fate::kUnknown, {}); });
+  after(timeout_, [pending] { pending->end(Fate::kUnknown, {}); });
   pending->exchange->send_message(request);
   pending->exchange->half_close();
 }

@@ -64,9 +64,9 @@ class MemberConnection {
 // All functions and callbacks run on the same thread.
 class ClientEnvironment {
  public:
-  // After `patience`, a client gives up a request. The outcome of the request is then unknown.
-  explicit ClientEnvironment(std::uint64_t seed, Duration patience = std::chrono::seconds{3})
-      : random_(seed), patience_(patience) {}
+  // After `timeout`, a client gives up a request. The outcome of the request is then unknown.
+  explicit ClientEnvironment(std::uint64_t seed, Duration timeout = std::chrono::seconds{3})
+      : random_(seed), timeout_(timeout) {}
   ClientEnvironment(const ClientEnvironment&) = delete;
   ClientEnvironment& operator=(const ClientEnvironment&) = delete;
   virtual ~ClientEnvironment() = default;
@@ -106,7 +106,7 @@ class ClientEnvironment {
 
   std::deque<std::weak_ptr<Pending>> pending_;  // the timer of each request owns it
   Random random_;
-  Duration patience_;
+  Duration timeout_;
   std::string token_;
 };
 

@@ -37,7 +37,7 @@ void Clients::wind_down() {
   users_.wind_down();
 }
 
-Verdict Clients::judge(const Ledger& ledger, const LeaseRules& rules) {
+Verdict Clients::evaluate(const Ledger& ledger, const LeaseRules& rules) {
   // An unanswered request may have taken effect, so it must be in the history.
   environment_.give_up_requests();
   watches_.finish();

@@ -34,7 +34,7 @@ class Clients {
   // Ends the run: one client writes a last value, and all others only receive events.
   void wind_down();
   // Checks all results. Requires: all leases have expired, and all watches have all events.
-  Verdict judge(const Ledger& ledger, const LeaseRules& rules = {});
+  Verdict evaluate(const Ledger& ledger, const LeaseRules& rules = {});
 
   [[nodiscard]] KeyClients& keys() { return keys_; }
   [[nodiscard]] const KeyClients& keys() const { return keys_; }

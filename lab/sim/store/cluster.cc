@@ -65,7 +65,7 @@ class StoreRun {
     }
   }
 
-  simenv::RunReport judge() {
+  simenv::RunReport evaluate() {
     clients_.begin();
     if (setup_.replaces_members) {
       replacements_.begin();
@@ -179,9 +179,9 @@ class StoreRun {
     if (setup_.replaces_members) {
       // There are fewer faults, because members are replaced only if all have been connected for
       // some seconds.
-      setup.longest_gap = std::chrono::seconds{12};
+      setup.max_gap = std::chrono::seconds{12};
     }
-    setup.longest_gap += 3 * setup_.delays.round_trip();
+    setup.max_gap += 3 * setup_.delays.round_trip();
     setup.longest = std::chrono::seconds{3};
     setup.extension =
         setup_.long_faults ? simenv::fault_extension(recovery_time_, setup_.length) : Duration{0};
@@ -248,10 +248,11 @@ class StoreRun {
                                    [succeeded](bool done) { done ? succeeded() : void(); });
       }
     };
-    const auto ask_status = [](Machine& machine, const simenv::LivenessCheck::OnStatus& answered) {
+    const auto request_status = [](Machine& machine,
+                                   const simenv::LivenessCheck::OnStatus& answered) {
       dynamic_cast<Member&>(*machine.program()).backend().raft_status(answered);
     };
-    return {[this] { return machines(); }, write, ask_status,
+    return {[this] { return machines(); }, write, request_status,
             setup_.disk_faults ? std::optional{damaged()} : std::nullopt};
   }
 
@@ -351,7 +352,7 @@ class StoreRun {
     if (clients_.locks().wait()) {
       report_.note("a client waits for a lock that is free");
     }
-    Verdict verdict = clients_.judge(shared_.ledger, {2 * kDriftPpm});
+    Verdict verdict = clients_.evaluate(shared_.ledger, {2 * kDriftPpm});
     report_.note(verdict.wrong);
     report_.counts.insert(verdict.counts.begin(), verdict.counts.end());
   }
@@ -394,6 +395,6 @@ class StoreRun {
 
 }  // namespace
 
-simenv::RunReport run_store(const StoreSetup& setup) { return StoreRun{setup}.judge(); }
+simenv::RunReport run_store(const StoreSetup& setup) { return StoreRun{setup}.evaluate(); }
 
 }  // namespace quorate::storesim

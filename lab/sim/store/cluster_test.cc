@@ -101,7 +101,7 @@ TEST(StoreClients, AnUnansweredRequestEndsAsUnknownBeforeTheChecks) {
   std::optional<Fate> fate;
   member.ask(*member.connection(0), "/etcdserverpb.KV/Put", etcdserverpb::PutRequest{},
              [&fate](Fate told, const rpc::Status&, const std::string&) { fate = told; });
-  clients.judge({});
+  clients.evaluate({});
   EXPECT_EQ(fate, Fate::kUnknown);
 }
 
@@ -144,7 +144,7 @@ class StoreMembers : public testing::Test {
   rpc::Status put(std::size_t i, int count, std::size_t value_bytes = 1) {
     const auto answers = std::make_shared<std::vector<rpc::Status>>();
     for (int sent = 0; sent < count; ++sent) {
-      send_put(i, server::server_itself(), std::string(value_bytes, 'x'), answers);
+      send_put(i, server::server_caller(), std::string(value_bytes, 'x'), answers);
     }
     EXPECT_TRUE(until([&] { return std::ssize(*answers) == count; }));
     const auto error = std::ranges::find_if_not(*answers, &rpc::Status::ok);

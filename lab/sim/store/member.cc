@@ -14,7 +14,7 @@ namespace quorate::storesim {
 namespace {
 
 constexpr const char* kImageFile = "/store.image";
-constexpr std::uint64_t kLargestImage = std::uint64_t{1} << 30U;
+constexpr std::uint64_t kMaxImage = std::uint64_t{1} << 30U;
 
 Pair pair_in(const kv::KeyValue& kv) {
   return {std::string{kv.key.text()},
@@ -30,7 +30,7 @@ kv::ImageFiles image_files(env::Files& files) {
             return env::replace(files, path, bytes);
           },
           [&files](const std::string& path) -> Result<std::string> {
-            return env::read_all(files, path, kLargestImage);
+            return env::read_all(files, path, kMaxImage);
           }};
 }
 
@@ -188,7 +188,7 @@ void Member::publish() {
   const server::MemberAttributes attributes{setup_.machine, {}, {3, 5, kv::kCommandVersion}};
   const std::string name = server::attributes_fact(setup_.id);
   const std::string value = server::encode(attributes);
-  backend_->propose({server::server_itself(), kv::FactRequest{name, value}},
+  backend_->propose({server::server_caller(), kv::FactRequest{name, value}},
                     [this, ready = ready_](const rpc::Status& status, const kv::StoreOutcome&) {
                       if (!status.ok() && *ready) {
                         publish();

@@ -132,8 +132,8 @@ class Member final : public simenv::Program, private RuntimeObserver {
 // SimulatedEnvironment: implements ClientEnvironment for simulated members.
 class SimulatedEnvironment final : public ClientEnvironment {
  public:
-  SimulatedEnvironment(simenv::World& world, std::uint64_t seed, Duration patience)
-      : ClientEnvironment(seed, patience), world_(world) {}
+  SimulatedEnvironment(simenv::World& world, std::uint64_t seed, Duration timeout)
+      : ClientEnvironment(seed, timeout), world_(world) {}
 
   [[nodiscard]] Instant now() const override { return world_.now(); }
   void after(Duration time, std::function<void()> what) override {

@@ -24,7 +24,7 @@ namespace quorate::kv {
 namespace {
 
 constexpr std::size_t kPieceBytes = std::size_t{256} << 10U;
-constexpr std::size_t kMostPieces = 8;
+constexpr std::size_t kMaxPieces = 8;
 
 // Key-value pairs, stored one after another in `bytes`.
 struct PairBatch {
@@ -43,7 +43,7 @@ class PieceQueue {
   // Returns false if the queue has ended.
   bool put(PairBatch piece) {
     MutexLock lock{mutex_};
-    while (!ended_ && pieces_.size() >= kMostPieces) {
+    while (!ended_ && pieces_.size() >= kMaxPieces) {
       lock.wait(changed_);
     }
     if (ended_) {

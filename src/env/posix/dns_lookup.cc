@@ -132,7 +132,7 @@ void DnsLookup::run() {
 
 namespace {
 
-constexpr std::size_t kMostNames = 64;
+constexpr std::size_t kMaxNames = 64;
 constexpr Duration kCacheLifetime = std::chrono::seconds{30};
 
 }  // namespace
@@ -141,7 +141,7 @@ constexpr Duration kCacheLifetime = std::chrono::seconds{30};
 void AddressCache::keep(std::shared_ptr<DnsLookup> lookup) {
   const bool is_new =
       std::ranges::find(lookups_, lookup->name(), &DnsLookup::name) == lookups_.end();
-  if (is_new && lookups_.size() < kMostNames) {
+  if (is_new && lookups_.size() < kMaxNames) {
     lookups_.push_back(std::move(lookup));
   }
 }
@@ -159,7 +159,7 @@ std::vector<SocketAddress> AddressCache::find(const Address& name, Instant now) 
 void AddressCache::mark_unresponsive(const SocketAddress& address) {
   const Address silent = address_of(address);
   std::erase(unresponsive_, silent);
-  if (unresponsive_.size() == kMostNames) {
+  if (unresponsive_.size() == kMaxNames) {
     unresponsive_.erase(unresponsive_.begin());
   }
   unresponsive_.push_back(silent);

@@ -24,7 +24,7 @@ constexpr Duration kSlowCall{500};
 constexpr std::chrono::seconds kIdleTimeout{2};
 // Actors can wake each other. Woken actors run at most this many times before the loop polls the
 // sockets again.
-constexpr int kMostRounds = 8;
+constexpr int kMaxRounds = 8;
 
 constexpr const char* kLoopName = "loop";
 constexpr const char* kHelperName = "worker";
@@ -110,7 +110,7 @@ void EventLoop::turn() {
   wait_for_events();
   reactor_->dispatch();
   const Instant until = read_clock() + kTakeoverDelay;  // when the sockets are polled again
-  for (int round = 0; round < kMostRounds; ++round) {
+  for (int round = 0; round < kMaxRounds; ++round) {
     woken_ = false;  // reset before the actors are checked, so that no wake-up is lost
     add_and_remove_actors();
     run_prompt_actors(until);
@@ -161,7 +161,7 @@ void EventLoop::add_and_remove_actors() {
 
 void EventLoop::run_prompt_actors(Instant until) {
   bool again = true;
-  for (int round = 0; round < kMostRounds && again; ++round) {
+  for (int round = 0; round < kMaxRounds && again; ++round) {
     again = false;
     const Instant now = read_clock();
     if (round > 0 && now >= until) {

@@ -55,7 +55,7 @@ bool Reactor::wait(Instant until) {
   if (sleeps && (until < timer_at_ || timer_at_ < now + kSoon)) {
     set_timer(until);
   }
-  const int count = ::epoll_wait(epoll_.number(), events_.data(), kMostEvents, sleeps ? -1 : 0);
+  const int count = ::epoll_wait(epoll_.number(), events_.data(), kMaxEvents, sleeps ? -1 : 0);
   QUORATE_ASSERT(count >= 0 || errno == EINTR, refused("wait on", "an epoll set", errno).message);
   found_ = static_cast<std::size_t>(std::max(count, 0));
   return std::any_of(events_.begin(), events_.begin() + found_,

@@ -79,7 +79,7 @@ class Reactor {
   [[nodiscard]] AddressCache& address_cache() { return address_cache_; }
 
  private:
-  static constexpr std::size_t kMostEvents = 64;
+  static constexpr std::size_t kMaxEvents = 64;
 
   void set_timer(Instant at);
 
@@ -89,7 +89,7 @@ class Reactor {
   // each wait. This timer stays set, and it counts the time while the machine is suspended.
   Descriptor timer_;
   Instant timer_at_ = kNever;
-  std::array<epoll_event, kMostEvents> events_;
+  std::array<epoll_event, kMaxEvents> events_;
   std::size_t found_ = 0;  // events that have not been dispatched yet
   std::vector<EventHandler*> ending_;
   std::vector<EventHandler*> ended_;

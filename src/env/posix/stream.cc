@@ -19,7 +19,7 @@ namespace quorate::env {
 namespace {
 
 // The maximum number of buffers for one system call.
-constexpr std::size_t kMostPieces = 256;
+constexpr std::size_t kMaxPieces = 256;
 // If this many bytes are waiting, send() passes them to the system immediately. Otherwise they are
 // sent at the end of the turn.
 constexpr std::size_t kSendAtOnce = std::size_t{256} << 10U;
@@ -253,8 +253,8 @@ void Connection::flush() {
 }
 
 void Connection::write_some() {
-  std::array<iovec, kMostPieces> vectors;  // NOLINT(cppcoreguidelines-pro-type-member-init)
-  const std::size_t count = std::min(queue_.size(), kMostPieces);
+  std::array<iovec, kMaxPieces> vectors;  // NOLINT(cppcoreguidelines-pro-type-member-init)
+  const std::size_t count = std::min(queue_.size(), kMaxPieces);
   std::size_t requested = 0;
   for (std::size_t i = 0; i < count; ++i) {
     const std::string_view text = queue_[i].text();

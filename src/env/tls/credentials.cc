@@ -549,14 +549,13 @@ const X509* Credentials::find_revoked_issuer(SSL& connection, X509* certificate)
   if (revoked_.empty()) {
     return nullptr;
   }
-  constexpr int kLongestChain = 10;
+  constexpr int kMaxChain = 10;
   const std::unique_ptr<X509_STORE_CTX, Deleter> search{X509_STORE_CTX_new()};
   X509_STORE_CTX_init(search.get(), SSL_CTX_get_cert_store(SSL_get_SSL_CTX(&connection)), nullptr,
                       nullptr);
   X509* issuer = nullptr;
   for (int i = 0;
-       i < kLongestChain && X509_STORE_CTX_get1_issuer(&issuer, search.get(), certificate) == 1;
-       ++i) {
+       i < kMaxChain && X509_STORE_CTX_get1_issuer(&issuer, search.get(), certificate) == 1; ++i) {
     X509_free(issuer);  // the store keeps its own reference
     if (is_revoked(issuer)) {
       return issuer;

@@ -59,14 +59,14 @@ std::optional<bool> begins_with_tls(std::string_view bytes) {
 // Removes the session from OpenSSL's cache if the client has sent unusually large certificates.
 // Parsed certificates can need ten times their size, so such sessions could fill the memory.
 void forget_large_session(SSL& connection) {
-  constexpr int kLargestChain = 6 << 10;
+  constexpr int kMaxChain = 6 << 10;
   const X509* const own = SSL_get0_peer_certificate(&connection);
   const STACK_OF(X509)* const cas = SSL_get_peer_cert_chain(&connection);
   int bytes = own != nullptr ? i2d_X509(own, nullptr) : 0;
   for (int i = 0; i < sk_X509_num(cas); ++i) {
     bytes += i2d_X509(sk_X509_value(cas, i), nullptr);
   }
-  if (bytes > kLargestChain) {
+  if (bytes > kMaxChain) {
     SSL_CTX_remove_session(SSL_get_SSL_CTX(&connection), SSL_get0_session(&connection));
   }
 }

@@ -26,7 +26,7 @@ using http::testing::kWatch;
 namespace pb = etcdserverpb;
 
 constexpr const char* kPut = "/etcdserverpb.KV/Put";
-constexpr Duration kPatience = std::chrono::minutes{2};
+constexpr Duration kWaitTimeout = std::chrono::minutes{2};
 
 // A server. Range returns its name, and every Put fails with Unavailable.
 class Host {
@@ -80,7 +80,7 @@ class ClientTest : public ::testing::Test {
   ClientOptions options(std::vector<env::Address> endpoints) {
     ClientOptions options;
     options.endpoints = std::move(endpoints);
-    options.dial_timeout = kPatience;
+    options.dial_timeout = kWaitTimeout;
     return options;
   }
   // Returns the address of a server that has ended.
@@ -90,7 +90,7 @@ class ClientTest : public ::testing::Test {
   }
   // Returns the name of the server that answered, or the error.
   static std::string range(ClusterClient& client, const std::string& key, bool may_repeat = true,
-                           Duration timeout = kPatience) {
+                           Duration timeout = kWaitTimeout) {
     CallRequest request;
     request.path = kRange;
     request.message = http::testing::range_of(key);
@@ -105,7 +105,7 @@ class ClientTest : public ::testing::Test {
   static std::string put(ClusterClient& client) {
     CallRequest request;
     request.path = kPut;
-    request.timeout = kPatience;
+    request.timeout = kWaitTimeout;
     std::string answer;
     return describe(client.call(request, answer));
   }
@@ -175,13 +175,13 @@ TEST_F(ClientTest, AWriteIsNotRepeatedWhenItsConnectionIsLost) {
   CallRequest write;
   write.path = kRange;  // `may_repeat` is false, so the client treats it as a write
   write.message = http::testing::range_of("hold");
-  write.timeout = kPatience;
+  write.timeout = kWaitTimeout;
   client.begin(write, queue);
   while (one.asked < 1) {
     std::this_thread::yield();
   }
   one.stop();
-  const auto news = queue->next(kPatience);
+  const auto news = queue->next(kWaitTimeout);
   ASSERT_TRUE(news.has_value());
   EXPECT_EQ(news->status.code, rpc::Code::kUnavailable);
   EXPECT_EQ(two.asked, 0);
@@ -207,14 +207,14 @@ TEST_F(ClientTest, AStreamTransfersMessagesInBothDirections) {
   const CallId call = client.begin(request, queue);
   for (int i = 1; i <= 3; ++i) {
     client.send(call, http::testing::lease_of(i));
-    const auto news = queue->next(kPatience);
+    const auto news = queue->next(kWaitTimeout);
     ASSERT_TRUE(news && news->kind == CallEvent::CallEventKind::kMessage);
     pb::LeaseKeepAliveResponse answer;
     ASSERT_TRUE(answer.ParseFromString(news->bytes));
     EXPECT_EQ(answer.id(), i);
   }
   client.close_sending(call);
-  const auto news = queue->next(kPatience);
+  const auto news = queue->next(kWaitTimeout);
   ASSERT_TRUE(news.has_value());
   EXPECT_EQ(news->kind, CallEvent::CallEventKind::kEnded);
   EXPECT_TRUE(news->status.ok());
@@ -237,7 +237,7 @@ TEST_F(ClientTest, AfterAnInternalErrorTheNextCallUsesAnotherEndpoint) {
 TEST_F(ClientTest, ASlowReceiverGetsEveryMessageInOrder) {
   Host host{env_, "one"};
   ClientOptions small = options({host.address});
-  small.most_waiting = 30'000;
+  small.max_queued_bytes = 30'000;
   small.session.stream_window = 65'535;
   ClusterClient client{env_, small};
   auto queue = std::make_shared<CallEventQueue>();
@@ -247,13 +247,13 @@ TEST_F(ClientTest, ASlowReceiverGetsEveryMessageInOrder) {
   request.is_stream = true;
   client.begin(request, queue);
   for (std::int64_t left = 500; left > 0; --left) {
-    const auto news = queue->next(kPatience);
+    const auto news = queue->next(kWaitTimeout);
     ASSERT_TRUE(news && news->kind == CallEvent::CallEventKind::kMessage);
     pb::WatchResponse event;
     ASSERT_TRUE(event.ParseFromString(news->bytes));
     ASSERT_EQ(event.header().revision(), left);
   }
-  EXPECT_EQ(queue->next(kPatience)->kind, CallEvent::CallEventKind::kEnded);
+  EXPECT_EQ(queue->next(kWaitTimeout)->kind, CallEvent::CallEventKind::kEnded);
 }
 
 TEST_F(ClientTest, ACancelledCallSendsNoMoreEvents) {
@@ -265,10 +265,10 @@ TEST_F(ClientTest, ACancelledCallSendsNoMoreEvents) {
   request.message = http::testing::watch_of("a", 1'000);
   request.is_stream = true;
   const CallId call = client.begin(request, queue);
-  ASSERT_TRUE(queue->next(kPatience).has_value());
+  ASSERT_TRUE(queue->next(kWaitTimeout).has_value());
   client.cancel(call);
   queue->wake_up(7);
-  const auto news = queue->next(kPatience);
+  const auto news = queue->next(kWaitTimeout);
   ASSERT_TRUE(news.has_value());
   EXPECT_EQ(news->value, 7);
 }
@@ -281,7 +281,7 @@ TEST_F(ClientTest, AStreamWithoutAReachableEndpointEndsWithTheReason) {
   request.is_stream = true;
   request.start_within = std::chrono::milliseconds{50};
   client.begin(request, queue);
-  const auto news = queue->next(kPatience);
+  const auto news = queue->next(kWaitTimeout);
   ASSERT_TRUE(news.has_value());
   EXPECT_EQ(news->status.code, rpc::Code::kUnavailable);
   EXPECT_NE(news->status.message.find("cannot connect"), std::string::npos);

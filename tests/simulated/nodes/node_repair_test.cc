@@ -109,7 +109,7 @@ class NodeRepair : public quorate::testing::SimulatedNodes {
       EXPECT_TRUE(status.ok());
       *term = status ? status.value().at.term : Term{};
     });
-    EXPECT_TRUE(world.run_until([&] { return term->has_value(); }, kPatience));
+    EXPECT_TRUE(world.run_until([&] { return term->has_value(); }, kWaitTimeout));
     return term->value_or(Term{});
   }
   void write_some() {
@@ -136,7 +136,7 @@ TEST_F(NodeRepair, Rule11ACorruptLastEntryIsFoundAfterAnOrderlyStop) {
   put_until_done("last", std::string(300, 'L'));
   const std::size_t victim = leader();
   machine(victim).stop();
-  ASSERT_TRUE(world.run_until([&] { return machine(victim).down(); }, kPatience));
+  ASSERT_TRUE(world.run_until([&] { return machine(victim).down(); }, kWaitTimeout));
   last_entry_rots(victim);
 }
 
@@ -309,7 +309,8 @@ TEST_F(NodeRepair, Rule12AFormerSingleMemberIsRepairedByMembersThatJoinedLater) 
   }
   start(first);
   EXPECT_TRUE(noted("all known nodes are asked"));
-  EXPECT_TRUE(world.run_until([&] { return times_noted("the log is repaired") == 2; }, kPatience));
+  EXPECT_TRUE(
+      world.run_until([&] { return times_noted("the log is repaired") == 2; }, kWaitTimeout));
   world.run_for(1s);
   EXPECT_GT(term_of(first, grown), before) << "it takes part where another leads now";
 }
@@ -489,8 +490,8 @@ class NodeRepairOfUncommittedEntries : public NodeRepair {
     world.network().cut(machine(b), machine(a));
   }
   void reconnect(std::size_t a, std::size_t b) {
-    world.network().mend(machine(a), machine(b));
-    world.network().mend(machine(b), machine(a));
+    world.network().restore_link(machine(a), machine(b));
+    world.network().restore_link(machine(b), machine(a));
   }
   // Appends X, Y and Z at a leader. Y and Z prove that X was durable.
   void append_three(std::size_t i, GroupId group = kGroup) {
@@ -515,7 +516,7 @@ class NodeRepairOfUncommittedEntries : public NodeRepair {
     start(i);
   }
   void expect_repaired() {
-    EXPECT_TRUE(world.run_until([&] { return noted("the log is repaired"); }, kPatience));
+    EXPECT_TRUE(world.run_until([&] { return noted("the log is repaired"); }, kWaitTimeout));
   }
   // Checks that the replica votes again, and has the same state as the others.
   void expect_takes_part(std::size_t i) {

@@ -20,7 +20,7 @@ using namespace std::chrono_literals;
 using NodeRequests = quorate::testing::SimulatedNodes;
 
 TEST_F(NodeRequests, ACommandGivenToAnyMemberIsDoneWhenThatMemberHasAppliedIt) {
-  ASSERT_TRUE(world.run_until([&] { return up(0) && up(1) && up(2); }, kPatience));
+  ASSERT_TRUE(world.run_until([&] { return up(0) && up(1) && up(2); }, kWaitTimeout));
   world.run_for(50ms);        // until the group exists
   std::vector<Answer> early;  // before there is a leader
   for (std::size_t i = 0; i < kCount; ++i) {
@@ -111,7 +111,7 @@ TEST_F(NodeRequests, TheSizeOfTheCommandsThatWaitForALeaderIsLimited) {
   const std::size_t left = leader();
   machine(other_than(left)).crash(Survival::kNone);
   machine(third(left, other_than(left))).crash(Survival::kNone);
-  ASSERT_TRUE(world.run_until([&] { return !is_leader(left); }, kPatience));
+  ASSERT_TRUE(world.run_until([&] { return !is_leader(left); }, kWaitTimeout));
   std::vector<Answer> answers;
   for (int i = 0; i < 80; ++i) {
     answers.push_back(put(left, "a", std::string(1U << 20U, 'x'), RequestRoute::kThroughLeader));
@@ -151,7 +151,7 @@ class PeerRequestsTest : public NodeRequests {
     };
   }
   bool until_heard(std::size_t count) {
-    return world.run_until([&] { return heard_.size() == count; }, kPatience);
+    return world.run_until([&] { return heard_.size() == count; }, kWaitTimeout);
   }
 
   std::vector<std::string> heard_;

@@ -126,7 +126,7 @@ TEST_F(NodeRules, Rule05AReadWaitsUntilItsIndexIsApplied) {
   world.run_for(300ms);
   EXPECT_FALSE(got->has_value()) << **got;
   machine(behind).hang_disk(false);
-  ASSERT_TRUE(world.run_until([&] { return got->has_value(); }, kPatience));
+  ASSERT_TRUE(world.run_until([&] { return got->has_value(); }, kWaitTimeout));
   EXPECT_EQ(**got, "2");
 }
 
@@ -147,7 +147,7 @@ TEST_F(NodesWithLeases, Rule06AnIsolatedLeaderServesReadsOnlyDuringItsLease) {
   world.run_for(80ms);  // the lease lasts 225 of the 250 ms
   ASSERT_TRUE(is_leader(first));
   const Found late = read(first, "a", ReadKind::kLease);
-  ASSERT_TRUE(world.run_until([&] { return leader() != first; }, kPatience));
+  ASSERT_TRUE(world.run_until([&] { return leader() != first; }, kWaitTimeout));
   put_until_done("a", "2");
   const Found last = read(first, "a", ReadKind::kLease);
   world.run_for(1s);
@@ -167,7 +167,7 @@ TEST_F(NodeRules, Rule10ACommandThatAnotherLeaderHasReplacedHasFailed) {
         const std::size_t now = leader();
         return now != first;
       },
-      kPatience));
+      kWaitTimeout));
   put_until_done("a", "2");
   world.network().heal();
   EXPECT_EQ(fate_of(answer), Fate::kFailed);
@@ -268,7 +268,7 @@ TEST_F(NodeRules, TheNumberOfReadsThatWaitForTheStateMachineIsLimited) {
   EXPECT_GT(busy, 10'000U);
   EXPECT_EQ(done, 0U);
   machine(hung).hang_disk(false);
-  EXPECT_TRUE(world.run_until([&] { return done + busy == kAsked; }, kPatience));
+  EXPECT_TRUE(world.run_until([&] { return done + busy == kAsked; }, kWaitTimeout));
 }
 
 // The disk and the state machine of the leader hang, so all commands have to wait.
@@ -295,7 +295,7 @@ TEST_F(NodeRules, TheNumberOfCommandsThatWaitForTheStateMachineIsLimited) {
   EXPECT_GT(busy, 5'000U);
   EXPECT_EQ(answered, busy);
   machine(hung).hang_disk(false);
-  EXPECT_TRUE(world.run_until([&] { return answered == kAsked; }, kPatience));
+  EXPECT_TRUE(world.run_until([&] { return answered == kAsked; }, kWaitTimeout));
 }
 
 // The state machine hangs, so all reads wait for a committed entry.
@@ -325,7 +325,7 @@ TEST_F(NodeRules, TheNumberOfReadsThatWaitForEntriesIsLimited) {
   EXPECT_GT(busy, 10'000U);
   EXPECT_EQ(done, 0U);
   machine(hung).hang_disk(false);
-  EXPECT_TRUE(world.run_until([&] { return done + busy == kAsked; }, kPatience));
+  EXPECT_TRUE(world.run_until([&] { return done + busy == kAsked; }, kWaitTimeout));
 }
 
 // A node whose disk was wiped must not return under its old id.
@@ -415,7 +415,7 @@ TEST_F(NodeRules, Rule13AWipedNodeIsRefusedByMembersThatHaveNeverMetIt) {
   put_until_done("a", "1");
   world.run_for(1s);
   world.network().isolate(machine(0));
-  ASSERT_TRUE(world.run_until([&] { return leader() != 0; }, kPatience));
+  ASSERT_TRUE(world.run_until([&] { return leader() != 0; }, kWaitTimeout));
   put_until_done("a", "2");
   machine(1).crash(Survival::kNone);
   machine(1).wipe();
@@ -444,27 +444,27 @@ TEST_F(NodeRules, RepeatedConnectionResetsDoNotCauseAnElection) {
 TEST_F(NodeRules, ALeaderTransfersByPriorityOnlyAfterItsFirstCommit) {
   const std::size_t preferred = prefer_leader();
   world.network().isolate(machine(preferred));
-  ASSERT_TRUE(world.run_until([&] { return leader() != preferred; }, kPatience));
+  ASSERT_TRUE(world.run_until([&] { return leader() != preferred; }, kWaitTimeout));
   put_until_done("a", "2");
 
   // Only node `slow` can win the next election, and it needs its own disk for a commit.
   const std::size_t slow = leader();
   machine(third(preferred, slow)).crash(Survival::kNone);
-  ASSERT_TRUE(world.run_until([&] { return !is_leader(slow); }, kPatience));
+  ASSERT_TRUE(world.run_until([&] { return !is_leader(slow); }, kWaitTimeout));
   machine(slow).disk().behavior().sync = {2s, 2s};
   world.network().heal();
-  ASSERT_TRUE(world.run_until([&] { return is_leader(slow); }, kPatience));
+  ASSERT_TRUE(world.run_until([&] { return is_leader(slow); }, kWaitTimeout));
   world.run_for(1500ms);
   EXPECT_TRUE(is_leader(slow));
-  EXPECT_TRUE(world.run_until([&] { return leader() == preferred; }, kPatience));
+  EXPECT_TRUE(world.run_until([&] { return leader() == preferred; }, kWaitTimeout));
 }
 
 TEST_F(NodesWithoutEmptyEntries, ALeaderThatHasAppendedNothingTransfersByPriority) {
   const std::size_t preferred = prefer_leader();
   world.network().isolate(machine(preferred));
-  ASSERT_TRUE(world.run_until([&] { return leader() != preferred; }, kPatience));
+  ASSERT_TRUE(world.run_until([&] { return leader() != preferred; }, kWaitTimeout));
   world.network().heal();
-  EXPECT_TRUE(world.run_until([&] { return leader() == preferred; }, kPatience));
+  EXPECT_TRUE(world.run_until([&] { return leader() == preferred; }, kWaitTimeout));
 }
 
 // The quiescent followers wake up when the node of their leader is lost.

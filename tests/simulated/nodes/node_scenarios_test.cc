@@ -23,14 +23,14 @@ class NodeScenarios : public quorate::testing::SimulatedNodes {
 
   // Waits until another node than `old` leads. Returns false if this takes too long.
   bool replaced(std::size_t old) {
-    return world.run_until([&] { return leader() != old; }, kPatience);
+    return world.run_until([&] { return leader() != old; }, kWaitTimeout);
   }
   bool is_removed(std::size_t i) {
     auto answer = std::make_shared<std::optional<bool>>();
     node(i).status(kGroup, [answer](const Result<Status>& status) {
       *answer = status && status.value().at.removed;
     });
-    EXPECT_TRUE(world.run_until([&] { return answer->has_value(); }, kPatience));
+    EXPECT_TRUE(world.run_until([&] { return answer->has_value(); }, kWaitTimeout));
     return answer->value_or(false);
   }
 };
@@ -186,7 +186,7 @@ TEST_F(NodeScenarios, TheAddressOfARemovedMemberIsNotLookedUpForever) {
   EXPECT_EQ(times_noted(address), noted);
   // The member starts again, learns that it was removed, and stops.
   start(gone);
-  EXPECT_TRUE(world.run_until([&] { return is_removed(gone); }, kPatience));
+  EXPECT_TRUE(world.run_until([&] { return is_removed(gone); }, kWaitTimeout));
   world.run_for(3min);
   machine(gone).crash({});
   world.run_for(3min);
@@ -214,7 +214,7 @@ class ManyGroups : public NodeScenarios {
       *answer = std::ranges::count_if(
           all, [](const auto& each) { return each.second.at.role == Role::kLeader; });
     });
-    EXPECT_TRUE(world.run_until([&] { return answer->has_value(); }, kPatience));
+    EXPECT_TRUE(world.run_until([&] { return answer->has_value(); }, kWaitTimeout));
     return answer->value_or(0);
   }
 };
@@ -362,7 +362,7 @@ TEST_F(NodesWithAFailingCommand, AMemberThatHasExecutedASkippedCommandForgetsIt)
   const std::size_t ahead = other_than(leader());
   restart_corrected(ahead);
   ASSERT_TRUE(world.run_until([&] { return get(ahead, "poison", ReadKind::kLocal) == "executed"; },
-                              kPatience));
+                              kWaitTimeout));
   EXPECT_EQ(skip(failed.position.index), Fate::kDone);
   EXPECT_EQ(get(ahead, "poison"), "");
   EXPECT_EQ(get(ahead, "a"), "1");

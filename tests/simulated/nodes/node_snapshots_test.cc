@@ -109,7 +109,7 @@ class NodeSnapshots : public quorate::testing::SimulatedNodes {
   bool runs(std::size_t i) {
     auto answer = std::make_shared<std::optional<bool>>();
     node(i).status(kGroup, [answer](const Result<Status>& status) { *answer = status.ok(); });
-    EXPECT_TRUE(world.run_until([&] { return answer->has_value(); }, kPatience));
+    EXPECT_TRUE(world.run_until([&] { return answer->has_value(); }, kWaitTimeout));
     return answer->value_or(false);
   }
 };
@@ -474,9 +474,9 @@ TEST_F(NodeSnapshots, ATransferDoesNotWaitForEachPiece) {
   const auto [first, behind] = leave_follower_behind(8U << 20U);
   world.network().link(machine(behind), machine(first)).latency = {60ms, 60ms, 0};
   start(behind);
-  ASSERT_TRUE(world.run_until([&] { return !arriving(behind).empty(); }, kPatience));
+  ASSERT_TRUE(world.run_until([&] { return !arriving(behind).empty(); }, kWaitTimeout));
   const Instant began = world.now();
-  ASSERT_TRUE(world.run_until([&] { return arriving(behind).empty(); }, kPatience));
+  ASSERT_TRUE(world.run_until([&] { return arriving(behind).empty(); }, kWaitTimeout));
   EXPECT_LT(world.now() - began, 1500ms);
 }
 
@@ -488,7 +488,7 @@ TEST_F(NodeSnapshots, Scenario15ATransferContinuesAfterABrokenConnection) {
   start(behind);
   std::set<std::string> begun;
   for (int round = 0; round < 3; ++round) {
-    EXPECT_TRUE(world.run_until([&] { return !arriving(behind).empty(); }, kPatience));
+    EXPECT_TRUE(world.run_until([&] { return !arriving(behind).empty(); }, kWaitTimeout));
     world.run_for(500ms);
     begun.merge(arriving(behind));
     world.network().isolate(machine(behind));
@@ -502,7 +502,7 @@ TEST_F(NodeSnapshots, Scenario15ATransferContinuesAfterABrokenConnection) {
         begun.merge(arriving(behind));
         return arriving(behind).empty();
       },
-      kPatience));
+      kWaitTimeout));
   EXPECT_EQ(begun.size(), 1U) << "it began anew";
   EXPECT_EQ(get(behind, "again"), "2");
 }
@@ -519,7 +519,7 @@ TEST_F(NodeSnapshots, ASnapshotOfAnEarlierTermIsSoonOfferedAgain) {
     write_some('c');
     take_snapshot(first);
     start(behind);
-    ASSERT_TRUE(world.run_until([&] { return !arriving(behind).empty(); }, kPatience));
+    ASSERT_TRUE(world.run_until([&] { return !arriving(behind).empty(); }, kWaitTimeout));
     machine(third(first, behind)).crash(Survival::kNone);  // the next write needs `behind`
     world.network().isolate(machine(first));
     world.run_for(30s + round * 100ms);
@@ -590,7 +590,7 @@ TEST_F(NodeSnapshotsRestoredSlowly, ASnapshotIsKeptUntilTheStateMachineHasRestor
   const std::size_t behind = leave_follower_behind().second;
   start(behind);
   ASSERT_TRUE(world.run_until(
-      [&] { return !snapshot_files(behind).empty() && arriving(behind).empty(); }, kPatience));
+      [&] { return !snapshot_files(behind).empty() && arriving(behind).empty(); }, kWaitTimeout));
   world.run_for(300ms);
   world.network().isolate(machine(behind));
   world.run_for(3s);
@@ -600,7 +600,7 @@ TEST_F(NodeSnapshotsRestoredSlowly, ASnapshotIsKeptUntilTheStateMachineHasRestor
     take_snapshot(leader());
   }
   world.network().heal();
-  ASSERT_TRUE(world.run_until([&] { return snapshot_files(behind).size() == 2; }, kPatience));
+  ASSERT_TRUE(world.run_until([&] { return snapshot_files(behind).size() == 2; }, kWaitTimeout));
   world.run_for(30s);
   EXPECT_EQ(get(behind, "k7"), std::string(300, 'c'));
   EXPECT_FALSE(noted("has failed"));

@@ -38,7 +38,7 @@ class SimulatedNodes : public ::testing::Test, private RuntimeObserver {
  protected:
   static constexpr GroupId kGroup{1};
   static constexpr std::size_t kCount = 3;
-  static constexpr Duration kPatience = 20s;
+  static constexpr Duration kWaitTimeout = 20s;
 
   // The outcome of a request, or nullopt as long as the request is pending.
   using Answer = std::shared_ptr<std::optional<Outcome>>;
@@ -72,14 +72,14 @@ class SimulatedNodes : public ::testing::Test, private RuntimeObserver {
   std::size_t add_newcomer() {
     const std::size_t i = world.machines().size();
     add_machine(i);
-    EXPECT_TRUE(world.run_until([&] { return up(i); }, kPatience));
+    EXPECT_TRUE(world.run_until([&] { return up(i); }, kWaitTimeout));
     return i;
   }
   static Location location(std::size_t i) { return {NodeId{i + 1}, {name_of(i), kPort}, false}; }
   // Waits until a node leads, and returns its number.
   std::size_t leader() {
     std::size_t found = kNone;
-    EXPECT_TRUE(world.run_until([&] { return (found = led_by()) != kNone; }, kPatience));
+    EXPECT_TRUE(world.run_until([&] { return (found = led_by()) != kNone; }, kWaitTimeout));
     return found;
   }
   std::size_t other_than(std::size_t a) { return (a + 1) % kCount; }
@@ -94,7 +94,7 @@ class SimulatedNodes : public ::testing::Test, private RuntimeObserver {
   }
   // Waits for the outcome of a request. Returns kUnknown if none arrives in time.
   Fate fate_of(const Answer& answer) {
-    EXPECT_TRUE(world.run_until([&] { return answer->has_value(); }, kPatience));
+    EXPECT_TRUE(world.run_until([&] { return answer->has_value(); }, kWaitTimeout));
     return *answer ? (*answer)->fate : Fate::kUnknown;
   }
   // Proposes a command at the current leader, and repeats this until it succeeds.
@@ -120,7 +120,7 @@ class SimulatedNodes : public ::testing::Test, private RuntimeObserver {
     std::string refusal;
     for (int left = 50; left > 0; --left) {
       const Found got = read(i, key, kind);
-      EXPECT_TRUE(world.run_until([&] { return got->has_value(); }, kPatience));
+      EXPECT_TRUE(world.run_until([&] { return got->has_value(); }, kWaitTimeout));
       if (*got && !(*got)->starts_with("refused")) {
         return **got;
       }
@@ -140,12 +140,12 @@ class SimulatedNodes : public ::testing::Test, private RuntimeObserver {
       machine(i).start();
     }
     world.run_for(10ms);
-    EXPECT_TRUE(world.run_until([&] { return up(0) && up(1) && up(2); }, kPatience));
+    EXPECT_TRUE(world.run_until([&] { return up(0) && up(1) && up(2); }, kWaitTimeout));
   }
   // Starts a machine, and waits until its node runs.
   void start(std::size_t i) {
     machine(i).start();
-    EXPECT_TRUE(world.run_until([&] { return up(i); }, kPatience));
+    EXPECT_TRUE(world.run_until([&] { return up(i); }, kWaitTimeout));
   }
   bool noted(const std::string& text) const { return times_noted(text) > 0; }
   std::size_t times_noted(const std::string& text) const {
@@ -163,7 +163,7 @@ class SimulatedNodes : public ::testing::Test, private RuntimeObserver {
     node(i).status(kGroup, [answer](const Result<Status>& status) {
       *answer = status && status.value().at.role == Role::kLeader;
     });
-    EXPECT_TRUE(world.run_until([&] { return answer->has_value(); }, kPatience));
+    EXPECT_TRUE(world.run_until([&] { return answer->has_value(); }, kWaitTimeout));
     return answer->value_or(false);
   }
 
@@ -173,7 +173,7 @@ class SimulatedNodes : public ::testing::Test, private RuntimeObserver {
     node(i).status(kGroup, [answer](const Result<Status>& status) {
       *answer = status && status.value().at.asleep;
     });
-    EXPECT_TRUE(world.run_until([&] { return answer->has_value(); }, kPatience));
+    EXPECT_TRUE(world.run_until([&] { return answer->has_value(); }, kWaitTimeout));
     return answer->value_or(false);
   }
 

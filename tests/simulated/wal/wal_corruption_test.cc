@@ -344,7 +344,7 @@ TEST_F(WalCorruption, DamageToAnOpenLogHidesNoOtherEntry) {
 
 // An unidentified loss is reported until it is repaired, even after its segment was deleted.
 TEST_F(WalCorruption, AnUnidentifiedLossIsReportedUntilItIsRepaired) {
-  constexpr std::size_t kMost = 4;
+  constexpr std::size_t kMax = 4;
   ASSERT_TRUE(log.wal->append_end_marker().ok());
   log.wal.reset();
   // Damages the pages after the second copy of the vote, which contain only entries.
@@ -354,7 +354,7 @@ TEST_F(WalCorruption, AnUnidentifiedLossIsReportedUntilItIsRepaired) {
     if (other.opened.unknown.empty()) {
       continue;
     }
-    other.options.max_segments = kMost;
+    other.options.max_segments = kMax;
     for (std::uint64_t i = 1; i <= 200; ++i) {
       write_busily(other, 3, i);
       if (i % 100 == 0) {
@@ -363,7 +363,7 @@ TEST_F(WalCorruption, AnUnidentifiedLossIsReportedUntilItIsRepaired) {
       }
     }
     EXPECT_EQ(other.opened.unknown.front().segment, 0U);
-    EXPECT_LE(other.wal->segments(), kMost + 1);
+    EXPECT_LE(other.wal->segments(), kMax + 1);
     ASSERT_TRUE(other.wal->mark_losses_repaired().ok());
     ASSERT_TRUE(other.wal->sync().ok());
     other.open();

@@ -13,7 +13,7 @@ namespace {
 using simenv::PowerCut;
 using simenv::Survival;
 
-constexpr std::uint32_t kSmallest = 16U << 10U;
+constexpr std::uint32_t kMinSize = 16U << 10U;
 
 // Writes entries, truncations, compactions, received snapshots and votes of two groups. The
 // segments have only 16 KiB, so that the log copies old entries and reuses segments.
@@ -71,7 +71,7 @@ void run_script(LogOnDisk& log, Checked& checked) {
 }
 
 void prepare(LogOnDisk& log) {
-  log.options.segment_bytes = kSmallest;
+  log.options.segment_bytes = kMinSize;
   log.options.max_segments = 3;
   log.options.rewrite_bytes = 2000;
   log.options.spare_segments = 1;
@@ -199,7 +199,7 @@ TEST(WalCrash, ACrashDuringTheCreationLeavesACompleteDirectoryOrNone) {
   constexpr std::uint64_t kSeeds = 200;
   for (std::uint64_t run = kSeeds;; ++run) {
     LogOnDisk log{run};
-    log.options.segment_bytes = kSmallest;
+    log.options.segment_bytes = kMinSize;
     log.disk.crash_after(run / kSeeds);
     try {
       log.create();
