@@ -143,19 +143,20 @@ Result<void> refuse_etcd_directory(const ServeOptions& options, env::Files& file
   return {};
 }
 
-// Creates a directory and its missing parents.
+// Creates a directory and its missing parents, so that they survive a power failure. An operator or
+// a killed process may have just created some of them, so this also syncs the existing ones.
 Result<void> make_directories(env::Files& files, const std::string& path) {
-  for (std::size_t end = path.find('/', 1); end != std::string::npos;
-       end = path.find('/', end + 1)) {
-    const std::string parent = path.substr(0, end);
-    if (files.exists(parent)) {
-      continue;
-    }
-    if (auto made = files.make_directory(parent); !made) {
-      return made;
+  for (std::size_t end = 0; end != std::string::npos;) {
+    end = path.find('/', end + 1);
+    const std::string directory = path.substr(0, end);
+    const bool is_new = !files.exists(directory);
+    QUORATE_RETURN_IF_ERROR(files.make_directory(directory));
+    // This user may be unable to open the parent of an existing directory.
+    if (auto synced = files.sync_directory(env::parent_of(directory)); !synced && is_new) {
+      return synced;
     }
   }
-  return files.make_directory(path);
+  return {};
 }
 
 constexpr std::uint64_t kMaxTextBytes = std::uint64_t{1} << 20U;
