@@ -433,7 +433,9 @@ void RaftDriver::stop_all(const std::string& why) {
     replica->abandon(why);
   }
   forwarder_.expire(kNever);
-  retry_waiting();  // refuses the requests, because this node is stopping
+  while (retries_.due_at() != kNever) {
+    retry_waiting();  // refuses the requests, because this node is stopping
+  }
   lifecycle_.abandon_creations(why);
   state_.notify_stopped();
 }

@@ -40,6 +40,25 @@ TEST_F(NodeRequests, ACommandGivenToAnyMemberIsDoneWhenThatMemberHasAppliedIt) {
   }
 }
 
+TEST_F(NodeRequests, AllRequestsThatWaitForALeaderAreRefusedBeforeTheStopIsReported) {
+  put_until_done("a", "1");
+  machine(1).kill();
+  machine(2).kill();
+  world.run_for(2s);
+  std::vector<Answer> waiting;
+  for (int i = 0; i < 3500; ++i) {
+    waiting.push_back(put(0, "a", "2", RequestRoute::kThroughLeader));
+  }
+  world.run_for(10ms);
+  std::optional<bool> were_answered;
+  node(0).stop([&] {
+    were_answered =
+        std::ranges::all_of(waiting, [](const Answer& each) { return each->has_value(); });
+  });
+  ASSERT_TRUE(world.run_until([&] { return were_answered.has_value(); }, kWaitTimeout));
+  EXPECT_TRUE(*were_answered);
+}
+
 TEST_F(NodeRequests, ACommandThatWaitsForTheElectionSharesTheFirstSyncOfTheTerm) {
   put_until_done("a", "1");
   const std::size_t first = leader();
