@@ -19,7 +19,7 @@ quorate_module(sim_runtime
 quorate_module(sim_store
   FOLDERS sim/store
   LONG StoreCluster.Under*
-  DEPS sim_env sim_runtime explorer server server_grpc server_proto runtime raft store base)
+  DEPS sim_env sim_runtime explorer member server server_grpc server_proto runtime raft store base)
 
 quorate_module(bench FOLDERS bench DEPS library runtime env_posix raft wal transport wire env base)
 quorate_module(bench_etcd FOLDERS bench/etcd DEPS bench grpc_client server_http server_proto env_tls env_posix env base)

@@ -152,7 +152,7 @@ Result<std::unique_ptr<PeerTransport>> LabMember::carry(env::Actor& actor,
   if (identity) {
     settings.identity = identity.value();
     settings.listen = {"127.0.0.1", 0};
-    settings.note = [](const std::string& /*text*/) {};
+    settings.note = [](const RuntimeEvent& /*event*/) {};
     settings.remember = [](const std::string& /*text*/) {};
     made = TcpPeerTransport::open(env_, actor, std::move(settings), known_peers_, events);
   } else {

@@ -272,7 +272,7 @@ void ClusterBackend::on_runtime_event(const RuntimeEvent& event) {
   RuntimeObserver::on_runtime_event(event);
 }
 
-void ClusterBackend::on_vote_or_rejection(GroupId group, const Message& message) {
+void ClusterBackend::on_vote_or_rejection(GroupId group, const raft::Message& message) {
   for (RuntimeObserver* observer : settings_.observers) {
     observer->on_vote_or_rejection(group, message);
   }

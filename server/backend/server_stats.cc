@@ -101,7 +101,7 @@ void ServerStats::was_slow(Duration took, const char* prefix, std::string reques
 ServerStats::Values ServerStats::values() const {
   const MutexLock lock{mutex_};
   Values shown = values_;
-  const std::vector<NodeId>& members = members_;
+  const std::span<const NodeId> members = members_;
   if (!members.empty()) {
     std::erase_if(shown.peers,
                   [&](const auto& peer) { return std::ranges::count(members, peer.first) == 0; });

@@ -20,7 +20,7 @@ TEST(RunWithLogDeathTest, AnUncaughtExceptionOfAnyThreadIsLogged) {
   const char* const line = R"("a fatal error ends the process","error":"planted")";
   EXPECT_DEATH(run_with_log(**ServerLog::open({}), throw_in_another_thread), line);
   EXPECT_EXIT(std::_Exit(run_with_log(**ServerLog::open({}), throw_planted_error)),
-              testing::ExitedWithCode(1), line);
+              ::testing::ExitedWithCode(1), line);
 }
 
 }  // namespace

@@ -108,26 +108,26 @@ TEST_F(ServeJoin, MembersOfDifferentClustersAreRefused) {
 }
 
 // Returns the status of member 3, whose latest configuration has this index.
-Status standing_at(Index configuration) {
-  Status standing;
-  standing.at.configuration_index = configuration;
-  standing.configuration.voters = {NodeId{1}, NodeId{3}};
-  return standing;
+Status status_at(Index configuration) {
+  Status status;
+  status.at.configuration_index = configuration;
+  status.configuration.voters = {NodeId{1}, NodeId{3}};
+  return status;
 }
 
 TEST_F(ServeJoin, OnlyALaterCommittedConfigurationProvesARemoval) {
   DiscoveryReport report = cluster_of_three();
   config.cluster = report.cluster;
   config.self = NodeId{3};
-  EXPECT_TRUE(proves_removal({{{"a", 1}, report}}, config, standing_at(Index{4})));
-  EXPECT_FALSE(proves_removal({{{"a", 1}, report}}, config, standing_at(Index{5})));
+  EXPECT_TRUE(proves_removal({{{"a", 1}, report}}, config, status_at(Index{4})));
+  EXPECT_FALSE(proves_removal({{{"a", 1}, report}}, config, status_at(Index{5})));
   // The initial configuration has index 0.
-  EXPECT_TRUE(proves_removal({{{"a", 1}, report}}, config, standing_at(Index{})));
+  EXPECT_TRUE(proves_removal({{{"a", 1}, report}}, config, status_at(Index{})));
   report.committed = false;
-  EXPECT_FALSE(proves_removal({{{"a", 1}, report}}, config, standing_at(Index{4})));
+  EXPECT_FALSE(proves_removal({{{"a", 1}, report}}, config, status_at(Index{4})));
   report.committed = true;
   config.self = NodeId{1};
-  EXPECT_FALSE(proves_removal({{{"a", 1}, report}}, config, standing_at(Index{4})));
+  EXPECT_FALSE(proves_removal({{{"a", 1}, report}}, config, status_at(Index{4})));
 }
 
 // Member 4 joins. It has no configuration yet, or one from a snapshot that was taken before it was
@@ -138,7 +138,7 @@ class ServeJoinUnnamed : public ServeJoin {
     config.cluster = cluster_of_three().cluster;
     config.self = NodeId{4};
   }
-  static DiscoveryAnswer told_by(std::uint64_t member, std::uint64_t as_of = 5) {
+  static DiscoveryAnswer reported_by(std::uint64_t member, std::uint64_t as_of = 5) {
     DiscoveryReport report = cluster_of_three();
     report.sender = NodeId{member};
     report.configuration_index = Index{as_of};
@@ -146,33 +146,33 @@ class ServeJoinUnnamed : public ServeJoin {
   }
   [[nodiscard]] bool shown_by(const std::vector<DiscoveryAnswer>& answers) const {
     const bool shown = proves_removal(answers, config, Status{});
-    EXPECT_EQ(proves_removal(answers, config, standing_at(Index{})), shown);
-    EXPECT_EQ(proves_removal(answers, config, standing_at(Index{5})), shown);
+    EXPECT_EQ(proves_removal(answers, config, status_at(Index{})), shown);
+    EXPECT_EQ(proves_removal(answers, config, status_at(Index{5})), shown);
     return shown;
   }
 };
 
 TEST_F(ServeJoinUnnamed, MembersThatDoNotKnowItsAdditionProveNoRemoval) {
   EXPECT_FALSE(shown_by({}));
-  EXPECT_FALSE(shown_by({told_by(1)})) << "member 1 may not know the addition either";
-  EXPECT_FALSE(shown_by({told_by(1), told_by(1)})) << "one is no majority";
-  EXPECT_FALSE(shown_by({told_by(1), told_by(9)})) << "9 is no voter";
-  EXPECT_FALSE(shown_by({told_by(1), told_by(2, 4)})) << "2 has an older configuration";
-  DiscoveryAnswer knows = told_by(9, 6);
+  EXPECT_FALSE(shown_by({reported_by(1)})) << "member 1 may not know the addition either";
+  EXPECT_FALSE(shown_by({reported_by(1), reported_by(1)})) << "one is no majority";
+  EXPECT_FALSE(shown_by({reported_by(1), reported_by(9)})) << "9 is no voter";
+  EXPECT_FALSE(shown_by({reported_by(1), reported_by(2, 4)})) << "2 has an older configuration";
+  DiscoveryAnswer knows = reported_by(9, 6);
   knows.report.value().configuration.learners = {config.self};
-  EXPECT_FALSE(shown_by({told_by(1), told_by(2), knows}));
-  DiscoveryAnswer may_forget = told_by(2);
+  EXPECT_FALSE(shown_by({reported_by(1), reported_by(2), knows}));
+  DiscoveryAnswer may_forget = reported_by(2);
   may_forget.report.value().committed = false;
-  EXPECT_FALSE(shown_by({told_by(1), may_forget}));
+  EXPECT_FALSE(shown_by({reported_by(1), may_forget}));
 }
 
 // Every majority contains a voter that knew of the addition of member 4. If a majority now reports
 // a configuration without member 4, the member was removed.
 TEST_F(ServeJoinUnnamed, AMajorityWithTheSameLatestConfigurationProvesItsRemoval) {
-  EXPECT_TRUE(shown_by({told_by(1), told_by(2)}));
-  DiscoveryAnswer lags = told_by(9, 4);
+  EXPECT_TRUE(shown_by({reported_by(1), reported_by(2)}));
+  DiscoveryAnswer lags = reported_by(9, 4);
   lags.report.value().configuration.learners = {config.self};
-  EXPECT_TRUE(shown_by({told_by(1), told_by(2), lags}));
+  EXPECT_TRUE(shown_by({reported_by(1), reported_by(2), lags}));
 }
 
 }  // namespace

@@ -74,7 +74,7 @@ void RuntimeLog::on_configuration(GroupId /*group*/, const Configuration& config
   }
 }
 
-void RuntimeLog::on_vote_or_rejection(GroupId /*group*/, const Message& message) {
+void RuntimeLog::on_vote_or_rejection(GroupId /*group*/, const raft::Message& message) {
   if (!log_.is_enabled(Severity::kDebug)) {
     return;
   }

@@ -19,7 +19,7 @@ class RuntimeLog final : public RuntimeObserver {
   void on_runtime_event(const RuntimeEvent& event) override;
   void on_state_change(GroupId group, const BasicStatus& status, StateChange change) override;
   void on_configuration(GroupId group, const Configuration& configuration) override;
-  void on_vote_or_rejection(GroupId group, const Message& message) override;
+  void on_vote_or_rejection(GroupId group, const raft::Message& message) override;
 
  private:
   Severity choose_severity(const RuntimeEvent& event) const QUORATE_REQUIRES(mutex_);

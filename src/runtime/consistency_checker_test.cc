@@ -104,7 +104,7 @@ TEST_F(ConsistencyCheckerTest, BothMembersReportTheFirstDifferenceOnce) {
 }
 
 TEST_F(ConsistencyCheckerTest, ARestartedMemberLearnsTheFirstDifferenceFromTheOthers) {
-  second_errs(1, 11 + 2 * ConsistencyChecker::kKept);
+  second_errs(1, 11 + 2 * ConsistencyChecker::kMaxHashes);
   for (const NodeId member : {kFirst, kSecond}) {
     start(member);
     reports_.clear();

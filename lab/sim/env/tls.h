@@ -5,11 +5,11 @@
 
 namespace quorate::simenv {
 
-// Returns the layer for the port of one node. All nodes use the same certificate.
+// Returns the certificate that all nodes use.
 //
 // The keys differ between two runs with the same seed, but the sizes of all messages do not:
 // signatures of Ed25519 have a fixed length, and there are no session tickets.
-inline env::StreamLayer tls_layer() {
+inline std::shared_ptr<const tls::Credentials> tls_credentials() {
   static const auto kCredentials = [] {
     tls::TlsOptions options;
     options.self_signed = tls::CertificateRequest{.common_name = "node", .uses_ed25519 = true};
@@ -17,7 +17,7 @@ inline env::StreamLayer tls_layer() {
     options.resumes_sessions = false;
     return tls::Credentials::load(options).value();
   }();
-  return tls::layer_of(kCredentials);
+  return kCredentials;
 }
 
 }  // namespace quorate::simenv

@@ -130,7 +130,7 @@ class Run {
       options.directory = "/data";
       options.create = true;
       options.listen = {name_of_node(id), kPort};
-      options.peer_layer = setup_.uses_tls ? tls_layer() : env::StreamLayer{};
+      options.peer_layer = setup_.uses_tls ? tls::layer_of(tls_credentials()) : env::StreamLayer{};
       options.core = setup_.core;
       options.is_witness = is_witness(id.value() - 1);
       options.log.segment_bytes = setup_.segment_bytes;

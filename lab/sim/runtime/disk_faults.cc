@@ -11,7 +11,6 @@ namespace {
 
 constexpr const char* kLogFiles = "/log/";
 constexpr const char* kSnapshotFiles = "/snapshots/";
-constexpr const char* kDirectory = "/data";
 constexpr std::uint64_t kSectorBytes = 512;
 constexpr std::uint64_t kRecentBytes = 4096;
 constexpr Duration kLook = std::chrono::milliseconds{100};
@@ -173,8 +172,10 @@ void DiskFaults::corrupt_recent_entry(Random& random) {
   constexpr int kAttempts = 10;
   SimulatedDisk copy{1};
   const auto read_log = [&copy] {
-    const auto identity = wal::DataDirectory::read_identity(copy.files(), kDirectory);
-    return identity ? wal::Recovery::read(copy.files(), wal::DataDirectory::log_of(kDirectory),
+    // A server keeps the directory of its node inside of its data directory.
+    const char* const directory = copy.files().exists("/data/node") ? "/data/node" : "/data";
+    const auto identity = wal::DataDirectory::read_identity(copy.files(), directory);
+    return identity ? wal::Recovery::read(copy.files(), wal::DataDirectory::log_of(directory),
                                           identity.value(), env::OpenMode::kRead, {})
                     : identity.error();
   };

@@ -49,28 +49,28 @@ class LockQueue {
 };
 
 // Returns whether `first` is the client's key. Compares only the fields that the client knows.
-bool is_its_key(const Pair* first, const Pair& told) {
-  return first != nullptr && first->key == told.key &&
-         (told.created == 0 || first->created == told.created);
+bool is_its_key(const Pair* first, const Pair& reported) {
+  return first != nullptr && first->key == reported.key &&
+         (reported.created == 0 || first->created == reported.created);
 }
 
 bool is_right(const LockEvent& event, const LockQueue& queue) {
   const Pair* first = queue.first_at(event.revision);
-  const Pair& told = event.pair;
+  const Pair& reported = event.pair;
   switch (event.kind) {
     case LockEvent::Kind::kFirst:
-      return is_its_key(first, told);
+      return is_its_key(first, reported);
     case LockEvent::Kind::kProclaimed:
-      return is_its_key(first, told) && first->value == told.value &&
+      return is_its_key(first, reported) && first->value == reported.value &&
              first->modified == event.revision;
     case LockEvent::Kind::kGivenBack:
-      return !is_its_key(first, told);
+      return !is_its_key(first, reported);
     case LockEvent::Kind::kObserved:
       break;
   }
-  const Pair* then = queue.first_at(told.modified);
-  return told.modified <= event.revision &&
-         ((first != nullptr && *first == told) || (then != nullptr && *then == told));
+  const Pair* then = queue.first_at(reported.modified);
+  return reported.modified <= event.revision &&
+         ((first != nullptr && *first == reported) || (then != nullptr && *then == reported));
 }
 
 std::string describe_event(const LockEvent& event) {

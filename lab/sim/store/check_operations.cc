@@ -14,11 +14,11 @@ namespace {
 constexpr std::size_t kNoNode = ~std::size_t{0};
 
 bool has_changed(const Operation& operation) {
-  const OperationResult& told = operation.result;
-  const auto& steps = told.succeeded ? operation.request.then : operation.request.otherwise;
-  for (std::size_t i = 0; i < steps.size() && i < told.found.size(); ++i) {
+  const OperationResult& reported = operation.result;
+  const auto& steps = reported.succeeded ? operation.request.then : operation.request.otherwise;
+  for (std::size_t i = 0; i < steps.size() && i < reported.found.size(); ++i) {
     if (steps[i].kind == Step::Kind::kPut ||
-        (steps[i].kind == Step::Kind::kDelete && told.found[i].count > 0)) {
+        (steps[i].kind == Step::Kind::kDelete && reported.found[i].count > 0)) {
       return true;
     }
   }

@@ -19,7 +19,7 @@ class WatchChecker {
       } else if (answer.created) {
         begin(answer);
       } else if (!begun_ && !answer.canceled && answer.events.empty()) {
-        told_early_ = true;
+        reported_early_ = true;
       } else if (!begun_) {
         wrong("received an answer before it was created");
       } else if (answer.canceled) {
@@ -59,12 +59,12 @@ class WatchChecker {
     if (begun_ || answer.canceled) {
       return wrong(begun_ ? "was created twice" : "was refused");
     }
-    if (told_early_) {
+    if (reported_early_) {
       return wrong("received a progress notification before it was created");
     }
     begun_ = true;
     from_ = watch_.start != 0 ? watch_.start : answer.revision + 1;
-    told_ = answer.revision;
+    reported_ = answer.revision;
     ReferenceStore model;
     for (const auto& [revision, what] : ledger_.revisions()) {
       for (const Change& change : what.changes) {
@@ -98,16 +98,16 @@ class WatchChecker {
   }
 
   void take(const WatchAnswer& answer) {
-    if (answer.revision < told_) {
+    if (answer.revision < reported_) {
       return wrong("revision " + std::to_string(answer.revision) + " was received after revision " +
-                   std::to_string(told_));
+                   std::to_string(reported_));
     }
     // A client resumes its watch after the revision of a progress notification.
     if (answer.events.empty() && answer.revision + 1 < from_) {
       return wrong("received progress to revision " + std::to_string(answer.revision) +
                    ", but starts at revision " + std::to_string(from_));
     }
-    told_ = answer.revision;
+    reported_ = answer.revision;
     for (const WatchEvent& event : answer.events) {
       take(event, answer.newest_compaction);
       if (!wrong_.empty()) {
@@ -161,9 +161,9 @@ class WatchChecker {
   std::vector<Expected> expected_;
   std::size_t next_ = 0;  // the index of the next change in expected_
   std::int64_t from_ = 0;
-  std::int64_t told_ = 0;
+  std::int64_t reported_ = 0;
   bool begun_ = false;
-  bool told_early_ = false;  // a progress notification arrived before the watch was created
+  bool reported_early_ = false;  // a progress notification arrived before the watch was created
   bool ended_ = false;
 };
 

@@ -14,8 +14,8 @@ struct ClientEnvironment::Pending {
 
   void end(Fate fate, const rpc::Status& status) {
     exchange.reset();
-    if (const Answered told = std::exchange(answered, nullptr)) {
-      told(fate, status, std::move(answer));
+    if (const Answered reported = std::exchange(answered, nullptr)) {
+      reported(fate, status, std::move(answer));
     }
   }
 };

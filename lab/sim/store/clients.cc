@@ -14,7 +14,7 @@ constexpr std::size_t kLeaseholders = 6;
 
 Clients::Clients(ClientEnvironment& environment, const KeyClients::Setup& keys, std::size_t users)
     : environment_(environment),
-      told_late_(keys.ledger != nullptr),
+      reported_late_(keys.ledger != nullptr),
       keys_(environment, keys),
       watches_(environment, kWatchers, keys_),
       leases_(environment, keys_, kLeaseholders),
@@ -53,7 +53,8 @@ Verdict Clients::evaluate(const Ledger& ledger, const LeaseRules& rules) {
     return check_leases(leases_.events(), keys_.history(), ledger, operations.lease_ends, rules);
   });
   unless_wrong([&] { return check_locks(locks_.events(), ledger); });
-  unless_wrong([&] { return check_permissions(users_.events(), told_late_ ? nullptr : &ledger); });
+  unless_wrong(
+      [&] { return check_permissions(users_.events(), reported_late_ ? nullptr : &ledger); });
   for (const Watch& watch : watches_.watches()) {
     unless_wrong([&] { return check_watch(watch, ledger); });
   }

@@ -48,7 +48,7 @@ class Clients {
 
   ClientEnvironment& environment_;
   // In a real cluster, the members report their changes late. Then the exact times are unknown.
-  const bool told_late_;
+  const bool reported_late_;
   KeyClients keys_;
   WatchClients watches_;
   LeaseClients leases_;

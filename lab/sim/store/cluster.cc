@@ -9,8 +9,9 @@
 #include "lab/sim/runtime/disk_faults.h"
 #include "lab/sim/runtime/liveness.h"
 #include "lab/sim/store/clients.h"
-#include "lab/sim/store/member.h"
+#include "lab/sim/store/life_cycle.h"
 #include "lab/sim/store/member_replacements.h"
+#include "lab/sim/store/simulated_server.h"
 #include "server/store/store_hash.h"
 
 namespace quorate::storesim {
@@ -38,16 +39,17 @@ class StoreRun {
                      std::chrono::seconds{3} + 5 * setup.delays.round_trip()),
         clients_(environment_, key_setup(setup), setup.users),
         replacements_(environment_, places_,
-                      {[this](const MemberMachine& place) { add_machine(place, {}); },
-                       [this](const MemberMachine& place) { end(machine_of(place)); }}),
+                      {[this](const MemberMachine& place) { add_machine(place, /*joins=*/true); },
+                       [this](const MemberMachine& place) { will_remove(machine_of(place)); },
+                       [this](const MemberMachine& place) { return end(machine_of(place)); },
+                       setup.uses_tls}),
         disks_(world_, damaged()),
-        faults_(
-            world_, fault_setup(),
-            {.machines = [this] { return machines(); }, .leader = [this] { return leader(); }}) {
+        faults_(world_, fault_setup(), cluster()) {
     shared_.trace = setup.trace;
     shared_.trace_format = setup.trace_format;
     faults_.add("leadership transfer", 2,
                 [this](simenv::Faults::Fault& fault) { transfer_leadership(fault); });
+    life_cycle_.add_faults_to(faults_);
     if (setup.disk_faults) {
       disks_.add_failures_to(faults_);
       disks_.add_log_corruption_to(faults_, segment_bytes());
@@ -55,13 +57,11 @@ class StoreRun {
                   [this](simenv::Faults::Fault& fault) { interrupt_repair(fault); });
       shared_.disks_can_fail = true;
     }
-    Members members;
     for (std::uint64_t id = 1; id <= setup.members; ++id) {
       places_.push_back({NodeId{id}, "n" + std::to_string(id)});
-      members.set({NodeId{id}, {places_.back().machine, kPeerPort}, false});
     }
     for (const MemberMachine& place : places_) {
-      add_machine(place, members);
+      add_machine(place, /*joins=*/false);
     }
   }
 
@@ -70,7 +70,6 @@ class StoreRun {
     if (setup_.replaces_members) {
       replacements_.begin();
     }
-    do_periodic_work();
     if (setup_.faults) {
       faults_.start();
     }
@@ -81,7 +80,9 @@ class StoreRun {
     heal();
     replacements_.wind_down();
     if (!world_.run_until([this] { return replacements_.idle(); }, kReplaced)) {
-      report_.note("a membership change does not finish after the faults have ended");
+      report_.note(replacements_.leaving().empty()
+                       ? "a membership change does not finish after the faults have ended"
+                       : replacements_.leaving() + " was removed, but does not stop");
     }
     clients_.wind_down();
     check_world();
@@ -115,7 +116,7 @@ class StoreRun {
   // Adds the member at the other end of the connection to the record, and traces the record.
   void trace_client(TraceRecord record, const MemberConnection* connection) const {
     for (const MemberMachine& place : places_) {
-      Member* member = SimulatedEnvironment::member(machine_of(place));
+      SimulatedServer* member = SimulatedEnvironment::member(machine_of(place));
       if (member != nullptr && &member->connection() == connection) {
         record.with("node", place.member.value());
       }
@@ -131,44 +132,57 @@ class StoreRun {
     return is_small ? kSmallSegment : MemberSetup{}.segment_bytes;
   }
 
-  // Starts a member. It joins the existing cluster if `members` is empty.
-  void add_machine(const MemberMachine& place, const Members& members) {
+  [[nodiscard]] Members members() const {
+    Members all;
+    for (const MemberMachine& place : places_) {
+      all.set({place.member, {place.machine, kPeerPort}, false});
+    }
+    return all;
+  }
+
+  void add_machine(const MemberMachine& place, bool joins) {
     Machine& machine = world_.add(place.machine);
     if (shared_.traces_json()) {
       TraceRecord record{world_.now(), "member", place.machine};
       shared_.trace(record.with("node", place.member.value()).text());
     }
     setup_.delays.apply_to(world_, machine);
-    MemberSetup member{place.member, place.machine, members.all().empty(), members,
-                       setup_.snapshot_after_bytes};
+    MemberSetup member{place.member, place.machine, joins, members(), setup_.snapshot_after_bytes};
     member.uses_tls = setup_.uses_tls;
+    member.checks_keys_at_start = setup_.seed % 4 == 0;
     member.segment_bytes = segment_bytes();
     member.request_deadline += 4 * setup_.delays.round_trip();
-    machine.run(
-        [this, member](env::Env& env) { return Member::start(env, world_, member, shared_); });
+    machine.run([this, member](env::Env& env) mutable {
+      // The operator corrects --initial-cluster if the members change before this one has joined.
+      if (member.joins && members().find(member.id) != nullptr) {
+        member.members = members();
+      }
+      return SimulatedServer::start(env, world_, member, shared_);
+    });
     machine.drift_clock(static_cast<std::int64_t>(random_.below(2 * kDriftPpm + 1)) - kDriftPpm);
     machine.start();
     environment_.add(machine);
   }
-  // Ends a removed member, and ensures that its machine never starts it again.
-  void end(Machine& machine) {
+  // Every second member is killed shortly before its removal, so that it must learn of it later.
+  void will_remove(Machine& machine) {
+    if (shared_.may_be_removed.insert(machine.name()).second && setup_.faults &&
+        random_.one_in(2)) {
+      machine.kill();
+      world_.start_after(random_.between(Duration{0}, Duration{std::chrono::seconds{10}}), machine);
+    }
+  }
+  bool end(Machine& machine) {
+    if (!shared_.have_left.contains(machine.name())) {
+      return false;
+    }
     environment_.remove(machine);
     machine.run([](env::Env&) { return nullptr; });
     machine.kill();
+    return true;
   }
 
   [[nodiscard]] Machine& machine_of(const MemberMachine& place) const {
     return world_.machine(place.machine);
-  }
-
-  // Lets the leader raise the cluster version, as a real server does from time to time.
-  void do_periodic_work() {
-    for (const auto& machine : world_.machines()) {
-      if (Member* member = SimulatedEnvironment::member(*machine)) {
-        member->do_periodic_work();
-      }
-    }
-    world_.after(std::chrono::seconds{2}, [this] { do_periodic_work(); });
   }
 
   // ---- Faults
@@ -192,6 +206,10 @@ class StoreRun {
     return setup;
   }
 
+  simenv::Faults::Cluster cluster() const {
+    return {.machines = [this] { return machines(); }, .leader = [this] { return leader(); }};
+  }
+
   std::vector<Machine*> machines() const {
     std::vector<Machine*> all;
     for (const MemberMachine& place : places_) {
@@ -209,7 +227,7 @@ class StoreRun {
   }
 
   void transfer_leadership(simenv::Faults::Fault& fault) {
-    Member* member = SimulatedEnvironment::member(*fault.victim);
+    SimulatedServer* member = SimulatedEnvironment::member(*fault.victim);
     fault.happened = member != nullptr;
     if (fault.happened) {
       member->backend().transfer(
@@ -237,20 +255,29 @@ class StoreRun {
     disks_.heal();
     shared_.disks_can_fail = false;
     world_.heal();
+    life_cycle_.heal();
   }
 
   // ---- Checks
 
   simenv::LivenessCheck::Cluster liveness_callbacks() {
     const auto write = [this](Machine& machine, const std::function<void()>& succeeded) {
-      if (Member* member = SimulatedEnvironment::member(machine)) {
-        clients_.keys().write_once(member->connection(),
-                                   [succeeded](bool done) { done ? succeeded() : void(); });
+      if (SimulatedServer* member = SimulatedEnvironment::member(machine)) {
+        clients_.keys().write_once(member->connection(), [succeeded](bool done) {
+          if (done) {
+            succeeded();
+          }
+        });
       }
     };
-    const auto request_status = [](Machine& machine,
-                                   const simenv::LivenessCheck::OnStatus& answered) {
-      dynamic_cast<Member&>(*machine.program()).backend().raft_status(answered);
+    const auto request_status = [this](Machine& machine,
+                                       const simenv::LivenessCheck::OnStatus& answered) {
+      SimulatedServer* member = SimulatedEnvironment::member(machine);
+      if (member != nullptr && shared_.stalled_store != &machine) {
+        member->backend().raft_status(answered);
+      } else {
+        answered(invalid("the member is not healthy"));
+      }
     };
     return {[this] { return machines(); }, write, request_status,
             setup_.disk_faults ? std::optional{damaged()} : std::nullopt};
@@ -270,7 +297,7 @@ class StoreRun {
   // Before that, the members may need the leader for a majority.
   bool membership_is_settled() {
     Machine* const machine = leader();
-    Member* leads = machine != nullptr ? SimulatedEnvironment::member(*machine) : nullptr;
+    SimulatedServer* leads = machine != nullptr ? SimulatedEnvironment::member(*machine) : nullptr;
     const auto settled = std::make_shared<bool>(false);
     if (leads != nullptr) {
       leads->backend().raft_status([settled](const Result<Status>& status) {
@@ -283,7 +310,8 @@ class StoreRun {
     return *settled;
   }
 
-  // Kills the leader or cuts its links. The other members must elect a new one.
+  // Kills the leader or cuts its links. The other members must elect a new one. Then checks that a
+  // leader hands over when it should.
   void lose_leader() {
     if (places_.size() < 3) {
       return;
@@ -291,7 +319,8 @@ class StoreRun {
     const Instant end = world_.now() + kReplaced;
     while (!membership_is_settled()) {
       if (world_.now() >= end) {
-        return report_.note("a membership change does not finish after the faults have ended");
+        report_.note("a membership change does not finish after the faults have ended");
+        return;
       }
       world_.run_for(std::chrono::milliseconds{100});
     }
@@ -303,6 +332,16 @@ class StoreRun {
     environment_.add(lost);
     heal();
     converge("the return of the leader");
+    if (!report_.wrong.empty() || !shared_.wrong.empty()) {
+      return;
+    }
+    if (world_.random().one_in(2)) {
+      life_cycle_.check_rolling_restart();
+    } else {
+      life_cycle_.check_stalled_leader();
+    }
+    clients_.keys().write_last_value();
+    converge("a handover");
   }
 
   // Waits until a write has succeeded and all members have the same state.
@@ -329,7 +368,7 @@ class StoreRun {
 
   void ask_for_hash(std::size_t i,
                     const std::shared_ptr<std::vector<std::optional<std::uint64_t>>>& hashes) {
-    if (Member* member = SimulatedEnvironment::member(machine_of(places_[i]))) {
+    if (SimulatedServer* member = SimulatedEnvironment::member(machine_of(places_[i]))) {
       member->backend().read_store(
           server::Freshness::kImmediate, [hashes, i](const rpc::Status& status, kv::Store* store) {
             const auto snapshot = status.ok() ? store->view() : kv::StoreView{};
@@ -390,6 +429,7 @@ class StoreRun {
   MemberReplacements replacements_;
   simenv::DiskFaults disks_;
   simenv::Faults faults_;
+  LifeCycle life_cycle_{world_, shared_, cluster(), setup_.delays};
   simenv::LivenessCheck liveness_{world_, recovery_time_, liveness_callbacks(), report_};
 };
 

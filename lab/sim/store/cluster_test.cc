@@ -14,7 +14,7 @@
 
 #include "lab/sim/store/clients.h"
 #include "lab/sim/store/etcd_messages.h"
-#include "lab/sim/store/member.h"
+#include "lab/sim/store/simulated_server.h"
 
 namespace quorate::storesim {
 namespace {
@@ -47,7 +47,7 @@ TEST(StoreCluster, UnderFaultsAllResultsAreCorrect) {
   std::map<std::string, std::size_t> counts;
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     const simenv::RunReport report = run_store(store_setup(seed));
-    EXPECT_EQ(report.wrong, "") << "seed " << seed;
+    ASSERT_EQ(report.wrong, "") << "seed " << seed;
     for (const auto& [name, number] : report.counts) {
       counts[name] += number;
     }
@@ -100,7 +100,7 @@ TEST(StoreClients, AnUnansweredRequestEndsAsUnknownBeforeTheChecks) {
   Clients clients{member, {}};
   std::optional<Fate> fate;
   member.ask(*member.connection(0), "/etcdserverpb.KV/Put", etcdserverpb::PutRequest{},
-             [&fate](Fate told, const rpc::Status&, const std::string&) { fate = told; });
+             [&fate](Fate reported, const rpc::Status&, const std::string&) { fate = reported; });
   clients.evaluate({});
   EXPECT_EQ(fate, Fate::kUnknown);
 }
@@ -117,7 +117,9 @@ class StoreMembers : public testing::Test {
       MemberSetup setup{each.id, each.address.host, false, members};
       setup.snapshot_after_bytes = 1U << 30U;
       simenv::Machine& added = world.add(setup.machine);
-      added.run([this, setup](env::Env& env) { return Member::start(env, world, setup, shared); });
+      added.run([this, setup](env::Env& env) {
+        return SimulatedServer::start(env, world, setup, shared);
+      });
       added.start();
     }
     ASSERT_TRUE(until([&] { return member(0) && member(0)->backend().leader() != kNoNode; }));
@@ -130,7 +132,7 @@ class StoreMembers : public testing::Test {
     return world.run_until(holds, std::chrono::seconds{10});
   }
   simenv::Machine& machine(std::size_t i) { return *world.machines()[i]; }
-  Member* member(std::size_t i) { return SimulatedEnvironment::member(machine(i)); }
+  SimulatedServer* member(std::size_t i) { return SimulatedEnvironment::member(machine(i)); }
 
   // Sends a put to a member. Appends its answer to `answers` when it arrives.
   void send_put(std::size_t i, const kv::Caller& caller, const std::string& value,
@@ -179,6 +181,21 @@ TEST_F(StoreMembers, ALeaderWithAFullDiskRefusesItsOwnWritesButAcceptsForwardedO
   }
   EXPECT_EQ(put(leader, 1), server::status_of(server::fault::kDiskFull));
   EXPECT_TRUE(put(follower, 1).ok());
+}
+
+TEST_F(StoreMembers, ASignalEndsAMemberAtEachMomentOfItsStart) {
+  simenv::Machine& restarted = machine(follower);
+  bool was_ready = false;
+  for (Duration delay{0}; !was_ready; delay += Duration{10} + delay / 8) {
+    restarted.kill();
+    restarted.start();
+    ASSERT_TRUE(until([&] { return shared.servers.contains(&restarted); }));
+    world.run_for(delay);
+    was_ready = member(follower) != nullptr;
+    shared.servers.at(&restarted)->restart(std::chrono::hours{1});
+    ASSERT_TRUE(until([&] { return restarted.down(); })) << delay.count();
+  }
+  EXPECT_TRUE(world.violations().empty());
 }
 
 TEST_F(StoreMembers, WritesWaitWhileARestartedMemberAppliesALongLog) {

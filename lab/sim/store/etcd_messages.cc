@@ -148,11 +148,11 @@ OperationResult result_of(const OperationRequest& asked, std::string_view answer
     }
   }
   const auto response = parse_answer<pb::TxnResponse>(answer);
-  OperationResult told{response.header().revision(), response.succeeded(), {}};
+  OperationResult reported{response.header().revision(), response.succeeded(), {}};
   for (const pb::ResponseOp& each : response.responses()) {
-    told.found.push_back(found_in(each));
+    reported.found.push_back(found_in(each));
   }
-  return told;
+  return reported;
 }
 
 }  // namespace quorate::storesim

@@ -37,10 +37,11 @@ void KeyClients::act(std::size_t client) {
   const OperationRequest asked = draw();
   ask(client, *connection, asked,
       [this, client, asked](Fate fate, const rpc::Status&, const std::string&) {
-        const OperationResult& told = history_.empty() ? OperationResult{} : history_.back().result;
+        const OperationResult& reported =
+            history_.empty() ? OperationResult{} : history_.back().result;
         if (fate == Fate::kDone) {
           counts_.transactions += asked.alone ? 0 : 1;
-          counts_.lost_races += !asked.alone && !told.succeeded ? 1 : 0;
+          counts_.lost_races += !asked.alone && !reported.succeeded ? 1 : 0;
           counts_.old_reads += asked.alone && asked.then[0].revision != 0 ? 1 : 0;
         }
         schedule_next(client);
@@ -105,9 +106,9 @@ void KeyClients::note(Operation operation) {
 }
 
 void KeyClients::compact(std::size_t client, MemberConnection& connection) {
-  const std::int64_t told = setup_.ledger != nullptr ? setup_.ledger->last() : newest_;
+  const std::int64_t reported = setup_.ledger != nullptr ? setup_.ledger->last() : newest_;
   etcdserverpb::CompactionRequest request;
-  request.set_revision(std::min(told, newest_) -
+  request.set_revision(std::min(reported, newest_) -
                        static_cast<std::int64_t>(environment_.random().below(40)));
   request.set_physical(environment_.random().one_in(2));
   newest_compaction_ = std::max(newest_compaction_, request.revision());

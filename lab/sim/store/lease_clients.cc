@@ -161,9 +161,9 @@ void LeaseClients::request_time_to_live(std::size_t number) {
       *connection, "/etcdserverpb.Lease/LeaseTimeToLive", request,
       [this, number, id, call](Fate fate, const rpc::Status&, const std::string& answer) {
         if (fate == Fate::kDone) {
-          const auto told = parse_answer<pb::LeaseTimeToLiveResponse>(answer);
-          note(told.ttl() < 0 ? LeaseEvent::Kind::kNotFound : LeaseEvent::Kind::kKeepAlive, id,
-               std::max<std::int64_t>(told.ttl(), 0), call, true);
+          const auto reported = parse_answer<pb::LeaseTimeToLiveResponse>(answer);
+          note(reported.ttl() < 0 ? LeaseEvent::Kind::kNotFound : LeaseEvent::Kind::kKeepAlive, id,
+               std::max<std::int64_t>(reported.ttl(), 0), call, true);
         }
         soon(number, std::chrono::milliseconds{500}, &LeaseClients::grant);
       });

@@ -193,13 +193,14 @@ void LockClients::use(std::size_t number) {
 }
 
 void LockClients::proclaim(std::size_t number, MemberConnection& connection) {
-  Pair told = clients_[number].own;
-  told.value = "e" + std::to_string(++values_);
+  Pair reported = clients_[number].own;
+  reported.value = "e" + std::to_string(++values_);
   v3electionpb::ProclaimRequest request;
-  *request.mutable_leader() = leader_key(told);
-  request.set_value(told.value);
+  *request.mutable_leader() = leader_key(reported);
+  request.set_value(reported.value);
   ask(number, connection, "/v3electionpb.Election/Proclaim", request,
-      put_of(told, Condition::Is::kEqual, told.created), {LockEvent::Kind::kProclaimed, told, 0});
+      put_of(reported, Condition::Is::kEqual, reported.created),
+      {LockEvent::Kind::kProclaimed, reported, 0});
 }
 
 void LockClients::release(std::size_t number, MemberConnection& connection) {

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "lab/sim/store/etcd_messages.h"
-#include "lab/sim/store/member.h"
+#include "lab/sim/store/simulated_server.h"
 #include "server/api/client_errors.h"
 #include "server/proto/cluster.pb.h"
 
@@ -15,10 +15,6 @@ namespace pb = etcdserverpb;
 constexpr Duration kBetweenMoves = std::chrono::milliseconds{500};
 // After this time, a request with an unknown outcome can no longer take effect.
 constexpr Duration kForgotten = std::chrono::seconds{10};
-
-std::string url_of(const std::string& machine) {
-  return "http://" + machine + ":" + std::to_string(kPeerPort);
-}
 
 bool says(const rpc::Status& status, server::Fault fault) {
   return status == server::status_of(fault);
@@ -33,8 +29,8 @@ void MemberReplacements::soon(std::function<void()> what) {
 void MemberReplacements::ask(const std::string& path, const google::protobuf::MessageLite& request,
                              Answered answered) {
   if (MemberConnection* connection = environment_.any_connection()) {
-    return environment_.ask(*connection, "/etcdserverpb.Cluster/" + path, request,
-                            std::move(answered));
+    environment_.ask(*connection, "/etcdserverpb.Cluster/" + path, request, std::move(answered));
+    return;
   }
   environment_.after(kBetweenMoves,
                      [answered = std::move(answered)] { answered(Fate::kRefused, {}, {}); });
@@ -55,16 +51,18 @@ void MemberReplacements::add() {
   const std::string machine = "n" + std::to_string(machines_ + 1);
   learns_ = environment_.random().one_in(2);
   pb::MemberAddRequest request;
-  request.add_peerurls(url_of(machine));
+  request.add_peerurls(peer_url(machine, machine_control_.uses_tls));
   request.set_islearner(learns_);
   ask("MemberAdd", request,
       [this, machine](Fate fate, const rpc::Status&, const std::string& answer) {
         if (fate == Fate::kUnknown) {
-          return environment_.after(kForgotten, [this, machine] { look_for(machine); });
+          environment_.after(kForgotten, [this, machine] { look_for(machine); });
+          return;
         }
         if (fate == Fate::kDone) {
           const auto response = parse_answer<pb::MemberAddResponse>(answer);
-          return added(NodeId{response.member().id()}, machine);
+          added(NodeId{response.member().id()}, machine);
+          return;
         }
         ++counts_.refused;
         busy_ = false;
@@ -78,12 +76,14 @@ void MemberReplacements::look_for(const std::string& machine) {
   ask("MemberList", request,
       [this, machine](Fate fate, const rpc::Status&, const std::string& answer) {
         if (fate != Fate::kDone) {
-          return soon([this, machine] { look_for(machine); });
+          soon([this, machine] { look_for(machine); });
+          return;
         }
         const auto list = parse_answer<pb::MemberListResponse>(answer);
         for (const auto& member : list.members()) {
-          if (member.peerurls(0) == url_of(machine)) {
-            return added(NodeId{member.id()}, machine);
+          if (member.peerurls(0) == peer_url(machine, machine_control_.uses_tls)) {
+            added(NodeId{member.id()}, machine);
+            return;
           }
         }
         busy_ = false;
@@ -98,7 +98,13 @@ void MemberReplacements::added(NodeId member, const std::string& machine) {
   old_ = places_[environment_.random().below(places_.size())];
   places_.push_back(new_);
   machine_control_.start(new_);
-  soon([this] { learns_ ? promote() : remove(); });
+  soon([this] {
+    if (learns_) {
+      promote();
+    } else {
+      remove();
+    }
+  });
 }
 
 void MemberReplacements::promote() {
@@ -107,7 +113,8 @@ void MemberReplacements::promote() {
   ask("MemberPromote", request, [this](Fate fate, const rpc::Status& status, const std::string&) {
     if (fate == Fate::kDone || says(status, server::fault::kNotALearner)) {
       ++counts_.promoted;
-      return soon([this] { remove(); });
+      soon([this] { remove(); });
+      return;
     }
     counts_.refused += fate == Fate::kRefused ? 1 : 0;
     soon([this] { promote(); });
@@ -117,23 +124,31 @@ void MemberReplacements::promote() {
 // ---- Removing a member
 
 void MemberReplacements::remove() {
+  machine_control_.will_remove(old_);
   pb::MemberRemoveRequest request;
   request.set_id(old_.member.value());
   ask("MemberRemove", request, [this](Fate fate, const rpc::Status& status, const std::string&) {
     if (fate != Fate::kDone && !says(status, server::fault::kMemberNotFound)) {
       counts_.refused += fate == Fate::kRefused ? 1 : 0;
-      return soon([this] { remove(); });
+      soon([this] { remove(); });
+      return;
     }
     ++counts_.removed;
     std::erase_if(places_,
                   [this](const MemberMachine& each) { return each.member == old_.member; });
-    // Stops the member later, because it may not know of its removal yet.
-    environment_.after(environment_.up_to(4 * kBetweenMoves), [this, gone = old_] {
-      machine_control_.end(gone);
-      busy_ = false;
-      soon([this] { add(); });
-    });
+    leaving_ = old_.machine;
+    wait_for_end();
   });
+}
+
+void MemberReplacements::wait_for_end() {
+  if (!machine_control_.end(old_)) {
+    soon([this] { wait_for_end(); });
+    return;
+  }
+  leaving_.clear();
+  busy_ = false;
+  soon([this] { add(); });
 }
 
 }  // namespace quorate::storesim

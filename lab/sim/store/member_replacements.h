@@ -1,5 +1,6 @@
 // MemberReplacements: replaces members one after another, as an operator does. It adds a member,
-// starts it with an empty disk, promotes it if it is a learner, and removes an old member.
+// starts it with an empty disk, promotes it if it is a learner, and removes an old member, which
+// must then stop by itself.
 #pragma once
 
 #include <cstddef>
@@ -29,7 +30,10 @@ class MemberReplacements {
   // Functions that start and stop machines.
   struct MachineControl {
     std::function<void(const MemberMachine& place)> start;  // starts with an empty disk
-    std::function<void(const MemberMachine& place)> end;    // forever
+    std::function<void(const MemberMachine& place)> will_remove;
+    // Switches the machine off forever if its member has stopped. Returns whether it has.
+    std::function<bool(const MemberMachine& place)> end;
+    bool uses_tls = false;
   };
 
   // `places` lists the members and their machines. This class updates the list.
@@ -40,6 +44,8 @@ class MemberReplacements {
   // Begins no further replacement.
   void wind_down() { winding_down_ = true; }
   [[nodiscard]] bool idle() const { return !busy_; }
+  // Returns the machine whose member was removed and has not stopped yet, or an empty name.
+  [[nodiscard]] const std::string& leaving() const { return leaving_; }
   [[nodiscard]] const Counts& counts() const { return counts_; }
 
  private:
@@ -55,6 +61,7 @@ class MemberReplacements {
   void added(NodeId member, const std::string& machine);
   void promote();
   void remove();
+  void wait_for_end();
 
   ClientEnvironment& environment_;
   std::vector<MemberMachine>& places_;
@@ -62,6 +69,7 @@ class MemberReplacements {
   Counts counts_;
   MemberMachine new_;
   MemberMachine old_;
+  std::string leaving_;
   std::size_t machines_ = 0;  // the number of machines that have ever existed
   bool learns_ = false;
   bool busy_ = false;

@@ -1,5 +1,6 @@
 #include "lab/sim/store/simulated_connection.h"
 
+#include <algorithm>
 #include <utility>
 #include <variant>
 
@@ -51,30 +52,37 @@ void SimulatedExchange::cancel() {
   handler_.reset();
 }
 
+bool SimulatedExchange::is_answered() const {
+  return has_ended() || std::ranges::any_of(held_, [](const auto& part) {
+           return rpc::message_in(part) == nullptr;
+         });
+}
+
 void SimulatedExchange::stall(bool stalls) {
   stalls_ = stalls;
   line_->unsent.store(stalls ? kMuch : 0);
   while (!stalls_ && !held_.empty() && handler_ != nullptr) {
-    const rpc::ReplyPart word = std::move(held_.front());
+    const rpc::ReplyPart part = std::move(held_.front());
     held_.pop_front();
-    on_message(word);
+    on_message(part);
   }
 }
 
-void SimulatedExchange::on_reply(rpc::ReplyPart word) {
+void SimulatedExchange::on_reply(rpc::ReplyPart part) {
   if (stalls_) {
-    held_.push_back(std::move(word));
+    held_.push_back(std::move(part));
   } else {
-    on_message(word);
+    on_message(part);
   }
 }
 
-void SimulatedExchange::on_message(const rpc::ReplyPart& word) {
-  if (const Bytes* message = rpc::message_in(word)) {
-    return callbacks_.message(message->text());
+void SimulatedExchange::on_message(const rpc::ReplyPart& part) {
+  if (const Bytes* message = rpc::message_in(part)) {
+    callbacks_.message(message->text());
+    return;
   }
   const ExchangeCallbacks callbacks = callbacks_;  // the callback may destroy this object
-  const rpc::Status status = std::get<rpc::Status>(word);
+  const rpc::Status status = std::get<rpc::Status>(part);
   cancel();
   callbacks.finished(status);
 }
@@ -105,6 +113,26 @@ std::shared_ptr<Exchange> SimulatedConnection::call(std::string_view path, const
   open_.push_back(exchange);
   exchange->begin(*method);
   return exchange;
+}
+
+void SimulatedConnection::drain(std::function<void()> drained) {
+  drained_ = std::make_shared<std::function<void()>>(std::move(drained));
+  wait_for_calls(world_.now() + http::HttpOptions{}.drain_deadline);
+}
+
+void SimulatedConnection::wait_for_calls(Instant deadline) {
+  const auto running = std::ranges::count_if(
+      open_, [](const auto& each) { return !each.expired() && !each.lock()->is_answered(); });
+  if (running == 0 || world_.now() >= deadline) {
+    unanswered_ += static_cast<std::size_t>(running);
+    (*drained_)();
+    return;
+  }
+  world_.after(std::chrono::milliseconds{2}, [this, deadline, alive = std::weak_ptr{drained_}] {
+    if (!alive.expired()) {
+      wait_for_calls(deadline);
+    }
+  });
 }
 
 }  // namespace quorate::storesim

@@ -12,6 +12,7 @@
 #include "lab/sim/store/client_environment.h"
 #include "server/grpc/call.h"
 #include "server/grpc/router.h"
+#include "server/member/member_host.h"
 
 namespace quorate::storesim {
 
@@ -22,6 +23,8 @@ class SimulatedExchange final : public Exchange, public rpc::Call, private rpc::
   ~SimulatedExchange() override;
 
   void begin(const rpc::Method& method) { handler_ = method.begin(*this); }
+  // Returns whether the member has ended the call, even if a stalled client does not know it yet.
+  [[nodiscard]] bool is_answered() const;
 
   // ---- Functions for the client
 
@@ -43,8 +46,8 @@ class SimulatedExchange final : public Exchange, public rpc::Call, private rpc::
 
  private:
   struct Later;
-  void on_reply(rpc::ReplyPart word) override;
-  void on_message(const rpc::ReplyPart& word);
+  void on_reply(rpc::ReplyPart part) override;
+  void on_message(const rpc::ReplyPart& part);
 
   ExchangeCallbacks callbacks_;
   rpc::Metadata metadata_;
@@ -55,22 +58,32 @@ class SimulatedExchange final : public Exchange, public rpc::Call, private rpc::
   bool stalls_ = false;
 };
 
-class SimulatedConnection final : public MemberConnection {
+class SimulatedConnection final : public MemberConnection, public server::ClientPort {
  public:
-  // Calls `on_overload` with the path of each call that the member refuses as overloaded.
+  // Calls `on_overload` with the path of each call that the member refuses as overloaded. Counts
+  // the calls that are still running at the deadline of drain() in `unanswered`.
   SimulatedConnection(simenv::World& world, const rpc::Router& router,
-                      std::function<void(std::string_view path)> on_overload)
-      : world_(world), router_(router), on_overload_(std::move(on_overload)) {}
+                      std::function<void(std::string_view path)> on_overload,
+                      std::size_t& unanswered)
+      : world_(world),
+        router_(router),
+        on_overload_(std::move(on_overload)),
+        unanswered_(unanswered) {}
   // The process of the member has ended. Its clients receive nothing more.
   ~SimulatedConnection() override;
 
   std::shared_ptr<Exchange> call(std::string_view path, const std::string& token,
                                  ExchangeCallbacks callbacks) override;
+  void drain(std::function<void()> drained) override;
 
  private:
+  void wait_for_calls(Instant deadline);
+
   simenv::World& world_;
   const rpc::Router& router_;
   std::function<void(std::string_view path)> on_overload_;
+  std::size_t& unanswered_;
+  std::shared_ptr<std::function<void()>> drained_;  // its end cancels the timer of drain()
   std::deque<std::weak_ptr<SimulatedExchange>> open_;
 };
 

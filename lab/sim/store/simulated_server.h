@@ -1,29 +1,30 @@
-// Member: one simulated member of the server. It has the real runtime and services, but neither
-// RocksDB nor HTTP. Its store is in memory, with an image on the simulated disk.
+// SimulatedServer: the process of `quorate serve` on a simulated machine. It runs the real Member,
+// but neither RocksDB nor HTTP. Its store is in memory, with an image on the simulated disk.
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "base/trace_record.h"
+#include "env/notification.h"
 #include "lab/sim/env/world.h"
 #include "lab/sim/store/client_environment.h"
 #include "lab/sim/store/history.h"
 #include "lab/sim/store/simulated_connection.h"
 #include "raft/trace.h"
-#include "runtime/runtime.h"
-#include "server/backend/cluster_backend.h"
-#include "server/grpc/router.h"
-#include "server/services/services.h"
+#include "server/member/member.h"
 #include "server/store/apply_listener.h"
 #include "server/store/store.h"
 
 namespace quorate::storesim {
+
+class SimulatedServer;
 
 // The information that all members of a run share.
 struct Shared {
@@ -32,7 +33,11 @@ struct Shared {
   bool disks_can_fail = false;  // while it is true, a member may fail to start
   std::size_t elections = 0;
   std::size_t snapshots_installed = 0;
-  std::size_t compactions = 0;
+  std::size_t unanswered_calls = 0;  // calls that a stopping member has not answered
+  std::map<const simenv::Machine*, SimulatedServer*> servers;  // including those that still start
+  const simenv::Machine* stalled_store = nullptr;  // the machine whose store applies nothing
+  std::set<std::string> may_be_removed;  // machines whose removal an operator has requested
+  std::set<std::string> have_left;       // machines whose member has stopped because of its removal
   std::map<Term, NodeId> leaders;
   std::function<void(const std::string&)> trace;  // receives each step of each core; may be empty
   TraceFormat trace_format = TraceFormat::kText;
@@ -51,7 +56,7 @@ struct Shared {
 // Records the changes that the store has applied, and passes them to the services.
 class Recorder final : public kv::ApplyListener {
  public:
-  Recorder(const simenv::World& world, std::string name, Shared& shared, kv::ApplyListener& next)
+  Recorder(simenv::World& world, std::string name, Shared& shared, kv::ApplyListener& next)
       : world_(world), name_(std::move(name)), shared_(shared), next_(next) {}
   void look_at(kv::Store& store) { store_ = &store; }
 
@@ -61,72 +66,93 @@ class Recorder final : public kv::ApplyListener {
   void note_events(const kv::AppliedBatch& applied);
   void note_hash(const kv::AppliedBatch& applied);
 
-  const simenv::World& world_;
+  simenv::World& world_;
   std::string name_;
   Shared& shared_;
   kv::ApplyListener& next_;
   kv::Store* store_ = nullptr;
-  std::int64_t told_ = 0;    // the last recorded revision, or 0
-  std::int64_t hashed_ = 0;  // the last revision whose hash was recorded, or 0
+  std::int64_t recorded_ = 0;  // the last recorded revision, or 0
+  std::int64_t hashed_ = 0;    // the last revision whose hash was recorded, or 0
 };
 
 inline constexpr std::uint16_t kPeerPort = 7000;
+
+inline std::string peer_url(const std::string& machine, bool uses_tls) {
+  return (uses_tls ? "https://" : "http://") + machine + ":" + std::to_string(kPeerPort);
+}
 
 struct MemberSetup {
   NodeId id;
   std::string machine;  // the name of its machine
   bool joins = false;   // whether it joins an existing cluster
-  Members members;
+  Members members;      // for --initial-cluster
   std::uint64_t snapshot_after_bytes = 20'000;
   std::uint32_t segment_bytes = 256U << 10U;
   // Shorter than in a real server, so that more requests have an unknown outcome.
   Duration request_deadline = std::chrono::milliseconds{1500};
   bool uses_tls = false;
+  bool checks_keys_at_start = false;
 };
 
-class Member final : public simenv::Program, private RuntimeObserver {
+class SimulatedServer final : public simenv::Program,
+                              private server::MemberHost,
+                              private server::Logger,
+                              private RuntimeObserver {
  public:
-  // Starts a member. If it refuses to start, returns null and records the reason in `shared`.
+  // Returns when the member has opened its client port, or has stopped. Like systemd, starts the
+  // process again after a failure.
   static std::unique_ptr<simenv::Program> start(env::Env& env, simenv::World& world,
                                                 const MemberSetup& setup, Shared& shared);
-  Member(env::Env& env, simenv::World& world, const MemberSetup& setup, Shared& shared);
-  ~Member() override;
 
+  SimulatedServer(env::Env& env, simenv::World& world, const MemberSetup& setup, Shared& shared);
+  ~SimulatedServer() override;
+
+  // Stops the member as SIGTERM does. The process starts again `downtime` after its end.
+  void restart(Duration downtime);
+  // Returns whether the member accepts requests. connection() and backend() require this.
+  [[nodiscard]] bool ready() const { return connection_ != nullptr && !is_stopping_ && !downtime_; }
   [[nodiscard]] MemberConnection& connection() { return *connection_; }
-  // Returns whether the member accepts requests.
-  [[nodiscard]] bool ready() const { return *ready_; }
-  [[nodiscard]] server::Backend& backend() { return *backend_; }
-  // If this member leads, raises the cluster version when all members support the next one.
-  void do_periodic_work();
+  [[nodiscard]] server::Backend& backend() { return member_->backend(); }
 
  private:
-  Result<void> open();
-  std::unique_ptr<StateMachine> machine();
-  void begin_group();
-  void publish();
+  Result<void> start_member();
+  void trace_note(const char* what) const;
+
+  // ---- MemberHost
+  std::unique_ptr<kv::Store> make_store(const StoreSettings& settings) override;
+  Result<std::unique_ptr<server::ClientPort>> open_port(const server::ServerConfig& config,
+                                                        const rpc::Router& router,
+                                                        tls::TlsPort* tls) override;
+  void adjust(RuntimeOptions& options) override;
+  RuntimeObserver* observer() override { return this; }
+  void on_stopping() override { is_stopping_ = true; }
+  void on_stopped(const Result<void>& result) override;
+
+  // ---- Logger
+  [[nodiscard]] bool is_enabled(server::Severity severity) const override;
+  void write(server::Severity severity, std::string_view message,
+             std::span<const server::LogField> fields) override;
+
+  // ---- RuntimeObserver
   void on_state_change(GroupId group, const BasicStatus& at, StateChange what) override;
   void note(const std::string& text) override;
   [[nodiscard]] bool traces() const override { return shared_.trace != nullptr; }
-  void trace_note(const char* what) const;
   void on_step(GroupId group, Instant now, const BasicStatus& before, const BasicStatus& after,
                const Event* event, const Output& output) override;
-  void on_event(const NodeEvent& event) override;  // calls note() through the backend
-  void on_configuration(GroupId group, const Configuration& configuration) override;
-  void on_leader_change(GroupId group, NodeId leader, Term term) override;
-  void on_progress(GroupId group, Index committed, Index applied) override;
 
   env::Env& env_;
   simenv::World& world_;
-  MemberSetup setup_;
+  const MemberSetup setup_;
   Shared& shared_;
-  env::Executor loop_;  // runs the services
-  rpc::Router router_;
-  std::shared_ptr<bool> ready_ = std::make_shared<bool>(false);
-  std::unique_ptr<server::ClusterBackend> backend_;
-  std::unique_ptr<server::Services> services_;
+  simenv::Machine& machine_ = world_.machine(setup_.machine);
+  const bool disk_can_fail_ = shared_.disks_can_fail;
+  const std::shared_ptr<env::Notification> started_ = env_.make_notification();
+  bool needs_identity_ = false;  // the member joins, and no other member has reported its id yet
+  bool is_stopping_ = false;
+  std::optional<Duration> downtime_;           // set by restart()
+  SimulatedConnection* connection_ = nullptr;  // the member owns it
   std::unique_ptr<Recorder> recorder_;
-  std::unique_ptr<Runtime> runtime_;
-  std::unique_ptr<SimulatedConnection> connection_;
+  std::unique_ptr<server::Member> member_;
 };
 
 // SimulatedEnvironment: implements ClientEnvironment for simulated members.
@@ -144,12 +170,12 @@ class SimulatedEnvironment final : public ClientEnvironment {
   void remove(const simenv::Machine& machine) { std::erase(machines_, &machine); }
   [[nodiscard]] std::size_t members() const override { return machines_.size(); }
   MemberConnection* connection(std::size_t i) override {
-    Member* ready = member(*machines_[i]);
+    SimulatedServer* ready = member(*machines_[i]);
     return ready != nullptr ? &ready->connection() : nullptr;
   }
-  // Returns the member, or null if it is down or still starting.
-  static Member* member(const simenv::Machine& machine) {
-    auto* member = dynamic_cast<Member*>(machine.program());
+  // Returns the member, or null if it is down, starts or stops.
+  static SimulatedServer* member(const simenv::Machine& machine) {
+    auto* member = dynamic_cast<SimulatedServer*>(machine.program());
     return member != nullptr && member->ready() ? member : nullptr;
   }
 
