@@ -180,7 +180,7 @@ class Member {
         snapshot = text(output.snapshot, output.snapshot_size);
       }
       const auto stored = store_->store(text(output.state, output.state_size), snapshot);
-      demand(stored.ok(), "the state is not stored, so no message may be sent");
+      demand(stored.has_value(), "the state is not stored, so no message may be sent");
     }
     for (std::size_t i = 0; i < output.message_count; ++i) {
       const quorate_message& message = output.messages[i];

@@ -152,7 +152,7 @@ class Database : public quorate::StateMachine {
       if (sqlite3_get_autocommit(db_.get()) != 0) {  // `OR ROLLBACK` has undone the whole batch
         begin();
         for (std::size_t again = 0; again <= i; ++again) {
-          static_cast<void>(run(batch[again], !results[again].ok()));
+          static_cast<void>(run(batch[again], !results[again].has_value()));
         }
       }
     }
@@ -221,7 +221,9 @@ class Database : public quorate::StateMachine {
 std::string answer(const quorate::Group& group, const std::string& line) {
   if (strncasecmp(line.c_str(), "SELECT", 6) == 0) {
     const auto rows = group.read([&](const Database& db) { return db.query(line); }).get();
-    return !rows ? describe(rows.outcome) : rows->ok() ? rows->value() : rows->error().message;
+    return !rows               ? describe(rows.outcome)
+           : rows->has_value() ? rows->value()
+                               : rows->error().message;
   }
   const quorate::Outcome outcome =
       line == ".snapshot" ? group.snapshot().get()

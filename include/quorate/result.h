@@ -47,7 +47,6 @@ class [[nodiscard]] Result {
   Result(Error error) : state_(std::move(error)) {}  // NOLINT(google-explicit-constructor)
 
   [[nodiscard]] bool has_value() const { return state_.index() == 0; }
-  [[nodiscard]] bool ok() const { return has_value(); }
   explicit operator bool() const { return has_value(); }
 
   Value& value() & {

@@ -63,12 +63,12 @@ TEST(Figures, TheMedianIsOneOfTheRounds) {
 
 TEST(LoadAnswer, IsParsedAndRefusedIfItIsIncomplete) {
   const auto answer = parse_load_answer("1000 2e+06 300 40 5.5 66 777");
-  ASSERT_TRUE(answer.ok());
+  ASSERT_TRUE(answer.has_value());
   EXPECT_EQ(answer.value().operations, 1000);
   EXPECT_EQ(answer.value().elapsed_us, 2e6);
   EXPECT_EQ(answer.value().syncs, 40);
   EXPECT_EQ(answer.value().p999_us, 777);
-  EXPECT_FALSE(parse_load_answer("1000 2e+06 300 40").ok());
+  EXPECT_FALSE(parse_load_answer("1000 2e+06 300 40").has_value());
 }
 
 TEST(Figures, OfSeveralMembersHaveTheSumOfTheRatesAndTheHighestLatencies) {

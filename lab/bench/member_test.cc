@@ -12,14 +12,14 @@ namespace {
 TEST(ParseMembers, ReadsTheTextOfDescribe) {
   const std::string text = "1=127.0.0.1:4001,2=[::1]:4002,3=node.example:4003";
   const auto members = parse_members(text);
-  ASSERT_TRUE(members.ok()) << members.error().message;
+  ASSERT_TRUE(members.has_value()) << members.error().message;
   EXPECT_EQ(describe(members.value()), text);
 }
 
 TEST(ParseMembers, RefusesTextWithoutAnIdOrAnAddress) {
   for (const char* text : {"127.0.0.1:4001", "0=127.0.0.1:4001", "x=127.0.0.1:4001", "1", "1="}) {
     const auto members = parse_members(text);
-    ASSERT_FALSE(members.ok()) << text;
+    ASSERT_FALSE(members.has_value()) << text;
     EXPECT_THAT(members.error().message,
                 testing::AnyOf(testing::HasSubstr("HOST:PORT"), testing::HasSubstr("host:port")));
   }
@@ -37,8 +37,8 @@ class ArrayMachineTest : public testing::Test {
 };
 
 TEST_F(ArrayMachineTest, RefuseCommandsWithoutAValidKey) {
-  EXPECT_FALSE(apply(Bytes::copy_of(std::string_view{"abc"})).ok());
-  EXPECT_FALSE(apply(ArrayMachine::command(ArrayMachine::kKeys, "x")).ok());
+  EXPECT_FALSE(apply(Bytes::copy_of(std::string_view{"abc"})).has_value());
+  EXPECT_FALSE(apply(ArrayMachine::command(ArrayMachine::kKeys, "x")).has_value());
 }
 
 }  // namespace

@@ -313,7 +313,7 @@ class Checks {
 
   void print_line(const Job& job) {
     const std::string name{job.bound->name};
-    if (!job.verdict->ok()) {
+    if (!job.verdict->has_value()) {
       std::printf("%-*s could not be checked: %s\n", width_, name.c_str(),
                   job.verdict->error().message.c_str());
       ++failed_;
@@ -335,7 +335,7 @@ class Checks {
   // Saves the first violation as the page of --html, without the steps that it does not need.
   void save_violation() const {
     for (const auto& job : jobs_) {
-      if (job->verdict->ok() && job->verdict->value().violation) {
+      if (job->verdict->has_value() && job->verdict->value().violation) {
         const sim::Verdict& verdict = job->verdict->value();
         sim::Script script{job->bound->setup, verdict.steps};
         script = sim::replay(script).violation ? sim::shrink(script).script : script;

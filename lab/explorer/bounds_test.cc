@@ -66,7 +66,7 @@ TEST(BoundsTest, EachBoundHasAUniqueNameAndAValidPrelude) {
     EXPECT_TRUE(names.insert(bound.name).second) << bound.name;
     EXPECT_EQ(find_bound(bound.name), &bound);
     const auto prepared = prepare(bound);
-    EXPECT_TRUE(prepared.ok()) << prepared.error().message;
+    EXPECT_TRUE(prepared.has_value()) << prepared.error().message;
   }
   EXPECT_EQ(find_bound("no-such-bound"), nullptr);
 }
@@ -148,7 +148,7 @@ TEST(BoundsTest, ALostVoteIsFoundAndItsTranscriptCanBeReplayed) {
   ASSERT_TRUE(verdict.violation.has_value());
   EXPECT_FALSE(verdict.exhausted);
   const auto replayed = run_transcript(verdict.transcript);
-  ASSERT_TRUE(replayed.ok()) << replayed.error().message;
+  ASSERT_TRUE(replayed.has_value()) << replayed.error().message;
   EXPECT_THAT(replayed.value().failures, ElementsAre(HasSubstr(*verdict.violation)));
 }
 

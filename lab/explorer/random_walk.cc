@@ -76,7 +76,7 @@ TestOptions draw_options(Random& random) {
   draw_limits(options, random);
   options.snapshot_timeout = 4 * options.election_timeout;
   const Result<void> valid = options.validate();
-  QUORATE_ASSERT(valid.ok(), valid.error().message);
+  QUORATE_ASSERT(valid.has_value(), valid.error().message);
   return options;
 }
 

@@ -138,7 +138,7 @@ void add_entries(const std::vector<Entry>& entries, std::vector<Configuration>& 
   for (const Entry& entry : entries) {
     if (entry.kind == EntryKind::kConfiguration) {
       Result<Configuration> decoded = Configuration::decode(entry.payload);
-      if (decoded.ok()) {
+      if (decoded.has_value()) {
         into.push_back(std::move(decoded.value()));
       }
     }

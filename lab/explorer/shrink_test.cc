@@ -61,7 +61,7 @@ TEST(Shrink, TenThousandStepsBecomeAFewThatAreAllNecessary) {
 
   // The printed script must contain the same steps as the result.
   const Result<Script> parsed = parse_script(to_text(shrunk.script, "a comment"));
-  ASSERT_TRUE(parsed.ok()) << parsed.error().message;
+  ASSERT_TRUE(parsed.has_value()) << parsed.error().message;
   EXPECT_EQ(parsed.value().steps, shrunk.script.steps);
   EXPECT_EQ(replay(parsed.value()).violation, shrunk.violation);
 }
@@ -85,7 +85,7 @@ TEST(Shrink, ALackOfProgressIsReducedToItsNecessarySteps) {
         << "not needed: " << to_text(shrunk.script.steps[i]);
   }
   const Result<Script> parsed = parse_script(to_text(shrunk.script));
-  ASSERT_TRUE(parsed.ok()) << parsed.error().message;
+  ASSERT_TRUE(parsed.has_value()) << parsed.error().message;
   EXPECT_EQ(parsed.value().core, shrunk.script.core);
   EXPECT_EQ(replay(parsed.value()).violation, shrunk.violation);
 }
@@ -107,7 +107,7 @@ TEST(Shrink, TheKindOfAViolationIsItsTextWithoutTheNumbers) {
 
 TEST(Shrink, AnErrorNamesTheInvalidLineOfAScript) {
   EXPECT_NE(parse_script("nodes 3\ndance 1\n").error().message.find("line 2"), std::string::npos);
-  EXPECT_FALSE(parse_script("").ok());
+  EXPECT_FALSE(parse_script("").has_value());
 }
 
 }  // namespace

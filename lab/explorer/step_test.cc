@@ -70,7 +70,7 @@ RC_GTEST_PROP(Step, TheTextOfAStepCanBeParsedToTheSameStep, ()) {
   }
   const std::string text = to_text(step);
   const auto parsed = parse_step(text);
-  RC_ASSERT(parsed.ok());
+  RC_ASSERT(parsed.has_value());
   RC_ASSERT(parsed.value() == step);
   RC_ASSERT(text.find('\n') == std::string::npos);
 }
@@ -85,14 +85,14 @@ TEST(Step, HasAReadableText) {
 
 TEST(Step, APayloadIsPaddedWithDots) {
   const auto step = parse_step("propose 1 x bytes=4 id=9");
-  ASSERT_TRUE(step.ok());
+  ASSERT_TRUE(step.has_value());
   EXPECT_EQ(step.value(), (Step{{}, ProposeAt{NodeId{1}, RequestId{9}, "x..."}}));
 }
 
 TEST(Step, AnErrorNamesTheWrongWord) {
   const auto error = [](const char* line) {
     const auto step = parse_step(line);
-    return step.ok() ? "none" : step.error().message;
+    return step.has_value() ? "none" : step.error().message;
   };
   EXPECT_THAT(error("dance 1"), HasSubstr("'dance' is not a step"));
   EXPECT_THAT(error("tick one"), HasSubstr("'one'"));
@@ -109,7 +109,7 @@ TEST(Step, ADurationNeedsAUnitAndMustNotOverflow) {
   EXPECT_EQ(parse_duration("2h").value(), std::chrono::hours{2});
   for (const char* text :
        {"", "10", "m", "-1s", "1.5s", "153722867281m", "18446744073709551615s"}) {
-    EXPECT_FALSE(parse_duration(text).ok()) << text;
+    EXPECT_FALSE(parse_duration(text).has_value()) << text;
   }
 }
 

@@ -78,7 +78,7 @@ bool parse(std::string_view text, Duration& value) {
   if (parsed) {
     value = parsed.value();
   }
-  return parsed.ok();
+  return parsed.has_value();
 }
 bool parse(std::string_view text, bool& value) {
   value = text == "on";
@@ -108,7 +108,7 @@ bool set(CoreCluster::Setup& setup, std::string_view name, std::string_view valu
     if (members) {
       setup.bootstrap = members.value();
     }
-    return members.ok();
+    return members.has_value();
   }
   if (name == "witness") {
     setup.witness = NodeId{parse_number(value).value_or(0)};

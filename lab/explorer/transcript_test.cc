@@ -51,7 +51,7 @@ TEST(Transcript, AMissingExpectedViolationIsAFailure) {
 TEST(Transcript, AnInvalidCommandIsAnError) {
   const auto error = [](const std::string& text) {
     const auto result = run_transcript(text);
-    return result.ok() ? "none" : result.error().message;
+    return result.has_value() ? "none" : result.error().message;
   };
   EXPECT_THAT(error(""), HasSubstr("begins with `nodes N`"));
   EXPECT_THAT(error("elect 1\n"), HasSubstr("begins with `nodes N`"));
@@ -67,7 +67,7 @@ TEST(Transcript, TheTextOfAHeaderCanBeParsedToTheSameSetup) {
       "nodes 4 members={1,2}+{3} disk=slow machine=durable heartbeat_interval=10ms pre_vote=off "
       "max_append_bytes=100 seed=7";
   const auto setup = parse_header(header);
-  ASSERT_TRUE(setup.ok()) << setup.error().message;
+  ASSERT_TRUE(setup.has_value()) << setup.error().message;
   EXPECT_EQ(header_of(setup.value()), header);
   EXPECT_EQ(setup.value().options.max_append_bytes, 100U);
   EXPECT_FALSE(setup.value().instant_disk);

@@ -127,7 +127,7 @@ NetworkFaults::Fate FaultyCarrier::fate_of(const Message& message) const {
 bool FaultyCarrier::send(NodeId to, Channel channel, Bytes body) {
   said_.clear();
   const auto decoded = decode(body, said_);
-  QUORATE_ASSERT(decoded.ok(), decoded.error().message);
+  QUORATE_ASSERT(decoded.has_value(), decoded.error().message);
   const Instant now = around_.env.now();
   FrameBodyBuilder at_once;
   for (const PeerMessage& said : said_) {

@@ -58,7 +58,7 @@ void ProcessCluster::run(const Task<>& scenario) {
     QUORATE_ASSERT(!sleepers_.empty());
     const Sleeper next = sleepers_.top();
     sleepers_.pop();
-    either_is_legal(bench::pause(kSetting, next.at - now()).ok());
+    either_is_legal(bench::pause(kSetting, next.at - now()).has_value());
     listen();
     if (now() > Instant{} + kTimeLimit) {
       throw Failed{"the test took longer than 120 s"};

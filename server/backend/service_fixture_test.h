@@ -40,7 +40,7 @@ class MemoryBackend final : public Backend {
     no_look_.reset();
   }
   // From now on, the store fails as it does after a failed sync.
-  void break_disk() { EXPECT_FALSE(store_.flush().ok()); }
+  void break_disk() { EXPECT_FALSE(store_.flush().has_value()); }
   // Returns why the store has failed.
   [[nodiscard]] const std::string& failure() const { return failure_; }
   [[nodiscard]] int proposals() const { return proposals_; }

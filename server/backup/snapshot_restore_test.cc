@@ -37,7 +37,7 @@ class SnapshotTest : public testing::Test {
   // published.
   std::string archive() const {
     kv::Store store{std::make_unique<kv::RocksEngine>((folder / "source").string())};
-    EXPECT_TRUE(store.open().ok());
+    EXPECT_TRUE(store.open().has_value());
     kv::PutRequest put;
     put.key = "a";
     put.value = "1";
@@ -48,7 +48,7 @@ class SnapshotTest : public testing::Test {
         encode(kv::StoreCommand{{}, put}),
         encode(kv::StoreCommand{server, kv::FactRequest{"member/1", "x"}})};
     const std::vector<std::string_view> views{commands.begin(), commands.end()};
-    EXPECT_TRUE(store.execute_batch(views, "at", outcomes).ok());
+    EXPECT_TRUE(store.execute_batch(views, "at", outcomes).has_value());
     kv::ArchiveWriter writer{store.view().value(), "3.5.21"};
     std::string all;
     for (std::string piece = writer.next().value(); !piece.empty(); piece = writer.next().value()) {
@@ -77,9 +77,9 @@ class SnapshotTest : public testing::Test {
   // Returns the error of a restore that must fail. Checks that it leaves no directory.
   std::string refusal(const RestoreOptions& options) {
     const auto restored = restore_snapshot(env, options);
-    EXPECT_FALSE(restored.ok());
+    EXPECT_FALSE(restored.has_value());
     EXPECT_FALSE(std::filesystem::exists(options.data_dir + ".restoring"));
-    return restored.ok() ? "" : restored.error().message;
+    return restored.has_value() ? "" : restored.error().message;
   }
 
   env::PosixEnv env;
@@ -89,7 +89,7 @@ class SnapshotTest : public testing::Test {
 
 TEST_F(SnapshotTest, StatusReportsRevisionSizeAndRecords) {
   const auto status = status_of_snapshot(env.files(), file.string());
-  ASSERT_TRUE(status.ok()) << status.error().message;
+  ASSERT_TRUE(status.has_value()) << status.error().message;
   EXPECT_EQ(status.value().revision, 2);
   EXPECT_EQ(status.value().total_size, 544U);
   EXPECT_EQ(status.value().total_keys, 3U);  // the format, the attribute and the change
@@ -97,16 +97,16 @@ TEST_F(SnapshotTest, StatusReportsRevisionSizeAndRecords) {
 
 TEST_F(SnapshotTest, ARestoredDirectoryHoldsTheKeysAndNoFormerMembers) {
   const auto restored = restore_snapshot(env, options());
-  ASSERT_TRUE(restored.ok()) << restored.error().message;
+  ASSERT_TRUE(restored.has_value()) << restored.error().message;
   EXPECT_EQ(restored.value().revision, 2);
   const std::string node = (folder / "default" / "node").string();
   const auto identity = wal::DataDirectory::read_identity(env.files(), node);
-  ASSERT_TRUE(identity.ok());
+  ASSERT_TRUE(identity.has_value());
   EXPECT_EQ(identity.value().node, restored.value().member);
   EXPECT_EQ(identity.value().cluster, restored.value().cluster);
   kv::Store store{std::make_unique<kv::RocksEngine>((folder / "store").string())};
-  ASSERT_TRUE(store.open().ok());
-  ASSERT_TRUE(store.restore(node + "/snapshots/1/1-1/files", "at").ok());
+  ASSERT_TRUE(store.open().has_value());
+  ASSERT_TRUE(store.restore(node + "/snapshots/1/1-1/files", "at").has_value());
   EXPECT_EQ(store.keys().revision(), 2);
   EXPECT_NE(store.keys().index().find("a"), nullptr);
   EXPECT_TRUE(store.settings().facts().empty());
@@ -116,10 +116,10 @@ TEST_F(SnapshotTest, ARestoredDirectoryHoldsTheKeysAndNoFormerMembers) {
 // disk busy. Corruption is found when the snapshot is read.
 TEST_F(SnapshotTest, ASnapshotDoesNotReadTheTablesOfThePreviousOne) {
   kv::RocksEngine map{(folder / "map").string()};
-  ASSERT_TRUE(map.open().ok());
+  ASSERT_TRUE(map.open().has_value());
   kv::EngineBatch batch;
   batch.put("a", Bytes::copy_of(std::string(5000, 'x')));
-  ASSERT_TRUE(map.write(batch).ok());
+  ASSERT_TRUE(map.write(batch).has_value());
   std::filesystem::create_directory(folder / "snapshots");
   wal::SnapshotStore snapshots{env.files(), (folder / "snapshots").string()};
   const auto take = [&](const LogPosition& last) {
@@ -130,14 +130,14 @@ TEST_F(SnapshotTest, ASnapshotDoesNotReadTheTablesOfThePreviousOne) {
   };
   const LogPosition first{Index{1}, Term{1}};
   const LogPosition second{Index{2}, Term{1}};
-  ASSERT_TRUE(take(first).ok());
+  ASSERT_TRUE(take(first).has_value());
   for (const auto& entry : std::filesystem::directory_iterator{folder / "map/state-1"}) {
     if (entry.path().extension() == ".sst") {
       std::fstream{entry.path(), std::ios::in | std::ios::out}.seekp(100) << "rot";
     }
   }
   const auto again = take(second);
-  ASSERT_TRUE(again.ok()) << again.error().message;
+  ASSERT_TRUE(again.has_value()) << again.error().message;
   EXPECT_THAT(snapshots.verify(GroupId{1}, second).error().message, HasSubstr("is corrupt"));
 }
 
@@ -149,7 +149,7 @@ TEST_F(SnapshotTest, OnlyMembersOfTheSameRestoreFormACluster) {
   second.initial_advertise_peer_urls = {"http://localhost:2480"};
   const auto a = restore_snapshot(env, first);
   const auto b = restore_snapshot(env, second);
-  ASSERT_TRUE(a.ok() && b.ok());
+  ASSERT_TRUE(a.has_value() && b.has_value());
   EXPECT_EQ(a.value().cluster, b.value().cluster);
   EXPECT_NE(a.value().member, b.value().member);
   save(archive(), false);
@@ -157,7 +157,7 @@ TEST_F(SnapshotTest, OnlyMembersOfTheSameRestoreFormACluster) {
   third.initial_cluster_token = "other";
   third.skip_hash_check = true;
   const auto c = restore_snapshot(env, third);
-  ASSERT_TRUE(c.ok()) << c.error().message;
+  ASSERT_TRUE(c.has_value()) << c.error().message;
   EXPECT_NE(c.value().cluster, a.value().cluster);
 }
 
@@ -168,7 +168,7 @@ TEST_F(SnapshotTest, MembersWithDifferentRevisionsDoNotFormACluster) {
   raised.mark_compacted = true;
   const auto a = restore_snapshot(env, options("a"));
   const auto b = restore_snapshot(env, raised);
-  ASSERT_TRUE(a.ok() && b.ok());
+  ASSERT_TRUE(a.has_value() && b.has_value());
   EXPECT_NE(a.value().cluster, b.value().cluster);
 }
 
@@ -178,7 +178,7 @@ TEST_F(SnapshotTest, AHigherRevisionRequiresCompaction) {
   EXPECT_THAT(refusal(raised), HasSubstr("go together"));
   raised.mark_compacted = true;
   const auto restored = restore_snapshot(env, raised);
-  ASSERT_TRUE(restored.ok()) << restored.error().message;
+  ASSERT_TRUE(restored.has_value()) << restored.error().message;
   EXPECT_EQ(restored.value().revision, 1002);
 }
 
@@ -219,7 +219,7 @@ TEST_F(SnapshotTest, AFileWithoutADigestIsAcceptedOnRequestAndStillChecked) {
   save(altered, false);
   EXPECT_THAT(refusal(skipping), HasSubstr("altered"));
   save(archive(), false);
-  EXPECT_TRUE(restore_snapshot(env, skipping).ok());
+  EXPECT_TRUE(restore_snapshot(env, skipping).has_value());
 }
 
 TEST_F(SnapshotTest, AnExistingDirectoryIsNotOverwritten) {

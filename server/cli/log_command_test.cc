@@ -29,7 +29,7 @@ TEST(LogVerify, ReportsACorruptedPeersFile) {
   {
     const auto made = wal::DataDirectory::create(
         files, path, {ClusterId{1}, NodeId{1}, Incarnation{1}}, std::uint32_t{64} << 10U);
-    ASSERT_TRUE(made.ok()) << made.error().message;
+    ASSERT_TRUE(made.has_value()) << made.error().message;
   }
   EXPECT_EQ(exit_code_of_verify(path), 0);
   EXPECT_EQ(exit_code_of_verify(data), 0);

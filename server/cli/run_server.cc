@@ -20,6 +20,8 @@
 #include <string>
 #include <vector>
 
+#include <fmt/format.h>
+
 #include "base/text.h"
 #include "env/posix/env.h"
 #include "server/cli/http_port.h"
@@ -39,11 +41,11 @@ Result<void> notify(std::string_view socket, std::string_view state) {
   if (socket.empty()) {
     return {};
   }
-  const std::string named = "NOTIFY_SOCKET: '" + std::string{socket} + "'";
+  const std::string named = fmt::format("NOTIFY_SOCKET: '{}'", socket);
   sockaddr_un to{};
   to.sun_family = AF_UNIX;
   if ((socket.front() != '/' && socket.front() != '@') || socket.size() >= sizeof to.sun_path) {
-    return invalid(named + " is not the path of a socket");
+    return invalid(fmt::format("{} is not the path of a socket", named));
   }
   socket.copy(to.sun_path, socket.size());
   if (socket.front() == '@') {
@@ -57,7 +59,7 @@ Result<void> notify(std::string_view socket, std::string_view state) {
   if (from >= 0) {
     ::close(from);
   }
-  return sent ? Result<void>{} : Result<void>{invalid(named + ": " + why)};
+  return sent ? Result<void>{} : Result<void>{invalid(fmt::format("{}: {}", named, why))};
 }
 
 namespace {

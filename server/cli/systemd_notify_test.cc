@@ -44,14 +44,14 @@ TEST(ServeNotify, SendsToAPathOrAnAbstractAddress) {
   const std::string name = "quorate_notify_" + std::to_string(::getpid());
   for (const std::string& socket : {::testing::TempDir() + name, "@" + name}) {
     const Manager manager{socket};
-    EXPECT_TRUE(notify(socket, "READY=1").ok());
+    EXPECT_TRUE(notify(socket, "READY=1").has_value());
     EXPECT_EQ(manager.heard(), "READY=1");
     ::unlink(socket.c_str());
   }
 }
 
 TEST(ServeNotify, ReturnsTheReasonForAFailure) {
-  EXPECT_TRUE(notify("", "READY=1").ok()) << "systemd expects no notification";
+  EXPECT_TRUE(notify("", "READY=1").has_value()) << "systemd expects no notification";
   EXPECT_THAT(notify("/nowhere/notify", "READY=1").error().message, HasSubstr("No such file"));
   EXPECT_THAT(notify("relative", "READY=1").error().message, HasSubstr("not the path of a socket"));
   EXPECT_THAT(notify("/" + std::string(200, 'x'), "READY=1").error().message,

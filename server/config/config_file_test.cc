@@ -46,7 +46,7 @@ peer-transport-security:
 socket-options:
   reuse-port: true
 )"));
-  ASSERT_TRUE(read.ok()) << read.error().message;
+  ASSERT_TRUE(read.has_value()) << read.error().message;
   EXPECT_THAT(
       read.value(),
       ElementsAre(Pair("name", "a"), Pair("heartbeat-interval", "100"), Pair("enable-v2", "true"),
@@ -71,7 +71,7 @@ TEST_F(ConfigFileTest, OtherFlagsAndVariablesAreIgnored) {
   const std::string path = file("name: of-the-file\nmax-txn-ops: 7\n");
   const auto options = parse_serve_flags({"--config-file", path, "--name", "of-a-flag"},
                                          {{"ETCD_MAX_TXN_OPS", "9"}});
-  ASSERT_TRUE(options.ok()) << options.error().message;
+  ASSERT_TRUE(options.has_value()) << options.error().message;
   EXPECT_EQ(options.value().name, "of-the-file");
   EXPECT_EQ(options.value().max_txn_ops, 7U);
   EXPECT_THAT(options.value().warnings, ElementsAre(HasSubstr("--name ETCD_MAX_TXN_OPS")));

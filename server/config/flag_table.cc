@@ -262,7 +262,7 @@ Result<void> feature_gates(ServeOptions& options, const std::string& value) {
                                  nearest(name, names)));
     }
     const std::string state = equals == std::string::npos ? "" : part.substr(equals + 1);
-    if (!read_bool(state).ok()) {
+    if (!read_bool(state).has_value()) {
       return invalid(fmt::format("write {}=true or {}=false", name, name));
     }
     if (auto applied =

@@ -166,7 +166,7 @@ TEST(EtcdSettings, RepeatedFeatureGatesAreCombined) {
       parse_serve_flags({"--feature-gates=InitialCorruptCheck=true, CompactHashCheck=true",
                          "--feature-gates", "LeaseCheckpoint=true,CompactHashCheck=false"},
                         {});
-  ASSERT_TRUE(options.ok()) << options.error().message;
+  ASSERT_TRUE(options.has_value()) << options.error().message;
   EXPECT_TRUE(options.value().initial_corrupt_check);
   EXPECT_TRUE(options.value().lease_checkpoints);
   EXPECT_FALSE(options.value().compact_hash_check);

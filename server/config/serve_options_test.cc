@@ -25,7 +25,7 @@ TEST(ServeFlags, AreAcceptedInAllFormsOfEtcd) {
   const auto options =
       parse({"--name", "m1", "-data-dir=/d", "--max-txn-ops=5", "--listen-client-urls",
              "http://a:1,http://b:2", "--advertise-client-urls=http://a:1"});
-  ASSERT_TRUE(options.ok()) << options.error().message;
+  ASSERT_TRUE(options.has_value()) << options.error().message;
   EXPECT_EQ(options.value().name, "m1");
   EXPECT_EQ(options.value().data_dir, "/d");
   EXPECT_EQ(options.value().max_txn_ops, 5U);
@@ -37,7 +37,7 @@ TEST(ServeFlags, AFlagWinsOverAVariable) {
   const auto options = parse(
       {"--name=flag"},
       {{"ETCD_NAME", "variable"}, {"ETCD_MAX_TXN_OPS", "9"}, {"QUORATE_ELECTION_TIMEOUT", "900"}});
-  ASSERT_TRUE(options.ok()) << options.error().message;
+  ASSERT_TRUE(options.has_value()) << options.error().message;
   EXPECT_EQ(options.value().name, "flag");
   EXPECT_EQ(options.value().max_txn_ops, 9U);
   EXPECT_EQ(options.value().election_timeout, std::chrono::milliseconds{900});
@@ -50,7 +50,7 @@ TEST(ServeFlags, AnEmptyVariableIsIgnored) {
                                   {"ETCD_INITIAL_CLUSTER_TOKEN", ""},
                                   {"QUORATE_NAME", ""},
                                   {"ETCD_NAME", "m1"}});
-  ASSERT_TRUE(options.ok()) << options.error().message;
+  ASSERT_TRUE(options.has_value()) << options.error().message;
   EXPECT_EQ(options.value().initial_cluster_token, parse({}).value().initial_cluster_token);
   EXPECT_EQ(options.value().data_dir, "m1.etcd");
   EXPECT_THAT(options.value().warnings, IsEmpty());
@@ -58,7 +58,7 @@ TEST(ServeFlags, AnEmptyVariableIsIgnored) {
 
 TEST(ServeFlags, AVariableWithoutAFlagIsIgnoredWithAWarning) {
   const auto options = parse({}, {{"ETCD_SERVICE_HOST", "10.0.0.1"}, {"HOME", "/"}});
-  ASSERT_TRUE(options.ok()) << options.error().message;
+  ASSERT_TRUE(options.has_value()) << options.error().message;
   EXPECT_THAT(options.value().warnings, ElementsAre(HasSubstr("ETCD_SERVICE_HOST")));
 }
 
@@ -71,7 +71,7 @@ TEST(ServeFlags, AnUnknownFlagSuggestsTheNearest) {
 TEST(ServeFlags, AMissingProtectionIsRefusedUnlessItIsOff) {
   EXPECT_THAT(parse({"--tls-min-version=TLS1.1"}).error().message, HasSubstr("'TLS1.1'"));
   EXPECT_THAT(parse({"--auth-token=jwt,pub-key=x"}).error().message, HasSubstr("sign-method"));
-  EXPECT_TRUE(parse({"--auto-tls=false", "--cert-file="}).ok());
+  EXPECT_TRUE(parse({"--auto-tls=false", "--cert-file="}).has_value());
 }
 
 // If the server ignored these flags, three members would start three clusters.
@@ -88,7 +88,7 @@ TEST(ServeFlags, UnsupportedDiscoveryIsRefusedWithAnAlternative) {
 TEST(ServeFlags, ListenClientUrlsRequireAdvertiseClientUrls) {
   EXPECT_THAT(parse({"--listen-client-urls=http://10.0.0.1:2379"}).error().message,
               HasSubstr("--advertise-client-urls is required when --listen-client-urls is set"));
-  EXPECT_TRUE(parse({}, {{"ETCD_ADVERTISE_CLIENT_URLS", "http://a:1"}}).ok());
+  EXPECT_TRUE(parse({}, {{"ETCD_ADVERTISE_CLIENT_URLS", "http://a:1"}}).has_value());
 }
 
 TEST(ServeFlags, TheDefaultElectionTimeoutIsAtLeastTenHeartbeats) {
@@ -106,7 +106,7 @@ TEST(ServeFlags, CorruptionChecksRunOnlyIfConfigured) {
             Duration{0});
   EXPECT_EQ(parse({"--experimental-corrupt-check-time=12h"}).value().corrupt_check_time,
             std::chrono::hours{12});
-  EXPECT_FALSE(parse({"--experimental-corrupt-check-time=often"}).ok());
+  EXPECT_FALSE(parse({"--experimental-corrupt-check-time=often"}).has_value());
   EXPECT_TRUE(parse({"--experimental-initial-corrupt-check"}).value().initial_corrupt_check);
 }
 
@@ -133,8 +133,9 @@ TEST(ServeFlags, TheModeOfCompactionMayFollowTheRetention) {
   const auto by_revision =
       parse({"--auto-compaction-retention", "500", "--auto-compaction-mode", "revision"});
   EXPECT_EQ(by_revision.value().auto_compaction.revisions, 500);
-  EXPECT_FALSE(parse({"--auto-compaction-mode=hourly"}).ok());
-  EXPECT_FALSE(parse({"--auto-compaction-mode=revision", "--auto-compaction-retention=1h"}).ok());
+  EXPECT_FALSE(parse({"--auto-compaction-mode=hourly"}).has_value());
+  EXPECT_FALSE(
+      parse({"--auto-compaction-mode=revision", "--auto-compaction-retention=1h"}).has_value());
 }
 
 TEST(ServeFlags, InvalidNumbersAndDurationsAreRefused) {
@@ -152,7 +153,7 @@ TEST(ServeFlags, InvalidNumbersAndDurationsAreRefused) {
 TEST(ServeFlags, ZeroHasTheSameMeaningAsInEtcd) {
   const auto options = parse({"--grpc-keepalive-min-time=0s", "--grpc-keepalive-interval=0",
                               "--experimental-warning-apply-duration=0"});
-  ASSERT_TRUE(options.ok()) << options.error().message;
+  ASSERT_TRUE(options.has_value()) << options.error().message;
   EXPECT_EQ(options.value().min_ping_interval, std::chrono::seconds{5}) << "the default";
   EXPECT_EQ(options.value().keepalive_interval, std::chrono::hours{2}) << "the default";
   EXPECT_EQ(options.value().slow_request, Duration{0}) << "every request is logged";
@@ -164,7 +165,7 @@ TEST(ServeFlags, TheErrorForAnInvalidLimitNamesItsFlag) {
         "max-stream-resets", "max-watches", "max-waiting-bytes", "max-client-waiting-bytes",
         "header-timeout", "idle-timeout"}) {
     const std::string name = "--" + std::string{flag};
-    EXPECT_TRUE(parse({}).ok()) << "the defaults are possible";
+    EXPECT_TRUE(parse({}).has_value()) << "the defaults are possible";
     EXPECT_THAT(parse({name, "0"}).error().message, HasSubstr(name));
     EXPECT_THAT(parse({name, "x"}).error().message, HasSubstr("'x'"));
   }
@@ -184,7 +185,7 @@ using ::testing::HasSubstr;
 
 milliseconds period(const std::string& retention) {
   const auto read = parse_auto_compaction("periodic", retention);
-  EXPECT_TRUE(read.ok()) << retention;
+  EXPECT_TRUE(read.has_value()) << retention;
   return read ? read.value().period : milliseconds{-1};
 }
 
@@ -220,7 +221,7 @@ TEST(ServeRetention, InTheModeRevisionItIsANumberOfRevisions) {
 TEST(ServeRetention, InvalidDurationsAreRefused) {
   for (const char* text : {"x", "-1", "-1h", "1d", "h", "1h30", "0.1ms", "9999999999", "1e9h"}) {
     const auto read = parse_auto_compaction("periodic", text);
-    ASSERT_FALSE(read.ok()) << text;
+    ASSERT_FALSE(read.has_value()) << text;
     EXPECT_THAT(read.error().message, HasSubstr("'" + std::string{text} + "'"));
   }
 }

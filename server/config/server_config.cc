@@ -5,6 +5,8 @@
 #include <string_view>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "base/text.h"
 #include "server/auth/sha256.h"
 #include "server/backend/member_id.h"
@@ -23,12 +25,12 @@ Result<std::vector<ListenUrl>> parse_urls(const char* flag, const Urls& urls) {
   for (const std::string& url : urls) {
     const auto parsed = env::Url::parse(url);
     if (!parsed) {
-      return invalid(std::string{flag} + ": " + parsed.error().message);
+      return invalid(fmt::format("{}: {}", flag, parsed.error().message));
     }
-    const auto same = std::ranges::find(all, parsed.value().at, &ListenUrl::at);
+    const auto same = std::ranges::find(all, parsed->at, &ListenUrl::at);
     if (same == all.end()) {
       all.push_back({parsed->at, parsed->uses_tls});
-    } else if (same->uses_tls != parsed.value().uses_tls) {
+    } else if (same->uses_tls != parsed->uses_tls) {
       same->uses_tls = same->permits_plain_text = true;
     }
   }
@@ -41,7 +43,7 @@ Result<std::vector<env::Address>> addresses_of(const char* flag, const Urls& url
     return parsed.error();
   }
   std::vector<env::Address> all;
-  for (const ListenUrl& url : parsed.value()) {
+  for (const ListenUrl& url : *parsed) {
     all.push_back(url.at);
   }
   return all;
@@ -53,7 +55,7 @@ Result<std::map<std::string, Urls>> parse_cluster(const std::string& text) {
   for (const std::string& part : split(text)) {
     const std::size_t equals = part.find('=');
     if (equals == std::string::npos || equals == 0) {
-      return invalid("--initial-cluster: '" + part + "' is not name=peer-url");
+      return invalid(fmt::format("--initial-cluster: '{}' is not name=peer-url", part));
     }
     members[part.substr(0, equals)].push_back(part.substr(equals + 1));
   }
@@ -68,17 +70,19 @@ Result<std::map<std::string, Urls>> initial_members(const ServeOptions& options)
   if (!members) {
     return members.error();
   }
-  const auto self = members.value().find(options.name);
-  if (self == members.value().end()) {
-    return invalid("--name: '" + options.name + "' is not in --initial-cluster");
+  const auto self = members->find(options.name);
+  if (self == members->end()) {
+    return invalid(fmt::format("--name: '{}' is not in --initial-cluster", options.name));
   }
   Urls listed = self->second;
   Urls advertised = options.initial_advertise_peer_urls;
   std::ranges::sort(listed);
   std::ranges::sort(advertised);
   if (listed != advertised) {
-    return invalid("--initial-cluster has other peer URLs for '" + options.name +
-                   "' than --initial-advertise-peer-urls; give both the same");
+    return invalid(
+        fmt::format("--initial-cluster has other peer URLs for '{}' than "
+                    "--initial-advertise-peer-urls; give both the same",
+                    options.name));
   }
   return members;
 }
@@ -93,9 +97,10 @@ Result<void> resolve_new_cluster(const std::map<std::string, Urls>& members,
       return addresses.error();
     }
     if (config.members.find(id) != nullptr) {
-      return invalid("--initial-cluster: '" + name + "' has the peer URLs of another member");
+      return invalid(
+          fmt::format("--initial-cluster: '{}' has the peer URLs of another member", name));
     }
-    config.members.set(location_of(id, std::move(addresses.value())));
+    config.members.set(location_of(id, std::move(*addresses)));
     ids.push_back(id);
     if (name == options.name) {
       config.self = id;
@@ -111,7 +116,7 @@ Result<void> resolve_members(const ServeOptions& options, ServerConfig& config) 
   if (!advertised) {
     return advertised.error();
   }
-  config.advertised = std::move(advertised.value());
+  config.advertised = std::move(*advertised);
   auto members = initial_members(options);
   if (!members) {
     return members.error();
@@ -120,10 +125,10 @@ Result<void> resolve_members(const ServeOptions& options, ServerConfig& config) 
     config.initial_names[initial_member_id(urls, options.initial_cluster_token)] = name;
   }
   if (options.initial_cluster_state == "new") {
-    return resolve_new_cluster(members.value(), options, config);
+    return resolve_new_cluster(*members, options, config);
   }
   config.joins = true;
-  for (auto& [name, urls] : members.value()) {
+  for (auto& [name, urls] : *members) {
     if (name != options.name) {
       config.others.push_back(std::move(urls));
     }
@@ -136,9 +141,10 @@ Result<void> refuse_etcd_directory(const ServeOptions& options, env::Files& file
   const std::string member = env::join(options.data_dir, "member");
   if (files.exists(env::join(member, "snap")) || files.exists(env::join(member, "wal")) ||
       files.exists(env::join(options.data_dir, "snap/db"))) {
-    return invalid("--data-dir: " + options.data_dir +
-                   " is a data directory of etcd, whose files Quorate does not read; give another "
-                   "folder, and bring the keys over with a client");
+    return invalid(
+        fmt::format("--data-dir: {} is a data directory of etcd, whose files Quorate does not "
+                    "read; give another folder, and bring the keys over with a client",
+                    options.data_dir));
   }
   return {};
 }
@@ -177,12 +183,12 @@ Result<void> check_token(const ServeOptions& options, env::Files& files) {
   if (!token) {
     return token.error();
   }
-  return token.value() == options.initial_cluster_token
+  return *token == options.initial_cluster_token
              ? Result<void>{}
-             : invalid("--initial-cluster-token: " + options.data_dir +
-                       " holds a member of the cluster '" + token.value() + "', and not of '" +
-                       options.initial_cluster_token +
-                       "'; give another --data-dir, or the token with which the member began");
+             : invalid(fmt::format(
+                   "--initial-cluster-token: {} holds a member of the cluster '{}', and not of "
+                   "'{}'; give another --data-dir, or the token with which the member began",
+                   options.data_dir, *token, options.initial_cluster_token));
 }
 
 // Refuses a data directory that belongs to another member of --initial-cluster. If two members
@@ -194,9 +200,9 @@ Result<void> check_owner(const ServeOptions& options, env::Files& files) {
   const bool mixed_up = owner && members && owner.value() != options.name &&
                         members.value().contains(owner.value()) &&
                         members.value().contains(options.name);
-  return mixed_up ? invalid("--data-dir: " + options.data_dir + " belongs to '" + owner.value() +
-                            "', which is another member of --initial-cluster; give '" +
-                            options.name + "' its own directory")
+  return mixed_up ? invalid(fmt::format("--data-dir: {} belongs to '{}', which is another member "
+                                        "of --initial-cluster; give '{}' its own directory",
+                                        options.data_dir, owner.value(), options.name))
                   : Result<void>{};
 }
 
@@ -213,11 +219,11 @@ Result<void> check_log(const ServeOptions& options, env::Files& files, const Ser
     return is_no_log ? Result<void>{} : identity.error();
   }
   const auto used = wal::DataDirectory::read_identity(files, config.node_directory);
-  return used && used.value() == identity.value()
+  return used && used.value() == *identity
              ? Result<void>{}
-             : invalid("--wal-dir: the log that belongs to " + options.data_dir + " is in " +
-                       inside + "; move that folder to " + config.node_directory +
-                       ", or leave out --wal-dir");
+             : invalid(fmt::format("--wal-dir: the log that belongs to {} is in {}; move that "
+                                   "folder to {}, or leave out --wal-dir",
+                                   options.data_dir, inside, config.node_directory));
 }
 
 // Finds the member's directories. After the first start, reads the ids of the member and its
@@ -226,27 +232,25 @@ Result<void> resolve_directories(const ServeOptions& options, env::Env& env, Ser
   const bool apart = !options.wal_dir.empty();
   config.node_directory = env::join(apart ? options.wal_dir : options.data_dir, "node");
   config.store_directory = env::join(options.data_dir, "store");
-  if (auto checked = apart ? check_log(options, env.files(), config) : Result<void>{}; !checked) {
-    return checked;
-  }
+  QUORATE_RETURN_IF_ERROR(apart ? check_log(options, env.files(), config) : Result<void>{});
   // An interrupted first start does not count: the next start is a first start again.
   if (wal::DataDirectory::is_unused(env.files(), config.node_directory)) {
     if (env.files().exists(config.store_directory)) {
-      return invalid("--wal-dir: the log that belongs to " + options.data_dir + " is not in " +
-                     config.node_directory + "; give the --wal-dir that this member began with");
+      return invalid(
+          fmt::format("--wal-dir: the log that belongs to {} is not in {}; give the --wal-dir that "
+                      "this member began with",
+                      options.data_dir, config.node_directory));
     }
     config.is_first_start = true;
     return {};
   }
-  if (auto checked = check_token(options, env.files()); !checked) {
-    return checked;
-  }
+  QUORATE_RETURN_IF_ERROR(check_token(options, env.files()));
   const auto identity = wal::DataDirectory::read_identity(env.files(), config.node_directory);
   if (!identity) {
     return identity.error();
   }
-  config.self = identity.value().node;
-  config.cluster = identity.value().cluster;
+  config.self = identity->node;
+  config.cluster = identity->cluster;
   return check_owner(options, env.files());
 }
 
@@ -259,20 +263,21 @@ Result<void> check_removal(const ServeOptions& options, env::Files& files) {
   if (!files.exists(removal_marker_path(options))) {
     return {};
   }
-  return invalid("--data-dir: the member of " + options.data_dir +
-                 " has been permanently removed from the cluster. To take part again, add it anew "
-                 "(etcdctl member add), and start it with --initial-cluster-state=existing and an "
-                 "empty folder; this folder may be deleted");
+  return invalid(fmt::format(
+      "--data-dir: the member of {} has been permanently removed from the cluster. To take part "
+      "again, add it anew (etcdctl member add), and start it with --initial-cluster-state=existing "
+      "and an empty folder; this folder may be deleted",
+      options.data_dir));
 }
 
 }  // namespace
 
 Result<void> store_removal_marker(const ServeOptions& options, const ServerConfig& config,
                                   env::Env& env) {
-  return env::replace(env.files(), removal_marker_path(options),
-                      "member " + hex_of_number(config.self.value()) +
-                          " was removed from cluster " + hex_of_number(config.cluster.value()) +
-                          "\n");
+  return env::replace(
+      env.files(), removal_marker_path(options),
+      fmt::format("member {} was removed from cluster {}\n", hex_of_number(config.self.value()),
+                  hex_of_number(config.cluster.value())));
 }
 
 namespace {
@@ -299,9 +304,10 @@ Result<std::shared_ptr<const tls::Credentials>> load_credentials(tls::TlsOptions
                                                                  const std::string& prefix,
                                                                  const char* url_flag,
                                                                  bool uses_tls) {
-  const std::string certificate = "--" + prefix + "cert-file";
+  const std::string certificate = fmt::format("--{}cert-file", prefix);
   if (options.certificate.empty() != options.key.empty()) {
-    return invalid(certificate + " and --" + prefix + "key-file belong together; set both");
+    return invalid(
+        fmt::format("{} and --{}key-file belong together; set both", certificate, prefix));
   }
   if (options.client_certificate.empty() != options.client_key.empty()) {
     return invalid("--peer-client-cert-file and --peer-client-key-file belong together; set both");
@@ -314,19 +320,22 @@ Result<std::shared_ptr<const tls::Credentials>> load_credentials(tls::TlsOptions
   }
   const bool has_certificate = !options.certificate.empty() || options.self_signed;
   if (uses_tls && !has_certificate) {
-    return invalid(std::string{url_flag} + ": https:// needs " + certificate + " and --" + prefix +
-                   "key-file, or --" + prefix + "auto-tls");
+    return invalid(fmt::format("{}: https:// needs {} and --{}key-file, or --{}auto-tls", url_flag,
+                               certificate, prefix, prefix));
   }
   const bool restricts = options.requires_client_certificate || !options.trusted_ca.empty() ||
                          !options.revoked.empty() || !options.allowed_common_names.empty() ||
                          !options.allowed_hosts.empty();
   if (!uses_tls && (has_certificate || restricts || !options.client_certificate.empty())) {
-    return invalid(std::string{url_flag} + ": connections to http:// are not encrypted, so the " +
-                   "certificates would have no effect; use https://");
+    return invalid(
+        fmt::format("{}: connections to http:// are not encrypted, so the certificates would have "
+                    "no effect; use https://",
+                    url_flag));
   }
   if (restricts && options.trusted_ca.empty()) {
-    return invalid("--" + prefix + "trusted-ca-file is missing; it names the CAs whose " +
-                   "certificates are accepted");
+    return invalid(fmt::format(
+        "--{}trusted-ca-file is missing; it names the CAs whose certificates are accepted",
+        prefix));
   }
   if (!uses_tls) {
     return std::shared_ptr<const tls::Credentials>{};
@@ -334,7 +343,7 @@ Result<std::shared_ptr<const tls::Credentials>> load_credentials(tls::TlsOptions
   options.requires_client_certificate = restricts;  // as in etcd, a trusted CA is enough
   auto loaded = tls::Credentials::load(std::move(options));
   return loaded ? loaded
-                : invalid(std::string{"TLS for "} + url_flag + ": " + loaded.error().message);
+                : invalid(fmt::format("{}{}: {}", "TLS for ", url_flag, loaded.error().message));
 }
 
 // Checks that all peer addresses permit the same schemes, because the member has only one TLS
@@ -344,7 +353,7 @@ Result<void> check_same_schemes(const Urls& urls) {
   const auto differ = [](const ListenUrl& a, const ListenUrl& b) {
     return a.uses_tls != b.uses_tls || a.permits_plain_text != b.permits_plain_text;
   };
-  if (parsed && std::ranges::adjacent_find(parsed.value(), differ) != parsed.value().end()) {
+  if (parsed && std::ranges::adjacent_find(*parsed, differ) != parsed->end()) {
     return invalid(
         "--listen-peer-urls: an address without TLS would also permit connections without TLS at "
         "the other addresses; use TLS for all addresses, or list each address both with and "
@@ -361,14 +370,16 @@ Result<void> check_peer_certificates(const tls::TlsOptions& peer) {
       continue;
     }
     const auto report = tls::examine_certificate(file, peer.trusted_ca, "");
-    if (report && !report.value().problems.empty()) {
-      return invalid("--peer-trusted-ca-file: " + file + ": " + report.value().problems.front() +
-                     "; add the CA of the members to " + peer.trusted_ca);
+    if (report && !report->problems.empty()) {
+      return invalid(fmt::format("--peer-trusted-ca-file: {}: {}; add the CA of the members to {}",
+                                 file, report->problems.front(), peer.trusted_ca));
     }
     const bool connects = peer.client_certificate.empty() || file == peer.client_certificate;
-    if (report && connects && !report.value().permits_clients) {
-      return invalid(file + " lacks the extended key usage clientAuth, so this member cannot " +
-                     "connect to other members with it; use a certificate that has this usage");
+    if (report && connects && !report->permits_clients) {
+      return invalid(
+          fmt::format("{} lacks the extended key usage clientAuth, so this member cannot connect "
+                      "to other members with it; use a certificate that has this usage",
+                      file));
     }
   }
   return {};
@@ -387,9 +398,7 @@ Result<void> load_peer_certificates(const ServeOptions& options, ServerConfig& c
   const Urls& listens = options.listen_peer_urls;
   const bool peers_use_tls = std::ranges::any_of(listens, is_tls);
   config.peers_permit_plain_text = peers_use_tls && !std::ranges::all_of(listens, is_tls);
-  if (auto same = check_same_schemes(listens); !same) {
-    return same;
-  }
+  QUORATE_RETURN_IF_ERROR(check_same_schemes(listens));
   const auto members = parse_cluster(options.initial_cluster);
   Urls others = options.initial_advertise_peer_urls;
   for (const auto& [name, urls] : members ? members.value() : std::map<std::string, Urls>{}) {
@@ -422,10 +431,8 @@ Result<void> load_peer_certificates(const ServeOptions& options, ServerConfig& c
     return invalid(
         "--peer-trusted-ca-file is missing; without it, every program could connect as a member");
   }
-  if (auto trusted = check_peer_certificates(peer); !trusted) {
-    return trusted;
-  }
-  config.peer_tls = std::move(loaded.value());
+  QUORATE_RETURN_IF_ERROR(check_peer_certificates(peer));
+  config.peer_tls = std::move(*loaded);
   return {};
 }
 
@@ -450,7 +457,7 @@ Result<void> load_client_certificates(const ServeOptions& options, ServerConfig&
         "--trusted-ca-file: no URL of --listen-client-urls uses TLS, so clients would need no "
         "certificate; use https://");
   }
-  config.client_tls = std::move(loaded.value());
+  config.client_tls = std::move(*loaded);
   return {};
 }
 
@@ -460,14 +467,14 @@ Result<void> load_token_keys(const ServeOptions& options, ServerConfig& config) 
   }
   auto keys = JsonWebTokens::load(options.signed_tokens);
   if (!keys) {
-    return invalid("--auth-token: " + keys.error().message);
+    return invalid(fmt::format("--auth-token: {}", keys.error().message));
   }
   const std::string& key_file = options.signed_tokens.private_key;
   if (auto is_private = key_file.empty() ? Result<void>{} : tls::check_key_permissions(key_file);
       !is_private) {
-    return invalid("--auth-token: " + is_private.error().message);
+    return invalid(fmt::format("--auth-token: {}", is_private.error().message));
   }
-  config.signed_tokens = std::move(keys.value());
+  config.signed_tokens = std::move(*keys);
   return {};
 }
 
@@ -484,12 +491,12 @@ Result<void> check_ports(const ServerConfig& config, env::Env& env) {
       const char* flag = is_http_only ? "--listen-client-http-urls" : name;
       const auto other = std::ranges::find(seen, at, &decltype(seen)::value_type::first);
       if (other != seen.end()) {
-        return invalid(std::string{flag} + ": " + describe(at) + " is in " + other->second +
-                       " as well; give each its own port");
+        return invalid(fmt::format("{}: {} is in {} as well; give each its own port", flag,
+                                   describe(at), other->second));
       }
       seen.emplace_back(at, flag);
       if (const auto can = env.can_listen(at); !can) {
-        return invalid(std::string{flag} + ": " + can.error().message);
+        return invalid(fmt::format("{}: {}", flag, can.error().message));
       }
     }
   }
@@ -531,7 +538,7 @@ Result<ServerConfig> make_server_config(const ServeOptions& options, env::Env& e
   if (!peers) {
     return peers.error();
   }
-  config.listen_peers = std::move(peers.value());
+  config.listen_peers = std::move(*peers);
   if (config.listen_peers.empty()) {
     return invalid("--listen-peer-urls: give at least one, such as http://127.0.0.1:2380");
   }
@@ -539,12 +546,12 @@ Result<ServerConfig> make_server_config(const ServeOptions& options, env::Env& e
   if (!clients) {
     return clients.error();
   }
-  config.listen_clients = std::move(clients.value());
+  config.listen_clients = std::move(*clients);
   auto http_urls = parse_urls("--listen-client-http-urls", options.listen_client_http_urls);
   if (!http_urls) {
     return http_urls.error();
   }
-  for (ListenUrl& url : http_urls.value()) {
+  for (ListenUrl& url : *http_urls) {
     url.is_http_only = true;
     config.listen_clients.push_back(url);
   }
@@ -553,7 +560,7 @@ Result<ServerConfig> make_server_config(const ServeOptions& options, env::Env& e
   if (!metrics) {
     return metrics.error();
   }
-  config.listen_metrics = std::move(metrics.value());
+  config.listen_metrics = std::move(*metrics);
   return config;
 }
 
@@ -587,7 +594,7 @@ RuntimeOptions runtime_options_of(const ServeOptions& options, const ServerConfi
   // The store cannot be opened on a full disk. So if the disk is almost full, the log deletes its
   // unused segments first.
   const auto free = files.free_bytes(config.node_directory);
-  if (free && free.value() < runtime.log.segment_bytes) {
+  if (free && *free < runtime.log.segment_bytes) {
     runtime.log.spare_segments = 0;
   }
   if (!keeps_snapshots(options)) {

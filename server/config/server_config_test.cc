@@ -37,32 +37,33 @@ class ServerConfigTest : public testing::Test {
 TEST_F(ServerConfigTest, AnInterruptedFirstStartIsRepeated) {
   std::filesystem::create_directories(folder + "/node/log");
   const auto somebodys = make_server_config(options, env);
-  ASSERT_FALSE(somebodys.ok());
+  ASSERT_FALSE(somebodys.has_value());
   EXPECT_THAT(somebodys.error().message, testing::HasSubstr("it has no identity"));
   std::ofstream{folder + "/node/identity.new"} << "half of";
   const auto again = make_server_config(options, env);
-  ASSERT_TRUE(again.ok()) << again.error().message;
+  ASSERT_TRUE(again.has_value()) << again.error().message;
   EXPECT_TRUE(again.value().is_first_start);
 }
 
 TEST_F(ServerConfigTest, ListsMayHaveSpacesAfterCommas) {
   options.initial_cluster = "a=http://h:1, b=http://h:2 ";
-  EXPECT_TRUE(make_server_config(options, env).ok());
+  EXPECT_TRUE(make_server_config(options, env).has_value());
   EXPECT_EQ(split("http://h:1, http://h:2 ,"),
             (std::vector<std::string>{"http://h:1", "http://h:2"}));
 }
 
 TEST_F(ServerConfigTest, TheDirectoryOfAnotherMemberIsRefusedButAMemberMayBeRenamed) {
-  ASSERT_TRUE(store_member_name(folder, options.name, env.files()).ok());
+  ASSERT_TRUE(store_member_name(folder, options.name, env.files()).has_value());
   const wal::Identity identity{ClusterId{1}, NodeId{7}, Incarnation{1}};
-  ASSERT_TRUE(wal::DataDirectory::create(env.files(), folder + "/node", identity, 1U << 14U).ok());
-  EXPECT_TRUE(make_server_config(options, env).ok());
+  ASSERT_TRUE(
+      wal::DataDirectory::create(env.files(), folder + "/node", identity, 1U << 14U).has_value());
+  EXPECT_TRUE(make_server_config(options, env).has_value());
   const std::string first = options.name;
   options.name = "renamed";
-  EXPECT_TRUE(make_server_config(options, env).ok());
+  EXPECT_TRUE(make_server_config(options, env).has_value());
   options.initial_cluster += ",renamed=http://h:9";
   const auto mixed_up = make_server_config(options, env);
-  ASSERT_FALSE(mixed_up.ok());
+  ASSERT_FALSE(mixed_up.has_value());
   EXPECT_THAT(mixed_up.error().message, testing::HasSubstr("belongs to '" + first + "'"));
 }
 
@@ -71,30 +72,30 @@ TEST_F(ServerConfigTest, TheDirectoryOfAnotherMemberIsRefusedButAMemberMayBeRena
 TEST_F(ServerConfigTest, WalDirMustNotHideTheLogInTheDataDirectory) {
   const auto make = [this](const std::string& path, std::uint64_t incarnation) {
     const wal::Identity identity{ClusterId{1}, NodeId{7}, Incarnation{incarnation}};
-    return wal::DataDirectory::create(env.files(), path, identity, 1U << 14U).ok();
+    return wal::DataDirectory::create(env.files(), path, identity, 1U << 14U).has_value();
   };
   ASSERT_TRUE(make(folder + "/node", 1));
-  EXPECT_TRUE(make_server_config(options, env).ok());
+  EXPECT_TRUE(make_server_config(options, env).has_value());
   options.wal_dir = folder + "/.";
-  EXPECT_TRUE(make_server_config(options, env).ok()) << "it is the same folder";
+  EXPECT_TRUE(make_server_config(options, env).has_value()) << "it is the same folder";
   options.wal_dir = folder + "/disk";
   std::filesystem::create_directory(options.wal_dir);
   const auto elsewhere = make_server_config(options, env);
-  ASSERT_FALSE(elsewhere.ok());
+  ASSERT_FALSE(elsewhere.has_value());
   EXPECT_THAT(elsewhere.error().message, testing::HasSubstr("move that folder to " + folder +
                                                             "/disk/node, or leave out --wal-dir"));
   ASSERT_TRUE(make(options.wal_dir + "/node", 2));
-  EXPECT_FALSE(make_server_config(options, env).ok()) << "it is the log of another member";
+  EXPECT_FALSE(make_server_config(options, env).has_value()) << "it is the log of another member";
   std::filesystem::remove_all(options.wal_dir + "/node");
   std::filesystem::rename(folder + "/node", options.wal_dir + "/node");
-  EXPECT_TRUE(make_server_config(options, env).ok());
+  EXPECT_TRUE(make_server_config(options, env).has_value());
 }
 
 using std::chrono::seconds;
 
 ServeOptions options_of(const std::vector<std::string>& words) {
   auto options = parse_serve_flags(words, {});
-  EXPECT_TRUE(options.ok()) << options.error().message;
+  EXPECT_TRUE(options.has_value()) << options.error().message;
   return options.value();
 }
 
@@ -127,7 +128,6 @@ TEST(ServeSettings, TheServicesReceiveTheirFlags) {
   EXPECT_EQ(served.watches.between_notices, seconds{9});
   EXPECT_TRUE(served.measures_calls);
   EXPECT_EQ(served.version, "3.4.33");
-  EXPECT_GT(served.date(), 0);
   EXPECT_EQ(service_settings_of(
                 options_of({"--auto-compaction-mode=revision", "--auto-compaction-retention=10"}))
                 .retention.revisions,

@@ -31,7 +31,7 @@ TEST(TraceFile, AHangingDiskNeitherBlocksTheCallerNorFillsTheMemory) {
   ASSERT_EQ(::pipe(pipe.data()), 0);
   auto trace =
       TraceFile::open(env, *log.value(), "/dev/fd/" + std::to_string(pipe[1]), NodeId{7}, "a");
-  ASSERT_TRUE(trace.ok());
+  ASSERT_TRUE(trace.has_value());
   ::close(pipe[1]);
 
   // Adds a trace line that exceeds the pipe's capacity, and waits until the writer is blocked.
@@ -58,7 +58,7 @@ TEST(TraceFile, AnErrorNamesTheFlagAndTheFile) {
   env::PosixEnv env;
   const auto log = ServerLog::open({});
   const auto trace = TraceFile::open(env, *log.value(), "/nowhere/a.trace", NodeId{7}, "a");
-  ASSERT_FALSE(trace.ok());
+  ASSERT_FALSE(trace.has_value());
   EXPECT_THAT(trace.error().message, testing::StartsWith("--trace-file: /nowhere/a.trace: "));
 }
 

@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include <fmt/format.h>
+
 #include "base/text.h"
 #include "runtime/force_new_cluster.h"
 #include "runtime/members.h"
@@ -23,9 +25,9 @@ Result<std::vector<env::Address>> all_of(const std::vector<std::vector<std::stri
   for (const auto& urls : members) {
     auto addresses = server::addresses_of(urls);
     if (!addresses) {
-      return invalid("--initial-cluster: " + addresses.error().message);
+      return invalid(fmt::format("--initial-cluster: {}", addresses.error().message));
     }
-    all.insert(all.end(), addresses.value().begin(), addresses.value().end());
+    all.insert(all.end(), addresses->begin(), addresses->end());
   }
   return all;
 }
@@ -36,24 +38,25 @@ Result<DiscoveryReport> latest(const std::vector<DiscoveryAnswer>& answers) {
   std::string failures;
   for (const DiscoveryAnswer& answer : answers) {
     if (!answer.report) {
-      failures += "; " + env::describe(answer.address) + ": " + answer.report.error().message;
+      failures +=
+          fmt::format("; {}: {}", env::describe(answer.address), answer.report.error().message);
       continue;
     }
     const DiscoveryReport& report = answer.report.value();
     if (best != nullptr && best->cluster != report.cluster) {
-      return invalid("--initial-cluster names members of different clusters: " +
-                     hex_of_number(best->cluster.value()) + " and " +
-                     hex_of_number(report.cluster.value()));
+      return invalid(fmt::format("--initial-cluster names members of different clusters: {} and {}",
+                                 hex_of_number(best->cluster.value()),
+                                 hex_of_number(report.cluster.value())));
     }
     best =
         best == nullptr || best->configuration_index < report.configuration_index ? &report : best;
   }
   if (best == nullptr) {
     return invalid(
-        "--initial-cluster-state=existing: no member of --initial-cluster has reported who is in "
-        "the cluster (cannot fetch cluster info from peer urls); check that one of them is "
-        "running" +
-        failures);
+        fmt::format("--initial-cluster-state=existing: no member of --initial-cluster has reported "
+                    "who is in the cluster (cannot fetch cluster info from peer urls); check that "
+                    "one of them is running{}",
+                    failures));
   }
   return *best;
 }
@@ -105,17 +108,17 @@ std::vector<env::Address> addresses_except(NodeId self, const Members& members) 
 bool latest_lacks_member(NodeId self, ClusterId cluster,
                          const std::vector<DiscoveryAnswer>& answers) {
   const auto found = latest(answers);
-  if (!found || found.value().cluster != cluster || found.value().configuration.contains(self)) {
+  if (!found || found->cluster != cluster || found->configuration.contains(self)) {
     return false;
   }
   const auto agrees = [&](NodeId voter) {
     return std::ranges::any_of(answers, [&](const DiscoveryAnswer& answer) {
       return answer.report && answer.report.value().sender == voter &&
              answer.report.value().committed &&
-             answer.report.value().configuration_index == found.value().configuration_index;
+             answer.report.value().configuration_index == found->configuration_index;
     });
   };
-  const std::vector<NodeId>& voters = found.value().configuration.voters;
+  const std::vector<NodeId>& voters = found->configuration.voters;
   return static_cast<std::size_t>(std::ranges::count_if(voters, agrees)) > voters.size() / 2;
 }
 
@@ -127,38 +130,40 @@ Result<void> identify(const ServeOptions& options, ServerConfig& config,
   if (!report) {
     return report.error();
   }
-  const auto members = Members::decode(report.value().configuration.context);
+  const auto members = Members::decode(report->configuration.context);
   if (!members) {
     return members.error();
   }
-  const auto& all = members.value().all();
+  const auto& all = members->all();
   const auto self = std::ranges::find_if(
       all, [&](const Location& member) { return is_found_at(member, config.advertised); });
   const std::string member_list =
-      "; its members are at " + text_of_members(members.value(), config.peer_tls != nullptr);
+      fmt::format("; its members are at {}", text_of_members(*members, config.peer_tls != nullptr));
   if (self == all.end()) {
     return invalid(
-        "--initial-advertise-peer-urls: the cluster has no member with these peer URLs (error "
-        "validating peerURLs: unmatched member); add it first (etcdctl member add " +
-        options.name + " --peer-urls=...)" + member_list);
+        fmt::format("--initial-advertise-peer-urls: the cluster has no member with these peer URLs "
+                    "(error validating peerURLs: unmatched member); add it first (etcdctl member "
+                    "add {} --peer-urls=...){}",
+                    options.name, member_list));
   }
   if (all.size() != config.others.size() + 1) {
-    return invalid("--initial-cluster names " + std::to_string(config.others.size() + 1) +
-                   " members, and the cluster has " + std::to_string(all.size()) +
-                   " (error validating peerURLs: member count is unequal)" + member_list);
+    return invalid(
+        fmt::format("--initial-cluster names {} members, and the cluster has {} (error validating "
+                    "peerURLs: member count is unequal){}",
+                    config.others.size() + 1, all.size(), member_list));
   }
   const bool is_known = std::ranges::any_of(answers, [&](const DiscoveryAnswer& answer) {
     return answer.report && std::ranges::count(answer.report.value().known_nodes, self->id) > 0;
   });
   if (is_known) {
-    return invalid(
-        "--data-dir: member " + hex_of_number(self->id.value()) +
-        " has taken part already, with another data directory. If that directory is lost, remove "
-        "the member and add it again (etcdctl member remove, member add)");
+    return invalid(fmt::format(
+        "--data-dir: member {} has taken part already, with another data directory. If that "
+        "directory is lost, remove the member and add it again (etcdctl member remove, member add)",
+        hex_of_number(self->id.value())));
   }
   config.self = self->id;
-  config.cluster = report.value().cluster;
-  config.members = members.value();
+  config.cluster = report->cluster;
+  config.members = *members;
   return {};
 }
 
@@ -173,38 +178,36 @@ Result<void> compare_clusters(const ServeOptions& options, const ServerConfig& c
   }
   return foreign == nullptr
              ? Result<void>{}
-             : invalid("--data-dir: " + options.data_dir + " holds a member of cluster " +
-                       hex_of_number(config.cluster.value()) + ", and " +
-                       env::describe(foreign->address) + " of --initial-cluster is of cluster " +
-                       hex_of_number(foreign->report.value().cluster.value()) +
-                       "; give another --data-dir, or name the members of the directory's own "
-                       "cluster");
+             : invalid(fmt::format("--data-dir: {} holds a member of cluster {}, and {} of "
+                                   "--initial-cluster is of cluster {}; give another --data-dir, "
+                                   "or name the members of the directory's own cluster",
+                                   options.data_dir, hex_of_number(config.cluster.value()),
+                                   env::describe(foreign->address),
+                                   hex_of_number(foreign->report.value().cluster.value())));
 }
 
 Result<void> refuse_second_bootstrap(const ServerConfig& config,
                                      const std::vector<DiscoveryAnswer>& answers) {
   for (const DiscoveryAnswer& answer : answers) {
     if (answer.report && answer.report.value().cluster != config.cluster) {
-      return invalid(
-          "--initial-cluster-state=new: " + env::describe(answer.address) +
-          " of --initial-cluster is of cluster " +
-          hex_of_number(answer.report.value().cluster.value()) +
-          " already, which began with other members or with another --initial-cluster-token. To "
-          "join that cluster, add this member (etcdctl member add), and start it with "
+      return invalid(fmt::format(
+          "--initial-cluster-state=new: {} of --initial-cluster is of cluster {} already, which "
+          "began with other members or with another --initial-cluster-token. To join that cluster, "
+          "add this member (etcdctl member add), and start it with "
           "--initial-cluster-state=existing. If it was a member before and has lost its data "
           "directory, remove it first (etcdctl member remove). If the other member is a leftover, "
-          "delete its data directory");
+          "delete its data directory",
+          env::describe(answer.address), hex_of_number(answer.report.value().cluster.value())));
     }
   }
   const DiscoveryAnswer* const knowing =
       find_answer_that_knows(config.self, config.cluster, answers);
   if (knowing != nullptr) {
-    return invalid(
-        "--initial-cluster-state=new: member " + hex_of_number(config.self.value()) +
-        " has already been bootstrapped, as " + env::describe(knowing->address) +
-        " reports, but its data directory is missing. Remove the member and add it again "
-        "(etcdctl member remove, member add), then start it with "
-        "--initial-cluster-state=existing");
+    return invalid(fmt::format(
+        "--initial-cluster-state=new: member {} has already been bootstrapped, as {} reports, but "
+        "its data directory is missing. Remove the member and add it again (etcdctl member remove, "
+        "member add), then start it with --initial-cluster-state=existing",
+        hex_of_number(config.self.value()), env::describe(knowing->address)));
   }
   return {};
 }
@@ -225,12 +228,15 @@ bool proves_removal(const std::vector<DiscoveryAnswer>& answers, const ServerCon
 Result<void> remove_other_members(const ServeOptions& options, const ServerConfig& config,
                                   env::Files& files, Logger& log) {
   if (config.is_first_start) {
-    return invalid("--force-new-cluster: " + options.data_dir +
-                   " holds no member; to create a new cluster there, leave out the flag");
+    return invalid(
+        fmt::format("--force-new-cluster: {} holds no member; to create a new cluster there, leave "
+                    "out the flag",
+                    options.data_dir));
   }
   const auto forced = force_new_cluster(files, config.node_directory);
   if (!forced) {
-    return Error{forced.error().code, "--force-new-cluster: " + forced.error().message};
+    return Error{forced.error().code,
+                 fmt::format("--force-new-cluster: {}", forced.error().message)};
   }
   const std::size_t others = forced->front().before.members().size() - 1;
   if (others == 0) {

@@ -98,7 +98,7 @@ void compare_keys(Backend& backend, env::Worker& worker, const OnAnswer& on_answ
           status ? status.value().configuration.members() : std::vector<NodeId>{};
       std::erase(others, backend.self());
       if (others.empty()) {
-        on_answer({.different = {}, .is_alone = status.ok()}, kNoNode);
+        on_answer({.different = {}, .is_alone = status.has_value()}, kNoNode);
         return;
       }
       request_hashes(backend, ours, others, on_answer);

@@ -65,7 +65,7 @@ TEST_F(SnapshotServiceTest, IsSentAsAnArchiveInPiecesFollowedByItsHash) {
         at += bytes;
         return all.substr(at - bytes, bytes);
       });
-  ASSERT_TRUE(reader.ok()) << reader.error().message;
+  ASSERT_TRUE(reader.has_value()) << reader.error().message;
   EXPECT_EQ(reader.value().head().revision, 31);
 }
 

@@ -191,7 +191,7 @@ TEST_F(AuthTest, GrantingARoleAgainChangesNothing) {
 
 TEST_F(AuthTest, UsersAndRolesSurviveARestart) {
   const std::int64_t before = fixture_.store().auth().revision();
-  EXPECT_TRUE(fixture_.store().flush().ok());
+  EXPECT_TRUE(fixture_.store().flush().has_value());
   fixture_.crash();
   EXPECT_EQ(fixture_.store().auth().revision(), before);
   EXPECT_TRUE(fixture_.store().auth().enabled());

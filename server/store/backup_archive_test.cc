@@ -17,7 +17,7 @@ std::string archive_of(Store& store) {
   std::string all;
   for (;;) {
     const auto piece = writer.next();
-    EXPECT_TRUE(piece.ok());
+    EXPECT_TRUE(piece.has_value());
     if (piece.value().empty()) {
       break;
     }
@@ -50,7 +50,7 @@ std::string read_into(const std::string& archive, StorageEngine* engine) {
     if (!more.value()) {
       return {};
     }
-    EXPECT_TRUE(engine == nullptr || engine->write(batch).ok());
+    EXPECT_TRUE(engine == nullptr || engine->write(batch).has_value());
   }
 }
 
@@ -82,7 +82,7 @@ TEST(Archive, ContainsTheWholeStore) {
   ASSERT_EQ(read_into(archive, engine.get()), "");
   Store again{std::move(engine)};
   const auto position = again.open();
-  ASSERT_TRUE(position.ok()) << position.error().message;
+  ASSERT_TRUE(position.has_value()) << position.error().message;
   EXPECT_EQ(position.value(), "");  // a restored cluster starts a new log
   EXPECT_EQ(again.keys().revision(), fixture.store().keys().revision());
   EXPECT_EQ(again.keys().compacted(), 20);
@@ -150,9 +150,9 @@ TEST(Archive, RaisingTheRevisionCompactsAllOlderOnes) {
   ASSERT_EQ(read_into(archive, engine.get()), "");
   EngineBatch amend;
   raise_revision({3, kNeverCompacted, ""}, 1000, amend);
-  ASSERT_TRUE(engine->write(amend).ok());
+  ASSERT_TRUE(engine->write(amend).has_value());
   Store again{std::move(engine)};
-  ASSERT_TRUE(again.open().ok());
+  ASSERT_TRUE(again.open().has_value());
   EXPECT_EQ(again.keys().revision(), 1003);
   EXPECT_EQ(again.keys().check_readable(1002), StoreRefusal::kCompacted);
   RangeRequest request;

@@ -213,10 +213,10 @@ class DifferentialTest final : public ApplyListener {
   void compare_with_replay() {
     const auto other = location_->other();
     Store replay{other->engine()};
-    ASSERT_TRUE(replay.open().ok());
+    ASSERT_TRUE(replay.open().has_value());
     std::vector<std::string_view> commands{log_.begin(), log_.end()};
     std::vector<StoreOutcome> outcomes;
-    ASSERT_TRUE(replay.execute_batch(commands, std::to_string(log_.size()), outcomes).ok());
+    ASSERT_TRUE(replay.execute_batch(commands, std::to_string(log_.size()), outcomes).has_value());
     const auto ours = store_->view();
     const auto theirs = replay.view();
     EXPECT_EQ(hash_all(ours.value()).value(), hash_all(theirs.value()).value());
@@ -265,7 +265,7 @@ class DifferentialTest final : public ApplyListener {
     std::vector<std::string_view> commands{log_.begin() + static_cast<std::ptrdiff_t>(from),
                                            log_.end()};
     std::vector<StoreOutcome> outcomes;
-    ASSERT_TRUE(store_->execute_batch(commands, std::to_string(log_.size()), outcomes).ok());
+    ASSERT_TRUE(store_->execute_batch(commands, std::to_string(log_.size()), outcomes).has_value());
     ASSERT_EQ(outcomes.size(), commands.size());
     for (std::size_t i = 0; i < outcomes.size(); ++i) {
       ASSERT_TRUE(outcomes[i] == answers_[from + i])
@@ -286,7 +286,7 @@ class DifferentialTest final : public ApplyListener {
   void compare_range() {
     const RangeRequest request = requests_.range(reference_);
     const auto outcome = store_->range({}, request);
-    ASSERT_TRUE(outcome.ok());
+    ASSERT_TRUE(outcome.has_value());
     ASSERT_TRUE(outcome.value() == reference_.range(request));
   }
 
@@ -305,7 +305,7 @@ class DifferentialTest final : public ApplyListener {
     std::vector<ChangeEvent> reported;
     for (bool done = false; !done;) {
       const auto chunk = read_history(snapshot.value(), request);
-      ASSERT_TRUE(chunk.ok());
+      ASSERT_TRUE(chunk.has_value());
       ASSERT_EQ(chunk.value().compacted, request.from.main < reference_.compacted);
       if (chunk.value().compacted) {
         return;
@@ -320,14 +320,14 @@ class DifferentialTest final : public ApplyListener {
 
   void clean() {
     const auto more = store_->clean(requests_.random.below(8));
-    ASSERT_TRUE(more.ok());
+    ASSERT_TRUE(more.has_value());
   }
 
-  void flush() { ASSERT_TRUE(store_->flush().ok()); }
+  void flush() { ASSERT_TRUE(store_->flush().has_value()); }
 
   void crash() {
     const auto left = store_->persisted();
-    ASSERT_TRUE(left.ok());
+    ASSERT_TRUE(left.has_value());
     const std::string position = reopen();
     ++tally_.crashes;
     ASSERT_EQ(position, left.value());
@@ -352,16 +352,16 @@ class DifferentialTest final : public ApplyListener {
   void snapshot() {
     const std::string folder = location_->folder();
     const auto finish = store_->snapshot(folder);
-    ASSERT_TRUE(finish.ok()) << finish.error().message;
+    ASSERT_TRUE(finish.has_value()) << finish.error().message;
     const std::string position = std::to_string(log_.size());
     apply();  // the snapshot must not contain these commands
-    ASSERT_TRUE(finish.value()().ok());
+    ASSERT_TRUE(finish.value()().has_value());
     auto other = location_->other();
     store_.reset();
     location_ = std::move(other);
     store_ = std::make_unique<Store>(location_->engine(), this);
-    ASSERT_TRUE(store_->open().ok());
-    ASSERT_TRUE(store_->restore(folder, position).ok());
+    ASSERT_TRUE(store_->open().has_value());
+    ASSERT_TRUE(store_->restore(folder, position).has_value());
     ASSERT_EQ(store_->persisted().value(), position);
     ++tally_.restores;
     resume(position);
@@ -371,8 +371,8 @@ class DifferentialTest final : public ApplyListener {
     store_.reset();
     store_ = std::make_unique<Store>(location_->engine(), this);
     const auto position = store_->open();
-    EXPECT_TRUE(position.ok()) << (position.ok() ? "" : position.error().message);
-    return position.ok() ? position.value() : std::string{};
+    EXPECT_TRUE(position.has_value()) << (position.has_value() ? "" : position.error().message);
+    return position.has_value() ? position.value() : std::string{};
   }
 
   Requests requests_;

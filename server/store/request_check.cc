@@ -221,7 +221,7 @@ Result<bool> is_true(const Keyspace& keys, const Compare& compare) {
       held = compares(compare.result, number_of(compare.target, key.newest(), key.lease()),
                       compare.number);
     }
-    return held.ok() && held.value();
+    return held.has_value() && held.value();
   });
   if (!any) {
     return compare.target != CompareTarget::kValue &&

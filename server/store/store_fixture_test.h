@@ -36,8 +36,8 @@ class StoreFixture {
   StoreOutcome apply_bytes(std::string_view bytes) {
     std::vector<StoreOutcome> outcomes;
     const auto applied = store_->execute_batch({&bytes, 1}, "position", outcomes);
-    EXPECT_TRUE(applied.ok()) << (applied.ok() ? "" : applied.error().message);
-    return applied.ok() && outcomes.size() == 1 ? outcomes.front() : StoreOutcome{};
+    EXPECT_TRUE(applied.has_value()) << (applied.has_value() ? "" : applied.error().message);
+    return applied.has_value() && outcomes.size() == 1 ? outcomes.front() : StoreOutcome{};
   }
   StoreOutcome put(std::string_view key, std::string_view value, std::int64_t lease = 0) {
     PutRequest request;
@@ -54,7 +54,7 @@ class StoreFixture {
   }
   StoreOutcome range(RangeRequest request, Caller caller = {}) {
     const auto outcome = store_->range(caller, request);
-    EXPECT_TRUE(outcome.ok());
+    EXPECT_TRUE(outcome.has_value());
     return outcome.value();
   }
   static RangeRequest all() {
@@ -94,8 +94,8 @@ class StoreFixture {
     store_ = std::make_unique<Store>(std::make_unique<MemoryEngine>(std::move(files), "image"),
                                      listener_, commands_);
     const auto position = store_->open();
-    EXPECT_TRUE(position.ok()) << (position.ok() ? "" : position.error().message);
-    return position.ok() ? position.value() : std::string{};
+    EXPECT_TRUE(position.has_value()) << (position.has_value() ? "" : position.error().message);
+    return position.has_value() ? position.value() : std::string{};
   }
 
   ApplyListener* listener_;

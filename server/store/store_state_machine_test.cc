@@ -42,7 +42,7 @@ struct Machine {
       batch.push_back({Index{3 * commands.size()}, Term{1}, commands.back()});
     }
     std::vector<Result<std::string>> results;
-    EXPECT_TRUE(machine.apply(batch, position, results).ok());
+    EXPECT_TRUE(machine.apply(batch, position, results).has_value());
     EXPECT_EQ(results.size(), batch.size());
     for (const Command& command : batch) {
       revisions.push_back(machine.take_outcome(command.index).revision);
@@ -70,7 +70,7 @@ TEST(StoreStateMachine, EachCommandHasAnOutcomeAndThePositionIsStoredWithThem) {
     first.put({"a", "b"}, "at 2");
     EXPECT_EQ(first.revisions, (std::vector<std::int64_t>{2, 3}));
     EXPECT_EQ(first.machine.persisted().value(), "");
-    EXPECT_TRUE(first.machine.flush().ok());
+    EXPECT_TRUE(first.machine.flush().has_value());
     EXPECT_EQ(first.machine.persisted().value(), "at 2");
     first.put({"c"}, "at 3");
   }
@@ -88,10 +88,10 @@ TEST(StoreStateMachine, ASnapshotIsTheStateAsOfTheCall) {
   const auto finish = one.machine.snapshot("folder");
   one.put({"b"}, "at 2");
   EXPECT_NE(one.machine.hash(), hash);
-  ASSERT_TRUE(finish.value()().ok());
+  ASSERT_TRUE(finish.value()().has_value());
   others["folder/image"] = files["folder/image"];
   Machine other{others};
-  EXPECT_TRUE(other.machine.restore("folder", "at 1").ok());
+  EXPECT_TRUE(other.machine.restore("folder", "at 1").has_value());
   EXPECT_EQ(other.machine.hash(), hash);
   EXPECT_EQ(other.machine.persisted().value(), "at 1");
 }

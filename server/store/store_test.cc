@@ -241,7 +241,7 @@ TEST(Compaction, RemovesDeletedKeysFromTheIndex) {
   while (fixture.store().clean(100).value()) {
   }
   EXPECT_EQ(fixture.store().keys().index().size(), 1U);
-  EXPECT_TRUE(fixture.store().flush().ok());
+  EXPECT_TRUE(fixture.store().flush().has_value());
   fixture.crash();
   EXPECT_EQ(fixture.store().keys().index().size(), 1U);
   EXPECT_EQ(fixture.store().keys().live_keys(), 1U);
@@ -267,7 +267,7 @@ TEST(Compaction, ALargeDeletionIsCleanedInSmallSteps) {
   };
   fixture.apply(CompactRequest{52});
   EXPECT_FALSE(clean(25));
-  EXPECT_TRUE(fixture.store().flush().ok());
+  EXPECT_TRUE(fixture.store().flush().has_value());
   fixture.crash();
   EXPECT_FALSE(fixture.store().keys().is_clean()) << "it stopped within the deletion";
   EXPECT_TRUE(clean(100));
@@ -317,7 +317,7 @@ TEST(Compaction, AKeyDeletedAndPutInOneRevisionCountsTheSameOnEveryMember) {
   EXPECT_EQ(reported(), 1U);
   while (fixture.store().clean(100).value()) {
   }
-  EXPECT_TRUE(fixture.store().flush().ok());
+  EXPECT_TRUE(fixture.store().flush().has_value());
   fixture.crash();
   EXPECT_EQ(fixture.store().keys().bytes(), bytes);
   EXPECT_EQ(reported(), 1U);
@@ -330,9 +330,9 @@ TEST(Compaction, ARestartNeverLowersTheRevision) {
     fixture.erase("a");
     fixture.apply(CompactRequest{3});
     for (int i = 0; i < cleaned; ++i) {
-      EXPECT_TRUE(fixture.store().clean(1).ok());
+      EXPECT_TRUE(fixture.store().clean(1).has_value());
     }
-    EXPECT_TRUE(fixture.store().flush().ok());
+    EXPECT_TRUE(fixture.store().flush().has_value());
     fixture.crash();
     EXPECT_EQ(fixture.revision(), 3);
     EXPECT_EQ(fixture.store().keys().compacted(), 3);
@@ -372,7 +372,7 @@ TEST(Alarms, NoSpaceForbidsPutsAndCorruptForbidsAllAccessToKeys) {
   fixture.apply(AlarmRequest{true, {7, AlarmKind::kCorrupt}});
   EXPECT_EQ(fixture.erase("a").refusal, StoreRefusal::kCorrupt);
   EXPECT_EQ(fixture.range(StoreFixture::all()).refusal, StoreRefusal::kCorrupt);
-  EXPECT_TRUE(fixture.store().flush().ok());
+  EXPECT_TRUE(fixture.store().flush().has_value());
   fixture.crash();
   EXPECT_THAT(fixture.store().settings().alarms(), ElementsAre(Alarm{7, AlarmKind::kCorrupt}));
 }
@@ -385,7 +385,7 @@ TEST(ClusterSettings, TheClusterVersionNeverDecreases) {
   EXPECT_EQ(fixture.apply(ClusterVersionRequest{3, 6, 1}).refusal,
             StoreRefusal::kClusterVersionOld);
   fixture.apply(FactRequest{"member/1", "infra0"});
-  EXPECT_TRUE(fixture.store().flush().ok());
+  EXPECT_TRUE(fixture.store().flush().has_value());
   fixture.crash();
   EXPECT_EQ(fixture.store().settings().cluster_version().minor, 5U);
   EXPECT_EQ(fixture.store().settings().fact("member/1"), "infra0");
@@ -419,7 +419,7 @@ TEST(Codec, OldAndNewMembersBehaveTheSameDuringARollingUpgrade) {
   std::vector<StoreOutcome> outcomes;
   const std::string_view bytes{newer};
   const auto applied = old_member.store().execute_batch({&bytes, 1}, "p", outcomes);
-  ASSERT_FALSE(applied.ok());
+  ASSERT_FALSE(applied.has_value());
   EXPECT_THAT(applied.error().message, HasSubstr("version 2"));
 }
 
@@ -429,11 +429,11 @@ TEST(Codec, ATruncatedCommandCausesAnErrorThatNamesTheField) {
   TxnRequest nested{{compare}, {put_of("key", "value")}, {erase_of("a", "b")}};
   const std::string whole =
       encode(StoreCommand{{false, "user", 7}, txn_of({{nested}, range_of("r")})});
-  EXPECT_TRUE(decode_command(whole).ok());
+  EXPECT_TRUE(decode_command(whole).has_value());
   EXPECT_EQ(encode(decode_command(whole).value()), whole);
   for (std::size_t size = 0; size < whole.size(); ++size) {
     const auto decoded = decode_command(std::string_view{whole}.substr(0, size));
-    ASSERT_FALSE(decoded.ok()) << size;
+    ASSERT_FALSE(decoded.has_value()) << size;
     EXPECT_EQ(decoded.error().code, ErrorCode::kInvalid);
   }
   EXPECT_THAT(decode_command(whole.substr(0, 20)).error().message,
@@ -462,7 +462,7 @@ TEST(Leases, TheRemainingTtlAndTheKeysSurviveARestart) {
   fixture.apply(LeaseGrantRequest{7, 60});
   fixture.put("a", "1", 7);
   fixture.apply(LeaseCheckpointRequest{{{7, 33}, {99, 1}}});
-  EXPECT_TRUE(fixture.store().flush().ok());
+  EXPECT_TRUE(fixture.store().flush().has_value());
   EXPECT_EQ(fixture.crash(), "position");
   EXPECT_EQ(fixture.store().leases().find(7)->remaining_ttl, 33);
   EXPECT_THAT(fixture.store().leases().keys(7), ElementsAre("a"));

@@ -81,7 +81,7 @@ void WatchHub::applied(kv::AppliedBatch& applied) {
   for (kv::ChangeEvent& event : applied.events) {
     if (batch.with_previous && event.previous_revision.main != 0) {
       const auto read = kv::read_previous(store_->engine(), applied.compacted, event);
-      batch.with_previous = read.ok();
+      batch.with_previous = read.has_value();
     }
     batch.bytes += size_of(event);
   }

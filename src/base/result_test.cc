@@ -17,7 +17,7 @@ Result<int> half_of(int number) {
 
 TEST(Result, HoldsAValue) {
   const Result<int> result = half_of(8);
-  ASSERT_TRUE(result.ok());
+  ASSERT_TRUE(result.has_value());
   EXPECT_TRUE(result);
   EXPECT_EQ(result.value(), 4);
   EXPECT_THROW((void)result.error(), AssertionFailed);
@@ -25,7 +25,7 @@ TEST(Result, HoldsAValue) {
 
 TEST(Result, HoldsAnError) {
   Result<int> result = half_of(7);
-  ASSERT_FALSE(result.ok());
+  ASSERT_FALSE(result.has_value());
   EXPECT_FALSE(result);
   EXPECT_EQ(result.error().code, ErrorCode::kInvalid);
   EXPECT_EQ(result.error().message, "number: odd; give an even one");

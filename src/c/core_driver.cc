@@ -268,7 +268,7 @@ void CoreDriver::run_until_idle() {
       if (has_failed()) {
         return;
       }
-      QUORATE_ASSERT(taken.ok(), taken.error().message);
+      QUORATE_ASSERT(taken.has_value(), taken.error().message);
       collect();
     }
   } while (!completions_.empty());

@@ -37,7 +37,7 @@ TEST(CorePacket, MatchTheDocumentedExample) {
 TEST(CorePacket, ContainTheMessageAndTheSnapshot) {
   const Bytes content = Bytes::copy_of("the state machine's state");
   const auto packet = decode_packet(Bytes::copy_of(packet_of(install_snapshot(), content)));
-  ASSERT_TRUE(packet.ok()) << packet.error().message;
+  ASSERT_TRUE(packet.has_value()) << packet.error().message;
   EXPECT_EQ(packet.value().message, install_snapshot());
   EXPECT_EQ(packet.value().content, content);
 }
@@ -48,17 +48,17 @@ TEST(CorePacket, AreRefusedIfABitOrTheEndIsWrong) {
     std::string damaged = whole;
     damaged[bit / 8] = static_cast<char>(damaged[bit / 8] ^ (1U << (bit % 8)));
     const auto packet = decode_packet(Bytes::copy_of(damaged));
-    ASSERT_FALSE(packet.ok()) << bit;
+    ASSERT_FALSE(packet.has_value()) << bit;
     EXPECT_EQ(packet.error().code, ErrorCode::kCorrupt);
   }
   for (std::size_t size = 0; size < whole.size(); ++size) {
-    EXPECT_FALSE(decode_packet(Bytes::copy_of(whole.substr(0, size))).ok()) << size;
+    EXPECT_FALSE(decode_packet(Bytes::copy_of(whole.substr(0, size))).has_value()) << size;
   }
 }
 
 TEST(CorePacket, AreRefusedIfAHeartbeatHasASnapshot) {
   const auto packet = decode_packet(Bytes::copy_of(packet_of(heartbeat(), Bytes::copy_of("x"))));
-  ASSERT_FALSE(packet.ok());
+  ASSERT_FALSE(packet.has_value());
   EXPECT_THAT(packet.error().message,
               HasSubstr("1 bytes follow, but the message transfers no snapshot"));
 }
@@ -70,7 +70,7 @@ TEST(CorePacket, AreRefusedIfTheMessageIsIncomplete) {
     packet.push_back(static_cast<char>(checksum >> shift & 0xffU));
   }
   const auto decoded = decode_packet(Bytes::copy_of(packet));
-  ASSERT_FALSE(decoded.ok());
+  ASSERT_FALSE(decoded.has_value());
   EXPECT_THAT(decoded.error().message, HasSubstr("127 bytes expected"));
 }
 

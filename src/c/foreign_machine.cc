@@ -141,7 +141,7 @@ Result<std::string> ForeignMachine::open() {
   auto position = call_for_result("open()", [&](quorate_sink sink) {
     return functions.open(functions.context, group_.value(), &instance_->machine, sink);
   });
-  instance_->open = position.ok();
+  instance_->open = position.has_value();
   return position;
 }
 

@@ -60,7 +60,7 @@ TEST(MemoryStorage, IsEqualAfterEncodingAndDecoding) {
   persist.compact = Index{2};
   storage.write(persist);
   auto back = again(storage);
-  ASSERT_TRUE(back.ok()) << back.error().message;
+  ASSERT_TRUE(back.has_value()) << back.error().message;
   EXPECT_EQ(back.value().state(), storage.state());
   EXPECT_EQ(back.value().snapshot().text(), "ab");
   EXPECT_FALSE(back.value().take_changes().state);
@@ -103,7 +103,7 @@ TEST(MemoryStorage, TheStateOfAnotherMemberIsRefused) {
   const MemoryStorage storage = with_three_entries();
   const auto other =
       MemoryStorage::from(NodeId{1}, Bytes::copy_of(storage.encode_state()), storage.snapshot());
-  ASSERT_FALSE(other.ok());
+  ASSERT_FALSE(other.has_value());
   EXPECT_THAT(other.error().message, HasSubstr("it is that of member 2, not of 1"));
 }
 
@@ -111,7 +111,7 @@ TEST(MemoryStorage, AStateWithAnotherSnapshotIsRefused) {
   const MemoryStorage storage = with_three_entries();
   const auto other =
       MemoryStorage::from(NodeId{2}, Bytes::copy_of(storage.encode_state()), Bytes::copy_of("x"));
-  ASSERT_FALSE(other.ok());
+  ASSERT_FALSE(other.has_value());
   EXPECT_EQ(other.error().code, ErrorCode::kCorrupt);
   EXPECT_THAT(other.error().message, HasSubstr("the state has none"));
 }

@@ -70,8 +70,8 @@ quorate_machine rude_machine(std::vector<quorate_sink>& sinks) {
 TEST(ForeignMachine, MayThrowWhenItIsClosedOrASnapshotIsDropped) {
   std::vector<quorate_sink> sinks;
   ForeignMachine machine{rude_machine(sinks), GroupId{1}};
-  ASSERT_TRUE(machine.open().ok());
-  EXPECT_TRUE(machine.snapshot("nowhere").ok());
+  ASSERT_TRUE(machine.open().has_value());
+  EXPECT_TRUE(machine.snapshot("nowhere").has_value());
 }
 
 TEST(ForeignMachine, RefusesTheSinkOfAnEarlierCall) {
@@ -79,11 +79,11 @@ TEST(ForeignMachine, RefusesTheSinkOfAnEarlierCall) {
   quorate_machine functions = rude_machine(sinks);
   functions.close = nullptr;
   ForeignMachine machine{functions, GroupId{1}};
-  ASSERT_TRUE(machine.open().ok());
+  ASSERT_TRUE(machine.open().has_value());
   const std::vector<Command> batch(1);
   for (int i = 0; i < 3; ++i) {
     std::vector<Result<std::string>> results;
-    ASSERT_TRUE(machine.apply(batch, "", results).ok());
+    ASSERT_TRUE(machine.apply(batch, "", results).has_value());
     ASSERT_EQ(results.size(), 1U);
     EXPECT_EQ(results[0].value(), "done");
   }
@@ -100,9 +100,9 @@ TEST(ForeignMachine, CanRejectACommand) {
   };
   functions.close = nullptr;
   ForeignMachine machine{functions, GroupId{1}};
-  ASSERT_TRUE(machine.open().ok());
+  ASSERT_TRUE(machine.open().has_value());
   std::vector<Result<std::string>> results;
-  ASSERT_TRUE(machine.apply(std::vector<Command>(1), "", results).ok());
+  ASSERT_TRUE(machine.apply(std::vector<Command>(1), "", results).has_value());
   ASSERT_EQ(results.size(), 1U);
   EXPECT_EQ(results[0].error().message, "not today");
 }

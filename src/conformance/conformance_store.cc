@@ -251,7 +251,7 @@ std::string snapshot_of(std::uint64_t n) { return state_of(n - n % 2); }
     for (bool done = true; done && next <= last; ++next) {
       const std::string state = state_of(next);
       const auto snapshot = next % 2 == 0 ? std::optional<std::string_view>{state} : std::nullopt;
-      done = store->store(state, snapshot).ok() && ::write(pipe, "", 1) == 1;
+      done = store->store(state, snapshot).has_value() && ::write(pipe, "", 1) == 1;
     }
     ::raise(SIGKILL);  // before the store's destructor, which could complete its writes
   });

@@ -71,7 +71,7 @@ class MemoryMachineTest : public testing::ApiTest {
     options.compare_every = compare_every;
     options.snapshot_after_bytes = snapshot_after_bytes_;
     auto opened = Node::open(options, [this](GroupId) { return std::make_unique<Machine>(gate_); });
-    ASSERT_TRUE(opened.ok()) << opened.error().message;
+    ASSERT_TRUE(opened.has_value()) << opened.error().message;
     nodes_.insert_or_assign(NodeId{1}, std::move(opened.value()));
   }
   // Waits until save() runs. It continues when the caller closes the returned descriptor.
@@ -216,14 +216,14 @@ TEST_F(MemoryMachineTest, AChildProcessDoesNotKeepTheLockOfAKilledNode) {
   ::kill(node, SIGKILL);
   ::waitpid(node, nullptr, 0);
   env::PosixFiles files;
-  EXPECT_TRUE(files.lock(lock).ok());
+  EXPECT_TRUE(files.lock(lock).has_value());
 }
 
 void make_large(MemoryMachine& machine) {
   std::vector<Result<std::string>> results;
   const std::string payload = large_command();
   const Command command{Index{1}, Term{1}, payload};
-  ASSERT_TRUE(machine.apply({&command, 1}, {}, results).ok());
+  ASSERT_TRUE(machine.apply({&command, 1}, {}, results).has_value());
 }
 
 // Its save() fails in a child process.
@@ -242,14 +242,14 @@ TEST_F(MemoryMachineTest, AMachineThatForbidsForksIsSavedAndHashedInItsOwnProces
   machine.allows_forks = false;
   make_large(machine);
   EXPECT_FALSE(machine.begin_hash());
-  EXPECT_TRUE(machine.snapshot(directory_).value()().ok());
+  EXPECT_TRUE(machine.snapshot(directory_).value()().has_value());
 }
 
 TEST_F(MemoryMachineTest, AfterThreeFailedChildrenTheStateIsSavedInItsOwnProcess) {
   SavesOnlyInItsOwnProcess machine;
   make_large(machine);
   for (const bool succeeds : {false, false, false, true}) {
-    EXPECT_EQ(machine.snapshot(directory_).value()().ok(), succeeds);
+    EXPECT_EQ(machine.snapshot(directory_).value()().has_value(), succeeds);
   }
 }
 
@@ -270,12 +270,12 @@ TEST_F(MemoryMachineTest, ADamagedStateIsNotRestored) {
     testing::Tally machine;
     std::vector<Result<std::string>> results;
     const Command command{Index{1}, Term{1}, payload};
-    ASSERT_TRUE(machine.apply({&command, 1}, {}, results).ok());
-    ASSERT_TRUE(machine.snapshot(directory_).value()().ok());
-    EXPECT_TRUE(machine.restore(directory_, {}).ok());
+    ASSERT_TRUE(machine.apply({&command, 1}, {}, results).has_value());
+    ASSERT_TRUE(machine.snapshot(directory_).value()().has_value());
+    EXPECT_TRUE(machine.restore(directory_, {}).has_value());
     std::ofstream{directory_ / "state"} << kWaits + 1;
     const Result<void> restored = machine.restore(directory_, {});
-    ASSERT_FALSE(restored.ok());
+    ASSERT_FALSE(restored.has_value());
     EXPECT_EQ(restored.error().code, ErrorCode::kCorrupt);
   }
 }
@@ -301,7 +301,7 @@ void add_lines(MemoryMachine& machine, std::size_t count, const std::string& tex
   std::vector<Result<std::string>> results;
   const std::string payload = encode_command<Lines>(AddLines{count, text});
   const Command command{Index{1}, Term{1}, payload};
-  ASSERT_TRUE(machine.apply({&command, 1}, {}, results).ok());
+  ASSERT_TRUE(machine.apply({&command, 1}, {}, results).has_value());
 }
 
 // Returns a typed state machine with 3.5 MB, which forks for its snapshots and hashes.
@@ -318,9 +318,9 @@ TEST_F(MemoryMachineTest, ATypedStateOfManyPiecesIsSavedAndHashedCompletely) {
   EXPECT_GT(saved.size(), 3'500'000U);
   EXPECT_EQ(machine->hash(), wire::checksum_of(saved));
   EXPECT_EQ(machine->begin_hash()(), wire::checksum_of(saved));
-  ASSERT_TRUE(machine->snapshot(directory_).value()().ok());
+  ASSERT_TRUE(machine->snapshot(directory_).value()().has_value());
   const auto restored = typed_machine<Lines>();
-  ASSERT_TRUE(restored->restore(directory_, {}).ok());
+  ASSERT_TRUE(restored->restore(directory_, {}).has_value());
   EXPECT_TRUE(restored->save() == saved);
 }
 
@@ -328,7 +328,7 @@ TEST_F(MemoryMachineTest, ATypedStateOfManyPiecesIsSavedAndHashedCompletely) {
 TEST_F(MemoryMachineTest, ATypedStateIsWrittenWhileItIsEncoded) {
   const auto machine = large_typed_machine();
   add_lines(*machine, 1, "unsavable");
-  EXPECT_FALSE(machine->snapshot(directory_).value()().ok());
+  EXPECT_FALSE(machine->snapshot(directory_).value()().has_value());
   EXPECT_GT(std::filesystem::file_size(std::string{directory_ / "state"}), 3'000'000U);
 }
 
@@ -342,14 +342,14 @@ TEST(ForkedCallTest, ACallThatThrowsAfterItsFirstPiecesFails) {
         throw std::runtime_error{"no paper"};
       },
       60s);
-  ASSERT_TRUE(call.ok()) << call.error().message;
+  ASSERT_TRUE(call.has_value()) << call.error().message;
   std::string received;
   const auto done = call.value()->finish([&received](std::string_view piece) {
     received += piece;
     return Result<void>{};
   });
   EXPECT_TRUE(received == large + "end");
-  ASSERT_FALSE(done.ok());
+  ASSERT_FALSE(done.has_value());
   EXPECT_THAT(done.error().message, HasSubstr("no paper"));
 }
 
@@ -365,9 +365,9 @@ TEST(ForkedCallTest, ACallThatDoesNotReturnFails) {
           }
         },
         1s);
-    ASSERT_TRUE(call.ok()) << call.error().message;
+    ASSERT_TRUE(call.has_value()) << call.error().message;
     const auto done = call.value()->finish([](std::string_view) { return Result<void>{}; });
-    ASSERT_FALSE(done.ok());
+    ASSERT_FALSE(done.has_value());
     EXPECT_THAT(done.error().message, HasSubstr("sent nothing for 1 s"));
   }
 }

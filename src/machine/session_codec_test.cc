@@ -23,7 +23,7 @@ TEST(SessionEnvelope, CommandsAreEqualAfterEncodingAndDecoding) {
   for (const SessionCommand& command : commands) {
     const std::string bytes = encode(command);
     const auto back = decode_command(bytes);
-    ASSERT_TRUE(back.ok()) << back.error().message;
+    ASSERT_TRUE(back.has_value()) << back.error().message;
     EXPECT_EQ(back.value(), command);
   }
 }
@@ -39,7 +39,7 @@ TEST(SessionEnvelope, ResultsAreEqualAfterEncodingAndDecoding) {
   for (const SessionResult& result : results) {
     const std::string bytes = encode(result);
     const auto back = decode_result(bytes);
-    ASSERT_TRUE(back.ok()) << back.error().message;
+    ASSERT_TRUE(back.has_value()) << back.error().message;
     EXPECT_EQ(back.value(), result);
   }
 }
@@ -60,10 +60,10 @@ TEST(SessionEnvelope, TheErrorForInvalidBytesNamesTheField) {
               HasSubstr("run.sequence: 0"));
   EXPECT_THAT(decode_command("\x02\x05").error().message, HasSubstr("truncated"));
   EXPECT_THAT(decode_command("\x03\x80").error().message, HasSubstr("truncated"));
-  EXPECT_FALSE(decode_result("").ok());
-  EXPECT_FALSE(decode_result("\x02\x05\x05").ok());
-  EXPECT_FALSE(decode_result("\x03\x05").ok());
-  EXPECT_FALSE(decode_result("\x04\x09").ok());
+  EXPECT_FALSE(decode_result("").has_value());
+  EXPECT_FALSE(decode_result("\x02\x05\x05").has_value());
+  EXPECT_FALSE(decode_result("\x03\x05").has_value());
+  EXPECT_FALSE(decode_result("\x04\x09").has_value());
 }
 
 TEST(SessionEnvelope, AnyBytesAreDecodedOrRefused) {
@@ -98,9 +98,9 @@ TEST(SessionClient, NumbersItsCommandsAndConfirmsResults) {
 TEST(SessionClient, RefusesAResultOfAnotherType) {
   Session client =
       std::move(Session::from_result(encode(SessionResult{Opened{SessionId{5}}})).value());
-  EXPECT_FALSE(client.result(1, encode(SessionResult{Closed{}})).ok());
-  EXPECT_FALSE(client.result(1, "nonsense").ok());
-  EXPECT_FALSE(Session::from_result(encode(SessionResult{Ran{""}})).ok());
+  EXPECT_FALSE(client.result(1, encode(SessionResult{Closed{}})).has_value());
+  EXPECT_FALSE(client.result(1, "nonsense").has_value());
+  EXPECT_FALSE(Session::from_result(encode(SessionResult{Ran{""}})).has_value());
   EXPECT_EQ(Session::from_result(encode(SessionResult{SessionRefused{SessionRefusal::kTooMany}}))
                 .error()
                 .code,

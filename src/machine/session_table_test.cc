@@ -162,10 +162,10 @@ TEST(SessionTable, DamagedBytesAreRefused) {
   log.run(session, 1);
   const std::string bytes = log.table.encode();
   for (std::size_t size = 0; size < bytes.size(); ++size) {
-    EXPECT_FALSE(SessionTable::decode(std::string_view{bytes}.substr(0, size)).ok()) << size;
+    EXPECT_FALSE(SessionTable::decode(std::string_view{bytes}.substr(0, size)).has_value()) << size;
   }
-  EXPECT_FALSE(SessionTable::decode(bytes + "x").ok());
-  EXPECT_FALSE(SessionTable::decode("\x01").ok());
+  EXPECT_FALSE(SessionTable::decode(bytes + "x").has_value());
+  EXPECT_FALSE(SessionTable::decode("\x01").has_value());
 }
 
 // ---- A reference model, which keeps the whole history and searches it for each decision
@@ -266,7 +266,7 @@ TEST(SessionTableModel, DecidesLikeAModelThatForgetsNothing) {
       repeated += verdict == Verdict::kRepeated ? 1 : 0;
       if (random.one_in(5)) {
         auto back = SessionTable::decode(table.encode());
-        ASSERT_TRUE(back.ok()) << back.error().message;
+        ASSERT_TRUE(back.has_value()) << back.error().message;
         ASSERT_EQ(back.value(), table);
         table = std::move(back.value());
       }

@@ -66,7 +66,7 @@ TEST(Sessions, ARepeatedCommandIsRejectedForTheSameReason) {
   const std::string first = machine->execute(command.bytes);
   EXPECT_EQ(machine->execute(command.bytes), first);
   const auto result = session.result(command.sequence, first);
-  ASSERT_FALSE(result.ok());
+  ASSERT_FALSE(result.has_value());
   EXPECT_EQ(result.error().message, "page 1 is full");
 }
 
@@ -92,7 +92,7 @@ TEST(Sessions, SnapshotsContainTheSessions) {
   const auto command = session.command("once");
   const std::string first = machine->execute(command.bytes);
   const auto other = recording_machine();
-  ASSERT_TRUE(other->load(machine->save()).ok());
+  ASSERT_TRUE(other->load(machine->save()).has_value());
   EXPECT_EQ(other->save(), machine->save());
   EXPECT_EQ(other->execute(command.bytes), first);
   EXPECT_EQ(machine->execute(command.bytes), first);
@@ -108,7 +108,7 @@ TEST(Sessions, ACommandOfAnEndedSessionIsRefused) {
     machine->execute(busy.command("x").bytes);
   }
   const auto result = session.result(command.sequence, machine->execute(command.bytes));
-  ASSERT_FALSE(result.ok());
+  ASSERT_FALSE(result.has_value());
   EXPECT_EQ(result.error().code, ErrorCode::kNotFound);
   EXPECT_THAT(result.error().message, HasSubstr("open another"));
   EXPECT_THAT(machine->save(), ::testing::Not(HasSubstr("late")));
@@ -117,7 +117,7 @@ TEST(Sessions, ACommandOfAnEndedSessionIsRefused) {
 TEST(Sessions, ACommandWithoutASessionIsRefused) {
   const auto machine = recording_machine();
   Session session = open_in(*machine, 3);
-  EXPECT_FALSE(session.result(1, machine->execute("by itself")).ok());
+  EXPECT_FALSE(session.result(1, machine->execute("by itself")).has_value());
   EXPECT_THAT(machine->save(), ::testing::Not(HasSubstr("by itself")));
 }
 
@@ -126,8 +126,8 @@ TEST(Sessions, AClosedSessionRefusesCommands) {
   Session session = open_in(*machine, 3);
   const auto command = session.command("x");
   machine->execute(session.close_command());
-  EXPECT_FALSE(session.result(command.sequence, machine->execute(command.bytes)).ok());
-  EXPECT_FALSE(Session::from_result(machine->execute(session.close_command())).ok());
+  EXPECT_FALSE(session.result(command.sequence, machine->execute(command.bytes)).has_value());
+  EXPECT_FALSE(Session::from_result(machine->execute(session.close_command())).has_value());
 }
 
 TEST(Sessions, ACommandThatWasGivenUpDoesNotBlockLaterOnes) {
@@ -136,7 +136,7 @@ TEST(Sessions, ACommandThatWasGivenUpDoesNotBlockLaterOnes) {
   session.give_up(session.command("nobody knows").sequence);
   for (int i = 0; i < 3000; ++i) {
     const auto command = session.command("x");
-    ASSERT_TRUE(session.result(command.sequence, machine->execute(command.bytes)).ok()) << i;
+    ASSERT_TRUE(session.result(command.sequence, machine->execute(command.bytes)).has_value()) << i;
   }
 }
 
@@ -150,13 +150,13 @@ TEST(Sessions, ALateCopyOfARefusedCommandHasNoEffect) {
   }
   const auto refused = session.command("late");
   const auto why = session.result(refused.sequence, machine->execute(refused.bytes));
-  ASSERT_FALSE(why.ok());
+  ASSERT_FALSE(why.has_value());
   EXPECT_EQ(why.error().code, ErrorCode::kExhausted);
   for (const auto& [sequence, result] : results) {
-    EXPECT_TRUE(session.result(sequence, result).ok());
+    EXPECT_TRUE(session.result(sequence, result).has_value());
   }
   const auto next = session.command("next");
-  EXPECT_TRUE(session.result(next.sequence, machine->execute(next.bytes)).ok());
+  EXPECT_TRUE(session.result(next.sequence, machine->execute(next.bytes)).has_value());
   machine->execute(refused.bytes);
   EXPECT_THAT(machine->save(), ::testing::Not(HasSubstr("late")));
 }
@@ -169,10 +169,10 @@ TEST(Sessions, ASessionThatWasMovedFromIsRefused) {
   Session session = open_in(*machine, 100);
   Session moved = std::move(session);
   const auto command = moved.command("x");
-  EXPECT_TRUE(moved.result(command.sequence, machine->execute(command.bytes)).ok());
+  EXPECT_TRUE(moved.result(command.sequence, machine->execute(command.bytes)).has_value());
   const auto late = session.command("x");  // NOLINT(bugprone-use-after-move): this is the test
   const auto result = session.result(late.sequence, machine->execute(late.bytes));
-  ASSERT_FALSE(result.ok());
+  ASSERT_FALSE(result.has_value());
   EXPECT_EQ(result.error().code, ErrorCode::kNotFound);
 }
 
@@ -183,7 +183,7 @@ TEST(Sessions, AClientThatReusesANumberIsRefused) {
   Session again = std::move(Session::from_result(opened).value());
   const auto command = again.command("second life");
   const auto result = again.result(command.sequence, machine->execute(command.bytes));
-  ASSERT_FALSE(result.ok());
+  ASSERT_FALSE(result.has_value());
   EXPECT_EQ(result.error().code, ErrorCode::kInvalid);
   EXPECT_THAT(result.error().message, HasSubstr("another command has already used this number"));
   EXPECT_THAT(machine->save(), ::testing::Not(HasSubstr("second life")));
@@ -196,7 +196,7 @@ TEST(Sessions, ARestartedClientContinuesItsSavedSession) {
   {
     Session session = open_in(*machine, 100);
     const auto done = session.command("done");
-    EXPECT_TRUE(session.result(done.sequence, machine->execute(done.bytes)).ok());
+    EXPECT_TRUE(session.result(done.sequence, machine->execute(done.bytes)).has_value());
     under_way = session.command("under way");
     saved = session.save();
     machine->execute(under_way.bytes);
@@ -216,9 +216,9 @@ TEST(Sessions, AnIncompleteSavedSessionIsRefused) {
   }
   const std::string saved = session.save();
   for (std::size_t size = 0; size < saved.size(); ++size) {
-    EXPECT_FALSE(Session::load(saved.substr(0, size)).ok()) << size;
+    EXPECT_FALSE(Session::load(saved.substr(0, size)).has_value()) << size;
   }
-  EXPECT_FALSE(Session::load(saved + "x").ok());
+  EXPECT_FALSE(Session::load(saved + "x").has_value());
 }
 
 // State machines that keep their state on disk use the class Sessions, and not with_sessions().
@@ -234,14 +234,14 @@ TEST(Sessions, ALoadedTableRecognizesExecutedCommands) {
   const auto command = session.command("once");
   const std::string first = sessions.execute(command.bytes, run);
   Sessions later;
-  ASSERT_TRUE(later.load(sessions.save()).ok());
+  ASSERT_TRUE(later.load(sessions.save()).has_value());
   EXPECT_EQ(later.execute(command.bytes, run), first);
   EXPECT_EQ(session.result(command.sequence, first).value(), "ran once");
   EXPECT_EQ(runs, 1);
 
   const std::string before = later.save();
-  EXPECT_FALSE(later.load("").ok());
-  EXPECT_FALSE(later.load(before.substr(1)).ok());
+  EXPECT_FALSE(later.load("").has_value());
+  EXPECT_FALSE(later.load(before.substr(1)).has_value());
   EXPECT_EQ(later.save(), before);
 }
 
@@ -252,7 +252,7 @@ TEST(Sessions, AnIncompleteSnapshotIsRefused) {
   open_in(*machine, 3);
   const std::string saved = machine->save();
   for (std::size_t size = 0; size < saved.size(); ++size) {
-    EXPECT_FALSE(recording_machine()->load(saved.substr(0, size)).ok()) << size;
+    EXPECT_FALSE(recording_machine()->load(saved.substr(0, size)).has_value()) << size;
   }
 }
 
@@ -283,7 +283,7 @@ TEST(Sessions, EachCommandTakesEffectOnceHoweverOftenItIsSent) {
       ASSERT_EQ(result, first->second);
       if (random.one_in(10)) {
         auto other = recording_machine();
-        ASSERT_TRUE(other->load(machine->save()).ok());
+        ASSERT_TRUE(other->load(machine->save()).has_value());
         machine = std::move(other);
       }
     }

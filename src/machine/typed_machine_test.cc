@@ -16,7 +16,7 @@ class TypedMachineTest : public ::testing::Test {
   Result<std::string> apply_bytes(const std::string& bytes) {
     const Command command{index_ = index_.next(), term_, bytes};
     std::vector<Result<std::string>> results;
-    EXPECT_TRUE(machine_->apply({&command, 1}, {}, results).ok());
+    EXPECT_TRUE(machine_->apply({&command, 1}, {}, results).has_value());
     return results.at(0);
   }
   // Applies a command with this time on the leader's clock.
@@ -31,7 +31,7 @@ class TypedMachineTest : public ::testing::Test {
   void restart() {
     const std::string saved = machine_->save();
     machine_ = typed_machine<Account>();
-    ASSERT_TRUE(machine_->load(saved).ok());
+    ASSERT_TRUE(machine_->load(saved).has_value());
   }
 
   std::unique_ptr<MemoryMachine> machine_ = typed_machine<Account>();
@@ -80,7 +80,7 @@ TEST_F(TypedMachineTest, ASessionExpiresAfterItsTime) {
   const std::string deposit = encode_command<Account>(Deposit{1}).substr(detail::kTimedHeadBytes);
   const auto first = session->command(deposit);
   in_session(first.bytes, 109s);
-  EXPECT_TRUE(session->result(first.sequence, in_session(first.bytes, 118s)).ok());
+  EXPECT_TRUE(session->result(first.sequence, in_session(first.bytes, 118s)).has_value());
   const auto second = session->command(deposit);
   EXPECT_EQ(session->result(second.sequence, in_session(second.bytes, 129s)).error().code,
             ErrorCode::kNotFound);
@@ -96,7 +96,7 @@ TEST_F(TypedMachineTest, InvalidBytesAreRejected) {
 TEST_F(TypedMachineTest, AnOlderProgramNamesTheVersionThatItNeeds) {
   using ::testing::ThrowsMessage;
   const auto needs_version = HasSubstr("has version 1, and this data needs version 2");
-  EXPECT_TRUE(apply_bytes(encode_command<NewerAccount>(DepositWithNote{1})).ok());
+  EXPECT_TRUE(apply_bytes(encode_command<NewerAccount>(DepositWithNote{1})).has_value());
   EXPECT_THAT([&] { machine_->execute(encode_command<NewerAccount>(DepositWithNote{1, "x"})); },
               ThrowsMessage<std::runtime_error>(needs_version));
   const auto newer = typed_machine<NewerAccount>();
@@ -118,7 +118,7 @@ TEST_F(TypedMachineTest, CommandsAndSnapshotsOfFormatOneAreReadable) {
   using namespace std::string_literals;
   ASSERT_TRUE(
       machine_->load("\x01\x01\0\x01\0\x01\x01\xd0\x0f\x01\x04\0\0\x31\x04\x03\0\x04\0\x31\x0a"s)
-          .ok());
+          .has_value());
   EXPECT_EQ(apply_bytes("\xa1\x40\x42\x0f\0\0\0\0\0\x01\x00\x31\x0a"s).value(), "\x18");
 }
 

@@ -147,7 +147,7 @@ TEST_F(ControlTest, ACallbackNeedNotBeCopyable) {
   std::promise<bool> promise;
   auto done = promise.get_future();
   account(0).group().status([promise = std::move(promise)](const auto& status) mutable {
-    promise.set_value(status.ok());
+    promise.set_value(status.has_value());
   });
   EXPECT_TRUE(done.get());
 }

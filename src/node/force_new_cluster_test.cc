@@ -29,7 +29,7 @@ TEST_F(ForceTest, OneOfThreeContinuesAloneAndAcceptsNewMembers) {
   lose(2);
   stop(3);
   const auto forced = Node::force_new_cluster(directory_of(3));
-  ASSERT_TRUE(forced.ok()) << forced.error().message;
+  ASSERT_TRUE(forced.has_value()) << forced.error().message;
   EXPECT_THAT(forced.value(), ElementsAre(kFirstGroup));
 
   start(members_[2], Start::kAgain);
@@ -41,7 +41,7 @@ TEST_F(ForceTest, OneOfThreeContinuesAloneAndAcceptsNewMembers) {
   options.id = fresh.id;
   options.members = {members_[2]};
   auto joined = open(options);
-  ASSERT_TRUE(joined.ok()) << joined.error().message;
+  ASSERT_TRUE(joined.has_value()) << joined.error().message;
   nodes_.insert_or_assign(fresh.id, std::move(joined.value()));
   const Outcome added = at_the_leader([&](Group group) { return group.add(fresh); });
   ASSERT_TRUE(added.done()) << describe(added);
@@ -56,8 +56,9 @@ TEST_F(ForceTest, WorksAfterASnapshot) {
   lose(1);
   lose(3);
   stop(2);
-  ASSERT_TRUE(Node::force_new_cluster(directory_of(2)).ok());
-  ASSERT_TRUE(Node::force_new_cluster(directory_of(2)).ok());  // the second call changes nothing
+  ASSERT_TRUE(Node::force_new_cluster(directory_of(2)).has_value());
+  ASSERT_TRUE(
+      Node::force_new_cluster(directory_of(2)).has_value());  // the second call changes nothing
   start(members_[1], Start::kAgain);
   EXPECT_EQ(add(1).result, "6");
 }
@@ -66,11 +67,11 @@ TEST_F(ForceTest, RefusesARunningOrMissingNode) {
   begin_cluster(1);
   add(5);
   const auto running = Node::force_new_cluster(directory_of(1));
-  ASSERT_FALSE(running.ok());
+  ASSERT_FALSE(running.has_value());
   EXPECT_THAT(running.error().message, HasSubstr(directory_of(1)));
   EXPECT_EQ(add(1).result, "6");
   const auto missing = Node::force_new_cluster(directory_of(9));
-  ASSERT_FALSE(missing.ok());
+  ASSERT_FALSE(missing.has_value());
   EXPECT_EQ(missing.error().code, ErrorCode::kNotFound);
 }
 

@@ -50,7 +50,7 @@ class TogetherTest : public ApiTest {
     options.on_event = [this, id = member.id](const NodeEvent& event) { hear(id, event); };
     wish(options);
     auto opened = Node::open(options, [errs](GroupId) { return std::make_unique<Erring>(errs); });
-    ASSERT_TRUE(opened.ok()) << opened.error().message;
+    ASSERT_TRUE(opened.has_value()) << opened.error().message;
     nodes_.insert_or_assign(member.id, std::move(opened.value()));
   }
 
@@ -252,7 +252,7 @@ TEST_F(TogetherTest, AnExceptionInHashDoesNotStopTheStateMachine) {
     told += event.text.find("no longer compared") != std::string::npos ? 1 : 0;
   };
   auto opened = Node::open(options, [](GroupId) { return std::make_unique<Unhashed>(); });
-  ASSERT_TRUE(opened.ok()) << opened.error().message;
+  ASSERT_TRUE(opened.has_value()) << opened.error().message;
   nodes_.insert_or_assign(NodeId{1}, std::move(opened.value()));
   add(1);
   EXPECT_EQ(add(1).result, "2");
@@ -274,7 +274,7 @@ TEST_F(TogetherTest, AStateMachineWithoutAHashCausesAnEvent) {
                 : 0;
   };
   auto opened = Node::open(options, [](GroupId) { return std::make_unique<Hashless>(); });
-  ASSERT_TRUE(opened.ok()) << opened.error().message;
+  ASSERT_TRUE(opened.has_value()) << opened.error().message;
   nodes_.insert_or_assign(NodeId{1}, std::move(opened.value()));
   for (int i = 0; i < 5; ++i) {
     add(1);

@@ -27,7 +27,7 @@ TEST_F(ApiTest, ANewMemberCatchesUpAndBecomesAVoter) {
   NodeOptions options = options_of(fourth, Start::kJoin);
   options.id = fourth.id;
   auto opened = open(options);
-  ASSERT_TRUE(opened.ok()) << opened.error().message;
+  ASSERT_TRUE(opened.has_value()) << opened.error().message;
   nodes_.insert_or_assign(fourth.id, std::move(opened.value()));
 
   EXPECT_TRUE(at_the_leader([&](Group group) { return group.add(fourth); }).done());
@@ -74,7 +74,7 @@ TEST_F(ApiTest, NodesWithCertificatesAcceptOnlyEachOther) {
   NodeOptions options = options_of(stranger, Start::kJoin);
   options.id = stranger.id;
   const auto opened = open(options);
-  ASSERT_FALSE(opened.ok()) << "a node without a certificate has reached the others";
+  ASSERT_FALSE(opened.has_value()) << "a node without a certificate has reached the others";
   options.tls = {directory_ / "new.pem", directory_ / "new.key",
                  write("old-ca.pem", ca.certificate)};
   EXPECT_THAT(open(options).error().message, HasSubstr("add the CA of the nodes"));
@@ -99,12 +99,12 @@ TEST_F(ApiTest, ANodeReportsWhyItRejectsAConnection) {
     }
   };
   const auto node = open(options);
-  ASSERT_TRUE(node.ok()) << node.error().message;
+  ASSERT_TRUE(node.has_value()) << node.error().message;
 
   const Member stranger = new_member(2);
   NodeOptions plain = options_of(stranger, Start::kJoin);
   plain.id = stranger.id;
-  EXPECT_FALSE(open(plain).ok());
+  EXPECT_FALSE(open(plain).has_value());
   rejected->wait(false);
 }
 
@@ -124,7 +124,7 @@ TEST_F(ApiTest, ANewMemberTakesNoSnapshotBeforeItKnowsTheMembers) {
     dropped = dropped || event.text.find("dropped an invalid message") != std::string::npos;
   };
   auto opened = open(options);
-  ASSERT_TRUE(opened.ok()) << opened.error().message;
+  ASSERT_TRUE(opened.has_value()) << opened.error().message;
   nodes_.insert_or_assign(second.id, std::move(opened.value()));
   ASSERT_TRUE(node(1).group().add(second).get().done());
   while (node(2).group().status().get().value().snapshot <= Index{200}) {
@@ -229,7 +229,7 @@ TEST_F(ApiTest, AFailedSnapshotCausesAnErrorAndAnEvent) {
     }
   };
   auto opened = Node::open(options, [](GroupId) { return std::make_unique<Unsaved>(); });
-  ASSERT_TRUE(opened.ok()) << opened.error().message;
+  ASSERT_TRUE(opened.has_value()) << opened.error().message;
   nodes_.insert_or_assign(NodeId{1}, std::move(opened.value()));
   add(1);
   EXPECT_THAT(node(1).group().snapshot().get().detail, HasSubstr("snapshot() threw: no copy"));
@@ -258,7 +258,7 @@ TEST_F(ApiTest, NewGroupsSurviveARestart) {
     ++machines;
     return std::make_unique<Tally>();
   });
-  ASSERT_TRUE(opened.ok()) << opened.error().message;
+  ASSERT_TRUE(opened.has_value()) << opened.error().message;
   nodes_.insert_or_assign(NodeId{1}, std::move(opened.value()));
   ASSERT_TRUE(node(1).create(GroupId{2}, members_).get().done());
   EXPECT_THAT(node(1).create(GroupId{2}, members_).get().detail, HasSubstr("already"));
@@ -275,7 +275,7 @@ TEST_F(ApiTest, ACallbackOfStatusesDoesNotBlockTheGroups) {
   const auto opened = NodeImplementation::open(std::make_shared<env::PosixEnv>(),
                                                options_of(members_[0], Start::kNewCluster),
                                                [](GroupId) { return std::make_unique<Tally>(); });
-  ASSERT_TRUE(opened.ok()) << opened.error().message;
+  ASSERT_TRUE(opened.has_value()) << opened.error().message;
   NodeImplementation& node = *opened.value();
   std::promise<std::size_t> told;
   node.statuses([&](const Result<std::vector<GroupStatus>>& all) {
@@ -286,7 +286,7 @@ TEST_F(ApiTest, ACallbackOfStatusesDoesNotBlockTheGroups) {
     // Waits for an answer of the event loop. The event loop must not run this callback itself, or
     // the wait would never end.
     asked->get_future().wait();
-    told.set_value(all.ok() ? all.value().size() : 0);
+    told.set_value(all.has_value() ? all.value().size() : 0);
   });
   EXPECT_EQ(told.get_future().get(), 1U);
   node.close();

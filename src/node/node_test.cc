@@ -54,7 +54,7 @@ TEST_F(ApiTest, ALostDirectoryIsNotReplacedByAnEmptyOne) {
   stop(1);
   std::filesystem::remove_all(directory_ / "1");
   const auto opened = open(options_of(members_[0], Start::kAgain));
-  ASSERT_FALSE(opened.ok());
+  ASSERT_FALSE(opened.has_value());
   EXPECT_EQ(opened.error().code, ErrorCode::kNotFound) << opened.error().message;
   EXPECT_THAT(opened.error().message, HasSubstr("Start::kNewCluster"));
 }
@@ -75,7 +75,7 @@ TEST_F(ApiTest, ARestartNeedsOnlyDirectoryAndAddress) {
   NodeOptions options = options_of(members_[0], Start::kAgain);
   options.members.clear();
   auto opened = open(options);
-  ASSERT_TRUE(opened.ok()) << opened.error().message;
+  ASSERT_TRUE(opened.has_value()) << opened.error().message;
   EXPECT_EQ(opened.value().id(), NodeId{1});
   nodes_.insert_or_assign(NodeId{1}, std::move(opened.value()));
   EXPECT_EQ(total(1), 4);
@@ -89,7 +89,7 @@ TEST_F(ApiTest, AProgramMayChangeItsWorkingDirectory) {
   std::filesystem::current_path(directory_);
   auto opened = open(options);
   std::filesystem::current_path(before);
-  ASSERT_TRUE(opened.ok()) << opened.error().message;
+  ASSERT_TRUE(opened.has_value()) << opened.error().message;
   nodes_.insert_or_assign(NodeId{1}, std::move(opened.value()));
   add(1);
   const Outcome taken = node(1).group().snapshot().get();
@@ -167,11 +167,11 @@ TEST_F(ApiTest, ANodeThatHasLostItsDirectoryIsRefused) {
   }
   for (const std::size_t wiped : {0, 1}) {
     const auto opened = open(options_of(members_[wiped], Start::kNewCluster));
-    ASSERT_FALSE(opened.ok());
+    ASSERT_FALSE(opened.has_value());
     EXPECT_THAT(opened.error().message, HasSubstr("has taken part in this cluster already"));
     EXPECT_THAT(opened.error().message, HasSubstr("n3 at " + members_[2].address));
   }
-  EXPECT_FALSE(open(options_of(members_[0], Start::kJoin)).ok());
+  EXPECT_FALSE(open(options_of(members_[0], Start::kJoin)).has_value());
 }
 
 TEST_F(ApiTest, ANodeWithOtherMembersIsRefused) {
@@ -180,7 +180,7 @@ TEST_F(ApiTest, ANodeWithOtherMembersIsRefused) {
   start(all[0], Start::kNewCluster);
   members_ = all;
   const auto opened = open(options_of(all[1], Start::kNewCluster));
-  ASSERT_FALSE(opened.ok());
+  ASSERT_FALSE(opened.has_value());
   EXPECT_THAT(opened.error().message,
               HasSubstr("n1 at " + all[0].address + " has begun with other members"));
 }
@@ -190,7 +190,7 @@ TEST_F(ApiTest, MembersMayHaveAnotherOrderButNotOtherAddresses) {
   start(members_[0], Start::kNewCluster);
   const Member second = members_[1];
   std::swap(members_[0].address, members_[1].address);
-  EXPECT_FALSE(open(options_of({NodeId{1}, second.address}, Start::kNewCluster)).ok());
+  EXPECT_FALSE(open(options_of({NodeId{1}, second.address}, Start::kNewCluster)).has_value());
   std::swap(members_[0].address, members_[1].address);
   std::swap(members_[0], members_[1]);
   start(second, Start::kNewCluster);
@@ -202,7 +202,7 @@ TEST_F(ApiTest, ANodeCanOnlyJoinARunningCluster) {
   NodeOptions options = options_of(new_member(2), Start::kJoin);
   options.id = NodeId{2};
   const auto opened = open(options);
-  ASSERT_FALSE(opened.ok());
+  ASSERT_FALSE(opened.has_value());
   EXPECT_THAT(opened.error().message, HasSubstr("check that one of them is running"));
 }
 
@@ -273,7 +273,7 @@ TEST_F(ApiTest, AHeartbeatIntervalOfAMillisecondIsValid) {
   NodeOptions options = options_of(members_[0], Start::kNewCluster);
   options.heartbeat_interval = std::chrono::milliseconds{1};
   const auto opened = open(options);
-  EXPECT_TRUE(opened.ok()) << opened.error().message;
+  EXPECT_TRUE(opened.has_value()) << opened.error().message;
 }
 
 TEST_F(ApiTest, AnInvalidKindOfReadIsRefused) {
@@ -289,7 +289,7 @@ TEST_F(ApiTest, TheErrorNamesAPortInUse) {
   NodeOptions options = options_of(members_[0], Start::kNewCluster);
   options.directory = (directory_ / "another").string();
   const auto opened = open(options);
-  ASSERT_FALSE(opened.ok());
+  ASSERT_FALSE(opened.has_value());
   EXPECT_THAT(opened.error().message, HasSubstr(members_[0].address));
   EXPECT_FALSE(std::filesystem::exists(options.directory));
 }
@@ -319,10 +319,10 @@ TEST_F(ApiTest, ANodeIsRefusedIfNoThreadCanBeStarted) {
     const NoMoreThreads here;
     return open(options_of(members_[0], Start::kNewCluster));
   }();
-  ASSERT_FALSE(opened.ok());
+  ASSERT_FALSE(opened.has_value());
   EXPECT_EQ(opened.error().code, ErrorCode::kExhausted);
   EXPECT_THAT(opened.error().message, HasSubstr("cannot start a thread"));
-  EXPECT_TRUE(open(options_of(members_[0], Start::kNewCluster)).ok());
+  EXPECT_TRUE(open(options_of(members_[0], Start::kNewCluster)).has_value());
 }
 
 TEST_F(ApiTest, TheErrorNamesADirectoryInUse) {
@@ -330,17 +330,17 @@ TEST_F(ApiTest, TheErrorNamesADirectoryInUse) {
   NodeOptions options = options_of(members_[0], Start::kAgain);
   options.listen = new_member(1).address;
   const auto opened = open(options);
-  ASSERT_FALSE(opened.ok());
+  ASSERT_FALSE(opened.has_value());
   EXPECT_THAT(opened.error().message, HasSubstr(options.directory));
 }
 
 TEST_F(ApiTest, AProgramWithHeadersOfAnotherVersionIsRefused) {
   const auto opened = Node::open({}, {}, HeaderLayout{{.major = 0, .minor = 99, .patch = 0}, 8});
-  ASSERT_FALSE(opened.ok());
+  ASSERT_FALSE(opened.has_value());
   EXPECT_THAT(opened.error().message, HasSubstr("0.99.0"));
   EXPECT_THAT(opened.error().message, HasSubstr(describe(library_version())));
   const auto by_other_flags = Node::open({}, {}, HeaderLayout{kHeaderVersion, 8});
-  ASSERT_FALSE(by_other_flags.ok());
+  ASSERT_FALSE(by_other_flags.has_value());
   EXPECT_THAT(by_other_flags.error().message, HasSubstr("NodeOptions takes 8 bytes"));
 }
 
@@ -383,7 +383,7 @@ TEST_F(ApiTest, RetriesFromCallbacksOfABusyNodeSucceed) {
   NodeOptions options = options_of(members_[0], Start::kNewCluster);
   options.max_waiting_requests = 1;
   auto opened = open(options);
-  ASSERT_TRUE(opened.ok()) << opened.error().message;
+  ASSERT_TRUE(opened.has_value()) << opened.error().message;
   nodes_.insert_or_assign(NodeId{1}, std::move(opened.value()));
   add(0);
   RetryingClient clients{node(1).group(), std::numeric_limits<int>::max()};
@@ -450,10 +450,10 @@ TEST_F(ApiTest, AFactoryThatThrowsOrReturnsNullCausesAnError) {
   auto opened = Node::open(options, [](GroupId) -> std::unique_ptr<StateMachine> {
     throw std::runtime_error("out of ideas");
   });
-  ASSERT_FALSE(opened.ok());
+  ASSERT_FALSE(opened.has_value());
   EXPECT_THAT(opened.error().message, HasSubstr("out of ideas"));
   opened = Node::open(options, [](GroupId) { return std::unique_ptr<Tally>{}; });
-  ASSERT_FALSE(opened.ok());
+  ASSERT_FALSE(opened.has_value());
   EXPECT_THAT(opened.error().message, HasSubstr("no state machine for group 1"));
   // A first start can be repeated after it has failed.
   start(members_[0], Start::kNewCluster);
@@ -486,7 +486,7 @@ TEST_F(ApiTest, AnExceptionInQueriedRefusesTheRead) {
   members_ = {new_member(1)};
   auto opened = Node::open(options_of(members_[0], Start::kNewCluster),
                            [](GroupId) { return std::make_unique<Shy>(); });
-  ASSERT_TRUE(opened.ok()) << opened.error().message;
+  ASSERT_TRUE(opened.has_value()) << opened.error().message;
   nodes_.insert_or_assign(NodeId{1}, std::move(opened.value()));
   add(1);
   const auto read = node(1).group().read([](const Tally& t) { return t.total(); }).get();
@@ -498,13 +498,13 @@ TEST_F(ApiTest, QueriesReceiveTheStateMachineInsideTheSessions) {
   members_ = {new_member(1)};
   auto opened = Node::open(options_of(members_[0], Start::kNewCluster),
                            [](GroupId) { return with_sessions(std::make_unique<Tally>()); });
-  ASSERT_TRUE(opened.ok()) << opened.error().message;
+  ASSERT_TRUE(opened.has_value()) << opened.error().message;
   nodes_.insert_or_assign(NodeId{1}, std::move(opened.value()));
   const auto result_of = [&](const std::string& bytes) {
     return at_the_leader([&](Group group) { return group.propose(bytes); }).result;
   };
   auto session = Session::from_result(result_of(Session::open_command(100)));
-  ASSERT_TRUE(session.ok()) << session.error().message;
+  ASSERT_TRUE(session.has_value()) << session.error().message;
   const auto command = session.value().command("7");
   EXPECT_EQ(session.value().result(command.sequence, result_of(command.bytes)).value(), "7");
   EXPECT_EQ(total(1), 7);
@@ -516,7 +516,7 @@ TEST_F(ApiTest, AGroupObjectOfAClosedNodeRefusesRequests) {
   begin_cluster(1);
   add(1);
   const Group group = node(1).group();
-  ASSERT_TRUE(node(1).stop().ok());
+  ASSERT_TRUE(node(1).stop().has_value());
   EXPECT_THAT(node(1).status().get().error().message, HasSubstr("was closed"));
   EXPECT_THAT(node(1).metrics().get().error().message, HasSubstr("was closed"));
   stop(1);
@@ -525,7 +525,7 @@ TEST_F(ApiTest, AGroupObjectOfAClosedNodeRefusesRequests) {
   EXPECT_EQ(proposed.why, Refusal::kShutDown);
   EXPECT_EQ(group.read([](const Tally& t) { return t.total(); }).get().outcome.fate,
             Fate::kRefused);
-  EXPECT_FALSE(group.status().get().ok());
+  EXPECT_FALSE(group.status().get().has_value());
 }
 
 TEST_F(ApiTest, ANodeThatWasMovedFromRefusesRequests) {
@@ -539,12 +539,12 @@ TEST_F(ApiTest, ANodeThatWasMovedFromRefusesRequests) {
   Node taken = std::move(left);
   EXPECT_EQ(left.id(), kNoNode);
   EXPECT_EQ(left.group().propose("1").get().why, Refusal::kShutDown);
-  EXPECT_FALSE(left.group().status().get().ok());
+  EXPECT_FALSE(left.group().status().get().has_value());
   EXPECT_EQ(left.create(GroupId{2}, members_).get().why, Refusal::kShutDown);
   EXPECT_EQ(left.join(GroupId{2}).get().why, Refusal::kShutDown);
   EXPECT_THAT(left.status().get().error().message, HasSubstr("was closed"));
   EXPECT_THAT(left.metrics().get().error().message, HasSubstr("was closed"));
-  EXPECT_TRUE(left.stop().ok());
+  EXPECT_TRUE(left.stop().has_value());
 
   taken = std::move(left);  // stops the node that `taken` contained
   EXPECT_EQ(moved_to.propose("1").get().why, Refusal::kShutDown);
@@ -569,7 +569,8 @@ TEST_F(ApiTest, ACallbackCannotStopItsNodeButMayDestroyIt) {
   Node doomed = std::move(node(1));
   nodes_.clear();
   std::promise<bool> stopped;
-  doomed.group().propose("1", [&](const Outcome&) { stopped.set_value(doomed.stop().ok()); });
+  doomed.group().propose("1",
+                         [&](const Outcome&) { stopped.set_value(doomed.stop().has_value()); });
   EXPECT_FALSE(stopped.get_future().get());
 
   const Group group = doomed.group();
@@ -581,7 +582,7 @@ TEST_F(ApiTest, ACallbackCannotStopItsNodeButMayDestroyIt) {
   });
   held.reset();
   dropped.get_future().wait();
-  const auto ended = [&] { return open(options_of(members_[0], Start::kAgain)).ok(); };
+  const auto ended = [&] { return open(options_of(members_[0], Start::kAgain)).has_value(); };
   while (!ended()) {  // the directory is locked until another thread has closed the node
     std::this_thread::yield();
   }
@@ -615,7 +616,7 @@ TEST_F(ApiTest, AStateMachineCannotStopItsNode) {
         : node_(node), stopped_(stopped) {}
     std::string execute(std::string_view command) override {
       if (command == "8") {
-        stopped_.set_value(node_->stop().ok());
+        stopped_.set_value(node_->stop().has_value());
       }
       return Tally::execute(command);
     }
@@ -629,7 +630,7 @@ TEST_F(ApiTest, AStateMachineCannotStopItsNode) {
   std::promise<bool> stopped;
   auto opened = Node::open(options_of(members_[0], Start::kNewCluster),
                            [&](GroupId) { return std::make_unique<Stopper>(stopping, stopped); });
-  ASSERT_TRUE(opened.ok()) << opened.error().message;
+  ASSERT_TRUE(opened.has_value()) << opened.error().message;
   stopping.emplace(std::move(opened.value()));
   Outcome outcome;
   do {
@@ -681,7 +682,7 @@ TEST_F(ApiTest, GroupsContinueWhileSnapshotsAreWritten) {
   auto opened = Node::open(options_of(members_[0], Start::kNewCluster), [&](GroupId group) {
     return std::make_unique<Silent>(finish.at(group));
   });
-  ASSERT_TRUE(opened.ok()) << opened.error().message;
+  ASSERT_TRUE(opened.has_value()) << opened.error().message;
   nodes_.insert_or_assign(NodeId{1}, std::move(opened.value()));
   std::vector<std::future<Outcome>> taken;
   for (const std::uint64_t id : {1, 2, 3}) {
@@ -720,7 +721,7 @@ TEST_F(ApiTest, AnExceptionInACallbackCausesAnEvent) {
     }
   };
   auto opened = open(options);
-  ASSERT_TRUE(opened.ok()) << opened.error().message;
+  ASSERT_TRUE(opened.has_value()) << opened.error().message;
   nodes_.insert_or_assign(NodeId{1}, std::move(opened.value()));
   node(1).group().propose("1", [](const Outcome&) { throw std::runtime_error("oh"); });
   EXPECT_THAT(told.get_future().get(), HasSubstr("a callback threw: oh"));
@@ -737,7 +738,7 @@ TEST_F(ApiTest, EventsAndMetricsReportTheFirstCommand) {
     events.push_back(event);
   };
   auto opened = open(options);
-  ASSERT_TRUE(opened.ok()) << opened.error().message;
+  ASSERT_TRUE(opened.has_value()) << opened.error().message;
   nodes_.insert_or_assign(NodeId{1}, std::move(opened.value()));
   add(1);
   const std::string metrics = node(1).metrics().get().value();

@@ -73,7 +73,7 @@ class StoredFormats : public TypedApiTest {
   void expect_written_state() {
     options_.start = Start::kAgain;
     const auto archive = quorate::open<Archive>(options_);
-    ASSERT_TRUE(archive.ok()) << archive.error().message;
+    ASSERT_TRUE(archive.has_value()) << archive.error().message;
     const auto state = archive->read([](const Archive& whole) { return whole; }).get();
     ASSERT_TRUE(state) << describe(state.outcome);
     const std::vector<Record> expected{full_record("in the snapshot"), Record{"timer"},

@@ -82,7 +82,7 @@ TEST(Configuration, EncodesAsTheHeaderDescribes) {
 
 TEST(Configuration, InvalidBytesAreRefused) {
   const auto decoded = [](std::string_view text) {
-    return Configuration::decode(Bytes::copy_of(text)).ok();
+    return Configuration::decode(Bytes::copy_of(text)).has_value();
   };
   using namespace std::string_view_literals;
   EXPECT_TRUE(decoded("\x01\x01\x05\x00\x00\x00"sv));
@@ -118,14 +118,14 @@ rc::Gen<Configuration> configurations() {
 RC_GTEST_PROP(ConfigurationProperties, DecodesWhatItEncodes, ()) {
   const Configuration configuration = *configurations();
   const Result<Configuration> decoded = Configuration::decode(configuration.encode());
-  RC_ASSERT(decoded.ok());
+  RC_ASSERT(decoded.has_value());
   RC_ASSERT(decoded.value() == configuration);
 }
 
 RC_GTEST_PROP(ConfigurationProperties, EveryTruncationIsRefused, ()) {
   const Bytes whole = (*configurations()).encode();
   for (std::size_t size = 0; size < whole.size(); ++size) {
-    RC_ASSERT(!Configuration::decode(whole.part(0, size)).ok());
+    RC_ASSERT(!Configuration::decode(whole.part(0, size)).has_value());
   }
 }
 
@@ -134,9 +134,9 @@ RC_GTEST_PROP(ConfigurationProperties, OneChangedByteLeavesAConfigurationOrAnErr
   const auto at = *rc::gen::inRange<std::size_t>(0, bytes.size());
   bytes[at] = *rc::gen::arbitrary<char>();
   const Result<Configuration> decoded = Configuration::decode(Bytes::copy_of(bytes));
-  RC_CLASSIFY(decoded.ok(), "still a configuration");
+  RC_CLASSIFY(decoded.has_value(), "still a configuration");
   if (decoded) {
-    RC_ASSERT(decoded.value().validate().ok());
+    RC_ASSERT(decoded.value().validate().has_value());
   }
 }
 

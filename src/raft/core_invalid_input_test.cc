@@ -47,15 +47,27 @@ TEST(Input, ErrorsNameTheOptionThatIsOutOfRange) {
       {"batch_delay", [](Options& o) { o.batch_delay = o.heartbeat_interval; }},
       {"quiesce_after", [](Options& o) { o.quiesce_after = Duration{-1}; }},
       {"quiesce_after", [](Options& o) { o.quiesce_after = kTooLong; }},
-      {"quiesce_after", [](Options& o) { o.check_quorum = false, o.quiesce_after = Duration{1}; }},
+      {"quiesce_after",
+       [](Options& o) {
+         o.check_quorum = false;
+         o.quiesce_after = Duration{1};
+       }},
       {"max_append_bytes", [](Options& o) { o.max_append_bytes = 0; }},
       {"max_inflight_bytes", [](Options& o) { o.max_inflight_bytes = 0; }},
       {"max_inflight_messages", [](Options& o) { o.max_inflight_messages = 0; }},
       {"max_uncommitted_bytes", [](Options& o) { o.max_uncommitted_bytes = 0; }},
       {"max_apply_bytes", [](Options& o) { o.max_apply_bytes = 0; }},
       {"max_pending_reads", [](Options& o) { o.max_pending_reads = 0; }},
-      {"lease_reads", [](Options& o) { o.check_quorum = false, o.lease_reads = true; }},
-      {"lease_reads", [](Options& o) { o.lease_reads = true, o.quiesce_after = Duration{1}; }},
+      {"lease_reads",
+       [](Options& o) {
+         o.check_quorum = false;
+         o.lease_reads = true;
+       }},
+      {"lease_reads",
+       [](Options& o) {
+         o.lease_reads = true;
+         o.quiesce_after = Duration{1};
+       }},
       {"lease_drift_permille", [](Options& o) { o.lease_drift_permille = 1000; }},
   };
   for (const BadOption& each : bad) {
@@ -99,7 +111,7 @@ TEST(Input, OtherTimeoutsGrowWithTheElectionTimeout) {
   options.set_timeouts(milliseconds{2}, milliseconds{20});
   EXPECT_EQ(options.batch_delay, milliseconds{1});
   options.set_timeouts(milliseconds{1}, milliseconds{10});
-  EXPECT_TRUE(options.validate().ok());
+  EXPECT_TRUE(options.validate().has_value());
 }
 
 TEST(Input, OptionsAtTheirLimitsAreAccepted) {
@@ -114,7 +126,10 @@ TEST(Input, OptionsAtTheirLimitsAreAccepted) {
       [](Options& o) { o.quiesce_after = Duration{1}; },
       [](Options& o) { o.max_append_bytes = o.max_inflight_bytes = o.max_inflight_messages = 1; },
       [](Options& o) { o.max_uncommitted_bytes = o.max_apply_bytes = o.max_pending_reads = 1; },
-      [](Options& o) { o.lease_reads = true, o.lease_drift_permille = 999; },
+      [](Options& o) {
+        o.lease_reads = true;
+        o.lease_drift_permille = 999;
+      },
       [](Options& o) { o.check_quorum = false; },
   };
   for (const auto& spoil : good) {
@@ -122,7 +137,7 @@ TEST(Input, OptionsAtTheirLimitsAreAccepted) {
   }
   TestOptions bad = plain();
   bad.id = kNoNode;
-  EXPECT_FALSE(Raft::create(bad, fresh(), Instant{}).ok());
+  EXPECT_FALSE(Raft::create(bad, fresh(), Instant{}).has_value());
 }
 
 // ---- Restored states
@@ -408,13 +423,13 @@ TEST(Input, SnapshotTakenIsAcceptedDuringARestore) {
   Raft raft = plain().create_core(fresh(), Instant{}).value();
   Output output;
   const InstallSnapshot snapshot{snapshot_at(at(9, 1)), Round{1}};
-  ASSERT_TRUE(raft.step(Instant{}, Received{{n(2), n(1), Term{1}, snapshot}}, output).ok());
+  ASSERT_TRUE(raft.step(Instant{}, Received{{n(2), n(1), Term{1}, snapshot}}, output).has_value());
   raft.collect(Instant{}, output);
-  ASSERT_TRUE(raft.step(Instant{}, Persisted{output.persist.number}, output).ok());
+  ASSERT_TRUE(raft.step(Instant{}, Persisted{output.persist.number}, output).has_value());
   raft.collect(Instant{}, output);
   ASSERT_EQ(raft.basic_status().applied, Index{});
-  EXPECT_TRUE(raft.step(Instant{}, SnapshotTaken{Index{9}}, output).ok());
-  EXPECT_FALSE(raft.step(Instant{}, SnapshotTaken{Index{10}}, output).ok());
+  EXPECT_TRUE(raft.step(Instant{}, SnapshotTaken{Index{9}}, output).has_value());
+  EXPECT_FALSE(raft.step(Instant{}, SnapshotTaken{Index{10}}, output).has_value());
 }
 
 TEST(Input, CompletionsMustMatchTheRequestedWork) {
@@ -455,9 +470,9 @@ TEST(Input, ATimeThatGoesBackIsRefused) {
   member.pass(milliseconds{5});
   Raft raft = member.raft();
   Output output;
-  EXPECT_TRUE(raft.step(member.now(), Tick{}, output).ok());
+  EXPECT_TRUE(raft.step(member.now(), Tick{}, output).has_value());
   const auto back = raft.step(member.now() - Duration{1}, Tick{}, output);
-  ASSERT_FALSE(back.ok());
+  ASSERT_FALSE(back.has_value());
   EXPECT_THAT(back.error().message, HasSubstr("now"));
 }
 

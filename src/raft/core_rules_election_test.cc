@@ -449,7 +449,7 @@ TEST(SlowElections, AFollowerWaitsAgainAfterItHasHeardTheSameLeader) {
 TEST(ElectionRules, ACoreOfThePublicInterfaceAsksForPreVotes) {
   Raft raft = Raft::create({.id = n(1)}, fresh(), Instant{}).value();
   Output output;
-  ASSERT_TRUE(raft.step(Instant{} + seconds{1}, Tick{}, output).ok());
+  ASSERT_TRUE(raft.step(Instant{} + seconds{1}, Tick{}, output).has_value());
   EXPECT_EQ(raft.basic_status().role, Role::kPreCandidate);
 }
 

@@ -396,7 +396,7 @@ TEST(LogRules, AHeartbeatThatIsDueAfterAStepIsSentByTheNextCollect) {
   const Member member = leading(options);
   Raft raft = member.raft();
   Output output;
-  ASSERT_TRUE(raft.step(member.now(), Tick{}, output).ok());
+  ASSERT_TRUE(raft.step(member.now(), Tick{}, output).has_value());
   raft.collect(member.now() + options.heartbeat_interval, output);
   EXPECT_EQ(output.send_now.size(), 2U);
 }

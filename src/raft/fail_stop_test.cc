@@ -24,7 +24,7 @@ struct Fuse {
   Result<void> step(Event event) { return guarded.step(now, std::move(event), output); }
   void blow() {
     const Append impossible{{}, Index{}, Round{1}, {entry(1, 1), entry(2, 1)}};
-    EXPECT_TRUE(step(received(2, 1, impossible)).ok());
+    EXPECT_TRUE(step(received(2, 1, impossible)).has_value());
   }
   [[nodiscard]] std::vector<Refusal> refusals(std::uint64_t id) const {
     std::vector<Refusal> found;
@@ -42,7 +42,7 @@ const std::vector<Refusal> kPoisonedOnce = {Refusal::kInternalError};
 
 TEST(FailStopRules, WithoutABugItBehavesLikeARaft) {
   Fuse fuse;
-  EXPECT_TRUE(fuse.step(Propose{RequestId{1}, Bytes{}}).ok());
+  EXPECT_TRUE(fuse.step(Propose{RequestId{1}, Bytes{}}).has_value());
   fuse.guarded.collect(fuse.now, fuse.output);
   EXPECT_FALSE(fuse.guarded.poisoned());
   EXPECT_EQ(fuse.guarded.report(), "");
@@ -53,13 +53,13 @@ TEST(FailStopRules, WithoutABugItBehavesLikeARaft) {
 
 TEST(FailStopRules, AnInvalidEventIsAnErrorAndDoesNotStopTheMember) {
   Fuse fuse;
-  EXPECT_FALSE(fuse.step(Persisted{WriteNumber{99}}).ok());
+  EXPECT_FALSE(fuse.step(Persisted{WriteNumber{99}}).has_value());
   EXPECT_FALSE(fuse.guarded.poisoned());
 }
 
 TEST(FailStopRules, AfterABugNothingOfTheBatchIsSent) {
   Fuse fuse;
-  EXPECT_TRUE(fuse.step(received(2, 1, PreVote{Term{2}, {}, 1})).ok());
+  EXPECT_TRUE(fuse.step(received(2, 1, PreVote{Term{2}, {}, 1})).has_value());
   ASSERT_FALSE(fuse.output.send_now.empty());
   fuse.blow();
   EXPECT_TRUE(fuse.guarded.poisoned());
@@ -83,23 +83,23 @@ TEST(FailStopRules, AForbiddenMessageIsDetectedAtOnce) {
 
 TEST(FailStopRules, AfterABugEachRequestGetsOneAnswer) {
   Fuse fuse;
-  EXPECT_TRUE(fuse.step(Propose{RequestId{1}, Bytes{}}).ok());
-  EXPECT_TRUE(fuse.step(Read{RequestId{2}, ReadKind::kLinearizable}).ok());
+  EXPECT_TRUE(fuse.step(Propose{RequestId{1}, Bytes{}}).has_value());
+  EXPECT_TRUE(fuse.step(Read{RequestId{2}, ReadKind::kLinearizable}).has_value());
   fuse.blow();
   EXPECT_EQ(fuse.refusals(1).size(), 1U);  // the command is in the log, so its answer remains
   EXPECT_NE(fuse.refusals(1), kPoisonedOnce);
   EXPECT_EQ(fuse.refusals(2), kPoisonedOnce);
   fuse.output.clear();
-  EXPECT_TRUE(fuse.step(Propose{RequestId{3}, Bytes{}}).ok());
+  EXPECT_TRUE(fuse.step(Propose{RequestId{3}, Bytes{}}).has_value());
   EXPECT_EQ(fuse.refusals(3), kPoisonedOnce);
-  EXPECT_TRUE(fuse.step(Tick{}).ok());
+  EXPECT_TRUE(fuse.step(Tick{}).has_value());
   EXPECT_EQ(fuse.output.answers.size(), 1U);
 }
 
 TEST(FailStopRules, TheReportContainsTheBugTheStateAndTheLastEvents) {
   Fuse fuse;
   fuse.now += milliseconds{7};
-  EXPECT_TRUE(fuse.step(Propose{RequestId{1}, Bytes{}}).ok());
+  EXPECT_TRUE(fuse.step(Propose{RequestId{1}, Bytes{}}).has_value());
   fuse.blow();
   const std::string report = fuse.guarded.report();
   EXPECT_THAT(report, HasSubstr("one leader a term"));
@@ -114,7 +114,7 @@ TEST(FailStopRules, TheReportContainsOnlyTheLastEvents) {
   Fuse fuse;
   for (std::size_t i = 0; i < FlightRecorder::kDefaultSize; ++i) {
     fuse.now += milliseconds{1};
-    EXPECT_TRUE(fuse.step(Tick{}).ok());
+    EXPECT_TRUE(fuse.step(Tick{}).has_value());
   }
   fuse.blow();
   const std::string report = fuse.guarded.report();
@@ -129,10 +129,10 @@ TEST(FailStopRules, TheReportContainsOnlyEventsOfTheFailedCore) {
   Fuse fuse{.guarded = FailStopRaft{leading().raft(), history}, .output = {}};
   Fuse other{.guarded = FailStopRaft{leading().raft(), history}, .output = {}};
   fuse.now += milliseconds{1};
-  EXPECT_TRUE(fuse.step(Tick{}).ok());
+  EXPECT_TRUE(fuse.step(Tick{}).has_value());
   for (int i = 0; i < 5; ++i) {
     other.now += milliseconds{2};
-    EXPECT_TRUE(other.step(Tick{}).ok());
+    EXPECT_TRUE(other.step(Tick{}).has_value());
   }
   fuse.blow();
   EXPECT_THAT(fuse.guarded.report(), HasSubstr("@1000 "));

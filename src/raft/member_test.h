@@ -248,7 +248,8 @@ class Member {
     const BasicStatus before = raft_.basic_status();
     output_.clear();
     const auto taken = raft_.step(now_, event, output_);
-    EXPECT_TRUE(taken.ok()) << describe(event) << ": " << (taken ? "" : taken.error().message);
+    EXPECT_TRUE(taken.has_value())
+        << describe(event) << ": " << (taken ? "" : taken.error().message);
     raft_.collect(now_, output_);
     const auto broken = check_invariants(before, raft_.basic_status());
     EXPECT_FALSE(broken.has_value()) << *broken;

@@ -20,7 +20,8 @@ Result<SnapshotMeta> decode_applied_state(std::string_view bytes) {
     return invalid("position.version " + std::to_string(version) +
                    " is unknown; use the version of Quorate that wrote the state");
   }
-  decoder("last", at.last), decoder("configuration_index", at.configuration_index);
+  decoder("last", at.last);
+  decoder("configuration_index", at.configuration_index);
   decoder("configuration", at.configuration);
   decoder.expect_end();
   return decoder.failed() ? Result<SnapshotMeta>{decoder.error()} : at;

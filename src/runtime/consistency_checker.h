@@ -27,7 +27,10 @@ struct Difference {
   Index differ;  // the first entry after which their hashes differed; 0: none
   Index agreed;  // the last entry after which their hashes were equal; 0: none
 };
-void layout(auto& io, Is<Difference> auto& v) { io("differ", v.differ), io("agreed", v.agreed); }
+void layout(auto& io, Is<Difference> auto& v) {
+  io("differ", v.differ);
+  io("agreed", v.agreed);
+}
 
 // A request to another member to compare this hash with its own (peer_requests.h).
 struct CompareHash {
@@ -41,7 +44,10 @@ struct CompareHash {
   Difference known;  // the result of earlier comparisons with the receiver
 };
 void layout(auto& io, Is<CompareHash> auto& v) {
-  io("group", v.group), io("applied", v.applied), io("hash", v.hash), io("known", v.known);
+  io("group", v.group);
+  io("applied", v.applied);
+  io("hash", v.hash);
+  io("known", v.known);
 }
 
 class ConsistencyChecker {

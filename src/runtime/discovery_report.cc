@@ -41,9 +41,12 @@ Result<DiscoveryReport> decode_discovery_report(const Bytes& bytes) {
     in.fail("an unknown version; a newer Quorate is running there");
   }
   DiscoveryReport report;
-  in("cluster", report.cluster), in("sender", report.sender);
-  in("configuration_index", report.configuration_index), in("committed", report.committed);
-  in("configuration", report.configuration), in("known_nodes", report.known_nodes);
+  in("cluster", report.cluster);
+  in("sender", report.sender);
+  in("configuration_index", report.configuration_index);
+  in("committed", report.committed);
+  in("configuration", report.configuration);
+  in("known_nodes", report.known_nodes);
   in.expect_end();
   return in.failed() ? Result<DiscoveryReport>{in.error()} : report;
 }

@@ -120,7 +120,7 @@ TEST(DiscoveryTest, AnUnresponsiveAddressIsTriedAgain) {
     }
   }};
   const DiscoveryAnswer answer = ask(env);
-  ASSERT_TRUE(answer.report.ok()) << answer.report.error().message;
+  ASSERT_TRUE(answer.report.has_value()) << answer.report.error().message;
   EXPECT_EQ(answer.report.value(), some_census());
   EXPECT_LT(env.passed(), kDiscoveryTimeout);
 }
@@ -140,15 +140,16 @@ TEST(DiscoveryTest, ARefusalOrAnOpenConnectionEndsTheAttempts) {
 TEST(DiscoveryTest, ARequestIsDecodedAsItWasEncoded) {
   EXPECT_EQ(decode_discovery_request(bytes_of(encode_discovery_request(GroupId{300}))).value(),
             GroupId{300});
-  EXPECT_FALSE(decode_discovery_request(bytes_of("")).ok());
-  EXPECT_FALSE(decode_discovery_request(bytes_of(encode_discovery_request(GroupId{1}) + "x")).ok());
+  EXPECT_FALSE(decode_discovery_request(bytes_of("")).has_value());
+  EXPECT_FALSE(
+      decode_discovery_request(bytes_of(encode_discovery_request(GroupId{1}) + "x")).has_value());
   EXPECT_THAT(decode_discovery_request(bytes_of("\2\1")).error().message,
               HasSubstr("unknown version"));
 }
 
 TEST(DiscoveryTest, AReportIsDecodedAsItWasEncoded) {
   const auto decoded = decode_discovery_report(bytes_of(encode(some_census())));
-  ASSERT_TRUE(decoded.ok()) << decoded.error().message;
+  ASSERT_TRUE(decoded.has_value()) << decoded.error().message;
   EXPECT_EQ(decoded.value(), some_census());
 }
 
@@ -156,7 +157,7 @@ TEST(DiscoveryTest, AReportWithoutAGroupListsTheKnownNodes) {
   DiscoveryReport report = some_census();
   report.configuration = {};
   const auto decoded = decode_discovery_report(bytes_of(encode(report)));
-  ASSERT_TRUE(decoded.ok()) << decoded.error().message;
+  ASSERT_TRUE(decoded.has_value()) << decoded.error().message;
   EXPECT_EQ(decoded.value(), report);
 
   const std::vector<DiscoveryAnswer> answers{{{"a", 1}, Error{ErrorCode::kIo, "nobody there"}},
@@ -172,7 +173,7 @@ TEST(DiscoveryTest, AReportThatEndsWithinItsConfigurationIsRefused) {
   report.known_nodes.clear();
   const std::string whole = encode(report);
   for (std::size_t size = 0; size < whole.size(); ++size) {
-    EXPECT_FALSE(decode_discovery_report(bytes_of(whole.substr(0, size))).ok()) << size;
+    EXPECT_FALSE(decode_discovery_report(bytes_of(whole.substr(0, size))).has_value()) << size;
   }
 }
 

@@ -144,7 +144,7 @@ void DiskReader::on_read_entries(const DiskReaderTask& task, ReadEntries& read) 
              {{"peer", wanted.reader}, {"error", answer.entries.error().message}});
     driver_.post(RequestSnapshotTask{task.group, [](const Outcome&) {}});
   } else if (!for_peer && !answer.entries && answer.entries.error().code == ErrorCode::kCorrupt) {
-    on_applier_entry_lost(task, wanted.first, answer.entries.error(), found.ok());
+    on_applier_entry_lost(task, wanted.first, answer.entries.error(), found.has_value());
   }
   driver_.post(CoreEvent{task.group, std::move(answer)});
 }

@@ -181,7 +181,7 @@ void LogWriter::run_repairs() {
       stop_writing(done.error());
       return;
     }
-    completed.done = done.ok();
+    completed.done = done.has_value();
   }
   done = wal_.sync();
   if (!done && wal_.failed()) {
@@ -189,7 +189,7 @@ void LogWriter::run_repairs() {
     return;
   }
   for (std::size_t i = 0; i < results.size(); ++i) {
-    results[i].done = results[i].done && done.ok();
+    results[i].done = results[i].done && done.has_value();
     driver_.post(results[i]);
   }
 }

@@ -22,7 +22,7 @@ Members three() {
 
 TEST(MembersTest, AreDecodedAsTheyWereEncoded) {
   const auto decoded = Members::decode(three().encode());
-  ASSERT_TRUE(decoded.ok()) << decoded.error().message;
+  ASSERT_TRUE(decoded.has_value()) << decoded.error().message;
   EXPECT_EQ(decoded.value(), three());
   EXPECT_EQ(decoded.value().find(NodeId{3})->address.port, 7003);
   EXPECT_EQ(decoded.value().find(NodeId{4}), nullptr);
@@ -32,10 +32,10 @@ TEST(MembersTest, MayHaveSeveralAddresses) {
   Members members = three();
   members.set({NodeId{1}, {"a.example", 7001}, false, {{"::1", 1}, {"b.example", 2}}});
   const auto decoded = Members::decode(members.encode());
-  ASSERT_TRUE(decoded.ok()) << decoded.error().message;
+  ASSERT_TRUE(decoded.has_value()) << decoded.error().message;
   EXPECT_EQ(decoded.value(), members);
   for (std::size_t size = 1; size < members.encode().size(); ++size) {
-    EXPECT_FALSE(Members::decode(members.encode().part(0, size)).ok()) << size;
+    EXPECT_FALSE(Members::decode(members.encode().part(0, size)).has_value()) << size;
   }
 }
 
@@ -43,10 +43,10 @@ TEST(MembersTest, MayHaveSkippedCommands) {
   Members members = three();
   members.skip_command({Index{300}, Term{7}});
   const auto decoded = Members::decode(members.encode());
-  ASSERT_TRUE(decoded.ok()) << decoded.error().message;
+  ASSERT_TRUE(decoded.has_value()) << decoded.error().message;
   EXPECT_EQ(decoded.value(), members);
   for (std::size_t size = 1; size < members.encode().size(); ++size) {
-    EXPECT_FALSE(Members::decode(members.encode().part(0, size)).ok()) << size;
+    EXPECT_FALSE(Members::decode(members.encode().part(0, size)).has_value()) << size;
   }
 }
 
@@ -66,7 +66,7 @@ TEST(MembersTest, SettingAMemberAgainReplacesItsAddress) {
 TEST(MembersTest, ATruncatedContextIsRefused) {
   const Bytes whole = three().encode();
   for (std::size_t size = 1; size < whole.size(); ++size) {
-    EXPECT_FALSE(Members::decode(whole.part(0, size)).ok()) << size;
+    EXPECT_FALSE(Members::decode(whole.part(0, size)).has_value()) << size;
   }
 }
 
@@ -110,7 +110,7 @@ TEST(AppliedStateTest, ATruncatedOneIsRefused) {
   at.configuration = {{NodeId{1}}, {}, {}, {}};
   const std::string whole = encode_applied_state(at);
   for (std::size_t size = 1; size < whole.size(); ++size) {
-    EXPECT_FALSE(decode_applied_state(whole.substr(0, size)).ok()) << size;
+    EXPECT_FALSE(decode_applied_state(whole.substr(0, size)).has_value()) << size;
   }
 }
 

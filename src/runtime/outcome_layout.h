@@ -14,8 +14,12 @@ constexpr std::uint8_t last_of(Refusal) {
 }
 
 void layout(auto& io, Is<Outcome> auto& v) {
-  io("fate", v.fate), io("why", v.why), io("position", v.position), io("leader", v.leader);
-  io("result", v.result), io("detail", v.detail);
+  io("fate", v.fate);
+  io("why", v.why);
+  io("position", v.position);
+  io("leader", v.leader);
+  io("result", v.result);
+  io("detail", v.detail);
 }
 
 }  // namespace quorate

@@ -29,35 +29,55 @@ template <class Sink>
 static void layout(wire::Encoder<Sink>& /*io*/, const GroupMessage& /*v*/) {
   QUORATE_ASSERT(false);
 }
-static void layout(auto& io, Is<SnapshotName> auto& v) { io("group", v.group), io("last", v.last); }
+static void layout(auto& io, Is<SnapshotName> auto& v) {
+  io("group", v.group);
+  io("last", v.last);
+}
 
 template <class Sink>
 static void layout(wire::Encoder<Sink>& io, const SnapshotOffer& v) {
   std::string install;
   raft::encode(v.install, install);
-  io("group", v.group), io("install", install), io("manifest", v.manifest);
+  io("group", v.group);
+  io("install", install);
+  io("manifest", v.manifest);
 }
 static void layout(wire::Decoder& io, SnapshotOffer& v) {
   Bytes install;
-  io("group", v.group), io("install", install), io("manifest", v.manifest);
+  io("group", v.group);
+  io("install", install);
+  io("manifest", v.manifest);
   v.install = decode_message(io, install);
   if (!std::holds_alternative<InstallSnapshot>(v.install.body)) {
     io.fail("the offer contains no InstallSnapshot");
   }
 }
 static void layout(auto& io, Is<SnapshotPieceRequest> auto& v) {
-  io("snapshot", v.snapshot), io("file", v.file), io("offset", v.offset), io("size", v.size);
+  io("snapshot", v.snapshot);
+  io("file", v.file);
+  io("offset", v.offset);
+  io("size", v.size);
 }
 static void layout(auto& io, Is<SnapshotPiece> auto& v) {
-  io("snapshot", v.snapshot), io("file", v.file), io("offset", v.offset), io("bytes", v.bytes);
+  io("snapshot", v.snapshot);
+  io("file", v.file);
+  io("offset", v.offset);
+  io("bytes", v.bytes);
 }
 static void layout(auto& io, Is<SnapshotGone> auto& v) { io("snapshot", v.snapshot); }
 static void layout(auto& io, Is<LostEntryRequest> auto& v) {
-  io("group", v.group), io("position", v.position), io("term", v.term);
+  io("group", v.group);
+  io("position", v.position);
+  io("term", v.term);
 }
-static void layout(auto& io, Is<EntryFound> auto& v) { io("group", v.group), io("entry", v.entry); }
+static void layout(auto& io, Is<EntryFound> auto& v) {
+  io("group", v.group);
+  io("entry", v.entry);
+}
 static void layout(auto& io, Is<EntryMissing> auto& v) {
-  io("group", v.group), io("position", v.position), io("why", v.why);
+  io("group", v.group);
+  io("position", v.position);
+  io("why", v.why);
   io("last_term", v.last_term);
   if constexpr (requires { io.fail(""); }) {
     // Refuses invalid terms, because the receiver may raise its term and delete entries when it
@@ -69,19 +89,28 @@ static void layout(auto& io, Is<EntryMissing> auto& v) {
   }
 }
 static void layout(auto& io, Is<SnapshotOfferRequest> auto& v) {
-  io("group", v.group), io("reaching", v.reaching), io("committed", v.committed);
+  io("group", v.group);
+  io("reaching", v.reaching);
+  io("committed", v.committed);
 }
 static void layout(auto& io, Is<LogEndRequest> auto& v) {
-  io("group", v.group), io("term", v.term);
+  io("group", v.group);
+  io("term", v.term);
 }
 static void layout(auto& io, Is<LeaderLogEnd> auto& v) {
-  io("group", v.group), io("term", v.term), io("last", v.last);
+  io("group", v.group);
+  io("term", v.term);
+  io("last", v.last);
 }
 static void layout(auto& io, Is<PeerRequest> auto& v) {
-  io("number", v.number), io("kind", v.kind), io("group", v.group), io("body", v.body);
+  io("number", v.number);
+  io("kind", v.kind);
+  io("group", v.group);
+  io("body", v.body);
 }
 static void layout(auto& io, Is<PeerResponse> auto& v) {
-  io("number", v.number), io("outcome", v.outcome);
+  io("number", v.number);
+  io("outcome", v.outcome);
 }
 
 namespace {
@@ -108,7 +137,8 @@ Bytes move_out(const Bytes& encoded, std::vector<Entry>& entries) {
 GroupMessage decode_group_message(wire::Decoder& decoder, std::size_t body_size) {
   GroupMessage received;
   Bytes encoded;
-  decoder("group", received.group), decoder("message", encoded);
+  decoder("group", received.group);
+  decoder("message", encoded);
   received.message = decode_message(decoder, encoded);
   if (has_entries(received.message)) {
     if (encoded.size() < body_size / 2) {

@@ -39,7 +39,7 @@ Bytes entries_of(std::size_t size) {
 std::vector<PeerMessage> decode_all(const Bytes& body) {
   std::vector<PeerMessage> received;
   const auto result = decode(body, received);
-  EXPECT_TRUE(result.ok()) << result.error().message;
+  EXPECT_TRUE(result.has_value()) << result.error().message;
   return received;
 }
 
@@ -117,11 +117,11 @@ TEST(PeerMessagesTest, ARequestAndItsResponseAreDecodedAsTheyWereEncoded) {
   EXPECT_EQ(response.outcome.result, outcome.result);
   for (std::size_t size = 1; size < whole.size(); ++size) {
     std::vector<PeerMessage> received;
-    EXPECT_FALSE(decode(whole.part(0, size), received).ok()) << size;
+    EXPECT_FALSE(decode(whole.part(0, size), received).has_value()) << size;
   }
   outcome.fate = static_cast<Fate>(9);
   std::vector<PeerMessage> received;
-  EXPECT_FALSE(decode(encode(PeerResponse{1, outcome}), received).ok());
+  EXPECT_FALSE(decode(encode(PeerResponse{1, outcome}), received).has_value());
 }
 
 TEST(PeerMessagesTest, MessagesAboutSnapshotsAndRepairsAreDecodedAsTheyWereEncoded) {
@@ -172,7 +172,7 @@ TEST(PeerMessagesTest, AnOfferContainsTheInstallMessage) {
 
 TEST(PeerMessagesTest, AnOfferWithAnotherMessageIsRefused) {
   std::vector<PeerMessage> received;
-  EXPECT_FALSE(decode(encode(SnapshotOffer{kGroup, heartbeat(2, 1), {}}), received).ok());
+  EXPECT_FALSE(decode(encode(SnapshotOffer{kGroup, heartbeat(2, 1), {}}), received).has_value());
 }
 
 // A replica may delete entries when it receives this answer. So an invalid one must be refused.
@@ -180,10 +180,10 @@ TEST(PeerMessagesTest, AnInvalidAnswerAboutALostEntryIsRefused) {
   const LogPosition lost{Index{9}, Term{3}};
   const Bytes whole = encode(EntryMissing{kGroup, lost, EntryMissing::Why::kLacking, Term{8}});
   std::vector<PeerMessage> received;
-  EXPECT_FALSE(decode(whole.part(0, whole.size() - 1), received).ok());
+  EXPECT_FALSE(decode(whole.part(0, whole.size() - 1), received).has_value());
   EXPECT_FALSE(
       decode(encode(EntryMissing{kGroup, lost, EntryMissing::Why::kCompacted, Term{8}}), received)
-          .ok());
+          .has_value());
 }
 
 TEST(PeerMessagesTest, ABodyOfAnUnknownTypeIsIgnored) {
@@ -198,7 +198,7 @@ TEST(PeerMessagesTest, ATruncatedBodyIsRefusedOrContainsCompleteMessages) {
   const Bytes whole = bundle.take();
   for (std::size_t size = 0; size < whole.size(); ++size) {
     std::vector<PeerMessage> received;
-    const bool ok = decode(whole.part(0, size), received).ok();
+    const bool ok = decode(whole.part(0, size), received).has_value();
     EXPECT_EQ(ok, size == 1 || size == first) << size;
   }
 }

@@ -86,7 +86,9 @@ class ReplicaTest : public OneMemberTest {
 
 TEST_F(ReplicaTest, AMessageIsSentInTheTurnInWhichItsWriteBecomesDurable) {
   std::vector<PeerMessage> received;
-  const auto read = [&](NodeId, Channel, const Bytes& body) { return decode(body, received).ok(); };
+  const auto read = [&](NodeId, Channel, const Bytes& body) {
+    return decode(body, received).has_value();
+  };
   turn_.outbox.flush(read);
   EXPECT_THAT(received, IsEmpty());  // the first answer waits until the term is durable
   ASSERT_THAT(turn_.writes, SizeIs(1));
@@ -107,7 +109,7 @@ TEST_F(ReplicaTest, OnlyTheNewestAnswersAreKeptWhileTheDiskHangs) {
   turn();
   std::vector<PeerMessage> received;
   turn_.outbox.flush(
-      [&](NodeId, Channel, const Bytes& body) { return decode(body, received).ok(); });
+      [&](NodeId, Channel, const Bytes& body) { return decode(body, received).has_value(); });
   ASSERT_THAT(received, SizeIs(AllOf(Gt(0), Lt(kProbes / 2))));
   EXPECT_EQ(std::get<AppendAccepted>(std::get<GroupMessage>(received.back()).message.body).round,
             Round{kProbes});

@@ -42,7 +42,7 @@ TEST(TcpPeerTransport, ANodeDoesNotConnectToItselfAtTheFormerAddressOfAPeer) {
   settings.listen = settings.advertised = {"here", 7000};
   settings.note = [&](const RuntimeEvent& event) { notes.push_back(event.text()); };
   auto opened = TcpPeerTransport::open(env, *actor, std::move(settings), known_peers, events);
-  ASSERT_TRUE(opened.ok());
+  ASSERT_TRUE(opened.has_value());
   transport = std::move(opened.value());
   transport->set_addresses(NodeId{3}, {{"there", 7001}, {"here", 7000}});
   transport->set_addresses(NodeId{4}, {{"here", 7000}});

@@ -122,14 +122,14 @@ TEST(Handshake, TheTextOfARefusalIsSanitizedForTheLog) {
   const HandshakeRefusal read = decode_refusal(Bytes::copy_of(encode(ugly))).value();
   EXPECT_THAT(read.text, HasSubstr("a?forged ?[31mline"));
   EXPECT_EQ(read.text.size(), kMaxText);
-  EXPECT_FALSE(decode_refusal(Bytes::copy_of("\x01\x05text")).ok());
+  EXPECT_FALSE(decode_refusal(Bytes::copy_of("\x01\x05text")).has_value());
 }
 
 RC_GTEST_PROP(Handshake, AnyBytesAreAHelloOrAnError, (const std::string& noise)) {
   const auto hello = decode_hello(Bytes::copy_of(noise));
-  RC_ASSERT((hello.ok() || !hello.error().message.empty()));
+  RC_ASSERT((hello.has_value() || !hello.error().message.empty()));
   const auto refusal = decode_refusal(Bytes::copy_of(noise));
-  RC_ASSERT((refusal.ok() || !refusal.error().message.empty()));
+  RC_ASSERT((refusal.has_value() || !refusal.error().message.empty()));
 }
 
 }  // namespace

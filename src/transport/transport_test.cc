@@ -49,7 +49,7 @@ class Node : public TransportEvents {
                                                     .features = 0,
                                                     .address = env::describe(address)},
                                               options, Random{id}, *this)) {
-    QUORATE_ASSERT(transport->listen(address).ok());
+    QUORATE_ASSERT(transport->listen(address).has_value());
   }
 
   void knows(const Node& other) { transport->set_peer(other.id(), other.address); }
@@ -452,7 +452,7 @@ TEST_F(Net, ANodeMayListenAtSeveralAddresses) {
   Node a{world_, 1};
   Node b{world_, 2};
   const env::Address another{"host", 77};
-  ASSERT_TRUE(b.transport->listen(another).ok());
+  ASSERT_TRUE(b.transport->listen(another).has_value());
   a.transport->set_peer(b.id(), another);
   b.knows(a);
   EXPECT_TRUE(world_.run_until([&] { return both_reach(a, b); }));

@@ -33,8 +33,8 @@ Result<void> replayed(RecordKind kind, GroupId group, Index index, Term term) {
 }
 
 TEST(Replay, AcceptsPlausibleRecords) {
-  EXPECT_TRUE(replayed(RecordKind::kHardState, GroupId{7}, Index{3}, Term{2}).ok());
-  EXPECT_TRUE(replayed(RecordKind::kCompact, GroupId{7}, Index{300}, Term{2}).ok());
+  EXPECT_TRUE(replayed(RecordKind::kHardState, GroupId{7}, Index{3}, Term{2}).has_value());
+  EXPECT_TRUE(replayed(RecordKind::kCompact, GroupId{7}, Index{300}, Term{2}).has_value());
 }
 
 TEST(Replay, AnImpossibleRecordIsReportedWithItsLocation) {
@@ -42,19 +42,19 @@ TEST(Replay, AnImpossibleRecordIsReportedWithItsLocation) {
   for (const RecordKind kind :
        {RecordKind::kLogEnd, RecordKind::kCompact, RecordKind::kRemoveGroup}) {
     const auto done = replayed(kind, GroupId{7}, largest, Term{1});
-    ASSERT_FALSE(done.ok()) << describe(kind);
+    ASSERT_FALSE(done.has_value()) << describe(kind);
     EXPECT_EQ(done.error().code, ErrorCode::kCorrupt);
     EXPECT_THAT(done.error().message, HasSubstr("segment 1, batch 1"));
   }
 }
 
 TEST(Replay, ALogEndFarBeyondTheKnownEntriesIsRejected) {
-  EXPECT_FALSE(
-      replayed(RecordKind::kLogEnd, GroupId{7}, Index{std::uint64_t{1} << 40U}, Term{1}).ok());
+  EXPECT_FALSE(replayed(RecordKind::kLogEnd, GroupId{7}, Index{std::uint64_t{1} << 40U}, Term{1})
+                   .has_value());
 }
 
 TEST(Replay, ASnapshotRecordWithoutMetadataIsRejected) {
-  EXPECT_FALSE(replayed(RecordKind::kSnapshot, GroupId{7}, Index{5}, Term{1}).ok());
+  EXPECT_FALSE(replayed(RecordKind::kSnapshot, GroupId{7}, Index{5}, Term{1}).has_value());
 }
 
 }  // namespace

@@ -57,7 +57,7 @@ TEST(Codec, TheWorkedExampleIsWhatTheDocumentSays) {
     const Bytes written = testing::worked_example(where);
     EXPECT_EQ(bytes_of(message_of(example())), written) << where;
     const Result<Message> decoded = decode(written);
-    ASSERT_TRUE(decoded.ok()) << where << ": " << decoded.error().message;
+    ASSERT_TRUE(decoded.has_value()) << where << ": " << decoded.error().message;
     EXPECT_EQ(decoded.value(), message_of(example()));
   }
 }
@@ -99,7 +99,7 @@ TEST(Codec, EveryMessageIsDecodedAsItWasEncoded) {
       const Bytes bytes = bytes_of(message);
       RC_ASSERT(bytes.size() == encoded_size(message));
       const Result<Message> decoded = decode(bytes);
-      RC_ASSERT(decoded.ok());
+      RC_ASSERT(decoded.has_value());
       RC_ASSERT(decoded.value() == message);
     }));
   }
@@ -114,7 +114,7 @@ TEST(Codec, EncodingAppendsToTheText) {
 TEST(Codec, PayloadsShareTheMemoryOfTheMessage) {
   const Bytes bytes = bytes_of(message_of(example()));
   const Result<Message> decoded = decode(bytes);
-  ASSERT_TRUE(decoded.ok());
+  ASSERT_TRUE(decoded.has_value());
   const auto payload = std::get<Append>(decoded.value().body).entries[0].payload.span();
   EXPECT_GE(payload.data(), bytes.span().data());
   EXPECT_LT(payload.data(), bytes.span().data() + bytes.size());
@@ -124,7 +124,8 @@ TEST(Codec, EveryTruncationIsAnError) {
   for (const Message& message : samples()) {
     const Bytes bytes = bytes_of(message);
     for (std::size_t size = 0; size < bytes.size(); ++size) {
-      EXPECT_FALSE(decode(bytes.part(0, size)).ok()) << describe(message) << " cut to " << size;
+      EXPECT_FALSE(decode(bytes.part(0, size)).has_value())
+          << describe(message) << " cut to " << size;
     }
   }
 }
@@ -156,12 +157,12 @@ TEST(Codec, EveryCorruptionOfOneByteIsAnErrorOrAnotherMessage) {
 
 TEST(Codec, EveryCorruptionOfAnEntryIsAnError) {
   std::string bytes{bytes_of(command(300, "payload")).text()};
-  ASSERT_TRUE(decode_entry(Bytes::copy_of(bytes)).ok());
+  ASSERT_TRUE(decode_entry(Bytes::copy_of(bytes)).has_value());
   for (char& byte : bytes) {
     const char before = byte;
     for (int change = 1; change < 256; ++change) {
       byte = static_cast<char>(before ^ change);
-      EXPECT_FALSE(decode_entry(Bytes::copy_of(bytes)).ok()) << bytes;
+      EXPECT_FALSE(decode_entry(Bytes::copy_of(bytes)).has_value()) << bytes;
     }
     byte = before;
   }
@@ -172,7 +173,7 @@ RC_GTEST_PROP(Codec, AnyBytesAreAMessageOrAnError, ()) {
   const auto noise = *rc::gen::string<std::string>();
   const Bytes bytes = Bytes::copy_of(std::string{"\x01"} + type + noise);
   const Result<Message> decoded = decode(bytes);
-  RC_CLASSIFY(decoded.ok(), "a message");
+  RC_CLASSIFY(decoded.has_value(), "a message");
   if (decoded) {
     RC_ASSERT(encoded_size(decoded.value()) == bytes.size());
   } else {
@@ -186,9 +187,9 @@ TEST(Codec, AnEntryIsDecodedAsItWasEncoded) {
     const Bytes bytes = bytes_of(entry);
     RC_ASSERT(bytes.size() == encoded_size(entry));
     const Result<Entry> decoded = decode_entry(bytes);
-    RC_ASSERT(decoded.ok());
+    RC_ASSERT(decoded.has_value());
     RC_ASSERT(decoded.value() == entry);
-    RC_ASSERT(!decode_entry(bytes.part(0, bytes.size() - 1)).ok());
+    RC_ASSERT(!decode_entry(bytes.part(0, bytes.size() - 1)).has_value());
   }));
   std::string longer;
   encode(command(1, "x"), longer);

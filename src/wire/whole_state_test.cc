@@ -40,14 +40,14 @@ TEST(PersistentState, TheWorkedExampleIsWhatTheDocumentSays) {
   const Bytes written = testing::worked_example("docs/formats/state.md");
   EXPECT_EQ(bytes_of(example_state()), written);
   const Result<PersistentState> decoded = decode_state(written);
-  ASSERT_TRUE(decoded.ok()) << decoded.error().message;
+  ASSERT_TRUE(decoded.has_value()) << decoded.error().message;
   EXPECT_EQ(decoded.value(), example_state());
 }
 
 RC_GTEST_PROP(PersistentState, IsDecodedAsItWasEncoded, ()) {
   const PersistentState state = *testing::states();
   const Result<PersistentState> decoded = decode_state(bytes_of(state));
-  RC_ASSERT(decoded.ok());
+  RC_ASSERT(decoded.has_value());
   RC_ASSERT(decoded.value() == state);
 }
 
@@ -60,7 +60,7 @@ TEST(PersistentState, IsAppendedToTheText) {
 TEST(PersistentState, PayloadsShareTheMemoryOfTheState) {
   const Bytes bytes = bytes_of(example_state());
   const Result<PersistentState> decoded = decode_state(bytes);
-  ASSERT_TRUE(decoded.ok());
+  ASSERT_TRUE(decoded.has_value());
   const auto payload = decoded.value().entries[1].payload.span();
   EXPECT_GE(payload.data(), bytes.span().data());
   EXPECT_LT(payload.data(), bytes.span().data() + bytes.size());
@@ -70,7 +70,7 @@ TEST(PersistentState, EveryTruncationIsAnError) {
   const Bytes bytes = bytes_of(example_state());
   for (std::size_t size = 0; size < bytes.size(); ++size) {
     const Result<PersistentState> cut = decode_state(bytes.part(0, size));
-    ASSERT_FALSE(cut.ok()) << size;
+    ASSERT_FALSE(cut.has_value()) << size;
     EXPECT_EQ(cut.error().code, ErrorCode::kCorrupt);
   }
 }
@@ -81,7 +81,7 @@ TEST(PersistentState, EveryCorruptionOfOneByteIsAnError) {
     const char before = byte;
     for (int change = 1; change < 256; ++change) {
       byte = static_cast<char>(before ^ change);
-      EXPECT_FALSE(decode_state(Bytes::copy_of(bytes)).ok());
+      EXPECT_FALSE(decode_state(Bytes::copy_of(bytes)).has_value());
     }
     byte = before;
   }

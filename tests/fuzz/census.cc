@@ -17,7 +17,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     return 0;
   }
   const auto again = decode_discovery_report(Bytes::copy_of(encode(report.value())));
-  fuzz::expect(again.ok(), "the encoding of a decoded value can be decoded");
+  fuzz::expect(again.has_value(), "the encoding of a decoded value can be decoded");
   // The encoding omits a configuration without voters.
   fuzz::expect(report.value().configuration.voters.empty() || again.value() == report.value(),
                "encoding and decoding returns the same value");

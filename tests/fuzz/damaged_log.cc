@@ -22,7 +22,8 @@ Entry entry(std::uint64_t index, std::uint64_t term, std::string_view text) {
 Configuration members() { return {{NodeId{1}, NodeId{2}, NodeId{3}}, {}, {}, {}}; }
 
 void write(wal::Wal& wal, const wal::GroupWrite& write) {
-  expect(wal.write(std::span{&write, 1}).ok() && wal.sync().ok(), "the log is written");
+  expect(wal.write(std::span{&write, 1}).has_value() && wal.sync().has_value(),
+         "the log is written");
 }
 
 void append(wal::Wal& wal, std::uint64_t group, const std::vector<Entry>& entries) {
@@ -43,12 +44,12 @@ void overwrite(std::string& bytes, std::size_t at, std::string_view with) {
 
 DamagedLog::DamagedLog() {
   auto created = wal::DataDirectory::create(disk_.files(), kDirectory, kIdentity, kSegmentBytes);
-  expect(created.ok(), "a directory is made");
+  expect(created.has_value(), "a directory is made");
   wal::WalOptions options;
   options.segment_bytes = kSegmentBytes;
   options.spare_segments = 0;
   auto opened = wal::Wal::open(disk_.files(), std::move(created.value()), options);
-  expect(opened.ok(), "its log opens");
+  expect(opened.has_value(), "its log opens");
   write_all(*opened.value().wal);
   expect(opened.value().wal->segments() > 1, "it has several segments");
   find_batches();
@@ -83,8 +84,8 @@ void DamagedLog::write_all(wal::Wal& wal) {
   compact.compact = Index{2};
   write(wal, compact);
   append(wal, 7, {entry(12, 4, "the last"), entry(13, 4, "cut off")});
-  expect(wal.cut(GroupId{7}, Index{13}).ok(), "a group's log is cut");
-  expect(wal.append_end_marker().ok(), "what is written is proved to be durable");
+  expect(wal.cut(GroupId{7}, Index{13}).has_value(), "a group's log is cut");
+  expect(wal.append_end_marker().has_value(), "what is written is proved to be durable");
 }
 
 void DamagedLog::find_batches() {
@@ -97,11 +98,11 @@ void DamagedLog::find_batches() {
         batches_.push_back(
             {segment.number, head.offset, head.offset + head.size - copy, head.control});
       });
-  expect(recovery.ok(), "the log is whole");
+  expect(recovery.has_value(), "the log is whole");
   for (const Place& place : batches_) {
     const std::string path = env::join(log, wal::segment_name(place.segment));
     auto text = env::read_all(disk_.files(), path, 1U << 20U);
-    expect(text.ok(), "a segment can be read");
+    expect(text.has_value(), "a segment can be read");
     image_.emplace(place.segment, std::move(text.value()));
   }
 }
@@ -198,10 +199,11 @@ bool DamagedLog::make(std::string_view edits, simenv::SimulatedDisk& disk) const
     const std::string path = env::join(log, wal::segment_name(number));
     const auto now = image.find(number);
     if (now == image.end()) {
-      expect(disk.files().remove(path).ok(), "a segment goes");
+      expect(disk.files().remove(path).has_value(), "a segment goes");
     } else if (now->second != before) {
       auto file = disk.files().open(path, env::OpenMode::kOverwrite);
-      expect(file.ok() && file.value()->write(0, now->second).ok(), "a segment changes");
+      expect(file.has_value() && file.value()->write(0, now->second).has_value(),
+             "a segment changes");
     }
   }
   return heads_hold;

@@ -16,7 +16,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const std::string_view text = fuzz::text_of(data, size);
   simenv::SimulatedDisk disk{1};
   auto file = disk.files().open("/identity", env::OpenMode::kCreate);
-  fuzz::expect(file.ok() && file.value()->write(0, text).ok(), "the file can be written");
+  fuzz::expect(file.has_value() && file.value()->write(0, text).has_value(),
+               "the file can be written");
   const auto found = wal::DataDirectory::read_identity(disk.files(), "/");
   if (!found) {
     return 0;

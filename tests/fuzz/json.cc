@@ -42,7 +42,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     fuzz::expect(printed.size() > 1000 || split(printed, 1)[0] == printed,
                  "valid JSON is one object");
     etcdserverpb::TxnRequest again;
-    fuzz::expect(http::parse_json(printed, again, kMaxValues).ok(), "printed JSON can be parsed");
+    fuzz::expect(http::parse_json(printed, again, kMaxValues).has_value(),
+                 "printed JSON can be parsed");
     fuzz::expect(request.SerializeAsString() == again.SerializeAsString(),
                  "printing and parsing returns the same message");
   }

@@ -16,7 +16,8 @@ const std::string kPath = "/peers";
 
 void store(simenv::SimulatedDisk& disk, std::string_view bytes) {
   auto file = disk.files().open(kPath, env::OpenMode::kOverwrite);
-  fuzz::expect(file.ok() && file.value()->write(0, bytes).ok(), "the file can be written");
+  fuzz::expect(file.has_value() && file.value()->write(0, bytes).has_value(),
+               "the file can be written");
 }
 
 }  // namespace

@@ -76,9 +76,9 @@ void write_some(wal::Wal& wal) {
   write.group = GroupId{1000};
   write.hard_state = HardState{Term{1}, NodeId{1}};
   write.entries.push_back({Term{1}, Index{1}, EntryKind::kCommand, Bytes::copy_of("new")});
-  fuzz::expect(wal.write(std::span{&write, 1}).ok(), "an open log can be written");
-  fuzz::expect(wal.sync().ok(), "an open log can be synced");
-  fuzz::expect(wal.append_end_marker().ok(), "an end marker can be written");
+  fuzz::expect(wal.write(std::span{&write, 1}).has_value(), "an open log can be written");
+  fuzz::expect(wal.sync().has_value(), "an open log can be synced");
+  fuzz::expect(wal.append_end_marker().has_value(), "an end marker can be written");
 }
 
 }  // namespace
@@ -97,12 +97,12 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   }
   {
     auto opened = open(disk.files());
-    fuzz::expect(opened.ok(), "a log that was opened can be opened again");
+    fuzz::expect(opened.has_value(), "a log that was opened can be opened again");
     expect_same(*before, held(opened.value()));
     write_some(*opened.value().wal);
   }
   auto opened = open(disk.files());
-  fuzz::expect(opened.ok(), "a log can be opened after a write");
+  fuzz::expect(opened.has_value(), "a log can be opened after a write");
   Held after = held(opened.value());
   fuzz::expect(after.erase(GroupId{1000}) == 1, "the new group exists");
   before->erase(GroupId{1000});

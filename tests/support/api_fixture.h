@@ -88,7 +88,7 @@ class ApiTest : public ::testing::Test {
   }
   void start(const Member& member, Start how) {
     auto opened = open(options_of(member, how));
-    ASSERT_TRUE(opened.ok()) << opened.error().message;
+    ASSERT_TRUE(opened.has_value()) << opened.error().message;
     nodes_.insert_or_assign(member.id, std::move(opened.value()));
   }
   Node& node(std::uint64_t id) { return nodes_.at(NodeId{id}); }

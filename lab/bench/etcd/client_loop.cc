@@ -240,7 +240,7 @@ Result<std::string> ClientLoop::ask(GrpcConnection& connection, std::string_view
   while (!answer.over()) {
     // Ignores the errors of turn(). If this connection is lost, `answer` has already received the
     // end of the call, and this call does not need the other connections.
-    either_is_legal(turn(kAskSlice).ok());
+    either_is_legal(turn(kAskSlice).has_value());
     if (!answer.over() && env::read_clock() >= end) {
       drop(&connection);  // also ends the call, which refers to `answer`
       return Error{ErrorCode::kIo, "the server has not answered " + std::string{path} + " in time"};

@@ -86,7 +86,7 @@ class ThreeCores {
   void step(std::size_t i, const Event& event) {
     const auto result = counting_ ? counted_step(nodes_[i], now_, event, outputs_[i])
                                   : nodes_[i].step(now_, event, outputs_[i]);
-    QUORATE_ASSERT(result.ok(), result.error().message);
+    QUORATE_ASSERT(result.has_value(), result.error().message);
   }
 
   // Runs a core once: passes all waiting events to it, and collects its output.

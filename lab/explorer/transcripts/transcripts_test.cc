@@ -68,7 +68,7 @@ class Transcripts : public testing::TestWithParam<fs::path> {};
 TEST_P(Transcripts, HappenAsWritten) {
   const std::string expected = content_of(GetParam());
   const auto run = run_transcript(expected);
-  ASSERT_TRUE(run.ok()) << run.error().message;
+  ASSERT_TRUE(run.has_value()) << run.error().message;
   EXPECT_THAT(run.value().failures, testing::IsEmpty());
   if (run.value().text == expected) {
     return;

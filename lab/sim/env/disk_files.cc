@@ -174,7 +174,7 @@ Result<std::vector<env::DirectoryEntry>> DiskFiles::list(const std::string& dire
   return entries;
 }
 
-bool DiskFiles::exists(const std::string& path) { return existing(path).ok(); }
+bool DiskFiles::exists(const std::string& path) { return existing(path).has_value(); }
 
 Result<void> DiskFiles::make_directory(const std::string& path) {
   auto place = disk_.find(path);

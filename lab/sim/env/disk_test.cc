@@ -24,8 +24,8 @@ struct DiskTest : testing::Test {
   std::unique_ptr<env::File> durable_file(const std::string& path, const std::string& bytes) {
     auto file = open(path, OpenMode::kCreate);
     (void)file->write(0, bytes);
-    EXPECT_TRUE(file->sync().ok());
-    EXPECT_TRUE(files.sync_directory("/").ok());
+    EXPECT_TRUE(file->sync().has_value());
+    EXPECT_TRUE(files.sync_directory("/").has_value());
     return file;
   }
   std::string names(const std::string& directory) {
@@ -51,19 +51,19 @@ struct DiskTest : testing::Test {
 TEST_F(DiskTest, ReadsReturnUnsyncedWrites) {
   auto file = open("/a", OpenMode::kCreate);
   const std::array<std::string_view, 2> parts{"one", "two"};
-  ASSERT_TRUE(file->write(2, parts).ok());
+  ASSERT_TRUE(file->write(2, parts).has_value());
   EXPECT_EQ(content("/a"), std::string(2, '\0') + "onetwo");
-  ASSERT_TRUE(file->resize(5).ok());
+  ASSERT_TRUE(file->resize(5).has_value());
   EXPECT_EQ(content("/a"), std::string(2, '\0') + "one");
-  ASSERT_TRUE(file->resize(7).ok());
+  ASSERT_TRUE(file->resize(7).has_value());
   EXPECT_EQ(content("/a"), std::string(2, '\0') + "one" + std::string(2, '\0'));
 }
 
 TEST_F(DiskTest, AnErrorHasItsReasonAndThePath) {
   const auto code = [](const auto& result) { return result.error().code; };
   durable_file("/a", "x");
-  ASSERT_TRUE(files.make_directory("/d").ok());
-  ASSERT_TRUE(files.make_directory("/d").ok());
+  ASSERT_TRUE(files.make_directory("/d").has_value());
+  ASSERT_TRUE(files.make_directory("/d").has_value());
   ASSERT_TRUE(open("/d/b", OpenMode::kCreate) != nullptr);
   EXPECT_EQ(code(files.open("/none", OpenMode::kRead)), ErrorCode::kNotFound);
   EXPECT_EQ(code(files.open("/none/a", OpenMode::kCreate)), ErrorCode::kNotFound);
@@ -84,21 +84,21 @@ TEST_F(DiskTest, ListsNamesInOrder) {
   for (const char* path : {"/b", "/a", "/c"}) {
     open(path, OpenMode::kCreate);
   }
-  ASSERT_TRUE(files.make_directory("/ab").ok());
+  ASSERT_TRUE(files.make_directory("/ab").has_value());
   EXPECT_EQ(names("/"), "aab/bc");
 }
 
 TEST_F(DiskTest, ALockIsExclusiveAndEndsWithTheProcess) {
   auto lock = files.lock("/lock");
-  ASSERT_TRUE(lock.ok());
+  ASSERT_TRUE(lock.has_value());
   EXPECT_EQ(files.lock("/lock").error().code, ErrorCode::kInvalid);
   disk.kill();
   auto again = files.lock("/lock");
-  ASSERT_TRUE(again.ok());
+  ASSERT_TRUE(again.has_value());
   lock.value().reset();  // This has no effect, because the process that owned the lock is dead.
-  EXPECT_FALSE(files.lock("/lock").ok());
+  EXPECT_FALSE(files.lock("/lock").has_value());
   again.value().reset();
-  EXPECT_TRUE(files.lock("/lock").ok());
+  EXPECT_TRUE(files.lock("/lock").has_value());
 }
 
 // ---- Crashes
@@ -118,7 +118,7 @@ TEST_F(DiskTest, ACrashCanKeepNothingOrEverything) {
   (void)file->write(512, block('b', 1024));
   disk.kill();
   EXPECT_EQ(content("/a"), block('a') + block('b', 1024));
-  EXPECT_FALSE(file->write(0, "x").ok());  // The process that opened the file is dead.
+  EXPECT_FALSE(file->write(0, "x").has_value());  // The process that opened the file is dead.
   disk.crash(Survival::kNone);
   EXPECT_EQ(content("/a"), block('a', 1024));
   (void)open("/a", OpenMode::kWrite)->write(512, block('b', 1024));
@@ -212,7 +212,7 @@ TEST_F(DiskTest, AfterAFailedSyncReadsReturnDataThatACrashLoses) {
   EXPECT_EQ(file->sync().error().code, ErrorCode::kIo);
   EXPECT_EQ(content("/a"), block('b', 1024));
   (void)file->write(0, block('c'));
-  EXPECT_TRUE(file->sync().ok());  // As on Linux, this makes only the last write durable.
+  EXPECT_TRUE(file->sync().has_value());  // As on Linux, this makes only the last write durable.
   EXPECT_EQ(content("/a"), block('c') + block('b'));
   disk.crash(Survival::kAll);
   EXPECT_EQ(content("/a"), block('c') + block('a'));
@@ -221,14 +221,14 @@ TEST_F(DiskTest, AfterAFailedSyncReadsReturnDataThatACrashLoses) {
 // ---- Names
 
 TEST_F(DiskTest, ANameIsDurableOnlyAfterASyncOfItsDirectory) {
-  ASSERT_TRUE(files.make_directory("/d").ok());
+  ASSERT_TRUE(files.make_directory("/d").has_value());
   (void)open("/d/a", OpenMode::kCreate)->sync();
-  ASSERT_TRUE(files.sync_directory("/d").ok());
+  ASSERT_TRUE(files.sync_directory("/d").has_value());
   disk.crash(Survival::kNone);
   EXPECT_FALSE(files.exists("/d"));
 
-  ASSERT_TRUE(files.make_directory("/d").ok());
-  ASSERT_TRUE(files.sync_directory("/").ok());
+  ASSERT_TRUE(files.make_directory("/d").has_value());
+  ASSERT_TRUE(files.sync_directory("/").has_value());
   (void)open("/d/a", OpenMode::kCreate)->sync();
   disk.crash(Survival::kNone);
   EXPECT_TRUE(files.exists("/d"));
@@ -242,8 +242,8 @@ TEST_F(DiskTest, ARenameIsAtomic) {
     durable_file("/old", "old");
     (void)open("/new", OpenMode::kCreate)->write(0, "new");
     (void)open("/new", OpenMode::kWrite)->sync();
-    ASSERT_TRUE(files.sync_directory("/").ok());
-    ASSERT_TRUE(files.rename("/new", "/old").ok());
+    ASSERT_TRUE(files.sync_directory("/").has_value());
+    ASSERT_TRUE(files.rename("/new", "/old").has_value());
     disk.crash(Survival::kAny);
     seen.insert(content("/old") + (files.exists("/new") ? "+" : ""));
   }
@@ -255,7 +255,7 @@ TEST_F(DiskTest, ChangesOfANameSurviveInTheirOrder) {
   for (int round = 0; round < 1000; ++round) {
     disk.wipe();
     open("/a", OpenMode::kCreate);
-    ASSERT_TRUE(files.rename("/a", "/b").ok());
+    ASSERT_TRUE(files.rename("/a", "/b").has_value());
     open("/a", OpenMode::kCreate);
     open("/c", OpenMode::kCreate);
     disk.crash(Survival::kAny);
@@ -266,7 +266,7 @@ TEST_F(DiskTest, ChangesOfANameSurviveInTheirOrder) {
 
 TEST_F(DiskTest, ACrashCanUndoTheRemovalOfAFile) {
   durable_file("/a", "text");
-  ASSERT_TRUE(files.remove("/a").ok());
+  ASSERT_TRUE(files.remove("/a").has_value());
   EXPECT_FALSE(files.exists("/a"));
   disk.crash(Survival::kNone);
   EXPECT_EQ(content("/a"), "text");
@@ -274,19 +274,19 @@ TEST_F(DiskTest, ACrashCanUndoTheRemovalOfAFile) {
 
 TEST_F(DiskTest, ALinkIsASecondName) {
   auto file = durable_file("/a", "text");
-  ASSERT_TRUE(files.link("/a", "/b").ok());
+  ASSERT_TRUE(files.link("/a", "/b").has_value());
   (void)file->write(0, "next");
   EXPECT_EQ(content("/b"), "next");
   EXPECT_EQ(disk.used_bytes(), 4096U);
-  ASSERT_TRUE(files.remove("/a").ok());
+  ASSERT_TRUE(files.remove("/a").has_value());
   EXPECT_EQ(content("/b"), "next");
 }
 
 TEST_F(DiskTest, AFailedDirectorySyncLosesItsNames) {
   open("/a", OpenMode::kCreate);
   disk.inject({.call = Call::kSyncDirectory, .path = "/"});
-  EXPECT_FALSE(files.sync_directory("/").ok());
-  EXPECT_TRUE(files.sync_directory("/").ok());
+  EXPECT_FALSE(files.sync_directory("/").has_value());
+  EXPECT_TRUE(files.sync_directory("/").has_value());
   disk.crash(Survival::kAll);
   EXPECT_FALSE(files.exists("/a"));
 }
@@ -299,14 +299,14 @@ TEST_F(DiskTest, CrashesBeforeOrAfterTheChosenOperation) {
   auto file = open("/a", OpenMode::kWrite);
   disk.crash_before(next);
   EXPECT_THROW((void)file->write(0, block('b')), PowerCut);
-  EXPECT_FALSE(file->sync().ok());  // The disk is off.
-  EXPECT_FALSE(files.remove("/a").ok());
+  EXPECT_FALSE(file->sync().has_value());  // The disk is off.
+  EXPECT_FALSE(files.remove("/a").has_value());
   disk.crash(Survival::kAll);
   EXPECT_EQ(content("/a"), block('a'));
 
   file = open("/a", OpenMode::kWrite);
   disk.crash_after(disk.operations() + 2);
-  EXPECT_TRUE(file->write(0, block('b')).ok());
+  EXPECT_TRUE(file->write(0, block('b')).has_value());
   try {
     (void)file->sync();
     FAIL();
@@ -332,14 +332,14 @@ TEST_F(DiskTest, CountsOnlyOperationsThatChangeTheDisk) {
 TEST_F(DiskTest, AnInjectedFaultFailsOnlyTheChosenCalls) {
   auto file = durable_file("/a", block('a'));
   disk.inject({.call = Call::kWrite, .path = "/a", .code = ErrorCode::kIo, .skip = 1, .times = 2});
-  EXPECT_TRUE(file->write(0, "1").ok());
-  EXPECT_FALSE(file->write(0, "2").ok());
-  EXPECT_FALSE(file->write(0, "3").ok());
-  EXPECT_TRUE(file->write(0, "4").ok());
+  EXPECT_TRUE(file->write(0, "1").has_value());
+  EXPECT_FALSE(file->write(0, "2").has_value());
+  EXPECT_FALSE(file->write(0, "3").has_value());
+  EXPECT_TRUE(file->write(0, "4").has_value());
   disk.inject({.call = Call::kRead});
   std::array<std::byte, 1> into{};
   EXPECT_EQ(file->read(0, into).error().message, "/a: input/output error");
-  EXPECT_TRUE(file->read(0, into).ok());
+  EXPECT_TRUE(file->read(0, into).has_value());
 }
 
 TEST_F(DiskTest, AFullDiskRefusesWritesUntilThereIsSpace) {
@@ -348,10 +348,11 @@ TEST_F(DiskTest, AFullDiskRefusesWritesUntilThereIsSpace) {
   EXPECT_EQ(files.free_bytes("/").value(), 4096U);
   EXPECT_EQ(file->write(4096, block('b', 4097)).error().code, ErrorCode::kExhausted);
   EXPECT_EQ(file->size().value(), 4096U);
-  EXPECT_TRUE(file->write(4096, block('b', 4096)).ok());
-  EXPECT_TRUE(file->write(0, block('c', 8192)).ok());  // Overwriting existing data needs no space.
+  EXPECT_TRUE(file->write(4096, block('b', 4096)).has_value());
+  EXPECT_TRUE(
+      file->write(0, block('c', 8192)).has_value());  // Overwriting existing data needs no space.
   EXPECT_EQ(open("/b", OpenMode::kCreate)->resize(1).error().code, ErrorCode::kExhausted);
-  ASSERT_TRUE(files.remove("/a").ok());
+  ASSERT_TRUE(files.remove("/a").has_value());
   EXPECT_EQ(files.free_bytes("/").value(), 8192U);
 }
 
@@ -374,14 +375,14 @@ TEST_F(DiskTest, ADeadPageCanBeReadAfterItIsOverwrittenCompletely) {
   const auto read = [&](std::uint64_t offset) {
     return file->read(offset, std::as_writable_bytes(std::span{page}));
   };
-  EXPECT_TRUE(read(0).ok());
+  EXPECT_TRUE(read(0).has_value());
   EXPECT_EQ(read(1).error().code, ErrorCode::kIo);
-  EXPECT_TRUE(read(8192).ok());
-  EXPECT_FALSE(file->write(4000, block('b')).ok());
-  EXPECT_FALSE(file->write(8000, block('b')).ok());
-  EXPECT_FALSE(read(4096).ok());
-  EXPECT_TRUE(file->write(4096, block('b', 4096)).ok());
-  EXPECT_TRUE(read(4096).ok());
+  EXPECT_TRUE(read(8192).has_value());
+  EXPECT_FALSE(file->write(4000, block('b')).has_value());
+  EXPECT_FALSE(file->write(8000, block('b')).has_value());
+  EXPECT_FALSE(read(4096).has_value());
+  EXPECT_TRUE(file->write(4096, block('b', 4096)).has_value());
+  EXPECT_TRUE(read(4096).has_value());
   EXPECT_EQ(page, block('b', 4096));
 }
 
@@ -409,10 +410,10 @@ TEST_F(DiskTest, AMisdirectedWriteGoesElsewhereWithoutAnError) {
   auto a = durable_file("/a", block('a', 1024));
   auto b = durable_file("/b", block('b', 1024));
   disk.misdirect("/a", "/b", 512);
-  EXPECT_TRUE(a->write(0, block('x')).ok());
+  EXPECT_TRUE(a->write(0, block('x')).has_value());
   EXPECT_EQ(content("/a"), block('a', 1024));
   EXPECT_EQ(content("/b"), block('b') + block('x'));
-  EXPECT_TRUE(a->write(0, block('y')).ok());
+  EXPECT_TRUE(a->write(0, block('y')).has_value());
   EXPECT_EQ(content("/a"), block('y') + block('a'));
 }
 
@@ -427,11 +428,11 @@ TEST_F(DiskTest, ALostFileDoesNotReappear) {
 
 TEST_F(DiskTest, ABackupCanBeRestored) {
   durable_file("/a", "old");
-  ASSERT_TRUE(files.link("/a", "/b").ok());
+  ASSERT_TRUE(files.link("/a", "/b").has_value());
   SimulatedDisk backup{1};
   backup.copy_from(disk);
   (void)open("/a", OpenMode::kWrite)->write(0, "new");
-  ASSERT_TRUE(files.remove("/b").ok());
+  ASSERT_TRUE(files.remove("/b").has_value());
   disk.copy_from(backup);
   disk.crash(Survival::kNone);
   EXPECT_EQ(content("/a"), "old");
@@ -445,9 +446,9 @@ TEST(Disk, TheSameSeedLeadsToTheSameHistory) {
     std::string shown;
     for (int i = 0; i < 50; ++i) {
       auto file = std::move(disk.files().open("/a", OpenMode::kOverwrite).value());
-      EXPECT_TRUE(file->write(0, block('a', 4096)).ok());
+      EXPECT_TRUE(file->write(0, block('a', 4096)).has_value());
       disk.crash(Survival::kAny);
-      shown += disk.files().open("/a", OpenMode::kRead).ok() ? '+' : '-';
+      shown += disk.files().open("/a", OpenMode::kRead).has_value() ? '+' : '-';
     }
     return shown + std::to_string(disk.hash());
   };
@@ -461,10 +462,10 @@ TEST(Disk, ZerosNeedNoMemory) {
   auto file = std::move(disk.files().open("/a", OpenMode::kCreate).value());
   const std::string zeros(1 << 20U, '\0');
   for (std::uint64_t i = 0; i < 64; ++i) {
-    ASSERT_TRUE(file->write(i << 20U, zeros).ok());
+    ASSERT_TRUE(file->write(i << 20U, zeros).has_value());
   }
   EXPECT_EQ(file->size().value(), 64U << 20U);
-  EXPECT_TRUE(file->sync().ok());
+  EXPECT_TRUE(file->sync().has_value());
 }
 
 }  // namespace

@@ -134,7 +134,7 @@ TEST_F(StreamTest, APortHasOneListenerAtATime) {
     auto any = std::move(actor.listen({"localhost", 0}, ignore).value());
     EXPECT_NE(any->address().port, 0);
     b->listener.reset();
-    EXPECT_TRUE(actor.listen({"n2", 7000}, ignore).ok());
+    EXPECT_TRUE(actor.listen({"n2", 7000}, ignore).has_value());
     checked = true;
   });
   world.run_for(seconds{1});

@@ -89,9 +89,9 @@ TEST_F(WorldTest, FileCallsDelayOnlyTheirOwnActor) {
   bool heard = false;
   box->first.post([&](env::Actor&) {
     auto file = std::move(box->env.files().open("/a", OpenMode::kCreate).value());
-    EXPECT_TRUE(file->write(0, "x").ok());
+    EXPECT_TRUE(file->write(0, "x").has_value());
     const Instant before = box->env.now();
-    EXPECT_TRUE(file->sync().ok());
+    EXPECT_TRUE(file->sync().has_value());
     EXPECT_GE(box->env.now() - before, milliseconds{10});
     synced = world.now();
     // The second actor receives this task only now, 10 ms after this function began.
@@ -118,7 +118,7 @@ TEST_F(WorldTest, AnActorIsNotCalledDuringItsFileCall) {
       box->first.post([&](env::Actor&) {
         EXPECT_FALSE(inside);
         inside = true;
-        EXPECT_TRUE(box->env.files().sync_directory("/").ok());
+        EXPECT_TRUE(box->env.files().sync_directory("/").has_value());
         inside = false;
       });
     });
@@ -287,7 +287,7 @@ TEST_F(WorldTest, AnOrderlyStopWaitsForARunningFunction) {
   box.machine.disk().behavior().sync = {milliseconds{10}, milliseconds{10}};
   bool done = false;
   box->first.post([&](env::Actor&) {
-    EXPECT_TRUE(box->env.files().sync_directory("/").ok());
+    EXPECT_TRUE(box->env.files().sync_directory("/").has_value());
     done = true;
   });
   world.run_for(milliseconds{5});
@@ -299,7 +299,7 @@ TEST_F(WorldTest, AnOrderlyStopWaitsForARunningFunction) {
 TEST_F(WorldTest, AKilledProcessLosesNoWrites) {
   on_first([&](env::Actor&) {
     auto file = std::move(box->env.files().open("/a", OpenMode::kCreate).value());
-    EXPECT_TRUE(file->write(0, "x").ok());
+    EXPECT_TRUE(file->write(0, "x").has_value());
   });
   box.machine.kill();
   EXPECT_TRUE(files().exists("/a"));
@@ -326,7 +326,7 @@ TEST_F(WorldTest, AHangingDiskDoesNotStopOtherActors) {
   bool synced = false;
   int ticks = 0;
   box->first.post([&](env::Actor&) {
-    EXPECT_TRUE(box->env.files().sync_directory("/").ok());
+    EXPECT_TRUE(box->env.files().sync_directory("/").has_value());
     synced = true;
   });
   box->second.always = [&](env::Actor& actor) {

@@ -25,11 +25,15 @@ OperationRequest put_of(const Pair& pair, Condition::Is is, std::int64_t created
   asked.alone = false;
   Condition condition;
   condition.key = pair.key;
-  condition.of = Condition::Of::kCreated, condition.is = is, condition.number = created;
+  condition.of = Condition::Of::kCreated;
+  condition.is = is;
+  condition.number = created;
   asked.conditions.push_back(condition);
   Step put;
   put.kind = Step::Kind::kPut;
-  put.key = pair.key, put.value = pair.value, put.lease = pair.lease;
+  put.key = pair.key;
+  put.value = pair.value;
+  put.lease = pair.lease;
   asked.then.push_back(put);
   return asked;
 }
@@ -128,8 +132,11 @@ void LockClients::request_lock(std::size_t number) {
       *connection, leads ? "/v3electionpb.Election/Campaign" : "/v3lockpb.Lock/Lock",
       {[&client](std::string_view message) { client.answer = message; },
        [this, number](const rpc::Status& status) { answered(number, status); }});
-  leads ? client.exchange->send_message(campaign_with(client.own))
-        : client.exchange->send_message(lock_with(client.own));
+  if (leads) {
+    client.exchange->send_message(campaign_with(client.own));
+  } else {
+    client.exchange->send_message(lock_with(client.own));
+  }
   client.exchange->half_close();
 }
 

@@ -41,7 +41,8 @@ WatchClients::WatchClients(ClientEnvironment& environment, std::size_t clients,
     what.key = i % 4 == 1 ? "k" + std::to_string(i % 10) : "k";
     what.end = i % 4 == 1 ? "" : (i % 4 == 2 ? "m" : "l");
     if (i % 4 == 0) {
-      what.key = std::string(1, '\0'), what.end = std::string(1, '\0');  // all keys
+      what.key = std::string(1, '\0');
+      what.end = std::string(1, '\0');  // all keys
     }
     what.with_before = i % 3 == 1;
     what.no_put = i % 5 == 3;

@@ -61,7 +61,7 @@ bool do_commands(Store& store, const std::vector<std::string>& commands, std::si
     batch.push_back(commands[i]);
   }
   std::vector<StoreOutcome> outcomes;
-  return store.execute_batch(batch, std::to_string(to), outcomes).ok();
+  return store.execute_batch(batch, std::to_string(to), outcomes).has_value();
 }
 
 std::size_t number_of(const std::string& position) {
@@ -99,11 +99,11 @@ class Child {
     bool fine = at_ >= cut_off(folder_);
     while (fine) {
       const std::size_t to = std::min(at_ + 1 + random_.below(5), kCommands);
-      fine = do_commands(store_, commands_, at_, to) && store_.clean(random_.below(10)).ok();
+      fine = do_commands(store_, commands_, at_, to) && store_.clean(random_.below(10)).has_value();
       at_ = to;
       report();
       if (random_.one_in(8)) {
-        fine = fine && store_.flush().ok();
+        fine = fine && store_.flush().has_value();
         report();
       }
       if (random_.one_in(4)) {
@@ -133,8 +133,9 @@ class Child {
     auto finish = store_.snapshot(snapshot);
     report();
     const std::size_t to = std::min(at_ + 3, kCommands);
-    const bool fine = finish && finish.value()().ok() && do_commands(store_, commands_, at_, to) &&
-                      store_.restore(snapshot, std::to_string(then)).ok();
+    const bool fine = finish && finish.value()().has_value() &&
+                      do_commands(store_, commands_, at_, to) &&
+                      store_.restore(snapshot, std::to_string(then)).has_value();
     report();
     at_ = then;
     return fine;
@@ -152,7 +153,7 @@ class Child {
     report();
     at_ = 0;
     cut_log(folder_, 0);
-    return store_.restore(empty, "0").ok();
+    return store_.restore(empty, "0").has_value();
   }
   static void report() {
     const char byte = '.';
@@ -210,7 +211,7 @@ std::uint64_t hash_from_nothing(const std::vector<std::string>& commands) {
   ImageFiles none;
   none.read = [](const std::string& path) { return Error{ErrorCode::kNotFound, path}; };
   Store store{std::make_unique<MemoryEngine>(std::move(none), "image")};
-  EXPECT_TRUE(store.open().ok());
+  EXPECT_TRUE(store.open().has_value());
   EXPECT_TRUE(do_commands(store, commands, 0, commands.size()));
   return hash_all(store.view().value()).value();
 }
@@ -220,7 +221,7 @@ std::uint64_t hash_from_nothing(const std::vector<std::string>& commands) {
 bool meet(const std::string& home, std::uint64_t seed) {
   Store store{std::make_unique<RocksEngine>(home + "/map", kSmall)};
   const auto position = store.open();
-  EXPECT_TRUE(position.ok()) << (position.ok() ? "" : position.error().message);
+  EXPECT_TRUE(position.has_value()) << (position.has_value() ? "" : position.error().message);
   if (!position) {
     return false;
   }

@@ -43,7 +43,7 @@ EngineBatch batch_of(std::string key, std::string_view value) {
 }
 
 std::string value_of(const Result<std::optional<Bytes>>& found) {
-  EXPECT_TRUE(found.ok());
+  EXPECT_TRUE(found.has_value());
   return found.value() ? std::string{found.value()->text()} : "nothing";
 }
 
@@ -65,15 +65,15 @@ TEST(RocksEngine, KeepsFlushedWritesAndLosesTheOthers) {
   const TestFolder location;
   {
     RocksEngine engine{location / "map"};
-    ASSERT_TRUE(engine.open().ok());
-    ASSERT_TRUE(engine.write(batch_of("a", "1")).ok());
-    ASSERT_TRUE(engine.flush().ok());
-    ASSERT_TRUE(engine.write(batch_of("a", "2")).ok());
+    ASSERT_TRUE(engine.open().has_value());
+    ASSERT_TRUE(engine.write(batch_of("a", "1")).has_value());
+    ASSERT_TRUE(engine.flush().has_value());
+    ASSERT_TRUE(engine.write(batch_of("a", "2")).has_value());
     EXPECT_EQ(value_of(engine.get("a")), "2");
     EXPECT_EQ(value_of(engine.persisted("a")), "1");
   }
   RocksEngine again{location / "map"};
-  ASSERT_TRUE(again.open().ok());
+  ASSERT_TRUE(again.open().has_value());
   EXPECT_EQ(value_of(again.get("a")), "1");
 }
 
@@ -91,21 +91,21 @@ TEST(RocksEngine, ShrinkingFreesTheSpaceOfRemovedKeys) {
   EngineBatch removal;
   {
     RocksEngine engine{location / "map"};
-    ASSERT_TRUE(engine.open().ok());
+    ASSERT_TRUE(engine.open().has_value());
     for (int i = 0; i < 8; ++i) {
       const std::string key = kChangeSpace + std::to_string(i);
-      ASSERT_TRUE(engine.write(batch_of(key, value)).ok());
+      ASSERT_TRUE(engine.write(batch_of(key, value)).has_value());
       removal.remove(key);
     }
-    ASSERT_TRUE(engine.flush().ok());
+    ASSERT_TRUE(engine.flush().has_value());
   }
   RocksEngine engine{location / "map"};
-  ASSERT_TRUE(engine.open().ok());
-  ASSERT_TRUE(engine.write(removal).ok());
-  ASSERT_TRUE(engine.flush().ok());
+  ASSERT_TRUE(engine.open().has_value());
+  ASSERT_TRUE(engine.write(removal).has_value());
+  ASSERT_TRUE(engine.flush().has_value());
   EXPECT_GT(bytes_in(location / "map"), 8 * value.size());
   std::atomic<bool> cancelled{false};
-  ASSERT_TRUE(engine.shrink()(cancelled).ok());
+  ASSERT_TRUE(engine.shrink()(cancelled).has_value());
   EXPECT_LT(bytes_in(location / "map"), value.size());
 }
 
@@ -114,18 +114,18 @@ TEST(RocksEngine, ShrinkingFreesTheSpaceOfRemovedKeys) {
 TEST(RocksEngine, ReleasingAViewDoesNotRewriteFiles) {
   const TestFolder location;
   RocksEngine engine{location / "map"};
-  ASSERT_TRUE(engine.open().ok());
-  ASSERT_TRUE(engine.write(batch_of("r1", "change")).ok());
-  ASSERT_TRUE(engine.flush().ok());
+  ASSERT_TRUE(engine.open().has_value());
+  ASSERT_TRUE(engine.write(batch_of("r1", "change")).has_value());
+  ASSERT_TRUE(engine.flush().has_value());
   const std::vector<std::string> tables = tables_in(location / "map/state-1");
   ASSERT_EQ(tables.size(), 1U);
-  ASSERT_TRUE(engine.write(batch_of("r2", "later")).ok());
-  ASSERT_TRUE(engine.view().ok());
+  ASSERT_TRUE(engine.write(batch_of("r2", "later")).has_value());
+  ASSERT_TRUE(engine.view().has_value());
   EngineBatch others = batch_of("o", "same");
   others.put("p", Bytes::copy_of("range"));
   for (int i = 0; i < 4; ++i) {
-    ASSERT_TRUE(engine.write(others).ok());
-    ASSERT_TRUE(engine.flush().ok());
+    ASSERT_TRUE(engine.write(others).has_value());
+    ASSERT_TRUE(engine.flush().has_value());
   }
   while (tables_in(location / "map/state-1").size() > 3) {
     std::this_thread::yield();
@@ -136,23 +136,23 @@ TEST(RocksEngine, ReleasingAViewDoesNotRewriteFiles) {
 TEST(RocksEngine, ScansTheKeysOfBothColumnFamiliesInOrder) {
   const TestFolder location;
   RocksEngine engine{location / "map"};
-  ASSERT_TRUE(engine.open().ok());
+  ASSERT_TRUE(engine.open().has_value());
   for (const std::string key : {"z", "!a", "r2", "r1", "o", "u"}) {
-    ASSERT_TRUE(engine.write(batch_of(key, "v")).ok());
+    ASSERT_TRUE(engine.write(batch_of(key, "v")).has_value());
   }
   std::string seen;
   const auto all = engine.scan("", "\xff", [&](std::string_view key, std::string_view) {
     seen.append(key).append(" ");
     return true;
   });
-  ASSERT_TRUE(all.ok());
+  ASSERT_TRUE(all.has_value());
   EXPECT_EQ(seen, "!a o r1 r2 u z ");
 }
 
 TEST(RocksEngine, OnlyTheOwnerMayAccessItsFolder) {
   const TestFolder location;
   RocksEngine engine{location / "map"};
-  ASSERT_TRUE(engine.open().ok());
+  ASSERT_TRUE(engine.open().has_value());
   EXPECT_EQ(fs::status(location / "map").permissions(), fs::perms::owner_all);
 }
 
@@ -160,10 +160,11 @@ TEST(RocksEngine, OnlyTheOwnerMayAccessItsFolder) {
 TEST(RocksEngine, ALongScanVisitsTheSameKeysAndCanEndEarly) {
   const TestFolder location;
   RocksEngine engine{location / "map"};
-  ASSERT_TRUE(engine.open().ok());
+  ASSERT_TRUE(engine.open().has_value());
   const std::string value(1000, 'v');
   for (int i = 10'000; i < 15'000; ++i) {
-    ASSERT_TRUE(engine.write(batch_of("r" + std::to_string(i), value + std::to_string(i))).ok());
+    ASSERT_TRUE(
+        engine.write(batch_of("r" + std::to_string(i), value + std::to_string(i))).has_value());
   }
   int next = 10'000;
   const auto same = [&](std::string_view key, std::string_view found) {
@@ -171,9 +172,9 @@ TEST(RocksEngine, ALongScanVisitsTheSameKeysAndCanEndEarly) {
     EXPECT_EQ(found, value + std::to_string(next));
     return ++next != 14'000;
   };
-  EXPECT_TRUE(engine.scan_long("r", "s", same).ok());
+  EXPECT_TRUE(engine.scan_long("r", "s", same).has_value());
   EXPECT_EQ(next, 14'000);
-  EXPECT_TRUE(engine.scan_long("r14", "s", same).ok());
+  EXPECT_TRUE(engine.scan_long("r14", "s", same).has_value());
   EXPECT_EQ(next, 15'000);
   const auto fails = [](std::string_view, std::string_view) -> bool { throw 7; };
   EXPECT_THROW(static_cast<void>(engine.scan_long("r", "s", fails)), int);
@@ -182,16 +183,16 @@ TEST(RocksEngine, ALongScanVisitsTheSameKeysAndCanEndEarly) {
 TEST(RocksEngine, AViewDoesNotChangeWhenASnapshotIsInstalled) {
   const TestFolder location;
   RocksEngine engine{location / "map"};
-  ASSERT_TRUE(engine.open().ok());
-  ASSERT_TRUE(engine.write(batch_of("r1", "old")).ok());
+  ASSERT_TRUE(engine.open().has_value());
+  ASSERT_TRUE(engine.write(batch_of("r1", "old")).has_value());
   fs::create_directory(location / "snapshot");
   const auto finish = engine.checkpoint(location / "snapshot");
-  ASSERT_TRUE(finish.ok()) << finish.error().message;
-  ASSERT_TRUE(engine.write(batch_of("r1", "new")).ok());
-  ASSERT_TRUE(finish.value()().ok());
+  ASSERT_TRUE(finish.has_value()) << finish.error().message;
+  ASSERT_TRUE(engine.write(batch_of("r1", "new")).has_value());
+  ASSERT_TRUE(finish.value()().has_value());
   {
     const auto view = engine.view();
-    ASSERT_TRUE(engine.install(location / "snapshot", batch_of("!position", "p")).ok());
+    ASSERT_TRUE(engine.install(location / "snapshot", batch_of("!position", "p")).has_value());
     EXPECT_EQ(value_of(view.value()->get("r1")), "new");
     EXPECT_EQ(value_of(engine.get("r1")), "old");
     EXPECT_EQ(value_of(engine.persisted("!position")), "p");
@@ -211,15 +212,15 @@ void rot(const std::string& path) {
 TEST(RocksEngine, ADamagedTableIsFoundWhenASnapshotIsCreated) {
   const TestFolder location;
   RocksEngine engine{location / "map"};
-  ASSERT_TRUE(engine.open().ok());
-  ASSERT_TRUE(engine.write(batch_of("r1", std::string(5000, 'x'))).ok());
-  ASSERT_TRUE(engine.flush().ok());
+  ASSERT_TRUE(engine.open().has_value());
+  ASSERT_TRUE(engine.write(batch_of("r1", std::string(5000, 'x'))).has_value());
+  ASSERT_TRUE(engine.flush().has_value());
   for (const std::string& name : tables_in(location / "map/state-1")) {
     rot((location / "map/state-1/") + name);
   }
   fs::create_directory(location / "snapshot");
   const auto made = engine.checkpoint(location / "snapshot").value()();
-  ASSERT_FALSE(made.ok());
+  ASSERT_FALSE(made.has_value());
   EXPECT_EQ(made.error().code, ErrorCode::kCorrupt);
   EXPECT_THAT(made.error().message, HasSubstr("move " + (location / "map") + " away"));
   EXPECT_THAT(names_in(location / "snapshot"), ::testing::IsEmpty());
@@ -230,9 +231,9 @@ TEST(RocksEngine, ADamagedTableIsFoundWhenASnapshotIsCreated) {
 TEST(RocksEngine, TablesOfTheNewestSnapshotAreNotVerifiedAgain) {
   const TestFolder location;
   RocksEngine engine{location / "map"};
-  ASSERT_TRUE(engine.open().ok());
-  ASSERT_TRUE(engine.write(batch_of("r1", std::string(5000, 'x'))).ok());
-  ASSERT_TRUE(engine.flush().ok());
+  ASSERT_TRUE(engine.open().has_value());
+  ASSERT_TRUE(engine.write(batch_of("r1", std::string(5000, 'x'))).has_value());
+  ASSERT_TRUE(engine.flush().has_value());
   fs::create_directories(location / "before/files");
   fs::create_directory(location / "files");
   for (const std::string& name : tables_in(location / "map/state-1")) {
@@ -241,17 +242,17 @@ TEST(RocksEngine, TablesOfTheNewestSnapshotAreNotVerifiedAgain) {
     rot(path);  // verification would fail if it read this table
   }
   const auto made = engine.checkpoint(location / "files").value()();
-  EXPECT_TRUE(made.ok()) << made.error().message;
+  EXPECT_TRUE(made.has_value()) << made.error().message;
 }
 
 TEST(RocksEngine, ADamagedSnapshotIsNotInstalled) {
   const TestFolder location;
   RocksEngine engine{location / "map"};
-  ASSERT_TRUE(engine.open().ok());
-  ASSERT_TRUE(engine.write(batch_of("r1", std::string(5000, 'x'))).ok());
+  ASSERT_TRUE(engine.open().has_value());
+  ASSERT_TRUE(engine.write(batch_of("r1", std::string(5000, 'x'))).has_value());
   fs::create_directory(location / "snapshot");
-  ASSERT_TRUE(engine.checkpoint(location / "snapshot").value()().ok());
-  ASSERT_TRUE(engine.write(batch_of("r2", "kept")).ok());
+  ASSERT_TRUE(engine.checkpoint(location / "snapshot").value()().has_value());
+  ASSERT_TRUE(engine.write(batch_of("r2", "kept")).has_value());
   for (const std::string& name : names_in(location / "snapshot")) {
     if (name.ends_with(".sst")) {
       // The file is a hard link to a table of the live state, which must stay intact. So the test
@@ -263,7 +264,7 @@ TEST(RocksEngine, ADamagedSnapshotIsNotInstalled) {
     }
   }
   const auto installed = engine.install(location / "snapshot", {});
-  ASSERT_FALSE(installed.ok());
+  ASSERT_FALSE(installed.has_value());
   EXPECT_EQ(installed.error().code, ErrorCode::kCorrupt) << installed.error().message;
   EXPECT_THAT(installed.error().message, ::testing::Not(HasSubstr("away")));
   EXPECT_EQ(value_of(engine.get("r2")), "kept");
@@ -274,14 +275,14 @@ TEST(RocksEngine, ADamagedSnapshotIsNotInstalled) {
 TEST(RocksEngine, AnIncompleteSnapshotIsNotInstalled) {
   const TestFolder location;
   RocksEngine engine{location / "map"};
-  ASSERT_TRUE(engine.open().ok());
-  ASSERT_TRUE(engine.write(batch_of("r1", "kept")).ok());
+  ASSERT_TRUE(engine.open().has_value());
+  ASSERT_TRUE(engine.write(batch_of("r1", "kept")).has_value());
   fs::create_directory(location / "snapshot");
-  ASSERT_TRUE(engine.checkpoint(location / "snapshot").value()().ok());
+  ASSERT_TRUE(engine.checkpoint(location / "snapshot").value()().has_value());
   fs::remove((location / "snapshot") + "/CURRENT");
-  EXPECT_FALSE(engine.install(location / "snapshot", {}).ok());
+  EXPECT_FALSE(engine.install(location / "snapshot", {}).has_value());
   fs::create_directory((location / "snapshot") + "/CURRENT");  // copying a folder as a file fails
-  EXPECT_FALSE(engine.install(location / "snapshot", {}).ok());
+  EXPECT_FALSE(engine.install(location / "snapshot", {}).has_value());
   EXPECT_EQ(value_of(engine.get("r1")), "kept");
 }
 
@@ -289,15 +290,15 @@ TEST(RocksEngine, TheErrorForAMissingTableIsOneLineWithAdvice) {
   const TestFolder location;
   {
     RocksEngine engine{location / "map"};
-    ASSERT_TRUE(engine.open().ok());
-    ASSERT_TRUE(engine.write(batch_of("r1", "kept")).ok());
-    ASSERT_TRUE(engine.flush().ok());
+    ASSERT_TRUE(engine.open().has_value());
+    ASSERT_TRUE(engine.write(batch_of("r1", "kept")).has_value());
+    ASSERT_TRUE(engine.flush().has_value());
   }
   for (const std::string& name : tables_in(location / "map/state-1")) {
     fs::remove((location / "map/state-1") + "/" + name);
   }
   const auto opened = RocksEngine{location / "map"}.open();
-  ASSERT_FALSE(opened.ok());
+  ASSERT_FALSE(opened.has_value());
   EXPECT_EQ(opened.error().code, ErrorCode::kCorrupt);
   EXPECT_THAT(opened.error().message, HasSubstr("move " + (location / "map") + " away"));
   EXPECT_THAT(opened.error().message, ::testing::Not(HasSubstr("\n")));
@@ -308,12 +309,12 @@ TEST(RocksEngine, TheErrorForADamagedStoreNamesTheFileAndTheRemedy) {
   const std::string store = location / "map";
   const auto expect_error = [&](const std::string& file) {
     const auto opened = RocksEngine{store}.open();
-    ASSERT_FALSE(opened.ok()) << file;
+    ASSERT_FALSE(opened.has_value()) << file;
     EXPECT_EQ(opened.error().code, ErrorCode::kCorrupt);
     EXPECT_THAT(opened.error().message, HasSubstr(file));
     EXPECT_THAT(opened.error().message, HasSubstr("move " + store + " away"));
   };
-  ASSERT_TRUE(RocksEngine{store}.open().ok());
+  ASSERT_TRUE(RocksEngine{store}.open().has_value());
   for (const std::string& name : names_in(store + "/state-1")) {
     if (name.starts_with("MANIFEST")) {
       fs::remove(store + "/state-1/" + name);
@@ -330,29 +331,29 @@ TEST(RocksEngine, RemovesObsoleteFilesAtStartAndNeverGuessesTheLiveState) {
   const TestFolder location;
   {
     RocksEngine engine{location / "map"};
-    ASSERT_TRUE(engine.open().ok());
-    ASSERT_TRUE(engine.write(batch_of("a", "1")).ok());
-    ASSERT_TRUE(engine.flush().ok());
+    ASSERT_TRUE(engine.open().has_value());
+    ASSERT_TRUE(engine.write(batch_of("a", "1")).has_value());
+    ASSERT_TRUE(engine.flush().has_value());
   }
   for (const char* orphan : {"state-2", "staged-2", "copy-1", "copy-2.tmp", "live.new"}) {
     fs::create_directory(location / ("map/" + std::string{orphan}));
   }
   {
     RocksEngine engine{location / "map"};
-    ASSERT_TRUE(engine.open().ok());
+    ASSERT_TRUE(engine.open().has_value());
     EXPECT_EQ(value_of(engine.get("a")), "1");
     EXPECT_THAT(names_in(location / "map"), ::testing::UnorderedElementsAre("live", "state-1"));
   }
   std::ofstream{location / "map/live"} << "state-3\n";
   const auto misled = RocksEngine{location / "map"}.open();
-  ASSERT_FALSE(misled.ok());
+  ASSERT_FALSE(misled.has_value());
   EXPECT_THAT(misled.error().message, HasSubstr("map/live names state-3"));
   EXPECT_TRUE(fs::exists(location / "map/state-1"));
 
   fs::remove(location / "map/live");
   RocksEngine engine{location / "map"};
   const auto opened = engine.open();
-  ASSERT_FALSE(opened.ok());
+  ASSERT_FALSE(opened.has_value());
   EXPECT_THAT(opened.error().message, HasSubstr("live"));
 }
 

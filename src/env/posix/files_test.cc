@@ -37,8 +37,8 @@ class Files : public ::testing::Test {
   [[nodiscard]] std::string path(std::string_view name) const { return join(root_, name); }
   std::unique_ptr<File> make(std::string_view name, std::string_view content = {}) {
     auto file = files_.open(path(name), OpenMode::kCreate);
-    EXPECT_TRUE(file.ok()) << file.error().message;
-    EXPECT_TRUE(file.value()->write(0, content).ok());
+    EXPECT_TRUE(file.has_value()) << file.error().message;
+    EXPECT_TRUE(file.value()->write(0, content).has_value());
     return std::move(file.value());
   }
   std::string content(std::string_view name) {
@@ -61,15 +61,15 @@ std::string error_of(const Result<T>& result) {
 }
 template <class T>
 ErrorCode code_of(const Result<T>& result) {
-  EXPECT_FALSE(result.ok());
+  EXPECT_FALSE(result.has_value());
   return result.error().code;
 }
 
 TEST_F(Files, AWriteIsReadBackAtItsOffset) {
   const auto file = make("a");
-  ASSERT_TRUE(file->write(4, "four").ok());
-  ASSERT_TRUE(file->write(0, "zero").ok());
-  ASSERT_TRUE(file->sync().ok());
+  ASSERT_TRUE(file->write(4, "four").has_value());
+  ASSERT_TRUE(file->write(0, "zero").has_value());
+  ASSERT_TRUE(file->sync().has_value());
   EXPECT_EQ(content("a"), "zerofour");
   std::array<std::byte, 4> into{};
   EXPECT_EQ(file->read(2, into).value(), 4U);
@@ -94,22 +94,22 @@ TEST_F(Files, ManyPartsAreWrittenOneAfterAnother) {
   }
   parts.assign(texts.begin(), texts.end());
   const auto file = make("a");
-  ASSERT_TRUE(file->write(0, std::span<const std::string_view>{parts}).ok());
+  ASSERT_TRUE(file->write(0, std::span<const std::string_view>{parts}).has_value());
   EXPECT_EQ(content("a"), all);
 }
 
 TEST_F(Files, ResizeExtendsAndTruncatesAFile) {
   const auto file = make("a", "12345678");
-  ASSERT_TRUE(file->resize(3).ok());
+  ASSERT_TRUE(file->resize(3).has_value());
   EXPECT_EQ(content("a"), "123");
-  ASSERT_TRUE(file->resize(5).ok());
+  ASSERT_TRUE(file->resize(5).has_value());
   EXPECT_EQ(file->size().value(), 5U);
   EXPECT_EQ(content("a"), std::string("123\0\0", 5));
 }
 
 TEST_F(Files, NewFilesAreAccessibleOnlyToTheirOwner) {
   make("a");
-  ASSERT_TRUE(files_.make_directory(path("d")).ok());
+  ASSERT_TRUE(files_.make_directory(path("d")).has_value());
   EXPECT_EQ(mode("a"), 0600U);
   EXPECT_EQ(mode("d"), 0700U);
 }
@@ -125,9 +125,9 @@ TEST_F(Files, EachOpenModeChecksWhetherTheFileExists) {
   EXPECT_EQ(code_of(files_.open(path("a"), OpenMode::kWrite)), ErrorCode::kNotFound);
   make("a", "text");
   EXPECT_EQ(code_of(files_.open(path("a"), OpenMode::kCreate)), ErrorCode::kInvalid);
-  EXPECT_TRUE(files_.open(path("a"), OpenMode::kWrite).ok());
+  EXPECT_TRUE(files_.open(path("a"), OpenMode::kWrite).has_value());
   EXPECT_EQ(content("a"), "text");
-  EXPECT_TRUE(files_.open(path("a"), OpenMode::kOverwrite).ok());
+  EXPECT_TRUE(files_.open(path("a"), OpenMode::kOverwrite).has_value());
   EXPECT_EQ(content("a"), "");
 }
 
@@ -141,9 +141,9 @@ TEST_F(Files, AFileOpenedForReadingCannotBeWritten) {
 TEST_F(Files, AWriteDoesNotFollowASymbolicLink) {
   make("a", "text");
   std::filesystem::create_symlink(path("a"), path("link"));
-  EXPECT_FALSE(files_.open(path("link"), OpenMode::kWrite).ok());
-  EXPECT_FALSE(files_.open(path("link"), OpenMode::kOverwrite).ok());
-  EXPECT_FALSE(files_.lock(path("link")).ok());
+  EXPECT_FALSE(files_.open(path("link"), OpenMode::kWrite).has_value());
+  EXPECT_FALSE(files_.open(path("link"), OpenMode::kOverwrite).has_value());
+  EXPECT_FALSE(files_.lock(path("link")).has_value());
   EXPECT_EQ(content("link"), "text");
 }
 
@@ -156,7 +156,7 @@ TEST_F(Files, ErrorsNameThePathAndTheReason) {
 
 TEST_F(Files, AFullDiskIsReportedAsExhausted) {
   const auto full = files_.open("/dev/full", OpenMode::kWrite);
-  ASSERT_TRUE(full.ok());
+  ASSERT_TRUE(full.has_value());
   const auto written = full.value()->write(0, "text");
   EXPECT_EQ(code_of(written), ErrorCode::kExhausted);
   EXPECT_THAT(error_of(written), HasSubstr("/dev/full: No space left on device"));
@@ -170,7 +170,7 @@ TEST_F(Files, AFailedSyncIsReported) {
 TEST_F(Files, ADirectoryListsItsNamesInOrder) {
   make("b");
   make("a");
-  ASSERT_TRUE(files_.make_directory(path("c")).ok());
+  ASSERT_TRUE(files_.make_directory(path("c")).has_value());
   std::filesystem::create_symlink(path("c"), path("d"));
   std::vector<std::string> names;
   const auto entries = files_.list(root_);
@@ -183,8 +183,8 @@ TEST_F(Files, ADirectoryListsItsNamesInOrder) {
 }
 
 TEST_F(Files, CreatingADirectoryFailsOnlyIfAFileHasItsName) {
-  ASSERT_TRUE(files_.make_directory(path("d")).ok());
-  EXPECT_TRUE(files_.make_directory(path("d")).ok());
+  ASSERT_TRUE(files_.make_directory(path("d")).has_value());
+  EXPECT_TRUE(files_.make_directory(path("d")).has_value());
   make("a");
   EXPECT_EQ(code_of(files_.make_directory(path("a"))), ErrorCode::kInvalid);
   EXPECT_EQ(code_of(files_.make_directory(path("x/y"))), ErrorCode::kNotFound);
@@ -193,30 +193,30 @@ TEST_F(Files, CreatingADirectoryFailsOnlyIfAFileHasItsName) {
 TEST_F(Files, RenamingReplacesAFile) {
   make("a", "new");
   make("b", "old");
-  ASSERT_TRUE(files_.rename(path("a"), path("b")).ok());
-  ASSERT_TRUE(files_.sync_directory(root_).ok());
+  ASSERT_TRUE(files_.rename(path("a"), path("b")).has_value());
+  ASSERT_TRUE(files_.sync_directory(root_).has_value());
   EXPECT_FALSE(files_.exists(path("a")));
   EXPECT_EQ(content("b"), "new");
 }
 
 TEST_F(Files, ALinkIsASecondNameForTheSameFile) {
   const auto file = make("a", "text");
-  ASSERT_TRUE(files_.link(path("a"), path("b")).ok());
+  ASSERT_TRUE(files_.link(path("a"), path("b")).has_value());
   EXPECT_TRUE(files_.same(path("a"), path("b")));
   make("c", "text");
   EXPECT_FALSE(files_.same(path("a"), path("c")));
   EXPECT_FALSE(files_.same(path("none"), path("none")));
-  ASSERT_TRUE(file->write(0, "next").ok());
-  ASSERT_TRUE(files_.remove(path("a")).ok());
+  ASSERT_TRUE(file->write(0, "next").has_value());
+  ASSERT_TRUE(files_.remove(path("a")).has_value());
   EXPECT_EQ(content("b"), "next");
 }
 
 TEST_F(Files, RemoveDeletesFilesAndEmptyDirectories) {
-  ASSERT_TRUE(files_.make_directory(path("d")).ok());
+  ASSERT_TRUE(files_.make_directory(path("d")).has_value());
   make("d/a");
   EXPECT_EQ(code_of(files_.remove(path("d"))), ErrorCode::kInvalid);
-  EXPECT_TRUE(files_.remove(path("d/a")).ok());
-  EXPECT_TRUE(files_.remove(path("d")).ok());
+  EXPECT_TRUE(files_.remove(path("d/a")).has_value());
+  EXPECT_TRUE(files_.remove(path("d")).has_value());
   EXPECT_EQ(code_of(files_.remove(path("d"))), ErrorCode::kNotFound);
 }
 
@@ -224,11 +224,11 @@ TEST_F(Files, RemoveDeletesFilesAndEmptyDirectories) {
 TEST_F(Files, RemovingALargeFileKeepsItsDataForOpenDescriptorsAndOtherNames) {
   constexpr std::uint64_t kLarge = 100U << 20U;
   const auto open = make("open");
-  ASSERT_TRUE(open->resize(kLarge).ok());
-  ASSERT_TRUE(make("linked")->resize(kLarge).ok());
-  ASSERT_TRUE(files_.link(path("linked"), path("other")).ok());
-  ASSERT_TRUE(files_.remove(path("open")).ok());
-  ASSERT_TRUE(files_.remove(path("linked")).ok());
+  ASSERT_TRUE(open->resize(kLarge).has_value());
+  ASSERT_TRUE(make("linked")->resize(kLarge).has_value());
+  ASSERT_TRUE(files_.link(path("linked"), path("other")).has_value());
+  ASSERT_TRUE(files_.remove(path("open")).has_value());
+  ASSERT_TRUE(files_.remove(path("linked")).has_value());
   EXPECT_EQ(open->size().value(), kLarge);
   EXPECT_EQ(std::filesystem::file_size(path("other")), kLarge);
 }
@@ -238,26 +238,26 @@ TEST_F(Files, ALargeFileIsRemovedInSteps) {
   if (::statfs(root_.c_str(), &system) != 0 || system.f_type != EXT4_SUPER_MAGIC) {
     GTEST_SKIP() << root_ << " is not on ext4";
   }
-  ASSERT_TRUE(make("a")->resize(100U << 20U).ok());
+  ASSERT_TRUE(make("a")->resize(100U << 20U).has_value());
   // A descriptor with O_PATH can report the size of the deleted file, but does not open the file.
   const Descriptor deleted{::open(path("a").c_str(), O_PATH | O_CLOEXEC)};
-  ASSERT_TRUE(files_.remove(path("a")).ok());
+  ASSERT_TRUE(files_.remove(path("a")).has_value());
   struct stat status{};
   ASSERT_EQ(::fstat(deleted.number(), &status), 0);
   EXPECT_LE(status.st_size, 16 << 20);
 }
 
 TEST_F(Files, RemoveAllDoesNotFollowSymbolicLinks) {
-  ASSERT_TRUE(files_.make_directory(path("d")).ok());
-  ASSERT_TRUE(files_.make_directory(path("d/e")).ok());
-  ASSERT_TRUE(files_.make_directory(path("kept")).ok());
+  ASSERT_TRUE(files_.make_directory(path("d")).has_value());
+  ASSERT_TRUE(files_.make_directory(path("d/e")).has_value());
+  ASSERT_TRUE(files_.make_directory(path("kept")).has_value());
   make("d/e/a");
   make("kept/a", "text");
   std::filesystem::create_directory_symlink(path("kept"), path("d/link"));
-  EXPECT_TRUE(remove_all(files_, path("d")).ok());
+  EXPECT_TRUE(remove_all(files_, path("d")).has_value());
   EXPECT_FALSE(files_.exists(path("d")));
   EXPECT_EQ(content("kept/a"), "text");
-  EXPECT_TRUE(remove_all(files_, path("d")).ok());
+  EXPECT_TRUE(remove_all(files_, path("d")).has_value());
 }
 
 TEST_F(Files, AFileLargerThanTheLimitIsNotRead) {
@@ -268,19 +268,19 @@ TEST_F(Files, AFileLargerThanTheLimitIsNotRead) {
 
 TEST_F(Files, ALockHasOneOwnerUntilItIsReleased) {
   auto held = files_.lock(path("lock"));
-  ASSERT_TRUE(held.ok());
+  ASSERT_TRUE(held.has_value());
   const auto second = files_.lock(path("lock"));
   EXPECT_EQ(code_of(second), ErrorCode::kInvalid);
   EXPECT_THAT(error_of(second), HasSubstr("is locked by another process"));
   held.value().reset();
-  EXPECT_TRUE(files_.lock(path("lock")).ok());
+  EXPECT_TRUE(files_.lock(path("lock")).has_value());
 }
 
 TEST_F(Files, ALockIsRefusedToAnotherProcess) {
   const auto held = files_.lock(path("lock"));
   const pid_t child = ::fork();
   if (child == 0) {
-    const char* program = files_.lock(path("lock")).ok() ? "/bin/false" : "/bin/true";
+    const char* program = files_.lock(path("lock")).has_value() ? "/bin/false" : "/bin/true";
     ::execl(program, program, nullptr);
   }
   int status = -1;
@@ -292,7 +292,7 @@ TEST_F(Files, AReleasedLockIsFreeAlthoughAChildHasACopy) {
   auto held = files_.lock(path("lock"));
   const Child child;
   held.value().reset();
-  EXPECT_TRUE(files_.lock(path("lock")).ok());
+  EXPECT_TRUE(files_.lock(path("lock")).has_value());
 }
 
 TEST_F(Files, AChildDoesNotReleaseTheLockOfItsParent) {
@@ -303,7 +303,7 @@ TEST_F(Files, AChildDoesNotReleaseTheLockOfItsParent) {
     ::execl("/bin/true", "/bin/true", nullptr);
   }
   ASSERT_EQ(::waitpid(child, nullptr, 0), child);
-  EXPECT_FALSE(files_.lock(path("lock")).ok());
+  EXPECT_FALSE(files_.lock(path("lock")).has_value());
 }
 
 TEST_F(Files, TheFreeSpaceIsReported) {

@@ -126,7 +126,7 @@ class PosixActor : public ::testing::Test {
     worker_.run([&](Actor& actor) {
       auto listener =
           actor.listen({host, 0}, [this](auto stream) { server_.hold(std::move(stream)); });
-      ASSERT_TRUE(listener.ok()) << listener.error().message;
+      ASSERT_TRUE(listener.has_value()) << listener.error().message;
       listener_ = std::move(listener.value());
       at = listener_->address();
     });
@@ -547,7 +547,7 @@ TEST_F(PosixActor, APortInUseIsReportedWithASolution) {
   const Address at = listen();
   worker_.run([&](Actor& actor) {
     const auto second = actor.listen(at, [](std::unique_ptr<Stream>) {});
-    ASSERT_FALSE(second.ok());
+    ASSERT_FALSE(second.has_value());
     EXPECT_THAT(second.error().message,
                 HasSubstr("cannot listen at " + describe(at) + ": the port is in use"));
     EXPECT_THAT(second.error().message, HasSubstr("choose another port"));
@@ -569,7 +569,7 @@ TEST_F(PosixActor, APortIsFreeAfterItsListenerIsDestroyed) {
   worker_.run([&](Actor& actor) {
     listener_.reset();
     const auto again = actor.listen(at, [](std::unique_ptr<Stream>) {});
-    EXPECT_TRUE(again.ok()) << again.error().message;
+    EXPECT_TRUE(again.has_value()) << again.error().message;
   });
 }
 

@@ -88,7 +88,7 @@ class Cluster {
     options.start = start;
     options.segment_bytes = 1U << 20U;
     auto node = Node::open(options, [](GroupId) { return std::make_unique<Counter>(); });
-    expect(node.ok(), node ? "" : node.error().message);
+    expect(node.has_value(), node ? "" : node.error().message);
     nodes.emplace(id, std::move(node.value()));
   }
 
@@ -111,7 +111,7 @@ class Cluster {
     for (;;) {
       const Group group = this->group();
       const auto status = group.status().get();
-      if (status.ok() && status.value().voters.size() == voters &&
+      if (status.has_value() && status.value().voters.size() == voters &&
           status.value().old_voters.empty() &&
           status.value().configuration_index <= status.value().committed) {
         if (status.value().leader == NodeId{id}) {
@@ -310,7 +310,7 @@ void run() {
   Cluster cluster{"membership"};
   Group group = cluster.group();
 #include "membership-1.inc"
-  expect(fourth.ok(), fourth ? "" : fourth.error().message);
+  expect(fourth.has_value(), fourth ? "" : fourth.error().message);
 #include "membership-2.inc"
   expect(added);
   cluster.nodes.emplace(4, std::move(fourth.value()));
@@ -381,13 +381,13 @@ void counts_once_on_disk() {
     std::vector<Result<std::string>> results;
     for (int time = 0; time < 2; ++time) {
       Sessions sessions;
-      expect(write.stored.empty() || sessions.load(write.stored.at("sessions")).ok());
+      expect(write.stored.empty() || sessions.load(write.stored.at("sessions")).has_value());
       const std::vector<Command> batch = {{Index{1}, Term{1}, bytes}};
       apply_batch(batch, "here", sessions, write, results);
     }
     return results.at(0).value();
   });
-  expect(total.ok() && total.value() == "1" && write.counter.total() == 1);
+  expect(total.has_value() && total.value() == "1" && write.counter.total() == 1);
 }
 
 void run() {
@@ -396,16 +396,16 @@ void run() {
   const auto propose = [&](const std::string& bytes) {
     std::vector<Result<std::string>> results;
     const std::vector<Command> batch = {{Index{1}, Term{1}, bytes}};
-    expect(counter->apply(batch, "", results).ok());
+    expect(counter->apply(batch, "", results).has_value());
     return results.at(0).value();
   };
   const auto total = count_once(propose);
-  expect(total.ok() && total.value() == "1", total ? total.value() : total.error().message);
+  expect(total.has_value() && total.value() == "1", total ? total.value() : total.error().message);
   auto session = Session::from_result(propose(Session::open_command(100)));
   const PendingCommand kept = prepare(session.value(), "5");
   propose(kept.command.bytes);
   const auto later = resend(kept, propose);
-  expect(later.ok() && later.value() == "6", later ? later.value() : later.error().message);
+  expect(later.has_value() && later.value() == "6", later ? later.value() : later.error().message);
 }
 
 }  // namespace sessions

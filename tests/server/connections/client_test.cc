@@ -57,7 +57,7 @@ class Host {
     router_.add({kWatch, true, true,
                  [this](rpc::Call& call) { return std::make_unique<EventStream>(call, seen_); }});
     auto started = http::start_server(env, {}, router_, {{{"127.0.0.1", 0}, {}, {}}});
-    QUORATE_ASSERT(started.ok());
+    QUORATE_ASSERT(started.has_value());
     server_ = std::move(started.value().server);
     address = started.value().addresses.at(0);
   }

@@ -69,7 +69,7 @@ class FakeAuthServer {
                        });
                  }});
     auto started = http::start_server(env, {}, router_, {{{"127.0.0.1", 0}, {}, {}}});
-    QUORATE_ASSERT(started.ok());
+    QUORATE_ASSERT(started.has_value());
     server_ = std::move(started.value().server);
     address = describe(started.value().addresses.at(0));
   }
@@ -169,7 +169,7 @@ class FakeLockServer {
                call, [this](rpc::Call& on, const auto&) { watch(on); });
          }});
     auto started = http::start_server(env, {}, router_, {{{"127.0.0.1", 0}, {}, {}}});
-    QUORATE_ASSERT(started.ok());
+    QUORATE_ASSERT(started.has_value());
     server_ = std::move(started.value().server);
     address_ = describe(started.value().addresses.at(0));
   }

@@ -112,7 +112,7 @@ TEST_F(LogWriterTest, RecordsRepairedLossesWithTheNextWriteIfTheDiskWasFull) {
   std::size_t settled = 0;
   ASSERT_TRUE(wal::dump(machine.disk().files(), "/data", [&settled](const std::string& line) {
                 settled += line.find("settled") != std::string::npos ? 1 : 0;
-              }).ok());
+              }).has_value());
   EXPECT_EQ(settled, asked);
 }
 
@@ -122,7 +122,7 @@ TEST_F(LogWriterTest, RaisesTheTermOfAGroupWhoseEntriesItDeletes) {
   EXPECT_TRUE(repair({GroupId{1}, Repairs::Truncation{Index{1}, Term{5}}}));
   EXPECT_EQ(writer().change.term, Term{5});
   const auto outline = writer().wal->outline(GroupId{1});
-  ASSERT_TRUE(outline.ok());
+  ASSERT_TRUE(outline.has_value());
   EXPECT_EQ(outline.value().hard_state, (HardState{Term{5}, kNoNode}));
   EXPECT_EQ(outline.value().last, Index{});
 }

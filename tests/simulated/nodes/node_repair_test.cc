@@ -106,7 +106,7 @@ class NodeRepair : public quorate::testing::SimulatedNodes {
   Term term_of(std::size_t i, GroupId group) {
     const auto term = std::make_shared<std::optional<Term>>();
     node(i).status(group, [term](const Result<Status>& status) {
-      EXPECT_TRUE(status.ok());
+      EXPECT_TRUE(status.has_value());
       *term = status ? status.value().at.term : Term{};
     });
     EXPECT_TRUE(world.run_until([&] { return term->has_value(); }, kWaitTimeout));
@@ -633,7 +633,7 @@ TEST_F(NodeRepairOfUncommittedEntries, AMemberThatWasForcedToContinueAloneProves
   machine(victim).crash(Survival::kAll);
   machine(holder).crash(Survival::kAll);
   damage_value(victim, value_of('X'));
-  ASSERT_TRUE(force_new_cluster(disk(forced).files(), "/data").ok());
+  ASSERT_TRUE(force_new_cluster(disk(forced).files(), "/data").has_value());
   start(forced);
   start(victim);
   world.run_for(10s);

@@ -44,10 +44,11 @@ class NodeRules : public quorate::testing::SimulatedNodes {
   // Lets the disk of a node hang, and its state machine wait for the disk.
   void hang_machine(std::size_t i) {
     machine(i).hang_disk(true);
-    node(i).read(kGroup, ReadKind::kLocal, RequestRoute::kThisMember,
-                 [this, i](const Outcome& /*outcome*/, StateMachine*) {
-                   EXPECT_TRUE(machine(i).disk().files().list("/").ok());  // waits for the disk
-                 });
+    node(i).read(
+        kGroup, ReadKind::kLocal, RequestRoute::kThisMember,
+        [this, i](const Outcome& /*outcome*/, StateMachine*) {
+          EXPECT_TRUE(machine(i).disk().files().list("/").has_value());  // waits for the disk
+        });
   }
 };
 
@@ -254,7 +255,7 @@ TEST_F(NodeRules, TheNumberOfReadsThatWaitForTheStateMachineIsLimited) {
       return;
     }
     // This call, and so the applier, waits until the disk continues.
-    EXPECT_TRUE(machine(hung).disk().files().list("/").ok());
+    EXPECT_TRUE(machine(hung).disk().files().list("/").has_value());
     ++done;
   };
   constexpr std::size_t kAsked = 80'000;
@@ -525,7 +526,7 @@ class NodeWithFakePeers : public ::testing::Test, private RuntimeObserver {
       auto made = Runtime::open(
           env, options(),
           [&env](GroupId) { return std::make_unique<simenv::Registers>(env.files()); }, this);
-      EXPECT_TRUE(made.ok());
+      EXPECT_TRUE(made.has_value());
       node_ = made.value().get();
       for (const std::uint64_t count : {3U, 1U}) {
         Members members;

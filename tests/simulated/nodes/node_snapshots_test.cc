@@ -108,7 +108,8 @@ class NodeSnapshots : public quorate::testing::SimulatedNodes {
   }
   bool runs(std::size_t i) {
     auto answer = std::make_shared<std::optional<bool>>();
-    node(i).status(kGroup, [answer](const Result<Status>& status) { *answer = status.ok(); });
+    node(i).status(kGroup,
+                   [answer](const Result<Status>& status) { *answer = status.has_value(); });
     EXPECT_TRUE(world.run_until([&] { return answer->has_value(); }, kWaitTimeout));
     return answer->value_or(false);
   }

@@ -117,7 +117,7 @@ class NodeTest : public ::testing::Test {
     auto node = Runtime::open(
         env_, options_of(id), [this](GroupId) { return std::make_unique<Registers>(env_.files()); },
         &recorder_);
-    ASSERT_TRUE(node.ok()) << node.error().message;
+    ASSERT_TRUE(node.has_value()) << node.error().message;
     nodes_[id] = std::move(node.value());
   }
   void crash(NodeId id) { nodes_.erase(id); }
@@ -243,7 +243,7 @@ TEST_F(NodeTest, ASingleMemberWithACorruptEntryRefusesToStart) {
   const auto node = Runtime::open(
       env_, options_of(NodeId{1}),
       [this](GroupId) { return std::make_unique<Registers>(env_.files()); }, &recorder_);
-  ASSERT_FALSE(node.ok());
+  ASSERT_FALSE(node.has_value());
   EXPECT_EQ(node.error().code, ErrorCode::kCorrupt);
   EXPECT_THAT(node.error().message, ::testing::HasSubstr("segment"));
 }
@@ -266,7 +266,7 @@ TEST_F(NodeTest, ANewerFormatIsRefusedAndChangesNothingOnTheDisk) {
     const auto node = Runtime::open(
         env_, options_of(NodeId{1}),
         [this](GroupId) { return std::make_unique<Registers>(env_.files()); }, &recorder_);
-    ASSERT_FALSE(node.ok());
+    ASSERT_FALSE(node.has_value());
     EXPECT_THAT(node.error().message, ::testing::HasSubstr(name));
     EXPECT_THAT(node.error().message, ::testing::HasSubstr("version"));
     EXPECT_TRUE(files_in(home) == before) << name;
@@ -305,7 +305,7 @@ class NodeWithABrokenGroup : public NodeTest {
                                  : std::make_unique<Registers>(env_.files());
     };
     const auto node = Runtime::open(env_, options_of(NodeId{1}), machines, &recorder_);
-    ASSERT_FALSE(node.ok());
+    ASSERT_FALSE(node.has_value());
     EXPECT_THAT(node.error().message, ::testing::HasSubstr("is damaged"));
     EXPECT_EQ(recorder_.text(), said) << "somebody has begun";
   }

@@ -25,7 +25,7 @@ void write_busily(LogOnDisk& log, std::uint64_t group, std::uint64_t index) {
   write.compact = Index{index > 6 ? index - 5 : 0};
   log.write(write);
   log.sync();
-  ASSERT_TRUE(log.wal->maintain().ok());
+  ASSERT_TRUE(log.wal->maintain().has_value());
 }
 
 // A small log with two groups, and its expected content.
@@ -55,26 +55,26 @@ struct WalCorruption : ::testing::Test {
     other.disk.copy_from(log.disk);
     {
       auto file = other.disk.files().open(LogOnDisk::segment_path(number), env::OpenMode::kWrite);
-      EXPECT_TRUE(file.ok());
+      EXPECT_TRUE(file.has_value());
       change(*file.value());
-      EXPECT_TRUE(file.value()->sync().ok());
+      EXPECT_TRUE(file.value()->sync().has_value());
     }
     return other.try_open();
   }
   static char byte_at(env::File& file, std::uint64_t offset) {
     char byte = 0;
-    EXPECT_TRUE(file.read(offset, std::as_writable_bytes(std::span{&byte, 1})).ok());
+    EXPECT_TRUE(file.read(offset, std::as_writable_bytes(std::span{&byte, 1})).has_value());
     return byte;
   }
   static auto flip(std::uint64_t offset) {
     return [offset](env::File& file) {
       const char changed = static_cast<char>(byte_at(file, offset) ^ 0x10);
-      EXPECT_TRUE(file.write(offset, std::string_view{&changed, 1}).ok());
+      EXPECT_TRUE(file.write(offset, std::string_view{&changed, 1}).has_value());
     };
   }
   static auto zero(std::uint64_t offset, std::size_t size) {
     return [offset, size](env::File& file) {
-      EXPECT_TRUE(file.write(offset, std::string(size, '\0')).ok());
+      EXPECT_TRUE(file.write(offset, std::string(size, '\0')).has_value());
     };
   }
   void expect_the_same(LogOnDisk& other, const std::string& when) {
@@ -85,7 +85,7 @@ struct WalCorruption : ::testing::Test {
 };
 
 TEST_F(WalCorruption, DamageToOneByteIsHarmlessOrReportedWithItsPlaceAndRepaired) {
-  ASSERT_TRUE(log.wal->append_end_marker().ok());
+  ASSERT_TRUE(log.wal->append_end_marker().has_value());
   log.wal.reset();
   int lost = 0;
   int scars = 0;
@@ -93,7 +93,7 @@ TEST_F(WalCorruption, DamageToOneByteIsHarmlessOrReportedWithItsPlaceAndRepaired
     const std::string when = "byte " + std::to_string(offset);
     LogOnDisk other;
     const auto opened = open_changed(other, flip(offset));
-    ASSERT_TRUE(opened.ok()) << when << ": " << error_of(opened);
+    ASSERT_TRUE(opened.has_value()) << when << ": " << error_of(opened);
     ASSERT_THAT(other.opened.unknown, IsEmpty()) << when;
     scars += static_cast<int>(other.opened.damaged_copies.size());
     if (!other.opened.lost.empty()) {
@@ -106,8 +106,8 @@ TEST_F(WalCorruption, DamageToOneByteIsHarmlessOrReportedWithItsPlaceAndRepaired
           other.wal->read(what.group, what.position.index, what.position.index, 0).value().lost ==
           what);
       const Entry& right = checked.now().at(what.group).entries.at(what.position.index);
-      ASSERT_TRUE(other.wal->repair(what.group, right).ok()) << when;
-      ASSERT_TRUE(other.wal->sync().ok());
+      ASSERT_TRUE(other.wal->repair(what.group, right).has_value()) << when;
+      ASSERT_TRUE(other.wal->sync().has_value());
       expect_the_same(other, when);
       other.open();
     }
@@ -127,13 +127,13 @@ TEST_F(WalCorruption, AllEntriesInADamagedSectorAreIdentified) {
     checked.write({write_of(2, entries(i, i, 1))});
     checked.sync();
   }
-  ASSERT_TRUE(log.wal->append_end_marker().ok());
+  ASSERT_TRUE(log.wal->append_end_marker().has_value());
   log.wal.reset();
   std::size_t lost = 0;
   for (std::uint64_t sector = 0; sector < log.options.segment_bytes; sector += kSector) {
     LogOnDisk other;
     const auto opened = open_changed(other, zero(sector, kSector));
-    ASSERT_TRUE(opened.ok()) << sector << ": " << error_of(opened);
+    ASSERT_TRUE(opened.has_value()) << sector << ": " << error_of(opened);
     EXPECT_THAT(other.opened.unknown, IsEmpty()) << sector;
     lost += other.opened.lost.size();
   }
@@ -146,14 +146,14 @@ TEST_F(WalCorruption, DamageToTheLastBatchLooksLikeATornWriteIfThereIsNoEndMarke
   LogOnDisk other;
   const std::uint64_t last = [&] {
     LogOnDisk whole;
-    EXPECT_TRUE(open_changed(whole, [](env::File&) {}).ok());
+    EXPECT_TRUE(open_changed(whole, [](env::File&) {}).has_value());
     return whole.wal->read(GroupId{2}, Index{4}, Index{4}, 0).value().entries.size();
   }();
   ASSERT_EQ(last, 1U);
   int cut = 0;
   for (std::uint64_t offset = kFirstBatch; offset < log.options.segment_bytes; offset += 3) {
     LogOnDisk rotten;
-    ASSERT_TRUE(open_changed(rotten, flip(offset)).ok());
+    ASSERT_TRUE(open_changed(rotten, flip(offset)).has_value());
     const auto found = content_of(*rotten.wal, rotten.opened.groups);
     if (rotten.opened.lost.empty() && found != checked.now()) {
       ++cut;
@@ -166,7 +166,7 @@ TEST_F(WalCorruption, DamageToTheLastBatchLooksLikeATornWriteIfThereIsNoEndMarke
 }
 
 TEST_F(WalCorruption, DamageToAPageLosesNoHardStateAndNoReadReturnsWrongData) {
-  ASSERT_TRUE(log.wal->append_end_marker().ok());
+  ASSERT_TRUE(log.wal->append_end_marker().has_value());
   log.wal.reset();
   int unknown = 0;
   for (std::uint64_t page = 0; page < log.options.segment_bytes; page += kPage) {
@@ -177,7 +177,7 @@ TEST_F(WalCorruption, DamageToAPageLosesNoHardStateAndNoReadReturnsWrongData) {
       // The log may refuse to open without the first checkpoint and the batches on its page.
       continue;
     }
-    ASSERT_TRUE(opened.ok()) << when << ": " << error_of(opened);
+    ASSERT_TRUE(opened.has_value()) << when << ": " << error_of(opened);
     unknown += static_cast<int>(other.opened.unknown.size());
     EXPECT_EQ(other.recover(1, 0).hard_state, checked.now().at(GroupId{1}).hard_state) << when;
     for (const GroupId id : other.opened.groups) {
@@ -186,7 +186,7 @@ TEST_F(WalCorruption, DamageToAPageLosesNoHardStateAndNoReadReturnsWrongData) {
       EXPECT_LE(found.last, right.entries.rbegin()->first);
       for (Index at{1}; at <= found.last; at = at.next()) {
         const auto read = other.wal->read(id, at, at, 0);
-        ASSERT_TRUE(read.ok()) << when;
+        ASSERT_TRUE(read.has_value()) << when;
         if (!read.value().lost) {
           EXPECT_EQ(read.value().entries.front(), right.entries.at(at)) << when;
         }
@@ -198,7 +198,7 @@ TEST_F(WalCorruption, DamageToAPageLosesNoHardStateAndNoReadReturnsWrongData) {
 
 // A real disk returns an error for a bad sector, and not wrong data.
 TEST_F(WalCorruption, AnUnreadablePageIsTreatedLikeAPageOfZeros) {
-  ASSERT_TRUE(log.wal->append_end_marker().ok());
+  ASSERT_TRUE(log.wal->append_end_marker().has_value());
   log.wal.reset();
   int lost = 0;
   int refused = 0;
@@ -216,7 +216,7 @@ TEST_F(WalCorruption, AnUnreadablePageIsTreatedLikeAPageOfZeros) {
       EXPECT_THAT(error_of(tried), HasSubstr("1.log cannot be read at offset"));
       continue;
     }
-    ASSERT_EQ(tried.ok(), opened.ok()) << error_of(tried);
+    ASSERT_EQ(tried.has_value(), opened.has_value()) << error_of(tried);
     if (!tried) {
       continue;
     }
@@ -226,7 +226,7 @@ TEST_F(WalCorruption, AnUnreadablePageIsTreatedLikeAPageOfZeros) {
     lost += static_cast<int>(dead.opened.lost.size() + dead.opened.unknown.size());
     for (const LostEntry& what : dead.opened.lost) {
       const Entry& right = checked.now().at(what.group).entries.at(what.position.index);
-      ASSERT_TRUE(dead.wal->repair(what.group, right).ok());
+      ASSERT_TRUE(dead.wal->repair(what.group, right).has_value());
     }
     dead.append(3, 1, 40, 1);  // overwrites pages that were never used
     dead.sync();
@@ -306,7 +306,7 @@ TEST_F(WalCorruption, AnUnreadablePageIsReportedWhileTheLogIsOpen) {
       continue;
     }
     ++reported;
-    EXPECT_TRUE(found.ok() || found.error().code == ErrorCode::kCorrupt) << error_of(found);
+    EXPECT_TRUE(found.has_value() || found.error().code == ErrorCode::kCorrupt) << error_of(found);
   }
   EXPECT_GT(reported, 0);
   EXPECT_LT(reported, 12);
@@ -316,19 +316,19 @@ TEST_F(WalCorruption, AnUnreadablePageIsReportedWhileTheLogIsOpen) {
 // of the two copies of a control section is sufficient for this.
 TEST_F(WalCorruption, DamageToAnOpenLogHidesNoOtherEntry) {
   constexpr std::size_t kSize = 24;
-  ASSERT_TRUE(log.wal->append_end_marker().ok());
+  ASSERT_TRUE(log.wal->append_end_marker().has_value());
   int lost = 0;
   for (std::uint64_t offset = kFirstBatch; offset < log.options.segment_bytes; offset += 8) {
     SCOPED_TRACE(offset);
     LogOnDisk other;
-    ASSERT_TRUE(open_changed(other, [](env::File&) {}).ok());
+    ASSERT_TRUE(open_changed(other, [](env::File&) {}).has_value());
     auto file = other.disk.files().open(LogOnDisk::segment_path(1), env::OpenMode::kWrite);
-    ASSERT_TRUE(file.value()->write(offset, std::string(kSize, '\xff')).ok());
+    ASSERT_TRUE(file.value()->write(offset, std::string(kSize, '\xff')).has_value());
     for (const auto& [group, content] : checked.now()) {
       const auto& last = *content.entries.rbegin();
       for (Index at{1}; at <= last.first; at = at.next()) {
         const auto found = other.wal->read(group, at, last.first, 0);
-        ASSERT_TRUE(found.ok()) << error_of(found);
+        ASSERT_TRUE(found.has_value()) << error_of(found);
         if (found.value().lost) {
           EXPECT_EQ(found.value().lost->position.index, at);
           ++lost;
@@ -345,12 +345,12 @@ TEST_F(WalCorruption, DamageToAnOpenLogHidesNoOtherEntry) {
 // An unidentified loss is reported until it is repaired, even after its segment was deleted.
 TEST_F(WalCorruption, AnUnidentifiedLossIsReportedUntilItIsRepaired) {
   constexpr std::size_t kMax = 4;
-  ASSERT_TRUE(log.wal->append_end_marker().ok());
+  ASSERT_TRUE(log.wal->append_end_marker().has_value());
   log.wal.reset();
   // Damages the pages after the second copy of the vote, which contain only entries.
   for (std::uint64_t page = kFirstBatch + kPage; page < log.options.segment_bytes; page += kPage) {
     LogOnDisk other;
-    ASSERT_TRUE(open_changed(other, zero(page, kPage)).ok());
+    ASSERT_TRUE(open_changed(other, zero(page, kPage)).has_value());
     if (other.opened.unknown.empty()) {
       continue;
     }
@@ -364,8 +364,8 @@ TEST_F(WalCorruption, AnUnidentifiedLossIsReportedUntilItIsRepaired) {
     }
     EXPECT_EQ(other.opened.unknown.front().segment, 0U);
     EXPECT_LE(other.wal->segments(), kMax + 1);
-    ASSERT_TRUE(other.wal->mark_losses_repaired().ok());
-    ASSERT_TRUE(other.wal->sync().ok());
+    ASSERT_TRUE(other.wal->mark_losses_repaired().has_value());
+    ASSERT_TRUE(other.wal->sync().has_value());
     other.open();
     EXPECT_THAT(other.opened.unknown, IsEmpty());
     return;
@@ -410,13 +410,13 @@ struct WalCorruptionBeforeATornWrite : WalCorruption {
       {
         auto file = other.disk.files().open(LogOnDisk::segment_path(1), env::OpenMode::kWrite);
         damage(*file.value());
-        ASSERT_TRUE(file.value()->sync().ok());
+        ASSERT_TRUE(file.value()->sync().has_value());
       }
       other.disk.crash_after(other.disk.operations() + operation);
       crashed = false;
       try {
         other.open();
-        ASSERT_TRUE(other.wal->append_end_marker().ok());
+        ASSERT_TRUE(other.wal->append_end_marker().has_value());
       } catch (const PowerCut&) {
         crashed = true;
       }
@@ -463,9 +463,9 @@ TEST_F(WalCorruptionBeforeATornWrite, ADamagedHeaderDoesNotBringBackTheTornBatch
   ASSERT_TRUE(open_changed(other, [this](env::File& file) {
                 flip(at('a'))(file);
                 flip(at('c'))(file);
-              }).ok());
+              }).has_value());
   other.append(4, 1, 1, 1);
-  ASSERT_TRUE(other.wal->append_end_marker().ok());
+  ASSERT_TRUE(other.wal->append_end_marker().has_value());
   EXPECT_EQ(other.wal->segments(), 2U);
   other.wal.reset();
   {
@@ -485,12 +485,12 @@ TEST_F(WalCorruption, AnUnidentifiedLossIsReportedBeforeTheNextSegmentBegins) {
   for (std::uint64_t i = 1; log.wal->segments() < 2; ++i) {
     log.append(4, i, i, 1);
   }
-  ASSERT_TRUE(log.wal->append_end_marker().ok());
+  ASSERT_TRUE(log.wal->append_end_marker().has_value());
   log.wal.reset();
   int found = 0;
   for (std::uint64_t page = kFirstBatch + kPage; page < log.options.segment_bytes; page += kPage) {
     LogOnDisk other;
-    ASSERT_TRUE(open_changed(other, zero(page, kPage)).ok());
+    ASSERT_TRUE(open_changed(other, zero(page, kPage)).has_value());
     if (other.opened.unknown.empty()) {
       continue;
     }
@@ -500,9 +500,9 @@ TEST_F(WalCorruption, AnUnidentifiedLossIsReportedBeforeTheNextSegmentBegins) {
       all[i].group = other.opened.groups[i];
       all[i].forget = true;
     }
-    ASSERT_TRUE(other.wal->write(all).ok());
+    ASSERT_TRUE(other.wal->write(all).has_value());
     other.sync();
-    ASSERT_TRUE(other.wal->maintain().ok());
+    ASSERT_TRUE(other.wal->maintain().has_value());
     other.open();
     EXPECT_THAT(other.opened.unknown, SizeIs(1));
   }
@@ -514,36 +514,36 @@ TEST_F(WalCorruption, LaterLossesAreReportedAgain) {
   for (std::uint64_t i = 1; i <= 4; ++i) {
     write_busily(log, 3, i);
   }
-  ASSERT_TRUE(log.wal->mark_losses_repaired().ok());
-  ASSERT_TRUE(log.wal->append_end_marker().ok());
+  ASSERT_TRUE(log.wal->mark_losses_repaired().has_value());
+  ASSERT_TRUE(log.wal->append_end_marker().has_value());
   log.wal.reset();
   const auto bytes = read_all(log.disk.files(), LogOnDisk::segment_path(1), kTiny);
   const std::uint64_t end = bytes.value().rfind(std::string(1000, 'x'));
   std::size_t reported = 0;
   for (std::uint64_t page = kFirstBatch + kPage; page + kPage <= end; page += kPage) {
     LogOnDisk other;
-    ASSERT_TRUE(open_changed(other, zero(page, kPage)).ok());
+    ASSERT_TRUE(open_changed(other, zero(page, kPage)).has_value());
     reported += other.opened.unknown.size();
   }
   EXPECT_GT(reported, 0U);
 }
 
 TEST_F(WalCorruption, DamageToBothCopiesOfTheHardStateCountsAsALostDisk) {
-  ASSERT_TRUE(log.wal->append_end_marker().ok());
+  ASSERT_TRUE(log.wal->append_end_marker().has_value());
   log.wal.reset();
   LogOnDisk other;
   const auto opened = open_changed(other, zero(kFirstBatch + kAlignment, 2 * kPage + 256));
-  ASSERT_FALSE(opened.ok());
+  ASSERT_FALSE(opened.has_value());
   EXPECT_EQ(opened.error().code, ErrorCode::kCorrupt);
 }
 
 TEST_F(WalCorruption, ARepairAcceptsOnlyTheLostEntry) {
-  ASSERT_TRUE(log.wal->append_end_marker().ok());
+  ASSERT_TRUE(log.wal->append_end_marker().has_value());
   EXPECT_THAT(error_of(log.wal->repair(GroupId{1}, entry(1, 1))), HasSubstr("is not corrupt"));
   log.wal.reset();
   for (std::uint64_t offset = kFirstBatch; offset < log.options.segment_bytes; ++offset) {
     LogOnDisk other;
-    ASSERT_TRUE(open_changed(other, flip(offset)).ok());
+    ASSERT_TRUE(open_changed(other, flip(offset)).has_value());
     if (other.opened.lost.empty()) {
       continue;
     }
@@ -555,8 +555,8 @@ TEST_F(WalCorruption, ARepairAcceptsOnlyTheLostEntry) {
                 HasSubstr("is not the corrupt entry"));
     wrong = right;
     wrong.term = wrong.term.next();
-    EXPECT_FALSE(other.wal->repair(what.group, wrong).ok());
-    EXPECT_TRUE(other.wal->repair(what.group, right).ok());
+    EXPECT_FALSE(other.wal->repair(what.group, wrong).has_value());
+    EXPECT_TRUE(other.wal->repair(what.group, right).has_value());
     return;
   }
   FAIL() << "no byte did it";
@@ -581,7 +581,7 @@ struct WalFiles : ::testing::Test {
     const auto paths = log.disk.paths();
     const std::uint64_t before = log.disk.operations();
     const auto opened = log.try_open();
-    ASSERT_FALSE(opened.ok());
+    ASSERT_FALSE(opened.has_value());
     EXPECT_THAT(error_of(opened), HasSubstr(why));
     EXPECT_EQ(log.disk.operations(), before) << "something was changed";
     EXPECT_EQ(log.disk.paths(), paths);
@@ -636,7 +636,7 @@ TEST_F(WalFiles, AnUnreadablePageInAnOldSegmentDoesNotStopTheWriter) {
       write.compact = Index{i - 1};
       dead.write(write);
       dead.sync();
-      ASSERT_TRUE(dead.wal->maintain().ok());
+      ASSERT_TRUE(dead.wal->maintain().has_value());
     }
     dead.open();
     EXPECT_EQ(dead.read(2, 100, 100).size(), 1U);
@@ -645,8 +645,8 @@ TEST_F(WalFiles, AnUnreadablePageInAnOldSegmentDoesNotStopTheWriter) {
 
 TEST_F(WalFiles, ADirectoryHasOneOwner) {
   const auto held = DataDirectory::open(log.disk.files(), kPath, kIdentity.cluster, kIdentity.node);
-  ASSERT_TRUE(held.ok());
-  EXPECT_FALSE(log.try_open().ok());
+  ASSERT_TRUE(held.has_value());
+  EXPECT_FALSE(log.try_open().has_value());
 }
 
 TEST_F(WalFiles, OpenDoesNotCreateADirectoryAndCreateDoesNotReplaceOne) {
@@ -664,7 +664,8 @@ TEST_F(WalFiles, OpenDoesNotCreateADirectoryAndCreateDoesNotReplaceOne) {
 TEST_F(WalFiles, AMissingFolderOfSnapshotsIsCreated) {
   log.disk.lose(DataDirectory::snapshots_of(kPath));
   ASSERT_FALSE(log.disk.files().exists(DataDirectory::snapshots_of(kPath)));
-  EXPECT_TRUE(DataDirectory::open(log.disk.files(), kPath, kIdentity.cluster, kIdentity.node).ok());
+  EXPECT_TRUE(
+      DataDirectory::open(log.disk.files(), kPath, kIdentity.cluster, kIdentity.node).has_value());
   EXPECT_TRUE(log.disk.files().exists(DataDirectory::snapshots_of(kPath)));
 }
 
@@ -676,11 +677,11 @@ TEST_F(WalFiles, ADamagedIdentityIsRefused) {
 TEST_F(WalFiles, ASegmentOfAnotherNodeIsRefused) {
   LogOnDisk other;
   const Identity stranger{kIdentity.cluster, NodeId{4}, Incarnation{1}};
-  ASSERT_TRUE(DataDirectory::create(other.disk.files(), "/other", stranger, kTiny).ok());
+  ASSERT_TRUE(DataDirectory::create(other.disk.files(), "/other", stranger, kTiny).has_value());
   const auto bytes = read_all(other.disk.files(), "/other/log/0000000001.log", kTiny);
-  ASSERT_TRUE(bytes.ok());
+  ASSERT_TRUE(bytes.has_value());
   auto file = log.disk.files().open(LogOnDisk::segment_path(2), env::OpenMode::kWrite);
-  ASSERT_TRUE(file.value()->write(0, bytes.value()).ok());
+  ASSERT_TRUE(file.value()->write(0, bytes.value()).has_value());
   file.value().reset();
   expect_refused("belongs to node 4 of cluster 7");
 }
@@ -694,14 +695,14 @@ TEST_F(WalFiles, ANewerFormatIsRefused) {
   for (int i = 0; i < 8; ++i) {
     newer.push_back(static_cast<char>(sum >> (8 * i) & 0xffU));
   }
-  ASSERT_TRUE(file.value()->write(0, newer).ok());
-  ASSERT_TRUE(file.value()->write(kPage, newer).ok());
+  ASSERT_TRUE(file.value()->write(0, newer).has_value());
+  ASSERT_TRUE(file.value()->write(kPage, newer).has_value());
   file.value().reset();
   expect_refused("has format 2, but this version of Quorate reads 1");
 }
 
 TEST_F(WalCorruption, ATruncationAlsoRemovesTheLossesBehindIt) {
-  ASSERT_TRUE(log.wal->append_end_marker().ok());
+  ASSERT_TRUE(log.wal->append_end_marker().has_value());
   log.wal.reset();
   // Searches for a byte whose damage loses an entry of group 1.
   for (std::uint64_t offset = 8192; offset < (24U << 10U); ++offset) {
@@ -711,11 +712,11 @@ TEST_F(WalCorruption, ATruncationAlsoRemovesTheLossesBehindIt) {
       continue;
     }
     const LogPosition lost = other.opened.lost.front().position;
-    ASSERT_TRUE(other.wal->cut(GroupId{1}, lost.index).ok());
-    ASSERT_TRUE(other.wal->sync().ok());
+    ASSERT_TRUE(other.wal->cut(GroupId{1}, lost.index).has_value());
+    ASSERT_TRUE(other.wal->sync().has_value());
     EXPECT_EQ(other.wal->outline(GroupId{1}).value().last, lost.index.previous());
     other.wal.reset();
-    ASSERT_TRUE(other.try_open().ok());
+    ASSERT_TRUE(other.try_open().has_value());
     EXPECT_THAT(other.opened.lost, IsEmpty());
     EXPECT_EQ(other.wal->recover(GroupId{1}, 1U << 20U).value().last, lost.index.previous());
     return;
@@ -739,7 +740,7 @@ struct WalCorruptionOfAnIdleGroup : ::testing::Test {
     }
     log.append(3, 1, 3, 1);  // group 3 is idle, too
     log.sync();
-    ASSERT_TRUE(log.wal->append_end_marker().ok());
+    ASSERT_TRUE(log.wal->append_end_marker().has_value());
     const std::string path = LogOnDisk::segment_path(1);
     const std::string bytes = env::read_all(log.disk.files(), path, 1U << 20U).value();
     ASSERT_TRUE(log.disk.damage(path, bytes.find("entry 2/1"), simenv::DamageKind::kBit));
@@ -764,7 +765,7 @@ struct WalCorruptionOfAnIdleGroup : ::testing::Test {
 };
 
 TEST_F(WalCorruptionOfAnIdleGroup, SegmentsAreReusedAfterTheRepair) {
-  ASSERT_TRUE(log.wal->repair(GroupId{1}, entries(2, 2, 1).front()).ok());
+  ASSERT_TRUE(log.wal->repair(GroupId{1}, entries(2, 2, 1).front()).has_value());
   expect_nothing_is_pinned();
 }
 

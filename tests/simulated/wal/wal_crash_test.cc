@@ -61,11 +61,11 @@ void run_script(LogOnDisk& log, Checked& checked) {
       checked.sync();
     }
     if (step % 8 == 5) {
-      ASSERT_TRUE(log.wal->append_end_marker().ok());
+      ASSERT_TRUE(log.wal->append_end_marker().has_value());
       checked.allowed = {checked.allowed.back()};
     }
     if (step % 15 == 14) {
-      ASSERT_TRUE(log.wal->maintain().ok());
+      ASSERT_TRUE(log.wal->maintain().has_value());
     }
   }
 }
@@ -150,7 +150,7 @@ TEST(WalCrash, ACrashAtAnyOperationLosesNoSyncedData) {
         run_until(log, checked, point);
         log.disk.crash(survival);
         const auto opened = log.try_open();
-        ASSERT_TRUE(opened.ok()) << name_of(point, survival) << ": " << error_of(opened);
+        ASSERT_TRUE(opened.has_value()) << name_of(point, survival) << ": " << error_of(opened);
         checked.expect_allowed(name_of(point, survival));
         goes_on(log, checked);
         if (::testing::Test::HasFailure()) {
@@ -174,12 +174,12 @@ TEST(WalCrash, ASecondCrashDuringTheRecoveryLosesNoSyncedData) {
       bool done = true;
       log.disk.crash_after(log.disk.operations() + (later + 1) / 2);
       try {
-        ASSERT_TRUE(log.try_open().ok());
+        ASSERT_TRUE(log.try_open().has_value());
       } catch (const PowerCut&) {
         done = false;
         ++again;
         log.disk.crash(Survival::kAny);
-        ASSERT_TRUE(log.try_open().ok());
+        ASSERT_TRUE(log.try_open().has_value());
       }
       log.disk.crash_before(0);
       checked.expect_allowed("second crash " + std::to_string(later) + " after " +

@@ -55,7 +55,7 @@ class LogOnDisk {
   void create() {
     const auto created =
         DataDirectory::create(disk.files(), kPath, kIdentity, options.segment_bytes);
-    ASSERT_TRUE(created.ok()) << error_of(created);
+    ASSERT_TRUE(created.has_value()) << error_of(created);
   }
   Result<void> try_open() {
     wal.reset();
@@ -73,11 +73,11 @@ class LogOnDisk {
   }
   void open() {
     const auto result = try_open();
-    ASSERT_TRUE(result.ok()) << error_of(result);
+    ASSERT_TRUE(result.has_value()) << error_of(result);
   }
   void write(const GroupWrite& write) {
     const auto written = wal->write(std::span{&write, 1});
-    ASSERT_TRUE(written.ok()) << error_of(written);
+    ASSERT_TRUE(written.has_value()) << error_of(written);
   }
   void append(std::uint64_t group, std::uint64_t first, std::uint64_t last, std::uint64_t term) {
     const auto made = entries(first, last, term);
@@ -85,17 +85,17 @@ class LogOnDisk {
   }
   void sync() {
     const auto synced = wal->sync();
-    ASSERT_TRUE(synced.ok()) << error_of(synced);
+    ASSERT_TRUE(synced.has_value()) << error_of(synced);
   }
   RecoveredGroup recover(std::uint64_t group, std::uint64_t tail_bytes = 1U << 20U) {
     auto recovered = wal->recover(GroupId{group}, tail_bytes);
-    EXPECT_TRUE(recovered.ok()) << error_of(recovered);
+    EXPECT_TRUE(recovered.has_value()) << error_of(recovered);
     return recovered ? std::move(recovered.value()) : RecoveredGroup{};
   }
   std::vector<Entry> read(std::uint64_t group, std::uint64_t first, std::uint64_t last,
                           std::uint64_t max_bytes = 1U << 30U) {
     auto found = wal->read(GroupId{group}, Index{first}, Index{last}, max_bytes);
-    EXPECT_TRUE(found.ok()) << error_of(found);
+    EXPECT_TRUE(found.has_value()) << error_of(found);
     return found ? std::move(found.value().entries) : std::vector<Entry>{};
   }
   [[nodiscard]] static std::string segment_path(std::uint32_t number) {

@@ -26,20 +26,20 @@ struct LogInspectionTest : ::testing::Test {
     log.write(write);
     log.append(7, 1, 3, 2);
     log.append(8, 1, 1, 1);
-    ASSERT_TRUE(log.wal->append_end_marker().ok());
+    ASSERT_TRUE(log.wal->append_end_marker().has_value());
     log.wal.reset();
   }
   bool verified() {
     lines.clear();
     const auto whole = verify(log.disk.files(), kPath, say);
-    EXPECT_TRUE(whole.ok()) << error_of(whole);
+    EXPECT_TRUE(whole.has_value()) << error_of(whole);
     return whole && whole.value();
   }
 };
 
 TEST_F(LogInspectionTest, ADumpShowsEveryRecordAndChangesNothing) {
   const std::uint64_t before = log.disk.operations();
-  ASSERT_TRUE(dump(log.disk.files(), kPath, say).ok());
+  ASSERT_TRUE(dump(log.disk.files(), kPath, say).has_value());
   EXPECT_EQ(log.disk.operations(), before);
   EXPECT_THAT(lines, Contains(HasSubstr("hard state           7  term 2, vote 3")));
   EXPECT_THAT(lines, Contains(HasSubstr("entries              7  1/2 to 3/2, after term 0")));
@@ -68,7 +68,7 @@ TEST_F(LogInspectionTest, ATornWriteIsReportedButIsNoCorruption) {
                   .open(LogOnDisk::segment_path(1), env::OpenMode::kWrite)
                   .value()
                   ->write(text.value().find("entry 5/2"), "torn")
-                  .ok());
+                  .has_value());
   EXPECT_TRUE(verified());
   EXPECT_THAT(lines, Contains(HasSubstr("torn: batch 6")));
 }

@@ -30,7 +30,7 @@ void expect_to_survive_the_power(LogOnDisk& log, std::uint64_t last, const std::
   log.wal.reset();
   log.disk.crash(Survival::kNone);
   const auto again = log.try_open();
-  ASSERT_TRUE(again.ok()) << "killed in " << killed << ": " << error_of(again);
+  ASSERT_TRUE(again.has_value()) << "killed in " << killed << ": " << error_of(again);
   EXPECT_EQ(log.recover(1).last, Index{last}) << "killed in " << killed;
 }
 

@@ -113,7 +113,7 @@ class Checked {
     // This content is allowed already during the write, because a crash can keep it.
     allowed.push_back(std::move(next));
     const auto written = log_.wal->write(writes);
-    ASSERT_TRUE(written.ok()) << error_of(written);
+    ASSERT_TRUE(written.has_value()) << error_of(written);
   }
   void sync() {
     log_.sync();

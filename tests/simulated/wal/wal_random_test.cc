@@ -26,11 +26,11 @@ class Pair {
         checked_.sync();
         return;
       case 2:
-        ASSERT_TRUE(log_.wal->append_end_marker().ok());
+        ASSERT_TRUE(log_.wal->append_end_marker().has_value());
         checked_.allowed = {checked_.now()};
         return;
       case 3:
-        ASSERT_TRUE(log_.wal->maintain().ok());
+        ASSERT_TRUE(log_.wal->maintain().has_value());
         return;
       case 4:
         reopen();

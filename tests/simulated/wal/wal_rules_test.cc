@@ -39,7 +39,7 @@ struct WalRules : ::testing::Test {
     };
     EXPECT_TRUE(Recovery::read(log.disk.files(), DataDirectory::log_of(kPath), kIdentity,
                                env::OpenMode::kRead, look)
-                    .ok());
+                    .has_value());
     return found;
   }
   std::string segment(std::uint32_t number) {
@@ -47,8 +47,8 @@ struct WalRules : ::testing::Test {
   }
   void overwrite(std::uint32_t number, std::size_t at, std::string_view bytes) {
     auto file = log.disk.files().open(LogOnDisk::segment_path(number), env::OpenMode::kWrite);
-    ASSERT_TRUE(file.value()->write(at, bytes).ok());
-    ASSERT_TRUE(file.value()->sync().ok());
+    ASSERT_TRUE(file.value()->write(at, bytes).has_value());
+    ASSERT_TRUE(file.value()->sync().has_value());
   }
 };
 
@@ -142,7 +142,7 @@ TEST_F(WalRules, Rule11EntriesThatAreReadAfterAFailedSyncAreDurable) {
   log.sync();
   log.append(7, 2, 2, 1);
   log.disk.inject({simenv::Call::kSync, segment_name(1)});
-  ASSERT_FALSE(log.wal->sync().ok());
+  ASSERT_FALSE(log.wal->sync().has_value());
   log.wal.reset();
   log.disk.kill();
   log.open();
@@ -155,16 +155,16 @@ TEST_F(WalRules, Rule11EntriesThatAreReadAfterAFailedSyncAreDurable) {
 // A segment that is shorter than its header must be reported as corrupt.
 TEST_F(WalRules, Rule11ATruncatedSegmentIsAnError) {
   log.append(7, 1, 3, 1);
-  ASSERT_TRUE(log.wal->append_end_marker().ok());
+  ASSERT_TRUE(log.wal->append_end_marker().has_value());
   log.wal.reset();
   const std::string whole = segment(1);
   for (const std::size_t size :
        {std::size_t{0}, std::size_t{100}, kPage, kPage + 100, kFirstBatch, whole.size() / 2}) {
     auto file = log.disk.files().open(LogOnDisk::segment_path(1), env::OpenMode::kOverwrite);
-    ASSERT_TRUE(file.value()->write(0, whole.substr(0, size)).ok());
+    ASSERT_TRUE(file.value()->write(0, whole.substr(0, size)).has_value());
     file.value().reset();
     const auto opened = log.try_open();
-    ASSERT_FALSE(opened.ok()) << size;
+    ASSERT_FALSE(opened.has_value()) << size;
     EXPECT_EQ(opened.error().code, ErrorCode::kCorrupt) << error_of(opened);
     EXPECT_THAT(error_of(opened), HasSubstr("0000000001.log is truncated"));
     EXPECT_THAT(error_of(opened), HasSubstr("add it as a new one"));
@@ -174,7 +174,7 @@ TEST_F(WalRules, Rule11ATruncatedSegmentIsAnError) {
 // The log knows which entry was lost, and accepts only this entry as a repair.
 TEST_F(WalRules, Rule12ALostEntryIsIdentifiedByGroupTermIndexAndChecksum) {
   log.append(7, 1, 3, 2);
-  ASSERT_TRUE(log.wal->append_end_marker().ok());
+  ASSERT_TRUE(log.wal->append_end_marker().has_value());
   log.wal.reset();
   overwrite(1, segment(1).find("entry 2/2"), "rotten");
   log.open();
@@ -182,8 +182,8 @@ TEST_F(WalRules, Rule12ALostEntryIsIdentifiedByGroupTermIndexAndChecksum) {
   const LostEntry& lost = log.opened.lost.front();
   EXPECT_EQ(lost.group, GroupId{7});
   EXPECT_EQ(lost.position, (LogPosition{Index{2}, Term{2}}));
-  EXPECT_FALSE(log.wal->repair(GroupId{7}, entry(2, 2, "entry 2/3")).ok());
-  EXPECT_TRUE(log.wal->repair(GroupId{7}, entry(2, 2, "entry 2/2")).ok());
+  EXPECT_FALSE(log.wal->repair(GroupId{7}, entry(2, 2, "entry 2/3")).has_value());
+  EXPECT_TRUE(log.wal->repair(GroupId{7}, entry(2, 2, "entry 2/2")).has_value());
   log.sync();
   log.disk.crash(Survival::kNone);
   log.open();
@@ -195,12 +195,12 @@ TEST_F(WalRules, Rule12ALostEntryIsIdentifiedByGroupTermIndexAndChecksum) {
 TEST_F(WalRules, Rule12LostHardStateCountsAsAWipedDisk) {
   vote(7, {Term{9}, NodeId{2}});
   log.append(7, 1, 3, 9);
-  ASSERT_TRUE(log.wal->append_end_marker().ok());
+  ASSERT_TRUE(log.wal->append_end_marker().has_value());
   log.wal.reset();
   const BatchHead vote = batch_with(RecordKind::kHardState);
   overwrite(1, vote.offset, std::string(vote.size, '\0'));
   const auto opened = log.try_open();
-  ASSERT_FALSE(opened.ok());
+  ASSERT_FALSE(opened.has_value());
   EXPECT_EQ(opened.error().code, ErrorCode::kCorrupt);
   EXPECT_THAT(error_of(opened),
               HasSubstr("hard state is lost: both copies are corrupt (segment 1 offset"));
@@ -212,7 +212,7 @@ TEST_F(WalRules, Rule13AFileIsReplacedAtomically) {
   const std::string first(3000, '1');
   const std::string second(5000, '2');
   for (std::uint64_t round = 0; round < 20; ++round) {
-    ASSERT_TRUE(env::replace(log.disk.files(), path, first).ok());
+    ASSERT_TRUE(env::replace(log.disk.files(), path, first).has_value());
     log.disk.crash(Survival::kNone);
     EXPECT_EQ(env::read_all(log.disk.files(), path, 1U << 20U).value(), first)
         << "durable on return";

@@ -23,13 +23,13 @@ const LogPosition kAt{Index{300}, Term{4}};
 
 struct SnapshotDisk {
   explicit SnapshotDisk(std::uint64_t seed = 1) : disk(seed) {
-    EXPECT_TRUE(disk.files().make_directory("/s").ok());
-    EXPECT_TRUE(disk.files().sync_directory("/").ok());
+    EXPECT_TRUE(disk.files().make_directory("/s").has_value());
+    EXPECT_TRUE(disk.files().sync_directory("/").has_value());
   }
   void put(const std::string& path, std::string_view bytes) {
     auto file = disk.files().open(path, env::OpenMode::kOverwrite);
-    ASSERT_TRUE(file.ok()) << error_of(file);
-    ASSERT_TRUE(file.value()->write(0, bytes).ok());
+    ASSERT_TRUE(file.has_value()) << error_of(file);
+    ASSERT_TRUE(file.value()->write(0, bytes).has_value());
   }
   Result<Manifest> take(const LogPosition& at = kAt) {
     const auto folder = snapshots.begin(kGroup, at);
@@ -78,10 +78,10 @@ struct SnapshotDisk {
 TEST(Snapshots, ASealedSnapshotSurvivesAPowerFailure) {
   SnapshotDisk place;
   const auto taken = place.take();
-  ASSERT_TRUE(taken.ok()) << error_of(taken);
+  ASSERT_TRUE(taken.has_value()) << error_of(taken);
   place.disk.crash(Survival::kNone);
   const auto verified = place.snapshots.verify(kGroup, kAt);
-  ASSERT_TRUE(verified.ok()) << error_of(verified);
+  ASSERT_TRUE(verified.has_value()) << error_of(verified);
   EXPECT_EQ(verified.value(), taken.value());
   EXPECT_THAT(verified.value().files,
               ::testing::Contains(::testing::Field(&ManifestFile::size, 5000U)));
@@ -91,12 +91,12 @@ TEST(Snapshots, ASealedSnapshotSurvivesAPowerFailure) {
 TEST(Snapshots, ANewIncomingSnapshotReplacesAnUnfinishedOne) {
   SnapshotDisk from;
   SnapshotDisk to;
-  ASSERT_TRUE(from.take().ok());
-  ASSERT_TRUE(to.fetch(from, 1000, 2).ok());
+  ASSERT_TRUE(from.take().has_value());
+  ASSERT_TRUE(to.fetch(from, 1000, 2).has_value());
   const std::size_t files = to.disk.paths().size();
   Manifest newer = from.snapshots.manifest(kGroup, kAt).value();
   newer.meta.last.index = Index{301};
-  ASSERT_TRUE(to.snapshots.receive(newer).ok());
+  ASSERT_TRUE(to.snapshots.receive(newer).has_value());
   EXPECT_LE(to.disk.paths().size(), files);
   EXPECT_THAT(to.disk.paths(), ::testing::Not(::testing::Contains(HasSubstr("arriving-300"))));
 }
@@ -108,7 +108,7 @@ TEST(Snapshots, ACrashAtAnyOperationLeavesACompleteSnapshotOrNone) {
       place.disk.crash_after(operation);
       bool done = true;
       try {
-        ASSERT_TRUE(place.take().ok());
+        ASSERT_TRUE(place.take().has_value());
       } catch (const PowerCut&) {
         done = false;
       }
@@ -116,12 +116,12 @@ TEST(Snapshots, ACrashAtAnyOperationLeavesACompleteSnapshotOrNone) {
       place.disk.crash_before(0);
       const auto list = place.snapshots.list(kGroup);
       for (const LogPosition& at : list.value()) {
-        EXPECT_TRUE(place.snapshots.verify(kGroup, at).ok()) << operation;
+        EXPECT_TRUE(place.snapshots.verify(kGroup, at).has_value()) << operation;
       }
       const auto swept = place.snapshots.sweep({});
-      EXPECT_TRUE(swept.ok()) << error_of(swept);
+      EXPECT_TRUE(swept.has_value()) << error_of(swept);
       EXPECT_THAT(place.disk.paths(), IsEmpty());
-      EXPECT_TRUE(place.take().ok());
+      EXPECT_TRUE(place.take().has_value());
       if (done) {
         EXPECT_GT(operation, 15U);
         return;
@@ -132,13 +132,13 @@ TEST(Snapshots, ACrashAtAnyOperationLeavesACompleteSnapshotOrNone) {
 
 TEST(Snapshots, ACorruptByteIsReportedWithItsFile) {
   SnapshotDisk place;
-  ASSERT_TRUE(place.take().ok());
+  ASSERT_TRUE(place.take().has_value());
   for (const std::string name : {"manifest", "files/data", "files/index"}) {
     SnapshotDisk other;
     other.disk.copy_from(place.disk);
     ASSERT_TRUE(other.disk.damage("/s/7/300-4/" + name, 0, simenv::DamageKind::kBit));
     const auto verified = other.snapshots.verify(kGroup, kAt);
-    ASSERT_FALSE(verified.ok()) << name;
+    ASSERT_FALSE(verified.has_value()) << name;
     EXPECT_EQ(verified.error().code, ErrorCode::kCorrupt);
     EXPECT_THAT(error_of(verified), HasSubstr(name));
   }
@@ -150,9 +150,9 @@ TEST(Snapshots, ATransferContinuesAfterAnInterruption) {
   SnapshotDisk from;
   SnapshotDisk to;
   const auto taken = from.take();
-  ASSERT_TRUE(to.fetch(from, 700, 3).ok());
+  ASSERT_TRUE(to.fetch(from, 700, 3).has_value());
   EXPECT_THAT(to.snapshots.list(kGroup).value(), IsEmpty());
-  ASSERT_TRUE(to.fetch(from, 700).ok());
+  ASSERT_TRUE(to.fetch(from, 700).has_value());
   EXPECT_EQ(to.sent, 5001U) << "nothing was sent twice";
   to.disk.crash(Survival::kNone);
   EXPECT_EQ(to.snapshots.verify(kGroup, kAt).value(), taken.value());
@@ -161,27 +161,27 @@ TEST(Snapshots, ATransferContinuesAfterAnInterruption) {
 TEST(Snapshots, ASnapshotThatBecomesCorruptDuringItsTransferIsRefused) {
   SnapshotDisk from;
   SnapshotDisk to;
-  ASSERT_TRUE(from.take().ok());
-  ASSERT_TRUE(to.fetch(from, 1000, 4).ok());
+  ASSERT_TRUE(from.take().has_value());
+  ASSERT_TRUE(to.fetch(from, 1000, 4).has_value());
   to.disk.crash(Survival::kAll);  // so the disk provides the bytes that were received before
   ASSERT_TRUE(to.disk.damage("/s/7/arriving-300-4/files/data", 2000, simenv::DamageKind::kBit));
   const auto fetched = to.fetch(from, 1000);
-  ASSERT_FALSE(fetched.ok());
+  ASSERT_FALSE(fetched.has_value());
   EXPECT_EQ(fetched.error().code, ErrorCode::kCorrupt);
   EXPECT_THAT(to.disk.paths(), IsEmpty());
 }
 
 TEST(Snapshots, ACorruptSnapshotIsNeverSentCompletely) {
   SnapshotDisk from;
-  ASSERT_TRUE(from.take().ok());
+  ASSERT_TRUE(from.take().has_value());
   ASSERT_TRUE(from.disk.damage("/s/7/300-4/files/data", 4000, simenv::DamageKind::kBit));
   for (const std::size_t already : {0U, 4U}) {  // pieces that were sent before an interruption
     SnapshotDisk to;
     if (already > 0) {
-      ASSERT_TRUE(to.fetch(from, 1000, already).ok());
+      ASSERT_TRUE(to.fetch(from, 1000, already).has_value());
     }
     const auto fetched = to.fetch(from, 1000);
-    ASSERT_FALSE(fetched.ok());
+    ASSERT_FALSE(fetched.has_value());
     EXPECT_EQ(fetched.error().code, ErrorCode::kCorrupt);
     EXPECT_THAT(error_of(fetched), HasSubstr("/s/7/300-4/files/data is corrupt"));
     EXPECT_THAT(to.snapshots.list(kGroup).value(), IsEmpty());
@@ -191,14 +191,14 @@ TEST(Snapshots, ACorruptSnapshotIsNeverSentCompletely) {
 // The receiver can request the last piece several times, if it was lost or slow.
 TEST(Snapshots, AVerifiedFileIsNotReadAgainForItsLastPiece) {
   SnapshotDisk from;
-  ASSERT_TRUE(from.take().ok());
+  ASSERT_TRUE(from.take().has_value());
   auto outgoing = from.snapshots.send(kGroup, kAt);
   // Requests a piece from the middle first, as after an interruption.
   ASSERT_EQ(outgoing.value().read(0, 4000, 1000).value().size(), 1000U);
   ASSERT_EQ(outgoing.value().read(1, 0, 1000).value(), "i");
   ASSERT_TRUE(from.disk.damage("/s/7/300-4/files/data", 0, simenv::DamageKind::kBit));
   const auto again = outgoing.value().read(0, 4000, 1000);
-  EXPECT_TRUE(again.ok()) << error_of(again);
+  EXPECT_TRUE(again.has_value()) << error_of(again);
 }
 
 TEST(Snapshots, AfterAnInterruptionALargeFileIsVerifiedInStepsBeforeItsEndIsSent) {
@@ -206,7 +206,7 @@ TEST(Snapshots, AfterAnInterruptionALargeFileIsVerifiedInStepsBeforeItsEndIsSent
   SnapshotDisk from;
   const auto folder = from.snapshots.begin(kGroup, kAt);
   from.put(folder.value() + "/data", std::string(kLarge, 'd'));
-  ASSERT_TRUE(from.snapshots.seal(kGroup, meta(300, 4)).ok());
+  ASSERT_TRUE(from.snapshots.seal(kGroup, meta(300, 4)).has_value());
   auto outgoing = from.snapshots.send(kGroup, kAt);
   for (const std::size_t given : {0U, 1000U, 1000U}) {
     EXPECT_EQ(outgoing.value().read(0, kLarge - 1000, 1000).value().size(), given);
@@ -223,36 +223,37 @@ TEST(Snapshots, AnUnchangedFileIsNotReadAgainAndItsCorruptionIsStillFound) {
     next.disk.copy_from(place.disk);
     const LogPosition later{Index{400}, Term{4}};
     const auto folder = next.snapshots.begin(kGroup, later, anew);
-    ASSERT_TRUE(next.disk.files().link("/s/7/300-4/files/data", folder.value() + "/data").ok());
+    ASSERT_TRUE(
+        next.disk.files().link("/s/7/300-4/files/data", folder.value() + "/data").has_value());
     next.put(folder.value() + "/index", "j");
-    ASSERT_TRUE(next.snapshots.remove(kGroup, kAt).ok());
+    ASSERT_TRUE(next.snapshots.remove(kGroup, kAt).has_value());
     ASSERT_TRUE(next.disk.damage(folder.value() + "/data", 0, simenv::DamageKind::kBit));
     const auto sealed = next.snapshots.seal(kGroup, meta(400, 4));
-    ASSERT_TRUE(sealed.ok()) << error_of(sealed);
+    ASSERT_TRUE(sealed.has_value()) << error_of(sealed);
     EXPECT_EQ(sealed.value().files[0] == taken.value().files[0], !anew);
     EXPECT_NE(sealed.value().files[1], taken.value().files[1]);
-    EXPECT_EQ(next.snapshots.verify(kGroup, later).ok(), anew);
+    EXPECT_EQ(next.snapshots.verify(kGroup, later).has_value(), anew);
     EXPECT_THAT(next.disk.paths().size(), 3U);
   }
 }
 
 TEST(Snapshots, ASnapshotThatIsBeingSentIsRemovedAfterTheTransfer) {
   SnapshotDisk place;
-  ASSERT_TRUE(place.take().ok());
+  ASSERT_TRUE(place.take().has_value());
   {
     const auto sent = place.snapshots.send(kGroup, kAt);
-    ASSERT_TRUE(sent.ok());
-    ASSERT_TRUE(place.snapshots.remove(kGroup, kAt).ok());
-    ASSERT_TRUE(place.snapshots.finish_removals().ok());
-    EXPECT_TRUE(place.snapshots.verify(kGroup, kAt).ok());
+    ASSERT_TRUE(sent.has_value());
+    ASSERT_TRUE(place.snapshots.remove(kGroup, kAt).has_value());
+    ASSERT_TRUE(place.snapshots.finish_removals().has_value());
+    EXPECT_TRUE(place.snapshots.verify(kGroup, kAt).has_value());
   }
-  ASSERT_TRUE(place.snapshots.finish_removals().ok());
+  ASSERT_TRUE(place.snapshots.finish_removals().has_value());
   EXPECT_THAT(place.disk.paths(), IsEmpty());
 }
 
 TEST(Snapshots, TheVerificationOfASnapshotStopsWhenTheNodeStops) {
   SnapshotDisk from;
-  ASSERT_TRUE(from.take().ok());
+  ASSERT_TRUE(from.take().has_value());
   SnapshotDisk place;
   place.while_checked = [&] { place.snapshots.end(); };
   EXPECT_THAT(error_of(place.fetch(from, 1000)), HasSubstr("this node is stopping"));
@@ -269,17 +270,17 @@ TEST(Snapshots, APieceThatDoesNotFitIsRefused) {
   SnapshotDisk to;
   const auto taken = from.take();
   auto incoming = to.snapshots.receive(taken.value());
-  ASSERT_TRUE(incoming.ok());
-  EXPECT_FALSE(incoming.value().write(0, 1, "x").ok());
-  EXPECT_FALSE(incoming.value().write(9, 0, "x").ok());
-  EXPECT_FALSE(incoming.value().write(1, 0, "too long").ok());
+  ASSERT_TRUE(incoming.has_value());
+  EXPECT_FALSE(incoming.value().write(0, 1, "x").has_value());
+  EXPECT_FALSE(incoming.value().write(9, 0, "x").has_value());
+  EXPECT_FALSE(incoming.value().write(1, 0, "too long").has_value());
   EXPECT_THAT(error_of(to.snapshots.seal(std::move(incoming.value()))), HasSubstr("is incomplete"));
 }
 
 TEST(Snapshots, AManifestWithAFileOutsideTheSnapshotIsRefused) {
   for (const std::string name : {"..", "a/b", "/etc/passwd", ""}) {
     const Manifest manifest{kGroup, meta(300, 4), {{name, 1, 1}}};
-    EXPECT_FALSE(Manifest::decode(manifest.encode()).ok()) << name;
+    EXPECT_FALSE(Manifest::decode(manifest.encode()).has_value()) << name;
   }
   const Manifest twice{kGroup, meta(300, 4), {{"a", 1, 1}, {"a", 1, 1}}};
   EXPECT_THAT(error_of(Manifest::decode(twice.encode())), HasSubstr("twice"));
@@ -299,26 +300,26 @@ TEST(Snapshots, AManifestOfAnotherVersionIsNotReportedAsCorrupt) {
 
 TEST(Snapshots, ASecondSnapshotOfTheSamePositionReplacesACorruptOne) {
   SnapshotDisk place;
-  ASSERT_TRUE(place.take().ok());
-  ASSERT_TRUE(place.take().ok());
-  EXPECT_TRUE(place.snapshots.verify(kGroup, kAt).ok());
+  ASSERT_TRUE(place.take().has_value());
+  ASSERT_TRUE(place.take().has_value());
+  EXPECT_TRUE(place.snapshots.verify(kGroup, kAt).has_value());
   ASSERT_TRUE(place.disk.damage("/s/7/300-4/files/data", 0, simenv::DamageKind::kBit));
-  ASSERT_TRUE(place.take().ok());
-  EXPECT_TRUE(place.snapshots.verify(kGroup, kAt).ok());
+  ASSERT_TRUE(place.take().has_value());
+  EXPECT_TRUE(place.snapshots.verify(kGroup, kAt).has_value());
   EXPECT_THAT(place.disk.paths().size(), 4U);
 }
 
 TEST(Snapshots, ASnapshotThatCannotBeRestoredCountsAsCorruptUntilItIsReplaced) {
   SnapshotDisk place;
-  ASSERT_TRUE(place.take().ok());
+  ASSERT_TRUE(place.take().has_value());
   place.snapshots.mark_corrupt(kGroup, kAt, "the machine says so");
   EXPECT_THAT(error_of(place.snapshots.verify(kGroup, kAt)), HasSubstr("the machine says so"));
-  EXPECT_FALSE(place.snapshots.send(kGroup, kAt).ok());
+  EXPECT_FALSE(place.snapshots.send(kGroup, kAt).has_value());
   SnapshotDisk other;  // a peer that still has the snapshot
-  ASSERT_TRUE(other.take().ok());
+  ASSERT_TRUE(other.take().has_value());
   EXPECT_THAT(error_of(place.fetch(other, 1000)), HasSubstr("the machine says so"));
-  ASSERT_TRUE(place.take().ok());
-  EXPECT_TRUE(place.snapshots.verify(kGroup, kAt).ok());
+  ASSERT_TRUE(place.take().has_value());
+  EXPECT_TRUE(place.snapshots.verify(kGroup, kAt).has_value());
 }
 
 // After a failed sync, no file of this snapshot may be reused, because its content is unknown.
@@ -326,15 +327,15 @@ TEST(Snapshots, AfterAFailedSyncTheSnapshotIsMadeAgain) {
   const auto expect_a_whole_one = [](SnapshotDisk& place) {
     place.disk.crash(Survival::kNone);
     const auto there = place.snapshots.verify(kGroup, kAt);
-    EXPECT_TRUE(there.ok()) << error_of(there);
+    EXPECT_TRUE(there.has_value()) << error_of(there);
   };
   SnapshotDisk from;
-  ASSERT_TRUE(from.take().ok());
+  ASSERT_TRUE(from.take().has_value());
   SnapshotDisk to;
   to.disk.inject({.call = simenv::Call::kSync, .path = "files/data"});
-  EXPECT_FALSE(to.fetch(from, 1000).ok());
+  EXPECT_FALSE(to.fetch(from, 1000).has_value());
   EXPECT_THAT(to.disk.paths(), IsEmpty());
-  ASSERT_TRUE(to.fetch(from, 1000).ok());
+  ASSERT_TRUE(to.fetch(from, 1000).has_value());
   expect_a_whole_one(to);
 
   for (std::uint32_t skip = 0;; ++skip) {
@@ -358,16 +359,16 @@ TEST(Snapshots, ASnapshotCanBeMadeAgainAfterATemporaryError) {
     SnapshotDisk place;
     place.disk.inject(
         {.call = simenv::Call::kSyncDirectory, .code = ErrorCode::kExhausted, .skip = skip});
-    EXPECT_FALSE(place.take().ok());
+    EXPECT_FALSE(place.take().has_value());
     const auto again = place.take();
-    EXPECT_TRUE(again.ok()) << error_of(again);
+    EXPECT_TRUE(again.has_value()) << error_of(again);
   }
 }
 
 TEST(Snapshots, ATransferDoesNotBeginIfThereIsNoSpace) {
   SnapshotDisk from;
   SnapshotDisk to;
-  ASSERT_TRUE(from.take().ok());
+  ASSERT_TRUE(from.take().has_value());
   to.disk.set_quota(to.disk.used_bytes() + 8192);
   EXPECT_THAT(error_of(to.fetch(from, 1000)), HasSubstr(" are free"));
   EXPECT_EQ(to.sent, 0U);
@@ -384,15 +385,15 @@ TEST(Snapshots, AnAbandonedSnapshotLeavesNoFiles) {
 TEST(Snapshots, OnlyTheRecordedSnapshotIsKept) {
   SnapshotDisk place;
   const LogPosition older{Index{200}, Term{3}};
-  ASSERT_TRUE(place.take().ok());
-  ASSERT_TRUE(place.take(older).ok());
-  ASSERT_TRUE(place.snapshots.begin(GroupId{9}, kAt).ok());
+  ASSERT_TRUE(place.take().has_value());
+  ASSERT_TRUE(place.take(older).has_value());
+  ASSERT_TRUE(place.snapshots.begin(GroupId{9}, kAt).has_value());
   const auto swept = place.snapshots.sweep({{kGroup, kAt}});
-  ASSERT_TRUE(swept.ok()) << error_of(swept);
+  ASSERT_TRUE(swept.has_value()) << error_of(swept);
   EXPECT_THAT(swept.value(), ElementsAre("/s/7/200-3", "/s/9/staging-300-4"));
-  EXPECT_TRUE(place.snapshots.verify(kGroup, kAt).ok());
-  ASSERT_TRUE(place.snapshots.remove(kGroup, kAt).ok());
-  EXPECT_TRUE(place.snapshots.remove(kGroup, kAt).ok());
+  EXPECT_TRUE(place.snapshots.verify(kGroup, kAt).has_value());
+  ASSERT_TRUE(place.snapshots.remove(kGroup, kAt).has_value());
+  EXPECT_TRUE(place.snapshots.remove(kGroup, kAt).has_value());
   EXPECT_THAT(place.disk.paths(), IsEmpty());
 }
 

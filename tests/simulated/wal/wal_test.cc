@@ -151,7 +151,7 @@ TEST_F(WalTest, EntriesOfAnIdleGroupAreCopiedTogether) {
   };
   ASSERT_TRUE(Recovery::read(log.disk.files(), DataDirectory::log_of(kPath), kIdentity,
                              env::OpenMode::kRead, look)
-                  .ok());
+                  .has_value());
   EXPECT_THAT(again, AllOf(Not(IsEmpty()), Each(AnyOf(20U, 10U))));  // one record for each term
   EXPECT_EQ(log.read(1, 1, 20), entries(1, 20, 1));
   EXPECT_EQ(log.read(1, 21, 30), entries(21, 30, 2));
@@ -173,14 +173,14 @@ TEST_F(WalTest, AWriteCanBeRepeatedAfterTheDiskWasFull) {
   log.sync();
   log.disk.set_quota(log.disk.used_bytes());
   Result<void> result;
-  for (; result.ok() && index < 1000; ++index) {
+  for (; result.has_value() && index < 1000; ++index) {
     const auto some = entries(index + 1, index + 1, 1);
     const GroupWrite write = write_of(1, some);
     result = log.wal->write(std::span{&write, 1});
   }
-  ASSERT_FALSE(result.ok());
+  ASSERT_FALSE(result.has_value());
   EXPECT_EQ(result.error().code, ErrorCode::kExhausted);
-  ASSERT_TRUE(log.wal->sync().ok());
+  ASSERT_TRUE(log.wal->sync().has_value());
   log.disk.set_quota(0);
   log.append(1, index, index, 1);
   log.sync();
@@ -197,7 +197,7 @@ TEST_F(WalTest, AWriteCanBeRepeatedIfThereWasNoSpaceToOverwriteASegment) {
   const auto some = entries(2, 2, 1);
   const GroupWrite write = write_of(1, some);
   const auto refused = log.wal->write(std::span{&write, 1});
-  ASSERT_FALSE(refused.ok());
+  ASSERT_FALSE(refused.has_value());
   EXPECT_EQ(refused.error().code, ErrorCode::kExhausted);
   log.append(1, 2, 3, 1);
   log.sync();
@@ -215,7 +215,7 @@ TEST_F(WalTest, ASegmentIsNotCreatedIfThereIsNoSpace) {
   const std::uint64_t before = log.disk.operations();
   for (int i = 0; i < 3; ++i) {
     const auto tended = log.wal->maintain();
-    ASSERT_FALSE(tended.ok());
+    ASSERT_FALSE(tended.has_value());
     EXPECT_EQ(tended.error().code, ErrorCode::kExhausted);
     EXPECT_THAT(error_of(tended), HasSubstr("are free"));
   }
@@ -226,12 +226,12 @@ TEST_F(WalTest, ASegmentIsNotCreatedIfThereIsNoSpace) {
 TEST_F(WalTest, UnusedSegmentsCanBeDeletedToFreeTheirSpace) {
   log.append(1, 1, 1, 1);
   log.sync();
-  ASSERT_TRUE(log.wal->maintain().ok());
+  ASSERT_TRUE(log.wal->maintain().has_value());
   const std::uint64_t full = log.disk.used_bytes();
   log.disk.set_quota(full);
-  ASSERT_TRUE(log.wal->delete_spares().ok());
+  ASSERT_TRUE(log.wal->delete_spares().has_value());
   EXPECT_LE(log.disk.used_bytes(), full - log.options.segment_bytes);
-  EXPECT_FALSE(log.wal->maintain().ok());
+  EXPECT_FALSE(log.wal->maintain().has_value());
   log.append(1, 2, 2, 1);
   log.sync();
   log.open();
@@ -256,10 +256,10 @@ TEST_F(WalTest, ASegmentIsRecycledAfterATemporaryError) {
         {.call = simenv::Call::kSyncDirectory, .code = ErrorCode::kExhausted, .times = 2});
     small.sync();
     EXPECT_EQ(small.wal->segments(), 1U);
-    EXPECT_FALSE(small.wal->maintain().ok());
-    EXPECT_FALSE(small.wal->maintain().ok());
+    EXPECT_FALSE(small.wal->maintain().has_value());
+    EXPECT_FALSE(small.wal->maintain().has_value());
     const auto tended = small.wal->maintain();
-    EXPECT_TRUE(tended.ok()) << error_of(tended);
+    EXPECT_TRUE(tended.has_value()) << error_of(tended);
     EXPECT_FALSE(small.wal->needs_maintenance());
   }
 }
@@ -268,7 +268,7 @@ TEST_F(WalTest, AFailedSyncIsFinal) {
   log.append(1, 1, 1, 1);
   log.disk.inject({simenv::Call::kSync, segment_name(1)});
   const auto failed = log.wal->sync();
-  ASSERT_FALSE(failed.ok());
+  ASSERT_FALSE(failed.has_value());
   EXPECT_THAT(error_of(failed), HasSubstr("until the log is opened again"));
   EXPECT_EQ(error_of(log.wal->sync()), error_of(failed));
   EXPECT_EQ(error_of(log.wal->write({})), error_of(failed));
