@@ -22,7 +22,8 @@ std::string word_or_quoted(const std::string& text) {
   if (!text.empty() && std::ranges::all_of(text, is_plain)) {
     return text;
   }
-  return fmt::format("{:?}", text);
+  return nlohmann::json(text).dump(-1, ' ', /*ensure_ascii=*/true,
+                                   nlohmann::json::error_handler_t::replace);
 }
 
 std::string json_line(const LogLine& line) {

@@ -85,7 +85,7 @@ TEST(LogLine, AValueCannotForgeLinesOrControlATerminal) {
     EXPECT_THAT(line.text(LogFormat::kText), testing::MatchesRegex("[ -~]*\n"));
   }
   const LogLine line{Severity::kInfo, "event", {{"user", "ä\" b=\n\xff"}}};
-  EXPECT_THAT(line.text(LogFormat::kText), HasSubstr(R"(user="ä\" b=\n\xff")"));
+  EXPECT_THAT(line.text(LogFormat::kText), HasSubstr(R"(user="\u00e4\" b=\n\ufffd")"));
   EXPECT_THAT(line.text(LogFormat::kJson), HasSubstr("\"ä\\\" b=\\n\uFFFD\""));
 }
 
