@@ -227,9 +227,10 @@ void TcpPeerTransport::on_problem(net::Problem problem, NodeId peer, const std::
     event.topic = RuntimeEvent::Topic::kConnectFailed;
   }
   if (peer != kNoNode) {
-    event.fields.push_back({"peer", peer});
+    event.fields = {{"peer", peer}, {"error", text}};
+  } else {
+    event.fields = {{"error", text}};
   }
-  event.fields.push_back({"error", text});
   settings_.note(event);
 }
 
