@@ -194,7 +194,7 @@ class ServerProcess final : private MemberHost {
     } else if (signal == SIGHUP) {
       member.reload_certificates();
     } else {
-      log_.info("received a signal to stop; transferring leadership");
+      log_.info("received a signal to stop");
       member.stop();
     }
   }

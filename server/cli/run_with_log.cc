@@ -1,6 +1,10 @@
 #include "server/cli/run_with_log.h"
 
+#include <poll.h>
+#include <unistd.h>
+
 #include <atomic>
+#include <cstdio>
 #include <cstdlib>
 #include <exception>
 
@@ -48,6 +52,14 @@ int run_with_log(ServerLog& log, const std::function<int()>& program) {
   log.mark_end_of_audit();
   if (!log.close(kCloseTimeout)) {
     std::_Exit(exit_code);  // a normal exit can wait for the lock of the blocked file
+  }
+  pollfd standard_error{STDERR_FILENO, POLLOUT, 0};
+  if (exit_code != 0 && log.dropped().events > 0 && ::poll(&standard_error, 1, 0) == 1 &&
+      standard_error.revents == POLLOUT) {
+    std::fputs(
+        "quorate serve: the member has failed, and its log has lost lines; make room for the log, "
+        "or use --log-outputs stderr\n",
+        stderr);
   }
   std::set_terminate(previous);
   log_of_process = nullptr;

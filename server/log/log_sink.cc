@@ -4,7 +4,6 @@
 #include <poll.h>
 #include <spdlog/pattern_formatter.h>
 #include <spdlog/sinks/basic_file_sink.h>
-#include <spdlog/sinks/rotating_file_sink.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -67,15 +66,10 @@ class FileSink final : public LogSink {
     handlers.after_open = [this](const std::string& /*path*/, std::FILE* file) {
       std::setvbuf(file, nullptr, _IONBF, 0);
       ::fstat(::fileno(file), &opened_);
-      ++times_opened_;
     };
     try {
-      if (rotation_) {
-        sink_ = std::make_unique<RotatingSink>(path_, rotation_->max_bytes, /*max_files=*/1,
-                                               /*rotate_on_open=*/false, handlers);
-      } else {
-        sink_ = std::make_unique<PlainSink>(path_, /*truncate=*/false, handlers);
-      }
+      sink_ =
+          std::make_unique<spdlog::sinks::basic_file_sink_st>(path_, /*truncate=*/false, handlers);
     } catch (const std::exception& error) {
       return Error{ErrorCode::kIo, error.what()};
     }
@@ -85,56 +79,57 @@ class FileSink final : public LogSink {
   }
 
   Result<void> write(std::string_view lines) override {
+    if (rotation_) {
+      make_room(lines.size(), *rotation_);
+    }
     if (sink_ == nullptr || was_moved()) {
       if (auto opened = open(); sink_ == nullptr) {
         return opened;
       }
     }
-    Result<void> result;
-    const std::uint64_t times_opened = times_opened_;
     try {
       sink_->log({"", spdlog::level::info, spdlog::string_view_t{lines.data(), lines.size()}});
     } catch (const std::exception& error) {
-      sink_.reset();  // a failed rotation leaves the sink without a file
-      result = Error{ErrorCode::kIo, error.what()};
+      return Error{ErrorCode::kIo, error.what()};
     }
-    if (rotation_ && (times_opened_ != times_opened || !result || !tidying_.valid())) {
-      update_backups(*rotation_);
-    }
-    return result;
+    return {};
   }
 
  private:
-  using PlainSink = spdlog::sinks::basic_file_sink_st;
-  using RotatingSink = spdlog::sinks::rotating_file_sink_st;
-
   [[nodiscard]] bool was_moved() const {
     struct stat current = {};
     return ::stat(path_.c_str(), &current) != 0 || current.st_ino != opened_.st_ino ||
            current.st_dev != opened_.st_dev;
   }
 
-  // Turns the file that spdlog has rotated, if any, into a backup. Another thread then tidies the
-  // backups, because their compression takes seconds.
-  void update_backups(const LogRotation& rotation) {
+  // Turns the file into a backup if it would become too large. Then, and before the first write,
+  // another thread tidies the backups, because their compression takes seconds.
+  void make_room(std::size_t bytes, const LogRotation& rotation) {
+    std::error_code error;
+    const std::uintmax_t size = std::filesystem::file_size(path_, error);
+    const bool is_full = !error && size > 0 && size + bytes > rotation.max_bytes;
+    if (!is_full && tidying_.valid()) {
+      return;
+    }
     if (tidying_.valid()) {
       tidying_.wait();
     }
     const LogBackups backups{path_, rotation};
     const auto now = std::chrono::system_clock::now();
-    backups.add(RotatingSink::calc_filename(path_, 1), now);
+    if (is_full) {
+      backups.add(path_, now);
+    }
     tidying_ = std::async([backups, now] { backups.tidy(now); });
   }
 
   const std::string path_;
   const std::optional<LogRotation> rotation_;
   struct stat opened_ = {};
-  std::uint64_t times_opened_ = 0;
   std::unique_ptr<spdlog::sinks::sink> sink_;
   std::future<void> tidying_;
 };
 
-// Checks that rotation can rename the file. If it could not, spdlog would truncate the file.
+// Checks that rotation can rename the file.
 Result<void> check_rotation(const std::filesystem::path& path) {
   std::error_code ignored;
   if (!std::filesystem::is_regular_file(std::filesystem::symlink_status(path, ignored))) {
@@ -155,7 +150,10 @@ Result<std::unique_ptr<LogSink>> open_log_sink(const std::string& name,
     return std::unique_ptr<LogSink>{std::make_unique<StreamSink>(descriptor)};
   }
   auto file = std::make_unique<FileSink>(name, rotation);
-  QUORATE_RETURN_IF_ERROR(file->open());
+  // The first write opens a FIFO, because that waits for a reader.
+  if (std::error_code ignored; !std::filesystem::is_fifo(name, ignored)) {
+    QUORATE_RETURN_IF_ERROR(file->open());
+  }
   if (rotation) {
     QUORATE_RETURN_IF_ERROR(check_rotation(name));
   }

@@ -72,9 +72,9 @@ void EventLog::failure(const Error& error, bool has_started) {
   }
 }
 
-void EventLog::publishing_failed(const rpc::Status& status, bool is_first_start) {
+void EventLog::publishing_failed(const rpc::Status& status, bool is_expected) {
   // A new cluster has no leader until the majority of its members has started.
-  const Severity severity = is_first_start ? Severity::kInfo : Severity::kWarn;
+  const Severity severity = is_expected ? Severity::kInfo : Severity::kWarn;
   log_.write(severity, "cannot publish this member yet", Logger::Fields{{"error", status.message}});
 }
 

@@ -40,7 +40,7 @@ class EventLog {
   void starting(const ServeOptions& options, const ServerConfig& config);
   void ready(const ServeOptions& options, const ServerConfig& config);
   void failure(const Error& error, bool has_started);
-  void publishing_failed(const rpc::Status& status, bool is_first_start);
+  void publishing_failed(const rpc::Status& status, bool is_expected);
   // Logs the failed calls of all methods at the debug level. Requires: no call has started yet.
   void observe_calls(const rpc::Router& router);
   void leader_change(NodeId leader, Term term);

@@ -14,6 +14,7 @@ namespace {
 // which contains the reason.
 constexpr Duration kExtraDeadline = std::chrono::seconds{1};
 constexpr Duration kCheckInterval = std::chrono::seconds{1};
+constexpr Duration kGracePeriod = std::chrono::minutes{1};
 // When the member stops, running calls have this much time to complete.
 constexpr Duration kDrainTimeout = std::chrono::seconds{1};
 
@@ -60,7 +61,7 @@ Member::Member(env::Env& env, Logger& log, MemberHost& host, ServeOptions option
       config_(std::move(config)),
       check_timer_([check = while_running(&Member::on_check_timer)](Instant) { check(); }),
       drain_timer_([proceed = on_actor(&Member::hand_over)](Instant) { proceed(); }) {
-  while_running (&Member::discover)();
+  std::invoke(while_running(&Member::discover));
 }
 
 // Ends all actors first, because they use the fields.
@@ -109,6 +110,7 @@ Result<void> Member::open() {
   events_.starting(options_, config_);
   QUORATE_RETURN_IF_ERROR(check_ports(config_, env_));
   if (config_.is_first_start) {
+    grace_ends_at_ = env_.now() + kGracePeriod;
     QUORATE_RETURN_IF_ERROR(create_data_directory(options_, config_, env_));
   }
   RuntimeOptions runtime = runtime_options_of(options_, config_, env_.files());
@@ -275,7 +277,7 @@ Result<void> Member::on_published(const rpc::Status& status) {
     events_.ready(options_, config_);
     host_.on_ready();
   } else if (!backend_->stats().is_fenced()) {  // otherwise the log already contains the cause
-    events_.publishing_failed(status, config_.is_first_start);
+    events_.publishing_failed(status, /*is_expected=*/env_.now() < grace_ends_at_);
   }
   return {};
 }
@@ -296,6 +298,9 @@ Result<void> Member::run_checks(const Result<Status>& status) {
     return Error{ErrorCode::kIo,
                  "this member no longer takes part in its cluster, and stops; the log contains "
                  "the reason. Start it again"};
+  }
+  if (env_.now() >= grace_ends_at_) {
+    runtime_log_->end_grace_period();
   }
   const bool has_leader = backend_->leader() != kNoNode;
   if (has_leader && key_check_.take_retry()) {
@@ -364,7 +369,9 @@ Result<void> Member::on_removed() {
 
 // ---- Stopping
 
-void Member::stop() { on_actor (&Member::drain)(); }
+void Member::stop() {
+  actor_.run([this] { drain(); });
+}
 
 void Member::fail(const Error& error) {
   events_.failure(error, /*has_started=*/port_ != nullptr);

@@ -6,9 +6,9 @@
 // each state starts some work, and a callback of this work leads to the next state:
 //
 //     discovering -> opening -> checking keys -> publishing -> serving
-//          |            |             |               |           |      stop(), a removal or a
-//          failure
+//          |            |             |               |           |
 //          +------------+-------------+---------------+-----------+
+//                                  stop(), a removal or a failure |
 //                                                                 v
 //                          stopped <- closing <- handing over <- draining
 #pragma once
@@ -123,6 +123,9 @@ class Member {
   bool has_storage_failed_ = false;  // the log or the store has failed permanently
   bool is_publishing_ = false;       // publish() waits for its result
   bool is_drained_ = true;           // no client has a running call
+  // After a first start, other members may not have started yet. Until this time, that is no
+  // warning.
+  Instant grace_ends_at_ = Instant::min();
   ApplyStallDetector stall_detector_;
   KeyCheck key_check_{log_, options_.data_dir};
   std::stop_source ending_;

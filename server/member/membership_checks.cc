@@ -11,6 +11,7 @@
 #include "runtime/force_new_cluster.h"
 #include "runtime/members.h"
 #include "server/backend/cluster_backend.h"
+#include "server/backend/member_id.h"
 #include "server/backend/membership_rules.h"
 
 namespace quorate::server {
@@ -78,6 +79,19 @@ bool is_found_at(const Location& member, std::vector<env::Address> addresses) {
   std::ranges::sort(known, {}, [](const env::Address& each) { return env::describe(each); });
   std::ranges::sort(addresses, {}, [](const env::Address& each) { return env::describe(each); });
   return known == addresses;
+}
+
+// Finds the members that --initial-cluster names by their peer URLs, so that the log can name them.
+void match_names(const ServeOptions& options, const Members& members, ServerConfig& config) {
+  auto by_implied_id = std::exchange(config.initial_names, {});
+  for (const auto& urls : config.others) {
+    for (const Location& member : members.all()) {
+      if (is_found_at(member, all_of({urls}).value_or({}))) {
+        config.initial_names[member.id] =
+            by_implied_id[initial_member_id(urls, options.initial_cluster_token)];
+      }
+    }
+  }
 }
 
 // Returns the addresses of the other members in --initial-cluster.
@@ -161,6 +175,7 @@ Result<void> identify(const ServeOptions& options, ServerConfig& config,
         "directory is lost, remove the member and add it again (etcdctl member remove, member add)",
         hex_of_number(self->id.value())));
   }
+  match_names(options, *members, config);
   config.self = self->id;
   config.cluster = report->cluster;
   config.members = *members;

@@ -8,9 +8,12 @@ namespace quorate::server {
 
 Severity RuntimeLog::choose_severity(const RuntimeEvent& event) const {
   // The members of a new cluster usually start one after another.
-  const bool awaits_start = event.topic == RuntimeEvent::Topic::kConnectFailed && is_first_start_ &&
+  const bool awaits_start = event.topic == RuntimeEvent::Topic::kConnectFailed && awaits_peers_ &&
                             !ever_connected_.contains(event.node);
-  if (awaits_start || event.topic == RuntimeEvent::Topic::kProgress) {
+  const bool has_left = (event.kind == NodeEvent::Kind::kPeerDown ||
+                         event.topic == RuntimeEvent::Topic::kConnectFailed) &&
+                        !roles_.empty() && !roles_.contains(event.node);
+  if (awaits_start || has_left || event.topic == RuntimeEvent::Topic::kProgress) {
     return Severity::kInfo;
   }
   switch (event.kind) {
@@ -25,6 +28,19 @@ Severity RuntimeLog::choose_severity(const RuntimeEvent& event) const {
       return Severity::kError;
     default:
       return Severity::kInfo;
+  }
+}
+
+void RuntimeLog::end_grace_period() {
+  const MutexLock lock{mutex_};
+  if (!std::exchange(awaits_peers_, false)) {
+    return;
+  }
+  for (const auto& [member, role] : roles_) {
+    if (member != self_ && !ever_connected_.contains(member)) {
+      log_.warn("a peer cannot be reached",
+                {{"peer", member}, {"advice", "start it, or check its peer URL and the firewall"}});
+    }
   }
 }
 

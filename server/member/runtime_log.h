@@ -14,7 +14,11 @@ namespace quorate::server {
 class RuntimeLog final : public RuntimeObserver {
  public:
   RuntimeLog(Logger& log, NodeId self, bool is_first_start)
-      : log_(log), self_(self), is_first_start_(is_first_start) {}
+      : log_(log), self_(self), awaits_peers_(is_first_start) {}
+
+  // After a first start, missing peers are normal until this call. Warns of those that are still
+  // missing.
+  void end_grace_period();
 
   void on_runtime_event(const RuntimeEvent& event) override;
   void on_state_change(GroupId group, const BasicStatus& status, StateChange change) override;
@@ -26,8 +30,8 @@ class RuntimeLog final : public RuntimeObserver {
 
   Logger& log_;
   const NodeId self_;
-  const bool is_first_start_;
   Mutex mutex_;
+  bool awaits_peers_ QUORATE_GUARDED_BY(mutex_);
   std::set<NodeId> ever_connected_ QUORATE_GUARDED_BY(mutex_);
   std::map<NodeId, std::string_view> roles_ QUORATE_GUARDED_BY(mutex_);
 };

@@ -12,7 +12,11 @@ void StoreLog::update(const kv::Store& store) {
   if (fact_changes_ != settings.fact_changes()) {
     fact_changes_ = settings.fact_changes();
     for (const NodeId member : started_members(settings)) {
-      log_.set_member_name(member, attributes_of(settings, member).name);
+      const std::string name = attributes_of(settings, member).name;
+      if (std::exchange(names_[member], name) != name) {
+        log_.set_member_name(member, name);
+        log_.info("a member has published its name", {{"member", member}});
+      }
     }
   }
   const std::int64_t compacted = store.keys().compacted();

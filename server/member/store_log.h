@@ -3,7 +3,9 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "server/log/logger.h"
@@ -23,6 +25,7 @@ class StoreLog {
   void update_alarms(std::vector<kv::Alarm> alarms);
 
   Logger& log_;
+  std::map<NodeId, std::string> names_;
   std::optional<std::uint64_t> fact_changes_;
   std::optional<std::int64_t> compacted_;
   std::vector<kv::Alarm> alarms_;

@@ -69,6 +69,22 @@ class Events(LogTest):
         self.assertTrue(until(lambda: lost in [(each["level"], each["peer-name"], each["peer"])
                                                for each in events(a.log, "a peer cannot be reached")]))
 
+    def test_rotation_leaves_the_log_of_another_member_alone(self):
+        other = self.folder / "x.1.log"
+        other.write_text("kept")
+        self.alone(f"--log-outputs=stderr,{self.folder}/x.log", "--enable-log-rotation").end()
+        self.assertEqual(other.read_text(), "kept")
+
+    def test_a_fifo_without_a_reader_does_not_block_the_start(self):
+        os.mkfifo(self.folder / "fifo")
+        self.assertEqual(self.alone(f"--log-outputs=stderr,{self.folder}/fifo").end(), 0)
+
+    def test_a_failed_start_with_a_full_log_disk_is_not_silent(self):
+        done = subprocess.run([SERVER, "serve", "--log-outputs=/dev/full", "--initial-cluster=wrong"], cwd=self.folder,
+                              capture_output=True, text=True, timeout=PATIENCE)
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("--log-outputs stderr", done.stderr)
+
     def test_the_configuration_has_no_secrets(self):
         member = self.alone("--initial-cluster-token=planted", "--discovery-password=planted", "--max-txn-ops=77")
         self.assertEqual(self.wait_for(member, "configuration")["max-txn-ops"], "77")
@@ -105,7 +121,8 @@ class Events(LogTest):
         client, peer = free_ports(2)
         url = f"http://127.0.0.1:{peer}"
         ask(a.client, "/v3/cluster/member/add", {"peerURLs": [url], "isLearner": True})
-        b, _ = self.member("b", client, peer, f"{a.cluster},b={url}", "--initial-cluster-state=existing")
+        b, _ = self.member("b", client, peer, f"{a.cluster},b={url}", "--initial-cluster-state=existing",
+                           "--initial-cluster-token=another")
         for message in ("a peer has rejected an append", "sending a snapshot", "sent a snapshot"):
             self.assertEqual(self.wait_for(a, message)["peer"], self.wait_for(b, "starting")["local-member-id"])
         for message in ("receiving a snapshot", "received a snapshot"):
