@@ -29,29 +29,10 @@ import urllib.error
 import urllib.parse
 import urllib.request
 
-from serving import PATIENCE, Member, change_a_byte, encoded, free_ports, members_of, until
+from serving import PATIENCE, Member, ask, change_a_byte, encoded, free_ports, members_of, page, put, until
 
 SERVER = sys.argv.pop(1)
 QUERIES = (pathlib.Path(__file__).parent / "queries.txt").read_text().splitlines()
-
-
-def ask(port, path, body):
-    """Sends a request to the JSON gateway. Returns the status and the answer."""
-    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE)
-    connection.request("POST", path, json.dumps(body))
-    answer = connection.getresponse()
-    text = answer.read().decode()
-    connection.close()
-    return answer.status, json.loads(text)
-
-
-def put(port, key, value):
-    return ask(port, "/v3/kv/put", {"key": encoded(key), "value": encoded(value)})
-
-
-def page(port, path):
-    with urllib.request.urlopen(f"http://127.0.0.1:{port}{path}", timeout=PATIENCE) as answer:
-        return answer.read().decode()
 
 
 def metric(port, name):
@@ -113,6 +94,15 @@ class Folder(unittest.TestCase):
         self.assertTrue(until(ready), member.log.read_text())
         return member
 
+    def start_prometheus(self, settings, port):
+        config = self.folder / "prometheus.yml"
+        config.write_text(json.dumps(settings))
+        log = (self.folder / "prometheus.log").open("w")
+        self.addCleanup(log.close)
+        self.run_until_end(subprocess.Popen(
+            ["prometheus", f"--config.file={config}", f"--storage.tsdb.path={self.folder}/prometheus",
+             f"--web.listen-address=127.0.0.1:{port}"], stdout=log, stderr=log))
+
 
 class Metrics(Folder):
     def test_all_queries_of_the_usual_dashboard_and_alerts_return_values(self):
@@ -135,16 +125,10 @@ class Metrics(Folder):
         self.assertEqual((checked.returncode, checked.stdout + checked.stderr), (0, ""))
 
     def scrape(self, members, port):
-        config = self.folder / "prometheus.yml"
         targets = [f"127.0.0.1:{member}" for member in members]
-        config.write_text(json.dumps({
+        self.start_prometheus({
             "global": {"scrape_interval": "500ms", "scrape_timeout": "500ms"},
-            "scrape_configs": [{"job_name": "etcd", "static_configs": [{"targets": targets}]}]}))
-        log = (self.folder / "prometheus.log").open("w")
-        self.addCleanup(log.close)
-        self.run_until_end(subprocess.Popen(
-            ["prometheus", f"--config.file={config}", f"--storage.tsdb.path={self.folder}/prometheus",
-             f"--web.listen-address=127.0.0.1:{port}"], stdout=log, stderr=log))
+            "scrape_configs": [{"job_name": "etcd", "static_configs": [{"targets": targets}]}]}, port)
 
     @staticmethod
     def load(members, ended):

@@ -2,6 +2,7 @@
 
 import base64
 import contextlib
+import http.client
 import json
 import os
 import pathlib
@@ -9,6 +10,7 @@ import signal
 import subprocess
 import sys
 import time
+import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "scripts"))
 from lib.ports import free_ports  # noqa: E402
@@ -31,6 +33,25 @@ def until(condition):
             return value
         time.sleep(0.05)
     return None
+
+
+def ask(port, path, body):
+    """Sends a request to the JSON gateway. Returns the status and the answer."""
+    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE)
+    connection.request("POST", path, json.dumps(body))
+    answer = connection.getresponse()
+    text = answer.read().decode()
+    connection.close()
+    return answer.status, json.loads(text)
+
+
+def put(port, key, value):
+    return ask(port, "/v3/kv/put", {"key": encoded(key), "value": encoded(value)})
+
+
+def page(port, path):
+    with urllib.request.urlopen(f"http://127.0.0.1:{port}{path}", timeout=PATIENCE) as answer:
+        return answer.read().decode()
 
 
 class Member:
