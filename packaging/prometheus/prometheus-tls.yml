@@ -1,0 +1,15 @@
+# Scrapes three members with TLS. See docs/monitoring.md.
+global:
+  scrape_interval: 15s
+  evaluation_interval: 15s
+rule_files:
+  - quorate-alerts.yml
+scrape_configs:
+  - job_name: quorate
+    scheme: https
+    tls_config:
+      ca_file: certs/ca.pem
+      cert_file: certs/prometheus.pem
+      key_file: certs/prometheus.key
+    static_configs:
+      - targets: ["10.0.0.1:2379", "10.0.0.2:2379", "10.0.0.3:2379"]

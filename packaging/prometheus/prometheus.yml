@@ -1,0 +1,10 @@
+# Scrapes three members without TLS. See docs/monitoring.md.
+global:
+  scrape_interval: 15s
+  evaluation_interval: 15s
+rule_files:
+  - quorate-alerts.yml
+scrape_configs:
+  - job_name: quorate
+    static_configs:
+      - targets: ["10.0.0.1:2379", "10.0.0.2:2379", "10.0.0.3:2379"]

@@ -1,0 +1,242 @@
+# Alerts for `quorate serve`. docs/monitoring.md explains each of them.
+# Each cluster must be one job of Prometheus, with a name that begins with "quorate".
+groups:
+  - name: quorate
+    rules:
+      - alert: QuorateMetricsMissing
+        expr: absent(up{job=~"quorate.*"})
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Prometheus has no Quorate member among its targets."
+          runbook: docs/monitoring.md#quoratemetricsmissing
+
+      - alert: QuorateMemberDown
+        expr: up{job=~"quorate.*"} == 0
+        for: 3m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Prometheus cannot scrape {{ $labels.instance }}."
+          runbook: docs/monitoring.md#quoratememberdown
+
+      - alert: QuorateMajorityDown
+        expr: |
+          avg by (job) (
+            up{job=~"quorate.*"}
+            unless last_over_time(etcd_server_is_learner{job=~"quorate.*"}[1d]) == 1
+          ) <= 0.5
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Prometheus cannot scrape a majority of the voters of {{ $labels.job }}."
+          runbook: docs/monitoring.md#quoratemajoritydown
+
+      - alert: QuorateNoLeader
+        expr: etcd_server_has_leader{job=~"quorate.*"} == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} knows no leader."
+          runbook: docs/monitoring.md#quoratenoleader
+
+      - alert: QuorateMemberRestarting
+        expr: changes(process_start_time_seconds{job=~"quorate.*"}[30m]) >= 3
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} restarts repeatedly."
+          runbook: docs/monitoring.md#quoratememberrestarting
+
+      - alert: QuorateFrequentElections
+        expr: |
+          max by (job) (increase(etcd_server_leader_changes_seen_total{job=~"quorate.*"}[15m])) > 5
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The leader of {{ $labels.job }} changes frequently."
+          runbook: docs/monitoring.md#quoratefrequentelections
+
+      - alert: QuoratePeerDisconnected
+        expr: etcd_network_active_peers{job=~"quorate.*"} == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is not connected to the member {{ $labels.Remote }}."
+          runbook: docs/monitoring.md#quoratepeerdisconnected
+
+      # The members are scraped at different moments, so their newest indexes are not comparable.
+      - alert: QuorateMemberBehind
+        expr: |
+          etcd_server_proposals_applied_total{job=~"quorate.*"}
+          < on (job) group_left ()
+          max by (job) (etcd_server_proposals_committed_total{job=~"quorate.*"} offset 1m)
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is more than a minute behind its cluster."
+          runbook: docs/monitoring.md#quoratememberbehind
+
+      # A member omits the metrics of its store only if it is fenced or if its disk is full.
+      - alert: QuorateMemberFenced
+        expr: |
+          quorate_store_disk_full{job=~"quorate.*"} == 0
+          unless etcd_debugging_mvcc_current_revision{job=~"quorate.*"}
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} runs, but takes no part in its cluster."
+          runbook: docs/monitoring.md#quoratememberfenced
+
+      - alert: QuorateHealthChecksFailing
+        expr: rate(etcd_server_health_failures{job=~"quorate.*"}[2m]) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} fails its health checks."
+          runbook: docs/monitoring.md#quoratehealthchecksfailing
+
+      # A member frees its spare files when the disk is full, so the gauge may soon return to 0.
+      - alert: QuorateDiskFull
+        expr: max_over_time(quorate_store_disk_full{job=~"quorate.*"}[5m]) == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: "The disk of the store of {{ $labels.instance }} is full."
+          runbook: docs/monitoring.md#quoratediskfull
+
+      # A quota of 0 means that the store has no limit.
+      - alert: QuorateQuotaFillingUp
+        expr: |
+          max by (job) (
+            predict_linear(etcd_mvcc_db_total_size_in_bytes{job=~"quorate.*"}[2h], 8 * 3600)
+            / (etcd_server_quota_backend_bytes{job=~"quorate.*"} > 0)
+          ) > 1
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The store of {{ $labels.job }} will reach its quota within 8 hours."
+          runbook: docs/monitoring.md#quoratequotafillingup
+
+      - alert: QuorateQuotaLow
+        expr: |
+          max by (job) (
+            etcd_mvcc_db_total_size_in_bytes{job=~"quorate.*"}
+            / (etcd_server_quota_backend_bytes{job=~"quorate.*"} > 0)
+          ) > 0.8
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The store of {{ $labels.job }} uses more than 80% of its quota."
+          runbook: docs/monitoring.md#quoratequotalow
+
+      - alert: QuorateQuotaExhausted
+        expr: |
+          max by (job) (
+            etcd_mvcc_db_total_size_in_bytes{job=~"quorate.*"}
+            / (etcd_server_quota_backend_bytes{job=~"quorate.*"} > 0)
+          ) > 0.95
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The store of {{ $labels.job }} uses more than 95% of its quota."
+          runbook: docs/monitoring.md#quoratequotaexhausted
+
+      - alert: QuorateCorruption
+        expr: |
+          sum by (job) (rate(grpc_server_handled_total{job=~"quorate.*", grpc_code="DataLoss"}[5m])) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.job }} refuses requests because of the alarm CORRUPT."
+          runbook: docs/monitoring.md#quoratecorruption
+
+      # Lock and Campaign wait for other clients, so they also time out in a healthy cluster.
+      - alert: QuorateRequestsFailing
+        expr: |
+          sum by (job, instance, grpc_method) (rate(grpc_server_handled_total{
+            job=~"quorate.*", grpc_type="unary", grpc_method!~"Lock|Campaign",
+            grpc_code=~"Unavailable|DeadlineExceeded|ResourceExhausted|Internal"}[2m]))
+          /
+          sum by (job, instance, grpc_method) (rate(grpc_server_handled_total{job=~"quorate.*"}[2m]))
+          > 0.05
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "More than 5% of the {{ $labels.grpc_method }} calls to {{ $labels.instance }} fail."
+          runbook: docs/monitoring.md#quoraterequestsfailing
+
+      - alert: QuorateSlowRequests
+        expr: |
+          histogram_quantile(0.99, sum by (job, instance, type, le) (
+            rate(etcd_server_request_duration_seconds_bucket{
+              job=~"quorate.*", type=~"Range|Put|DeleteRange|Txn"}[5m])
+          )) > 0.5
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} answers {{ $labels.type }} requests slowly."
+          runbook: docs/monitoring.md#quorateslowrequests
+
+      # This limit and the next one are half of the default --election-timeout.
+      - alert: QuorateSlowDisk
+        expr: |
+          histogram_quantile(0.99, sum by (job, instance, le) (
+            rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=~"quorate.*"}[5m])
+          )) > 0.125
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} syncs its Raft log slowly."
+          runbook: docs/monitoring.md#quorateslowdisk
+
+      - alert: QuorateSlowNetwork
+        expr: |
+          histogram_quantile(0.99, sum by (job, instance, To, le) (
+            rate(etcd_network_peer_round_trip_time_seconds_bucket{job=~"quorate.*"}[5m])
+          )) > 0.125
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Round trips from {{ $labels.instance }} to the member {{ $labels.To }} are slow."
+          runbook: docs/monitoring.md#quorateslownetwork
+
+      - alert: QuorateFileDescriptorsLow
+        expr: process_open_fds{job=~"quorate.*"} / process_max_fds{job=~"quorate.*"} > 0.8
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} uses more than 80% of its file descriptors."
+          runbook: docs/monitoring.md#quoratefiledescriptorslow
+
+      - alert: QuorateLogLinesDropped
+        expr: increase(quorate_log_dropped_lines_total{job=~"quorate.*"}[10m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has dropped log lines."
+          runbook: docs/monitoring.md#quorateloglinesdropped
+
+      - alert: QuorateAuditRecordsDropped
+        expr: increase(quorate_audit_dropped_records_total{job=~"quorate.*"}[10m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has dropped audit records."
+          runbook: docs/monitoring.md#quorateauditrecordsdropped

@@ -1,0 +1,501 @@
+# Tests of the alerts for `promtool test rules`. monitoring.py runs them.
+# A series has one value per minute: `1x20` is 1 until minute 20, and `0+6x20` grows by 6 per minute.
+rule_files:
+  - ../../packaging/prometheus/quorate-alerts.yml
+tests:
+  - name: QuorateMetricsMissing fires if the job has another name
+    interval: 1m
+    input_series:
+      - {series: 'up{job="etcd", instance="a"}', values: '1x20'}
+    alert_rule_test:
+      - alertname: QuorateMetricsMissing
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: Prometheus has no Quorate member among its targets.
+              runbook: docs/monitoring.md#quoratemetricsmissing
+  - name: QuorateMetricsMissing does not fire if the name of the job has a suffix
+    interval: 1m
+    input_series:
+      - {series: 'up{job="quorate-events", instance="a"}', values: '1x20'}
+    alert_rule_test:
+      - {alertname: QuorateMetricsMissing, eval_time: 20m, exp_alerts: []}
+
+  - name: QuorateMemberDown fires if one member is down
+    interval: 1m
+    input_series:
+      - {series: 'up{job="quorate", instance="a"}', values: '0x20'}
+      - {series: 'up{job="quorate", instance="b"}', values: '1x20'}
+      - {series: 'up{job="quorate", instance="c"}', values: '1x20'}
+    alert_rule_test:
+      - alertname: QuorateMemberDown
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quorate, instance: a}
+            exp_annotations:
+              summary: Prometheus cannot scrape a.
+              runbook: docs/monitoring.md#quoratememberdown
+  - name: QuorateMemberDown does not fire if a member restarts
+    interval: 1m
+    input_series:
+      - {series: 'up{job="quorate", instance="a"}', values: '1x18 0 0'}
+    alert_rule_test:
+      - {alertname: QuorateMemberDown, eval_time: 20m, exp_alerts: []}
+
+  - name: QuorateMajorityDown fires if two of four voters are down
+    interval: 1m
+    input_series:
+      - {series: 'up{job="quorate", instance="a"}', values: '0x20'}
+      - {series: 'up{job="quorate", instance="b"}', values: '0x20'}
+      - {series: 'up{job="quorate", instance="c"}', values: '1x20'}
+      - {series: 'up{job="quorate", instance="d"}', values: '1x20'}
+    alert_rule_test:
+      - alertname: QuorateMajorityDown
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: quorate}
+            exp_annotations:
+              summary: Prometheus cannot scrape a majority of the voters of quorate.
+              runbook: docs/monitoring.md#quoratemajoritydown
+  - name: QuorateMajorityDown does not fire if one of three voters and a learner are down
+    interval: 1m
+    input_series:
+      - {series: 'up{job="quorate", instance="a"}', values: '0x20'}
+      - {series: 'up{job="quorate", instance="b"}', values: '1x20'}
+      - {series: 'up{job="quorate", instance="c"}', values: '1x20'}
+      - {series: 'up{job="quorate", instance="d"}', values: '0x20'}
+      - {series: 'etcd_server_is_learner{job="quorate", instance="d"}', values: '1 stale'}
+    alert_rule_test:
+      - {alertname: QuorateMajorityDown, eval_time: 20m, exp_alerts: []}
+
+  - name: QuorateNoLeader fires if a member has lost its leader
+    interval: 1m
+    input_series:
+      - {series: 'etcd_server_has_leader{job="quorate", instance="a"}', values: '1x10 0x9'}
+    alert_rule_test:
+      - alertname: QuorateNoLeader
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: quorate, instance: a}
+            exp_annotations:
+              summary: a knows no leader.
+              runbook: docs/monitoring.md#quoratenoleader
+  - name: QuorateNoLeader does not fire if an election has just begun
+    interval: 1m
+    input_series:
+      - {series: 'etcd_server_has_leader{job="quorate", instance="a"}', values: '1x19 0'}
+    alert_rule_test:
+      - {alertname: QuorateNoLeader, eval_time: 20m, exp_alerts: []}
+
+  - name: QuorateMemberRestarting fires if a member restarts three times
+    interval: 1m
+    input_series:
+      - {series: 'process_start_time_seconds{job="quorate", instance="a"}', values: '0x5 300x4 600x4 900x4'}
+    alert_rule_test:
+      - alertname: QuorateMemberRestarting
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quorate, instance: a}
+            exp_annotations:
+              summary: a restarts repeatedly.
+              runbook: docs/monitoring.md#quoratememberrestarting
+  - name: QuorateMemberRestarting does not fire if a member restarts twice
+    interval: 1m
+    input_series:
+      - {series: 'process_start_time_seconds{job="quorate", instance="a"}', values: '0x10 600x4 900x4'}
+    alert_rule_test:
+      - {alertname: QuorateMemberRestarting, eval_time: 20m, exp_alerts: []}
+
+  - name: QuorateFrequentElections fires if the leader changes every minute
+    interval: 1m
+    input_series:
+      - {series: 'etcd_server_leader_changes_seen_total{job="quorate", instance="a"}', values: '1+1x20'}
+    alert_rule_test:
+      - alertname: QuorateFrequentElections
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quorate}
+            exp_annotations:
+              summary: The leader of quorate changes frequently.
+              runbook: docs/monitoring.md#quoratefrequentelections
+  - name: QuorateFrequentElections does not fire if a rolling restart changes the leader three times
+    interval: 1m
+    input_series:
+      - {series: 'etcd_server_leader_changes_seen_total{job="quorate", instance="a"}', values: '7x10 8 1 2x7'}
+    alert_rule_test:
+      - {alertname: QuorateFrequentElections, eval_time: 20m, exp_alerts: []}
+
+  - name: QuoratePeerDisconnected fires if a connection stays closed
+    interval: 1m
+    input_series:
+      - {series: 'etcd_network_active_peers{job="quorate", instance="a", Remote="b2"}', values: '0x20'}
+    alert_rule_test:
+      - alertname: QuoratePeerDisconnected
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quorate, instance: a, Remote: b2}
+            exp_annotations:
+              summary: a is not connected to the member b2.
+              runbook: docs/monitoring.md#quoratepeerdisconnected
+  - name: QuoratePeerDisconnected does not fire if a peer restarts
+    interval: 1m
+    input_series:
+      - {series: 'etcd_network_active_peers{job="quorate", instance="a", Remote="b2"}', values: '1x18 0 0'}
+    alert_rule_test:
+      - {alertname: QuoratePeerDisconnected, eval_time: 20m, exp_alerts: []}
+
+  - name: QuorateMemberBehind fires if a member receives no entries
+    interval: 1m
+    input_series:
+      - {series: 'etcd_server_proposals_applied_total{job="quorate", instance="a"}', values: '5x20'}
+      - {series: 'etcd_server_proposals_committed_total{job="quorate", instance="a"}', values: '5x20'}
+      - {series: 'etcd_server_proposals_committed_total{job="quorate", instance="b"}', values: '5+1x20'}
+    alert_rule_test:
+      - alertname: QuorateMemberBehind
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quorate, instance: a}
+            exp_annotations:
+              summary: a is more than a minute behind its cluster.
+              runbook: docs/monitoring.md#quoratememberbehind
+  - name: QuorateMemberBehind does not fire if a member of a busy cluster is seconds behind
+    interval: 1m
+    input_series:
+      - {series: 'etcd_server_proposals_applied_total{job="quorate", instance="a"}', values: '0+600000x20'}
+      - {series: 'etcd_server_proposals_committed_total{job="quorate", instance="b"}', values: '50000+600000x20'}
+    alert_rule_test:
+      - {alertname: QuorateMemberBehind, eval_time: 20m, exp_alerts: []}
+  - name: QuorateMemberBehind does not fire if an idle cluster has a lower index than another cluster
+    interval: 1m
+    input_series:
+      - {series: 'etcd_server_proposals_applied_total{job="quorate", instance="a"}', values: '5x20'}
+      - {series: 'etcd_server_proposals_committed_total{job="quorate", instance="a"}', values: '5x20'}
+      - {series: 'etcd_server_proposals_committed_total{job="quorate-events", instance="x"}', values: '900x20'}
+    alert_rule_test:
+      - {alertname: QuorateMemberBehind, eval_time: 20m, exp_alerts: []}
+
+  - name: QuorateMemberFenced fires if the metrics of the store disappear
+    interval: 1m
+    input_series:
+      - {series: 'quorate_store_disk_full{job="quorate", instance="a"}', values: '0x20'}
+      - {series: 'etcd_debugging_mvcc_current_revision{job="quorate", instance="a"}', values: '7x5 stale'}
+    alert_rule_test:
+      - alertname: QuorateMemberFenced
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: quorate, instance: a}
+            exp_annotations:
+              summary: a runs, but takes no part in its cluster.
+              runbook: docs/monitoring.md#quoratememberfenced
+  - name: QuorateMemberFenced does not fire if the store answers
+    interval: 1m
+    input_series:
+      - {series: 'quorate_store_disk_full{job="quorate", instance="a"}', values: '0x20'}
+      - {series: 'etcd_debugging_mvcc_current_revision{job="quorate", instance="a"}', values: '7x20'}
+    alert_rule_test:
+      - {alertname: QuorateMemberFenced, eval_time: 20m, exp_alerts: []}
+  - name: QuorateMemberFenced does not fire if the disk is full
+    interval: 1m
+    input_series:
+      - {series: 'quorate_store_disk_full{job="quorate", instance="a"}', values: '1x20'}
+    alert_rule_test:
+      - {alertname: QuorateMemberFenced, eval_time: 20m, exp_alerts: []}
+
+  - name: QuorateHealthChecksFailing fires if every check fails
+    interval: 1m
+    input_series:
+      - {series: 'etcd_server_health_failures{job="quorate", instance="a"}', values: '0+6x20'}
+    alert_rule_test:
+      - alertname: QuorateHealthChecksFailing
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quorate, instance: a}
+            exp_annotations:
+              summary: a fails its health checks.
+              runbook: docs/monitoring.md#quoratehealthchecksfailing
+  - name: QuorateHealthChecksFailing does not fire if one check fails
+    interval: 1m
+    input_series:
+      - {series: 'etcd_server_health_failures{job="quorate", instance="a"}', values: '0x18 1 1'}
+    alert_rule_test:
+      - {alertname: QuorateHealthChecksFailing, eval_time: 20m, exp_alerts: []}
+
+  - name: QuorateDiskFull fires if a disk is full from time to time
+    interval: 1m
+    input_series:
+      - {series: 'quorate_store_disk_full{job="quorate", instance="a"}', values: '0x16 1 0 1 0'}
+    alert_rule_test:
+      - alertname: QuorateDiskFull
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: quorate, instance: a}
+            exp_annotations:
+              summary: The disk of the store of a is full.
+              runbook: docs/monitoring.md#quoratediskfull
+  - name: QuorateDiskFull does not fire if a disk has had room for ten minutes
+    interval: 1m
+    input_series:
+      - {series: 'quorate_store_disk_full{job="quorate", instance="a"}', values: '1x10 0x9'}
+    alert_rule_test:
+      - {alertname: QuorateDiskFull, eval_time: 20m, exp_alerts: []}
+
+  - name: QuorateQuotaFillingUp fires if the store grows fast
+    interval: 1m
+    input_series:
+      - {series: 'etcd_mvcc_db_total_size_in_bytes{job="quorate", instance="a"}', values: '0+2x180'}
+      - {series: 'etcd_server_quota_backend_bytes{job="quorate", instance="a"}', values: '1000x180'}
+    alert_rule_test:
+      - alertname: QuorateQuotaFillingUp
+        eval_time: 3h
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quorate}
+            exp_annotations:
+              summary: The store of quorate will reach its quota within 8 hours.
+              runbook: docs/monitoring.md#quoratequotafillingup
+  - name: QuorateQuotaFillingUp does not fire if the store grows slowly
+    interval: 1m
+    input_series:
+      - {series: 'etcd_mvcc_db_total_size_in_bytes{job="quorate", instance="a"}', values: '0+1x180'}
+      - {series: 'etcd_server_quota_backend_bytes{job="quorate", instance="a"}', values: '1000x180'}
+    alert_rule_test:
+      - {alertname: QuorateQuotaFillingUp, eval_time: 3h, exp_alerts: []}
+  - name: QuorateQuotaFillingUp does not fire if there is no quota
+    interval: 1m
+    input_series:
+      - {series: 'etcd_mvcc_db_total_size_in_bytes{job="quorate", instance="a"}', values: '0+2x180'}
+      - {series: 'etcd_server_quota_backend_bytes{job="quorate", instance="a"}', values: '0x180'}
+    alert_rule_test:
+      - {alertname: QuorateQuotaFillingUp, eval_time: 3h, exp_alerts: []}
+
+  - name: QuorateQuotaLow fires if 81% are used
+    interval: 1m
+    input_series:
+      - {series: 'etcd_mvcc_db_total_size_in_bytes{job="quorate", instance="a"}', values: '810x20'}
+      - {series: 'etcd_server_quota_backend_bytes{job="quorate", instance="a"}', values: '1000x20'}
+    alert_rule_test:
+      - alertname: QuorateQuotaLow
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quorate}
+            exp_annotations:
+              summary: The store of quorate uses more than 80% of its quota.
+              runbook: docs/monitoring.md#quoratequotalow
+  - name: QuorateQuotaLow does not fire if 79% are used
+    interval: 1m
+    input_series:
+      - {series: 'etcd_mvcc_db_total_size_in_bytes{job="quorate", instance="a"}', values: '790x20'}
+      - {series: 'etcd_server_quota_backend_bytes{job="quorate", instance="a"}', values: '1000x20'}
+    alert_rule_test:
+      - {alertname: QuorateQuotaLow, eval_time: 20m, exp_alerts: []}
+  - name: QuorateQuotaLow does not fire if there is no quota
+    interval: 1m
+    input_series:
+      - {series: 'etcd_mvcc_db_total_size_in_bytes{job="quorate", instance="a"}', values: '810x20'}
+      - {series: 'etcd_server_quota_backend_bytes{job="quorate", instance="a"}', values: '0x20'}
+    alert_rule_test:
+      - {alertname: QuorateQuotaLow, eval_time: 20m, exp_alerts: []}
+
+  - name: QuorateQuotaExhausted fires if 96% are used
+    interval: 1m
+    input_series:
+      - {series: 'etcd_mvcc_db_total_size_in_bytes{job="quorate", instance="a"}', values: '960x20'}
+      - {series: 'etcd_server_quota_backend_bytes{job="quorate", instance="a"}', values: '1000x20'}
+    alert_rule_test:
+      - alertname: QuorateQuotaExhausted
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: quorate}
+            exp_annotations:
+              summary: The store of quorate uses more than 95% of its quota.
+              runbook: docs/monitoring.md#quoratequotaexhausted
+  - name: QuorateQuotaExhausted does not fire if 94% are used
+    interval: 1m
+    input_series:
+      - {series: 'etcd_mvcc_db_total_size_in_bytes{job="quorate", instance="a"}', values: '940x20'}
+      - {series: 'etcd_server_quota_backend_bytes{job="quorate", instance="a"}', values: '1000x20'}
+    alert_rule_test:
+      - {alertname: QuorateQuotaExhausted, eval_time: 20m, exp_alerts: []}
+  - name: QuorateQuotaExhausted does not fire if there is no quota
+    interval: 1m
+    input_series:
+      - {series: 'etcd_mvcc_db_total_size_in_bytes{job="quorate", instance="a"}', values: '960x20'}
+      - {series: 'etcd_server_quota_backend_bytes{job="quorate", instance="a"}', values: '0x20'}
+    alert_rule_test:
+      - {alertname: QuorateQuotaExhausted, eval_time: 20m, exp_alerts: []}
+
+  - name: QuorateCorruption fires if requests end with DataLoss
+    interval: 1m
+    input_series:
+      - {series: 'grpc_server_handled_total{job="quorate", instance="a", grpc_type="unary", grpc_method="Put", grpc_code="DataLoss"}', values: '0+1x20'}
+    alert_rule_test:
+      - alertname: QuorateCorruption
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: quorate}
+            exp_annotations:
+              summary: quorate refuses requests because of the alarm CORRUPT.
+              runbook: docs/monitoring.md#quoratecorruption
+  - name: QuorateCorruption does not fire if requests succeed
+    interval: 1m
+    input_series:
+      - {series: 'grpc_server_handled_total{job="quorate", instance="a", grpc_type="unary", grpc_method="Put", grpc_code="DataLoss"}', values: '0+0x20'}
+      - {series: 'grpc_server_handled_total{job="quorate", instance="a", grpc_type="unary", grpc_method="Put", grpc_code="OK"}', values: '0+60x20'}
+    alert_rule_test:
+      - {alertname: QuorateCorruption, eval_time: 20m, exp_alerts: []}
+
+  - name: QuorateRequestsFailing fires if some puts fail among many reads
+    interval: 1m
+    input_series:
+      - {series: 'grpc_server_handled_total{job="quorate", instance="a", grpc_type="unary", grpc_method="Put", grpc_code="ResourceExhausted"}', values: '0+6x20'}
+      - {series: 'grpc_server_handled_total{job="quorate", instance="a", grpc_type="unary", grpc_method="Put", grpc_code="OK"}', values: '0+94x20'}
+      - {series: 'grpc_server_handled_total{job="quorate", instance="a", grpc_type="unary", grpc_method="Range", grpc_code="OK"}', values: '0+9000x20'}
+    alert_rule_test:
+      - alertname: QuorateRequestsFailing
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: quorate, instance: a, grpc_method: Put}
+            exp_annotations:
+              summary: More than 5% of the Put calls to a fail.
+              runbook: docs/monitoring.md#quoraterequestsfailing
+  - name: QuorateRequestsFailing does not fire if few calls fail, apart from mistakes of clients, locks and streams
+    interval: 1m
+    input_series:
+      - {series: 'grpc_server_handled_total{job="quorate", instance="a", grpc_type="unary", grpc_method="Put", grpc_code="Unavailable"}', values: '0+4x20'}
+      - {series: 'grpc_server_handled_total{job="quorate", instance="a", grpc_type="unary", grpc_method="Put", grpc_code="OK"}', values: '0+46x20'}
+      - {series: 'grpc_server_handled_total{job="quorate", instance="a", grpc_type="unary", grpc_method="Put", grpc_code="InvalidArgument"}', values: '0+50x20'}
+      - {series: 'grpc_server_handled_total{job="quorate", instance="a", grpc_type="unary", grpc_method="Lock", grpc_code="DeadlineExceeded"}', values: '0+9x20'}
+      - {series: 'grpc_server_handled_total{job="quorate", instance="a", grpc_type="bidi_stream", grpc_method="Watch", grpc_code="Unavailable"}', values: '0+9x20'}
+    alert_rule_test:
+      - {alertname: QuorateRequestsFailing, eval_time: 20m, exp_alerts: []}
+
+  - name: QuorateSlowRequests fires if 2% of the puts are slow
+    interval: 1m
+    input_series:
+      - {series: 'etcd_server_request_duration_seconds_bucket{job="quorate", instance="a", le="0.512", type="Put"}', values: '0+980x20'}
+      - {series: 'etcd_server_request_duration_seconds_bucket{job="quorate", instance="a", le="1.024", type="Put"}', values: '0+1000x20'}
+      - {series: 'etcd_server_request_duration_seconds_bucket{job="quorate", instance="a", le="+Inf", type="Put"}', values: '0+1000x20'}
+    alert_rule_test:
+      - alertname: QuorateSlowRequests
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quorate, instance: a, type: Put}
+            exp_annotations:
+              summary: a answers Put requests slowly.
+              runbook: docs/monitoring.md#quorateslowrequests
+  - name: QuorateSlowRequests does not fire if only logins and a few puts are slow
+    interval: 1m
+    input_series:
+      - {series: 'etcd_server_request_duration_seconds_bucket{job="quorate", instance="a", le="0.256", type="Put"}', values: '0+995x20'}
+      - {series: 'etcd_server_request_duration_seconds_bucket{job="quorate", instance="a", le="1.024", type="Put"}', values: '0+1000x20'}
+      - {series: 'etcd_server_request_duration_seconds_bucket{job="quorate", instance="a", le="+Inf", type="Put"}', values: '0+1000x20'}
+      - {series: 'etcd_server_request_duration_seconds_bucket{job="quorate", instance="a", le="0.512", type="Authenticate"}', values: '0+0x20'}
+      - {series: 'etcd_server_request_duration_seconds_bucket{job="quorate", instance="a", le="1.024", type="Authenticate"}', values: '0+1000x20'}
+      - {series: 'etcd_server_request_duration_seconds_bucket{job="quorate", instance="a", le="+Inf", type="Authenticate"}', values: '0+1000x20'}
+    alert_rule_test:
+      - {alertname: QuorateSlowRequests, eval_time: 20m, exp_alerts: []}
+
+  - name: QuorateSlowDisk fires if 2% of the syncs are slow
+    interval: 1m
+    input_series:
+      - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="quorate", instance="a", le="0.128"}', values: '0+980x20'}
+      - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="quorate", instance="a", le="0.256"}', values: '0+1000x20'}
+      - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="quorate", instance="a", le="+Inf"}', values: '0+1000x20'}
+    alert_rule_test:
+      - alertname: QuorateSlowDisk
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quorate, instance: a}
+            exp_annotations:
+              summary: a syncs its Raft log slowly.
+              runbook: docs/monitoring.md#quorateslowdisk
+  - name: QuorateSlowDisk does not fire if 0.5% of the syncs are slow
+    interval: 1m
+    input_series:
+      - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="quorate", instance="a", le="0.064"}', values: '0+995x20'}
+      - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="quorate", instance="a", le="0.256"}', values: '0+1000x20'}
+      - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="quorate", instance="a", le="+Inf"}', values: '0+1000x20'}
+    alert_rule_test:
+      - {alertname: QuorateSlowDisk, eval_time: 20m, exp_alerts: []}
+
+  - name: QuorateSlowNetwork fires if 2% of the pings are slow
+    interval: 1m
+    input_series:
+      - {series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="quorate", instance="a", le="0.2048", To="b2"}', values: '0+980x20'}
+      - {series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="quorate", instance="a", le="0.4096", To="b2"}', values: '0+1000x20'}
+      - {series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="quorate", instance="a", le="+Inf", To="b2"}', values: '0+1000x20'}
+    alert_rule_test:
+      - alertname: QuorateSlowNetwork
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quorate, instance: a, To: b2}
+            exp_annotations:
+              summary: Round trips from a to the member b2 are slow.
+              runbook: docs/monitoring.md#quorateslownetwork
+  - name: QuorateSlowNetwork does not fire if 0.5% of the pings are slow
+    interval: 1m
+    input_series:
+      - {series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="quorate", instance="a", le="0.1024", To="b2"}', values: '0+995x20'}
+      - {series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="quorate", instance="a", le="0.4096", To="b2"}', values: '0+1000x20'}
+      - {series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="quorate", instance="a", le="+Inf", To="b2"}', values: '0+1000x20'}
+    alert_rule_test:
+      - {alertname: QuorateSlowNetwork, eval_time: 20m, exp_alerts: []}
+
+  - name: QuorateFileDescriptorsLow fires if 81% are used
+    interval: 1m
+    input_series:
+      - {series: 'process_open_fds{job="quorate", instance="a"}', values: '810x20'}
+      - {series: 'process_max_fds{job="quorate", instance="a"}', values: '1000x20'}
+    alert_rule_test:
+      - alertname: QuorateFileDescriptorsLow
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quorate, instance: a}
+            exp_annotations:
+              summary: a uses more than 80% of its file descriptors.
+              runbook: docs/monitoring.md#quoratefiledescriptorslow
+  - name: QuorateFileDescriptorsLow does not fire if 79% are used
+    interval: 1m
+    input_series:
+      - {series: 'process_open_fds{job="quorate", instance="a"}', values: '790x20'}
+      - {series: 'process_max_fds{job="quorate", instance="a"}', values: '1000x20'}
+    alert_rule_test:
+      - {alertname: QuorateFileDescriptorsLow, eval_time: 20m, exp_alerts: []}
+
+  - name: QuorateLogLinesDropped fires if an output has just failed
+    interval: 1m
+    input_series:
+      - {series: 'quorate_log_dropped_lines_total{job="quorate", instance="a"}', values: '0x18 3 3'}
+    alert_rule_test:
+      - alertname: QuorateLogLinesDropped
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quorate, instance: a}
+            exp_annotations:
+              summary: a has dropped log lines.
+              runbook: docs/monitoring.md#quorateloglinesdropped
+  - name: QuorateLogLinesDropped does not fire if an output failed long ago
+    interval: 1m
+    input_series:
+      - {series: 'quorate_log_dropped_lines_total{job="quorate", instance="a"}', values: '3x20'}
+    alert_rule_test:
+      - {alertname: QuorateLogLinesDropped, eval_time: 20m, exp_alerts: []}
+
+  - name: QuorateAuditRecordsDropped fires if an output has just failed
+    interval: 1m
+    input_series:
+      - {series: 'quorate_audit_dropped_records_total{job="quorate", instance="a"}', values: '0x18 3 3'}
+    alert_rule_test:
+      - alertname: QuorateAuditRecordsDropped
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quorate, instance: a}
+            exp_annotations:
+              summary: a has dropped audit records.
+              runbook: docs/monitoring.md#quorateauditrecordsdropped
+  - name: QuorateAuditRecordsDropped does not fire if an output failed long ago
+    interval: 1m
+    input_series:
+      - {series: 'quorate_audit_dropped_records_total{job="quorate", instance="a"}', values: '3x20'}
+    alert_rule_test:
+      - {alertname: QuorateAuditRecordsDropped, eval_time: 20m, exp_alerts: []}
