@@ -112,6 +112,7 @@ step(ci alone abuse ${with_etcd} ${python} tests/server/abuse.py ${quorate})
 step(ci busy costly_requests ${python} tests/server/costly_requests.py ${quorate})
 step(ci waits logs ${python} tests/server/logs.py ${quorate})
 step(ci waits operate ${with_etcd} ${with_prometheus} ${python} tests/server/operate.py ${quorate})
+step(ci waits monitoring ${with_prometheus} ${python} tests/server/monitoring.py ${quorate})
 step(ci alone stalled ${with_etcd} ${python} tests/server/stalled.py ${quorate} 64 20)
 
 # The server with AddressSanitizer and UndefinedBehaviorSanitizer.
