@@ -151,15 +151,7 @@ inline void log_progress(RuntimeObserver* observer, GroupId group, RuntimeEvent:
 }
 // Logs that an operation takes so long that a short additional delay can cause an election.
 // `fields` name the operation.
-inline void log_long_delay(RuntimeObserver* observer, RuntimeEvent::Fields fields, Duration took,
-                           Duration election_timeout) {
-  fields.push_back({"took", took});
-  fields.push_back({"election-timeout", election_timeout});
-  fields.push_back({"advice",
-                    "a short additional delay can cause an election. If this continues, set the "
-                    "election timeout of all members to " +
-                        std::to_string(5 * took / std::chrono::milliseconds{1}) + " ms"});
-  log_note(observer, "a delay is long for the election timeout", std::move(fields));
-}
+void log_long_delay(RuntimeObserver* observer, RuntimeEvent::Fields fields, Duration took,
+                    Duration election_timeout);
 
 }  // namespace quorate
