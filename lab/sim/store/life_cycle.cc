@@ -85,6 +85,8 @@ void LifeCycle::wait_until_ready() {
 // ---- Checks
 
 void LifeCycle::check_rolling_restart() {
+  // The members first replace the connections that the last fault has broken.
+  world_.run_for(simenv::time_to_recover({}, delays_) - simenv::time_to_elect({}, delays_));
   // On slow links or disks, the followers can time out before a handover is complete.
   const bool is_fast = delays_.round_trip() == Duration{0};
   for (simenv::Machine* machine : cluster_.machines()) {

@@ -244,13 +244,13 @@ void SimulatedServer::write(server::Severity severity, std::string_view message,
   if (!is_enabled(severity)) {
     return;
   }
-  std::string line = "logs: " + std::string{message};
+  std::string line = "log of " + setup_.machine + ": " + std::string{message};
   for (const server::LogField& field : fields) {
     if (const auto* text = std::get_if<std::string_view>(&field.value)) {
       line += " " + std::string{field.name} + "=" + std::string{*text};
     }
   }
-  trace_note(line.c_str());
+  shared_.trace(line);
 }
 
 // ---- Events of the runtime
