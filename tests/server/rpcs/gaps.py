@@ -41,7 +41,7 @@ def of_errors(rows, methods):
 
 
 def _known_errors():
-    source = "".join((SOURCES / "server/kv" / name).read_text() for name in ("client_errors.h", "client_errors.cc"))
+    source = "".join((SOURCES / "server/api" / name).read_text() for name in ("client_errors.h", "client_errors.cc"))
     return {re.sub(r'"\s+"', "", text).replace('\\"', '"') for text in KNOWN.findall(source)}
 
 
