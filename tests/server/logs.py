@@ -80,7 +80,7 @@ class Events(LogTest):
         self.assertEqual(self.alone(f"--log-outputs=stderr,{self.folder}/fifo").end(), 0)
 
     def test_a_failed_start_with_a_full_log_disk_is_not_silent(self):
-        done = subprocess.run([SERVER, "serve", "--log-outputs=/dev/full", "--initial-cluster=wrong"], cwd=self.folder,
+        done = subprocess.run([SERVER, "serve", "--log-outputs=/dev/full", "--initial-cluster=wrong"],
                               capture_output=True, text=True, timeout=PATIENCE)
         self.assertEqual(done.returncode, 1)
         self.assertIn("--log-outputs stderr", done.stderr)
