@@ -56,7 +56,15 @@ class Machine::View final : public env::Env {
   }
   std::uint64_t random() override { return machine_.random_.next(); }
   std::unique_ptr<env::Actor> start_actor(const std::string& name, env::Actor::Work work) override {
-    return simenv::start_actor(machine_, name, std::move(work));
+    return simenv::start_actor(machine_, name, std::move(work), /*may_block=*/false);
+  }
+  std::unique_ptr<env::Actor> start_blocking_actor(const std::string& name,
+                                                   env::Actor::Work work) override {
+    return simenv::start_actor(machine_, name, std::move(work), /*may_block=*/true);
+  }
+  std::unique_ptr<env::Actor> start_long_actor(const std::string& name,
+                                               env::Actor::Work work) override {
+    return start_blocking_actor(name, std::move(work));
   }
   std::shared_ptr<env::Notification> make_notification() override {
     return simenv::make_notification(machine_);

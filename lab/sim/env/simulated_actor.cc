@@ -190,15 +190,16 @@ std::shared_ptr<env::Notification> make_notification(Machine& machine) {
 }
 
 std::unique_ptr<env::Actor> start_actor(Machine& machine, const std::string& name,
-                                        env::Actor::Work work) {
+                                        env::Actor::Work work, bool may_block) {
   QUORATE_ASSERT(name.size() <= kMaxName, name);
-  auto thread = std::make_shared<SimulatedActor>(machine, name, std::move(work));
+  auto thread = std::make_shared<SimulatedActor>(machine, name, std::move(work), may_block);
   machine.add_thread(thread);
   return std::make_unique<ActorHandle>(std::move(thread));
 }
 
-SimulatedActor::SimulatedActor(Machine& machine, std::string name, env::Actor::Work work)
-    : SimulatedThread(machine, std::move(name)), work_(std::move(work)) {}
+SimulatedActor::SimulatedActor(Machine& machine, std::string name, env::Actor::Work work,
+                               bool may_block)
+    : SimulatedThread(machine, std::move(name)), work_(std::move(work)), may_block_(may_block) {}
 
 // ---- Events that begin a turn
 

@@ -37,6 +37,8 @@ class SimulatedThread : public EventHandler, public std::enable_shared_from_this
   // Returns whether the process of this thread still runs.
   [[nodiscard]] bool alive() const;
   [[nodiscard]] bool runs_now() const;
+  // Returns whether this is an actor that shares the thread of the event loop on a real machine.
+  [[nodiscard]] virtual bool is_loop_actor() const { return false; }
 
   // ---- Functions for the simulation
 
@@ -101,7 +103,7 @@ class EventSource {
 
 class SimulatedActor final : public SimulatedThread {
  public:
-  SimulatedActor(Machine& machine, std::string name, env::Actor::Work work);
+  SimulatedActor(Machine& machine, std::string name, env::Actor::Work work, bool may_block);
 
   void wake();
   void alarm(Instant at);
@@ -111,6 +113,7 @@ class SimulatedActor final : public SimulatedThread {
   void end();
   // Returns whether the actor and its process are still running.
   [[nodiscard]] bool open() const { return !ended_ && alive(); }
+  [[nodiscard]] bool is_loop_actor() const override { return !may_block_; }
   void clock_changed() override;
 
  private:
@@ -130,6 +133,7 @@ class SimulatedActor final : public SimulatedThread {
   void check_spinning(bool only_alarm);
 
   env::Actor::Work work_;
+  const bool may_block_;
   bool ended_ = false;
   bool woken_ = false;
   bool turn_scheduled_ = false;
@@ -144,7 +148,7 @@ class SimulatedActor final : public SimulatedThread {
 };
 
 std::unique_ptr<env::Actor> start_actor(Machine& machine, const std::string& name,
-                                        env::Actor::Work work);
+                                        env::Actor::Work work, bool may_block);
 
 // Returns a notification that suspends simulated threads. If the process ends, a wait throws
 // PowerCut, as a file call does. While the program is destroyed, the wait returns instead.

@@ -196,7 +196,13 @@ void StreamEnd::send(std::span<const Bytes> parts) {
   if (closed() || failure_ || !actor_->open()) {
     return;
   }
-  QUORATE_ASSERT(actor_->runs_now(), peer_ + ": used by another actor");
+  if (!actor_->runs_now()) {  // for example, another actor continues a TLS handshake
+    const SimulatedThread* running = actor_->machine().event_queue().running;
+    QUORATE_ASSERT(
+        running != nullptr && running->is_loop_actor() && &running->machine() == &actor_->machine(),
+        peer_ + ": used outside of the event loop");
+    notify_actor();
+  }
   actor_->count_call();
   for (const Bytes& part : parts) {
     if (!part.empty()) {
