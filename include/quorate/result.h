@@ -37,8 +37,8 @@ class [[nodiscard]] Result {
   using Value = std::conditional_t<std::is_void_v<T>, std::monostate, T>;
 
  public:
-  using value_type = T;
-  using error_type = Error;
+  using value_type = T;      // as in std::expected
+  using error_type = Error;  // as in std::expected
 
   Result()
     requires std::is_void_v<T>
@@ -49,6 +49,7 @@ class [[nodiscard]] Result {
   [[nodiscard]] bool has_value() const { return state_.index() == 0; }
   explicit operator bool() const { return has_value(); }
 
+  // Returns the value. Throws std::logic_error if there is an Error instead.
   Value& value() & {
     expect_value();
     return *std::get_if<0>(&state_);
@@ -71,10 +72,12 @@ class [[nodiscard]] Result {
     return *std::get_if<1>(&state_);
   }
 
+  // Returns the value, or `fallback` if there is an Error.
   [[nodiscard]] Value value_or(Value fallback) const& { return has_value() ? value() : fallback; }
   [[nodiscard]] Value value_or(Value fallback) && {
     return std::move(has_value() ? value() : fallback);
   }
+  // Returns the Error, or `fallback` if there is a value.
   [[nodiscard]] Error error_or(const Error& fallback) const {
     return has_value() ? fallback : error();
   }

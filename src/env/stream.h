@@ -1,5 +1,5 @@
 // Stream: a TCP connection, or its simulated counterpart. Streams and listeners belong to the actor
-// that created them (actor.h). Only this actor may call them, and it receives their events.
+// that created them (actor.h). It receives their events. Only actors of the loop may call them.
 //
 //     connect() -> opened() -> received() and drained(), repeatedly -> closed()
 //
