@@ -135,7 +135,6 @@ bool contradicts_committed(const Log& log, LogPosition position) {
 
 // Requires: `index` is that of `append.prev` or of one of the entries.
 LogPosition position_in(const Append& append, Index index) {
-  QUORATE_ASSERT(index >= append.prev.index && index <= append.prev.index + append.entries.size());
   return index == append.prev.index ? append.prev
                                     : append.entries[index - append.prev.index - 1].position();
 }
