@@ -113,7 +113,7 @@ Result<void> milliseconds(ServeOptions& options, const std::string& value) {
   return {};
 }
 
-// What a duration of 0 means: an error, a duration like any other, or the default value.
+// The meaning of a duration of 0: an error, a duration like any other, or the default value.
 enum class Zero : std::uint8_t { kRefused, kAccepted, kDefault };
 template <auto Field, Zero Means>
 Result<void> set_duration(ServeOptions& options, const std::string& value) {

@@ -9,7 +9,7 @@
 
 namespace quorate::raft {
 
-// What the leader knows about a peer.
+// The state of a peer, as the leader knows it.
 struct PossibleSuccessor {
   NodeId id;
   bool is_voter = true;
