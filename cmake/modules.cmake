@@ -112,7 +112,7 @@ function(quorate_binary name main module)
   add_executable(${name} "${main}")
   target_link_libraries(${name} PRIVATE quorate_${module})
   if(QUORATE_JEMALLOC_LIBRARY AND NOT QUORATE_SANITIZE)
-    target_link_libraries(${name} PRIVATE "${QUORATE_JEMALLOC_LIBRARY}")  # docs/adr/0017
+    target_link_libraries(${name} PRIVATE "${QUORATE_JEMALLOC_LIBRARY}")  # docs/internals/adr/0017
   endif()
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
 endfunction()

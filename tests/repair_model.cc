@@ -1,5 +1,5 @@
 // A model of Raft with log entries that can become corrupt. It checks the rule that decides when a
-// replica may delete such an entry (docs/adr/0009).
+// replica may delete such an entry (docs/internals/adr/0009).
 //
 //   build/bin/repair_model            small groups, in about a second
 //   build/bin/repair_model --night    larger groups, in some minutes

@@ -1,5 +1,5 @@
 // Three members of one Raft group in one process: they elect a leader and replicate "abc".
-// docs/core.md explains the steps.
+// docs/library/core.md explains the steps.
 #include <quorate/raft/raft.h>
 
 #include <algorithm>

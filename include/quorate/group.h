@@ -202,7 +202,7 @@ class QUORATE_API Group {
   // UNSAFE. Skips the command at this index, at which the state machines have failed. No member
   // executes it any more, not even one that joins later or runs a corrected program. Commands that
   // depend on it may then have other results. Only the leader accepts this request, and only while
-  // its own state machine has failed at this command (docs/operate.md).
+  // its own state machine has failed at this command (docs/library/operate.md).
   void skip_failed_command(Index index, Callback<Outcome> done) const;
   Future<Outcome> skip_failed_command(Index index) const;
   // Returns the state of the group on this node.

@@ -12,8 +12,8 @@
 //     quorate::Group group = node.value().group();
 //
 // Acknowledged commands survive the loss of any minority of the members, and a crash or power
-// failure of all members. With a witness, this guarantee is weaker (docs/membership.md). All
-// functions are thread-safe.
+// failure of all members. With a witness, this guarantee is weaker (docs/library/membership.md).
+// All functions are thread-safe.
 //
 // A child process after fork() has no threads of the node, so its requests are never answered. Fork
 // before you open a node, or call exec() in the child.
@@ -48,7 +48,7 @@ struct HeaderLayout {
   std::size_t options_size = 0;
 };
 
-// One sample of a metric. docs/slow.md explains the metrics.
+// One sample of a metric. docs/library/slow.md explains the metrics.
 struct MetricValue {
   std::string name;
   std::map<std::string, std::string> labels;
@@ -80,9 +80,9 @@ class QUORATE_API Node {
                            const HeaderLayout& layout = {kHeaderVersion, sizeof(NodeOptions)});
 
   // UNSAFE. Makes this node the only member of each of its groups. This is for clusters that have
-  // lost a majority of their members for good (docs/operate.md). Requires: the node is not running,
-  // and the directories of all other members are destroyed. Otherwise, those members could start as
-  // a second cluster with the same name.
+  // lost a majority of their members for good (docs/library/operate.md). Requires: the node is not
+  // running, and the directories of all other members are destroyed. Otherwise, those members could
+  // start as a second cluster with the same name.
   //
   // Entries that only other members had are lost, even if they were acknowledged. Entries that only
   // this node had take effect. Returns the groups that were changed. After an error, nothing was

@@ -31,8 +31,8 @@ struct Member {
   // with a higher priority as soon as this voter has caught up.
   std::int32_t priority = 0;
   // A witness votes and acknowledges entries, but stores no commands, has no state machine, and
-  // never leads (docs/membership.md). A node becomes a witness if this field is set in its own
-  // entry of NodeOptions::members at its first start. It cannot change this role later.
+  // never leads (docs/library/membership.md). A node becomes a witness if this field is set in its
+  // own entry of NodeOptions::members at its first start. It cannot change this role later.
   bool witness = false;
 };
 
@@ -141,7 +141,7 @@ struct NodeOptions {
   bool clients_manage_members = false;
   // The maximum number of connections to the client port. The port also never uses more than half
   // of the file descriptors of the process. At either limit, a new connection replaces a silent or
-  // idle one (docs/requests.md).
+  // idle one (docs/library/requests.md).
   std::size_t max_clients = 10'000;
   // The groups that this node creates at its first start, or joins with Start::kJoin.
   // Node::create() creates more groups.

@@ -67,7 +67,7 @@ QUORATE_API std::string describe(const Outcome& outcome);
 // retries end.
 using Done = std::function<void(Outcome)>;
 
-// How recent the state is that a read sees (docs/reads.md).
+// How recent the state is that a read sees (docs/library/reads.md).
 enum class ReadKind : std::uint8_t {
   kLinearizable,  // contains every write that was acknowledged before the read began
   kLease,         // like kLinearizable, but relies on clocks (NodeOptions::lease_reads)

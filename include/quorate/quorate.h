@@ -747,7 +747,7 @@ QUORATE_C_API quorate_status quorate_node_snapshot(quorate_node node, uint64_t g
 
 // UNSAFE. Skips the command at this index, at which the state machines have failed, on all members,
 // now and in the future. Only the leader accepts this request, and only while its own state machine
-// has failed at this command (docs/operate.md).
+// has failed at this command (docs/library/operate.md).
 QUORATE_C_API quorate_status quorate_node_skip_failed_command(quorate_node node, uint64_t group,
                                                               uint64_t index, quorate_error* error);
 

@@ -16,8 +16,8 @@
 // - apply() can have a second parameter: the Timestamp of the command, or `Timers<Machine>&`.
 // - If apply() is const, its command is a query. It runs as a read, and is not written to the log.
 //
-// docs/typed.md lists the types of fields. docs/upgrades.md explains how to add fields and
-// commands.
+// docs/library/typed.md lists the types of fields. docs/library/upgrades.md explains how to add
+// fields and commands.
 #pragma once
 
 #include <cstdint>

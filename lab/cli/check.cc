@@ -429,7 +429,7 @@ Examples:
   quorate-lab check --night --jobs 2     check all bounds with larger limits; takes hours
   quorate-lab check --random 1..500      check 500 long random runs, with all kinds of failures
 
-docs/explorer.md describes the bounds and the results.
+docs/learning/explorer.md describes the bounds and the results.
 )";
 
 }  // namespace

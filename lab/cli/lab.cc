@@ -175,7 +175,7 @@ Examples:
   quorate-lab lab 2A --runs 10000              run the election tests with 10,000 seeds
   quorate-lab lab Persist --on processes       test whole nodes, which are killed with kill -9
 
-docs/lab-suite.md describes the tests.
+docs/learning/lab-suite.md describes the tests.
 )";
 
 // Runs one peer until its input ends. This means that the process that started it has ended, so the

@@ -1,4 +1,5 @@
-// `quorate-lab play`: serves the playground (docs/playground.md), and opens it in a browser.
+// `quorate-lab play`: serves the playground (docs/learning/playground.md), and opens it in a
+// browser.
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>

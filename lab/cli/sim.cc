@@ -266,7 +266,7 @@ Examples:
   quorate-lab sim --server --seeds 1..100      simulate clusters of whole servers
 
 If a seed fails, the command removes unnecessary faults and requests from the run, and prints the
-rest. docs/simulator.md describes the faults and the checks.
+rest. docs/learning/simulator.md describes the faults and the checks.
 )";
 
 }  // namespace

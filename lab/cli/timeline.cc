@@ -63,7 +63,7 @@ Example:
   quorate-lab timeline a.trace b.trace c.trace --html cluster.html
 
 The page orders the events by the messages between the members, so their clocks may differ.
-docs/timeline.md describes the page.
+docs/learning/timeline.md describes the page.
 )";
 
 }  // namespace

@@ -1,5 +1,5 @@
 // The output of `quorate-lab lab`: a line for each scenario, the failures, and the table in
-// docs/lab-suite.md.
+// docs/learning/lab-suite.md.
 #pragma once
 
 #include <string>

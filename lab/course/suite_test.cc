@@ -47,7 +47,7 @@ TEST(LabSuite, PassesWithEmptyEntries) {
 }
 
 // Some scenarios always propose the same number of commands. In these, Quorate must not need more
-// messages than the other programs in docs/lab-suite.md.
+// messages than the other programs in docs/learning/lab-suite.md.
 TEST(LabSuite, ScenariosWithFixedWorkNeedNoMoreMessagesThanOtherSolutions) {
   Plan plan{.runs = 20, .jobs = 2};
   for (const char* name : {"InitialElection2A", "ReElection2A", "BasicAgree2B", "RPCBytes2B",

@@ -30,7 +30,7 @@ struct Settings {
   bool empty_entry = false;
   bool check_quorum = true;
   // The scenario Figure8Unreliable2C, in which two of three answers are late, passes most often
-  // with this value (docs/lab-suite.md).
+  // with this value (docs/learning/lab-suite.md).
   Duration resend_timeout = std::chrono::milliseconds{150};
   raft::TraceFormat trace_format = raft::TraceFormat::kText;
 

@@ -1,6 +1,6 @@
 // Bounds: the situations that the explorer checks completely. Each bound is a cluster of real cores
 // in a prepared state, and a limit for events such as timeouts, crashes and requests.
-// docs/explorer.md describes all bounds.
+// docs/learning/explorer.md describes all bounds.
 #pragma once
 
 #include <array>

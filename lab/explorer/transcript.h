@@ -1,6 +1,7 @@
 // Transcripts: scenarios as text. Below each command are the events that it caused. The runner
 // executes the commands on a CoreCluster, and generates the events again. If they differ from the
-// file, the behaviour of the core has changed. docs/transcripts.md describes the language.
+// file, the behaviour of the core has changed. docs/internals/transcripts.md describes the
+// language.
 #pragma once
 
 #include <cstdint>

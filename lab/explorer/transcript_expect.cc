@@ -122,7 +122,8 @@ std::optional<std::string> TranscriptRunner::unmet_role(std::string_view role, N
       return at.role == each ? Unmet{} : "it is a " + std::string{describe(at.role)};
     }
   }
-  reject_syntax("'" + std::string{role} + "' is not a condition; docs/transcripts.md lists them");
+  reject_syntax("'" + std::string{role} +
+                "' is not a condition; docs/internals/transcripts.md lists them");
   return std::nullopt;
 }
 
@@ -144,7 +145,8 @@ std::optional<std::string> TranscriptRunner::unmet_number(std::string_view what,
                                                           std::string_view wanted) {
   const auto* const number = std::ranges::find(kNumbers, what, &Number::name);
   if (number == kNumbers.end()) {
-    reject_syntax("'" + std::string{what} + "' is not a condition; docs/transcripts.md lists them");
+    reject_syntax("'" + std::string{what} +
+                  "' is not a condition; docs/internals/transcripts.md lists them");
     return std::nullopt;
   }
   const std::string found = number->of(cluster_, node);

@@ -36,8 +36,9 @@ NodeId node_of(std::string_view word) {
 }  // namespace
 
 Result<UserAction> parse_action(std::string_view text) {
-  const Error unknown = invalid("'" + std::string{text.substr(0, kMaxAction)} +
-                                "' is not an action; docs/playground.md lists the actions");
+  const Error unknown =
+      invalid("'" + std::string{text.substr(0, kMaxAction)} +
+              "' is not an action; docs/learning/playground.md lists the actions");
   std::string_view rest = text;
   const std::string_view verb = take_word(rest);
   const NodeId node = node_of(take_word(rest));

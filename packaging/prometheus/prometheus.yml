@@ -1,4 +1,4 @@
-# Scrapes three members without TLS. See docs/monitoring.md.
+# Scrapes three members without TLS. See docs/server/monitoring.md.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s

@@ -1,4 +1,4 @@
-# Alerts for `quorate serve`. docs/monitoring.md explains each of them.
+# Alerts for `quorate serve`. docs/server/monitoring.md explains each of them.
 # Each cluster must be one job of Prometheus, with a name that begins with "quorate".
 groups:
   - name: quorate
@@ -10,7 +10,7 @@ groups:
           severity: warning
         annotations:
           summary: "Prometheus has no Quorate member among its targets."
-          runbook: docs/monitoring.md#quoratemetricsmissing
+          runbook: docs/server/monitoring.md#quoratemetricsmissing
 
       - alert: QuorateMemberDown
         expr: up{job=~"quorate.*"} == 0
@@ -19,7 +19,7 @@ groups:
           severity: warning
         annotations:
           summary: "Prometheus cannot scrape {{ $labels.instance }}."
-          runbook: docs/monitoring.md#quoratememberdown
+          runbook: docs/server/monitoring.md#quoratememberdown
 
       - alert: QuorateMajorityDown
         expr: |
@@ -32,7 +32,7 @@ groups:
           severity: critical
         annotations:
           summary: "Prometheus cannot scrape a majority of the voters of {{ $labels.job }}."
-          runbook: docs/monitoring.md#quoratemajoritydown
+          runbook: docs/server/monitoring.md#quoratemajoritydown
 
       - alert: QuorateNoLeader
         expr: etcd_server_has_leader{job=~"quorate.*"} == 0
@@ -41,7 +41,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} knows no leader."
-          runbook: docs/monitoring.md#quoratenoleader
+          runbook: docs/server/monitoring.md#quoratenoleader
 
       - alert: QuorateMemberRestarting
         expr: changes(process_start_time_seconds{job=~"quorate.*"}[30m]) >= 3
@@ -49,7 +49,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} restarts repeatedly."
-          runbook: docs/monitoring.md#quoratememberrestarting
+          runbook: docs/server/monitoring.md#quoratememberrestarting
 
       - alert: QuorateFrequentElections
         expr: |
@@ -59,7 +59,7 @@ groups:
           severity: warning
         annotations:
           summary: "The leader of {{ $labels.job }} changes frequently."
-          runbook: docs/monitoring.md#quoratefrequentelections
+          runbook: docs/server/monitoring.md#quoratefrequentelections
 
       - alert: QuoratePeerDisconnected
         expr: etcd_network_active_peers{job=~"quorate.*"} == 0
@@ -68,7 +68,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} is not connected to the member {{ $labels.Remote }}."
-          runbook: docs/monitoring.md#quoratepeerdisconnected
+          runbook: docs/server/monitoring.md#quoratepeerdisconnected
 
       # The members are scraped at different moments, so their newest indexes are not comparable.
       - alert: QuorateMemberBehind
@@ -81,7 +81,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} is more than a minute behind its cluster."
-          runbook: docs/monitoring.md#quoratememberbehind
+          runbook: docs/server/monitoring.md#quoratememberbehind
 
       # A member omits the metrics of its store only if it is fenced or if its disk is full.
       - alert: QuorateMemberFenced
@@ -93,7 +93,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} runs, but takes no part in its cluster."
-          runbook: docs/monitoring.md#quoratememberfenced
+          runbook: docs/server/monitoring.md#quoratememberfenced
 
       - alert: QuorateHealthChecksFailing
         expr: rate(etcd_server_health_failures{job=~"quorate.*"}[2m]) > 0
@@ -102,7 +102,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} fails its health checks."
-          runbook: docs/monitoring.md#quoratehealthchecksfailing
+          runbook: docs/server/monitoring.md#quoratehealthchecksfailing
 
       # A member frees its spare files when the disk is full, so the gauge may soon return to 0.
       - alert: QuorateDiskFull
@@ -111,7 +111,7 @@ groups:
           severity: critical
         annotations:
           summary: "The disk of the store of {{ $labels.instance }} is full."
-          runbook: docs/monitoring.md#quoratediskfull
+          runbook: docs/server/monitoring.md#quoratediskfull
 
       # A quota of 0 means that the store has no limit.
       - alert: QuorateQuotaFillingUp
@@ -125,7 +125,7 @@ groups:
           severity: warning
         annotations:
           summary: "The store of {{ $labels.job }} will reach its quota within 8 hours."
-          runbook: docs/monitoring.md#quoratequotafillingup
+          runbook: docs/server/monitoring.md#quoratequotafillingup
 
       - alert: QuorateQuotaLow
         expr: |
@@ -138,7 +138,7 @@ groups:
           severity: warning
         annotations:
           summary: "The store of {{ $labels.job }} uses more than 80% of its quota."
-          runbook: docs/monitoring.md#quoratequotalow
+          runbook: docs/server/monitoring.md#quoratequotalow
 
       - alert: QuorateQuotaExhausted
         expr: |
@@ -151,7 +151,7 @@ groups:
           severity: critical
         annotations:
           summary: "The store of {{ $labels.job }} uses more than 95% of its quota."
-          runbook: docs/monitoring.md#quoratequotaexhausted
+          runbook: docs/server/monitoring.md#quoratequotaexhausted
 
       - alert: QuorateCorruption
         expr: |
@@ -160,7 +160,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.job }} refuses requests because of the alarm CORRUPT."
-          runbook: docs/monitoring.md#quoratecorruption
+          runbook: docs/server/monitoring.md#quoratecorruption
 
       # Lock and Campaign wait for other clients, so they also time out in a healthy cluster.
       - alert: QuorateRequestsFailing
@@ -176,7 +176,7 @@ groups:
           severity: critical
         annotations:
           summary: "More than 5% of the {{ $labels.grpc_method }} calls to {{ $labels.instance }} fail."
-          runbook: docs/monitoring.md#quoraterequestsfailing
+          runbook: docs/server/monitoring.md#quoraterequestsfailing
 
       - alert: QuorateSlowRequests
         expr: |
@@ -189,7 +189,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} answers {{ $labels.type }} requests slowly."
-          runbook: docs/monitoring.md#quorateslowrequests
+          runbook: docs/server/monitoring.md#quorateslowrequests
 
       # This limit and the next one are half of the default --election-timeout.
       - alert: QuorateSlowDisk
@@ -202,7 +202,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} syncs its Raft log slowly."
-          runbook: docs/monitoring.md#quorateslowdisk
+          runbook: docs/server/monitoring.md#quorateslowdisk
 
       - alert: QuorateSlowNetwork
         expr: |
@@ -214,7 +214,7 @@ groups:
           severity: warning
         annotations:
           summary: "Round trips from {{ $labels.instance }} to the member {{ $labels.To }} are slow."
-          runbook: docs/monitoring.md#quorateslownetwork
+          runbook: docs/server/monitoring.md#quorateslownetwork
 
       - alert: QuorateFileDescriptorsLow
         expr: process_open_fds{job=~"quorate.*"} / process_max_fds{job=~"quorate.*"} > 0.8
@@ -223,7 +223,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} uses more than 80% of its file descriptors."
-          runbook: docs/monitoring.md#quoratefiledescriptorslow
+          runbook: docs/server/monitoring.md#quoratefiledescriptorslow
 
       - alert: QuorateLogLinesDropped
         expr: increase(quorate_log_dropped_lines_total{job=~"quorate.*"}[10m]) > 0
@@ -231,7 +231,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} has dropped log lines."
-          runbook: docs/monitoring.md#quorateloglinesdropped
+          runbook: docs/server/monitoring.md#quorateloglinesdropped
 
       - alert: QuorateAuditRecordsDropped
         expr: increase(quorate_audit_dropped_records_total{job=~"quorate.*"}[10m]) > 0
@@ -239,4 +239,4 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} has dropped audit records."
-          runbook: docs/monitoring.md#quorateauditrecordsdropped
+          runbook: docs/server/monitoring.md#quorateauditrecordsdropped

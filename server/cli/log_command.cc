@@ -55,7 +55,8 @@ int force(const std::string& directory, bool confirmed) {
     std::fprintf(
         stderr,
         "quorate log: force-new-cluster: this loses all entries that only the other members have, "
-        "even if they were acknowledged.\nRead docs/operate.md, delete the directories of the "
+        "even if they were acknowledged.\nRead docs/library/operate.md, delete the directories of "
+        "the "
         "other members, and repeat the command with --i-have-lost-the-majority\n");
     return 1;
   }

@@ -1,4 +1,5 @@
-// The command `top`, which shows the overview of the console in a terminal (docs/console.md).
+// The command `top`, which shows the overview of the console in a terminal
+// (docs/server/console.md).
 #include <fmt/format.h>
 
 #include <absl/strings/str_split.h>

@@ -1,5 +1,5 @@
-// The limits of the client port and their defaults. docs/http.md describes what happens when a
-// limit is exceeded.
+// The limits of the client port and their defaults. docs/internals/http.md describes what happens
+// when a limit is exceeded.
 #pragma once
 
 #include <chrono>

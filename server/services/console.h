@@ -1,6 +1,7 @@
 // Console: serves the page /console and the overview that this page and `quorate top` show
-// (docs/console.md). It records one sample of this member every ten seconds, and keeps the samples
-// of the last hour. All functions run on the event loop, unless their comment states otherwise.
+// (docs/server/console.md). It records one sample of this member every ten seconds, and keeps the
+// samples of the last hour. All functions run on the event loop, unless their comment states
+// otherwise.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// A backup of the store as a stream of bytes. docs/kv.md shows an example in bytes.
+// A backup of the store as a stream of bytes. docs/internals/store.md shows an example in bytes.
 //
 //     archive = magic block* padding
 //     block   = kind (1 byte) size (4, little-endian) checksum (8, XXH3 of kind and body) body

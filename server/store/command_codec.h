@@ -1,4 +1,4 @@
-// Encodes commands as bytes, and decodes them. docs/kv.md shows an example.
+// Encodes commands as bytes, and decodes them. docs/internals/store.md shows an example.
 //
 // The first byte of a command is its version. The version defines both the encoding and the
 // behaviour of the command. To change one of them, add a new version and keep the old one for

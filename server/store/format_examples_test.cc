@@ -1,4 +1,4 @@
-// Checks the examples of docs/kv.md, byte by byte.
+// Checks the examples of docs/internals/store.md, byte by byte.
 #include <gtest/gtest.h>
 
 #include <fstream>
@@ -17,7 +17,7 @@ namespace {
 // Returns the bytes of the first indented block after the line that starts with `beginning`. Each
 // line contains hexadecimal bytes, two spaces and an explanation.
 std::string documented(std::string_view beginning) {
-  std::ifstream page{"docs/kv.md"};
+  std::ifstream page{"docs/internals/store.md"};
   std::string line;
   while (std::getline(page, line) && !line.starts_with(beginning)) {
   }

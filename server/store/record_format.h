@@ -1,4 +1,4 @@
-// The format of all data in the storage engine. docs/kv.md shows an example in bytes.
+// The format of all data in the storage engine. docs/internals/store.md shows an example in bytes.
 //
 // The first letter of a key is its type. Changes are stored under their revision. So they are
 // written in order, and a scan returns the history.

@@ -5,7 +5,8 @@
 // `size` is the size of the message (quorate/raft/codec.h), as a varint. `content` is the content
 // of the snapshot that an InstallSnapshot message transfers. It is empty for all other messages.
 // `checksum` is the low 32 bits of the XXH3 hash of all bytes before it, the lowest byte first. It
-// detects corruption that the caller's transport misses. docs/formats/packet.md has an example.
+// detects corruption that the caller's transport misses. docs/reference/formats/packet.md has an
+// example.
 #pragma once
 
 #include <string>

@@ -31,7 +31,7 @@ Message heartbeat() { return {NodeId{1}, NodeId{2}, Term{4}, Heartbeat{Index{300
 
 TEST(CorePacket, MatchTheDocumentedExample) {
   EXPECT_EQ(Bytes::copy_of(packet_of(heartbeat(), {})),
-            wire::testing::worked_example("docs/formats/packet.md"));
+            wire::testing::worked_example("docs/reference/formats/packet.md"));
 }
 
 TEST(CorePacket, ContainTheMessageAndTheSnapshot) {

@@ -1,5 +1,5 @@
-// The time, the timers and the sessions of typed state machines. docs/formats/typed.md describes
-// their commands and snapshots.
+// The time, the timers and the sessions of typed state machines. docs/reference/formats/typed.md
+// describes their commands and snapshots.
 #include <algorithm>
 #include <cstring>
 #include <map>

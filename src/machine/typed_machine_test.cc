@@ -113,7 +113,8 @@ TEST_F(TypedMachineTest, TwoVersionsSaveTheSameBytesUntilANewFieldIsUsed) {
   }
 }
 
-// docs/formats/typed.md explains these bytes. Never change this test: add one for each new format.
+// docs/reference/formats/typed.md explains these bytes. Never change this test: add one for each
+// new format.
 TEST_F(TypedMachineTest, CommandsAndSnapshotsOfFormatOneAreReadable) {
   using namespace std::string_literals;
   ASSERT_TRUE(

@@ -1,6 +1,7 @@
 // Tests that this version reads the data of all supported formats. For each format, tests/formats
-// contains the data directory of a node (docs/testing.md). The commands and snapshots in these
-// directories have the types below, so change these types only as docs/upgrades.md permits.
+// contains the data directory of a node (docs/internals/testing.md). The commands and snapshots in
+// these directories have the types below, so change these types only as docs/library/upgrades.md
+// permits.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 

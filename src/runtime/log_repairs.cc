@@ -158,7 +158,7 @@ void Repairs::on_entry_missing(NodeId from, const EntryMissing& missing, RepairA
 }
 
 // Returns whether no quorum relied on this replica's copy of a lost entry. `member` lacks the
-// entry, and its log ends in an entry of `last_term`. docs/adr/0009 has the proof.
+// entry, and its log ends in an entry of `last_term`. docs/internals/adr/0009 has the proof.
 bool Repairs::is_unused(const GroupRepair& fence, const LossState& loss, NodeId member,
                         Term last_term) const {
   // If this holds, the leader of `last_term` lacked the entry, too. So no leader up to that term
@@ -183,9 +183,10 @@ bool Repairs::are_the_voters(const GroupRepair& fence, NodeId member) const {
 }
 
 // Handles a leader's answer with the last index of its log. Lost entries after this index can never
-// be committed, even if this node has acknowledged them (docs/adr/0014). This is true for each
-// answer, so a snapshot up to the smallest of these indexes is enough. A snapshot up to a larger
-// one may never exist, because the leader that reported this index can lose its last entries.
+// be committed, even if this node has acknowledged them (docs/internals/adr/0014). This is true for
+// each answer, so a snapshot up to the smallest of these indexes is enough. A snapshot up to a
+// larger one may never exist, because the leader that reported this index can lose its last
+// entries.
 void Repairs::on_log_end(const LeaderLogEnd& end) {
   const auto fence = repairs_.find(end.group);
   if (fence == repairs_.end() || !fence->second.wanted) {

@@ -1,5 +1,5 @@
 // Repairs: repairs log entries that this node has lost to corruption, and manages the groups that
-// are fenced because of it (rule 12, docs/adr/0009).
+// are fenced because of it (rule 12, docs/internals/adr/0009).
 //
 // The log knows the index, the term and the checksum of each lost entry. A fenced group has no core
 // on this node: it neither votes, campaigns nor acknowledges. The replica requests each lost entry
@@ -17,8 +17,8 @@
 //
 // A group is also fenced if the snapshot that its state machine needs is corrupt. It then needs a
 // snapshot that ends at the same entry or later. If a group has lost entries with unknown positions
-// (docs/adr/0014), it needs a snapshot that reaches the end of a leader's log. This snapshot
-// replaces the whole log.
+// (docs/internals/adr/0014), it needs a snapshot that reaches the end of a leader's log. This
+// snapshot replaces the whole log.
 //
 // This class uses no actors, disks or connections. It returns the necessary actions as
 // RepairActions. It belongs to the Raft driver.

@@ -116,7 +116,7 @@ TEST_F(RepairsTest, AnEntryThatTheLogRejectsIsRequestedAgain) {
   EXPECT_THAT(round(), SizeIs(1));
 }
 
-// ---- Entries that are deleted (docs/adr/0009)
+// ---- Entries that are deleted (docs/internals/adr/0009)
 
 TEST_F(RepairsTest, AnEntryIsDeletedIfALaterLeaderLackedIt) {
   fence({lost_at(4), lost_at(9)});

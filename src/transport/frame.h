@@ -19,7 +19,7 @@
 //     01 11 01 13     version 1, type 17, skippable; the seven bytes folded
 //     68 69           "hi"
 //
-// docs/formats/frame.md explains the format in more detail. A test checks both examples.
+// docs/reference/formats/frame.md explains the format in more detail. A test checks both examples.
 #pragma once
 
 #include <array>

@@ -46,7 +46,7 @@ std::string read(const std::vector<std::string_view>& pieces) {
 }
 
 TEST(Frame, TheWorkedExampleIsWhatTheDocumentSays) {
-  for (const char* where : {"docs/formats/frame.md", "src/transport/frame.h"}) {
+  for (const char* where : {"docs/reference/formats/frame.md", "src/transport/frame.h"}) {
     const Bytes written = wire::testing::worked_example(where);
     EXPECT_EQ(Bytes::copy_of(framed("hi", FrameType{17}, true)), written) << where;
     EXPECT_EQ(read({written.text()}), "[hi]") << where;

@@ -10,7 +10,7 @@
 //
 // Numbers are varints (wire/writer.h). A text is its size and its bytes. `rest` is reserved for
 // later versions and ignored. This format never changes, because nodes use it to find out that
-// their versions differ. docs/formats/handshake.md has an example in bytes.
+// their versions differ. docs/reference/formats/handshake.md has an example in bytes.
 #pragma once
 
 #include <cstdint>

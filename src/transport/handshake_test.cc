@@ -40,7 +40,7 @@ HandshakeRefusal refusal_of(const std::optional<HandshakeRefusal>& refusal) {
 }
 
 TEST(Handshake, TheWorkedExampleIsWhatTheDocumentSays) {
-  const Bytes written = wire::testing::worked_example("docs/formats/handshake.md");
+  const Bytes written = wire::testing::worked_example("docs/reference/formats/handshake.md");
   EXPECT_EQ(Bytes::copy_of(encode(n1())), written);
   EXPECT_EQ(decode_hello(written).value(), n1());
 }

@@ -41,7 +41,7 @@ TEST(BatchBuilder, TheWorkedExampleIsWhatTheDocumentSays) {
   EXPECT_EQ(bytes.substr(128, 128), std::string(128, '\0'));
   EXPECT_EQ(bytes.substr(368), std::string(16, '\0'));
   bytes.resize(128);
-  const Bytes document = wire::testing::worked_example("docs/formats/wal.md");
+  const Bytes document = wire::testing::worked_example("docs/reference/formats/wal.md");
   std::string hex;
   for (std::size_t i = 0; i < bytes.size(); ++i) {
     char digits[4];

@@ -1,4 +1,5 @@
-// The format of the log on disk. docs/formats/wal.md describes it in detail, with an example.
+// The format of the log on disk. docs/reference/formats/wal.md describes it in detail, with an
+// example.
 //
 //     segment = header (page 0) header (page 1) batch...
 //     batch   = control | entries | zeros | control again

@@ -53,7 +53,7 @@ std::string error_of(std::string_view bytes) {
 }
 
 TEST(Codec, TheWorkedExampleIsWhatTheDocumentSays) {
-  for (const char* where : {"docs/formats/message.md", "include/quorate/raft/codec.h"}) {
+  for (const char* where : {"docs/reference/formats/message.md", "include/quorate/raft/codec.h"}) {
     const Bytes written = testing::worked_example(where);
     EXPECT_EQ(bytes_of(message_of(example())), written) << where;
     const Result<Message> decoded = decode(written);

@@ -7,7 +7,7 @@
 //     entry    = as in a message
 //
 // The version is one byte with the value 1. Numbers are varints. The checksum is XXH3 over all
-// preceding bytes; it has 8 bytes, low byte first. docs/formats/state.md has an example.
+// preceding bytes; it has 8 bytes, low byte first. docs/reference/formats/state.md has an example.
 #pragma once
 
 #include <cstdint>

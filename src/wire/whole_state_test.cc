@@ -37,7 +37,7 @@ std::string error_of_state(std::string body) {
 }
 
 TEST(PersistentState, TheWorkedExampleIsWhatTheDocumentSays) {
-  const Bytes written = testing::worked_example("docs/formats/state.md");
+  const Bytes written = testing::worked_example("docs/reference/formats/state.md");
   EXPECT_EQ(bytes_of(example_state()), written);
   const Result<PersistentState> decoded = decode_state(written);
   ASSERT_TRUE(decoded.has_value()) << decoded.error().message;

@@ -1,5 +1,6 @@
 // Functions that the fuzz targets share. Each target is one file. libFuzzer calls it with random
-// input, and it calls expect() for each condition that must always be true (docs/testing.md).
+// input, and it calls expect() for each condition that must always be true
+// (docs/internals/testing.md).
 #pragma once
 
 #include <cstddef>

@@ -14,7 +14,7 @@ tests:
           - exp_labels: {severity: warning}
             exp_annotations:
               summary: Prometheus has no Quorate member among its targets.
-              runbook: docs/monitoring.md#quoratemetricsmissing
+              runbook: docs/server/monitoring.md#quoratemetricsmissing
   - name: QuorateMetricsMissing does not fire if the name of the job has a suffix
     interval: 1m
     input_series:
@@ -35,7 +35,7 @@ tests:
           - exp_labels: {severity: warning, job: quorate, instance: a}
             exp_annotations:
               summary: Prometheus cannot scrape a.
-              runbook: docs/monitoring.md#quoratememberdown
+              runbook: docs/server/monitoring.md#quoratememberdown
   - name: QuorateMemberDown does not fire if a member restarts
     interval: 1m
     input_series:
@@ -57,7 +57,7 @@ tests:
           - exp_labels: {severity: critical, job: quorate}
             exp_annotations:
               summary: Prometheus cannot scrape a majority of the voters of quorate.
-              runbook: docs/monitoring.md#quoratemajoritydown
+              runbook: docs/server/monitoring.md#quoratemajoritydown
   - name: QuorateMajorityDown does not fire if one of three voters and a learner are down
     interval: 1m
     input_series:
@@ -80,7 +80,7 @@ tests:
           - exp_labels: {severity: critical, job: quorate, instance: a}
             exp_annotations:
               summary: a knows no leader.
-              runbook: docs/monitoring.md#quoratenoleader
+              runbook: docs/server/monitoring.md#quoratenoleader
   - name: QuorateNoLeader does not fire if an election has just begun
     interval: 1m
     input_series:
@@ -99,7 +99,7 @@ tests:
           - exp_labels: {severity: warning, job: quorate, instance: a}
             exp_annotations:
               summary: a restarts repeatedly.
-              runbook: docs/monitoring.md#quoratememberrestarting
+              runbook: docs/server/monitoring.md#quoratememberrestarting
   - name: QuorateMemberRestarting does not fire if a member restarts twice
     interval: 1m
     input_series:
@@ -118,7 +118,7 @@ tests:
           - exp_labels: {severity: warning, job: quorate}
             exp_annotations:
               summary: The leader of quorate changes frequently.
-              runbook: docs/monitoring.md#quoratefrequentelections
+              runbook: docs/server/monitoring.md#quoratefrequentelections
   - name: QuorateFrequentElections does not fire if a rolling restart changes the leader three times
     interval: 1m
     input_series:
@@ -137,7 +137,7 @@ tests:
           - exp_labels: {severity: warning, job: quorate, instance: a, Remote: b2}
             exp_annotations:
               summary: a is not connected to the member b2.
-              runbook: docs/monitoring.md#quoratepeerdisconnected
+              runbook: docs/server/monitoring.md#quoratepeerdisconnected
   - name: QuoratePeerDisconnected does not fire if a peer restarts
     interval: 1m
     input_series:
@@ -158,7 +158,7 @@ tests:
           - exp_labels: {severity: warning, job: quorate, instance: a}
             exp_annotations:
               summary: a is more than a minute behind its cluster.
-              runbook: docs/monitoring.md#quoratememberbehind
+              runbook: docs/server/monitoring.md#quoratememberbehind
   - name: QuorateMemberBehind does not fire if a member of a busy cluster is seconds behind
     interval: 1m
     input_series:
@@ -187,7 +187,7 @@ tests:
           - exp_labels: {severity: critical, job: quorate, instance: a}
             exp_annotations:
               summary: a runs, but takes no part in its cluster.
-              runbook: docs/monitoring.md#quoratememberfenced
+              runbook: docs/server/monitoring.md#quoratememberfenced
   - name: QuorateMemberFenced does not fire if the store answers
     interval: 1m
     input_series:
@@ -213,7 +213,7 @@ tests:
           - exp_labels: {severity: warning, job: quorate, instance: a}
             exp_annotations:
               summary: a fails its health checks.
-              runbook: docs/monitoring.md#quoratehealthchecksfailing
+              runbook: docs/server/monitoring.md#quoratehealthchecksfailing
   - name: QuorateHealthChecksFailing does not fire if one check fails
     interval: 1m
     input_series:
@@ -232,7 +232,7 @@ tests:
           - exp_labels: {severity: critical, job: quorate, instance: a}
             exp_annotations:
               summary: The disk of the store of a is full.
-              runbook: docs/monitoring.md#quoratediskfull
+              runbook: docs/server/monitoring.md#quoratediskfull
   - name: QuorateDiskFull does not fire if a disk has had room for ten minutes
     interval: 1m
     input_series:
@@ -252,7 +252,7 @@ tests:
           - exp_labels: {severity: warning, job: quorate}
             exp_annotations:
               summary: The store of quorate will reach its quota within 8 hours.
-              runbook: docs/monitoring.md#quoratequotafillingup
+              runbook: docs/server/monitoring.md#quoratequotafillingup
   - name: QuorateQuotaFillingUp does not fire if the store grows slowly
     interval: 1m
     input_series:
@@ -280,7 +280,7 @@ tests:
           - exp_labels: {severity: warning, job: quorate}
             exp_annotations:
               summary: The store of quorate uses more than 80% of its quota.
-              runbook: docs/monitoring.md#quoratequotalow
+              runbook: docs/server/monitoring.md#quoratequotalow
   - name: QuorateQuotaLow does not fire if 79% are used
     interval: 1m
     input_series:
@@ -308,7 +308,7 @@ tests:
           - exp_labels: {severity: critical, job: quorate}
             exp_annotations:
               summary: The store of quorate uses more than 95% of its quota.
-              runbook: docs/monitoring.md#quoratequotaexhausted
+              runbook: docs/server/monitoring.md#quoratequotaexhausted
   - name: QuorateQuotaExhausted does not fire if 94% are used
     interval: 1m
     input_series:
@@ -335,7 +335,7 @@ tests:
           - exp_labels: {severity: critical, job: quorate}
             exp_annotations:
               summary: quorate refuses requests because of the alarm CORRUPT.
-              runbook: docs/monitoring.md#quoratecorruption
+              runbook: docs/server/monitoring.md#quoratecorruption
   - name: QuorateCorruption does not fire if requests succeed
     interval: 1m
     input_series:
@@ -357,7 +357,7 @@ tests:
           - exp_labels: {severity: critical, job: quorate, instance: a, grpc_method: Put}
             exp_annotations:
               summary: More than 5% of the Put calls to a fail.
-              runbook: docs/monitoring.md#quoraterequestsfailing
+              runbook: docs/server/monitoring.md#quoraterequestsfailing
   - name: QuorateRequestsFailing does not fire if few calls fail, apart from mistakes of clients, locks and streams
     interval: 1m
     input_series:
@@ -382,7 +382,7 @@ tests:
           - exp_labels: {severity: warning, job: quorate, instance: a, type: Put}
             exp_annotations:
               summary: a answers Put requests slowly.
-              runbook: docs/monitoring.md#quorateslowrequests
+              runbook: docs/server/monitoring.md#quorateslowrequests
   - name: QuorateSlowRequests does not fire if only logins and a few puts are slow
     interval: 1m
     input_series:
@@ -408,7 +408,7 @@ tests:
           - exp_labels: {severity: warning, job: quorate, instance: a}
             exp_annotations:
               summary: a syncs its Raft log slowly.
-              runbook: docs/monitoring.md#quorateslowdisk
+              runbook: docs/server/monitoring.md#quorateslowdisk
   - name: QuorateSlowDisk does not fire if 0.5% of the syncs are slow
     interval: 1m
     input_series:
@@ -431,7 +431,7 @@ tests:
           - exp_labels: {severity: warning, job: quorate, instance: a, To: b2}
             exp_annotations:
               summary: Round trips from a to the member b2 are slow.
-              runbook: docs/monitoring.md#quorateslownetwork
+              runbook: docs/server/monitoring.md#quorateslownetwork
   - name: QuorateSlowNetwork does not fire if 0.5% of the pings are slow
     interval: 1m
     input_series:
@@ -453,7 +453,7 @@ tests:
           - exp_labels: {severity: warning, job: quorate, instance: a}
             exp_annotations:
               summary: a uses more than 80% of its file descriptors.
-              runbook: docs/monitoring.md#quoratefiledescriptorslow
+              runbook: docs/server/monitoring.md#quoratefiledescriptorslow
   - name: QuorateFileDescriptorsLow does not fire if 79% are used
     interval: 1m
     input_series:
@@ -473,7 +473,7 @@ tests:
           - exp_labels: {severity: warning, job: quorate, instance: a}
             exp_annotations:
               summary: a has dropped log lines.
-              runbook: docs/monitoring.md#quorateloglinesdropped
+              runbook: docs/server/monitoring.md#quorateloglinesdropped
   - name: QuorateLogLinesDropped does not fire if an output failed long ago
     interval: 1m
     input_series:
@@ -492,7 +492,7 @@ tests:
           - exp_labels: {severity: warning, job: quorate, instance: a}
             exp_annotations:
               summary: a has dropped audit records.
-              runbook: docs/monitoring.md#quorateauditrecordsdropped
+              runbook: docs/server/monitoring.md#quorateauditrecordsdropped
   - name: QuorateAuditRecordsDropped does not fire if an output failed long ago
     interval: 1m
     input_series:

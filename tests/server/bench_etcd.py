@@ -67,7 +67,7 @@ class BenchEtcd(unittest.TestCase):
         with tempfile.TemporaryDirectory() as folder:
             shutil.copytree(ROOT / "docs", folder, dirs_exist_ok=True, ignore=shutil.ignore_patterns("*.svg"))
             subprocess.run([ROOT / "lab/bench/etcd/chart.py", folder], check=True)
-            for name in "images/etcd-light.svg", "images/etcd-dark.svg", "performance.md":
+            for name in "images/etcd-light.svg", "images/etcd-dark.svg", "server/performance.md":
                 self.assertEqual(Path(folder, name).read_text(), (ROOT / "docs" / name).read_text())
 
 

@@ -92,11 +92,11 @@ class Files(unittest.TestCase):
         self.assertEqual(tested, {(name, fires) for name in RULES for fires in (True, False)})
 
     def test_each_alert_has_a_section_in_the_guide(self):
-        guide = (ROOT / "docs/monitoring.md").read_text()
+        guide = (ROOT / "docs/server/monitoring.md").read_text()
         sections = dict(re.findall(r"^### (Quorate\w+)\n(.*?)(?=^#)", guide, re.M | re.S))
         self.assertEqual(list(sections), list(RULES))
         for name, rule in RULES.items():
-            self.assertEqual(rule["annotations"]["runbook"], f"docs/monitoring.md#{name.lower()}")
+            self.assertEqual(rule["annotations"]["runbook"], f"docs/server/monitoring.md#{name.lower()}")
             for part in f"**Severity:** {rule['labels']['severity']}", "**Meaning:**", "**Impact:**", "**What to do:**":
                 self.assertIn(part, sections[name], name)
 

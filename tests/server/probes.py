@@ -10,7 +10,7 @@ import struct
 
 from certificates import connect
 
-# The frames with which a connection between members can begin (docs/formats/frame.md): their types and bodies.
+# The frames with which a connection between members can begin (docs/reference/formats/frame.md): their types and bodies.
 FRAMES = {"hello": (1, bytes.fromhex("ac02 0107 02 0101 0100 00")), "enquiry": (6, b"\x01\x00")}
 WELCOME, REFUSAL, REPORT = 2, 3, 7
 

@@ -92,7 +92,7 @@ step(ci busy sim_tls sh -c
   "${quorate_lab} sim --tls --seeds 97..104 --jobs ${JOBS} && ${quorate_lab} sim --tls --server --seeds 99..100 --jobs ${JOBS}")
 step(ci busy lab_elections ${quorate_lab} lab Election --runs 10000 --jobs ${JOBS})
 step(ci busy lab_table bash -o pipefail -c
-  "${quorate_lab} lab --runs 20 --jobs ${JOBS} --table | (! grep -vxFf docs/lab-suite.md)")
+  "${quorate_lab} lab --runs 20 --jobs ${JOBS} --table | (! grep -vxFf docs/learning/lab-suite.md)")
 step(ci waits lab_processes ${quorate_lab} lab 2A 2B Persist --on processes --jobs 8)
 step(ci waits mutants_fit scripts/dev/mutants --list)
 step(ci busy fuzz scripts/dev/fuzz 5)
@@ -100,7 +100,7 @@ step(ci busy fuzz scripts/dev/fuzz 5)
 # Tests with real processes: kill -9, SIGSTOP, partitions, full disks.
 step(ci waits battery scripts/dev/battery --at-once 4)
 
-# Tests of the server with etcd's clients, and comparisons with etcd (docs/server.md).
+# Tests of the server with etcd's clients, and comparisons with etcd (docs/server/README.md).
 step(ci waits rpcs ${with_etcd} ${python} tests/server/rpcs/run.py ${quorate})
 step(ci waits random ${with_etcd} ${python} tests/server/random_requests.py ${quorate})
 step(ci waits ctl ${with_etcd} ${python} tests/server/ctl/side_by_side.py ${quorate})

@@ -1,4 +1,4 @@
-// Calls the JSON gateway of the member that has served the page (docs/http.md). The gateway omits fields with
+// Calls the JSON gateway of the member that has served the page (docs/internals/http.md). The gateway omits fields with
 // default values, and encodes 64-bit numbers as strings.
 import { say } from "../common/page";
 

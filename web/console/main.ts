@@ -1,4 +1,4 @@
-// The console, which every member serves at /console (docs/console.md).
+// The console, which every member serves at /console (docs/server/console.md).
 import { type Child, header, html, say } from "../common/page";
 import "./style.css";
 import { field, notice } from "./actions";

@@ -32,8 +32,8 @@ export function sourcesOfEvent(event: RunEvent): (string | HTMLElement)[] {
       html(firstLine + i === line ? "mark" : "span", {}, `${String(firstLine + i).padStart(3)}  ${text}`),
     );
     const note = say(
-      `The playground runs this code. docs/rules.md explains rule ${rule}.`,
-      `演练场运行的就是这段代码。规则 ${rule} 的说明见 docs/rules.md。`,
+      `The playground runs this code. docs/learning/rules.md explains rule ${rule}.`,
+      `演练场运行的就是这段代码。规则 ${rule} 的说明见 docs/learning/rules.md。`,
     );
     openDialog(`${file}:${line}`, [html("p", { class: "small" }, note), listing(numbered)]);
     numbered[line - firstLine].scrollIntoView({ block: "nearest" });

@@ -1,4 +1,4 @@
-// The playground: a cluster of real Raft cores that the user can disturb, rewind and question (docs/playground.md).
+// The playground: a cluster of real Raft cores that the user can disturb, rewind and question (docs/learning/playground.md).
 import { header, html, say } from "../common/page";
 import { CaptionView } from "./caption";
 import { ClusterView } from "./cluster";

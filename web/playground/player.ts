@@ -28,7 +28,7 @@ export class Player {
     private readonly render: () => void,
   ) {}
 
-  // Opens the run that these parameters of the address describe. docs/playground.md lists them.
+  // Opens the run that these parameters of the address describe. docs/learning/playground.md lists them.
   open(parameters: URLSearchParams) {
     try {
       this.load(parameters);

@@ -4,7 +4,7 @@ import { lastContactBefore } from "./causes";
 import { describeFault, describeFaultEnd, isCauseOfCrash } from "./faults";
 import { type RunEvent, type TraceRecord, effectOf, isCrash } from "./run";
 
-// For each part of the algorithm: its rule in docs/rules.md, and its section of the Raft paper or of the dissertation.
+// For each part of the algorithm: its rule in docs/learning/rules.md, and its section of the Raft paper or of the dissertation.
 const TOPICS = {
   preVote: [7, "D9.6"],
   campaign: [7, "5.2"],

@@ -1,5 +1,5 @@
 // Internal: encodes the commands, results and snapshots of typed state machines (typed.h).
-// docs/formats/typed.md describes the format.
+// docs/reference/formats/typed.md describes the format.
 //
 // A struct begins with one byte, which contains the number of fields that follow and a checksum of
 // their kinds. The encoder omits fields at the end of a struct if both their values and their

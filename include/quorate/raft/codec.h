@@ -46,7 +46,7 @@
 //     02 68 69        payload: 2 bytes, "hi"
 //     4b 2e ab db     checksum of the entry
 //
-// docs/formats/message.md has more details. A test checks the example there and this one.
+// docs/reference/formats/message.md has more details. A test checks the example there and this one.
 #pragma once
 
 #include <cstddef>

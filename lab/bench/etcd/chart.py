@@ -2,7 +2,7 @@
 """usage: chart.py DOCS
 
 Reads DOCS/images/etcd.json, which `./dev bench chart` has written. Draws the chart of README.md as etcd-light.svg and
-etcd-dark.svg in the same folder, and replaces the tables between the markers in DOCS/performance.md.
+etcd-dark.svg in the same folder, and replaces the tables between the markers in DOCS/server/performance.md.
 """
 
 import json
@@ -80,7 +80,7 @@ def draw(results, text_color, *bar_colors):
 
 
 def main():
-    folder, page = Path(sys.argv[1], "images"), Path(sys.argv[1], "performance.md")
+    folder, page = Path(sys.argv[1], "images"), Path(sys.argv[1], "server/performance.md")
     results = {result["work"]: result for result in map(json.loads, (folder / "etcd.json").read_text().splitlines())}
     for theme, colors in COLORS.items():
         (folder / f"etcd-{theme}.svg").write_text(draw(results, *colors))

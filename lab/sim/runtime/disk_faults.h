@@ -32,7 +32,7 @@ class DiskFaults {
   static std::size_t flip_bits(SimulatedDisk& disk, Random& random, std::uint32_t segment_bytes,
                                bool newest);
   // Returns false while the last write on the machine's disk is a misdirected one. After a crash,
-  // this write would look like a torn one (docs/guarantees.md).
+  // this write would look like a torn one (docs/library/guarantees.md).
   [[nodiscard]] bool may_crash(const Machine& machine) const;
   // Flips a bit in the last 4 KiB of the damaged machine's log. These entries may not be committed
   // yet, or only the damaged machine may have them. Changes nothing if it finds no place where the

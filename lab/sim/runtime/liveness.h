@@ -31,7 +31,7 @@ Duration time_to_elect(const raft::Options& options, const Delays& delays);
 // broken connection.
 Duration time_to_recover(const raft::Options& options, const Delays& delays);
 // Returns whether a round trip on the network can take longer than the election timeout. Such a
-// cluster has to make progress only after the faults have ended (docs/guarantees.md).
+// cluster has to make progress only after the faults have ended (docs/library/guarantees.md).
 inline bool is_timeout_too_short(const raft::Options& options, const Delays& delays) {
   return 2 * delays.latency > options.election_timeout;
 }

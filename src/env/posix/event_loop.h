@@ -7,7 +7,8 @@
 //
 // The same thread also runs the actors that may block, because passing them to another thread would
 // cost two wake-ups. If such an actor blocks the thread for kTakeoverDelay, a helper thread takes
-// the loop over, and the blocked thread later becomes a helper. docs/adr/0023 has the measurements.
+// the loop over, and the blocked thread later becomes a helper. docs/internals/adr/0023 has the
+// measurements.
 //
 // Why two threads never run the loop at the same time: `loop_thread_` is the owner of the loop.
 // Only take_over() changes the owner, and only while the owner runs an actor that may block. Such

@@ -22,7 +22,7 @@ from serving import Member, kill, until
 WHOLE = "QUORATE_WHOLE_TUTORIAL" in os.environ
 SECONDS = 900 if WHOLE else 1
 # docs_test.py runs the commands on these pages.
-ELSEWHERE = ("docs/tutorial.md", "docs/c-abi.md")
+ELSEWHERE = ("docs/library/tutorial.md", "docs/library/c-abi.md")
 LISTED = re.compile(r"\./dev (battery|mutants)\b")
 LONG = re.compile(r"\./dev (fuzz|night|portable|test|transcripts)\b")
 CLIENT = re.compile(r"^(etcdctl|quorate ctl|quorate top) ", re.M)

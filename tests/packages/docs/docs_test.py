@@ -80,7 +80,7 @@ class DocsTest(unittest.TestCase):
 
     def test_the_tutorial(self):
         install, alone, project, cmake, build, cluster, again = (
-            text for _, text in blocks("docs/tutorial.md", "sh", "cmake"))
+            text for _, text in blocks("docs/library/tutorial.md", "sh", "cmake"))
         self.shell(install, ROOT)
         # The first line configures. The others compile the whole library again, so only the nightly run executes them.
         self.shell(alone if "QUORATE_WHOLE_TUTORIAL" in os.environ else alone.splitlines()[0], ROOT)
@@ -121,7 +121,7 @@ class DocsTest(unittest.TestCase):
         run("sh", "-c", "promtool check metrics < metrics", cwd=self.home)
 
     def test_c(self):
-        page = "docs/c-abi.md"
+        page = "docs/library/c-abi.md"
         sources = [HERE / "c_abi.c"]
         for line, text in blocks(page, "c"):
             sources.append(self.home / f"{line}.c")
@@ -133,7 +133,7 @@ class DocsTest(unittest.TestCase):
     def test_building_from_c(self):
         run("cmake", "--install", BUILD, "--prefix", self.home / ".local", "--component", "library")
         shutil.copy(ROOT / "examples/counter_c/counter.c", self.home)
-        *shells, cmake = (text for _, text in blocks("docs/c-abi.md", "sh", "cmake"))
+        *shells, cmake = (text for _, text in blocks("docs/library/c-abi.md", "sh", "cmake"))
         (self.home / "CMakeLists.txt").write_text(cmake)
         for text in ("\n".join(shells[:1]), "\n".join(shells), "cmake -S . -B . -DCMAKE_PREFIX_PATH=~/.local && cmake --build ."):
             self.shell(text, self.home)
@@ -153,11 +153,11 @@ class DocsTest(unittest.TestCase):
 
     def test_metrics_that_are_named_exist(self):
         source = "".join((ROOT / "src" / name).read_text() for name in ("node/metrics.cc", "runtime/runtime_observer.h"))
-        for name in re.findall(r"`(quorate_\w+)`", (ROOT / "docs/slow.md").read_text()):
+        for name in re.findall(r"`(quorate_\w+)`", (ROOT / "docs/library/slow.md").read_text()):
             self.assertIn(f'"{name}"', source)
 
     def test_every_block_is_run(self):
-        run_here = {"cpp": pages(), "sh": pages(), "c": ["docs/c-abi.md"], "cmake": ["docs/tutorial.md", "docs/c-abi.md"],
+        run_here = {"cpp": pages(), "sh": pages(), "c": ["docs/library/c-abi.md"], "cmake": ["docs/library/tutorial.md", "docs/library/c-abi.md"],
                     "text": pages(), "mermaid": pages()}  # examples of output, and diagrams, which nothing can run
         for page in pages():
             for block in BLOCK.finditer((ROOT / page).read_text()):

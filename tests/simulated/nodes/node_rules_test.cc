@@ -1,4 +1,4 @@
-// Tests of the rules that concern the runtime (docs/rules.md), on simulated machines.
+// Tests of the rules that concern the runtime (docs/learning/rules.md), on simulated machines.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
-// Tests scenarios of docs/scenarios.md with nodes on simulated machines. node_snapshots_test.cc and
-// node_repair_test.cc have those about snapshots and corruption.
+// Tests scenarios of docs/internals/scenarios.md with nodes on simulated machines.
+// node_snapshots_test.cc and node_repair_test.cc have those about snapshots and corruption.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-// Tests of the rules that concern the log (docs/rules.md).
+// Tests of the rules that concern the log (docs/learning/rules.md).
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
