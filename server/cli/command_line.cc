@@ -21,7 +21,7 @@ namespace {
 class HelpFormatter final : public CLI::Formatter {
  public:
   std::string make_option_opts(const CLI::Option* option) const override {
-    if (option->get_type_size() == 0 || option->get_positional()) {
+    if (option->get_items_expected_max() == 0 || option->get_positional()) {
       return option->get_type_size() != 0 && option->get_expected_max() > 1 ? " ..." : "";
     }
     return option->get_type_name().starts_with("TEXT") ? " TEXT" : " N";
