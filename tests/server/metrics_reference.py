@@ -17,7 +17,7 @@ INTRODUCTION = """\
 # Metrics of the server
 
 These are the metrics on the page `/metrics` of `quorate serve`. [Monitoring](monitoring.md) shows
-how to collect them. Some of them [differ in detail from etcd's](server.md#monitor).
+how to collect them. Some of them [differ in detail from etcd's](../server/differences.md#metrics).
 
 - A histogram consists of the series `NAME_bucket` (with the label `le`), `NAME_sum` and `NAME_count`.
 - The labels `Local`, `Remote`, `From` and `To` contain ids, as `etcdctl member list` prints them.
