@@ -34,6 +34,20 @@ def log_of(unit):
     return run(f"journalctl --sync; journalctl --output cat _SYSTEMD_INVOCATION_ID={show(unit, 'InvocationID')}")
 
 
+def follow_guide(heading):
+    """Runs the commands of a section of the guide."""
+    section = (ROOT / "docs/server/debian.md").read_text().split(f"## {heading}\n")[1].split("\n## ")[0]
+    run("\n".join(["cd /dist", *re.findall(r"^# (.*)", section, re.M)]))
+
+
+def convert(directory, direction=""):
+    """Converts the data directory of a cluster's only member."""
+    run(f"""cd $(mktemp -d)
+            state=$(quorate migrate prepare {direction} --data-dir {directory})
+            quorate migrate export --data-dir {directory} move.db $state
+            quorate migrate convert --data-dir {directory} move.db""")
+
+
 class PackageTest(unittest.TestCase):
     def setUp(self):
         self.addCleanup(run, """
@@ -44,7 +58,8 @@ class PackageTest(unittest.TestCase):
             systemctl reset-failed""")
 
     def start_without_etcd(self):
-        run(f"systemctl stop etcd; rm -r /var/lib/etcd; {INSTALL}; systemctl enable --now quorate; quorate ctl put key value")
+        run("systemctl stop etcd; rm -r /var/lib/etcd")
+        follow_guide("Start a new member")
 
     def assert_start_fails(self, unit, message):
         run(f"systemctl reset-failed; ! systemctl start {unit}")
@@ -67,19 +82,26 @@ class Server(PackageTest):
         self.assertEqual(run("ls -A /var/lib/quorate"), "")
         run("sed -i 's/^#ETCD_DATA_DIR/ETCD_DATA_DIR/' /etc/default/quorate; systemctl start quorate")
 
-    def test_the_service_can_use_the_user_and_the_settings_of_etcd(self):
+    def test_the_guide_leads_from_etcd_to_quorate_and_back(self):
         self.addCleanup(host.write, "/etc/default/etcd", "")
-        host.write("/etc/default/etcd", "ETCD_NAME=old-name\n")
-        run(f"systemctl stop etcd; rm -rf /var/lib/etcd/default; {INSTALL}")
-        run("sed -n 's/^#   //p' /etc/default/quorate | sh -e; systemctl start quorate")
-        self.assertIn("old-name", run("quorate ctl member list"))
-        self.assertEqual(run("stat -c %U /var/lib/etcd/default"), "etcd")
+        host.write("/etc/default/etcd", "ETCD_LISTEN_METRICS_URLS=http://127.0.0.1:2381\n")
+        run(f"systemctl start etcd; etcdctl put key old; {INSTALL}; systemctl stop etcd")
+        convert("/var/lib/etcd/default")
+        follow_guide("Replace Debian's etcd")
+        self.assertEqual(run(GET), "old")
+        self.assertEqual(run("find /var/lib/etcd -type f"), "", "purging etcd-server would delete these files")
+        run("curl -f 127.0.0.1:2381/health; etcdctl put key new; systemctl stop quorate")
+        run("! systemctl start etcd")
+        convert("/var/lib/quorate/default", "--to etcd")
+        follow_guide("Return to Debian's etcd")
+        self.assertEqual(run(GET), "new")
+        run("systemctl stop etcd; ! systemctl start quorate")
 
     def test_upgrade_removal_and_purge_keep_the_data(self):
         self.start_without_etcd()
         server = show("quorate", "MainPID")
-        run("""systemctl enable --now quorate-backup.timer; systemctl start quorate-backup
-               echo ETCD_LOG_LEVEL=warn >>/etc/default/quorate
+        follow_guide("Make daily backups")
+        run("""echo ETCD_LOG_LEVEL=warn >>/etc/default/quorate
                dpkg-deb --raw-extract /dist/quorate_*.deb /tmp/next
                sed -i 's/^Version: .*/&+1/' /tmp/next/DEBIAN/control
                dpkg-deb -Znone --build /tmp/next
