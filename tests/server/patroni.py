@@ -19,6 +19,7 @@ import tempfile
 import urllib.error
 import urllib.request
 
+from guide import Hosts, blocks
 from serving import PATIENCE, Trial, free_ports, kill, members_of, until
 
 FLAG = "--anonymous-member-list-and-keepalive"
@@ -29,7 +30,7 @@ CONFIGURATION = """
 scope: trial
 name: {name}
 restapi: {{listen: "127.0.0.1:{rest}", connect_address: "127.0.0.1:{rest}"}}
-etcd3: {{hosts: [{hosts}], username: patroni, password: p}}
+{etcd3}
 bootstrap:
   dcs:
     ttl: 20
@@ -54,13 +55,13 @@ postgresql:
 class Postgres:
     """A PostgreSQL server with its Patroni process."""
 
-    def __init__(self, packages, folder, name, hosts):
+    def __init__(self, packages, folder, name, etcd3):
         self.packages, self.folder, self.name = packages, folder, name
         self.rest, self.port = free_ports(2)
         self.file = folder / f"{name}.yml"
         self.programs = packages / "usr/lib/postgresql/15/bin"
         self.file.write_text(CONFIGURATION.format(name=name, rest=self.rest, port=self.port, folder=folder,
-                                                  hosts=", ".join(f'"{host}"' for host in hosts), bin=self.programs))
+                                                  etcd3=etcd3, bin=self.programs))
         self.process = None
 
     def start(self):
@@ -146,6 +147,22 @@ def lose_the_primary(trial, first, second):
     trial.check("the former primary gets the new row", until(lambda: first.sql("select sum(n) from t") == "7"))
 
 
+def follow_the_guide(trial, packages, folder):
+    """Starts Patroni with the cluster, the certificates and the settings of docs/server/patroni.md."""
+    with Hosts(sys.argv[1], folder) as hosts:
+        for page in ("three-hosts", "permissions", "patroni"):
+            hosts.follow(page)
+        hosts.run_block("workstation", "install -D -m 644 -t /etc/patroni certs/ca.pem certs/patroni.*")
+        ((_, etcd3),) = blocks("docs/server/patroni.md", "yaml")
+        postgres = Postgres(packages, folder / "postgres", "guide", hosts.localize("workstation", etcd3))
+        try:
+            postgres.start()
+            trial.check("the server with the guide's settings becomes the primary", until(
+                lambda: hosts.run("workstation", "quorate ctl get /service/trial/leader").stdout.endswith("\nguide\n")))
+        finally:
+            postgres.crash()
+
+
 def main():
     folder = pathlib.Path(tempfile.mkdtemp())
     (folder / "postgres").mkdir()
@@ -153,11 +170,13 @@ def main():
     subprocess.run([UNPACK, "bookworm", packages, "patroni", "postgresql-15", "postgresql-client-15"], check=True)
     trial = Trial(members_of(sys.argv[1], folder, ("a", "b", "c")))
     hosts = [f"127.0.0.1:{member.client}" for member in trial.members]
-    first, second = (Postgres(packages, folder / "postgres", name, hosts) for name in ("first", "second"))
+    etcd3 = "etcd3: " + json.dumps({"hosts": hosts, "username": "patroni", "password": "p"})
+    first, second = (Postgres(packages, folder / "postgres", name, etcd3) for name in ("first", "second"))
     folder.chmod(0o755)
     if ACCOUNT:
         shutil.chown(folder / "postgres", ACCOUNT["user"], ACCOUNT["group"])
     try:
+        follow_the_guide(trial, packages, folder)
         trial.check("three members start", all([until(r) for r in [m.start() for m in trial.members]]))
         enable_authentication(trial)
         follow_the_advice_of_the_log(trial, first)

@@ -15,6 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from blocks import BUILD, ROOT, blocks, pages, run
+from guide import PAGES as GUIDE
 from lib.ports import free_port, free_ports
 from serving import Member, kill, until
 
@@ -23,6 +24,8 @@ WHOLE = "QUORATE_WHOLE_TUTORIAL" in os.environ
 SECONDS = 900 if WHOLE else 1
 # docs_test.py runs the commands on these pages.
 ELSEWHERE = ("docs/library/tutorial.md", "docs/library/c-abi.md")
+# tests/server/guide.py runs the commands that need several hosts.
+ELSEWHERE += tuple(f"docs/server/{page}.md" for page in GUIDE)
 LISTED = re.compile(r"\./dev (battery|mutants)\b")
 LONG = re.compile(r"\./dev (fuzz|night|portable|test|transcripts)\b")
 CLIENT = re.compile(r"^(etcdctl|quorate ctl|quorate top) ", re.M)

@@ -19,6 +19,7 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 from blocks import BLOCK, BUILD, ROOT, blocks, pages, run
+from flags_reference import REFERENCE, generate
 from lib.ports import free_ports
 from processes import Process
 
@@ -151,6 +152,9 @@ class DocsTest(unittest.TestCase):
                 for flag in re.findall(r"--[a-z][a-z-]*", rest):
                     self.assertIn(flag, known, f"{page}: {program} {words}{rest}")
 
+    def test_the_reference_of_flags_is_current(self):
+        self.assertEqual(REFERENCE.read_text(), generate(BUILD / "quorate"), "run tests/server/flags_reference.py build/quorate")
+
     def test_metrics_that_are_named_exist(self):
         source = "".join((ROOT / "src" / name).read_text() for name in ("node/metrics.cc", "runtime/runtime_observer.h"))
         for name in re.findall(r"`(quorate_\w+)`", (ROOT / "docs/library/slow.md").read_text()):
@@ -158,7 +162,8 @@ class DocsTest(unittest.TestCase):
 
     def test_every_block_is_run(self):
         run_here = {"cpp": pages(), "sh": pages(), "c": ["docs/library/c-abi.md"], "cmake": ["docs/library/tutorial.md", "docs/library/c-abi.md"],
-                    "text": pages(), "mermaid": pages()}  # examples of output, and diagrams, which nothing can run
+                    "text": pages()}  # examples of output, and diagrams, which nothing can run
+        run_here["yaml"] = ["docs/server/patroni.md"]  # tests/server/patroni.py
         for page in pages():
             for block in BLOCK.finditer((ROOT / page).read_text()):
                 if block["file"]:

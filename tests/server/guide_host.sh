@@ -1,0 +1,48 @@
+# Replaces the system commands of the operator's guide, so that a folder can act as a host (guide.py).
+# The folder is the working directory, and its name is the host's address.
+
+apt-get() { :; }
+chown() { :; }
+
+scp() {
+  local target=${*: -1}
+  target=${target#root@}
+  cp "${@:1:$#-1}" "../${target%%:*}/${target#*:}"
+}
+
+# The server holds a lock on the file `pid` as long as it runs.
+is_running() { ! flock -n pid true; }
+
+stop_server() {
+  if is_running; then
+    kill "$@" "$(cat pid)" || true  # a removed member ends by itself
+    flock pid true
+  fi
+}
+
+# Returns when the member serves clients, like a unit with Type=notify.
+start_server() {
+  (
+    flock 9
+    set -a
+    ETCD_DATA_DIR=$PWD/var/lib/quorate/default
+    . etc/default/quorate
+    quorate serve &
+    echo $! >&9
+  ) 9>pid >journal 2>&1
+  until grep -q 'ready to serve client requests' journal; do
+    is_running || { cat journal && return 1; }
+    sleep 0.05
+  done
+}
+
+systemctl() {
+  case $* in
+    'start quorate' | 'enable --now quorate') is_running || start_server ;;
+    'stop quorate' | 'disable --now quorate') stop_server ;;
+    'restart quorate') stop_server && start_server ;;
+    *) echo "guide_host.sh does not know: systemctl $*" && return 1 ;;
+  esac
+}
+
+journalctl() { cat journal; }
