@@ -1,7 +1,7 @@
 # Commands for users. ./dev has those for developers.
 
 .DEFAULT_GOAL := help
-.PHONY: help setup build run play test clean
+.PHONY: help setup build run play docs test clean
 MAKEFLAGS += --no-print-directory
 
 help:
@@ -12,6 +12,7 @@ help:
 	@echo "  make build   build the server (build/quorate), the test tool (build/quorate-lab) and the examples (build/bin/)"
 	@echo "  make test    run the unit tests, the course, short simulations, and real servers with real clients"
 	@echo "  make play    build the playground, and open it in a browser"
+	@echo "  make docs    build the documentation as a site with search (build/site/)"
 	@echo "  make setup   install all packages for building, testing and linting"
 	@echo "  make clean   remove build/"
 	@echo
@@ -35,6 +36,12 @@ play:
 	@scripts/setup build wasm
 	@./dev build release quorate-lab playground
 	@exec build/quorate-lab play
+
+docs:
+	@scripts/setup docs wasm
+	@lab/playground/wasm/build.py build
+	@/usr/bin/python3 -m mkdocs build
+	@echo "To read the site at http://127.0.0.1:8000, run: python3 -m http.server -b 127.0.0.1 -d build/site"
 
 # The first step of the tests would build these targets too, but without showing the progress.
 test:

@@ -100,7 +100,7 @@ step(ci busy fuzz scripts/dev/fuzz 5)
 # Tests with real processes: kill -9, SIGSTOP, partitions, full disks.
 step(ci waits battery scripts/dev/battery --at-once 4)
 
-# Tests of the server with etcd's clients, and comparisons with etcd (docs/server/README.md).
+# Tests of the server with etcd's clients, and comparisons with etcd (docs/server/differences.md).
 step(ci waits rpcs ${with_etcd} ${python} tests/server/rpcs/run.py ${quorate})
 step(ci waits random ${with_etcd} ${python} tests/server/random_requests.py ${quorate})
 step(ci waits ctl ${with_etcd} ${python} tests/server/ctl/side_by_side.py ${quorate})
@@ -110,6 +110,7 @@ step(ci waits tls ${with_etcd} ${python} tests/server/tls.py ${quorate})
 step(ci waits access ${with_etcd} ${python} tests/server/access.py ${quorate})
 step(ci alone abuse ${with_etcd} ${python} tests/server/abuse.py ${quorate})
 step(ci busy costly_requests ${python} tests/server/costly_requests.py ${quorate})
+step(ci waits guide ${python} tests/server/guide.py ${quorate})
 step(ci waits logs ${python} tests/server/logs.py ${quorate})
 step(ci waits operate ${with_etcd} ${with_prometheus} ${python} tests/server/operate.py ${quorate})
 step(ci waits monitoring ${with_prometheus} ${python} tests/server/monitoring.py ${quorate})
@@ -126,7 +127,7 @@ set_tests_properties(asan_clients asan_members asan_rpcs PROPERTIES FIXTURES_REQ
 # installs the packages of npm.
 add_test(NAME web_check COMMAND scripts/dev/web check WORKING_DIRECTORY "${ROOT}")
 set_tests_properties(web_check PROPERTIES LABELS ci FIXTURES_SETUP web)
-foreach(test IN ITEMS playground timeline console wasm)
+foreach(test IN ITEMS playground timeline console wasm site)
   step(ci waits web_${test} scripts/dev/web test ${test})
   set_property(TEST web_${test} APPEND PROPERTY FIXTURES_REQUIRED web)
 endforeach()

@@ -1,0 +1,147 @@
+"""Turns the pages into a site without changing how they read in the repository. mkdocs.yml loads these hooks.
+
+The hooks add the playground, and a page under source/ for each linked file or folder outside of docs/. They also check all
+links and anchors of the finished site. Each warning fails the build.
+"""
+
+import json
+import logging
+import os
+import re
+import tempfile
+from html.parser import HTMLParser
+from pathlib import Path
+from urllib.parse import unquote, urlsplit
+
+from mkdocs.structure.files import File
+
+ROOT = Path(__file__).resolve().parents[2]
+DOCS = ROOT / "docs"
+BUILD = Path(os.environ.get("QUORATE_BUILD", ROOT / "build")).resolve()
+# The relative path in an inline link, in the definition of a link, or in an HTML image.
+LINK = re.compile(r'(?:(?<=\]\()|(?<=\]: )|(?<=src=")|(?<=srcset="))[\w.][\w./-]*(?=[)#"\n])')
+# Text that only the site shows.
+SITE_ONLY = re.compile(r"<!-- site: (.*?) -->")
+LANGUAGES = {".h": "cpp", ".cc": "cpp", ".c": "c", ".py": "python", ".ts": "typescript", ".yml": "yaml", ".yaml": "yaml",
+             ".json": "json", ".toml": "toml", ".proto": "protobuf"}
+
+log = logging.getLogger("mkdocs.quorate")
+generated = tempfile.TemporaryDirectory(prefix="quorate-site-")
+
+
+def uri_of(path):
+    """Returns the name that MkDocs has for a file or folder of the repository."""
+    if path.is_relative_to(DOCS):
+        return str(path.relative_to(DOCS))
+    return f"source/{path.relative_to(ROOT)}".removesuffix(".md") + ".md"
+
+
+def targets_in(text, path):
+    """Returns {link: file or folder} for the text of the page for `path`."""
+    return {link: (path.parent / link).resolve() for link in LINK.findall(text) if (path.parent / link).exists()}
+
+
+def with_site_links(text, path):
+    folder = Path(uri_of(path)).parent
+    links = {link: os.path.relpath(uri_of(target), folder) for link, target in targets_in(text, path).items()}
+    return LINK.sub(lambda found: links.get(found[0], found[0]), text)
+
+
+def folder_page(path):
+    names = sorted(child.name for child in path.iterdir() if not child.name.startswith((".", "__")))
+    return f"# {path.relative_to(ROOT)}\n\n" + "".join(f"- [`{name}`]({path.name}/{name})\n" for name in names)
+
+
+def file_page(path):
+    return (f'# {path.relative_to(ROOT)}\n\n<a href="{path.name}" download>Download this file</a>\n\n'
+            f'`````{LANGUAGES.get(path.suffix, "text")}\n{path.read_text()}\n`````\n')
+
+
+def on_files(files, config):
+    """Removes the tools in docs/ from the site, and adds the playground and the linked sources."""
+    def add(uri, content):
+        file = Path(generated.name, uri)
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_bytes(content)
+        files.append(File(uri, generated.name, config.site_dir, config.use_directory_urls))
+
+    for file in list(files):
+        if file.src_uri.endswith((".py", ".pyc", "Doxyfile")):
+            files.remove(file)
+    for path in (ROOT / "web/dist/playground.html", BUILD / "playground.wasm"):
+        if path.exists():
+            add(path.name, path.read_bytes())
+        else:
+            log.warning(f"{path} is missing; run `make docs`, which builds it")
+    pending = [target for page in DOCS.rglob("*.md") for target in targets_in(page.read_text(), page).values()]
+    while pending:
+        path = pending.pop()
+        uri = uri_of(path)
+        if path.is_relative_to(DOCS) or uri in files:
+            continue
+        if path.is_dir() or path.suffix == ".md":
+            text = folder_page(path) if path.is_dir() else path.read_text()
+            pending += targets_in(text, path).values()
+            add(uri, with_site_links(text, path).encode())
+        else:
+            add(uri, file_page(path).encode())
+            add(uri.removesuffix(".md"), path.read_bytes())
+    return files
+
+
+def on_page_markdown(markdown, page, **_):
+    uri = page.file.src_uri
+    if page.parent is None and not uri.startswith(("source/", "internals/adr/")):
+        log.warning(f"docs/{uri} is not in the navigation; add it to mkdocs.yml")
+    if uri.startswith("source/"):
+        return markdown
+    return SITE_ONLY.sub(r"\1", with_site_links(markdown, DOCS / uri))
+
+
+class BuiltPage(HTMLParser):
+    """The anchors of a page, and its links as (tag, URL)."""
+
+    def __init__(self, path):
+        super().__init__()
+        self.anchors, self.links = set(), set()
+        self.feed(path.read_text())
+
+    def handle_starttag(self, tag, attrs):
+        for name, value in attrs:
+            if name == "id":
+                self.anchors.add(value)
+            elif name in ("href", "src", "srcset"):
+                self.links.add((tag, value))
+
+
+def broken_links(site):
+    """Yields a message for each link without a target, and for each image, style or script from another host."""
+    pages = {str(path): BuiltPage(path) for path in site.rglob("*.html") if path.name != "404.html"}
+    for path, page in pages.items():
+        name = os.path.relpath(path, site)
+        for tag, link in sorted(page.links):
+            url = urlsplit(unquote(link))
+            if url.netloc and tag != "a":
+                yield f"{name} loads {link} from another host; add the file to docs/"
+            if url.scheme or url.netloc:
+                continue
+            target = os.path.normpath(f"{path}/../{url.path}") if url.path else path
+            if not os.path.exists(target):
+                yield f"{name} links to {link}, which does not exist; correct the link"
+            elif url.fragment and target in pages and url.fragment not in pages[target].anchors:
+                yield f"{name} links to {link}, but there is no such heading; correct the link"
+
+
+def on_post_build(config):
+    """Checks the links, and removes source code from the search, where it would hide the pages."""
+    site = Path(config.site_dir)
+    for message in broken_links(site):
+        log.warning(message)
+    file = site / "search/search_index.json"
+    index = json.loads(file.read_text())
+    index["docs"] = [entry for entry in index["docs"] if not re.match(r"source/.*/", entry["location"])]
+    file.write_text(json.dumps(index))
+
+
+# MkDocs would list each page under source/ as missing from the navigation. on_page_markdown checks the other pages.
+logging.getLogger("mkdocs.structure.nav").setLevel(logging.WARNING)

@@ -1,0 +1,116 @@
+# The documentation site. `make docs` builds it, and `mkdocs serve` then shows each change at once.
+site_name: Quorate
+site_description: A Raft library and an etcd-compatible key-value server in C++20
+site_dir: build/site
+strict: true
+use_directory_urls: false
+hooks: [docs/site/hooks.py]
+extra_css: [site/style.css]
+
+theme:
+  name: material
+  font: false  # the default fonts come from another host
+  features: [navigation.tabs, navigation.sections]
+  palette:
+    - media: "(prefers-color-scheme: light)"
+      scheme: default
+      toggle: {icon: material/weather-night, name: Use dark colours}
+    - media: "(prefers-color-scheme: dark)"
+      scheme: slate
+      toggle: {icon: material/weather-sunny, name: Use light colours}
+
+markdown_extensions:
+  - pymdownx.highlight
+  - pymdownx.superfences
+  - sane_lists
+  - toc:
+      permalink: true
+      # These anchors are the same as on platforms that host repositories.
+      slugify: !!python/object/apply:pymdownx.slugs.slugify {kwds: {case: lower}}
+
+nav:
+  - Home:
+      - README.md
+      - Introduction: source/README.md
+      - 中文简介: source/README.zh-CN.md
+      - Changes: source/CHANGELOG.md
+  - Server:
+      - Overview: server/README.md
+      - Set up:
+          - Debian packages: server/debian.md
+          - Three hosts with TLS: server/three-hosts.md
+          - Patroni: server/patroni.md
+          - Sizing: server/sizing.md
+      - Operate:
+          - Monitoring: server/monitoring.md
+          - Backup: server/backup.md
+          - Disk space: server/disk-space.md
+          - Members: server/members.md
+          - Upgrade: server/upgrade.md
+          - Troubleshooting: server/troubleshooting.md
+          - Console: server/console.md
+          - Logs: server/logs.md
+      - Secure:
+          - TLS: server/tls.md
+          - Permissions and audit: server/permissions.md
+          - What is protected: source/SECURITY.md
+          - server/attacks.md
+      - Evaluate:
+          - server/differences.md
+          - server/limits.md
+          - server/performance.md
+  - Library:
+      - From a first program to production:
+          - library/tutorial.md
+          - library/conformance.md
+          - library/typed.md
+          - library/requests.md
+          - library/reads.md
+          - library/guarantees.md
+          - library/membership.md
+          - library/operate.md
+          - library/upgrades.md
+          - library/slow.md
+      - Other interfaces:
+          - library/state-machines.md
+          - library/sessions.md
+          - library/c-abi.md
+          - library/core.md
+      - Other libraries:
+          - library/comparison.md
+          - library/from-nuraft.md
+          - library/from-braft.md
+  - Learning:
+      - learning/playground.md
+      - learning/rules.md
+      - learning/course.md
+      - learning/course.zh-CN.md
+      - learning/lab-suite.md
+      - learning/simulator.md
+      - learning/timeline.md
+      - learning/explorer.md
+  - Reference:
+      - Flags: reference/flags.md
+      - Metrics: reference/metrics.md
+      - quorate ctl: reference/ctl.md
+      - reference/glossary.md
+      - Formats:
+          - reference/formats/wal.md
+          - reference/formats/message.md
+          - reference/formats/frame.md
+          - reference/formats/handshake.md
+          - reference/formats/state.md
+          - reference/formats/packet.md
+          - reference/formats/typed.md
+  - Internals:
+      - internals/architecture.md
+      - internals/store.md
+      - internals/http.md
+      - internals/adr/README.md
+      - Contribute:
+          - source/CONTRIBUTING.md
+          - internals/building.md
+          - internals/testing.md
+          - internals/transcripts.md
+          - internals/scenarios.md
+  - Playground: playground.html

@@ -1,0 +1,64 @@
+// Builds the documentation site, which checks its links, and tests it in Chromium.
+import assert from "node:assert/strict";
+import { execFileSync, spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { BUILD, PHONE, ROOT, finish, open, screenshot, test } from "./browser.js";
+
+const PYTHON = "/usr/bin/python3";
+execFileSync(PYTHON, ["-m", "mkdocs", "build", "-d", `${BUILD}/site`], { cwd: ROOT, stdio: "inherit" });
+// The site is not at the root of this server, because it must work in any folder.
+const server = spawn(PYTHON, ["-um", "http.server", "-b", "127.0.0.1", "-d", BUILD, "0"], {
+  stdio: ["ignore", "pipe", "ignore"],
+});
+const SITE = `${String(await once(server.stdout, "data")).match(/http:\S+\//)[0]}site`;
+
+await test("the search finds symptoms, flags and metrics, but no source code", async () => {
+  for (const [words, expected] of [
+    ["majority lost", "server/troubleshooting.html"],
+    ["--bcrypt-cost", "reference/flags.html"],
+    ["etcd_server_has_leader", "reference/metrics.html"],
+  ]) {
+    const page = await open(`${SITE}/`);
+    await page.getByText("Type to start searching").waitFor({ state: "attached" });
+    await page.getByPlaceholder("Search").pressSequentially(words);
+    await page.locator(`.md-search-result a[href*="${expected}"]`).first().waitFor();
+    assert.equal(await page.locator('.md-search-result a[href*="source/src/"]').count(), 0);
+  }
+});
+
+await test("a linked source file can be read and downloaded", async () => {
+  const page = await open(`${SITE}/server/monitoring.html`);
+  await screenshot(page, "site");
+  await page.getByRole("link", { name: "quorate-alerts.yml" }).first().click();
+  const download = page.waitForEvent("download");
+  await page.getByRole("link", { name: "Download this file" }).click();
+  const original = readFileSync(`${ROOT}packaging/prometheus/quorate-alerts.yml`, "utf8");
+  assert.equal(readFileSync(await (await download).path(), "utf8"), original);
+  assert.equal((await page.textContent("article pre code")).trim(), original.trim());
+});
+
+await test("the playground elects a leader", async () => {
+  const page = await open(`${SITE}/learning/playground.html`);
+  await page.getByRole("link", { name: "Open the playground" }).click();
+  await page.locator(".node .role", { hasText: "leader" }).first().waitFor();
+});
+
+await test("a page with a wide table fits a phone", async () => {
+  const page = await open(`${SITE}/reference/flags.html`, PHONE);
+  assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth));
+});
+
+await test("a missing file, a missing heading and an image from another host are reported", () => {
+  const folder = mkdtempSync(`${tmpdir()}/quorate-site-`);
+  const html = '<a id="a" href="#a"><a href="a.html#b"><a href="b.html"><img src="https://example.com/c">';
+  writeFileSync(`${folder}/a.html`, html);
+  const script = "import hooks, sys; print(*hooks.broken_links(hooks.Path(sys.argv[1])), sep='\\n')";
+  const { stdout } = spawnSync(PYTHON, ["-Bc", script, folder], { cwd: `${ROOT}docs/site` });
+  rmSync(folder, { recursive: true });
+  assert.match(String(stdout), /^.*no such heading.*\n.*does not exist.*\n.*another host.*\n$/);
+});
+
+server.kill();
+await finish();
