@@ -37,7 +37,7 @@ def log_of(unit):
 def follow_guide(heading):
     """Runs the commands of a section of the guide."""
     section = (ROOT / "docs/server/debian.md").read_text().split(f"## {heading}\n")[1].split("\n## ")[0]
-    run("\n".join(["cd /dist", *re.findall(r"^# (.*)", section, re.M)]))
+    run("cd /dist\n" + re.sub(r"(?m)^# ", "", section.split("```console")[1].split("```")[0]))
 
 
 def convert(directory, direction=""):
