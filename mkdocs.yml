@@ -37,8 +37,11 @@ nav:
   - Server:
       - Overview: server/README.md
       - Set up:
+          - Install: server/install.md
           - Debian packages: server/debian.md
+          - "Move from etcd, and back": server/migrate.md
           - Three hosts with TLS: server/three-hosts.md
+          - Kubernetes: server/kubernetes.md
           - Patroni: server/patroni.md
           - Sizing: server/sizing.md
       - Operate:
