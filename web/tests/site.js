@@ -19,12 +19,14 @@ await test("the search finds symptoms, flags and metrics, but no source code", a
     ["majority lost", "server/troubleshooting.html"],
     ["--bcrypt-cost", "reference/flags.html"],
     ["etcd_server_has_leader", "reference/metrics.html"],
+    ["etcdserver: unhealthy cluster", "server/members.html"],
   ]) {
     const page = await open(`${SITE}/`);
     await page.getByText("Type to start searching").waitFor({ state: "attached" });
     await page.getByPlaceholder("Search").pressSequentially(words);
     await page.locator(`.md-search-result a[href*="${expected}"]`).first().waitFor();
     assert.equal(await page.locator('.md-search-result a[href*="source/src/"]').count(), 0);
+    await screenshot(page, "site-search");
   }
 });
 
