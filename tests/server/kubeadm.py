@@ -59,28 +59,39 @@ def wait_until(what, condition):
 class Pod:
     """A process that runs the command of a manifest, as the kubelet would."""
 
-    def __init__(self, program, container, log):
-        self.command = [*program, *container["command"][1:]]
-        self.container, self.log, self.process = container, log, None
+    def __init__(self, program, spec, log):
+        self.program = program  # replaces the first word of the command
+        self.spec, self.container, self.log, self.process = spec, spec["containers"][0], log, None
 
     def start(self):
         with self.log.open("a") as log:
-            self.process = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *self.command], stdout=log, stderr=log)
+            self.process = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *self.program, *self.container["command"][1:]],
+                                            stdout=log, stderr=log)
+
+    def stop(self):
+        """Sends SIGTERM, and returns the exit code."""
+        self.process.terminate()
+        return self.process.wait(PATIENCE)
+
+    def set_flag(self, flag, value):
+        others = [word for word in self.container["command"] if not word.startswith(f"{flag}=")]
+        self.container["command"] = [*others, f"{flag}={value}"]
 
     def kill(self):
         if self.process:
             self.process.kill()
             self.process.wait()
 
-    def passes(self, name):
-        """Returns whether the probe with this name succeeds."""
+    def passes(self, name, address=None):
+        """Returns whether the probe with this name succeeds. `address` is that of a pod with its own network."""
         if self.process.poll() is not None:
             raise RuntimeError(f"{self.container['name']} has ended: {self.log.read_text()[-1000:]}")
         probe = self.container[name]
         target = probe["httpGet"]
         port = next(each["containerPort"] for each in self.container["ports"] if each["name"] == target["port"])
-        url = f"{target['scheme']}://{target['host']}:{port}{target['path']}"
-        return run("curl", "--silent", "--insecure", "--interface", "127.0.0.2", "--max-time", str(probe["timeoutSeconds"]),
+        url = f"{target['scheme']}://{address or target['host']}:{port}{target['path']}"
+        source = [] if address else ["--interface", "127.0.0.2"]
+        return run("curl", "--silent", "--insecure", *source, "--max-time", str(probe["timeoutSeconds"]),
                    "--output", os.devnull, "--write-out", "%{http_code}", url, check=False) == "200"
 
     def wait_for_start(self):
@@ -102,9 +113,9 @@ class Host:
         self.name, self.address, self.api_port = "abc"[self.number], f"192.0.2.{self.number + 1}", 6443 + self.number
         self.client_url, self.peer_url = f"https://{self.address}:2379", f"https://{self.address}:2380"
         self.folder = folder / self.name
-        self.pki = self.folder / "pki"
+        self.pki, self.data = self.folder / "pki", self.folder / "data"
         (self.pki / "etcd").mkdir(parents=True)
-        local = {"dataDir": str(self.folder / "data")}
+        local = {"dataDir": str(self.data)}
         program = [server, "serve"]
         if pathlib.Path(server).name == "etcd":  # kubeadm chooses the flags that this version knows
             program = [server]
@@ -123,13 +134,13 @@ class Host:
         with_name = ["unshare", "--uts", "sh", "-c", 'hostname "$0" && exec "$@"', self.name]
         self.api_server = self._pod("kube-apiserver", [*with_name, PROGRAMS / "kube-apiserver"])
 
-    def kubeadm(self, phase, etcd):
+    def kubeadm(self, phase, etcd, **settings):
         """Runs a phase of `kubeadm init`. With --dry-run, it writes its manifest into the folder of this host."""
         version = {"apiVersion": "kubeadm.k8s.io/v1beta4"}
         config = self.folder / "kubeadm.yaml"
         config.write_text(yaml.safe_dump_all([
             {**version, "kind": "InitConfiguration", "nodeRegistration": {"name": self.name, "criSocket": "unix:///none"},
-             "localAPIEndpoint": {"advertiseAddress": self.address, "bindPort": self.api_port}},
+             "localAPIEndpoint": {"advertiseAddress": self.address, "bindPort": self.api_port}, **settings},
             {**version, "kind": "ClusterConfiguration", "kubernetesVersion": "v1.34.0", "certificatesDir": str(self.pki),
              "etcd": etcd}]))
         return run(PROGRAMS / "kubeadm", "init", "phase", *phase.split(), "--config", config, cwd=self.folder,
@@ -139,15 +150,22 @@ class Host:
         manifest = re.sub(r"(127\.0\.0\.1:|containerPort: )(2379|2381)",
                           lambda found: f"{found[1]}{int(found[2]) + 100 * self.number}",
                           (self.folder / f"{name}.yaml").read_text())
-        return Pod(program, yaml.safe_load(manifest)["spec"]["containers"][0], self.folder / f"{name}.log")
+        return Pod(program, yaml.safe_load(manifest)["spec"], self.folder / f"{name}.log")
+
+    def client_flags(self):
+        files = self.pki / "etcd"
+        return ["--endpoints", self.client_url, "--cacert", files / "ca.crt",
+                "--cert", files / "healthcheck-client.crt", "--key", files / "healthcheck-client.key"]
 
     def etcdctl(self, *words):
         """Returns the output of etcdctl as JSON, or None if it fails."""
-        files = self.pki / "etcd"
-        done = subprocess.run(["etcdctl", "--endpoints", self.client_url, "--cacert", files / "ca.crt",
-                               "--cert", files / "healthcheck-client.crt", "--key", files / "healthcheck-client.key",
-                               "-w", "json", *words], capture_output=True, check=False)
+        done = subprocess.run(["etcdctl", *self.client_flags(), "-w", "json", *words], capture_output=True, check=False)
         return json.loads(done.stdout) if done.returncode == 0 else None
+
+    def objects(self, revision):
+        """Returns the revision of each object in the member. An API server would answer from its cache."""
+        stored = self.etcdctl("get", "--prefix", "/registry/configmaps/default/", "--keys-only", f"--rev={revision}")["kvs"]
+        return {base64.b64decode(kv["key"]).decode().rpartition("/")[2]: kv["mod_revision"] for kv in stored}
 
     def leads(self):
         answers = self.etcdctl("endpoint", "status") or []
@@ -171,8 +189,9 @@ class Client:
 
     def call(self, method, path, body=None):
         """Returns the object in the response, or None if the request fails."""
+        content_type = "application/apply-patch+yaml" if method == "PATCH" else "application/json"
         try:
-            self.connection.request(method, path, body and json.dumps(body), {"Content-Type": "application/apply-patch+yaml"})
+            self.connection.request(method, path, body and json.dumps(body), {"Content-Type": content_type})
             response = self.connection.getresponse()
             content = response.read()
         except (OSError, http.client.HTTPException) as error:
@@ -211,6 +230,9 @@ def watch(host, revision):
         with contextlib.closing(Client(host, timeout=4 * PATIENCE).connection) as connection:
             connection.request("GET", f"{OBJECTS}?watch=true&resourceVersion={revision}")
             for event in map(json.loads, connection.getresponse()):
+                if event.get("object", event).get("code") in (429, 500, 504):  # the member is down, or has no leader
+                    time.sleep(0.2)
+                    break
                 if event.get("type") not in ("ADDED", "MODIFIED"):
                     print(f"the watch at {host.name} has failed: {event}")
                     return changes
@@ -223,7 +245,8 @@ def watch(host, revision):
 class Load:
     """Clients that create, update and list objects through all API servers, for the time of a `with` statement."""
 
-    def __init__(self, hosts):
+    def __init__(self, hosts, writes_per_second=WRITES_PER_SECOND):
+        self.writes_per_second = writes_per_second
         self.acknowledged = []
         self.ended = threading.Event()
         self.threads = [threading.Thread(target=self._write, args=(number, Client(hosts[number % len(hosts)])))
@@ -242,7 +265,7 @@ class Load:
     def _write(self, number, client):
         begun = time.monotonic()
         for count in itertools.count():
-            if self.ended.wait(begun + (count * WRITERS + number) / WRITES_PER_SECOND - time.monotonic()):
+            if self.ended.wait(begun + (count * WRITERS + number) / self.writes_per_second - time.monotonic()):
                 return
             if written := client.write(f"object-{number}-{count // 4}", str(count)):
                 self.acknowledged.append(change_of(written))
@@ -301,24 +324,22 @@ def try_load(trial, hosts, pool):
     for host, changes in zip(hosts, histories):
         trial.check(f"the watch at {host.name} has seen each acknowledged write", {*load.acknowledged, last} <= set(changes))
         trial.check(f"the watch at {host.name} has seen each change once and in order", changes == sorted(set(histories[0])))
-        # A list would come from the API server's cache, which has only seen the watch. So this check reads the member.
-        stored = host.etcdctl("get", "--prefix", "/registry/configmaps/default/", "--keys-only", f"--rev={last[0]}")["kvs"]
         trial.check(f"the member {host.name} has the last change of each object",
-                    {base64.b64decode(kv["key"]).decode().rpartition("/")[2]: kv["mod_revision"] for kv in stored} ==
-                    {name: revision for revision, name, _ in (first, *changes)})
+                    host.objects(last[0]) == {name: revision for revision, name, _ in (first, *changes)})
     return figures
 
 
-def try_server(trial, server):
-    """Runs all checks with one server. Returns its row of the table."""
-    name = pathlib.Path(server).name
+@contextlib.contextmanager
+def control_plane(name, server, adapt=lambda host: None, size=3):
+    """Runs hosts in the folder `name` for the time of a `with` statement. Calls `adapt` before it starts a host."""
     folder = BUILD / "kubeadm" / name
     shutil.rmtree(folder, ignore_errors=True)
     hosts = []
-    with ThreadPoolExecutor() as pool, contextlib.ExitStack() as cleanup:
-        for _ in range(3):
+    with contextlib.ExitStack() as cleanup:
+        for _ in range(size):
             host = Host(server, folder, hosts)
-            cleanup.callback(shutil.rmtree, host.folder / "data", ignore_errors=True)
+            adapt(host)
+            cleanup.callback(shutil.rmtree, host.data, ignore_errors=True)
             cleanup.callback(host.member.kill)
             cleanup.callback(host.api_server.kill)
             if hosts:
@@ -330,19 +351,31 @@ def try_server(trial, server):
             host.api_server.start()
             host.api_server.wait_for_start()
         create_administrator(hosts[0])
+        yield hosts
+
+
+def try_server(trial, server):
+    """Runs all checks with one server. Returns its row of the table."""
+    name = pathlib.Path(server).name
+    with ThreadPoolExecutor() as pool, control_plane(name, server) as hosts:
         try_preflight(trial, hosts)
         return f"| {name} | {try_load(trial, hosts, pool)} |"
 
 
-def main(servers):
-    if not (PROGRAMS / "kubeadm").exists():
+def prepare():
+    """Gets the programs, and starts this script again in a private network."""
+    if not all((PROGRAMS / name).exists() for name in ("kubeadm", "kubectl", "helm")):
         if not shutil.which("micromamba"):
-            return f"Install micromamba, or put kubeadm and kube-apiserver of Kubernetes 1.34 into {PROGRAMS}."
+            sys.exit(f"Install micromamba, or put Helm and the programs of Kubernetes 1.34 into {PROGRAMS}.")
         run("micromamba", "create", "--yes", "--prefix", PROGRAMS.parent, "--override-channels", "--channel", "conda-forge",
-            "kubernetes-server=1.34")
+            "kubernetes-server=1.34", "kubernetes-client=1.34", "kubernetes-helm")
     if "HAS_OWN_NETWORK" not in os.environ:  # the new environment also lacks the variables of proxies
         os.execvpe(OWN_NETWORK[0], [*OWN_NETWORK, sys.executable, *sys.argv],
                    {"PATH": os.environ["PATH"], "HAS_OWN_NETWORK": "1"})
+
+
+def main(servers):
+    prepare()
     trial = Trial([])
     rows = [try_server(trial, server) for server in servers]
     print("| | CPU for a write | anonymous memory | peak resident memory |", "|---|---|---|---|", *rows, sep="\n")

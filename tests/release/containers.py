@@ -1,0 +1,62 @@
+"""Runs commands in the unpacked image, with namespaces instead of a container engine."""
+
+import json
+import pathlib
+import shlex
+import shutil
+import sys
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "server"))
+from kubeadm import BUILD, run  # noqa: E402
+
+
+def release_file(dist, pattern):
+    found = list(pathlib.Path(dist).resolve().glob(pattern))
+    if len(found) != 1:
+        sys.exit(f"{dist} must contain exactly one file {pattern}. Run `make release`.")
+    return found[0]
+
+
+class Image:
+    """The image for this machine, which is unpacked for the test with the name `test`."""
+
+    def __init__(self, dist, test):
+        folder = BUILD / "kubeadm" / f"{test}-image"
+        shutil.rmtree(folder, ignore_errors=True)
+        folder.mkdir(parents=True)
+        archive = release_file(dist, "quorate-*-oci.tar")
+        self.tag = archive.name.removeprefix("quorate-").removesuffix("-oci.tar")
+        run("tar", "--no-same-owner", "-xf", archive, cwd=folder)
+        run("skopeo", "copy", f"oci:.:{self.tag}", "oci:native:image", cwd=folder)  # selects the architecture
+        run("umoci", "raw", "unpack", "--rootless", "--image", "native:image", "root", cwd=folder)
+        self.root = folder / "root"
+        self.config = json.loads(run("skopeo", "inspect", "--config", "oci:native:image", cwd=folder))["config"]
+
+    def launcher(self, mounts, variables=None, user=0):
+        """Returns the words that run a following command in the read-only image.
+
+        `mounts` maps paths in the container to paths of this machine. The caller's files appear to belong to `user`.
+        """
+        steps = [["mount", "--bind", "-o", "ro", self.root, self.root]]
+        for inside, outside in {"/proc": "/proc", "/dev": "/dev", **mounts}.items():
+            target = self.root / inside.lstrip("/")
+            if pathlib.Path(outside).is_dir():
+                target.mkdir(parents=True, exist_ok=True)
+            else:
+                target.parent.mkdir(parents=True, exist_ok=True)
+                target.touch()
+            steps.append(["mount", "--rbind", outside, target])
+        script = "".join(shlex.join(map(str, step)) + " && " for step in steps) + 'exec "$@"'
+        return ["unshare", "--mount", "sh", "-c", script, "sh",
+                "env", "-i", *self.config["Env"], *(f"{name}={value}" for name, value in (variables or {}).items()),
+                shutil.which("unshare"), f"--map-user={user}", f"--map-group={user}", f"--root={self.root}",
+                f"--wd={self.config.get('WorkingDir') or '/'}"]
+
+    def use_in(self, pod):
+        """Makes a pod of kubeadm run its unchanged command in this image. Returns its launcher."""
+        paths = {volume["name"]: pathlib.Path(volume["hostPath"]["path"]) for volume in pod.spec["volumes"]}
+        for path in paths.values():
+            path.mkdir(exist_ok=True)
+        launcher = self.launcher({each["mountPath"]: paths[each["name"]] for each in pod.container["volumeMounts"]})
+        pod.program = [*launcher, pod.container["command"][0]]
+        return launcher

@@ -1,0 +1,190 @@
+#!/usr/bin/env python3
+"""usage: scripts/with-etcd --newest /usr/bin/python3 tests/release/exercise.py DIST
+
+Leads the cluster of three Kubernetes hosts through its whole life: etcd, migration, backup, loss of a member, rolling
+restart, restore, and back to etcd. The commands come from the archive in the folder DIST, and the members run in its image.
+
+The API servers and the writers never stop. No acknowledged write and no watch event may be lost, except that the restore
+returns exactly to the backup.
+"""
+
+import json
+import re
+import shutil
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+from containers import Image, release_file
+from kubeadm import OBJECTS, Client, Host, Load, change_of, control_plane, prepare, run, wait_until, watch
+from serving import PATIENCE, Trial
+
+REVISION_BUMP = 1_000_000_000
+
+
+def disable_most_caches(host):
+    """Lets the members themselves serve the watches at all hosts except the first.
+
+    When its member has no leader, the cache of an API server starts again from a list, and skips events, also with etcd.
+    """
+    if host.number > 0:
+        host.api_server.set_flag("--watch-cache", "false")
+    host.api_server.set_flag("--etcd-compaction-interval", "0")  # the checks read old revisions
+
+
+class History:
+    """The changes after a revision, as the watches see them."""
+
+    def __init__(self, hosts, pool, revision):
+        self.hosts, self.revision = hosts, revision
+        self.initial = hosts[0].objects(revision)
+        self.watches = [pool.submit(watch, host, revision) for host in hosts[1:]]
+
+    def check(self, trial, load, when):
+        """Ends the watches, and compares them with the acknowledged writes, the members and the cache."""
+        acknowledged = {change for change in load.acknowledged if change[0] > self.revision}
+        last = change_of(wait_until("the last write succeeds", lambda: Client(self.hosts[0]).write("last", "")))
+        changes, other = (each.result(4 * PATIENCE) for each in self.watches)
+        print(f"== {when}: {len(acknowledged)} acknowledged writes, {len(changes)} events")
+        missing = {*acknowledged, last} - set(changes)
+        trial.check(f"the watches have seen each acknowledged write {when}", not missing, f": {sorted(missing)[:10]}")
+        trial.check(f"the watches have seen each change once and in order {when}", changes == other == sorted(set(changes)))
+        expected = self.initial | {name: revision for revision, name, _ in changes}
+        for host in self.hosts:
+            trial.check(f"{host.name} has the last change of each object {when}", host.objects(last[0]) == expected)
+        cached = wait_until("the cache has the last write",
+                            lambda: Client(self.hosts[0]).call("GET", f"{OBJECTS}?resourceVersion={last[0]}"))
+        trial.check(f"the API server's cache agrees with its member {when}",
+                    {name: revision for revision, name, _ in map(change_of, cached["items"])} ==
+                    self.hosts[0].objects(cached["metadata"]["resourceVersion"]))
+
+
+class Operator:
+    """Performs the procedures of the guide."""
+
+    def __init__(self, trial, dist, hosts, load):
+        self.trial, self.hosts, self.load = trial, hosts, load
+        self.folder = hosts[0].folder.parent
+        self.image = Image(dist, "exercise")
+        run("tar", "--no-same-owner", "--strip-components=1", "-xf", release_file(dist, "quorate-*-linux-amd64.tar.gz"),
+            cwd=self.folder)
+        self.quorate, self.backup = self.folder / "quorate", self.folder / "backup.db"
+        self.cluster = ",".join(f"{host.name}={host.peer_url}" for host in hosts)
+
+    def settle(self, step):
+        """Waits until all hosts work again, and the writers have made progress."""
+        for host in self.hosts:
+            host.member.wait_for_start()
+            host.api_server.wait_for_start()
+        self.load.wait_for(100)
+        print(f"== {time.strftime('%T')} done: {step}", flush=True)
+
+    def leader(self):
+        return wait_until("a member leads", lambda: next(filter(Host.leads, self.hosts), None))
+
+    def hashes(self, revision):
+        return {host.etcdctl("endpoint", "hashkv", f"--rev={revision}")[0]["HashKV"]["hash"] for host in self.hosts}
+
+    def migrate(self, target):
+        """Moves to "quorate" or to "etcd". The first host stops early, so that it lacks acknowledged writes."""
+        def command(verb, host, *words):
+            return run(self.quorate, "migrate", verb, "--data-dir", host.data, *words)
+
+        direction = ["--to", "etcd"] if target == "etcd" else []
+        revision = self.load.acknowledged[-1][0]
+        for host in self.hosts:
+            (host.folder / f"check-to-{target}.log").write_text(command("check", host, *direction))
+            host.objects(revision)  # waits until the member has this revision
+        before = self.hashes(revision)
+        self.hosts[0].member.stop()
+        self.load.wait_for(50)
+        for host in self.hosts[1:]:
+            host.member.stop()
+        states = {host: re.search(rf"^{host.name}:\d+:\S+$", command("prepare", host, *direction), re.M)[0]
+                  for host in self.hosts}
+        file = self.folder / f"to-{target}.db"
+        command("export", max(states, key=lambda host: int(states[host].split(":")[1])), file, *states.values())
+        for host in self.hosts:
+            command("convert", host, file)
+            host.member.start()
+            self.trial.check(f"the old program fails on {host.name} after the move to {target}",
+                             host.member.process.wait(PATIENCE) != 0)
+        for host in self.hosts:
+            if target == "etcd":
+                host.member.program = ["etcd"]
+            else:
+                self.image.use_in(host.member)
+            host.member.start()
+        self.settle(f"move to {target}")
+        self.trial.check(f"the move to {target} keeps the hash", len(before) == 1 and self.hashes(revision) == before)
+
+    def back_up(self):
+        """Saves a snapshot with etcd's tools, and returns its revision."""
+        acknowledged = self.load.acknowledged[-1][0]
+        self.hosts[0].objects(acknowledged)  # waits until the member has this revision
+        run("etcdctl", *self.hosts[0].client_flags(), "snapshot", "save", self.backup)
+        revision = json.loads(run("etcdutl", "snapshot", "status", self.backup, "-w", "json"))["revision"]
+        self.trial.check("the backup contains the earlier writes", revision >= acknowledged)
+        self.settle("backup")
+        return revision
+
+    def lose_leader(self):
+        lost = self.leader()
+        survivor = self.hosts[lost.number - 1]
+        member_id = lost.etcdctl("member", "list")["header"]["member_id"]
+        lost.member.kill()
+        shutil.rmtree(lost.data)
+        lost.data.mkdir()
+        self.load.wait_for(100)
+        wait_until("the lost member is removed", lambda: survivor.etcdctl("member", "remove", f"{member_id:x}"))
+        lost.member.set_flag("--initial-cluster", self.cluster)
+        lost.member.set_flag("--initial-cluster-state", "existing")
+        lost.join(survivor)
+        self.settle(f"replacement of {lost.name}")
+
+    def restart_each(self):
+        for host in self.hosts:
+            self.trial.check(f"SIGTERM ends {host.name} with exit code 0", host.member.stop() == 0)
+            host.member.start()
+            self.settle(f"restart of {host.name}")
+
+    def restore(self, revision):
+        """Restores the backup, which has this revision."""
+        saved, seen = self.hosts[0].objects(revision), self.load.acknowledged[-1][0]
+        for host in self.hosts:
+            host.member.stop()
+        for host in self.hosts:
+            shutil.rmtree(host.data)
+            run(self.quorate, "snapshot", "restore", self.backup, "--data-dir", host.data, "--name", host.name,
+                "--initial-cluster", self.cluster, "--initial-advertise-peer-urls", host.peer_url,
+                f"--bump-revision={REVISION_BUMP}", "--mark-compacted")
+            host.member.start()
+        self.settle("restore")
+        for host in self.hosts:
+            self.trial.check(f"{host.name} has returned to the backup", host.objects(revision + REVISION_BUMP) == saved)
+        event = Client(self.hosts[1]).call("GET", f"{OBJECTS}?watch=true&timeoutSeconds=30&resourceVersion={seen}")
+        self.trial.check("a watch from before the restore is told to list again", event["object"].get("code") == 410)
+
+
+def main(dist):
+    prepare()
+    trial = Trial([])
+    with ThreadPoolExecutor() as pool, control_plane("exercise", "etcd", disable_most_caches) as hosts:
+        history = History(hosts, pool, change_of(Client(hosts[0]).write("first", ""))[0])
+        with Load(hosts, writes_per_second=30) as load:
+            operator = Operator(trial, dist, hosts, load)
+            operator.settle("start with etcd")
+            operator.migrate("quorate")
+            revision = operator.back_up()
+            operator.lose_leader()
+            operator.restart_each()
+            history.check(trial, load, "before the restore")
+            operator.restore(revision)
+            history = History(hosts, pool, revision + REVISION_BUMP)
+            operator.migrate("etcd")
+            history.check(trial, load, "after the return to etcd")
+    return trial.close()
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1]) if len(sys.argv) == 2 else __doc__)
