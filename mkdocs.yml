@@ -6,7 +6,6 @@ strict: true
 use_directory_urls: false
 hooks: [docs/site/hooks.py]
 extra_css: [site/style.css]
-extra_javascript: [site/search.js]
 
 theme:
   name: material

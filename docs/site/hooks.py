@@ -9,11 +9,13 @@ import logging
 import os
 import re
 import tempfile
+from html import unescape
 from html.parser import HTMLParser
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
 from mkdocs.structure.files import File
+from mkdocs.utils import get_relative_url
 
 ROOT = Path(__file__).resolve().parents[2]
 DOCS = ROOT / "docs"
@@ -22,6 +24,9 @@ BUILD = Path(os.environ.get("QUORATE_BUILD", ROOT / "build")).resolve()
 LINK = re.compile(r'(?:(?<=\]\()|(?<=\]: )|(?<=src=")|(?<=srcset="))[\w.][\w./-]*(?=[)#"\n])')
 # Text that only the site shows.
 SITE_ONLY = re.compile(r"<!-- site: (.*?) -->")
+# Each row of these pages gets an anchor and its own result in the search.
+REFERENCES = ("reference/flags.html", "reference/metrics.html")
+ROW = re.compile(r"<tr[^>]*>(\s*<td><code>(?P<name>[\w-]+)</code>(?P<rest>.*?)</tr>)", re.S)
 LANGUAGES = {".h": "cpp", ".cc": "cpp", ".c": "c", ".py": "python", ".ts": "typescript", ".yml": "yaml", ".yaml": "yaml",
              ".json": "json", ".toml": "toml", ".proto": "protobuf"}
 
@@ -98,6 +103,13 @@ def on_page_markdown(markdown, page, **_):
     return SITE_ONLY.sub(r"\1", with_site_links(markdown, DOCS / uri))
 
 
+def on_post_page(output, page, **_):
+    """Adds the anchors of rows, and search.js, which has to run before the theme's script."""
+    if page.url in REFERENCES:
+        output = ROW.sub(r'<tr id="\g<name>">\1', output)
+    return output.replace("</head>", f'<script src="{get_relative_url("site/search.js", page.url)}"></script></head>', 1)
+
+
 class BuiltPage(HTMLParser):
     """The anchors of a page, and its links as (tag, URL)."""
 
@@ -133,13 +145,17 @@ def broken_links(site):
 
 
 def on_post_build(config):
-    """Checks the links, and removes source code from the search, where it would hide the pages."""
+    """Checks the links. Adds flags and metrics to the search, and removes source code, which would hide the pages."""
     site = Path(config.site_dir)
     for message in broken_links(site):
         log.warning(message)
     file = site / "search/search_index.json"
     index = json.loads(file.read_text())
     index["docs"] = [entry for entry in index["docs"] if not re.match(r"source/.*/", entry["location"])]
+    for url in REFERENCES:
+        for row in ROW.finditer((site / url).read_text()):
+            text = unescape(re.sub(r"<.*?>", "", row["rest"]))
+            index["docs"].append({"location": f"{url}#{row['name']}", "title": row["name"], "text": text})
     file.write_text(json.dumps(index))
 
 

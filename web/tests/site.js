@@ -17,8 +17,8 @@ const SITE = `${String(await once(server.stdout, "data")).match(/http:\S+\//)[0]
 await test("the search finds symptoms, flags and metrics, but no source code", async () => {
   for (const [words, expected] of [
     ["majority lost", "server/troubleshooting.html"],
-    ["--bcrypt-cost", "reference/flags.html"],
-    ["etcd_server_has_leader", "reference/metrics.html"],
+    ["--bcrypt-cost", "#--bcrypt-cost"],
+    ["etcd_server_has_leader", "#etcd_server_has_leader"],
     ["etcdserver: unhealthy cluster", "server/members.html"],
   ]) {
     const page = await open(`${SITE}/`);
