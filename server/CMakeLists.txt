@@ -23,7 +23,7 @@ quorate_module(server_log
   DEPS env_posix env base
   LINK spdlog::spdlog fmt::fmt absl::strings absl::time nlohmann_json::nlohmann_json ZLIB::ZLIB)
 quorate_module(server
-  FOLDERS api auth backend watch lease lock services
+  FOLDERS api auth backend watch lease lock snapshot services
   DEPS server_log server_grpc server_proto runtime store wire raft env base
   LINK absl::strings nlohmann_json::nlohmann_json OpenSSL::Crypto quorate_crypt)
 quorate_module(member

@@ -1,19 +1,14 @@
 #include "server/backup/snapshot_restore.h"
 
-#include <algorithm>
 #include <memory>
 #include <span>
-#include <stop_token>
 #include <utility>
 
 #include <fmt/format.h>
 
-#include "base/text.h"
-#include "server/auth/sha256.h"
 #include "server/backend/cluster_backend.h"
 #include "server/config/serve_options.h"
 #include "server/config/server_config.h"
-#include "server/store/record_format.h"
 #include "server/store/rocks/rocks_engine.h"
 #include "server/store/store.h"
 #include "wal/snapshot_store.h"
@@ -22,223 +17,94 @@
 namespace quorate::server {
 namespace {
 
-constexpr std::uint64_t kMultiple = 512;  // the size of an archive is a multiple of this
-constexpr std::size_t kReadBytes = std::size_t{1} << 20U;
-// The magic number of bbolt, etcd's database, and its position in a file.
-constexpr std::uint64_t kBoltMarkAt = 16;
-constexpr std::string_view kBoltMark = "\xed\xda\x0c\xed";
-
-Error file_error(const std::string& path, const Error& error) {
-  return {error.code, fmt::format("{}: {}", path, error.message)};
-}
-
-Result<std::string> read_at(env::File& file, std::uint64_t at, std::size_t bytes) {
-  std::string text(bytes, '\0');
-  const auto read = file.read(at, std::as_writable_bytes(std::span{text}));
-  if (!read) {
-    return read.error();
-  }
-  text.resize(*read);
-  return text;
-}
-
-Result<std::string> digest_of(env::File& file, std::uint64_t bytes) {
-  Sha256 digest;
-  for (std::uint64_t at = 0; at < bytes;) {
-    const auto part = read_at(
-        file, at, static_cast<std::size_t>(std::min<std::uint64_t>(kReadBytes, bytes - at)));
-    if (!part) {
-      return part.error();
-    }
-    if (part->empty()) {
-      return corrupt("it became shorter while it was read");
-    }
-    digest.add(*part);
-    at += part->size();
-  }
-  return digest.finish();
-}
-
-Result<void> check_kind(SnapshotFile& snapshot) {
-  const auto mark = read_at(*snapshot.file, kBoltMarkAt, kBoltMark.size());
-  if (!mark) {
-    return mark.error();
-  }
-  if (mark.value() == kBoltMark) {
-    return invalid(
-        "it is a snapshot of etcd's, whose files Quorate does not read; bring the keys over with a "
-        "client");
-  }
-  return {};
-}
-
-Result<void> check_size(SnapshotFile& snapshot, bool check_digest) {
-  const std::uint64_t rest = snapshot.size % kMultiple;
-  const bool has_digest = rest == kDigestBytes;
-  if (rest != 0 && !has_digest) {
-    return corrupt(
-        fmt::format("it is cut short, or data was added to it: its size of {} bytes is not a "
-                    "multiple of 512 plus 32 for the SHA-256; save the snapshot again",
-                    snapshot.size));
-  }
-  if (!has_digest && check_digest) {
-    return corrupt(
-        "it has no SHA-256 at its end, so it is cut short, or was not saved by a client; if it "
-        "never had a SHA-256, use --skip-hash-check");
-  }
-  snapshot.archive_bytes = snapshot.size - rest;
-  return {};
-}
-
-Result<void> check_content(SnapshotFile& snapshot, bool check_digest) {
-  auto digest = digest_of(*snapshot.file, snapshot.archive_bytes);
-  if (!digest) {
-    return digest.error();
-  }
-  snapshot.digest = std::move(*digest);
-  if (!check_digest) {
-    return {};
-  }
-  const auto stored = read_at(*snapshot.file, snapshot.archive_bytes, kDigestBytes);
-  if (!stored) {
-    return stored.error();
-  }
-  return *stored == snapshot.digest
-             ? Result<void>{}
-             : Result<void>{corrupt("it was altered: its content does not match the SHA-256 at its "
-                                    "end; use another copy")};
-}
-
-}  // namespace
-
-Result<SnapshotFile> open_snapshot(env::Files& files, const std::string& path, bool check_digest) {
-  QUORATE_RETURN_IF_ERROR(check_hash_functions());
-  SnapshotFile snapshot;
-  snapshot.path = path;
-  auto file = files.open(path, env::OpenMode::kRead);
-  if (!file) {
-    return file.error();
-  }
-  snapshot.file = std::move(*file);
-  const auto size = snapshot.file->size();
-  if (!size) {
-    return size.error();
-  }
-  snapshot.size = *size;
-  auto checked = check_kind(snapshot);
-  checked = checked ? check_size(snapshot, check_digest) : checked;
-  checked = checked ? check_content(snapshot, check_digest) : checked;
-  return checked ? Result<SnapshotFile>{std::move(snapshot)} : file_error(path, checked.error());
-}
-
-Result<kv::ArchiveReader> read_snapshot(SnapshotFile& snapshot,
-                                        const std::function<Result<void>(kv::EngineBatch&)>& each) {
-  auto reader = kv::ArchiveReader::open(
-      snapshot.archive_bytes,
-      [&file = *snapshot.file, at = std::uint64_t{0}](std::size_t bytes) mutable {
-        auto part = read_at(file, at, bytes);
-        at += part ? part.value().size() : 0;
-        return part;
-      });
-  if (!reader) {
-    return file_error(snapshot.path, reader.error());
-  }
-  kv::EngineBatch batch;
-  for (;;) {
-    const auto more = reader->next(batch);
-    if (!more) {
-      return file_error(snapshot.path, more.error());
-    }
-    if (!more.value()) {
-      return reader;
-    }
-    QUORATE_RETURN_IF_ERROR(each(batch));
-  }
-}
-
-Result<SnapshotStatus> status_of_snapshot(env::Files& files, const std::string& path) {
-  auto snapshot = open_snapshot(files, path, true);
-  if (!snapshot) {
-    return snapshot.error();
-  }
-  const auto read =
-      read_snapshot(*snapshot, [](kv::EngineBatch& /*batch*/) { return Result<void>{}; });
-  if (!read) {
-    return read.error();
-  }
-  return SnapshotStatus{read->hash(), read->head().revision, read->pairs(), snapshot->size};
-}
-
-namespace {
-
 // The position of the restored snapshot. The log begins after it.
 constexpr LogPosition kSnapshotPosition{Index{1}, Term{1}};
 
-// The highest revision that a restore may set. It is half of the maximum, so that enough revisions
-// remain for later changes.
-constexpr std::int64_t kHighestRevision = std::int64_t{1} << 62U;
-
-Result<ServerConfig> config_for_restore(env::Env& env, const RestoreOptions& options,
-                                        const std::string& data_dir, const std::string& digest) {
-  ServeOptions serving;
-  serving.name = options.name;
-  serving.data_dir = data_dir;
-  serving.initial_cluster = options.initial_cluster;
-  // The token contains the digest, so members with different contents belong to different clusters.
-  serving.initial_cluster_token =
-      fmt::format("{}/{}", options.initial_cluster_token, hex_of_bytes(digest));
-  if (options.bump_revision > 0) {
-    serving.initial_cluster_token += fmt::format("+{}", options.bump_revision);
-  }
-  serving.initial_advertise_peer_urls = options.initial_advertise_peer_urls;
-  return make_server_config(serving, env);
-}
-
-// Returns the batch without the facts (server/store/command.h), because they describe the members
-// of the old cluster.
-kv::EngineBatch without_facts(const kv::EngineBatch& batch) {
-  kv::EngineBatch kept;
-  for (const auto& each : batch.operations()) {
-    if (each.key.front() != kv::kFactSpace) {
-      kept.put(each.key, each.value);
+// A directory that a restore fills. It may be a mount point, so it cannot be prepared elsewhere and
+// renamed. Instead, the folder `restoring` marks it as incomplete. The destructor removes the
+// restored files unless commit() was called.
+class RestoreTarget {
+ public:
+  RestoreTarget(env::Files& files, std::string path) : files_(files), path_(std::move(path)) {}
+  RestoreTarget(const RestoreTarget&) = delete;
+  RestoreTarget& operator=(const RestoreTarget&) = delete;
+  ~RestoreTarget() {
+    // If a step fails, the mark stays, and the next restore removes the remaining files.
+    if (lock_ != nullptr && clear() && env::remove_all(files_, mark()) && created_) {
+      (void)files_.remove(path_);
     }
   }
-  return kept;
-}
 
-Result<kv::ArchiveHead> copy_records(kv::StorageEngine& map, SnapshotFile& snapshot,
-                                     std::int64_t bump) {
-  auto read = read_snapshot(
-      snapshot, [&map](kv::EngineBatch& batch) { return map.write(without_facts(batch)); });
-  if (!read) {
-    return read.error();
+  // Marks and locks the directory, and removes the files of an interrupted restore.
+  Result<void> begin(std::string_view flag) {
+    if (!files_.exists(mark())) {
+      created_ = !files_.exists(path_);
+      QUORATE_RETURN_IF_ERROR(make_directories(files_, path_));
+      QUORATE_RETURN_IF_ERROR(check_empty(flag));
+      QUORATE_RETURN_IF_ERROR(files_.make_directory(mark()));
+    }
+    auto lock = files_.lock(env::join(mark(), "lock"));
+    QUORATE_RETURN_IF_ERROR(lock);
+    lock_ = std::move(*lock);
+    return clear();
   }
-  kv::ArchiveHead head = read->head();
-  if (bump > kHighestRevision - head.revision) {
-    return invalid(
-        fmt::format("--bump-revision: revision {} plus {} leaves too few revisions for later "
-                    "changes; give less, such as 1000000000",
-                    head.revision, bump));
-  }
-  if (bump > 0) {
-    kv::EngineBatch amend;
-    raise_revision(head, bump, amend);
-    QUORATE_RETURN_IF_ERROR(map.write(amend));
-    head.revision += bump;
-  }
-  return head;
-}
 
-// Checks that all records can be read, and that the store has the revision that the archive's head
-// contains.
-Result<void> check_store(std::unique_ptr<kv::StorageEngine> map, const kv::ArchiveHead& head) {
-  kv::Store store{std::move(map)};
-  QUORATE_RETURN_IF_ERROR(store.open());
-  return store.keys().revision() == head.revision
-             ? Result<void>{}
-             : Result<void>{corrupt(fmt::format("its newest change has revision {}, but its head "
-                                                "contains revision {}; use another copy",
-                                                store.keys().revision(), head.revision))};
+  Result<void> commit() {
+    const auto lock = std::move(lock_);
+    QUORATE_RETURN_IF_ERROR(env::remove_all(files_, mark()));
+    return files_.sync_directory(path_);
+  }
+
+  [[nodiscard]] std::string mark() const { return env::join(path_, kRestoringFolder); }
+  [[nodiscard]] std::string scratch() const { return env::join(mark(), "scratch"); }
+  [[nodiscard]] std::string node() const { return env::join(path_, "node"); }
+  [[nodiscard]] std::string store() const { return env::join(path_, "store"); }
+
+ private:
+  Result<void> check_empty(std::string_view flag) {
+    const auto entries = files_.list(path_);
+    QUORATE_RETURN_IF_ERROR(entries);
+    for (const env::DirectoryEntry& entry : *entries) {
+      if (entry.name != "lost+found") {
+        return invalid(
+            fmt::format("{}: {} is not empty, because it contains '{}'; move its content away, or "
+                        "give another directory",
+                        flag, path_, entry.name));
+      }
+    }
+    return {};
+  }
+
+  Result<void> clear() {
+    QUORATE_RETURN_IF_ERROR(env::remove_all(files_, scratch()));
+    QUORATE_RETURN_IF_ERROR(env::remove_all(files_, node()));
+    for (const char* name : {"name", "name.new", "store"}) {
+      if (const std::string file = env::join(path_, name); files_.exists(file)) {
+        QUORATE_RETURN_IF_ERROR(files_.remove(file));
+      }
+    }
+    return files_.sync_directory(path_);
+  }
+
+  env::Files& files_;
+  std::string path_;
+  bool created_ = false;
+  std::unique_ptr<env::FileLock> lock_;
+};
+
+// Returns the ids and members that a first start in `unused_directory` would have.
+Result<ServerConfig> config_for_restore(env::Env& env, const RestoreOptions& options,
+                                        const std::string& unused_directory,
+                                        std::uint64_t content_hash) {
+  ServeOptions serving;
+  serving.name = options.name;
+  serving.data_dir = unused_directory;
+  serving.initial_cluster = options.initial_cluster;
+  // The token contains the hash, so members with different contents belong to different clusters.
+  serving.initial_cluster_token =
+      fmt::format("{}/{:x}", options.initial_cluster_token, content_hash);
+  serving.initial_advertise_peer_urls = options.initial_advertise_peer_urls;
+  return make_server_config(serving, env);
 }
 
 SnapshotMeta meta_of(const ServerConfig& config) {
@@ -288,47 +154,70 @@ Result<void> create_node_directory(env::Env& env, const ServerConfig& config,
   return done ? wal.append_end_marker() : done;
 }
 
-// Returns options for a store that fails when the disk is full. By default it would wait, and the
-// operator would not know why.
-kv::RocksOptions fail_on_full_disk() {
+// Returns an engine that fails when the disk is full. By default it would wait, and the operator
+// would not know why.
+std::unique_ptr<kv::StorageEngine> engine_for_restore(const RestoreTarget& data) {
   kv::RocksOptions tuning;
   tuning.waits_for_room = false;
-  return tuning;
+  tuning.throttles_flushes = false;
+  return std::make_unique<kv::RocksEngine>(data.scratch(), tuning);
 }
 
-Result<std::int64_t> make_directory(env::Env& env, const RestoreOptions& options,
-                                    const ServerConfig& config, SnapshotFile& snapshot,
-                                    const std::string& path) {
-  auto done = env::remove_all(env.files(), path);  // left by an interrupted restore
-  done = done ? env.files().make_directory(path) : done;
-  if (!done) {
-    return done.error();
-  }
-  const std::string scratch = env::join(path, "scratch");
-  kv::ArchiveHead head;
-  {
-    kv::RocksEngine map{scratch, fail_on_full_disk()};
-    QUORATE_RETURN_IF_ERROR(map.open());
-    auto filled = copy_records(map, snapshot, options.bump_revision);
-    if (!filled) {
-      return filled.error();
-    }
-    head = std::move(*filled);
-    QUORATE_RETURN_IF_ERROR(create_node_directory(env, config, map, env::join(path, "node")));
-  }
-  auto map = std::make_unique<kv::RocksEngine>(scratch, fail_on_full_disk());
-  if (auto checked = check_store(std::move(map), head); !checked) {
-    return Error{checked.error().code,
-                 fmt::format("{}: {}", snapshot.path, checked.error().message)};
-  }
-  done = env::remove_all(env.files(), scratch);
-  done = done ? store_member_name(path, options.name, env.files()) : done;
-  done = done ? env.files().sync_directory(path) : done;
-  return done ? Result<std::int64_t>{head.revision} : done.error();
+// Loads the restored store from the disk as a server would, and returns its summary.
+Result<ContentSummary> summarize_restored(const RestoreTarget& data) {
+  kv::Store store{engine_for_restore(data)};
+  QUORATE_RETURN_IF_ERROR(store.open());
+  const auto view = store.view();
+  QUORATE_RETURN_IF_ERROR(view);
+  return summarize(*view);
 }
 
-Result<void> check_options(env::Env& env, const RestoreOptions& options,
-                           const std::string& data_dir) {
+Result<RestoredMember> restore_node(env::Env& env, const RestoreOptions& options,
+                                    const RestoreTarget& data, const std::string& node) {
+  // This call reports wrong flags before the long work begins.
+  QUORATE_RETURN_IF_ERROR(config_for_restore(env, options, data.mark(), 0));
+  const auto check = options.skip_hash_check ? DigestCheck::kSkipped : DigestCheck::kRequired;
+  const auto snapshot = SnapshotReader::open(env.files(), options.file, check, options.progress);
+  QUORATE_RETURN_IF_ERROR(snapshot);
+  const auto engine = engine_for_restore(data);
+  QUORATE_RETURN_IF_ERROR(engine->open());
+  const auto imported = snapshot->import_into(*engine, options.bump_revision);
+  QUORATE_RETURN_IF_ERROR(imported);
+  QUORATE_RETURN_IF_ERROR(engine->flush());
+  const auto config = config_for_restore(env, options, data.mark(), imported->hash);
+  QUORATE_RETURN_IF_ERROR(config);
+  QUORATE_RETURN_IF_ERROR(create_node_directory(env, *config, *engine, node));
+  return RestoredMember{options.data_dir, config->self, config->cluster, imported->revision, {}};
+}
+
+Result<RestoredMember> restore_directories(env::Env& env, const RestoreOptions& options) {
+  RestoreTarget data{env.files(), options.data_dir};
+  QUORATE_RETURN_IF_ERROR(data.begin("--data-dir"));
+  std::optional<RestoreTarget> log;
+  if (!options.wal_dir.empty() && !env.files().same(options.wal_dir, options.data_dir)) {
+    QUORATE_RETURN_IF_ERROR(log.emplace(env.files(), options.wal_dir).begin("--wal-dir"));
+  }
+  auto member = restore_node(env, options, data, log ? log->node() : data.node());
+  QUORATE_RETURN_IF_ERROR(member);
+  if (options.summarizes) {
+    const auto summary = summarize_restored(data);
+    QUORATE_RETURN_IF_ERROR(summary);
+    member->summary = *summary;
+  }
+  QUORATE_RETURN_IF_ERROR(store_member_name(options.data_dir, options.name, env.files()));
+  QUORATE_RETURN_IF_ERROR(env::remove_all(env.files(), data.scratch()));
+  if (log) {
+    // This folder makes a server refuse to start without --wal-dir, instead of starting empty.
+    QUORATE_RETURN_IF_ERROR(make_directories(env.files(), data.store()));
+    QUORATE_RETURN_IF_ERROR(log->commit());
+  }
+  QUORATE_RETURN_IF_ERROR(data.commit());
+  return member;
+}
+
+}  // namespace
+
+Result<RestoredMember> restore_snapshot(env::Env& env, RestoreOptions options) {
   if (options.bump_revision < 0) {
     return invalid("--bump-revision must not be negative: revisions never fall");
   }
@@ -337,43 +226,19 @@ Result<void> check_options(env::Env& env, const RestoreOptions& options,
         "--bump-revision and --mark-compacted go together: clients must notice that watches from "
         "before the restore have missed events");
   }
-  if (env.files().exists(data_dir)) {
-    return invalid(
-        fmt::format("--data-dir: {} is there already; give a directory that does not exist, and "
-                    "the restore creates it",
-                    data_dir));
+  if (options.data_dir.empty()) {
+    options.data_dir = options.name + ".etcd";
   }
-  return {};
-}
-
-}  // namespace
-
-Result<RestoredMember> restore_snapshot(env::Env& env, const RestoreOptions& options) {
-  std::string data_dir = options.data_dir.empty() ? options.name + ".etcd" : options.data_dir;
-  while (data_dir.size() > 1 && data_dir.ends_with('/')) {
-    data_dir.pop_back();
+  while (options.data_dir.size() > 1 && options.data_dir.ends_with('/')) {
+    options.data_dir.pop_back();
   }
-  QUORATE_RETURN_IF_ERROR(check_options(env, options, data_dir));
-  auto snapshot = open_snapshot(env.files(), options.file, !options.skip_hash_check);
-  if (!snapshot) {
-    return snapshot.error();
+  auto member = restore_directories(env, options);
+  if (!member && member.error().code == ErrorCode::kExhausted) {
+    return Error{ErrorCode::kExhausted, fmt::format("the disk is full; make room for the size of "
+                                                    "{} plus 200 MB, and repeat the command ({})",
+                                                    options.file, member.error().message)};
   }
-  const auto config = config_for_restore(env, options, data_dir, snapshot->digest);
-  if (!config) {
-    return config.error();
-  }
-  const std::string staged = data_dir + ".restoring";
-  const auto revision = make_directory(env, options, *config, *snapshot, staged);
-  if (!revision) {
-    (void)env::remove_all(env.files(), staged);  // the next restore removes leftovers
-    return revision.error();
-  }
-  auto done = env.files().rename(staged, data_dir);
-  done = done ? env.files().sync_directory(env::parent_of(data_dir)) : done;
-  if (!done) {
-    return done.error();
-  }
-  return RestoredMember{data_dir, config->self, config->cluster, *revision};
+  return member;
 }
 
 }  // namespace quorate::server

@@ -10,7 +10,8 @@
 #include "runtime/runtime.h"
 #include "server/auth/sha256.h"
 #include "server/backup/snapshot_restore.h"
-#include "server/store/backup_archive.h"
+#include "server/config/server_config.h"
+#include "server/snapshot/snapshot_bytes_test.h"
 #include "server/store/command_codec.h"
 #include "server/store/rocks/rocks_engine.h"
 #include "server/store/store.h"
@@ -29,13 +30,13 @@ class SnapshotTest : public testing::Test {
         (std::filesystem::temp_directory_path() / "quorate-snapshot-XXXXXX").string();
     folder = ::mkdtemp(path.data());
     file = folder / "saved";
-    save(archive());
+    save(database());
   }
   ~SnapshotTest() override { std::filesystem::remove_all(folder); }
 
-  // Returns the archive of a store at revision 2, with `a=1` and an attribute that a member has
+  // Returns the database of a store at revision 2, with `a=1` and an attribute that a member has
   // published.
-  std::string archive() const {
+  std::string database() const {
     kv::Store store{std::make_unique<kv::RocksEngine>((folder / "source").string())};
     EXPECT_TRUE(store.open().has_value());
     kv::PutRequest put;
@@ -49,18 +50,14 @@ class SnapshotTest : public testing::Test {
         encode(kv::StoreCommand{server, kv::FactRequest{"member/1", "x"}})};
     const std::vector<std::string_view> views{commands.begin(), commands.end()};
     EXPECT_TRUE(store.execute_batch(views, "at", outcomes).has_value());
-    kv::ArchiveWriter writer{store.view().value(), "3.5.21"};
-    std::string all;
-    for (std::string piece = writer.next().value(); !piece.empty(); piece = writer.next().value()) {
-      all += piece;
-    }
-    return all;
+    const std::string all = snapshot_of(store.view().value());
+    return all.substr(0, all.size() - kDigestBytes);
   }
-  void save(const std::string& archive, bool with_digest = true) const {
+  void save(const std::string& database, bool with_digest = true) const {
     Sha256 digest;
-    digest.add(archive);
+    digest.add(database);
     std::ofstream out{file, std::ios::binary | std::ios::trunc};
-    out << archive << (with_digest ? digest.finish() : std::string{});
+    out << database << (with_digest ? digest.finish() : std::string{});
   }
   std::string saved() const {
     std::ostringstream text;
@@ -78,7 +75,7 @@ class SnapshotTest : public testing::Test {
   std::string refusal(const RestoreOptions& options) {
     const auto restored = restore_snapshot(env, options);
     EXPECT_FALSE(restored.has_value());
-    EXPECT_FALSE(std::filesystem::exists(options.data_dir + ".restoring"));
+    EXPECT_FALSE(std::filesystem::exists(options.data_dir));
     return restored.has_value() ? "" : restored.error().message;
   }
 
@@ -86,14 +83,6 @@ class SnapshotTest : public testing::Test {
   std::filesystem::path folder;
   std::filesystem::path file;
 };
-
-TEST_F(SnapshotTest, StatusReportsRevisionSizeAndRecords) {
-  const auto status = status_of_snapshot(env.files(), file.string());
-  ASSERT_TRUE(status.has_value()) << status.error().message;
-  EXPECT_EQ(status.value().revision, 2);
-  EXPECT_EQ(status.value().total_size, 544U);
-  EXPECT_EQ(status.value().total_keys, 3U);  // the format, the attribute and the change
-}
 
 TEST_F(SnapshotTest, ARestoredDirectoryHoldsTheKeysAndNoFormerMembers) {
   const auto restored = restore_snapshot(env, options());
@@ -152,7 +141,7 @@ TEST_F(SnapshotTest, OnlyMembersOfTheSameRestoreFormACluster) {
   ASSERT_TRUE(a.has_value() && b.has_value());
   EXPECT_EQ(a.value().cluster, b.value().cluster);
   EXPECT_NE(a.value().member, b.value().member);
-  save(archive(), false);
+  save(database(), false);
   auto third = options("c");
   third.initial_cluster_token = "other";
   third.skip_hash_check = true;
@@ -198,33 +187,67 @@ TEST_F(SnapshotTest, ADamagedFileIsRefusedAndLeavesNoDirectory) {
     return refusal(options());
   };
   EXPECT_THAT(with(whole.substr(0, 300)), HasSubstr("cut short"));
-  EXPECT_THAT(with(whole.substr(0, 512)), HasSubstr("no SHA-256"));
+  EXPECT_THAT(with(whole.substr(0, whole.size() - kDigestBytes)), HasSubstr("no SHA-256"));
   std::string other = whole;
   other[100] = static_cast<char>(other[100] ^ 1);
   EXPECT_THAT(with(other), HasSubstr("was altered"));
-  EXPECT_THAT(with(std::string(16, '\0') + "\xed\xda\x0c\xed" + std::string(600, '\0')),
-              HasSubstr("a snapshot of etcd's"));
-  EXPECT_THAT(with(""), HasSubstr("no SHA-256"));
+  EXPECT_THAT(with(whole + "x"), HasSubstr("data was added"));
+  EXPECT_THAT(with(""), HasSubstr("is not a snapshot"));
   std::filesystem::remove(file);
   EXPECT_THAT(refusal(options()), HasSubstr("saved"));
 }
 
 TEST_F(SnapshotTest, AFileWithoutADigestIsAcceptedOnRequestAndStillChecked) {
-  save(archive(), false);
+  save(database(), false);
   auto skipping = options();
   EXPECT_THAT(refusal(skipping), HasSubstr("--skip-hash-check"));
   skipping.skip_hash_check = true;
-  std::string altered = archive();
-  altered[100] = static_cast<char>(altered[100] ^ 1);
+  std::string altered = database();
+  altered[3 * BoltLayout::kPageBytes] = 0;
   save(altered, false);
-  EXPECT_THAT(refusal(skipping), HasSubstr("altered"));
-  save(archive(), false);
+  EXPECT_THAT(refusal(skipping), HasSubstr("page 3"));
+  save(database(), false);
   EXPECT_TRUE(restore_snapshot(env, skipping).has_value());
 }
 
-TEST_F(SnapshotTest, AnExistingDirectoryIsNotOverwritten) {
-  std::filesystem::create_directory(folder / "default");
-  EXPECT_THAT(refusal(options()), HasSubstr("is there already"));
+TEST_F(SnapshotTest, AnEmptyMountPointIsFilledButNotOverwritten) {
+  std::filesystem::create_directories(folder / "default/lost+found");
+  ASSERT_TRUE(restore_snapshot(env, options()).has_value());
+  EXPECT_THAT(restore_snapshot(env, options()).error().message, HasSubstr("is not empty"));
+  EXPECT_TRUE(std::filesystem::exists(folder / "default/node/identity"));
+}
+
+TEST_F(SnapshotTest, ARunningRestoreExcludesServersAndOtherRestores) {
+  auto first = options();
+  ServeOptions serving;
+  serving.data_dir = first.data_dir;
+  int calls = 0;
+  first.progress = [&](auto&&...) {
+    ++calls;
+    EXPECT_FALSE(restore_snapshot(env, options()).has_value());
+    EXPECT_THAT(make_server_config(serving, env).error().message, HasSubstr("has not finished"));
+  };
+  ASSERT_TRUE(restore_snapshot(env, first).has_value());
+  EXPECT_GT(calls, 0);
+  EXPECT_FALSE(make_server_config(serving, env).value().is_first_start);
+}
+
+TEST_F(SnapshotTest, AMemberWithItsLogElsewhereStartsOnlyWithThisLog) {
+  auto apart = options();
+  apart.wal_dir = (folder / "other/log").string();
+  ASSERT_TRUE(restore_snapshot(env, apart).has_value());
+  ServeOptions serving;
+  serving.data_dir = apart.data_dir;
+  EXPECT_THAT(make_server_config(serving, env).error().message, HasSubstr("--wal-dir"));
+  serving.wal_dir = apart.wal_dir;
+  EXPECT_FALSE(make_server_config(serving, env).value().is_first_start);
+}
+
+TEST_F(SnapshotTest, TheRestoredStoreHasTheSummaryOfTheFile) {
+  auto summarizing = options();
+  summarizing.summarizes = true;
+  const auto snapshot = SnapshotReader::open(env.files(), file.string(), DigestCheck::kRequired);
+  EXPECT_EQ(restore_snapshot(env, summarizing).value().summary, summarize(*snapshot).value());
 }
 
 }  // namespace

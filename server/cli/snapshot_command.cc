@@ -14,7 +14,9 @@
 #include "server/cli/command_helpers.h"
 #include "server/cli/commands.h"
 #include "server/ctl/output.h"
+#include "server/ctl/progress_line.h"
 #include "server/ctl/text_helpers.h"
+#include "server/grpc/protobuf_log.h"
 
 namespace quorate::cli {
 namespace {
@@ -26,7 +28,10 @@ struct StatusArguments {
 
 int print(const StatusArguments& words) {
   env::PosixFiles files;
-  const auto status = server::status_of_snapshot(files, words.file);
+  rpc::silence_protobuf_log();
+  const auto snapshot = server::SnapshotReader::open(
+      files, words.file, server::DigestCheck::kIfPresent, ctl::ProgressLine{});
+  const auto status = snapshot ? snapshot->status() : snapshot.error();
   if (!status) {
     return print_error("quorate snapshot", status.error());
   }
@@ -34,11 +39,19 @@ int print(const StatusArguments& words) {
   if (!text) {
     return print_error("quorate snapshot", text.error());
   }
+  if (!snapshot->has_digest()) {
+    std::fprintf(stderr,
+                 "quorate snapshot: %s has no SHA-256, so changed values cannot be detected, and a "
+                 "restore needs --skip-hash-check\n",
+                 words.file.c_str());
+  }
   std::fputs(text->c_str(), stdout);
   return 0;
 }
 
-int restore(const server::RestoreOptions& options) {
+int restore(server::RestoreOptions options) {
+  rpc::silence_protobuf_log();
+  options.progress = ctl::ProgressLine{};
   env::PosixEnv env;
   const auto restored = server::restore_snapshot(env, options);
   if (!restored) {
@@ -51,12 +64,20 @@ int restore(const server::RestoreOptions& options) {
   return 0;
 }
 
+// Accepts flags of etcdutl that have no effect here, and hides them in the help.
+void ignore_flags(CLI::App& command, std::initializer_list<const char*> names) {
+  for (const char* name : names) {
+    command.add_option(name)->group("");
+  }
+}
+
 void add_status(CLI::App& command, int& exit_code) {
   CLI::App* subcommand =
       command.add_subcommand("status", "Check a snapshot, and print its revision and size");
   auto words = std::make_shared<StatusArguments>();
   subcommand->add_option("FILE", words->file, "The file from `etcdctl snapshot save`")->required();
   subcommand->add_option("-w,--write-out", words->form, "simple, json, table or fields");
+  ignore_flags(*subcommand, {"--timeout"});
   subcommand->callback([words, &exit_code] { exit_code = print(*words); });
 }
 
@@ -67,7 +88,9 @@ void add_restore(CLI::App& command, int& exit_code) {
   subcommand->add_option("FILE", options->file, "The file from `etcdctl snapshot save`")
       ->required();
   subcommand->add_option("--data-dir", options->data_dir,
-                         "The directory to create; default: NAME.etcd");
+                         "A new or empty directory; default: NAME.etcd");
+  subcommand->add_option("--wal-dir", options->wal_dir,
+                         "A new or empty directory for the Raft log, as for `quorate serve`");
   subcommand->add_option("--name", options->name, "The name of this member");
   subcommand->add_option("--initial-cluster", options->initial_cluster,
                          "name=peer-url,... of all members of the new cluster");
@@ -83,31 +106,39 @@ void add_restore(CLI::App& command, int& exit_code) {
                          "Increase the revision by this number; needs --mark-compacted");
   subcommand->add_flag("--mark-compacted", options->mark_compacted,
                        "Mark all revisions before the increased one as compacted");
+  ignore_flags(*subcommand, {"--timeout", "-w,--write-out", "--initial-memory-map-size"});
   subcommand->callback([options, &exit_code] { exit_code = restore(*options); });
 }
 
 }  // namespace
 
 Result<std::string> status_text(const server::SnapshotStatus& status, std::string_view form) {
-  const std::string hash = hex_of_number(status.hash);
-  const std::string revision = std::to_string(status.revision);
-  const std::string keys = std::to_string(status.total_keys);
-  const std::string size = ctl::human_bytes(status.total_size);
+  ctl::Row head{"hash", "revision", "total keys", "total size"};
+  ctl::Row row{hex_of_number(status.hash), std::to_string(status.revision),
+               std::to_string(status.total_keys), ctl::human_bytes(status.total_size)};
+  std::string json =
+      fmt::format(R"("hash":{},"revision":{},"totalKey":{},"totalSize":{})", status.hash,
+                  status.revision, status.total_keys, status.total_size);
+  std::string fields =
+      fmt::format("\"Hash\" : {}\n\"Revision\" : {}\n\"Keys\" : {}\n\"Size\" : {}\n", status.hash,
+                  status.revision, status.total_keys, status.total_size);
+  if (!status.version.empty()) {
+    head.emplace_back("version");
+    row.push_back(status.version);
+    json += fmt::format(R"(,"version":"{}")", status.version);
+    fields += fmt::format("\"Version\" : {}\n", status.version);
+  }
   if (form == "simple") {
-    return fmt::format("{}, {}, {}, {}\n", hash, revision, keys, size);
+    return ctl::comma_lines({row});
   }
   if (form == "json") {
-    return fmt::format(R"({{"hash":{},"revision":{},"totalKey":{},"totalSize":{}}})"
-                       "\n",
-                       status.hash, revision, keys, status.total_size);
+    return fmt::format("{{{}}}\n", json);
   }
   if (form == "fields") {
-    return fmt::format("\"Hash\" : {}\n\"Revision\" : {}\n\"Keys\" : {}\n\"Size\" : {}\n",
-                       status.hash, revision, keys, status.total_size);
+    return fields;
   }
   if (form == "table") {
-    return ctl::table_of({"hash", "revision", "total keys", "total size"},
-                         {{hash, revision, keys, size}}, {0, 3});
+    return ctl::table_of(head, {row});
   }
   return invalid(fmt::format("--write-out: '{}' is none of simple, json, table and fields", form));
 }

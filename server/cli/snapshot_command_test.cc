@@ -19,8 +19,9 @@ TEST(SnapshotStatus, IsPrintedInTheFormatsOfEtcdutl) {
             "+----------+----------+------------+------------+\n"
             "|   HASH   | REVISION | TOTAL KEYS | TOTAL SIZE |\n"
             "+----------+----------+------------+------------+\n"
-            "| fe01cf57 |       10 |          7 | 2.1 MB     |\n"
+            "| fe01cf57 |       10 |          7 |     2.1 MB |\n"
             "+----------+----------+------------+------------+\n");
+  EXPECT_EQ(status_text({1, 2, 3, 4, "3.6.0"}, "simple").value(), "1, 2, 3, 4 B, 3.6.0\n");
   EXPECT_THAT(status_text(status, "xml").error().message, HasSubstr("'xml'"));
 }
 

@@ -149,22 +149,6 @@ Result<void> refuse_etcd_directory(const ServeOptions& options, env::Files& file
   return {};
 }
 
-// Creates a directory and its missing parents, so that they survive a power failure. An operator or
-// a killed process may have just created some of them, so this also syncs the existing ones.
-Result<void> make_directories(env::Files& files, const std::string& path) {
-  for (std::size_t end = 0; end != std::string::npos;) {
-    end = path.find('/', end + 1);
-    const std::string directory = path.substr(0, end);
-    const bool is_new = !files.exists(directory);
-    QUORATE_RETURN_IF_ERROR(files.make_directory(directory));
-    // This user may be unable to open the parent of an existing directory.
-    if (auto synced = files.sync_directory(env::parent_of(directory)); !synced && is_new) {
-      return synced;
-    }
-  }
-  return {};
-}
-
 constexpr std::uint64_t kMaxTextBytes = std::uint64_t{1} << 20U;
 
 std::string token_path(const ServeOptions& options) {
@@ -257,6 +241,16 @@ Result<void> resolve_directories(const ServeOptions& options, env::Env& env, Ser
 // Returns the path of the file that prevents a removed member from starting again.
 std::string removal_marker_path(const ServeOptions& options) {
   return env::join(options.data_dir, "removed");
+}
+
+Result<void> check_restore_is_complete(const ServeOptions& options, env::Files& files) {
+  if (!files.exists(env::join(options.data_dir, kRestoringFolder))) {
+    return {};
+  }
+  return invalid(
+      fmt::format("--data-dir: the restore of a snapshot into {} has not finished; if it was "
+                  "interrupted, run `quorate snapshot restore` again",
+                  options.data_dir));
 }
 
 Result<void> check_removal(const ServeOptions& options, env::Files& files) {
@@ -503,6 +497,20 @@ Result<void> check_ports(const ServerConfig& config, env::Env& env) {
   return {};
 }
 
+Result<void> make_directories(env::Files& files, const std::string& path) {
+  for (std::size_t end = 0; end != std::string::npos;) {
+    end = path.find('/', end + 1);
+    const std::string directory = path.substr(0, end);
+    const bool is_new = !files.exists(directory);
+    QUORATE_RETURN_IF_ERROR(files.make_directory(directory));
+    // This user may be unable to open the parent of an existing directory.
+    if (auto synced = files.sync_directory(env::parent_of(directory)); !synced && is_new) {
+      return synced;
+    }
+  }
+  return {};
+}
+
 Result<void> create_data_directory(const ServeOptions& options, const ServerConfig& config,
                                    env::Env& env) {
   auto made = make_directories(env.files(), options.data_dir);
@@ -527,6 +535,7 @@ Result<ServerConfig> make_server_config(const ServeOptions& options, env::Env& e
   QUORATE_RETURN_IF_ERROR(check_hash_functions());
   QUORATE_RETURN_IF_ERROR(refuse_etcd_directory(options, env.files()));
   QUORATE_RETURN_IF_ERROR(check_removal(options, env.files()));
+  QUORATE_RETURN_IF_ERROR(check_restore_is_complete(options, env.files()));
   const auto planned = resolve_members(options, config);
   QUORATE_RETURN_IF_ERROR(resolve_directories(options, env, config));
   // After the first start, errors in --initial-cluster are ignored: the members may have changed

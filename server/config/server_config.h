@@ -63,6 +63,14 @@ Result<void> load_token_keys(const ServeOptions& options, ServerConfig& config);
 // disk.
 Result<void> check_ports(const ServerConfig& config, env::Env& env);
 
+// Creates a directory and its missing parents, so that they survive a power failure. An operator or
+// a killed process may have just created some of them, so this also syncs the existing ones.
+Result<void> make_directories(env::Files& files, const std::string& path);
+
+// A data directory contains this folder until its restore is complete. make_server_config() refuses
+// such a directory.
+inline constexpr const char* kRestoringFolder = "restoring";
+
 // Creates the data directory for the first start, with its parents, and stores the cluster's token
 // in it.
 Result<void> create_data_directory(const ServeOptions& options, const ServerConfig& config,

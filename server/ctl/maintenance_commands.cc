@@ -16,6 +16,7 @@
 #include <tuple>
 
 #include "server/ctl/ctl_commands.h"
+#include "server/ctl/progress_line.h"
 #include "server/ctl/text_helpers.h"
 #include "server/proto/maintenance.pb.h"
 
@@ -153,6 +154,8 @@ class SnapshotDownload {
     }
   }
 
+  [[nodiscard]] std::size_t size() const { return size_; }
+
   void finish() {
     if (size_ % kPageBytes != kDigestBytes) {
       throw CommandError{
@@ -205,6 +208,7 @@ int run_snapshot_save(Context& context) {
   request.path = "/etcdserverpb.Maintenance/Snapshot";
   request.start_within = context.command_timeout();
   context.client().begin(std::move(request), queue);
+  ProgressLine progress;
   for (;;) {
     const client::CallEvent news = *queue->next();
     if (news.kind == client::CallEvent::CallEventKind::kEnded) {
@@ -214,6 +218,7 @@ int run_snapshot_save(Context& context) {
     pb::SnapshotResponse piece;
     std::ignore = piece.ParseFromString(news.bytes);
     file.write(piece.blob());
+    progress("saving", file.size(), file.size() + piece.remaining_bytes());
   }
   file.finish();
   context.output().write(fmt::format("Snapshot saved at {}\n", context.words()[0]));

@@ -10,6 +10,7 @@
 
 #include "server/backend/cluster_version.h"
 #include "server/proto/maintenance.pb.h"
+#include "server/snapshot/content_summary.h"
 #include "server/store/store_hash.h"
 
 namespace quorate::server {
@@ -191,7 +192,7 @@ void send_hash(ServiceContext& context, env::Worker& worker, kv::Store& store,
       return;
     }
     context.fill(*response.mutable_header(), view.revision);
-    response.set_hash(folded(*hash));
+    response.set_hash(*hash);
     answer(response);
   });
 }
@@ -210,7 +211,7 @@ void hash_kv(ServiceContext& context, env::Worker& worker, rpc::Call& call,
                   [&worker, requested](const auto& view, auto& response) {
                     response.set_compact_revision(view.compacted);
                     response.set_hash_revision(requested > 0 ? requested : view.revision);
-                    return kv::hash_at(view, response.hash_revision(), worker.ending());
+                    return etcd_hash_kv(view, response.hash_revision(), worker.ending());
                   });
       });
 }
@@ -219,7 +220,7 @@ void hash_all(ServiceContext& context, env::Worker& worker, rpc::Call& call,
               const pb::HashRequest& /*message*/, const rpc::TypedReply<pb::HashResponse>& answer) {
   run_as_administrator(context, call, answer, [&context, &worker, answer](kv::Store& store) {
     send_hash(context, worker, store, answer, [&worker](const auto& view, auto& /*response*/) {
-      return kv::hash_all(view, worker.ending());
+      return kv::hash_all(view, worker.ending()).transform(folded);
     });
   });
 }

@@ -42,7 +42,7 @@ class SnapshotCall final : public rpc::StreamHandler<pb::SnapshotRequest, pb::Sn
           }
           auto view = store->view();
           if (view) {
-            streams.open(std::move(*view), store->keys().bytes(), reply);
+            streams.open(std::move(*view), reply);
           } else {
             reply.finish(context.backend.report_store_failure(view.error()));
           }
@@ -61,9 +61,9 @@ SnapshotStreams::SnapshotStreams(env::Env& env, ServiceContext& context)
   actor_ = env_.start_long_actor("snapshots", [this] { work(); });
 }
 
-void SnapshotStreams::open(kv::StoreView view, std::uint64_t store_bytes, const rpc::Reply& reply) {
-  auto stream = std::make_unique<SnapshotStream>(
-      SnapshotStream{reply, {std::move(view), context_.version}, store_bytes, {}, 0, {}});
+void SnapshotStreams::open(kv::StoreView view, const rpc::Reply& reply) {
+  auto stream =
+      std::make_unique<SnapshotStream>(SnapshotStream{reply, SnapshotWriter{std::move(view)}});
   mailbox_.put(std::move(stream), *actor_);
 }
 
@@ -88,27 +88,17 @@ SnapshotStreams::StreamProgress SnapshotStreams::turn(SnapshotStream& stream) {
   if (stream.reply.unsent_bytes() > kMaxUnsentBytes || !stream.reply.has_room()) {
     return StreamProgress::kSlow;
   }
-  // A single record may exceed the limit of unsent bytes, so it is sent in pieces.
-  if (stream.waiting.size() - stream.sent >= kPieceBytes) {
-    send(stream, kPieceBytes);
+  if (!stream.unsent.empty()) {
+    send(stream);
     return StreamProgress::kOn;
   }
-  stream.waiting.erase(0, std::exchange(stream.sent, 0));
-  const auto piece = stream.writer.next();
-  if (!piece) {
-    return fail(stream, piece.error());
-  }
-  if (!piece->empty()) {
-    stream.waiting += *piece;
-    stream.digest.add(*piece);
+  if (!stream.writer.done()) {
+    if (const auto read = stream.writer.next(stream.piece); !read) {
+      return fail(stream, read.error());
+    }
+    stream.unsent = stream.piece;
     return StreamProgress::kOn;
   }
-  if (!stream.waiting.empty()) {
-    send(stream, stream.waiting.size(), true);
-  }
-  stream.waiting = stream.digest.finish();
-  stream.sent = 0;
-  send(stream, stream.waiting.size(), true);
   stream.reply.finish({});
   return StreamProgress::kOver;
 }
@@ -119,15 +109,15 @@ SnapshotStreams::StreamProgress SnapshotStreams::fail(const SnapshotStream& stre
   return StreamProgress::kOver;
 }
 
-void SnapshotStreams::send(SnapshotStream& stream, std::size_t bytes, bool is_end) {
+void SnapshotStreams::send(SnapshotStream& stream) {
   pb::SnapshotResponse response;
-  // The number of remaining bytes is an estimate. As with etcd, it is 0 in the last message with
-  // data, and in the message with the digest.
-  stream.unsent = std::max<std::uint64_t>(stream.unsent, bytes + 1) - bytes;
-  response.set_remaining_bytes(is_end ? 0 : stream.unsent);
-  response.set_blob(stream.waiting.substr(stream.sent, bytes));
+  response.mutable_blob()->assign(stream.unsent.substr(0, kPieceBytes));
+  stream.unsent.remove_prefix(response.blob().size());
+  stream.sent_bytes += response.blob().size();
+  // As with etcd, the remaining bytes do not include the SHA-256, which has its own message.
+  response.set_remaining_bytes(stream.writer.done() ? 0
+                                                    : stream.writer.bytes() - stream.sent_bytes);
   response.set_version(context_.version);
-  stream.sent += bytes;
   stream.reply.send(rpc::encode(response));
 }
 

@@ -1,18 +1,17 @@
-// Maintenance.Snapshot: sends the store as a stream, in the format of
-// server/store/backup_archive.h, followed by the SHA-256 hash of these bytes.
+// Maintenance.Snapshot: sends the store as a stream, in etcd's format.
 #pragma once
 
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "env/env.h"
 #include "env/mailbox.h"
-#include "server/auth/sha256.h"
 #include "server/backend/service_context.h"
 #include "server/grpc/router.h"
-#include "server/store/backup_archive.h"
+#include "server/snapshot/snapshot_writer.h"
 
 namespace quorate::server {
 
@@ -30,7 +29,7 @@ class SnapshotStreams {
 
   void end_actor() { actor_->end(); }
   // Begins to send a snapshot. Thread-safe.
-  void open(kv::StoreView view, std::uint64_t store_bytes, const rpc::Reply& reply);
+  void open(kv::StoreView view, const rpc::Reply& reply);
 
  private:
   // The state of a stream after its turn: it can continue, the client is too slow, or it has ended.
@@ -38,17 +37,16 @@ class SnapshotStreams {
 
   struct SnapshotStream {
     rpc::Reply reply;
-    kv::ArchiveWriter writer;
-    std::uint64_t unsent = 0;  // an estimate, in bytes
-    std::string waiting;       // data that was read from the view
-    std::size_t sent = 0;      // the number of bytes of `waiting` that were sent
-    Sha256 digest;
+    SnapshotWriter writer;
+    std::string piece = {};        // the last one from the writer
+    std::string_view unsent = {};  // the rest of `piece`
+    std::uint64_t sent_bytes = 0;
   };
 
   void work();
   StreamProgress turn(SnapshotStream& stream);
   StreamProgress fail(const SnapshotStream& stream, const Error& error);
-  void send(SnapshotStream& stream, std::size_t bytes, bool is_end = false);
+  void send(SnapshotStream& stream);
 
   ServiceContext& context_;
   env::Mailbox<std::unique_ptr<SnapshotStream>> mailbox_;

@@ -41,7 +41,7 @@ class SnapshotServiceTest : public ServiceTest {
   rpc::Status status;
 };
 
-TEST_F(SnapshotServiceTest, IsSentAsAnArchiveInPiecesFollowedByItsHash) {
+TEST_F(SnapshotServiceTest, IsSentInPiecesFollowedByItsHash) {
   for (int i = 0; i < 30; ++i) {
     put("k" + std::to_string(i), 10'000);
   }
@@ -60,13 +60,7 @@ TEST_F(SnapshotServiceTest, IsSentAsAnArchiveInPiecesFollowedByItsHash) {
   digest.add(all);
   EXPECT_EQ(responses.back().blob(), digest.finish());
   EXPECT_EQ(responses.back().remaining_bytes(), 0U);
-  const auto reader = kv::ArchiveReader::open(
-      all.size(), [&all, at = std::size_t{0}](std::size_t bytes) mutable -> Result<std::string> {
-        at += bytes;
-        return all.substr(at - bytes, bytes);
-      });
-  ASSERT_TRUE(reader.has_value()) << reader.error().message;
-  EXPECT_EQ(reader.value().head().revision, 31);
+  EXPECT_EQ(responses.front().blob().size() + responses.front().remaining_bytes(), all.size());
 }
 
 TEST_F(SnapshotServiceTest, ASlowClientReceivesNoMorePieces) {

@@ -27,10 +27,10 @@ std::vector<std::string> names_of(const Map& map) {
   return names;
 }
 
-auto find_permission(auto& role, std::string_view key, std::string_view range_end) {
-  return std::find_if(role.begin(), role.end(), [&](const Permission& each) {
-    return each.key == key && each.range_end == range_end;
-  });
+// Returns a predicate for the permissions on exactly this range. A role that was restored from etcd
+// can have several of them.
+auto is_permission_on(std::string_view key, std::string_view range_end) {
+  return [=](const Permission& each) { return each.key == key && each.range_end == range_end; };
 }
 
 }  // namespace
@@ -178,9 +178,11 @@ StoreRefusal Auth::change(const RoleGrantPermissionRequest& request) {
     return StoreRefusal::kRoleNotFound;
   }
   RolePermissions& role = at->second;
-  const auto known = find_permission(role, request.key, request.range_end);
+  const auto matches = is_permission_on(request.key, request.range_end);
+  const auto known = std::ranges::find_if(role, matches);
   if (known != role.end()) {
     known->kind = request.kind;
+    role.erase(std::remove_if(known + 1, role.end(), matches), role.end());
   } else {
     const auto place = std::upper_bound(
         role.begin(), role.end(), request.key,
@@ -196,11 +198,9 @@ StoreRefusal Auth::change(const RoleRevokePermissionRequest& request) {
   if (at == roles_.end()) {
     return StoreRefusal::kRoleNotFound;
   }
-  const auto known = find_permission(at->second, request.key, request.range_end);
-  if (known == at->second.end()) {
+  if (std::erase_if(at->second, is_permission_on(request.key, request.range_end)) == 0) {
     return StoreRefusal::kPermissionNotGranted;
   }
-  at->second.erase(known);
   store_role(at->first, at->second);
   return changed();
 }
@@ -339,6 +339,21 @@ Result<void> Auth::load(const EngineReader& engine) {
   }
   const auto users = load_space(engine, kUserSpace, "user", users_);
   return users ? load_space(engine, kRoleSpace, "role", roles_) : users;
+}
+
+void Auth::import_rules(Rules rules) {
+  QUORATE_ASSERT(users_.empty() && roles_.empty());
+  enabled_ = rules.enabled;
+  revision_ = rules.revision;
+  users_ = std::move(rules.users);
+  roles_ = std::move(rules.roles);
+  store();
+  for (const auto& [name, user] : users_) {
+    store_user(name, user);
+  }
+  for (const auto& [name, role] : roles_) {
+    store_role(name, role);
+  }
 }
 
 void Auth::store() {

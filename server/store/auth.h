@@ -33,9 +33,22 @@ class Auth {
     std::vector<std::string> roles;  // sorted
   };
   using RolePermissions = std::vector<Permission>;  // sorted by key
+  using Users = absl::btree_map<std::string, User, std::less<>>;
+  using Roles = absl::btree_map<std::string, RolePermissions, std::less<>>;
+
+  // The whole state, for backups.
+  struct Rules {
+    bool enabled = false;
+    std::int64_t revision = 1;
+    Users users;
+    Roles roles;
+  };
 
   explicit Auth(BatchChanges& pending) : pending_(pending) {}
   Result<void> load(const EngineReader& engine);
+  [[nodiscard]] Rules rules() const { return {enabled_, revision_, users_, roles_}; }
+  // Adopts and stores the rules. Requires: no user or role exists.
+  void import_rules(Rules rules);
 
   // ---- Changes. Requires: check_permission() has checked that the caller may make them.
 
@@ -77,9 +90,6 @@ class Auth {
   [[nodiscard]] bool has_access(std::string_view user, KeyRange range, PermissionKind kind) const;
 
  private:
-  using Users = absl::btree_map<std::string, User, std::less<>>;
-  using Roles = absl::btree_map<std::string, RolePermissions, std::less<>>;
-
   StoreRefusal changed();
   void store();
   void store_user(std::string_view name, const User& user);

@@ -6,7 +6,6 @@
 #include <sstream>
 #include <string>
 
-#include "server/store/backup_archive.h"
 #include "server/store/command_codec.h"
 #include "server/store/record_format.h"
 #include "server/store/store_fixture_test.h"
@@ -55,18 +54,6 @@ TEST(Documented, ACommand) {
 TEST(Documented, AChange) {
   const Change change{false, Revision{2, 0}, 2, 2, 7, "a", "1"};
   EXPECT_EQ(digits_of(encode_change(change).text()), documented("The change of the put above"));
-}
-
-TEST(Documented, AnArchive) {
-  StoreFixture fixture;
-  fixture.put("a", "0");
-  ArchiveWriter writer{fixture.store().view().value(), "3.5.21"};
-  std::string archive;
-  for (std::string piece = writer.next().value(); !piece.empty(); piece = writer.next().value()) {
-    archive += piece;
-  }
-  const auto end = archive.find_last_not_of('\0') + 1;
-  EXPECT_EQ(digits_of(archive.substr(0, end)), documented("This is the archive"));
 }
 
 }  // namespace

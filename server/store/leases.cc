@@ -49,10 +49,13 @@ StoreRefusal Leases::grant(const LeaseGrantRequest& request) {
   if (leases_.contains(request.id)) {
     return StoreRefusal::kLeaseExists;
   }
-  const LeaseTerms terms{.granted_ttl = request.ttl};
-  leases_[request.id].terms = terms;
-  store(request.id, terms);
+  add(request.id, {.granted_ttl = request.ttl});
   return StoreRefusal::kNone;
+}
+
+void Leases::add(std::int64_t id, const LeaseTerms& terms) {
+  leases_[id].terms = terms;
+  store(id, terms);
 }
 
 void Leases::remove(std::int64_t id) {

@@ -33,6 +33,8 @@ class Leases {
   Result<void> load(const EngineReader& engine);
 
   StoreRefusal grant(const LeaseGrantRequest& request);
+  // Stores a lease without the checks of grant().
+  void add(std::int64_t id, const LeaseTerms& terms);
   // Requires: the lease exists, and no key is attached to it.
   void remove(std::int64_t id);
   // Stores the remaining TTL. Returns false if the lease does not exist.

@@ -14,6 +14,9 @@
 
 namespace quorate::kv {
 
+// The version of this format.
+inline constexpr std::string_view kStoreFormat = "2";
+
 // The first letters of the keys, and the keys that exist only once.
 inline constexpr char kChangeSpace = 'r';  // revision -> change
 inline constexpr char kLeaseSpace = 'l';   // lease id -> granted and remaining TTL
@@ -27,6 +30,7 @@ inline constexpr std::string_view kCompactedKey = "!compacted";  // compacted re
 inline constexpr std::string_view kCleanedKey = "!cleaned";      // progress of the cleaner
 inline constexpr std::string_view kSettingsKey = "!settings";    // cluster version, quota
 inline constexpr std::string_view kAuthKey = "!auth";            // enabled, auth revision
+inline constexpr std::string_view kBumpMarkKey = "!bump";        // see store_transfer.h
 
 // Returns the key of a change: `r`, then main revision and sub-revision in big-endian order. So the
 // keys sort like the revisions.

@@ -17,7 +17,6 @@
 namespace quorate::kv {
 namespace {
 
-constexpr std::string_view kStoreFormat = "2";
 // After each batch, the store looks for data that a compaction has made unnecessary. It examines
 // kCleanupPerCommand changes, another kCleanupPerCommand for each command, and two for each change
 // in the batch. So the cleaning keeps up with all writes.

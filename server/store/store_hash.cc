@@ -12,15 +12,6 @@
 namespace quorate::kv {
 namespace {
 
-std::uint64_t hash_of(std::string_view key, std::string_view value) {
-  return XXH3_64bits_withSeed(value.data(), value.size(), XXH3_64bits(key.data(), key.size()));
-}
-
-std::pair<std::uint64_t, std::uint64_t> name_of(std::string_view key) {
-  const XXH128_hash_t name = XXH3_128bits(key.data(), key.size());
-  return {name.low64, name.high64};
-}
-
 Error cancellation() { return invalid("the calculation of the hash was cancelled"); }
 
 class HashSum {
@@ -29,7 +20,7 @@ class HashSum {
 
   void add(std::string_view key, const StoredChange& stored, std::string_view record) {
     const auto& [revision, change] = stored;
-    const std::uint64_t hash = hash_of(key, record);
+    const std::uint64_t hash = hash_of_record(key, record);
     sum_ += hash;
     if (revision.main > compacted_) {
       return;
@@ -37,7 +28,7 @@ class HashSum {
     // Of all changes of a key up to the compacted revision, readers can see only the last one. If
     // it is a deletion, they can see it only at the compacted revision itself.
     const bool seen = !change.tombstone || revision.main == compacted_;
-    std::uint64_t& last = last_[name_of(change.key)];
+    std::uint64_t& last = last_[digest_of_key(change.key)];
     sum_ -= last;
     last = seen ? hash : 0;
     sum_ -= seen ? 0 : hash;
@@ -47,10 +38,19 @@ class HashSum {
  private:
   std::int64_t compacted_;
   std::uint64_t sum_ = 0;
-  absl::flat_hash_map<std::pair<std::uint64_t, std::uint64_t>, std::uint64_t> last_;
+  absl::flat_hash_map<KeyDigest, std::uint64_t> last_;
 };
 
 }  // namespace
+
+std::uint64_t hash_of_record(std::string_view key, std::string_view value) {
+  return XXH3_64bits_withSeed(value.data(), value.size(), XXH3_64bits(key.data(), key.size()));
+}
+
+KeyDigest digest_of_key(std::string_view key) {
+  const XXH128_hash_t name = XXH3_128bits(key.data(), key.size());
+  return {name.low64, name.high64};
+}
 
 Result<std::uint64_t> hash_at(const StoreView& view, std::int64_t revision,
                               const std::atomic<bool>& cancelled) {
@@ -82,14 +82,14 @@ Result<std::uint64_t> hash_all(const StoreView& view, const std::atomic<bool>& c
     return changes;
   }
   std::uint64_t sum = *changes;
-  const auto scanned =
-      view.engine->scan(std::string_view{}, std::string_view{"\xff"},
-                        [&](std::string_view key, std::string_view value) {
-                          // The hash omits these two records, because they differ between members.
-                          const bool own = key == kPositionKey || key == kCleanedKey;
-                          sum += own || key.front() == kChangeSpace ? 0 : hash_of(key, value);
-                          return !cancelled.load(std::memory_order_relaxed);
-                        });
+  const auto scanned = view.engine->scan(
+      std::string_view{}, std::string_view{"\xff"},
+      [&](std::string_view key, std::string_view value) {
+        // The hash omits these two records, because they differ between members.
+        const bool own = key == kPositionKey || key == kCleanedKey;
+        sum += own || key.front() == kChangeSpace ? 0 : hash_of_record(key, value);
+        return !cancelled.load(std::memory_order_relaxed);
+      });
   if (cancelled.load()) {
     return cancellation();
   }

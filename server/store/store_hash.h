@@ -10,6 +10,8 @@
 
 #include <atomic>
 #include <cstdint>
+#include <string_view>
+#include <utility>
 
 #include "base/result.h"
 #include "server/store/watch_history.h"
@@ -17,6 +19,11 @@
 namespace quorate::kv {
 
 inline const std::atomic<bool> kNeverCancelled{false};
+
+// A hash of 128 bits. It stands for a key in tables whose size must not depend on the key's length.
+using KeyDigest = std::pair<std::uint64_t, std::uint64_t>;
+KeyDigest digest_of_key(std::string_view key);
+std::uint64_t hash_of_record(std::string_view key, std::string_view value);
 
 // Returns the hash of all changes up to `revision`. Requires: the revision is neither compacted nor
 // newer than the view.

@@ -35,8 +35,6 @@ ETCD = """#!/bin/sh
 exec setpriv --pdeathsig KILL {server} serve --emulated-etcd-version {version} --bcrypt-cost 4 "$@"
 """
 ETCDCTL = """#!/bin/sh
-# etcdctl cannot read the snapshots of Quorate. The last argument is the file.
-case "$*" in *" snapshot status "*) shift $(($# - 1)); exec {server} snapshot status -w json "$1" ;; esac
 exec etcdctl "$@"
 """
 

@@ -154,7 +154,11 @@ Result<std::unique_ptr<Database>> Database::open(const std::string& folder,
   rocksdb::DBOptions options = database_options();
   options.create_if_missing = !verify;  // a staged snapshot must contain a database
   options.listeners = {opened->full_disk_, opened->flush_rate_};
-  options.rate_limiter = opened->flush_rate_->limiter();
+  if (tuning.throttles_flushes) {
+    options.rate_limiter = opened->flush_rate_->limiter();
+  } else {
+    options.strict_bytes_per_sync = false;
+  }
   const rocksdb::Status status = rocksdb::DB::Open(options, folder, families, &handles, &database);
   if (!status.ok()) {
     return opened->failed("cannot open", status);

@@ -27,6 +27,8 @@ struct RocksOptions {
   std::function<void(bool full)> disk_is_full = {};
   // If true, writes to a full disk wait until there is space. If false, they fail.
   bool waits_for_room = true;
+  // If true, files are written slowly and in small pieces, so that they do not delay the Raft log.
+  bool throttles_flushes = true;
 };
 
 class FlushRate;
