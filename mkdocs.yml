@@ -6,6 +6,8 @@ strict: true
 use_directory_urls: false
 hooks: [docs/site/hooks.py]
 extra_css: [site/style.css]
+plugins:
+  - search: {separator: '\W+'}  # as in docs/site/search.js
 
 theme:
   name: material

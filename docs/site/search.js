@@ -1,4 +1,5 @@
-// Readers paste flags and error messages into the search. The theme would read their `-` and `:` as operators.
+// Readers paste flags and error messages into the search. So a result must contain all words, and `-` and `:` are not
+// operators.
 window.__search = {
-  transform: (query) => (query.match(/[\p{L}\d_]+(\.\w+)*/gu) ?? []).map((word) => `${word}*`).join(" "),
+  transform: (query) => (query.match(/\w+/g) ?? []).map((word) => `+${word}`).join(" "),
 };

@@ -16,15 +16,16 @@ const SITE = `${String(await once(server.stdout, "data")).match(/http:\S+\//)[0]
 
 await test("the search finds symptoms, flags and metrics, but no source code", async () => {
   for (const [words, expected] of [
-    ["majority lost", "server/troubleshooting.html"],
+    ["a member is lost", "server/troubleshooting.html"],
     ["--bcrypt-cost", "#--bcrypt-cost"],
     ["etcd_server_has_leader", "#etcd_server_has_leader"],
-    ["etcdserver: unhealthy cluster", "server/members.html"],
+    ["etcdserver: too many watches", "server/limits.html"],
   ]) {
     const page = await open(`${SITE}/`);
     await page.getByText("Type to start searching").waitFor({ state: "attached" });
-    await page.getByPlaceholder("Search").pressSequentially(words);
-    await page.locator(`.md-search-result a[href*="${expected}"]`).first().waitFor();
+    await page.getByPlaceholder("Search").fill(words);
+    await page.keyboard.press("End"); // The theme searches when a key is released.
+    assert.match(await page.locator(".md-search-result__item").first().innerHTML(), new RegExp(expected));
     assert.equal(await page.locator('.md-search-result a[href*="source/src/"]').count(), 0);
     await screenshot(page, "site-search");
   }
