@@ -25,6 +25,9 @@ from processes import Process
 
 HERE = ROOT / "tests/packages/docs"
 INDENTED = re.compile(r"\n\n((?: {4}.*\n)+)")
+# A numbered step with its indented paragraphs, which are not code.
+STEP = re.compile(r"^\d+\. .*\n(?: {3}.*\n|\n)*", re.M)
+PROMPT = re.compile(r"^ *[#$] (quorate .*)", re.M)
 # A command of quorate or quorate-lab in the text: program, subcommands, and the rest with its flags.
 SHOWN = re.compile(r"`(quorate(?:-lab)?) ((?:[a-z][a-z-]*(?: |(?=`)))+)([^`\n]*)`")
 
@@ -147,7 +150,7 @@ class DocsTest(unittest.TestCase):
 
     def test_commands_that_are_named_exist(self):
         for page in pages():
-            for program, words, rest in SHOWN.findall((ROOT / page).read_text()):
+            for program, words, rest in SHOWN.findall(PROMPT.sub(r"`\1`", (ROOT / page).read_text())):
                 known = run(BUILD / program, *words.split(), "--help")
                 for flag in re.findall(r"--[a-z][a-z-]*", rest):
                     self.assertIn(flag, known, f"{page}: {program} {words}{rest}")
@@ -163,7 +166,9 @@ class DocsTest(unittest.TestCase):
     def test_every_block_is_run(self):
         run_here = {"cpp": pages(), "sh": pages(), "c": ["docs/library/c-abi.md"], "cmake": ["docs/library/tutorial.md", "docs/library/c-abi.md"],
                     "text": pages()}  # examples of output, and diagrams, which nothing can run
-        run_here["yaml"] = ["docs/server/patroni.md"]  # tests/server/patroni.py
+        # tests/release and tests/server read these blocks, or take the same steps.
+        run_here["yaml"] = [f"docs/server/{name}.md" for name in ("patroni", "kubernetes")]
+        run_here["console"] = [f"docs/server/{name}.md" for name in ("install", "debian", "kubernetes", "migrate")]
         for page in pages():
             for block in BLOCK.finditer((ROOT / page).read_text()):
                 if block["file"]:
@@ -174,7 +179,7 @@ class DocsTest(unittest.TestCase):
     def test_encoded_bytes_are_compared_with_the_code(self):
         tests = "".join(path.read_text() for folder in ("src", "server") for path in ROOT.glob(f"{folder}/**/*_test.cc"))
         for page in pages():
-            for text in INDENTED.findall(BLOCK.sub("", (ROOT / page).read_text())):
+            for text in INDENTED.findall(STEP.sub("", BLOCK.sub("", (ROOT / page).read_text()))):
                 self.assertRegex(text, r"^ {4}[0-9a-f]{2}\b", f"{page}: write code between ```, not indented")
                 self.assertIn(f'"{page}"', tests, f"{text}\nno unit test compares these bytes with the code")
 

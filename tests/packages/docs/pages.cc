@@ -1,4 +1,4 @@
-// Runs the C++ code in docs/. docs_test.py writes the N-th block of docs/PAGE.md to the file
+// Runs the C++ code in docs/. docs_test.py writes the N-th block of each PAGE.md to the file
 // `PAGE-N.inc`, and replaces the addresses in it by free ones. The checks after an #include test
 // the result of its block.
 #include <fcntl.h>
