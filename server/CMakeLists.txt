@@ -31,12 +31,16 @@ quorate_module(member
   DEPS flags server server_log server_http server_grpc store_rocks store runtime wal env_tls env_posix env base
   LINK yaml-cpp::yaml-cpp)
 quorate_embed(member console_page console.html)
+quorate_module(migrate
+  FOLDERS migrate
+  DEPS member server server_log server_proto store_rocks store runtime wal wire env_posix env base
+  LINK absl::strings nlohmann_json::nlohmann_json)
 
 quorate_module(grpc_client FOLDERS grpc_client DEPS server_http server_grpc server_proto env base)
 quorate_module(ctl FOLDERS ctl DEPS flags grpc_client server_proto env_tls env_posix env base)
 quorate_module(cli
   FOLDERS cli
-  DEPS member ctl server server_log server_http server_grpc store_rocks
+  DEPS migrate member ctl server server_log server_http server_grpc store_rocks
        library runtime wal env_tls env_posix env raft wire base
   LINK CLI11::CLI11)
 quorate_binary(quorate cli/main.cc cli)

@@ -107,65 +107,18 @@ Result<ServerConfig> config_for_restore(env::Env& env, const RestoreOptions& opt
   return make_server_config(serving, env);
 }
 
-SnapshotMeta meta_of(const ServerConfig& config) {
-  SnapshotMeta meta;
-  meta.last = kSnapshotPosition;
-  meta.configuration_index = kSnapshotPosition.index;
+Configuration configuration_of(const ServerConfig& config) {
+  Configuration configuration;
   for (const Location& member : config.members.all()) {
-    meta.configuration.voters.push_back(member.id);
+    configuration.voters.push_back(member.id);
   }
-  meta.configuration.context = config.members.encode();
-  return meta;
-}
-
-// Creates the node's directory, with the snapshot and a log that begins after it.
-Result<void> create_node_directory(env::Env& env, const ServerConfig& config,
-                                   kv::StorageEngine& map, const std::string& path) {
-  const wal::WalOptions log;
-  auto directory = wal::DataDirectory::create(
-      env.files(), path, {config.cluster, config.self, Incarnation{env.random() | 1U}},
-      log.segment_bytes);
-  if (!directory) {
-    return directory.error();
-  }
-  const SnapshotMeta meta = meta_of(config);
-  wal::SnapshotStore snapshots{env.files(), directory->snapshots()};
-  const auto folder = snapshots.begin(kStoreGroup, meta.last);
-  if (!folder) {
-    return folder.error();
-  }
-  const auto finish = map.checkpoint(*folder);
-  if (!finish) {
-    return finish.error();
-  }
-  QUORATE_RETURN_IF_ERROR(finish.value()());
-  QUORATE_RETURN_IF_ERROR(snapshots.seal(kStoreGroup, meta));
-  auto opened = wal::Wal::open(env.files(), std::move(*directory), log);
-  if (!opened) {
-    return opened.error();
-  }
-  wal::GroupWrite write;
-  write.group = kStoreGroup;
-  write.hard_state = HardState{kSnapshotPosition.term, kNoNode};
-  write.received_snapshot = meta;
-  wal::Wal& wal = *opened->wal;
-  auto done = wal.write(std::span{&write, 1});
-  done = done ? wal.sync() : done;
-  return done ? wal.append_end_marker() : done;
-}
-
-// Returns an engine that fails when the disk is full. By default it would wait, and the operator
-// would not know why.
-std::unique_ptr<kv::StorageEngine> engine_for_restore(const RestoreTarget& data) {
-  kv::RocksOptions tuning;
-  tuning.waits_for_room = false;
-  tuning.throttles_flushes = false;
-  return std::make_unique<kv::RocksEngine>(data.scratch(), tuning);
+  configuration.context = config.members.encode();
+  return configuration;
 }
 
 // Loads the restored store from the disk as a server would, and returns its summary.
 Result<ContentSummary> summarize_restored(const RestoreTarget& data) {
-  kv::Store store{engine_for_restore(data)};
+  kv::Store store{engine_for_restore(data.scratch())};
   QUORATE_RETURN_IF_ERROR(store.open());
   const auto view = store.view();
   QUORATE_RETURN_IF_ERROR(view);
@@ -179,14 +132,15 @@ Result<RestoredMember> restore_node(env::Env& env, const RestoreOptions& options
   const auto check = options.skip_hash_check ? DigestCheck::kSkipped : DigestCheck::kRequired;
   const auto snapshot = SnapshotReader::open(env.files(), options.file, check, options.progress);
   QUORATE_RETURN_IF_ERROR(snapshot);
-  const auto engine = engine_for_restore(data);
+  const auto engine = engine_for_restore(data.scratch());
   QUORATE_RETURN_IF_ERROR(engine->open());
   const auto imported = snapshot->import_into(*engine, options.bump_revision);
   QUORATE_RETURN_IF_ERROR(imported);
   QUORATE_RETURN_IF_ERROR(engine->flush());
   const auto config = config_for_restore(env, options, data.mark(), imported->hash);
   QUORATE_RETURN_IF_ERROR(config);
-  QUORATE_RETURN_IF_ERROR(create_node_directory(env, *config, *engine, node));
+  QUORATE_RETURN_IF_ERROR(create_node_directory(env, config->cluster, config->self,
+                                                configuration_of(*config), *engine, node));
   return RestoredMember{options.data_dir, config->self, config->cluster, imported->revision, {}};
 }
 
@@ -216,6 +170,48 @@ Result<RestoredMember> restore_directories(env::Env& env, const RestoreOptions& 
 }
 
 }  // namespace
+
+Result<void> create_node_directory(env::Env& env, ClusterId cluster, NodeId self,
+                                   const Configuration& configuration, kv::StorageEngine& map,
+                                   const std::string& path) {
+  const wal::WalOptions log;
+  auto directory = wal::DataDirectory::create(
+      env.files(), path, {cluster, self, Incarnation{env.random() | 1U}}, log.segment_bytes);
+  if (!directory) {
+    return directory.error();
+  }
+  const SnapshotMeta meta{kSnapshotPosition, configuration, kSnapshotPosition.index};
+  wal::SnapshotStore snapshots{env.files(), directory->snapshots()};
+  const auto folder = snapshots.begin(kStoreGroup, meta.last);
+  if (!folder) {
+    return folder.error();
+  }
+  const auto finish = map.checkpoint(*folder);
+  if (!finish) {
+    return finish.error();
+  }
+  QUORATE_RETURN_IF_ERROR(finish.value()());
+  QUORATE_RETURN_IF_ERROR(snapshots.seal(kStoreGroup, meta));
+  auto opened = wal::Wal::open(env.files(), std::move(*directory), log);
+  if (!opened) {
+    return opened.error();
+  }
+  wal::GroupWrite write;
+  write.group = kStoreGroup;
+  write.hard_state = HardState{kSnapshotPosition.term, kNoNode};
+  write.received_snapshot = meta;
+  wal::Wal& wal = *opened->wal;
+  auto done = wal.write(std::span{&write, 1});
+  done = done ? wal.sync() : done;
+  return done ? wal.append_end_marker() : done;
+}
+
+std::unique_ptr<kv::StorageEngine> engine_for_restore(const std::string& folder) {
+  kv::RocksOptions tuning;
+  tuning.waits_for_room = false;
+  tuning.throttles_flushes = false;
+  return std::make_unique<kv::RocksEngine>(folder, tuning);
+}
 
 Result<RestoredMember> restore_snapshot(env::Env& env, RestoreOptions options) {
   if (options.bump_revision < 0) {

@@ -10,13 +10,16 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "base/result.h"
 #include "env/env.h"
+#include "quorate/raft/configuration.h"
 #include "quorate/types.h"
+#include "raft/using_raft.h"
 #include "server/snapshot/content_summary.h"
 #include "server/snapshot/progress.h"
 
@@ -49,5 +52,13 @@ struct RestoredMember {
 // function returns. After an error, it is as before. After a crash, it contains the folder
 // `restoring`: then `quorate serve` refuses it, and the next restore begins anew.
 Result<RestoredMember> restore_snapshot(env::Env& env, RestoreOptions options);
+
+// Returns an engine that fails when the disk is full. By default it would wait, and the operator
+// would not know why.
+std::unique_ptr<kv::StorageEngine> engine_for_restore(const std::string& folder);
+// Creates the node's directory, with a snapshot of `map` and a log that begins after it.
+Result<void> create_node_directory(env::Env& env, ClusterId cluster, NodeId self,
+                                   const Configuration& configuration, kv::StorageEngine& map,
+                                   const std::string& path);
 
 }  // namespace quorate::server

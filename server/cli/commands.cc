@@ -70,6 +70,7 @@ const Program& quorate_program() {
               add_serve_command,
               add_ctl_command,
               add_snapshot_command,
+              add_migrate_command,
               add_members_command,
               add_cert_command,
               add_version_command,

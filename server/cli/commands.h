@@ -7,6 +7,7 @@ namespace quorate::cli {
 
 void add_log_command(CLI::App& app, int& exit_code);
 void add_snapshot_command(CLI::App& app, int& exit_code);
+void add_migrate_command(CLI::App& app, int& exit_code);
 void add_members_command(CLI::App& app, int& exit_code);
 void add_cert_command(CLI::App& app, int& exit_code);
 

@@ -33,6 +33,7 @@
 #include "server/log/server_log.h"
 #include "server/log/trace_file.h"
 #include "server/member/member.h"
+#include "server/migrate/migration.h"
 #include "server/store/rocks/rocks_engine.h"
 
 namespace quorate::server {
@@ -260,6 +261,9 @@ int serve(ServeOptions options, ServerLog& log) {
   env::PosixEnv env;
   if (!options.core_dumps) {
     disable_core_dumps();
+  }
+  if (auto ready = migrate::make_servable(env, {options.data_dir, options.wal_dir}, log); !ready) {
+    return fail(log, ready.error());
   }
   auto config = make_server_config(options, env);
   if (!config) {

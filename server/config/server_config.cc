@@ -136,19 +136,6 @@ Result<void> resolve_members(const ServeOptions& options, ServerConfig& config) 
   return {};
 }
 
-// Refuses a data directory of etcd, and also the directory `member` inside of it.
-Result<void> refuse_etcd_directory(const ServeOptions& options, env::Files& files) {
-  const std::string member = env::join(options.data_dir, "member");
-  if (files.exists(env::join(member, "snap")) || files.exists(env::join(member, "wal")) ||
-      files.exists(env::join(options.data_dir, "snap/db"))) {
-    return invalid(
-        fmt::format("--data-dir: {} is a data directory of etcd, whose files Quorate does not "
-                    "read; give another folder, and bring the keys over with a client",
-                    options.data_dir));
-  }
-  return {};
-}
-
 constexpr std::uint64_t kMaxTextBytes = std::uint64_t{1} << 20U;
 
 std::string token_path(const ServeOptions& options) {
@@ -511,6 +498,14 @@ Result<void> make_directories(env::Files& files, const std::string& path) {
   return {};
 }
 
+Result<void> store_peer_scheme(const std::string& folder, bool uses_tls, env::Files& files) {
+  const std::string path = env::join(folder, kPeerTlsMarker);
+  if (files.exists(path) == uses_tls) {
+    return {};
+  }
+  return uses_tls ? env::replace(files, path, "") : files.remove(path);
+}
+
 Result<void> create_data_directory(const ServeOptions& options, const ServerConfig& config,
                                    env::Env& env) {
   auto made = make_directories(env.files(), options.data_dir);
@@ -533,7 +528,6 @@ Result<void> store_member_name(const std::string& folder, const std::string& nam
 Result<ServerConfig> make_server_config(const ServeOptions& options, env::Env& env) {
   ServerConfig config;
   QUORATE_RETURN_IF_ERROR(check_hash_functions());
-  QUORATE_RETURN_IF_ERROR(refuse_etcd_directory(options, env.files()));
   QUORATE_RETURN_IF_ERROR(check_removal(options, env.files()));
   QUORATE_RETURN_IF_ERROR(check_restore_is_complete(options, env.files()));
   const auto planned = resolve_members(options, config);

@@ -71,6 +71,11 @@ Result<void> make_directories(env::Files& files, const std::string& path);
 // such a directory.
 inline constexpr const char* kRestoringFolder = "restoring";
 
+// The data directory contains this file if the members connect with TLS. The log contains only
+// their addresses, but a migration to etcd needs their URLs.
+inline constexpr const char* kPeerTlsMarker = "peers-use-tls";
+Result<void> store_peer_scheme(const std::string& folder, bool uses_tls, env::Files& files);
+
 // Creates the data directory for the first start, with its parents, and stores the cluster's token
 // in it.
 Result<void> create_data_directory(const ServeOptions& options, const ServerConfig& config,

@@ -118,6 +118,8 @@ Result<void> Member::open() {
   make_backend(runtime.deadline, *trace);
   make_services(*trace);
   QUORATE_RETURN_IF_ERROR(open_runtime(std::move(runtime)));
+  QUORATE_RETURN_IF_ERROR(
+      store_peer_scheme(options_.data_dir, config_.peer_tls != nullptr, env_.files()));
   return store_member_name(options_.data_dir, options_.name, env_.files());
 }
 

@@ -23,23 +23,6 @@ constexpr std::size_t kNumberBytes = 8;
 constexpr std::size_t kRevisionBytes = 2 * kNumberBytes + 1;
 constexpr char kTombstoneSuffix = 't';
 
-std::string to_big_endian(std::int64_t number) {
-  std::string bytes(kNumberBytes, '\0');
-  auto rest = static_cast<std::uint64_t>(number);
-  for (std::size_t i = kNumberBytes; i-- > 0; rest >>= 8U) {
-    bytes[i] = static_cast<char>(rest & 0xFFU);
-  }
-  return bytes;
-}
-
-std::int64_t from_big_endian(std::string_view bytes) {
-  std::uint64_t number = 0;
-  for (const char byte : bytes) {
-    number = number << 8U | static_cast<unsigned char>(byte);
-  }
-  return static_cast<std::int64_t>(number);
-}
-
 bool is_between(std::int64_t number, std::int64_t lowest, std::int64_t highest) {
   return number >= lowest && number <= highest;
 }
@@ -157,6 +140,23 @@ std::string encode_role(const std::string& name, const kv::Auth::RolePermissions
 }
 
 }  // namespace
+
+std::string to_big_endian(std::int64_t number) {
+  std::string bytes(kNumberBytes, '\0');
+  auto rest = static_cast<std::uint64_t>(number);
+  for (std::size_t i = kNumberBytes; i-- > 0; rest >>= 8U) {
+    bytes[i] = static_cast<char>(rest & 0xFFU);
+  }
+  return bytes;
+}
+
+std::int64_t from_big_endian(std::string_view bytes) {
+  std::uint64_t number = 0;
+  for (const char byte : bytes) {
+    number = number << 8U | static_cast<unsigned char>(byte);
+  }
+  return static_cast<std::int64_t>(number);
+}
 
 EtcdRecord EtcdRecordCodec::encode(const kv::KeyChange& change) {
   key_ = encode_revision(change.revision);

@@ -50,6 +50,10 @@ class EtcdRecordCodec {
   std::string value_;
 };
 
+// etcd stores a number as 8 bytes, with the highest one first.
+std::string to_big_endian(std::int64_t number);
+std::int64_t from_big_endian(std::string_view bytes);
+
 using BucketPairs = std::map<std::string, std::string>;
 using EtcdBuckets = std::map<std::string, BucketPairs>;
 

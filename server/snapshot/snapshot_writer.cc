@@ -7,7 +7,8 @@ namespace quorate::server {
 Result<void> SnapshotWriter::next(std::string& piece) {
   QUORATE_ASSERT(!done());
   if (phase_ == Phase::kDigest) {
-    piece = digest_.finish();
+    digest_.add(extras_.trailer);
+    piece = extras_.trailer + digest_.finish();
     phase_ = Phase::kDone;
     return {};
   }
@@ -38,7 +39,8 @@ Result<void> SnapshotWriter::end_pass() {
   bolt_.end_bucket(kKeyBucket);
   const auto metadata = kv::read_metadata(view_);
   QUORATE_RETURN_IF_ERROR(metadata);
-  for (const auto& [name, pairs] : encode_metadata(*metadata)) {
+  for (auto& [name, pairs] : encode_metadata(*metadata)) {
+    pairs.insert(extras_.pairs[name].begin(), extras_.pairs[name].end());
     for (const auto& [key, value] : pairs) {
       bolt_.add(key, value, value.size());
     }

@@ -18,9 +18,16 @@
 namespace quorate::server {
 
 // Requires: check_hash_functions() succeeds.
+// What a migration adds to a snapshot.
+struct SnapshotExtras {
+  EtcdBuckets pairs;
+  std::string trailer;  // follows the last page; its size is a multiple of 512
+};
+
 class SnapshotWriter {
  public:
-  explicit SnapshotWriter(kv::StoreView view) : view_(std::move(view)), changes_(view_) {}
+  explicit SnapshotWriter(kv::StoreView view, SnapshotExtras extras = {})
+      : view_(std::move(view)), changes_(view_), extras_(std::move(extras)) {}
 
   // Reads about 1 MiB of the view, and replaces `piece` with the next bytes of the snapshot. Pieces
   // are empty during the first pass. The last piece is the SHA-256. Requires: not done().
@@ -36,6 +43,7 @@ class SnapshotWriter {
 
   kv::StoreView view_;
   kv::ChangeScanner changes_;
+  SnapshotExtras extras_;
   Phase phase_ = Phase::kSizing;
   std::int64_t last_revision_ = kv::kFirstRevision;  // of the last record in this pass
   EtcdRecordCodec codec_;
