@@ -12,9 +12,7 @@
 #include "server/ctl/text_helpers.h"
 
 namespace quorate::ctl {
-namespace {
 
-// Returns the flags that all commands have. They can also be set as environment variables.
 const std::vector<Flag>& common_flags() {
   static const std::vector<Flag> kFlags{
       {"endpoints", 0, FlagKind::kText, "127.0.0.1:2379", "The servers, separated by commas"},
@@ -41,6 +39,8 @@ const std::vector<Flag>& common_flags() {
       {"help", 'h', FlagKind::kBool, "false", "Print this help"}};
   return kFlags;
 }
+
+namespace {
 
 int run_version(Context& context) {
   context.output().write("quorate ctl version: " QUORATE_VERSION "\nAPI version: 3.5\n");

@@ -8,6 +8,9 @@
 
 namespace quorate::ctl {
 
+// Returns the flags that all commands have. They can also be set as environment variables.
+const std::vector<Flag>& common_flags();
+
 // Runs the command, and returns the exit code of the process.
 int run(const std::vector<std::string>& words, const Environment& environment);
 
