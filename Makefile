@@ -1,7 +1,7 @@
 # Commands for users. ./dev has those for developers.
 
 .DEFAULT_GOAL := help
-.PHONY: help setup build run play docs test clean
+.PHONY: help setup build run play docs test release clean
 MAKEFLAGS += --no-print-directory
 
 help:
@@ -13,6 +13,7 @@ help:
 	@echo "  make test    run the unit tests, the course, short simulations, and real servers with real clients"
 	@echo "  make play    build the playground, and open it in a browser"
 	@echo "  make docs    build the documentation as a site with search (build/site/)"
+	@echo "  make release put static programs, Debian packages, an image and a Helm chart into dist/"
 	@echo "  make setup   install all packages for building, testing and linting"
 	@echo "  make clean   remove build/"
 	@echo
@@ -48,6 +49,10 @@ test:
 	@scripts/setup build test
 	@./dev build release quorate quorate-lab all_tests
 	@./dev test -L user
+
+release:
+	@scripts/setup build wasm release
+	@scripts/release
 
 clean:
 	@rm -rf build

@@ -30,6 +30,10 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   add_compile_options(-Wno-deprecated-declarations -Wno-sign-conversion -Wthread-safety)
 endif()
 
+if(CMAKE_SYSTEM_PROCESSOR MATCHES "aarch64|arm64")
+  add_compile_options(-fsigned-char)  # as on x86-64, where the simulations and the fuzz targets run
+endif()
+
 # __FILE__ and stack traces contain paths relative to the checkout, such as src/raft/vote.cc.
 add_compile_options("-ffile-prefix-map=${PROJECT_SOURCE_DIR}/=")
 

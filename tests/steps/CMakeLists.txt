@@ -194,3 +194,22 @@ step(night alone kubeadm sh -c
 step(night busy packages_whole env QUORATE_WHOLE_PACKAGES=1 ${python} tests/run_python.py packages)
 step(night waits docs_whole env QUORATE_WHOLE_TUTORIAL=1 ${with_etcd} ${with_prometheus} ${python} tests/run_python.py packages/docs)
 step(night alone stalled_large ${with_etcd} ${python} tests/server/stalled.py ${quorate} 1024 100)
+
+# The nightly tests of the files that `make release` puts into dist/. `./dev test -L release` runs only these.
+add_test(NAME dist COMMAND nice sh -c "scripts/setup night && make release" WORKING_DIRECTORY "${ROOT}")
+set_tests_properties(dist PROPERTIES FIXTURES_SETUP dist FIXTURES_REQUIRED release_build RUN_SERIAL ON TIMEOUT 7200)
+function(release_step kind name)
+  step(night ${kind} ${name} ${ARGN})
+  set_tests_properties(${name} PROPERTIES LABELS "night;release" FIXTURES_REQUIRED dist)
+endfunction()
+
+release_step(busy release_programs ${python} tests/release/programs.py dist)
+# The server's tests with the static program for x86-64.
+foreach(test IN ITEMS clients rpcs/run random_requests ctl/side_by_side restore members tls access abuse costly_requests
+                      logs operate monitoring)
+  string(REGEX REPLACE "/.*" "" name ${test})
+  release_step(alone static_${name} ${with_etcd} ${with_prometheus} ${python} tests/server/${test}.py build/static/amd64/quorate)
+  if(NOT memory_is_unusable)
+    set_tests_properties(static_${name} PROPERTIES ENVIRONMENT TMPDIR=/dev/shm)
+  endif()
+endforeach()
