@@ -83,7 +83,7 @@ class Operator:
         return wait_until("a member leads", lambda: next(filter(Host.leads, self.hosts), None))
 
     def hashes(self, revision):
-        return {host.etcdctl("endpoint", "hashkv", f"--rev={revision}")[0]["HashKV"]["hash"] for host in self.hosts}
+        return {host.read("endpoint", "hashkv", f"--rev={revision}")[0]["HashKV"]["hash"] for host in self.hosts}
 
     def migrate(self, target):
         """Moves to "quorate" or to "etcd". The first host stops early, so that it lacks acknowledged writes."""
@@ -131,7 +131,7 @@ class Operator:
     def lose_leader(self):
         lost = self.leader()
         survivor = self.hosts[lost.number - 1]
-        member_id = lost.etcdctl("member", "list")["header"]["member_id"]
+        member_id = lost.read("member", "list")["header"]["member_id"]
         lost.member.kill()
         shutil.rmtree(lost.data)
         lost.data.mkdir()

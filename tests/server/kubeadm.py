@@ -162,9 +162,14 @@ class Host:
         done = subprocess.run(["etcdctl", *self.client_flags(), "-w", "json", *words], capture_output=True, check=False)
         return json.loads(done.stdout) if done.returncode == 0 else None
 
+    def read(self, *words):
+        """Returns the output of a command of etcdctl that must succeed, as JSON."""
+        timeouts = [f"--dial-timeout={PATIENCE}s", f"--command-timeout={PATIENCE}s"]
+        return json.loads(subprocess.check_output(["etcdctl", *self.client_flags(), *timeouts, "-w", "json", *words]))
+
     def objects(self, revision):
         """Returns the revision of each object in the member. An API server would answer from its cache."""
-        stored = self.etcdctl("get", "--prefix", "/registry/configmaps/default/", "--keys-only", f"--rev={revision}")["kvs"]
+        stored = self.read("get", "--prefix", "/registry/configmaps/default/", "--keys-only", f"--rev={revision}")["kvs"]
         return {base64.b64decode(kv["key"]).decode().rpartition("/")[2]: kv["mod_revision"] for kv in stored}
 
     def leads(self):
