@@ -204,6 +204,9 @@ function(release_step kind name)
 endfunction()
 
 release_step(busy release_programs ${python} tests/release/programs.py dist)
+release_step(alone kubeadm_image ${with_etcd} --newest ${python} tests/release/kubeadm_image.py dist)
+release_step(alone exercise ${with_etcd} --newest ${python} tests/release/exercise.py dist)
+release_step(alone chart ${python} tests/release/chart.py dist)
 # The server's tests with the static program for x86-64.
 foreach(test IN ITEMS clients rpcs/run random_requests ctl/side_by_side restore members tls access abuse costly_requests
                       logs operate monitoring)
