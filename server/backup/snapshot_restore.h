@@ -19,7 +19,6 @@
 #include "env/env.h"
 #include "quorate/raft/configuration.h"
 #include "quorate/types.h"
-#include "raft/using_raft.h"
 #include "server/snapshot/content_summary.h"
 #include "server/snapshot/progress.h"
 
@@ -58,7 +57,7 @@ Result<RestoredMember> restore_snapshot(env::Env& env, RestoreOptions options);
 std::unique_ptr<kv::StorageEngine> engine_for_restore(const std::string& folder);
 // Creates the node's directory, with a snapshot of `map` and a log that begins after it.
 Result<void> create_node_directory(env::Env& env, ClusterId cluster, NodeId self,
-                                   const Configuration& configuration, kv::StorageEngine& map,
+                                   const raft::Configuration& configuration, kv::StorageEngine& map,
                                    const std::string& path);
 
 }  // namespace quorate::server

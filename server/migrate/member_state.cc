@@ -91,7 +91,8 @@ MemberState most_advanced(const MemberState& own, std::span<const MemberState> s
 Result<void> check_source(const MemberState& source, std::span<const MemberState> states,
                           std::span<const migrationpb::Member> members) {
   if (members.empty()) {
-    return invalid(fmt::format("'{}' has not joined its cluster yet; give the states of all members", source.name));
+    return invalid(fmt::format(
+        "'{}' has not joined its cluster yet; give the states of all members", source.name));
   }
   for (const migrationpb::Member& member : members) {
     if (std::ranges::count(states, member.id(), &MemberState::id) == 0) {

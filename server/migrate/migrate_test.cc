@@ -89,7 +89,7 @@ TEST_F(EtcdLogTest, AKilledMemberMayHaveAcknowledgedItsWholeLog) {
   commit(1);
   append(2, kPut);
   const std::vector<migrationpb::Member> members(1);
-EXPECT_TRUE(check_source(state(1), std::vector{state(1)}, members));
+  EXPECT_TRUE(check_source(state(1), std::vector{state(1)}, members));
   mark_as_killed();
   EXPECT_FALSE(check_source(state(1), std::vector{state(1)}, members));
 }

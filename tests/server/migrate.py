@@ -21,7 +21,7 @@ import threading
 import unittest
 
 from moving import ANOTHER_IS_AHEAD, Cluster, data_of, directory_flags, flag, output_of, run
-from serving import PATIENCE, ask, members_of, put, until
+from serving import PATIENCE, ask, encoded, members_of, put, until
 
 FAST = ["--heartbeat-interval=50", "--election-timeout=500"]
 DIRECTIONS = (("etcd", "quorate"), ("quorate", "etcd"))
@@ -143,7 +143,8 @@ class Moves(Case):
         def content():
             reads = ("get k --rev=3", "user get root", "role get r", "lease list", "member list")
             return ([sorted(self.ctl(*line.split()).splitlines()) for line in reads],
-                    json.loads(self.ctl("get", "k", "-w", "json"))["kvs"], put(member.client, "k", "anonymous")[0])
+                    json.loads(self.ctl("get", "k", "-w", "json"))["kvs"],
+                    ask(member.client, "/v3/kv/range", {"key": encoded("k")})[0])
 
         before = content()
         for _, new in DIRECTIONS:

@@ -106,6 +106,7 @@ step(ci waits random ${with_etcd} ${python} tests/server/random_requests.py ${qu
 step(ci waits ctl ${with_etcd} ${python} tests/server/ctl/side_by_side.py ${quorate})
 step(ci waits restore ${with_etcd} ${python} tests/server/restore.py ${quorate})
 step(ci waits members ${with_etcd} ${python} tests/server/members.py ${quorate})
+step(ci waits migrate ${with_etcd} ${python} tests/server/migrate.py ${quorate} -k under_load -k fresh_restore)
 step(ci waits tls ${with_etcd} ${python} tests/server/tls.py ${quorate})
 step(ci waits access ${with_etcd} ${python} tests/server/access.py ${quorate})
 step(ci alone abuse ${with_etcd} ${python} tests/server/abuse.py ${quorate})
@@ -193,6 +194,9 @@ step(night alone kubeadm sh -c
   "scripts/setup night && exec ${with_etcd} --newest ${python} tests/server/kubeadm.py ${quorate}")
 step(night busy packages_whole env QUORATE_WHOLE_PACKAGES=1 ${python} tests/run_python.py packages)
 step(night waits docs_whole env QUORATE_WHOLE_TUTORIAL=1 ${with_etcd} ${with_prometheus} ${python} tests/run_python.py packages/docs)
+step(night waits migrate_newest ${with_etcd} --newest ${python} tests/server/migrate.py ${quorate})
+step(night waits migrate_oldest ${with_etcd} --oldest ${python} tests/server/migrate.py ${quorate} Moves)
+step(night waits bench_migrate ${with_etcd} ${python} tests/server/bench_migrate.py ${quorate} 100)
 step(night alone stalled_large ${with_etcd} ${python} tests/server/stalled.py ${quorate} 1024 100)
 
 # The nightly tests of the files that `make release` puts into dist/. `./dev test -L release` runs only these.
