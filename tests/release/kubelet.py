@@ -81,6 +81,7 @@ class Kubelet:
 
     def sync(self):
         """Stops the deleted pods, starts the new ones, and reports their readiness."""
+        self.client.connection.close()  # the API server may have closed it as idle; the next call connects again
         pods = {pod["metadata"]["uid"]: pod for pod in self._get("pods")["items"]}
         for uid, pod in pods.items():
             name = pod["metadata"]["name"]
