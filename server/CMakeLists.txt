@@ -40,7 +40,7 @@ quorate_module(grpc_client FOLDERS grpc_client DEPS server_http server_grpc serv
 quorate_module(ctl FOLDERS ctl DEPS flags grpc_client server_proto env_tls env_posix env base)
 quorate_module(cli
   FOLDERS cli
-  DEPS migrate member ctl server server_log server_http server_grpc store_rocks
+  DEPS migrate member ctl server server_log server_http server_grpc store_rocks flags
        library runtime wal env_tls env_posix env raft wire base
   LINK CLI11::CLI11)
 quorate_binary(quorate cli/main.cc cli)

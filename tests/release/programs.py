@@ -27,6 +27,7 @@ from serving import kill, members_of, page, until  # noqa: E402
 if "HAS_OWN_NETWORK" not in os.environ:  # the tests need chroot, and port 53 for a name server
     os.execvp("unshare", ["unshare", "--map-root-user", "--net", "env", "HAS_OWN_NETWORK=1", sys.executable, *sys.argv])
 os.environ |= {"PATH": os.environ["PATH"] + ":/usr/sbin:/sbin", "TAR_OPTIONS": "--no-same-owner"}
+os.environ.pop("SSL_CERT_FILE", None)
 DIST = Path(sys.argv.pop(1)).resolve()
 [SBOM] = DIST.glob("*.spdx.json")
 NAME = SBOM.name.removesuffix(".spdx.json")
@@ -192,11 +193,11 @@ class Files(unittest.TestCase):
             (folder / file.name).symlink_to(file)
         run("mkdir", "bin", "my-libraries", cwd=folder)
         glibc = Path("/usr/lib/x86_64-linux-gnu/libc.a").read_bytes()
-        (folder / "my-libraries/libc.a").write_bytes(glibc.replace(b"Not a directory", b"A changed glibc"))
+        (folder / "my-libraries/libc.a").write_bytes(glibc.replace(b"File exists", b"Other glibc"))
         script = "".join(text for _, text in blocks("docs/server/install.md", "console"))
         script = re.sub(r"(?m)^\$ |sudo ", "", script).replace("/usr/local", str(folder)).replace("docker://REGISTRY/", "oci:")
         self.assertIn("Quorate Version", run("bash", "-ec", f"PATH={folder}/bin:$PATH\n{script}", cwd=folder))
-        with self.assertRaisesRegex(AssertionError, "A changed glibc"):
+        with self.assertRaisesRegex(AssertionError, "Other glibc"):
             run(folder / "my-quorate", "serve", "--data-dir=/dev/null/data")
 
         versions = sbom_sources(f"{NAME}-oci.tar")
