@@ -79,7 +79,7 @@ struct ServeOptions : http::HttpOptions {
   bool compact_hash_check = false;
   Duration compact_hash_check_time = std::chrono::minutes{5};
 
-  // ---- Limits. docs/server/README.md describes what happens when a request exceeds one.
+  // ---- Limits. docs/server/limits.md describes what happens when a request exceeds one.
   std::uint64_t max_request_bytes = std::uint64_t{1536} << 10U;
   std::uint64_t max_txn_ops = 128;
   std::uint64_t max_watches = 1'000'000;

@@ -184,8 +184,6 @@ step(night busy lab_whole_tsan sh -c
   "scripts/dev/build tsan quorate-lab && build/tsan/quorate-lab lab --on processes --seed ${SEED} --jobs 6")
 step(night waits rpcs_newest ${with_etcd} --newest ${python} tests/server/rpcs/run.py ${quorate} --live)
 step(night waits random_newest ${with_etcd} --newest ${python} tests/server/random_requests.py ${quorate})
-step(night busy debs sh -c "scripts/setup night && rm -rf build/debs && mkdir build/debs &&
-  packaging/debian/build build build/debs && exec ${python} tests/release/debs.py build/debs")
 step(night waits patroni sh -c "scripts/setup night && exec ${with_etcd} ${python} tests/server/patroni.py ${quorate}")
 step(night waits etcd_suite sh -c "scripts/setup night && exec ${python} tests/server/etcd_suite.py ${quorate}")
 step(night waits clients_newest ${with_etcd} --newest ${python} tests/server/clients.py ${quorate} --npm)
@@ -208,6 +206,7 @@ function(release_step kind name)
 endfunction()
 
 release_step(busy release_programs ${python} tests/release/programs.py dist)
+release_step(busy debs ${python} tests/release/debs.py dist)
 release_step(alone kubeadm_image ${with_etcd} --newest ${python} tests/release/kubeadm_image.py dist)
 release_step(alone exercise ${with_etcd} --newest ${python} tests/release/exercise.py dist)
 release_step(alone chart ${python} tests/release/chart.py dist)
