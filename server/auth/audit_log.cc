@@ -56,7 +56,7 @@ bool uses_lock(std::string_view path) {
 
 bool accesses_keys(std::string_view path) {
   return path.find(".KV/") != path.npos || path.find(".Watch/") != path.npos || uses_lock(path) ||
-         path.ends_with("/ListKeys") || path.ends_with("/KeyHistory") ||
+         path.ends_with("/ListKeys") || path.ends_with("/KeyHistory") || path.ends_with("/Usage") ||
          path.ends_with("/LeaseTimeToLive");
 }
 

@@ -54,7 +54,13 @@ class ServerStats {
     bool reached = false;
     std::uint64_t losses = 0;  // how often the connection was lost
   };
+  // The values that the member measures once a second.
+  struct Resources {
+    std::map<std::string, std::uint64_t> free_bytes;         // of the disks of `store` and `log`
+    std::map<std::string, std::int64_t> certificate_expiry;  // by port, in seconds since 1970
+  };
   struct Values {
+    Resources resources;
     Histogram syncs{std::chrono::milliseconds{1}, 14};   // fdatasync of the log
     Histogram writes{std::chrono::milliseconds{1}, 14};  // writes of batches to the store
     std::vector<Histogram> machine_work = std::vector(kMachineWork.size(), sample_histogram());
@@ -92,6 +98,10 @@ class ServerStats {
   void log_full(bool full);
   // Returns whether the disk of the store or of the log is full.
   [[nodiscard]] bool disk_is_full() const;
+  void set_resources(Resources resources) {
+    const MutexLock lock{mutex_};
+    values_.resources = std::move(resources);
+  }
   // Sets whether the replica is fenced (NodeEvent::Kind::kFenced).
   void set_fenced(bool fenced) { is_fenced_ = fenced; }
   [[nodiscard]] bool is_fenced() const { return is_fenced_; }

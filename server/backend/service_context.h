@@ -100,9 +100,11 @@ void run_as_administrator(ServiceContext& context, rpc::Call& call,
   });
 }
 
+// Records in the audit log that the server has raised or ended an alarm.
+void audit_alarm(Backend& backend, const kv::AlarmRequest& request);
 // Raises an alarm in the name of the server, and records this in the audit log.
 void raise_alarm(Backend& backend, const kv::Alarm& alarm);
-// Raises the NOSPACE alarm, unless it is active. Until an operator deactivates it, the store
+// Raises the NOSPACE alarm, unless it is active. Until the alarm is deactivated, the store
 // refuses all writes that need space. Requires: the quota has refused a write. A refusal because of
 // the alarm is not enough, because the operator may have deactivated the alarm since.
 void raise_no_space_alarm(ServiceContext& context);

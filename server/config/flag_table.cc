@@ -37,7 +37,7 @@ Result<void> quota(ServeOptions& options, const std::string& value) {
   if (!read) {
     return read.error();
   }
-  options.quota_bytes = read.value() == 0 ? kv::kDefaultQuota : read.value();
+  options.quota_bytes = read.value() == 0 ? std::nullopt : std::optional{read.value()};
   return {};
 }
 Result<void> compaction_mode(ServeOptions& options, const std::string& value) {
@@ -318,8 +318,8 @@ const ServeFlag kFlags[] = {
      "that is more",
      reader::milliseconds<&O::election_timeout>},
     {"quota-backend-bytes", kSupported, kValue,
-     "logical size at which the NOSPACE alarm is raised; default: the cluster's current quota, at "
-     "first 2 GiB",
+     "logical size at which the NOSPACE alarm is raised; default: the limit follows the free disk "
+     "space",
      quota},
     {"auto-compaction-mode", kSupported, kValue, "periodic or revision",
      FlagValue{compaction_mode, reader::show<&O::auto_compaction_mode>}},

@@ -63,7 +63,7 @@ struct ServeOptions : http::HttpOptions {
   std::string initial_cluster_token = "etcd-cluster";
   std::chrono::milliseconds heartbeat_interval{50};
   std::chrono::milliseconds election_timeout{250};
-  std::optional<std::uint64_t> quota_bytes;  // cluster-wide; nullopt keeps the current quota
+  std::optional<std::uint64_t> quota_bytes;  // 0: no limit; nullopt: follows the disk
   std::string auto_compaction_mode = "periodic";
   std::string auto_compaction_retention;
   AutoCompaction auto_compaction;  // parsed from the two texts above

@@ -144,8 +144,8 @@ TEST(ServeFlags, InvalidNumbersAndDurationsAreRefused) {
               HasSubstr("five times"));
   EXPECT_THAT(parse({"--election-timeout=50001"}).error().message, HasSubstr("at most 50000"));
   EXPECT_EQ(parse({"--quota-backend-bytes=-1"}).value().quota_bytes, 0U);
-  EXPECT_EQ(parse({"--quota-backend-bytes=0"}).value().quota_bytes, kv::kDefaultQuota);
-  EXPECT_EQ(parse({}).value().quota_bytes, std::nullopt) << "the cluster keeps its quota";
+  EXPECT_EQ(parse({"--quota-backend-bytes=0"}).value().quota_bytes, std::nullopt);
+  EXPECT_EQ(parse({}).value().quota_bytes, std::nullopt) << "the limit follows the disk";
   EXPECT_THAT(parse({"--log-level=loud"}).error().message, HasSubstr("none of debug, info"));
   EXPECT_EQ(parse({"--debug"}).value().log.level, Severity::kDebug);
 }

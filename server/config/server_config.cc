@@ -596,9 +596,14 @@ RuntimeOptions runtime_options_of(const ServeOptions& options, const ServerConfi
   runtime.deadline = std::chrono::seconds{5} + 2 * Duration{options.election_timeout};
   // The store cannot be opened on a full disk. So if the disk is almost full, the log deletes its
   // unused segments first.
-  const auto free = files.free_bytes(config.node_directory);
+  const auto free = files.free_bytes(env::parent_of(config.node_directory));
   if (free && *free < runtime.log.segment_bytes) {
     runtime.log.spare_segments = 0;
+  }
+  if (free) {  // the log must not occupy most of a small disk
+    runtime.log.segment_bytes = segment_bytes_for(*free);
+    runtime.snapshots.after_bytes = runtime.log.segment_bytes;
+    runtime.snapshots.flush_after_bytes = runtime.log.segment_bytes;
   }
   if (!keeps_snapshots(options)) {
     runtime.snapshots.after_bytes = 0;
@@ -647,6 +652,7 @@ Services::ServicesSettings service_settings_of(const ServeOptions& options) {
     served.inspection.every = options.compact_hash_check_time;
   }
   served.watches = {options.max_watches, options.watch_notices};
+  served.space.fixed_quota = options.quota_bytes;
   served.measures_calls = options.extensive_metrics;
   return served;
 }

@@ -31,6 +31,7 @@ std::vector<CtlCommand> maintenance_commands();  // alarm, defrag, snapshot
 std::vector<CtlCommand> user_commands();         // user ...
 std::vector<CtlCommand> role_commands();         // role ..., auth
 std::vector<CtlCommand> top_commands();          // top
+std::vector<CtlCommand> usage_commands();        // usage
 
 // Throws CommandError with the text `usage_error` if the command has too few or too many arguments.
 void check_argument_count(const Context& context, std::size_t minimum, std::size_t maximum,

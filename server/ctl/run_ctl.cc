@@ -49,9 +49,9 @@ int run_version(Context& context) {
 
 std::vector<CtlCommand> all_commands() {
   std::vector<CtlCommand> all;
-  for (const auto make :
-       {key_commands, txn_commands, watch_commands, lease_commands, lock_commands, member_commands,
-        endpoint_commands, maintenance_commands, user_commands, role_commands, top_commands}) {
+  for (const auto make : {key_commands, txn_commands, watch_commands, lease_commands, lock_commands,
+                          member_commands, endpoint_commands, maintenance_commands, user_commands,
+                          role_commands, top_commands, usage_commands}) {
     for (CtlCommand& command : make()) {
       all.push_back(std::move(command));
     }

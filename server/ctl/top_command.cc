@@ -94,10 +94,12 @@ std::string problem_text(Problem::Kind kind, const std::string& member) {
           member);
     case Problem::NOSPACE:
       return "The alarm NOSPACE blocks all puts: the store has reached its quota. Delete keys, "
-             "run `quorate ctl compaction`, and then `quorate ctl alarm disarm`.";
+             "and run `quorate ctl compaction`, or enlarge the fullest disk. With "
+             "--quota-backend-bytes, also run `quorate ctl alarm disarm`.";
     case Problem::QUOTA_NEARLY_USED:
-      return "The store uses more than 80 % of its quota. Run `quorate ctl compaction`, or raise "
-             "--quota-backend-bytes.";
+      return "The store uses more than 80 % of its quota. `quorate ctl usage` shows the largest "
+             "prefixes. Run `quorate ctl compaction`, enlarge the fullest disk, or raise "
+             "--quota-backend-bytes if it is set.";
     case Problem::NOT_STARTED:
       return fmt::format("{} was added, but has not started. Start it, or remove it.", member);
     case Problem::UNREACHABLE:

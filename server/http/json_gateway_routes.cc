@@ -70,6 +70,7 @@ constexpr std::array kRoutes = std::to_array<RouteName>({
     {"election/resign", "v3electionpb.Election.Resign"},
     {"console/overview", "quoratepb.Console.Overview"},
     {"console/keys", "quoratepb.Console.ListKeys"},
+    {"console/usage", "quoratepb.Console.Usage"},
     {"console/history", "quoratepb.Console.KeyHistory"},
     {"console/move-leader", "quoratepb.Console.MoveLeader"},
 });

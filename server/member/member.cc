@@ -115,6 +115,9 @@ Result<void> Member::open() {
   }
   RuntimeOptions runtime = runtime_options_of(options_, config_, env_.files());
   host_.adjust(runtime);
+  // The log can grow by about four segments and by the entries that it keeps for slow members. The
+  // store buffers about the size of one segment, because each snapshot flushes it.
+  disk_reserve_ = std::uint64_t{5} * runtime.log.segment_bytes + runtime.core.log_window_bytes;
   make_backend(runtime.deadline, *trace);
   make_services(*trace);
   QUORATE_RETURN_IF_ERROR(open_runtime(std::move(runtime)));
@@ -164,6 +167,14 @@ void Member::make_services(const MemberHost::TraceWriter& trace) {
   settings.inspection.differs = [this](NodeId other) {
     log_.error("a member's keys differ from this leader's; the CORRUPT alarm is raised",
                {{"member", other}});
+  };
+  settings.space.on_low_space = [this](bool is_low, const DiskSpace& disk) {
+    if (is_low) {
+      log_.warn("disk space is low; delete keys and compact the history, or enlarge the disk",
+                {{"data-dir", options_.data_dir}, {"free-bytes", disk.free}});
+    } else {
+      log_.info("disk space is no longer low", {{"free-bytes", disk.free}});
+    }
   };
   settings.dropped_log_lines = [this] { return log_.dropped(); };
   settings.on_store_change = [this](const kv::Store& store) { store_log_.update(store); };
@@ -246,6 +257,7 @@ Result<void> Member::on_keys_compared(const KeyComparison& comparison) {
 }
 
 Result<void> Member::open_port() {
+  measure_resources();
   auto port = host_.open_port(config_, router_, tls_.client_port());
   QUORATE_RETURN_IF_ERROR(port);
   port_ = std::move(*port);
@@ -263,7 +275,7 @@ void Member::publish() {
     return;
   }
   if (state_ == State::kPublishing) {
-    publish_member(*backend_, options_, while_running(&Member::on_published));
+    publish_member(*backend_, options_, disk_, while_running(&Member::on_published));
   } else {
     publish_cluster_version(*backend_, while_running(&Member::on_published));
   }
@@ -316,12 +328,30 @@ Result<void> Member::run_checks(const Result<Status>& status) {
     }
     transfer_leadership();
   }
+  measure_resources();
+  if (status && disk_) {
+    loop_.post([this, disk = *disk_, status] { services_->check_space(disk, *status); });
+  }
   if (status) {
     membership_.check_membership(*status, has_leader,
                                  while_running(&Member::on_membership_checked));
   }
   set_timer(check_timer_, kCheckInterval);
   return {};
+}
+
+void Member::measure_resources() {
+  std::map<std::string, std::uint64_t> free_bytes;
+  if (const auto free = env_.files().free_bytes(options_.data_dir)) {
+    disk_ = DiskSpace{*free, disk_reserve_};
+    free_bytes["store"] = *free;
+  }
+  if (const auto free = env_.files().free_bytes(config_.node_directory)) {
+    free_bytes["log"] = *free;
+  }
+  loop_.post([this, free_bytes] {
+    backend_->stats().set_resources({free_bytes, tls_.certificate_expiry()});
+  });
 }
 
 Result<void> Member::on_membership_checked(const Result<Membership>& membership) {

@@ -96,6 +96,7 @@ class Member {
   // ---- Running
   Result<void> on_check_timer();
   Result<void> run_checks(const Result<Status>& status);
+  void measure_resources();
   Result<void> on_membership_checked(const Result<Membership>& membership);
   Result<void> on_runtime_event(const NodeEvent& event);
   Result<void> on_store_disk_full();
@@ -126,6 +127,8 @@ class Member {
   // After a first start, other members may not have started yet. Until this time, that is no
   // warning.
   Instant grace_ends_at_ = Instant::min();
+  std::uint64_t disk_reserve_ = 0;  // see DiskSpace::reserve
+  std::optional<DiskSpace> disk_;   // nullopt if the free space is unknown
   ApplyStallDetector stall_detector_;
   KeyCheck key_check_{log_, options_.data_dir};
   std::stop_source ending_;

@@ -38,10 +38,10 @@ MemberTls::MemberTls(env::Env& env, env::Executor& loop, EventLog& events,
   };
   std::vector<tls::Reloader::Port> ports;
   if (config.peer_tls) {
-    const auto port = make_port(config.peer_tls, peer_handshakes_);
-    peer_layer_ = port->layer(config.peers_permit_plain_text);
+    peer_port_ = make_port(config.peer_tls, peer_handshakes_);
+    peer_layer_ = peer_port_->layer(config.peers_permit_plain_text);
     ports.push_back(
-        {"peer", port, config.peer_tls, std::bind_front(reload_peer_port, options, config)});
+        {"peer", peer_port_, config.peer_tls, std::bind_front(reload_peer_port, options, config)});
   }
   if (config.client_tls) {
     client_port_ = make_port(config.client_tls, client_handshakes_);
@@ -53,6 +53,16 @@ MemberTls::MemberTls(env::Env& env, env::Executor& loop, EventLog& events,
         std::make_unique<tls::Reloader>(env, std::move(ports), std::chrono::minutes{1},
                                         std::bind_front(&EventLog::certificate_reload, &events));
   }
+}
+
+std::map<std::string, std::int64_t> MemberTls::certificate_expiry() const {
+  std::map<std::string, std::int64_t> times;
+  for (const auto& [name, port] : {std::pair{"client", client_port_}, {"peer", peer_port_}}) {
+    if (const auto time = port ? port->credentials().expiry() : std::nullopt) {
+      times[name] = *time;
+    }
+  }
+  return times;
 }
 
 void MemberTls::request_reload() {

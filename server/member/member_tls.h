@@ -1,7 +1,10 @@
 // MemberTls: the TLS of a member's client port and peer port.
 #pragma once
 
+#include <cstdint>
+#include <map>
 #include <memory>
+#include <string>
 
 #include "env/executor.h"
 #include "env/tls/reloader.h"
@@ -21,6 +24,8 @@ class MemberTls {
   [[nodiscard]] tls::TlsPort* client_port() const { return client_port_.get(); }
   // Returns an empty layer if members connect without TLS.
   [[nodiscard]] const env::StreamLayer& peer_layer() const { return peer_layer_; }
+  // Returns Credentials::expiry() by the name of the port. Requires: called on the event loop.
+  [[nodiscard]] std::map<std::string, std::int64_t> certificate_expiry() const;
   // Loads all certificate files again. Thread-safe.
   void request_reload();
 
@@ -29,6 +34,7 @@ class MemberTls {
   env::Worker client_handshakes_;
   env::Worker peer_handshakes_;
   std::shared_ptr<tls::TlsPort> client_port_;
+  std::shared_ptr<tls::TlsPort> peer_port_;
   env::StreamLayer peer_layer_;
   std::unique_ptr<tls::Reloader> reloader_;  // null without TLS
 };

@@ -21,14 +21,22 @@ auto if_ok(const std::function<void()>& next, const OnPublished& done) {
   };
 }
 
-// All members share the quota. A member without --quota-backend-bytes does not change it.
-void publish_quota(Backend& backend, const ServeOptions& options, const OnPublished& done) {
-  if (!options.quota_bytes) {
-    done({});
-    return;
-  }
-  backend.propose({server_caller(), kv::QuotaRequest{*options.quota_bytes}},
-                  [done](const rpc::Status& status, const kv::StoreOutcome&) { done(status); });
+// Sets a fixed quota, or the first quota of a cluster, before this member reports that it is ready.
+// The SpaceMonitor of the leader then keeps the quota at the lowest limit of all members.
+void publish_quota(Backend& backend, const ServeOptions& options, std::optional<DiskSpace> disk,
+                   const OnPublished& done) {
+  backend.read_store(Freshness::kLocal, [&, disk, done](const rpc::Status& read, kv::Store* store) {
+    std::optional<std::uint64_t> quota = options.quota_bytes;
+    if (read.ok() && !quota && disk && store->settings().quota() == 0) {
+      quota = disk_limit(*disk, store->keys().bytes());
+    }
+    if (!quota) {
+      done(read);
+      return;
+    }
+    backend.propose({server_caller(), kv::QuotaRequest{*quota}},
+                    [done](const rpc::Status& status, const kv::StoreOutcome&) { done(status); });
+  });
 }
 
 void publish_attributes(Backend& backend, const ServeOptions& options, const OnPublished& done) {
@@ -44,8 +52,9 @@ void publish_attributes(Backend& backend, const ServeOptions& options, const OnP
 
 }  // namespace
 
-void publish_member(Backend& backend, const ServeOptions& options, const OnPublished& done) {
-  const auto quota = [&, done] { publish_quota(backend, options, done); };
+void publish_member(Backend& backend, const ServeOptions& options, std::optional<DiskSpace> disk,
+                    const OnPublished& done) {
+  const auto quota = [&, disk, done] { publish_quota(backend, options, disk, done); };
   const auto version = [&, done, quota] { publish_cluster_version(backend, if_ok(quota, done)); };
   const auto attributes = [&, done, version] {
     publish_attributes(backend, options, if_ok(version, done));

@@ -5,6 +5,7 @@
 
 #include "server/backend/backend.h"
 #include "server/config/serve_options.h"
+#include "server/services/space_rules.h"
 
 namespace quorate::server {
 
@@ -13,7 +14,8 @@ using OnPublished = std::function<void(const rpc::Status&)>;
 // Waits until there is a leader, and the store has applied all earlier entries. Then publishes this
 // member's name and client URLs, the cluster version, and the quota. `done` receives the first
 // error. The other arguments must exist until then.
-void publish_member(Backend& backend, const ServeOptions& options, const OnPublished& done);
+void publish_member(Backend& backend, const ServeOptions& options, std::optional<DiskSpace> disk,
+                    const OnPublished& done);
 
 // Raises the cluster version if this member leads, and all members support a newer one.
 void publish_cluster_version(Backend& backend, const OnPublished& done);

@@ -112,7 +112,7 @@ void describe_store(OverviewResponse& overview, const kv::Store& store) {
     const bool is_corrupt = alarm.kind == kv::AlarmKind::kCorrupt;
     add_problem(overview, is_corrupt ? Problem::CORRUPT : Problem::NOSPACE, alarm.member);
   }
-  if (settings.quota() > 0 && store.keys().bytes() > settings.quota() / 5 * 4 &&
+  if (settings.quota() > 0 && is_nearly_full(settings.quota(), store.keys().bytes()) &&
       !settings.is_active(kv::AlarmKind::kNoSpace)) {
     add_problem(overview, Problem::QUOTA_NEARLY_USED);
   }
@@ -181,7 +181,7 @@ Console::Console(env::Executor& loop, ServiceContext& context, env::Worker& work
       settings_(std::move(settings)),
       sample_timer_([this](Instant now) { begin_sample(now); }) {}
 
-void Console::add_to(rpc::Router& router) {
+void Console::add_to(rpc::Router& router, env::Worker& scans) {
   if (settings_.page.empty()) {
     return;
   }
@@ -195,6 +195,7 @@ void Console::add_to(rpc::Router& router) {
       }));
   add_unary(router, context_, "/quoratepb.Console/MoveLeader", forward_move);
   add_key_listing(router, context_);
+  add_prefix_usage(router, context_, scans);
 }
 
 void Console::start() {

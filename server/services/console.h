@@ -27,6 +27,8 @@ double quantile_of(const Histogram& durations, double fraction);
 
 // Adds Console.ListKeys and Console.KeyHistory. Requires: `context` outlives the router.
 void add_key_listing(rpc::Router& router, ServiceContext& context);
+// Adds Console.Usage. Requires: `context` and `worker` outlive the router.
+void add_prefix_usage(rpc::Router& router, ServiceContext& context, env::Worker& worker);
 
 class Console {
  public:
@@ -41,8 +43,9 @@ class Console {
   Console(env::Executor& loop, ServiceContext& context, env::Worker& worker,
           ConsoleSettings settings);
 
-  // Adds the page and the service. Requires: this object outlives the router.
-  void add_to(rpc::Router& router);
+  // Adds the page and the service. `scans` runs the calls that read the whole store. Requires: this
+  // object and `scans` outlive the router.
+  void add_to(rpc::Router& router, env::Worker& scans);
   // Starts to measure the calls of the KV service. Requires: no call has started yet.
   void measure(const rpc::Router& router);
   // Starts to record samples, and to answer other members. Requires: the backend is ready.

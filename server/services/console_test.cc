@@ -58,7 +58,7 @@ TEST(LeaderHistory, TheReasonOfThePreviousLeaderReplacesThatOfTheNewOne) {
 class ConsoleTest : public ServiceTest {
  protected:
   ConsoleTest() {
-    console.add_to(router);
+    console.add_to(router, worker);
     console.start();
     env.turn();
   }

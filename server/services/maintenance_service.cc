@@ -257,16 +257,21 @@ void move_leadership(ServiceContext& context, NodeId target,
   });
 }
 
+void audit_alarm(Backend& backend, const kv::AlarmRequest& request) {
+  backend.audit("Maintenance/Alarm", fmt::format("{}action: {}", text_of(request.alarm),
+                                                 request.activate ? "ACTIVATE" : "DEACTIVATE"));
+}
+
 void raise_alarm(Backend& backend, const kv::Alarm& alarm) {
   kv::AlarmRequest request;
   request.activate = true;
   request.alarm = alarm;
-  backend.propose({server_caller(), request}, [&backend, alarm](const rpc::Status& status,
-                                                                const kv::StoreOutcome&) {
-    if (status.ok()) {
-      backend.audit("Maintenance/Alarm", fmt::format("{}action: ACTIVATE", text_of(alarm)));
-    }
-  });
+  backend.propose({server_caller(), request},
+                  [&backend, request](const rpc::Status& status, const kv::StoreOutcome&) {
+                    if (status.ok()) {
+                      audit_alarm(backend, request);
+                    }
+                  });
 }
 
 void raise_no_space_alarm(ServiceContext& context) {

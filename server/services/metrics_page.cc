@@ -88,6 +88,21 @@ void add_log_metrics(PrometheusWriter& text, const DroppedLines& dropped) {
                "Audit records that a blocked or failing output has lost.", dropped.audit_records);
 }
 
+void add_resources(PrometheusWriter& text, const ServerStats::Resources& resources) {
+  text.begin("quorate_disk_free_bytes", MetricKind::kGauge,
+             "Free space on the disk of the store or of the log.");
+  for (const auto& [disk, bytes] : resources.free_bytes) {
+    text.add(static_cast<double>(bytes), label("disk", disk));
+  }
+  if (!resources.certificate_expiry.empty()) {
+    text.begin("quorate_certificate_expiry_timestamp_seconds", MetricKind::kGauge,
+               "When the certificate of the client or peer port expires, in seconds since 1970.");
+  }
+  for (const auto& [port, time] : resources.certificate_expiry) {
+    text.add(static_cast<double>(time), label("port", port));
+  }
+}
+
 void add_measures(PrometheusWriter& text, NodeId self, const ServerStats::Values& values) {
   text.begin("etcd_disk_wal_fsync_duration_seconds", MetricKind::kHistogram,
              "Duration of fdatasync calls for the log.");
@@ -124,6 +139,7 @@ void add_measures(PrometheusWriter& text, NodeId self, const ServerStats::Values
   text.counter("etcd_debugging_server_lease_expired_total",
                "Expired leases that this member has revoked as the leader.", values.leases_ended);
   add_peers(text, self, values);
+  add_resources(text, values.resources);
 }
 
 void add_watches(PrometheusWriter& text, const WatchHub::Sizes& sizes) {
@@ -154,14 +170,22 @@ struct StoreValues {
   std::int64_t revision = 0;
   std::int64_t compacted = 0;
   kv::Tally tally;
+  bool has_no_space_alarm = false;
+  bool has_corrupt_alarm = false;
 };
 
 StoreValues store_values_of(const kv::Store& store) {
   const kv::Keyspace& keys = store.keys();
   const kv::ClusterSettings& settings = store.settings();
-  return {
-      settings.cluster_version(), settings.quota(), keys.bytes(), keys.live_keys(), keys.revision(),
-      keys.compacted(),           keys.tally()};
+  return {settings.cluster_version(),
+          settings.quota(),
+          keys.bytes(),
+          keys.live_keys(),
+          keys.revision(),
+          keys.compacted(),
+          keys.tally(),
+          settings.is_active(kv::AlarmKind::kNoSpace),
+          settings.is_active(kv::AlarmKind::kCorrupt)};
 }
 
 // Adds each counter under both names that etcd uses for it.
@@ -176,6 +200,10 @@ void add_tally(PrometheusWriter& text, const kv::Tally& tally) {
 
 void add_store(PrometheusWriter& text, const StoreValues& stored) {
   add_tally(text, stored.tally);
+  text.begin("quorate_alarm_active", MetricKind::kGauge,
+             "1 while the alarm NOSPACE or CORRUPT is active.");
+  text.add(stored.has_no_space_alarm, label("alarm", "NOSPACE"));
+  text.add(stored.has_corrupt_alarm, label("alarm", "CORRUPT"));
   const std::string version = describe_version(stored.version);
   add_info(text, "etcd_cluster_version", "The cluster version.",
            label("cluster_version", version.substr(0, version.rfind('.'))));

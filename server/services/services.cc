@@ -33,6 +33,7 @@ Services::Services(env::Env& env, env::Executor& loop, Backend& backend,
       hashes_(env),
       passwords_(env),
       defragmenter_(env, backend),
+      space_(loop, backend, defragmenter_, settings.space),
       compaction_cleaner_(loop, backend),
       snapshots_(env, context_),
       calls_(loop, context_, settings.leader_timeout),
@@ -64,7 +65,7 @@ void Services::add_to(rpc::Router& router) {
   add_health_service(router, context_);
   add_metrics_page(router, context_, hub_, calls_, call_times_, defragmenter_, worker_);
   add_health_pages(router, context_);
-  console_.add_to(router);
+  console_.add_to(router, hashes_);
   // The audit log can name the user of a call only if this member knows the call's token. `calls_`
   // delays each call until then, so it must see the call before the audit log does. The wrapper
   // that is added last sees a call first, so the order of the next lines matters.
@@ -98,6 +99,7 @@ void Services::resume() {
   handle_member_changes(peers, context_);
   handle_lease_requests(peers, lessor_);
   console_.start();
+  space_.start();
   loop_.post([this] { lessor_.resume(); });
 }
 

@@ -23,6 +23,7 @@
 #include "server/services/console.h"
 #include "server/services/corruption_checker.h"
 #include "server/services/snapshot_service.h"
+#include "server/services/space_monitor.h"
 #include "server/store/apply_listener.h"
 #include "server/watch/watch_hub.h"
 
@@ -90,6 +91,7 @@ class Services final : public kv::ApplyListener {
     Duration token_lifetime = std::chrono::minutes{5};
     std::function<std::int64_t()> date = [] { return std::int64_t{0}; };  // seconds since 1970
     Retention retention;
+    SpaceMonitor::SpaceSettings space;
     AnonymousCalls anonymous_calls;
     // How often checkpoints store the remaining TTL of long leases in the log (lessor.h). 0
     // disables them.
@@ -127,6 +129,8 @@ class Services final : public kv::ApplyListener {
     lessor_.leads(leads, term);
     console_.on_leader_change();
   }
+  // Passes a measurement of the disk to the SpaceMonitor. Called on the event loop.
+  void check_space(const DiskSpace& disk, const Status& status) { space_.check(disk, status); }
   // Ends all long-running calls. Requires: called on the event loop.
   void stop();
   // Ends the workers. Called before the runtime ends, because the workers use the backend.
@@ -149,6 +153,7 @@ class Services final : public kv::ApplyListener {
   env::Worker hashes_;     // hashing reads the whole store, and must not delay other work
   env::Worker passwords_;  // many logins must not delay long ranges
   Defragmenter defragmenter_;
+  SpaceMonitor space_;
   CompactionCleaner compaction_cleaner_;
   SnapshotStreams snapshots_;
   CallChecks calls_;

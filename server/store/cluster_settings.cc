@@ -10,6 +10,9 @@
 namespace quorate::kv {
 namespace {
 
+// The stored value of an alarm that a server has raised. Other alarms have an empty value.
+constexpr std::string_view kAutomaticAlarm = "automatic";
+
 std::string alarm_key(const Alarm& alarm) {
   std::string key(1, kAlarmSpace);
   wire::append(key, alarm);
@@ -22,10 +25,11 @@ std::string fact_key(std::string_view name) { return std::string(1, kFactSpace).
 
 Result<void> ClusterSettings::load(const EngineReader& engine) {
   alarms_.clear();
+  automatic_.clear();
   ++fact_changes_;
   facts_.clear();
   version_ = {};
-  quota_ = kDefaultQuota;
+  quota_ = 0;
   const auto stored = engine.get(kSettingsKey);
   if (!stored) {
     return stored.error();
@@ -43,13 +47,16 @@ Result<void> ClusterSettings::load(const EngineReader& engine) {
   }
   bool whole = true;
   const auto alarms = engine.scan(std::string(1, kAlarmSpace), std::string(1, kAlarmSpace + 1),
-                                  [&](std::string_view key, std::string_view /*value*/) {
+                                  [&](std::string_view key, std::string_view value) {
                                     wire::Decoder in{key.substr(1), "alarm"};
                                     Alarm alarm;
                                     in("alarm", alarm);
                                     in.expect_end();
                                     whole = whole && !in.failed();
                                     alarms_.insert(alarm);
+                                    if (value == kAutomaticAlarm) {
+                                      automatic_.insert(alarm);
+                                    }
                                     return true;
                                   });
   if (!alarms || !whole) {
@@ -62,19 +69,23 @@ Result<void> ClusterSettings::load(const EngineReader& engine) {
                      });
 }
 
-std::vector<Alarm> ClusterSettings::set_alarm(const AlarmRequest& request) {
+std::vector<Alarm> ClusterSettings::set_alarm(const AlarmRequest& request, bool by_server) {
   if (request.alarm.kind == AlarmKind::kNone) {
     return {};
   }
   if (request.activate) {
     if (alarms_.insert(request.alarm).second) {
-      pending_.put(alarm_key(request.alarm), {});
+      pending_.put(alarm_key(request.alarm), by_server ? kAutomaticAlarm : std::string_view{});
+      if (by_server) {
+        automatic_.insert(request.alarm);
+      }
     }
     return {request.alarm};
   }
   if (alarms_.erase(request.alarm) == 0) {
     return {};
   }
+  automatic_.erase(request.alarm);
   pending_.remove(alarm_key(request.alarm));
   return {request.alarm};
 }

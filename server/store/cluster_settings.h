@@ -17,9 +17,6 @@
 
 namespace quorate::kv {
 
-// The quota in logical bytes until a member sets another one. The value is etcd's.
-inline constexpr std::uint64_t kDefaultQuota = std::uint64_t{2} << 30U;
-
 class ClusterSettings {
  public:
   struct MinorVersion {
@@ -34,7 +31,7 @@ class ClusterSettings {
 
   // Returns the alarm that was activated or deactivated. The result is empty if the alarm to
   // deactivate was not active.
-  std::vector<Alarm> set_alarm(const AlarmRequest& request);
+  std::vector<Alarm> set_alarm(const AlarmRequest& request, bool by_server);
   StoreRefusal set_cluster_version(const ClusterVersionRequest& request);
   void set_quota(const QuotaRequest& request);
   void set_fact(const FactRequest& request);
@@ -42,6 +39,8 @@ class ClusterSettings {
   // Returns the active alarms, sorted by member and kind.
   [[nodiscard]] std::vector<Alarm> alarms() const { return {alarms_.begin(), alarms_.end()}; }
   [[nodiscard]] bool is_active(AlarmKind kind) const;
+  // Returns whether a server has raised the alarm, and not an operator.
+  [[nodiscard]] bool is_automatic(const Alarm& alarm) const { return automatic_.contains(alarm); }
   // Returns version 0.0 and command version 1 if no version was set.
   [[nodiscard]] MinorVersion cluster_version() const { return version_; }
   // Returns the quota in logical bytes. 0 means no limit.
@@ -59,8 +58,9 @@ class ClusterSettings {
 
   BatchChanges& pending_;
   absl::btree_set<Alarm> alarms_;
+  absl::btree_set<Alarm> automatic_;  // a subset of `alarms_`
   MinorVersion version_;
-  std::uint64_t quota_ = kDefaultQuota;
+  std::uint64_t quota_ = 0;
   absl::btree_map<std::string, std::string, std::less<>> facts_;
   std::uint64_t fact_changes_ = 0;
 };

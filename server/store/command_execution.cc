@@ -192,7 +192,7 @@ Result<StoreOutcome> run(StoreState& state, const TxnRequest& request,
 
 class CommandExecutor {
  public:
-  explicit CommandExecutor(StoreState& state) : state_(state) {}
+  CommandExecutor(StoreState& state, bool by_server) : state_(state), by_server_(by_server) {}
 
   Result<StoreOutcome> operator()(const PutRequest& request) {
     StoreRefusal refusal = check(request);
@@ -252,7 +252,8 @@ class CommandExecutor {
   }
 
   Result<StoreOutcome> operator()(const AlarmRequest& request) {
-    return answered(Result<AlarmResponse>{AlarmResponse{state_.settings.set_alarm(request)}});
+    return answered(
+        Result<AlarmResponse>{AlarmResponse{state_.settings.set_alarm(request, by_server_)}});
   }
   Result<StoreOutcome> operator()(const ClusterVersionRequest& request) {
     return refused(state_.settings.set_cluster_version(request));
@@ -301,6 +302,7 @@ class CommandExecutor {
   }
 
   StoreState& state_;
+  bool by_server_;
 };
 
 StoreRefusal check_admission(const StoreState& state, const StoreCommand& command) {
@@ -323,7 +325,7 @@ Result<StoreOutcome> execute(StoreState& state, const StoreCommand& command) {
   const StoreRefusal refusal = check_admission(state, command);
   auto outcome = refusal != StoreRefusal::kNone
                      ? Result<StoreOutcome>{refused(refusal)}
-                     : std::visit(CommandExecutor{state}, command.request);
+                     : std::visit(CommandExecutor{state, command.caller.server}, command.request);
   if (outcome) {
     outcome->revision = state.keys.revision();
   }

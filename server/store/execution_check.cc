@@ -93,9 +93,17 @@ class PermissionCheck {
   mutable std::set<std::int64_t> permitted_leases_;
 };
 
+// Kubernetes compacts only after it has written a revision number to this key. If a full store
+// refused this put, its history would never shrink.
+bool announces_compaction(const PutRequest& request) {
+  constexpr std::size_t kMaxDigits = 19;
+  return request.key == "compact_rev_key" && request.value.size() <= kMaxDigits &&
+         !request.ignore_value;
+}
+
 struct Cost {
   std::uint64_t operator()(const PutRequest& request) const {
-    return request.key.size() + request.value.size();
+    return announces_compaction(request) ? 0 : request.key.size() + request.value.size();
   }
   std::uint64_t operator()(const TxnRequest& request) const {
     return std::max(all(request.success), all(request.failure));

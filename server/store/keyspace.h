@@ -28,6 +28,7 @@ namespace quorate::kv {
 class QuotaUsage {
  public:
   [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
+  [[nodiscard]] std::uint64_t freed_bytes() const { return subtracted_; }
 
   // Counts a put of `cost` bytes at revision `main`. `replaced` is the size in bytes of the change
   // that it replaced, or 0 if the key did not exist.
@@ -81,6 +82,8 @@ class Keyspace {
   [[nodiscard]] std::size_t live_keys() const { return live_keys_; }
   // Returns the number of logical bytes, which the quota limits.
   [[nodiscard]] std::uint64_t bytes() const { return usage_.bytes(); }
+  // Returns the logical bytes that compactions have freed since load(). It is not replicated.
+  [[nodiscard]] std::uint64_t freed_bytes() const { return usage_.freed_bytes(); }
   [[nodiscard]] const KeyIndex& index() const { return index_; }
   [[nodiscard]] const Tally& tally() const { return tally_; }
 

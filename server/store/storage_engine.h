@@ -9,6 +9,7 @@
 #pragma once
 
 #include <atomic>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -83,6 +84,8 @@ class StorageEngine : public EngineReader {
   // Makes all previous writes durable.
   virtual Result<void> flush() = 0;
 
+  // Returns the size of the current files, or 0 if it is unknown.
+  [[nodiscard]] virtual std::uint64_t file_bytes() const { return 0; }
   // Returns a function that frees the disk space of removed keys. It takes long, so another thread
   // may run it, even after the engine was destroyed. It ends early if `cancelled` becomes true.
   using Shrink = std::function<Result<void>(std::atomic<bool>& cancelled)>;

@@ -49,6 +49,7 @@ enum PeerRequestKind : std::uint64_t {
   kAppendTimedCommand = 5,  // like kAppendCommand, but the leader writes its time into the command
   kMemberReportRequest = 6,
   kMoveLeaderRequest = 7,
+  kSpaceLimitRequest = 8,
 };
 
 struct PeerRequestTask {

@@ -50,7 +50,7 @@ export function describeError(error: unknown): string {
   return message;
 }
 
-async function post(path: string, body: string, signal?: AbortSignal): Promise<Response> {
+export async function post(path: string, body: string, signal?: AbortSignal): Promise<Response> {
   // The address is relative, so that the console also works behind a proxy that adds a path.
   const headers: Record<string, string> = token ? { authorization: token } : {};
   const response = await fetch(`v3/${path}`, { method: "POST", headers, body, signal });

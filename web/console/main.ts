@@ -7,6 +7,7 @@ import { logOut, overview, session, updateOverview } from "./cluster";
 import { keysView } from "./keys";
 import { leasesView, locksView } from "./leases";
 import { overviewView } from "./overview";
+import { spaceView } from "./space";
 import { button, failures, note, patch, redraw, refresh, repeat, type View } from "./view";
 
 const TABS: { name: string; title: string; view: View }[] = [
@@ -14,6 +15,7 @@ const TABS: { name: string; title: string; view: View }[] = [
   { name: "keys", title: say("Keys", "键"), view: keysView },
   { name: "leases", title: say("Leases", "租约"), view: leasesView },
   { name: "locks", title: say("Locks", "锁"), view: locksView },
+  { name: "space", title: say("Space", "空间"), view: spaceView },
 ];
 
 const loginView: View = () => {

@@ -30,15 +30,15 @@ function describeProblem({ kind, member }: Problem): [string, string] {
         "NOSPACE 告警阻止了写入：存储已达到配额。",
       ),
       say(
-        "Delete keys, compact the history, and then disarm the alarm.",
-        "请删除一些键，压缩历史，然后解除告警。",
+        "Delete keys, compact the history, or enlarge the fullest disk. The alarm then ends by itself. With --quota-backend-bytes, you must disarm it.",
+"请删除一些键并压缩历史，或扩容最满的磁盘，告警随后会自动解除。如果设置了 --quota-backend-bytes，则需要手动解除。",
       ),
     ],
     QUOTA_NEARLY_USED: [
       say("The store uses more than 80\u00a0% of its quota.", "存储已用掉配额的 80% 以上。"),
       say(
-        "Compact the history, or raise --quota-backend-bytes.",
-        "请压缩历史，或调高 --quota-backend-bytes。",
+        "Compact the history, enlarge the fullest disk, or raise --quota-backend-bytes if it is set.",
+        "请压缩历史，扩容最满的磁盘，或调高已设置的 --quota-backend-bytes。",
       ),
     ],
     NOT_STARTED: [

@@ -46,6 +46,7 @@ rocksdb::DBOptions database_options() {
   options.atomic_flush = true;  // without RocksDB's WAL, this keeps the column families consistent
   options.avoid_flush_during_shutdown = true;
   options.paranoid_checks = true;
+  options.allow_fallocate = false;  // even a tiny table would occupy up to 70 MB at first
   options.max_background_jobs = 2;
   options.max_open_files = 512;
   options.max_manifest_file_size = std::size_t{16} << 20U;
@@ -228,10 +229,18 @@ Result<void> Database::flush() {
   return status.ok() ? Result<void>{} : failed("cannot flush", status);
 }
 
+std::uint64_t Database::file_bytes() const {
+  std::uint64_t bytes = 0;
+  database_->GetIntProperty(changes_family_, rocksdb::DB::Properties::kLiveSstFilesSize, &bytes);
+  return bytes;
+}
+
 Result<void> Database::shrink(std::atomic<bool>& cancelled) {
   const FlushRate::FullSpeed full_speed{*flush_rate_};
   rocksdb::CompactRangeOptions options;
   options.exclusive_manual_compaction = false;
+  // The last level contains removed keys if a view has needed them during an earlier compaction.
+  options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
   options.canceled = &cancelled;
   for (rocksdb::ColumnFamilyHandle* family : {default_family_, changes_family_}) {
     const rocksdb::Status status = database_->CompactRange(options, family, nullptr, nullptr);

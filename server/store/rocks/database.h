@@ -54,6 +54,8 @@ class Database {
   // requested through `stop_token`.
   Result<void> write(const EngineBatch& batch);
   Result<void> flush();
+  // Returns the size of the current tables of changes.
+  [[nodiscard]] std::uint64_t file_bytes() const;
   // Rewrites all files to free the space of removed keys. This takes long. Any thread may call it.
   Result<void> shrink(std::atomic<bool>& cancelled);
   // Flushes everything, and creates hard links in `folder` to all files of the database. Requires:

@@ -55,6 +55,7 @@ class RocksEngine final : public StorageEngine {
   Result<std::shared_ptr<const EngineReader>> view() override;
   Result<std::optional<Bytes>> persisted(std::string_view key) override;
   Result<void> flush() override;
+  [[nodiscard]] std::uint64_t file_bytes() const override { return database_->file_bytes(); }
   Shrink shrink() override;
   Result<std::function<Result<void>()>> checkpoint(const std::string& folder) override;
   // Existing views keep the old state on the disk.

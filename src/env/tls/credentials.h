@@ -69,6 +69,9 @@ class Credentials {
   [[nodiscard]] Result<void> check_client_address(SSL& connection, const std::string& peer) const;
   // Returns the user that the certificate of the client names, or an empty string.
   [[nodiscard]] std::string user_of(SSL& connection) const;
+  // Returns when the first of the own certificates expires, in seconds since 1970, or nullopt if
+  // there is none.
+  [[nodiscard]] std::optional<std::int64_t> expiry() const;
 
   // Returns a text that changes when one of the files is replaced or modified.
   [[nodiscard]] std::string current_file_versions() const;

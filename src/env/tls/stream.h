@@ -55,6 +55,7 @@ class TlsPort final : public std::enable_shared_from_this<TlsPort> {
   // Replaces the credentials for new connections. Closes existing connections if the new
   // credentials refuse the certificate of the other side, for example because it is revoked.
   void replace(std::shared_ptr<const Credentials> credentials);
+  [[nodiscard]] const Credentials& credentials() const { return *credentials_; }
 
  private:
   friend class TlsStream;
