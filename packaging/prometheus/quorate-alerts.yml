@@ -113,7 +113,7 @@ groups:
           summary: "The disk of the store of {{ $labels.instance }} is full."
           runbook: docs/server/monitoring.md#quoratediskfull
 
-      # A quota of 0 means that the store has no limit.
+      # By default, the quota follows the fullest disk. A quota of 0 means that the store has no limit.
       - alert: QuorateQuotaFillingUp
         expr: |
           max by (job) (
@@ -153,14 +153,38 @@ groups:
           summary: "The store of {{ $labels.job }} uses more than 95% of its quota."
           runbook: docs/server/monitoring.md#quoratequotaexhausted
 
+      - alert: QuorateDiskSpaceLow
+        expr: quorate_disk_free_bytes{job=~"quorate.*"} < 500e6
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The disk of the {{ $labels.disk }} of {{ $labels.instance }} has less than 500 MB free."
+          runbook: docs/server/monitoring.md#quoratediskspacelow
+
+      - alert: QuorateNoSpace
+        expr: max by (job) (quorate_alarm_active{job=~"quorate.*", alarm="NOSPACE"}) == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.job }} refuses puts because of the alarm NOSPACE."
+          runbook: docs/server/monitoring.md#quoratenospace
+
       - alert: QuorateCorruption
-        expr: |
-          sum by (job) (rate(grpc_server_handled_total{job=~"quorate.*", grpc_code="DataLoss"}[5m])) > 0
+        expr: max by (job) (quorate_alarm_active{job=~"quorate.*", alarm="CORRUPT"}) == 1
         labels:
           severity: critical
         annotations:
           summary: "{{ $labels.job }} refuses requests because of the alarm CORRUPT."
           runbook: docs/server/monitoring.md#quoratecorruption
+
+      - alert: QuorateCertificateExpiring
+        expr: quorate_certificate_expiry_timestamp_seconds{job=~"quorate.*"} - time() < 14 * 86400
+        labels:
+          severity: warning
+        annotations:
+          summary: "The {{ $labels.port }} certificate of {{ $labels.instance }} expires within 14 days."
+          runbook: docs/server/monitoring.md#quoratecertificateexpiring
 
       # Lock and Campaign wait for other clients, so they also time out in a healthy cluster.
       - alert: QuorateRequestsFailing

@@ -86,6 +86,7 @@ METHODS = {
     "Console.Overview": (SIGNED_IN, ""),
     "Console.ListKeys": (PERMITTED, 'key: "k/" range_end: "k0"'),
     "Console.KeyHistory": (PERMITTED, 'key: "k/a"'),
+    "Console.Usage": (PERMITTED, 'prefix: "k/"'),
     "Console.MoveLeader": (ROOT, "targetID: 404", "bad leader transferee"),
     "Health.Check": (ANYONE, ""),
     "Health.Watch": (ANYONE, ""),

@@ -324,10 +324,48 @@ tests:
     alert_rule_test:
       - {alertname: QuorateQuotaExhausted, eval_time: 20m, exp_alerts: []}
 
-  - name: QuorateCorruption fires if requests end with DataLoss
+  - name: QuorateDiskSpaceLow fires if 490 MB are free
     interval: 1m
     input_series:
-      - {series: 'grpc_server_handled_total{job="quorate", instance="a", grpc_type="unary", grpc_method="Put", grpc_code="DataLoss"}', values: '0+1x20'}
+      - {series: 'quorate_disk_free_bytes{job="quorate", instance="a", disk="log"}', values: '490000000x20'}
+    alert_rule_test:
+      - alertname: QuorateDiskSpaceLow
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quorate, instance: a, disk: log}
+            exp_annotations:
+              summary: The disk of the log of a has less than 500 MB free.
+              runbook: docs/server/monitoring.md#quoratediskspacelow
+  - name: QuorateDiskSpaceLow does not fire if 510 MB are free
+    interval: 1m
+    input_series:
+      - {series: 'quorate_disk_free_bytes{job="quorate", instance="a", disk="log"}', values: '510000000x20'}
+    alert_rule_test:
+      - {alertname: QuorateDiskSpaceLow, eval_time: 20m, exp_alerts: []}
+
+  - name: QuorateNoSpace fires if the alarm is active
+    interval: 1m
+    input_series:
+      - {series: 'quorate_alarm_active{job="quorate", instance="a", alarm="NOSPACE"}', values: '1x20'}
+    alert_rule_test:
+      - alertname: QuorateNoSpace
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: quorate}
+            exp_annotations:
+              summary: quorate refuses puts because of the alarm NOSPACE.
+              runbook: docs/server/monitoring.md#quoratenospace
+  - name: QuorateNoSpace does not fire if the alarm is not active
+    interval: 1m
+    input_series:
+      - {series: 'quorate_alarm_active{job="quorate", instance="a", alarm="NOSPACE"}', values: '0x20'}
+    alert_rule_test:
+      - {alertname: QuorateNoSpace, eval_time: 20m, exp_alerts: []}
+
+  - name: QuorateCorruption fires if the alarm is active
+    interval: 1m
+    input_series:
+      - {series: 'quorate_alarm_active{job="quorate", instance="a", alarm="CORRUPT"}', values: '1x20'}
     alert_rule_test:
       - alertname: QuorateCorruption
         eval_time: 20m
@@ -336,13 +374,31 @@ tests:
             exp_annotations:
               summary: quorate refuses requests because of the alarm CORRUPT.
               runbook: docs/server/monitoring.md#quoratecorruption
-  - name: QuorateCorruption does not fire if requests succeed
+  - name: QuorateCorruption does not fire if the alarm is not active
     interval: 1m
     input_series:
-      - {series: 'grpc_server_handled_total{job="quorate", instance="a", grpc_type="unary", grpc_method="Put", grpc_code="DataLoss"}', values: '0+0x20'}
-      - {series: 'grpc_server_handled_total{job="quorate", instance="a", grpc_type="unary", grpc_method="Put", grpc_code="OK"}', values: '0+60x20'}
+      - {series: 'quorate_alarm_active{job="quorate", instance="a", alarm="CORRUPT"}', values: '0x20'}
     alert_rule_test:
       - {alertname: QuorateCorruption, eval_time: 20m, exp_alerts: []}
+
+  - name: QuorateCertificateExpiring fires if 13 days remain
+    interval: 1m
+    input_series:
+      - {series: 'quorate_certificate_expiry_timestamp_seconds{job="quorate", instance="a", port="peer"}', values: '1123200x20'}
+    alert_rule_test:
+      - alertname: QuorateCertificateExpiring
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quorate, instance: a, port: peer}
+            exp_annotations:
+              summary: The peer certificate of a expires within 14 days.
+              runbook: docs/server/monitoring.md#quoratecertificateexpiring
+  - name: QuorateCertificateExpiring does not fire if 15 days remain
+    interval: 1m
+    input_series:
+      - {series: 'quorate_certificate_expiry_timestamp_seconds{job="quorate", instance="a", port="peer"}', values: '1296000x20'}
+    alert_rule_test:
+      - {alertname: QuorateCertificateExpiring, eval_time: 20m, exp_alerts: []}
 
   - name: QuorateRequestsFailing fires if some puts fail among many reads
     interval: 1m

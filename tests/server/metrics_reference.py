@@ -22,6 +22,7 @@ how to collect them. Some of them [differ in detail from etcd's](../server/diffe
 - A histogram consists of the series `NAME_bucket` (with the label `le`), `NAME_sum` and `NAME_count`.
 - The labels `Local`, `Remote`, `From` and `To` contain ids, as `etcdctl member list` prints them.
 - `grpc_server_handling_seconds` needs the flag `--metrics extensive`.
+- `quorate_certificate_expiry_timestamp_seconds` exists only for ports with TLS.
 - The series for a peer or for a type of request appear when they are first used.
 - While a member is fenced or the disk of its store is full, it omits the values that it reads from
   the store, such as the size, the quota and the revisions.
@@ -50,7 +51,8 @@ def generate(server):
     with tempfile.TemporaryDirectory() as folder:
         members = members_of(server, pathlib.Path(folder), "ab")
         first = members[0]
-        first.command += ["--metrics", "extensive"]
+        first.command += ["--metrics", "extensive", "--auto-tls", "--listen-client-urls",
+                          f"http://127.0.0.1:{first.client},https://127.0.0.1:{first.client}"]
         try:
             for ready in [member.start() for member in members]:
                 assert until(ready), first.log.read_text()

@@ -195,7 +195,7 @@ class Cluster(Folder):
             self.assertRaises(urllib.error.HTTPError, page, a.client, "/health")
 
         self.assert_detected(lambda: put(a.client, "k", "v" * 40_000),
-                             "QuorateQuotaLow", "QuorateQuotaExhausted", "QuorateRequestsFailing")
+                             "QuorateQuotaLow", "QuorateQuotaExhausted", "QuorateNoSpace", "QuorateRequestsFailing")
         self.assert_detected(raise_corruption_alarm, "QuorateCorruption", "QuorateHealthChecksFailing")
         self.assert_detected(c.process.kill, "QuorateMemberDown", "QuoratePeerDisconnected")
         self.assert_detected(b.process.kill, "QuorateMajorityDown", "QuorateNoLeader")

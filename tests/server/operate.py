@@ -295,7 +295,7 @@ client-transport-security:
             self.assertEqual(member.end(), 0)
             self.assertEqual(manager.recv(100), b"STOPPING=1")
 
-    def test_a_quota_remains_after_a_restart_without_the_flag(self):
+    def test_the_quota_follows_the_disk_after_a_restart_without_the_flag(self):
         member = self.alone("--quota-backend-bytes", "20000")
         self.assertEqual(metric(member.client, "etcd_server_quota_backend_bytes"), 20000)
         self.assertEqual(member.end(), 0)
@@ -303,7 +303,7 @@ client-transport-security:
         ready = member.start()
         self.run_until_end(member.process)
         self.assertTrue(until(ready))
-        self.assertEqual(metric(member.client, "etcd_server_quota_backend_bytes"), 20000)
+        self.assertTrue(until(lambda: metric(member.client, "etcd_server_quota_backend_bytes") > 20000))
 
     def test_the_directory_of_another_member_is_refused(self):
         ports = free_ports(4)

@@ -195,6 +195,7 @@ step(night waits docs_whole env QUORATE_WHOLE_TUTORIAL=1 ${with_etcd} ${with_pro
 step(night waits migrate_newest ${with_etcd} --newest ${python} tests/server/migrate.py ${quorate})
 step(night waits migrate_oldest ${with_etcd} --oldest ${python} tests/server/migrate.py ${quorate} Moves)
 step(night waits bench_migrate ${with_etcd} ${python} tests/server/bench_migrate.py ${quorate} 100)
+step(night alone disk_space ${with_etcd} unshare --map-root-user --mount ${python} tests/server/disk_space.py ${quorate})
 step(night alone stalled_large ${with_etcd} ${python} tests/server/stalled.py ${quorate} 1024 100)
 
 # The nightly tests of the files that `make release` puts into dist/. `./dev test -L release` runs only these.

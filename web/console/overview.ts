@@ -31,7 +31,7 @@ function describeProblem({ kind, member }: Problem): [string, string] {
       ),
       say(
         "Delete keys, compact the history, or enlarge the fullest disk. The alarm then ends by itself. With --quota-backend-bytes, you must disarm it.",
-"请删除一些键并压缩历史，或扩容最满的磁盘，告警随后会自动解除。如果设置了 --quota-backend-bytes，则需要手动解除。",
+        "请删除一些键并压缩历史，或扩容最满的磁盘，告警随后会自动解除。如果设置了 --quota-backend-bytes，则需要手动解除。",
       ),
     ],
     QUOTA_NEARLY_USED: [

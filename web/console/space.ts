@@ -17,7 +17,9 @@ const prefixLink = (prefix: Bytes, label = lineOf(prefix)) =>
   html("a", { href: `#space/${encodeURIComponent(prefix)}`, class: "key" }, label);
 
 function rowOf(name: HTMLElement | string, usage: Usage, total: Usage) {
-  return html("tr", {},
+  return html(
+    "tr",
+    {},
     html("th", { scope: "row" }, name),
     html("td", {}, formatNumber(usage.keys)),
     html("td", {}, formatBytes(usage.live_bytes)),
@@ -40,7 +42,9 @@ export const spaceView: View = (signal) => {
     redraw();
     try {
       prefix = decodeURIComponent(location.hash.slice("#space/".length));
-      result = await (await post("console/usage", JSON.stringify({ prefix: btoa(prefix) }), cancelled)).json();
+      result = await (
+        await post("console/usage", JSON.stringify({ prefix: btoa(prefix) }), cancelled)
+      ).json();
     } catch (error) {
       failure = cancelled.aborted ? "" : describeError(error);
     }
@@ -55,17 +59,28 @@ export const spaceView: View = (signal) => {
   };
   return () => [
     html("h1", {}, say("Space by prefix", "各前缀占用的空间")),
-    html("div", { class: "heading" },
-      note(say("The table lists the 100 largest prefixes. A compaction frees the history.", "表中列出最大的 100 个前缀。压缩可以释放历史占用的空间。")),
+    html(
+      "div",
+      { class: "heading" },
+      note(
+        say(
+          "The table lists the 100 largest prefixes. A compaction frees the history.",
+          "表中列出最大的 100 个前缀。压缩可以释放历史占用的空间。",
+        ),
+      ),
       prefix && prefixLink(prefix.replace(/(^\/)?[^/]*\/?$/, ""), say("One level up", "上一级")),
       button(say("Measure again", "重新统计"), measure, "", ""),
     ),
     html("p", { class: "violation", role: "alert" }, failure),
     result
-      ? table("usage", say("Prefix,Keys,Live data,History,Total", "前缀,键数,当前数据,历史,合计").split(","), [
-          rowOf(lineOf(prefix) || say("All keys", "所有键"), result.total, result.total),
-          ...(result.entries ?? []).map(entryRow),
-        ])
+      ? table(
+          "usage",
+          say("Prefix,Keys,Live data,History,Total", "前缀,键数,当前数据,历史,合计").split(","),
+          [
+            rowOf(lineOf(prefix) || say("All keys", "所有键"), result.total, result.total),
+            ...(result.entries ?? []).map(entryRow),
+          ],
+        )
       : !failure && note(say("Measuring…", "正在统计…")),
   ];
 };

@@ -189,6 +189,20 @@ await test("every action takes effect", () => carryOutAllActions(plain, confirmB
 await test("the command in each dialog has the same effect", () =>
   carryOutAllActions(plain, confirmByCommand));
 
+await test("the tab Space shows the live data and the history of each prefix", async () => {
+  for (const key of ["pods/a", "pods/a", "pods/a", "nodes/b"]) {
+    await plain.ctl("put", `/usage/${key}`, "x".repeat(20_000));
+  }
+  const page = await openConsole(plain, "#space");
+  await page.getByRole("link", { name: "/usage/" }).click();
+  await see(page, ".usage", /pods\/\s*1\s*20\skB\s*40\skB\s*60\skB/);
+  await checkAccessibility(page);
+  await screenshot(page, "console-space-prefix");
+  await page.getByRole("link", { name: "One level up" }).click();
+  await see(page, ".usage", "All keys");
+  await plain.ctl("del", "--prefix", "/usage/");
+});
+
 await test("a refused action shows its error in the dialog", async () => {
   const page = await openConsole(plain);
   await click(page, "Compact");
@@ -342,6 +356,7 @@ for (const [name, query, options] of [
       ["keys/load", ".revisions"],
       ["leases", ".attached a"],
       ["locks", ".countdown b"],
+      ["space", ".usage a"],
     ]) {
       await page.evaluate((hash) => (location.hash = hash), tab);
       await see(page, content);

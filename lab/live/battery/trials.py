@@ -107,7 +107,8 @@ def without_room(directory, seed):
                       capture_output=True, check=False).returncode:
         raise NotPermitted("mount is not permitted")
     try:
-        with checked_cluster(directory, seed, met=("unknown",)) as (cluster, _):
+        # Without the flag, the alarm NOSPACE would stop the puts of all members.
+        with checked_cluster(directory, seed, met=("unknown",), flags=["--quota-backend-bytes=-1"]) as (cluster, _):
             member, ballast = cluster.members[number], folder / "ballast"
             fill(ballast)
             cluster.fill_log(number)

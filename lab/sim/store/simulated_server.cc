@@ -56,6 +56,7 @@ server::ServeOptions flags_of(const MemberSetup& setup) {
   server::ServeOptions flags;
   flags.name = setup.machine;
   flags.data_dir = "/data";
+  flags.quota_bytes = 0;  // the other members must accept puts while a fault fills one disk
   flags.listen_peer_urls = {peer_url(setup.machine, setup.uses_tls)};
   flags.initial_advertise_peer_urls = flags.listen_peer_urls;
   for (const Location& member : setup.members.all()) {

@@ -240,7 +240,16 @@ Result<void> Database::shrink(std::atomic<bool>& cancelled) {
   rocksdb::CompactRangeOptions options;
   options.exclusive_manual_compaction = false;
   // The last level contains removed keys if a view has needed them during an earlier compaction.
-  options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
+  // Otherwise, rewriting it is useless, and needs room for one more copy of the data.
+  std::vector<rocksdb::LiveFileMetaData> files;
+  database_->GetLiveFilesMetaData(&files);
+  const int last_level = database_->NumberLevels(changes_family_) - 1;
+  if (std::ranges::any_of(files, [&](const rocksdb::LiveFileMetaData& file) {
+        return file.column_family_name == kChangesFamily && file.level == last_level &&
+               file.num_deletions > 0;
+      })) {
+    options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
+  }
   options.canceled = &cancelled;
   for (rocksdb::ColumnFamilyHandle* family : {default_family_, changes_family_}) {
     const rocksdb::Status status = database_->CompactRange(options, family, nullptr, nullptr);
