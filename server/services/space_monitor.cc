@@ -56,7 +56,8 @@ SpaceMonitor::StoredSpace SpaceMonitor::read_space(const kv::Store& store) {
   return {{store.keys().bytes(), store.keys().freed_bytes(), store.engine().file_bytes()},
           settings.quota(),
           settings.is_active(kv::AlarmKind::kNoSpace),
-          std::move(alarms)};
+          std::move(alarms),
+          store.keys().is_clean()};
 }
 
 void SpaceMonitor::check(const DiskSpace& disk, const Status& raft_status) {
@@ -81,8 +82,11 @@ void SpaceMonitor::check(const DiskSpace& disk, const Status& raft_status) {
       if (!stored) {
         return;
       }
+      if (!is_rewrite_due_ && !was_rewriting_) {
+        is_rewrite_due_ = schedule_.begin_if_due(loop_.now(), stored->sizes, disk);
+      }
       update_own_limit(disk, stored->sizes.used);
-      reclaim(disk, stored->sizes);
+      reclaim(disk, *stored);
       if (backend_.leader() == backend_.self() && !reports_.empty() && pending_proposals_ == 0) {
         enforce_lowest_limit(*stored);
       }
@@ -92,11 +96,11 @@ void SpaceMonitor::check(const DiskSpace& disk, const Status& raft_status) {
 
 void SpaceMonitor::update_own_limit(const DiskSpace& disk, std::uint64_t used) {
   // A rewrite uses the room that the limit has left for it, so it must not lower the limit. The old
-  // files are deleted shortly after its end.
+  // files are deleted shortly after its end. The storage engine may begin a due rewrite by itself.
   const bool is_rewriting = reclaim_ != Reclaim::kIdle || defragmenter_.running() > 0;
   const bool has_second_copy = std::exchange(was_rewriting_, is_rewriting) || is_rewriting;
   std::uint64_t limit = disk_limit(disk, used);
-  if (has_second_copy && own_limit_) {
+  if ((has_second_copy || is_rewrite_due_) && own_limit_) {
     const std::uint64_t without_copy = disk_limit({disk.free + used, disk.reserve}, used);
     limit = std::clamp(own_limit_->bytes, limit, without_copy);
   }
@@ -111,14 +115,23 @@ void SpaceMonitor::update_own_limit(const DiskSpace& disk, std::uint64_t used) {
 
 // ---- Returning space to the file system
 
-void SpaceMonitor::reclaim(const DiskSpace& disk, const StoreSizes& sizes) {
+void SpaceMonitor::reclaim(const DiskSpace& disk, const StoredSpace& stored) {
   if (reclaim_ == Reclaim::kNeedsSnapshot) {
     replace_snapshot();
-  } else if (!was_rewriting_ && schedule_.begin_if_due(loop_.now(), sizes, disk)) {
+  }
+  if (!is_rewrite_due_ || was_rewriting_) {
+    return;
+  }
+  const StoreSizes& sizes = stored.sizes;
+  if (disk.free >= sizes.used) {
+    is_rewrite_due_ = false;
     reclaim_ = Reclaim::kRunning;
     defragmenter_.run([this](const rpc::Status& /*status*/) {
       loop_.post([this] { reclaim_ = Reclaim::kNeedsSnapshot; });
     });
+  } else if (stored.is_clean && std::exchange(snapshot_files_, sizes.files) != sizes.files) {
+    // If the storage engine has rewritten files by itself, the last snapshot occupies the room.
+    replace_snapshot();
   }
 }
 

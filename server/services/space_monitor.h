@@ -50,6 +50,7 @@ class SpaceMonitor {
     std::uint64_t quota = 0;
     bool has_alarm = false;
     std::vector<kv::Alarm> automatic_alarms;  // the NOSPACE alarms that servers have raised
+    bool is_clean = false;                    // all compacted changes are removed
   };
   struct ReportedLimit {
     Instant time;  // of the last answer, or else of the first request
@@ -59,7 +60,7 @@ class SpaceMonitor {
 
   static StoredSpace read_space(const kv::Store& store);
   void update_own_limit(const DiskSpace& disk, std::uint64_t used);
-  void reclaim(const DiskSpace& disk, const StoreSizes& sizes);
+  void reclaim(const DiskSpace& disk, const StoredSpace& stored);
   void replace_snapshot();
   // ---- Only on the leader
   void request_limits(const Status& raft_status);
@@ -74,7 +75,9 @@ class SpaceMonitor {
   std::map<NodeId, ReportedLimit> reports_;
   ReclaimSchedule schedule_;
   Reclaim reclaim_ = Reclaim::kIdle;
-  bool was_rewriting_ = false;  // at the previous check
+  bool is_rewrite_due_ = false;
+  std::uint64_t snapshot_files_ = 0;  // StoreSizes::files when reclaim() last tried to make room
+  bool was_rewriting_ = false;        // at the previous check
   bool is_low_ = false;
   bool is_reading_ = false;
   int pending_proposals_ = 0;

@@ -42,7 +42,7 @@ bool ReclaimSchedule::begin_if_due(Instant now, const StoreSizes& sizes, const D
   if (sizes.freed < reclaimed_) {  // a snapshot has replaced the store
     reclaimed_ = 0;
   }
-  if (now < last_ + kReclaimPause || disk.free < sizes.used) {
+  if (now < last_ + kReclaimPause) {
     return false;
   }
   // A rewrite copies all remaining data, so it must free a fair part of this size.
