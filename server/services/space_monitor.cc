@@ -13,6 +13,9 @@ namespace {
 
 // The leader ignores a member that has not reported its limit for this time.
 constexpr Duration kLimitLifetime = std::chrono::seconds{10};
+// The old files outlast a rewrite while their snapshot is kept for another member. They do not
+// lower the limit for this time.
+constexpr Duration kOldFilesLifetime = std::chrono::minutes{1};
 
 struct LimitResponse {
   bool is_known = false;
@@ -95,12 +98,16 @@ void SpaceMonitor::check(const DiskSpace& disk, const Status& raft_status) {
 }
 
 void SpaceMonitor::update_own_limit(const DiskSpace& disk, std::uint64_t used) {
-  // A rewrite uses the room that the limit has left for it, so it must not lower the limit. The old
-  // files are deleted shortly after its end. The storage engine may begin a due rewrite by itself.
-  const bool is_rewriting = reclaim_ != Reclaim::kIdle || defragmenter_.running() > 0;
-  const bool has_second_copy = std::exchange(was_rewriting_, is_rewriting) || is_rewriting;
+  // A rewrite uses the room that the limit has left for it, so it must not lower the limit. The
+  // storage engine may begin a due rewrite by itself.
+  was_rewriting_ = reclaim_ != Reclaim::kIdle || defragmenter_.running() > 0;
   std::uint64_t limit = disk_limit(disk, used);
-  if ((has_second_copy || is_rewrite_due_) && own_limit_) {
+  if (was_rewriting_ || is_rewrite_due_) {
+    old_files_until_ = loop_.now() + kOldFilesLifetime;
+  } else if (own_limit_ && limit >= own_limit_->bytes) {
+    old_files_until_ = Instant::min();
+  }
+  if (loop_.now() < old_files_until_ && own_limit_) {
     const std::uint64_t without_copy = disk_limit({disk.free + used, disk.reserve}, used);
     limit = std::clamp(own_limit_->bytes, limit, without_copy);
   }

@@ -77,7 +77,8 @@ class SpaceMonitor {
   Reclaim reclaim_ = Reclaim::kIdle;
   bool is_rewrite_due_ = false;
   std::uint64_t snapshot_files_ = 0;  // StoreSizes::files when reclaim() last tried to make room
-  bool was_rewriting_ = false;        // at the previous check
+  Instant old_files_until_ = Instant::min();  // files from before a rewrite may exist until then
+  bool was_rewriting_ = false;                // at the latest check
   bool is_low_ = false;
   bool is_reading_ = false;
   int pending_proposals_ = 0;
