@@ -14,8 +14,10 @@ namespace {
 constexpr std::size_t kPieceBytes = std::size_t{32} << 10U;
 // The highest number of unsent bytes for one client.
 constexpr std::size_t kMaxUnsentBytes = std::size_t{1} << 20U;
-// The time until a slow client is checked again.
-constexpr Duration kSlowClientPause = std::chrono::milliseconds{5};
+// The time until a slow client is checked again. It doubles while no client reads. The first pause
+// is shorter than the time in which a fast client reads the unsent bytes.
+constexpr Duration kFirstClientPause = std::chrono::microseconds{500};
+constexpr Duration kLongestClientPause = std::chrono::milliseconds{8};
 
 class SnapshotCall final : public rpc::StreamHandler<pb::SnapshotRequest, pb::SnapshotResponse> {
  public:
@@ -77,8 +79,9 @@ void SnapshotStreams::work() {
     has_progress = has_progress || progress == StreamProgress::kOn;
     return progress == StreamProgress::kOver;
   });
-  const Instant now = env_.now();
-  actor_->alarm(streams_.empty() ? kNever : has_progress ? now : now + kSlowClientPause);
+  pause_ =
+      has_progress ? Duration{} : std::clamp(2 * pause_, kFirstClientPause, kLongestClientPause);
+  actor_->alarm(streams_.empty() ? kNever : env_.now() + pause_);
 }
 
 SnapshotStreams::StreamProgress SnapshotStreams::turn(SnapshotStream& stream) {

@@ -52,6 +52,7 @@ class SnapshotStreams {
   env::Mailbox<std::unique_ptr<SnapshotStream>> mailbox_;
   std::vector<std::unique_ptr<SnapshotStream>> arrived_;
   std::vector<std::unique_ptr<SnapshotStream>> streams_;
+  Duration pause_{};  // until the next turn
   env::Env& env_;
   std::unique_ptr<env::Actor> actor_;
 };

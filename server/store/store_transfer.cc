@@ -132,7 +132,10 @@ Result<void> StoreImporter::add(const KeyChange& change) {
     put_number(kBumpMarkKey, change.revision.main);
     return write();
   }
-  const auto newest = newest_puts_.try_emplace(digest_of_key(change.key)).first;
+  const auto [newest, is_new] = newest_puts_.try_emplace(digest_of_key(change.key));
+  if (!is_new || change.tombstone) {
+    clean_up_to_ = std::min(clean_up_to_, change.revision.main - 1);
+  }
   Bytes record = encode_change({.tombstone = change.tombstone,
                                 .previous = std::exchange(newest->second, change.revision),
                                 .create_revision = change.create_revision,
@@ -152,6 +155,7 @@ Result<ImportedStore> StoreImporter::finish(const StoreMetadata& metadata) {
   pending_.put(std::string{kFormatKey}, kStoreFormat);
   if (metadata.compacted != kNeverCompacted) {
     put_number(kCompactedKey, metadata.compacted);
+    put_number(kCleanedKey, std::min(clean_up_to_, metadata.compacted));
   }
   Leases leases{pending_};
   for (const auto& [id, terms] : metadata.leases) {
