@@ -1,16 +1,24 @@
 # The fuzz targets (preset `fuzz`). Each tests/fuzz/<name>.cc is an executable with the main function of libFuzzer.
 
-# quorate_fuzz(<name> [SEALED] [SOURCES <file>...] [LINK <target>...])
+# quorate_fuzz(<name> [SEALED] [SOURCES <file>...] [MESSAGES <name>...] [LINK <target>...])
 # SEALED: the target defines seal(), which corrects the checksums after a mutation. SOURCES are files of a module, if
-# the target does not need the whole module.
+# the target does not need the whole module. MESSAGES are files of server/proto.
 function(quorate_fuzz name)
-  cmake_parse_arguments(PARSE_ARGV 1 arg "SEALED" "" "SOURCES;LINK")
+  cmake_parse_arguments(PARSE_ARGV 1 arg "SEALED" "" "SOURCES;MESSAGES;LINK")
   if(arg_SEALED)
     list(APPEND arg_LINK fuzz_sealed)
   endif()
   add_executable(fuzz_${name} tests/fuzz/${name}.cc ${arg_SOURCES})
   target_link_libraries(fuzz_${name} PRIVATE quorate_wire fmt::fmt ${arg_LINK})
   target_include_directories(fuzz_${name} PRIVATE "${PROJECT_SOURCE_DIR}")
+  if(arg_MESSAGES)
+    list(TRANSFORM arg_MESSAGES REPLACE "(.+)" "${CMAKE_BINARY_DIR}/generated/server/proto/\\1.pb.cc")
+    set_source_files_properties(${arg_MESSAGES} PROPERTIES GENERATED ON COMPILE_OPTIONS -w)
+    target_sources(fuzz_${name} PRIVATE ${arg_MESSAGES})
+    target_link_libraries(fuzz_${name} PRIVATE protobuf::libprotobuf)
+    target_include_directories(fuzz_${name} SYSTEM PRIVATE "${CMAKE_BINARY_DIR}/generated")
+    add_dependencies(fuzz_${name} generate_messages)
+  endif()
   target_precompile_headers(fuzz_${name} REUSE_FROM fuzz_headers)
   target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
   set_target_properties(fuzz_${name} PROPERTIES
@@ -74,11 +82,10 @@ function(quorate_fuzz_targets)
   quorate_fuzz(kv_command SOURCES server/store/command_codec.cc)
   quorate_fuzz(grpc_frame SOURCES server/http/grpc_frame.cc)
   quorate_fuzz(http1 SOURCES server/http/http1_parser.cc)
-  set(messages header mvcc kv)
-  list(TRANSFORM messages REPLACE "(.+)" "${CMAKE_BINARY_DIR}/generated/server/proto/\\1.pb.cc")
-  set_source_files_properties(${messages} PROPERTIES GENERATED ON COMPILE_OPTIONS -w)
-  quorate_fuzz(json SOURCES server/http/json_codec.cc ${messages}
-    LINK protobuf::libprotobuf nlohmann_json::nlohmann_json absl::strings)
-  add_dependencies(fuzz_json generate_messages)
-  target_include_directories(fuzz_json SYSTEM PRIVATE "${CMAKE_BINARY_DIR}/generated")
+  quorate_fuzz(json SOURCES server/http/json_codec.cc MESSAGES header mvcc kv
+    LINK nlohmann_json::nlohmann_json absl::strings)
+  file(GLOB snapshot_sources CONFIGURE_DEPENDS server/snapshot/*.cc)
+  list(FILTER snapshot_sources EXCLUDE REGEX "_test\\.cc$")
+  quorate_fuzz(snapshot SEALED SOURCES ${snapshot_sources} server/auth/sha256.cc server/grpc/protobuf_log.cc
+    MESSAGES mvcc auth_model storage LINK quorate_store fuzz_disk absl::strings OpenSSL::Crypto)
 endfunction()
