@@ -79,7 +79,7 @@ class QUORATE_API StateMachine {
   // Returns true if the files that snapshot() hard-links never change afterwards. The node then
   // neither reads nor syncs the files that the previous snapshot already contains, and the state
   // machine need not verify them again. These files are in `before/files`, next to the new
-  // snapshot's folder.
+  // snapshot's folder, while the function that snapshot() has returned runs.
   [[nodiscard]] virtual bool snapshot_links_are_final() const { return false; }
   // Replaces the state with a snapshot, and stores `position` with the new state. `folder` contains
   // the files of the snapshot, which this function may move away. If the files are damaged, it

@@ -308,6 +308,7 @@ struct DiskReaderTask {
 struct CompleteSnapshot {
   SnapshotMeta snapshot;
   StateMachine::FinishSnapshot finish;
+  bool without_links = true;  // whether no files of the newest snapshot may be reused
 };
 struct CompleteHash {
   LogPosition applied;

@@ -42,6 +42,12 @@ bool contains(const std::vector<LogPosition>& positions, const LogPosition& posi
   return std::ranges::find(positions, position) != positions.end();
 }
 
+Result<SnapshotMeta> persisted_state(StateMachine& machine) {
+  const auto position = call_user_code("persisted()", [&] { return machine.persisted(); });
+  QUORATE_RETURN_IF_ERROR(position);
+  return decode_applied_state(position.value());
+}
+
 }  // namespace
 
 Applier::Applier(env::Env& env, wal::SnapshotStore& snapshots, SnapshotPolicy policy,
@@ -475,6 +481,9 @@ void Applier::snapshot_if_due(GroupId group, GroupState& state) {
 // Flushes the state machine, so that the log can be compacted. The core treats the flushed state
 // like a snapshot, although it has no files. If another member needs the files, the applier takes a
 // real snapshot (RemakeSnapshot).
+//
+// A flush delays all commands. So it is omitted if the state machine has persisted some of the
+// commands since the previous one by itself.
 void Applier::flush_if_due(GroupId group, GroupState& state) {
   const bool is_due = state.open_machine.bytes_since_snapshot >= policy_.flush_after_bytes;
   if (!is_due || state.snapshotting || env_.now() < state.next_flush) {
@@ -482,10 +491,12 @@ void Applier::flush_if_due(GroupId group, GroupState& state) {
   }
   state.open_machine.bytes_since_snapshot = 0;
   StateMachine& machine = *state.open_machine.machine;
-  const auto flushed = call_user_code("flush()", [&] { return machine.flush(); });
-  const auto kept = flushed ? call_user_code("persisted()", [&] { return machine.persisted(); })
-                            : Result<std::string>{flushed.error()};
-  const auto at = kept ? decode_applied_state(kept.value()) : Result<SnapshotMeta>{kept.error()};
+  const Index previous = std::exchange(state.last_flush_due, state.open_machine.at.last.index);
+  auto at = persisted_state(machine);
+  if (at && (at->last.index <= previous || !knows_members(*at))) {
+    const auto flushed = call_user_code("flush()", [&] { return machine.flush(); });
+    at = flushed ? persisted_state(machine) : flushed.error();
+  }
   if (!at) {
     fail(group, state,
          "flushing the state machine at " + describe(state.open_machine.at.last) + ": " +
@@ -511,7 +522,7 @@ Result<void> Applier::begin_snapshot(GroupId group, GroupState& state) {
       state.without_links || !state.open_machine.machine->snapshot_links_are_final();
   set_snapshot_interval(state, state.after_bytes);
   state.snapshot_begun = env_.now();
-  const auto folder = snapshots_.begin(group, last, without_links);
+  const auto folder = snapshots_.begin(group, last);
   auto finish =
       folder ? call_user_code("snapshot()",
                               [&] { return state.open_machine.machine->snapshot(folder.value()); })
@@ -525,7 +536,7 @@ Result<void> Applier::begin_snapshot(GroupId group, GroupState& state) {
   }
   state.snapshotting = true;
   state.without_links = false;
-  finish_({group, CompleteSnapshot{state.open_machine.at, std::move(*finish)}});
+  finish_({group, CompleteSnapshot{state.open_machine.at, std::move(*finish), without_links}});
   return {};
 }
 

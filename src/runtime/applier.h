@@ -83,6 +83,7 @@ class Applier {
     // Whether the next snapshot must not contain links to files of the newest one, which may be
     // missing or corrupt.
     bool without_links = true;
+    Index last_flush_due;                  // the applied index when the previous flush was due
     Instant next_flush;                    // the earliest time of the next flush
     Instant next_snapshot;                 // the earliest time of the next snapshot after a failure
     std::optional<LogPosition> snapshot;   // the newest snapshot that was taken since the start

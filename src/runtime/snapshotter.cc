@@ -63,6 +63,9 @@ void Snapshotter::work() {
 // ---- Snapshots of this node
 
 void Snapshotter::on_complete_snapshot(const SnapshotterTask& task, CompleteSnapshot& complete) {
+  if (!complete.without_links) {
+    snapshots_.link_newest(task.group, complete.snapshot.last);
+  }
   Result<void> made = call_user_code("finishing the snapshot", complete.finish);
   if (made) {
     const auto sealed = snapshots_.seal(task.group, complete.snapshot);

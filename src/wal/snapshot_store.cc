@@ -127,19 +127,15 @@ Result<void> SnapshotStore::may_begin() {
   return broken_.empty() ? Result<void>{} : Error{ErrorCode::kIo, broken_};
 }
 
-Result<std::string> SnapshotStore::begin(GroupId group, const LogPosition& last,
-                                         bool without_links) {
+Result<std::string> SnapshotStore::begin(GroupId group, const LogPosition& last) {
   QUORATE_RETURN_IF_ERROR(may_begin());
-  auto folder = empty_folder(group, staging_of(group, last));
-  if (folder && !without_links) {
-    link_newest(group, env::join(staging_of(group, last), kBefore));
-  }
-  return folder;
+  return empty_folder(group, staging_of(group, last));
 }
 
 // Creates hard links to the files of the newest snapshot, so that seal() can use them even if the
 // snapshot is deleted meanwhile. Ignores errors: without the links, seal() reads all files.
-void SnapshotStore::link_newest(GroupId group, const std::string& to) {
+void SnapshotStore::link_newest(GroupId group, const LogPosition& last) {
+  const std::string to = env::join(staging_of(group, last), kBefore);
   const auto there = list(group);
   if (!there || there->empty()) {
     return;

@@ -142,10 +142,11 @@ class SnapshotStore {
 
   // ---- Taking a snapshot
 
-  // Creates an empty folder for the files of the state machine, which can reuse files of the newest
-  // snapshot: the folder `before` next to it contains hard links to them. If that snapshot may be
-  // corrupt, the caller sets `without_links` to omit the links.
-  Result<std::string> begin(GroupId group, const LogPosition& last, bool without_links = false);
+  // Creates an empty folder for the files of the state machine.
+  Result<std::string> begin(GroupId group, const LogPosition& last);
+  // Creates the folder `before` next to that of begin(), with hard links to the files of the newest
+  // snapshot, which the new one can reuse. The caller omits this if that snapshot may be corrupt.
+  void link_newest(GroupId group, const LogPosition& last);
   // Completes the snapshot and makes it durable. The caller then records it in the log. If a file
   // is a hard link to a file of the newest snapshot, its checksum is not computed again.
   Result<Manifest> seal(GroupId group, const SnapshotMeta& meta);
@@ -203,7 +204,6 @@ class SnapshotStore {
   [[nodiscard]] std::string arriving_of(GroupId group, const LogPosition& last) const;
   Result<void> may_begin();
   Result<std::string> empty_folder(GroupId group, const std::string& path);
-  void link_newest(GroupId group, const std::string& to);
   Result<void> finish(const Manifest& manifest, const std::string& staging);
   Result<void> sync_names(const std::string& path, const std::string& from);
   Result<void> check_arrived(const IncomingSnapshot& incoming,

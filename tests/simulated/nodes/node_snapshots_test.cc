@@ -279,8 +279,10 @@ class Shown : public simenv::Registers {
       : Registers(files, std::move(persistence)), files_(files), shown_(shown) {}
 
   Result<FinishSnapshot> snapshot(const std::string& folder) override {
-    shown_.push_back(files_.exists(folder.substr(0, folder.rfind('/')) + "/before/files"));
-    return Registers::snapshot(folder);
+    return FinishSnapshot{[this, folder, finish = Registers::snapshot(folder).value()] {
+      shown_.push_back(files_.exists(folder.substr(0, folder.rfind('/')) + "/before/files"));
+      return finish();
+    }};
   }
   [[nodiscard]] bool snapshot_links_are_final() const override { return true; }
 
@@ -387,6 +389,38 @@ TEST_F(NodesWithoutSnapshots, TheLogIsDeletedUpToThePersistedState) {
   EXPECT_EQ(get(behind, "k7"), std::string(300, 'z')) << "one is taken when a member needs it";
   power_cut(Survival::kNone);
   EXPECT_EQ(get(leader(), "k7"), std::string(300, 'z'));
+}
+
+// Persists each batch, and fails the test if the node requests a flush.
+class NeverFlushed : public simenv::Registers {
+ public:
+  using Registers::Registers;
+
+  Result<void> apply(std::span<const Command> batch, std::string_view position, std::vector<Result<std::string>>& results) override {
+    QUORATE_RETURN_IF_ERROR(Registers::apply(batch, position, results));
+    return Registers::flush();
+  }
+  Result<void> flush() override {
+    ADD_FAILURE() << "commands had to wait for a flush";
+    return Registers::flush();
+  }
+};
+
+class NodesThatPersistByThemselves : public NodesWithoutSnapshots {
+ protected:
+  std::unique_ptr<simenv::Registers> make_registers(env::Env& env, simenv::Registers::Persistence persistence) override {
+    return std::make_unique<NeverFlushed>(env.files(), std::move(persistence));
+  }
+};
+
+TEST_F(NodesThatPersistByThemselves, TheLogIsDeletedWithoutAFlush) {
+  for (int i = 0; i < 78; ++i) {
+    write_some('a');
+  }
+  const auto segments = std::ranges::count_if(disk(leader()).paths(), [](const std::string& path) {
+    return path.find("/log/") != std::string::npos;
+  });
+  EXPECT_LT(segments, 6);
 }
 
 // Each flush replaces the recorded snapshot by a newer one without files. This must not interrupt

@@ -222,7 +222,10 @@ TEST(Snapshots, AnUnchangedFileIsNotReadAgainAndItsCorruptionIsStillFound) {
     SnapshotDisk next;
     next.disk.copy_from(place.disk);
     const LogPosition later{Index{400}, Term{4}};
-    const auto folder = next.snapshots.begin(kGroup, later, anew);
+    const auto folder = next.snapshots.begin(kGroup, later);
+    if (!anew) {
+      next.snapshots.link_newest(kGroup, later);
+    }
     ASSERT_TRUE(
         next.disk.files().link("/s/7/300-4/files/data", folder.value() + "/data").has_value());
     next.put(folder.value() + "/index", "j");
