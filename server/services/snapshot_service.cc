@@ -18,6 +18,7 @@ constexpr std::size_t kMaxUnsentBytes = std::size_t{1} << 20U;
 // is shorter than the time in which a fast client reads the unsent bytes.
 constexpr Duration kFirstClientPause = std::chrono::microseconds{500};
 constexpr Duration kLongestClientPause = std::chrono::milliseconds{8};
+constexpr Duration kMaxBackupStall = std::chrono::minutes{1};
 
 class SnapshotCall final : public rpc::StreamHandler<pb::SnapshotRequest, pb::SnapshotResponse> {
  public:
@@ -89,8 +90,14 @@ SnapshotStreams::StreamProgress SnapshotStreams::turn(SnapshotStream& stream) {
     return StreamProgress::kOver;
   }
   if (stream.reply.unsent_bytes() > kMaxUnsentBytes || !stream.reply.has_room()) {
-    return StreamProgress::kSlow;
+    stream.deadline = std::min(stream.deadline, env_.now() + kMaxBackupStall);
+    if (env_.now() < stream.deadline) {
+      return StreamProgress::kSlow;
+    }
+    stream.reply.finish({rpc::Code::kDeadlineExceeded, "the client has received no part of the snapshot for a minute; check its disk and its network, and save the snapshot again"});
+    return StreamProgress::kOver;
   }
+  stream.deadline = kNever;
   if (!stream.unsent.empty()) {
     send(stream);
     return StreamProgress::kOn;

@@ -17,8 +17,8 @@ namespace quorate::server {
 
 // SnapshotStreams: the actor that sends snapshots to clients. It sends one piece to each client in
 // turn. It reads from views of the store, so the store can apply commands at the same time. A
-// client that does not read receives no more pieces, but its view keeps compacted data on the disk
-// until the stream ends.
+// client that does not read receives no more pieces, but its view keeps compacted data on the disk.
+// So its stream ends after a minute without progress.
 class SnapshotStreams {
  public:
   // Requires: `context` outlives this object.
@@ -41,6 +41,7 @@ class SnapshotStreams {
     std::string piece = {};        // the last one from the writer
     std::string_view unsent = {};  // the rest of `piece`
     std::uint64_t sent_bytes = 0;
+    Instant deadline = kNever;  // set while the client is too slow
   };
 
   void work();

@@ -35,6 +35,14 @@ class SnapshotServiceTest : public ServiceTest {
     }
     return responses;
   }
+  // Sends as much as the clients accept, and then lets the time pass.
+  void wait(Duration time) {
+    for (int turns = 0; turns < 200; ++turns) {
+      env.turn();
+    }
+    env.pass(time);
+    env.turn();
+  }
 
   SteppedEnv env;
   SnapshotStreams streams;
@@ -90,6 +98,45 @@ TEST_F(SnapshotServiceTest, ASlowClientReceivesNoMorePieces) {
     call.read_all();
   }
   EXPECT_GT(bytes(), std::size_t{3} << 20U);
+}
+
+TEST_F(SnapshotServiceTest, ACompactionDoesNotChangeTheSnapshotOfASlowClient) {
+  for (int i = 0; i < 40; ++i) {
+    put("k" + std::to_string(i), 100'000);
+  }
+  const std::string digest = snapshot().back().blob();
+  TestCall call{""};
+  call.read_slowly();
+  const auto handler = router.find("/etcdserverpb.Maintenance/Snapshot")->begin(call);
+  handler->on_message("");
+  wait(std::chrono::seconds{40});
+  propose(kv::DeleteRangeRequest{"k", "l"});
+  propose(kv::CompactRequest{backend.store().keys().revision()});
+  while (backend.store().clean(100).value()) {
+  }
+  ASSERT_EQ(backend.store().keys().tally().cleaned, 40U);
+  ASSERT_FALSE(call.is_finished());
+  while (!call.is_finished()) {
+    call.read_all();
+    wait(std::chrono::seconds{40});
+  }
+  pb::SnapshotResponse last;
+  ASSERT_TRUE(rpc::decode(call.sent().back().text(), last));
+  EXPECT_TRUE(last.blob() == digest);
+}
+
+TEST_F(SnapshotServiceTest, AStalledStreamEndsAfterAMinute) {
+  put("large", std::size_t{2} << 20U);
+  TestCall call{""};
+  call.read_slowly();
+  const auto handler = router.find("/etcdserverpb.Maintenance/Snapshot")->begin(call);
+  handler->on_message("");
+  wait(std::chrono::seconds{59});
+  EXPECT_FALSE(call.is_finished());
+  wait(std::chrono::seconds{1});
+  ASSERT_TRUE(call.is_finished());
+  EXPECT_EQ(call.answered<pb::SnapshotResponse>().status.code, rpc::Code::kDeadlineExceeded);
+  EXPECT_EQ(env.alarm(), kNever) << "the stream and its view still exist";
 }
 
 TEST_F(SnapshotServiceTest, NothingIsSentToAClientThatHasLeft) {
