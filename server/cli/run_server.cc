@@ -92,12 +92,21 @@ void notify_systemd(Logger& log, const char* state) {
   }
 }
 
+// Returns how many files the store may keep open. A table has 10 to 64 MB.
+int store_files() {
+  rlimit files{};
+  ::getrlimit(RLIMIT_NOFILE, &files);
+  return static_cast<int>(std::clamp<rlim_t>(files.rlim_max / 16, 512, 8192));
+}
+
 // Raises the limit of open files to the maximum that the system allows, as Go programs do. Returns
 // how many clients can connect. The store, the log and health checks need files as well, so some
 // are reserved for them.
 std::uint64_t allow_connections(Logger& log, const ServeOptions& options) {
   const std::uint64_t wanted = options.max_connections;
-  const std::uint64_t own = 700 + http::HttpOptions{}.max_page_connections;
+  constexpr std::uint64_t kOtherFiles = 188;
+  const std::uint64_t own = static_cast<std::uint64_t>(store_files()) + kOtherFiles +
+                            http::HttpOptions{}.max_page_connections;
   rlimit files{};
   ::getrlimit(RLIMIT_NOFILE, &files);
   files.rlim_cur = files.rlim_max;
@@ -203,6 +212,7 @@ class ServerProcess final : private MemberHost {
   std::unique_ptr<kv::Store> make_store(const StoreSettings& settings) override {
     kv::RocksOptions rocks;
     rocks.disk_is_full = settings.on_disk_full;
+    rocks.max_open_files = store_files();
     return std::make_unique<kv::Store>(
         std::make_unique<kv::RocksEngine>(settings.directory, rocks, settings.ending),
         settings.listener);

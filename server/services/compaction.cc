@@ -20,9 +20,9 @@ constexpr int kChecksPerInterval = 10;
 
 // How often the CompactionCleaner looks for data that compactions have left behind.
 constexpr Duration kSweepInterval = std::chrono::seconds{10};
-// The number of changes that the CompactionCleaner examines in one step. A step takes about a
+// The number of changes that the CompactionCleaner examines in one step. A step takes less than a
 // millisecond. During the pause after it, the store does other work.
-constexpr std::size_t kStep = 500;
+constexpr std::size_t kStep = 250;
 constexpr Duration kPause = std::chrono::milliseconds{5};
 
 // The number of changes that a defragmentation examines between two batches. This takes a few ms.

@@ -34,7 +34,7 @@ class BatchChanges {
     return at != records_.end() && at->first == revision ? &at->second : nullptr;
   }
   [[nodiscard]] std::size_t changes() const { return records_.size(); }
-  [[nodiscard]] const EngineBatch& batch() const { return batch_; }
+  [[nodiscard]] EngineBatch& batch() { return batch_; }
   void clear() {
     records_.clear();
     batch_.clear();

@@ -1,26 +1,28 @@
 #include "server/store/compaction_cleanup.h"
 
-#include <optional>
 #include <string>
 
-#include "base/assert.h"
 #include "server/store/record_format.h"
 #include "wire/encoder.h"
 
 namespace quorate::kv {
 namespace {
 
+// Pruning this many summaries takes about as long as examining one change.
+constexpr std::size_t kPrunedPerChange = 4;
+
 // Removes the changes that `change` replaced. Also removes `change` itself if it is a deletion and
 // no watch can start at its revision any more. If the index does not contain the key, earlier steps
 // have removed all of its changes.
-void remove_obsolete(Keyspace& keys, Revision revision, const Change& change, EngineBatch& batch) {
+void remove_obsolete(Keyspace& keys, const Summary& change, EngineBatch& batch) {
+  const Revision revision = change.info.revision();
   IndexedKey* key = keys.index().find(change.key);
   if (key == nullptr) {
     return;
   }
   key->remove_before(revision,
                      [&](const ChangeInfo& info) { batch.remove(change_key(info.revision())); });
-  if (change.tombstone && revision.main < keys.compacted()) {
+  if (change.info.is_tombstone() && revision.main < keys.compacted()) {
     if (key->newest().revision() == revision) {
       batch.remove(change_key(revision));
       keys.index().remove(*key);
@@ -33,38 +35,28 @@ void remove_obsolete(Keyspace& keys, Revision revision, const Change& change, En
   }
 }
 
-}  // namespace
-
-Result<bool> clean(Keyspace& keys, StorageEngine& engine, std::size_t budget) {
-  QUORATE_ASSERT(!keys.is_clean());
+Result<void> remove_changes(Keyspace& keys, StorageEngine& engine, std::size_t budget) {
+  const Revision end{keys.compacted(), 0};
+  QUORATE_RETURN_IF_ERROR(keys.pages().store_until(end.main, engine));
   EngineBatch batch;
-  Revision reached{keys.compacted(), 0};
+  Revision reached = end;
   std::size_t examined = 0;
-  bool more = false;
-  std::optional<Error> failure;
-  const auto scanned =
-      engine.scan(change_key(keys.cleaned()), change_key({keys.compacted() + 1, 0}),
-                  [&](std::string_view key, std::string_view record) {
-                    const auto stored = decode_stored_change(key, record);
-                    if (!stored) {
-                      failure = stored.error();
-                      return false;
-                    }
-                    const auto& [revision, change] = *stored;
-                    // A step must not end at the first change of the compacted revision, because
-                    // this position means that cleaning is complete.
-                    if (examined >= budget && examined > 0 && revision != reached) {
-                      more = true;
-                      reached = revision;
-                      return false;
-                    }
-                    ++examined;
-                    remove_obsolete(keys, revision, change, batch);
-                    return true;
-                  });
-  if (!scanned || failure) {
-    return scanned ? *failure : scanned.error();
-  }
+  const auto scanned = scan_summaries(engine, keys.cleaned(), [&](const Summary& change) {
+    const Revision revision = change.info.revision();
+    if (revision.main > end.main) {
+      return false;
+    }
+    // A step must not end at the first change of the compacted revision, because this position
+    // means that cleaning is complete.
+    if (examined >= budget && examined > 0 && revision != end) {
+      reached = revision;
+      return false;
+    }
+    ++examined;
+    remove_obsolete(keys, change, batch);
+    return true;
+  });
+  QUORATE_RETURN_IF_ERROR(scanned);
   const std::size_t removed = batch.operations().size();
   std::string number;
   // After a restart, cleaning resumes at the start of a revision. So a revision that is only partly
@@ -74,7 +66,23 @@ Result<bool> clean(Keyspace& keys, StorageEngine& engine, std::size_t budget) {
   QUORATE_RETURN_IF_ERROR(engine.write(batch));
   keys.set_cleaned(reached);
   keys.tally().cleaned += removed;
-  return more;
+  keys.pages().add_stale(removed);
+  if (keys.is_clean()) {
+    keys.pages().prune_if_due(end.main);
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<bool> clean(Keyspace& keys, StorageEngine& engine, std::size_t budget) {
+  if (!keys.is_clean()) {
+    QUORATE_RETURN_IF_ERROR(remove_changes(keys, engine, budget));
+  }
+  if (keys.pages().is_pruning()) {
+    QUORATE_RETURN_IF_ERROR(keys.pages().prune(keys.index(), engine, kPrunedPerChange * budget));
+  }
+  return !keys.is_clean() || keys.pages().is_pruning();
 }
 
 }  // namespace quorate::kv

@@ -225,6 +225,9 @@ class DifferentialTest final : public ApplyListener {
       EXPECT_EQ(hash_at(ours.value(), at).value(), hash_at(theirs.value(), at).value()) << at;
     }
     EXPECT_EQ(replay.keys().bytes(), store_->keys().bytes());
+    EXPECT_EQ(replay.keys().live_keys(), store_->keys().live_keys());
+    EXPECT_EQ(changes_after_cleaning(replay), changes_after_cleaning(*store_));
+    EXPECT_EQ(replay.keys().index().size(), store_->keys().index().size());
   }
 
   void applied(AppliedBatch& applied) override {
@@ -241,6 +244,20 @@ class DifferentialTest final : public ApplyListener {
   }
 
  private:
+  // Runs the cleaner to its end, and returns the keys of the remaining records of changes.
+  static std::vector<std::string> changes_after_cleaning(Store& store) {
+    while (store.clean(100).value()) {
+    }
+    std::vector<std::string> keys;
+    const auto scanned = store.engine().scan(change_key({}), page_key({}),
+                                             [&](std::string_view key, std::string_view) {
+                                               keys.emplace_back(key);
+                                               return true;
+                                             });
+    EXPECT_TRUE(scanned.has_value());
+    return keys;
+  }
+
   void apply() {
     std::vector<std::string> encoded;
     std::vector<StoreOutcome> expected;

@@ -51,6 +51,18 @@ TEST(Documented, ACommand) {
   EXPECT_EQ(digits_of(encode(put_with_lease())), documented("`put a=1` with lease 7"));
 }
 
+TEST(Documented, ASummary) {
+  const Change change{false, Revision{2, 0}, 2, 2, 7, "a", "1"};
+  const Summary summary = summary_of({3, 0}, change, encode_change(change).size());
+  MemoryEngine engine{{}, "image"};
+  EngineBatch unused;
+  SummaryPages pages;
+  pages.add(summary, unused);
+  ASSERT_TRUE(pages.store_until(3, engine).has_value());
+  EXPECT_EQ(digits_of(engine.get(page_key({3, 0})).value()->text()),
+            documented("This is the summary"));
+}
+
 TEST(Documented, AChange) {
   const Change change{false, Revision{2, 0}, 2, 2, 7, "a", "1"};
   EXPECT_EQ(digits_of(encode_change(change).text()), documented("The change of the put above"));

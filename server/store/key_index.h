@@ -97,8 +97,8 @@ class KeyHashTable {
     const bool is_new = parts_[part_of(Hash{}(&key))].insert(&key).second;
     QUORATE_ASSERT(is_new);
   }
-  // Prefetches the memory that add() needs for this key.
-  void prefetch(const IndexedKey& key) const { parts_[part_of(Hash{}(&key))].prefetch(&key); }
+  // Prefetches the memory that find() and add() need for this key.
+  void prefetch(std::string_view name) const { parts_[part_of(Hash{}(name))].prefetch(name); }
   void remove(const IndexedKey& key) {
     const std::size_t removed = parts_[part_of(Hash{}(&key))].erase(key.key());
     QUORATE_ASSERT(removed == 1);

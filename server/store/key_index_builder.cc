@@ -4,7 +4,6 @@
 #include <bit>
 #include <cstddef>
 #include <cstring>
-#include <tuple>
 #include <utility>
 
 #include "base/assert.h"
@@ -25,30 +24,36 @@ std::uint64_t part_of(std::string_view key, std::size_t depth) {
   return std::endian::native == std::endian::little ? __builtin_bswap64(part) : part;
 }
 
-bool comes_before(const IndexedKey& a, const IndexedKey& b) {
-  return std::make_tuple(a.key(), a.newest().revision()) <
-         std::make_tuple(b.key(), b.newest().revision());
-}
-
 }  // namespace
+
+KeyIndexBuilder::KeyIndexBuilder(KeyIndex& index, std::size_t expected_keys) : index_(index) {
+  QUORATE_ASSERT(index.size() == 0);
+  index.by_name_.reserve(expected_keys);
+}
 
 KeyIndexBuilder::~KeyIndexBuilder() {
   for (const Item& item : items_) {
-    const KeyIndex::Owned unused{item.key};
+    if (const KeyIndex::Owned unused{item.key}) {
+      index_.by_name_.remove(*unused);
+    }
   }
 }
 
-void KeyIndexBuilder::add(std::string_view key, const ChangeInfo& info, std::int64_t lease) {
-  KeyIndex::Owned made = KeyIndex::make(key, info);
-  made->attach(lease);
-  items_.emplace_back();
-  items_.back().key = made.release();
+IndexedKey& KeyIndexBuilder::add(IndexedKey* known, std::string_view key, const ChangeInfo& info) {
+  if (known != nullptr) {
+    known->add(info);
+    return *known;
+  }
+  Item& item = items_.emplace_back();
+  item.key = KeyIndex::make(key, info).release();
+  index_.by_name_.add(*item.key);
+  return *item.key;
 }
 
-// Sorts the items by key and revision. Requires: the first `depth` bytes of their keys are equal.
+// Sorts the items by key. Requires: the first `depth` bytes of their keys are equal.
 void KeyIndexBuilder::sort(std::span<Item> items, std::size_t depth, int rounds) {
   const auto by_part = [](const Item& a, const Item& b) { return a.part < b.part; };
-  const auto by_key = [](const Item& a, const Item& b) { return comes_before(*a.key, *b.key); };
+  const auto by_key = [](const Item& a, const Item& b) { return a.key->key() < b.key->key(); };
   bool all_equal = true;
   bool ended = false;  // a key has no bytes after this part
   do {
@@ -78,44 +83,22 @@ void KeyIndexBuilder::sort(std::span<Item> items, std::size_t depth, int rounds)
   }
 }
 
-// Prefetches the next keys, because keys that are neighbours after sorting can be far apart in
-// memory. Loads first the key itself, and later its slot in the hash table.
-void KeyIndexBuilder::prefetch_next(const KeyIndex& index, std::size_t at) const {
-  constexpr std::size_t kPrefetchDistance = 8;
-  if (at + 2 * kPrefetchDistance < items_.size()) {
-    const IndexedKey* later = items_[at + 2 * kPrefetchDistance].key;
-    __builtin_prefetch(later);
-    __builtin_prefetch(later + 1);  // the bytes of the key
-  }
-  if (at + kPrefetchDistance < items_.size()) {
-    index.by_name_.prefetch(*items_[at + kPrefetchDistance].key);
-  }
-}
-
-void KeyIndexBuilder::build(KeyIndex& index, OnChange on_change, OnKey on_key) {
-  QUORATE_ASSERT(index.size() == 0);
+void KeyIndexBuilder::finish(absl::FunctionRef<bool(IndexedKey& key)> keep) {
   sort(items_, 0, 0);
-  index.by_name_.reserve(items_.size());
-  IndexedKey* key = nullptr;
   for (std::size_t i = 0; i < items_.size(); ++i) {
-    prefetch_next(index, i);
-    KeyIndex::Owned next{std::exchange(items_[i].key, nullptr)};
-    const bool same = key != nullptr && key->key() == next->key();
-    on_change(next->newest(), same ? &key->newest() : nullptr);
-    if (same) {
-      key->add(next->newest());
-      key->attach(next->lease());
-      continue;
+    // Keys that are neighbours after sorting can be far apart in memory.
+    constexpr std::size_t kPrefetchDistance = 16;
+    if (i + kPrefetchDistance < items_.size()) {
+      const IndexedKey* later = items_[i + kPrefetchDistance].key;
+      __builtin_prefetch(later);
+      __builtin_prefetch(later + 1);  // the bytes of the key
     }
-    if (key != nullptr) {
-      on_key(*key);
+    KeyIndex::Owned key{std::exchange(items_[i].key, nullptr)};
+    if (keep(*key)) {
+      index_.keys_.emplace_hint(index_.keys_.end(), std::move(key));
+    } else {
+      index_.by_name_.remove(*key);
     }
-    key = next.get();
-    index.keys_.emplace_hint(index.keys_.end(), std::move(next));
-    index.by_name_.add(*key);
-  }
-  if (key != nullptr) {
-    on_key(*key);
   }
   items_.clear();
 }

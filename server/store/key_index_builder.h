@@ -17,33 +17,30 @@ namespace quorate::kv {
 
 class KeyIndexBuilder {
  public:
-  KeyIndexBuilder() = default;
+  // Requires: the index is empty, and is not used before finish() has returned.
+  explicit KeyIndexBuilder(KeyIndex& index, std::size_t expected_keys = 0);
   KeyIndexBuilder(const KeyIndexBuilder&) = delete;
   KeyIndexBuilder& operator=(const KeyIndexBuilder&) = delete;
   ~KeyIndexBuilder();
 
-  // Adds a change. `lease` is the lease to which the change attached the key. Changes may come in
-  // any order, but each only once.
-  void add(std::string_view key, const ChangeInfo& info, std::int64_t lease);
+  // Prefetches the memory that find() and add() need for this key.
+  void prefetch(std::string_view key) const { index_.by_name_.prefetch(key); }
+  // These two functions do the same as those of KeyIndex.
+  [[nodiscard]] IndexedKey* find(std::string_view key) const { return index_.find(key); }
+  IndexedKey& add(IndexedKey* known, std::string_view key, const ChangeInfo& info);
 
-  // Receives a change. `before` is the previous change of the same key, or null.
-  using OnChange = absl::FunctionRef<void(const ChangeInfo& info, const ChangeInfo* before)>;
-  // Receives a complete key, which has its final address and the lease of its newest change.
-  using OnKey = absl::FunctionRef<void(IndexedKey& key)>;
-  // Moves all added changes into the index. Calls `on_change` for each change in order of key and
-  // revision, and `on_key` for each key after its last change. Requires: the index is empty.
-  void build(KeyIndex& index, OnChange on_change, OnKey on_key);
+  // Completes the index with the keys for which `keep` returns true, and destroys the others.
+  void finish(absl::FunctionRef<bool(IndexedKey& key)> keep);
 
  private:
-  // One change in the list that the builder sorts. `key` points to an object with the name of the
-  // key and only this change.
+  // One key in the list that the builder sorts.
   struct Item {
     std::uint64_t part = 0;  // the eight bytes of the key that are being compared
     IndexedKey* key = nullptr;
   };
   static void sort(std::span<Item> items, std::size_t depth, int rounds);
-  void prefetch_next(const KeyIndex& index, std::size_t at) const;
 
+  KeyIndex& index_;
   std::vector<Item> items_;
 };
 

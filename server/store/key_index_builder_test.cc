@@ -41,11 +41,11 @@ std::vector<std::string> all_of(const KeyIndex& index, std::int64_t last) {
 }
 
 void build(const std::vector<AddedChange>& all, KeyIndex& index) {
-  KeyIndexBuilder builder;
+  KeyIndexBuilder builder{index};
   for (const AddedChange& change : all) {
-    builder.add(change.key, change.info, change.lease);
+    builder.add(builder.find(change.key), change.key, change.info).attach(change.lease);
   }
-  builder.build(index, [](const ChangeInfo&, const ChangeInfo*) {}, [](IndexedKey&) {});
+  builder.finish([](IndexedKey&) { return true; });
 }
 
 // The reference implementation for KeyIndexBuilder.
@@ -110,23 +110,14 @@ TEST(KeyIndexBuilder, KeysThatArePrefixesOfEachOtherAreInOrder) {
   EXPECT_EQ(all_of(built, 400), all_of(added, 400));
 }
 
-TEST(KeyIndexBuilder, ReportsEachChangeWithItsPredecessorAndEachCompleteKey) {
-  KeyIndexBuilder builder;
-  builder.add("b", {.main = 1, .create_revision = 1, .version = 1}, 0);
-  builder.add("a", {.main = 2, .create_revision = 2, .version = 1}, 0);
-  builder.add("b", {.main = 3, .create_revision = 1, .version = 2}, 7);
+TEST(KeyIndexBuilder, KeysThatAreNotKeptCannotBeFound) {
   KeyIndex index;
-  std::vector<std::string> changes;
-  std::vector<std::string> keys;
-  builder.build(
-      index,
-      [&](const ChangeInfo& info, const ChangeInfo* before) {
-        changes.push_back(std::to_string(info.main) + " after " +
-                          (before != nullptr ? std::to_string(before->main) : "nothing"));
-      },
-      [&](const IndexedKey& key) { keys.push_back(history_of(key, 3)); });
-  EXPECT_THAT(changes, ElementsAre("2 after nothing", "1 after nothing", "3 after 1"));
-  EXPECT_THAT(keys, ElementsAre("a lease 0 - 2 2", "b lease 7 1 1 3"));
+  KeyIndexBuilder builder{index};
+  builder.add(nullptr, "b", {.main = 1, .create_revision = 1, .version = 1});
+  builder.add(nullptr, "a", {.main = 2, .create_revision = 2, .version = 1});
+  builder.finish([](const IndexedKey& key) { return key.key() == "a"; });
+  EXPECT_THAT(all_of(index, 2), ElementsAre("a lease 0 - 2"));
+  EXPECT_EQ(index.find("b"), nullptr);
 }
 
 }  // namespace

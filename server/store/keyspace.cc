@@ -50,8 +50,13 @@ void QuotaUsage::compact(std::int64_t main) {
   QUORATE_ASSERT(bytes_ >= due - subtracted_);
   bytes_ -= due - subtracted_;
   subtracted_ = due;
-  // Keeps `last` and the entry before it, because the next call may need their sums.
-  obsolete_.erase(obsolete_.begin(), last == obsolete_.begin() ? last : std::prev(last));
+}
+
+// Keeps the last entry before `main`, because compact() may need its sums.
+void QuotaUsage::forget(std::int64_t main) {
+  while (obsolete_.size() > 1 && obsolete_[1].main < main) {
+    obsolete_.pop_front();
+  }
 }
 
 QuotaUsage::Obsolete& QuotaUsage::at(std::int64_t main) {
@@ -66,12 +71,11 @@ QuotaUsage::Obsolete& QuotaUsage::at(std::int64_t main) {
 
 namespace {
 
-ChangeInfo info_of(Revision revision, const Change& change, std::size_t record_size) {
-  return {.main = revision.main,
-          .create_revision = change.create_revision,
-          .version = change.version,
-          .sub = revision.sub,
-          .record_size = static_cast<std::uint32_t>(record_size)};
+Error missing_change(Revision revision) {
+  return corrupt(
+      fmt::format("the change at revision {} is missing from the store; replace this member's "
+                  "data with that of another member",
+                  describe(revision)));
 }
 
 }  // namespace
@@ -89,60 +93,58 @@ Result<void> Keyspace::load(Leases& leases) {
   }
   compacted_ = *compacted;
   cleaned_ = {*cleaned, 0};
-  KeyIndexBuilder builder;
-  QUORATE_RETURN_IF_ERROR(read_changes(builder));
-  build_index(builder, leases);
+  pages_ = {};
+  const auto key_count = read_number(engine_, kKeyCountKey, 0);
+  QUORATE_RETURN_IF_ERROR(key_count);
+  KeyIndexBuilder builder{index(), static_cast<std::size_t>(*key_count)};
+  const auto loaded = pages_.load(engine_, [&](std::span<const Summary> page) {
+    for (const Summary& summary : page) {
+      builder.prefetch(summary.key);
+    }
+    for (const Summary& summary : page) {
+      load_change(builder, summary);
+    }
+  });
+  QUORATE_RETURN_IF_ERROR(loaded);
+  builder.finish([&](IndexedKey& key) {
+    if (!key.is_live() && key.newest().revision() < cleaned_) {
+      pages_.add_stale(1);
+      return false;
+    }
+    const std::int64_t lease = key.lease();
+    key.attach(0);
+    leases.attach(key, lease);
+    return true;
+  });
   // The cleaner may have removed the newest change. Then the compacted revision is the newest one.
   revision_ = std::max(revision_, compacted_);
   usage_.compact(compacted_);
   return {};
 }
 
-Result<void> Keyspace::read_changes(KeyIndexBuilder& builder) {
-  std::optional<Error> failure;
-  const auto scanned = engine_.scan_long(
-      std::string(1, kChangeSpace), std::string(1, kChangeSpace + 1),
-      [&](std::string_view key, std::string_view record) {
-        const auto stored = decode_stored_change(key, record);
-        if (!stored) {
-          failure = stored.error();
-          return false;
-        }
-        const auto& [revision, change] = *stored;
-        builder.add(change.key, info_of(revision, change, record.size()), change.lease);
-        revision_ = revision.main;
-        return true;
-      });
-  return failure ? Result<void>{*failure} : scanned;
-}
-
-void Keyspace::build_index(KeyIndexBuilder& builder, Leases& leases) {
-  struct Followed {
-    ChangeInfo info;
-    ChangeInfo before;
-  };
-  // QuotaUsage needs the changes sorted by revision, but the builder reports them sorted by key.
-  std::vector<Followed> by_revision;
-  builder.build(
-      index_,
-      [&](const ChangeInfo& info, const ChangeInfo* before) {
-        if (before != nullptr || info.is_tombstone()) {
-          by_revision.push_back({info, before != nullptr ? *before : ChangeInfo{}});
-        } else {
-          count(info, nullptr);
-        }
-      },
-      [&](IndexedKey& key) {
-        const std::int64_t lease = key.lease();
-        key.attach(0);
-        leases.attach(key, lease);
-      });
-  std::sort(by_revision.begin(), by_revision.end(), [](const Followed& a, const Followed& b) {
-    return a.info.revision() < b.info.revision();
-  });
-  for (const Followed& each : by_revision) {
-    count(each.info, &each.before);
+// Adds a stored change to the index. If the cleaner has already examined the change, the earlier
+// summaries of its key are stale.
+void Keyspace::load_change(KeyIndexBuilder& builder, const Summary& summary) {
+  const ChangeInfo& info = summary.info;
+  IndexedKey* known = builder.find(summary.key);
+  const bool is_examined = info.revision() < cleaned_;
+  const bool was_live = known != nullptr && known->is_live();
+  const bool was_removed = known != nullptr && !was_live && known->newest().revision() < cleaned_;
+  if (!is_examined) {
+    count(info, known != nullptr ? &known->newest() : nullptr);
+  } else if (!info.is_tombstone()) {
+    count(info, nullptr);
   }
+  if (is_examined && was_live) {
+    usage_.revert_put(cost_of(known->newest().record_size));
+    --live_keys_;
+  }
+  IndexedKey& key = builder.add(known, summary.key, info);
+  key.attach(summary.lease);
+  if (is_examined || was_removed) {
+    key.remove_before(info.revision(), [this](const ChangeInfo&) { pages_.add_stale(1); });
+  }
+  revision_ = info.main;
 }
 
 StoreRefusal Keyspace::check_readable(std::int64_t revision) const {
@@ -191,7 +193,14 @@ StoreRefusal Keyspace::compact(std::int64_t revision) {
 
 IndexedKey& Keyspace::change(IndexedKey* known, Revision revision, const Change& change,
                              Bytes record) {
-  const ChangeInfo info = info_of(revision, change, record.size());
+  const Summary summary = summary_of(revision, change, record.size());
+  const ChangeInfo& info = summary.info;
+  if (pages_.add(summary, pending_.batch())) {
+    // With this number, load() avoids growing the hash table, which takes a quarter of its time.
+    std::string number;
+    wire::append(number, index().size());
+    pending_.put(std::string{kKeyCountKey}, number);
+  }
   count(info, known != nullptr ? &known->newest() : nullptr);
   IndexedKey& key = index_.add(known, change.key, info);
   pending_.add_change(revision, std::move(record));
@@ -222,12 +231,26 @@ Result<Bytes> read_record(const EngineReader& engine, Revision revision) {
     return found.error();
   }
   if (!found.value()) {
-    return corrupt(
-        fmt::format("the change at revision {} is missing from the store; replace this member's "
-                    "data with that of another member",
-                    describe(revision)));
+    return missing_change(revision);
   }
   return std::move(*found.value());
+}
+
+Result<std::vector<Bytes>> read_records(const EngineReader& engine,
+                                        std::span<const Revision> revisions) {
+  std::vector<std::string> keys(revisions.size());
+  std::ranges::transform(revisions, keys.begin(), change_key);
+  auto found = engine.get_many(keys);
+  QUORATE_RETURN_IF_ERROR(found);
+  std::vector<Bytes> records;
+  records.reserve(revisions.size());
+  for (std::optional<Bytes>& record : *found) {
+    if (!record) {
+      return missing_change(revisions[records.size()]);
+    }
+    records.push_back(std::move(*record));
+  }
+  return records;
 }
 
 Result<std::int64_t> read_number(const EngineReader& engine, std::string_view key,

@@ -7,6 +7,8 @@
 
 #include <cstdint>
 #include <deque>
+#include <span>
+#include <vector>
 
 #include "base/result.h"
 #include "server/store/batch_changes.h"
@@ -17,6 +19,7 @@
 #include "server/store/record_format.h"
 #include "server/store/refusal.h"
 #include "server/store/storage_engine.h"
+#include "server/store/summary_pages.h"
 
 namespace quorate::kv {
 
@@ -39,6 +42,10 @@ class QuotaUsage {
   void put_after_deletion(std::int64_t main, std::uint64_t cost, std::uint64_t tombstone);
   // Subtracts all bytes that became obsolete up to revision `main`.
   void compact(std::int64_t main);
+  // Frees the memory for the revisions before `main`. Requires: they are compacted.
+  void forget(std::int64_t main);
+  // Reverts put() for a change that has replaced nothing.
+  void revert_put(std::uint64_t cost) { bytes_ -= cost; }
 
  private:
   // Sums of the bytes that all revisions up to `main` made obsolete.
@@ -67,7 +74,7 @@ class Keyspace {
  public:
   Keyspace(StorageEngine& engine, BatchChanges& pending) : engine_(engine), pending_(pending) {}
 
-  // Builds the index from the stored changes, and attaches keys to leases. Requires: the leases are
+  // Builds the index from the summaries, and attaches keys to leases. Requires: the leases are
   // loaded.
   Result<void> load(Leases& leases);
 
@@ -106,11 +113,14 @@ class Keyspace {
   void advance(std::int64_t revision) { revision_ = revision; }
   KeyIndex& index() { return index_; }
   Tally& tally() { return tally_; }
-  void set_cleaned(Revision revision) { cleaned_ = revision; }
+  void set_cleaned(Revision revision) {
+    cleaned_ = revision;
+    usage_.forget(revision.main);
+  }
+  SummaryPages& pages() { return pages_; }
 
  private:
-  Result<void> read_changes(KeyIndexBuilder& builder);
-  void build_index(KeyIndexBuilder& builder, Leases& leases);
+  void load_change(KeyIndexBuilder& builder, const Summary& summary);
   void count(const ChangeInfo& info, const ChangeInfo* before);
 
   StorageEngine& engine_;
@@ -119,6 +129,7 @@ class Keyspace {
   QuotaUsage usage_;
   std::size_t live_keys_ = 0;
   Tally tally_;
+  SummaryPages pages_;
   std::int64_t revision_ = kFirstRevision;
   std::int64_t compacted_ = kNeverCompacted;
   Revision cleaned_;
@@ -126,6 +137,9 @@ class Keyspace {
 
 // Returns the record of a change. Fails with kCorrupt if it does not exist.
 Result<Bytes> read_record(const EngineReader& engine, Revision revision);
+// Does the same for many changes at once. Returns the records in the order of `revisions`.
+Result<std::vector<Bytes>> read_records(const EngineReader& engine,
+                                        std::span<const Revision> revisions);
 // Returns a stored number, or `otherwise` if there is none.
 Result<std::int64_t> read_number(const EngineReader& engine, std::string_view key,
                                  std::int64_t otherwise);

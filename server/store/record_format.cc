@@ -52,6 +52,12 @@ std::string change_key(Revision revision) {
   return key;
 }
 
+std::string page_key(Revision last) {
+  std::string key = change_key(last);
+  key[0] = kPageSpace;
+  return key;
+}
+
 Bytes encode_change(const Change& change) {
   wire::ArrayWriter<1 + 6 * kMaxVarint> head;
   wire::Encoder out{head};

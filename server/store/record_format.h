@@ -15,10 +15,11 @@
 namespace quorate::kv {
 
 // The version of this format.
-inline constexpr std::string_view kStoreFormat = "2";
+inline constexpr std::string_view kStoreFormat = "3";
 
 // The first letters of the keys, and the keys that exist only once.
 inline constexpr char kChangeSpace = 'r';  // revision -> change
+inline constexpr char kPageSpace = 's';    // revision -> page of summaries
 inline constexpr char kLeaseSpace = 'l';   // lease id -> granted and remaining TTL
 inline constexpr char kUserSpace = 'u';    // name -> user
 inline constexpr char kRoleSpace = 'o';    // name -> role
@@ -28,13 +29,18 @@ inline constexpr std::string_view kPositionKey = "!position";    // applied inde
 inline constexpr std::string_view kFormatKey = "!format";        // version of this format
 inline constexpr std::string_view kCompactedKey = "!compacted";  // compacted revision
 inline constexpr std::string_view kCleanedKey = "!cleaned";      // progress of the cleaner
+inline constexpr std::string_view kKeyCountKey = "!keys";  // approximate size of the index
 inline constexpr std::string_view kSettingsKey = "!settings";    // cluster version, quota
 inline constexpr std::string_view kAuthKey = "!auth";            // enabled, auth revision
 inline constexpr std::string_view kBumpMarkKey = "!bump";        // see store_transfer.h
 
+static_assert(kPageSpace == kChangeSpace + 1, "scans of the other records skip both as one range");
+
 // Returns the key of a change: `r`, then main revision and sub-revision in big-endian order. So the
 // keys sort like the revisions.
 std::string change_key(Revision revision);
+// Returns the key of the page whose last summary has this revision (summary_pages.h).
+std::string page_key(Revision last);
 
 // A change of a key. The strings refer to the record.
 struct Change {

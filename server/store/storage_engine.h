@@ -13,6 +13,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -37,6 +38,17 @@ class EngineReader {
 
   // Returns nullopt if the key does not exist.
   [[nodiscard]] virtual Result<std::optional<Bytes>> get(std::string_view key) const = 0;
+  // Does the same as get() for each key. The values displace nothing from the engine's cache.
+  [[nodiscard]] virtual Result<std::vector<std::optional<Bytes>>> get_many(
+      std::span<const std::string> keys) const {
+    std::vector<std::optional<Bytes>> values;
+    for (const std::string& key : keys) {
+      auto value = get(key);
+      QUORATE_RETURN_IF_ERROR(value);
+      values.push_back(std::move(*value));
+    }
+    return values;
+  }
   // Visits all keys in [from, to) in order.
   [[nodiscard]] virtual Result<void> scan(std::string_view from, std::string_view to,
                                           Visit visit) const = 0;
@@ -68,12 +80,6 @@ class StorageEngine : public EngineReader {
   // Loads the existing data, if there is any. Requires: this is the first call.
   virtual Result<void> open() = 0;
 
-  // Does the same as scan(). For a large range, the engine may read ahead in another thread.
-  [[nodiscard]] virtual Result<void> scan_long(std::string_view from, std::string_view to,
-                                               Visit visit) const {
-    return scan(from, to, visit);
-  }
-
   virtual Result<void> write(const EngineBatch& batch) = 0;
   // Returns a view of the current content, which later writes do not change. While the view exists,
   // the engine cannot free the space of removed data.
@@ -93,8 +99,8 @@ class StorageEngine : public EngineReader {
     return [](std::atomic<bool>& /*cancelled*/) { return Result<void>{}; };
   }
 
-  // Copies the current content into `folder`. The call itself is fast, because it only creates hard
-  // links or references. Another thread may run the returned function, which completes the copy.
+  // Copies the current content into `folder`. The call itself is fast. Another thread may run the
+  // returned function, which completes the copy and makes this content durable in the engine.
   // Requires: the folder exists and is empty.
   virtual Result<std::function<Result<void>()>> checkpoint(const std::string& folder) = 0;
   // Replaces the content with a checkpoint, and applies `amend` to it. The replacement is atomic

@@ -17,10 +17,10 @@
 namespace quorate::kv {
 namespace {
 
-// After each batch, the store looks for data that a compaction has made unnecessary. It examines
-// kCleanupPerCommand changes, another kCleanupPerCommand for each command, and two for each change
-// in the batch. So the cleaning keeps up with all writes.
-constexpr std::size_t kCleanupPerCommand = 32;
+// The cleaner examines this many old changes for each new change, so it keeps up with all writes.
+constexpr std::size_t kCleanupPerChange = 2;
+// The smallest step of the cleaner after a batch. Each step reads at least a page of summaries.
+constexpr std::size_t kMinCleanupStep = 128;
 
 }  // namespace
 
@@ -86,7 +86,10 @@ Result<void> Store::apply(std::span<const Command> batch, std::string_view posit
   // storage engine is not the fault of a command, so all results are added before the batch runs.
   results.resize(results.size() + batch.size(), std::string{});
   QUORATE_RETURN_IF_ERROR(execute_batch(commands_, position, outcomes_));
-  const auto cleaned = clean(kCleanupPerCommand * (1 + batch.size()) + 2 * changes_);
+  if (kCleanupPerChange * changes_ < kMinCleanupStep) {
+    return {};
+  }
+  const auto cleaned = clean(kCleanupPerChange * std::exchange(changes_, 0));
   return cleaned ? Result<void>{} : cleaned.error();
 }
 
@@ -156,7 +159,7 @@ Result<void> Store::commit(std::string_view position) {
   if (auto written = engine_->write(pending_.batch()); !written) {
     return fail(written.error());
   }
-  changes_ = pending_.changes();
+  changes_ += pending_.changes();
   pending_.clear();
   notify_listener(false);
   return {};
@@ -261,9 +264,6 @@ Result<StoreView> Store::view() {
 Result<bool> Store::clean(std::size_t budget) {
   if (failed_) {
     return *failed_;
-  }
-  if (keys_.is_clean()) {
-    return false;
   }
   auto cleaned = kv::clean(keys_, *engine_, budget);
   return cleaned ? cleaned : Result<bool>{fail(cleaned.error())};

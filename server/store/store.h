@@ -131,7 +131,7 @@ class Store final : public StateMachine {
   AppliedBatch applied_;
   // Whether auth is enabled, and the revision of its rules, as last reported to the listener.
   std::pair<bool, std::int64_t> reported_rules_;
-  std::size_t changes_ = 0;  // the number of key changes in the last batch
+  std::size_t changes_ = 0;  // the number of key changes since apply() last ran the cleaner
   std::optional<Error> failed_;
   // The commands of the last apply(), and their outcomes.
   std::vector<Index> indexes_;

@@ -82,14 +82,14 @@ Result<std::uint64_t> hash_all(const StoreView& view, const std::atomic<bool>& c
     return changes;
   }
   std::uint64_t sum = *changes;
-  const auto scanned = view.engine->scan(
-      std::string_view{}, std::string_view{"\xff"},
-      [&](std::string_view key, std::string_view value) {
-        // The hash omits these two records, because they differ between members.
-        const bool own = key == kPositionKey || key == kCleanedKey;
-        sum += own || key.front() == kChangeSpace ? 0 : hash_of_record(key, value);
-        return !cancelled.load(std::memory_order_relaxed);
-      });
+  const auto add = [&](std::string_view key, std::string_view value) {
+    // The hash omits these records and the pages of summaries, because they differ between members.
+    const bool own = key == kPositionKey || key == kCleanedKey || key == kKeyCountKey;
+    sum += own ? 0 : hash_of_record(key, value);
+    return !cancelled.load(std::memory_order_relaxed);
+  };
+  auto scanned = view.engine->scan({}, std::string(1, kChangeSpace), add);
+  scanned = scanned ? view.engine->scan(std::string(1, kPageSpace + 1), "\xff", add) : scanned;
   if (cancelled.load()) {
     return cancellation();
   }

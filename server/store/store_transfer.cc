@@ -136,13 +136,15 @@ Result<void> StoreImporter::add(const KeyChange& change) {
   if (!is_new || change.tombstone) {
     clean_up_to_ = std::min(clean_up_to_, change.revision.main - 1);
   }
-  Bytes record = encode_change({.tombstone = change.tombstone,
-                                .previous = std::exchange(newest->second, change.revision),
-                                .create_revision = change.create_revision,
-                                .version = change.version,
-                                .lease = change.lease,
-                                .key = change.key,
-                                .value = change.value});
+  const Change stored{.tombstone = change.tombstone,
+                      .previous = std::exchange(newest->second, change.revision),
+                      .create_revision = change.create_revision,
+                      .version = change.version,
+                      .lease = change.lease,
+                      .key = change.key,
+                      .value = change.value};
+  Bytes record = encode_change(stored);
+  pages_.add(summary_of(change.revision, stored, record.size()), pending_.batch());
   if (change.tombstone) {
     newest_puts_.erase(newest);
   }
@@ -153,6 +155,7 @@ Result<void> StoreImporter::add(const KeyChange& change) {
 
 Result<ImportedStore> StoreImporter::finish(const StoreMetadata& metadata) {
   pending_.put(std::string{kFormatKey}, kStoreFormat);
+  put_number(kKeyCountKey, std::ssize(newest_puts_));
   if (metadata.compacted != kNeverCompacted) {
     put_number(kCompactedKey, metadata.compacted);
     put_number(kCleanedKey, std::min(clean_up_to_, metadata.compacted));

@@ -19,6 +19,7 @@
 #include "server/store/batch_changes.h"
 #include "server/store/leases.h"
 #include "server/store/store_hash.h"
+#include "server/store/summary_pages.h"
 #include "server/store/watch_history.h"
 
 namespace quorate::kv {
@@ -102,6 +103,7 @@ class StoreImporter {
 
   StorageEngine& engine_;
   BatchChanges pending_;
+  SummaryPages pages_;
   std::size_t pending_bytes_ = 0;
   Revision last_{kFirstRevision, 0};
   std::int64_t clean_up_to_ = INT64_MAX;  // no change up to this revision replaces or deletes a key

@@ -1,27 +1,27 @@
 #include "server/store/watch_history.h"
 
 #include <functional>
-#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include <absl/container/btree_set.h>
+#include <absl/container/btree_map.h>
 #include "server/store/key_value.h"
 #include "server/store/keyspace.h"
 #include "server/store/record_format.h"
+#include "server/store/summary_pages.h"
 
 namespace quorate::kv {
 namespace {
 
-// Converts a record, which must be valid, into an event.
-ChangeEvent event_of(const Bytes& record, Revision revision) {
-  const Change change = decode_change(record.text()).value();
-  return {.kind = change.tombstone ? EventKind::kDelete : EventKind::kPut,
-          .revision = revision,
-          .kv = key_value_of(record, change, revision),
-          .previous_revision = change.previous,
-          .previous = {}};
+Result<ChangeEvent> event_of(const Bytes& record, Revision revision) {
+  const auto change = decode_change(record.text());
+  QUORATE_RETURN_IF_ERROR(change);
+  return ChangeEvent{.kind = change->tombstone ? EventKind::kDelete : EventKind::kPut,
+                     .revision = revision,
+                     .kv = key_value_of(record, *change, revision),
+                     .previous_revision = change->previous,
+                     .previous = {}};
 }
 
 class ChunkReader {
@@ -30,13 +30,8 @@ class ChunkReader {
       : view_(view), request_(request), chunk_(chunk) {}
 
   // Adds one change. Returns false if the chunk is full.
-  bool add(std::string_view key, std::string_view record) {
-    const auto stored = decode_stored_change(key, record);
-    if (!stored) {
-      failure_ = stored.error();
-      return false;
-    }
-    const auto& [revision, change] = *stored;
+  bool add(const Summary& change) {
+    const Revision revision = change.info.revision();
     if (is_full() && revision.main != last_main_) {
       chunk_.next = revision;
       ended_ = true;
@@ -44,35 +39,33 @@ class ChunkReader {
     }
     last_main_ = revision.main;
     ++examined_;
-    bytes_ += record.size();
     if (!KeyRange{request_.key, request_.range_end}.contains(change.key)) {
       return true;
     }
     if (revision.main == view_.compacted) {
-      drop_obsolete(change.key);
+      drop_obsolete(change);
     }
-    if (!(change.tombstone ? request_.no_delete : request_.no_put)) {
-      chunk_.events.push_back(event_of(Bytes::copy_of(record), revision));
+    if (!(change.info.is_tombstone() ? request_.no_delete : request_.no_put)) {
+      wanted_.push_back(revision);
+      bytes_ += change.info.record_size;
     }
     return true;
   }
 
   Result<void> finish() {
-    if (failure_) {
-      return *failure_;
-    }
     if (!ended_) {
       chunk_.done = true;
       chunk_.next = {view_.revision + 1, 0};
     }
-    for (ChangeEvent& event : chunk_.events) {
-      auto read =
-          request_.prev_kv ? read_previous(*view_.engine, view_.compacted, event) : Result<void>{};
-      if (!read) {
-        return read;
-      }
+    const auto records = read_records(*view_.engine, wanted_);
+    QUORATE_RETURN_IF_ERROR(records);
+    for (std::size_t i = 0; i < wanted_.size(); ++i) {
+      auto event = event_of(records.value()[i], wanted_[i]);
+      QUORATE_RETURN_IF_ERROR(event);
+      chunk_.events.push_back(std::move(*event));
     }
-    return {};
+    return request_.prev_kv ? read_previous(*view_.engine, view_.compacted, chunk_.events)
+                            : Result<void>{};
   }
 
  private:
@@ -81,25 +74,25 @@ class ChunkReader {
   }
 
   // If the compacted revision has changed the key several times, keeps only the event of the last
-  // change. On other members, the cleaner may already have removed the earlier changes, and all
+  // change. The cleaner may already have removed the earlier changes, and all
   // members must send the same events.
-  void drop_obsolete(std::string_view key) {
-    if (!changed_at_compacted_.emplace(key).second) {
-      std::erase_if(chunk_.events, [&](const ChangeEvent& event) {
-        return event.revision.main == view_.compacted && event.kv.key.text() == key;
-      });
+  void drop_obsolete(const Summary& change) {
+    const Revision revision = change.info.revision();
+    const auto [last, is_first] = changed_at_compacted_.emplace(change.key, revision);
+    if (!is_first) {
+      std::erase(wanted_, std::exchange(last->second, revision));
     }
   }
 
   const StoreView& view_;
   const HistoryRequest& request_;
   HistoryChunk& chunk_;
-  absl::btree_set<std::string, std::less<>> changed_at_compacted_;
+  std::vector<Revision> wanted_;  // the changes that become events
+  absl::btree_map<std::string, Revision, std::less<>> changed_at_compacted_;
   std::int64_t last_main_ = 0;
   std::size_t examined_ = 0;
   std::size_t bytes_ = 0;
   bool ended_ = false;
-  std::optional<Error> failure_;
 };
 
 }  // namespace
@@ -111,9 +104,8 @@ Result<HistoryChunk> read_history(const StoreView& view, const HistoryRequest& r
     return chunk;
   }
   ChunkReader reading{view, request, chunk};
-  const auto scanned = view.engine->scan(
-      change_key(request.from), change_key({view.revision + 1, 0}),
-      [&](std::string_view key, std::string_view record) { return reading.add(key, record); });
+  const auto scanned = scan_summaries(*view.engine, request.from,
+                                      [&](const Summary& change) { return reading.add(change); });
   if (!scanned) {
     return scanned.error();
   }
@@ -121,19 +113,23 @@ Result<HistoryChunk> read_history(const StoreView& view, const HistoryRequest& r
   return finished ? Result<HistoryChunk>{std::move(chunk)} : finished.error();
 }
 
-Result<void> read_previous(const EngineReader& engine, std::int64_t compacted, ChangeEvent& event) {
-  if (event.previous_revision.main == 0 || event.revision.main <= compacted) {
-    return {};
+Result<void> read_previous(const EngineReader& engine, std::int64_t compacted,
+                           std::span<ChangeEvent> events) {
+  std::vector<ChangeEvent*> replacing;
+  std::vector<Revision> revisions;
+  for (ChangeEvent& event : events) {
+    if (event.previous_revision.main != 0 && event.revision.main > compacted) {
+      replacing.push_back(&event);
+      revisions.push_back(event.previous_revision);
+    }
   }
-  const auto record = read_record(engine, event.previous_revision);
-  if (!record) {
-    return record.error();
+  const auto records = read_records(engine, revisions);
+  QUORATE_RETURN_IF_ERROR(records);
+  for (std::size_t i = 0; i < revisions.size(); ++i) {
+    auto previous = event_of(records.value()[i], revisions[i]);
+    QUORATE_RETURN_IF_ERROR(previous);
+    replacing[i]->previous = std::move(previous->kv);
   }
-  const auto change = decode_change(record->text());
-  if (!change) {
-    return change.error();
-  }
-  event.previous = key_value_of(*record, *change, event.previous_revision);
   return {};
 }
 

@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -34,7 +35,7 @@ struct HistoryRequest {
   bool no_delete = false;
   bool prev_kv = false;
   // A chunk ends after the revision in which it reaches one of these limits. Changes of other keys
-  // count too, because they must be read as well.
+  // count only for `max_changes`, because their values are not read.
   std::size_t max_bytes = std::size_t{1} << 20U;
   std::size_t max_changes = 10'000;
 };
@@ -48,8 +49,9 @@ struct HistoryChunk {
 
 Result<HistoryChunk> read_history(const StoreView& view, const HistoryRequest& request);
 
-// Sets `event.previous` to the key-value pair before the event, unless that pair is compacted.
+// Sets `previous` of each event to the key-value pair before it, unless that pair is compacted.
 // `compacted` is the compacted revision of the store.
-Result<void> read_previous(const EngineReader& engine, std::int64_t compacted, ChangeEvent& event);
+Result<void> read_previous(const EngineReader& engine, std::int64_t compacted,
+                           std::span<ChangeEvent> events);
 
 }  // namespace quorate::kv

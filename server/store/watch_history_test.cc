@@ -73,13 +73,13 @@ TEST_F(HistoryTest, AChunkNeverEndsWithinARevision) {
   EXPECT_TRUE(chunk.done);
 }
 
-// If only changes of the requested key counted, a watch for one key among many large ones would
+// If only changes of the requested key counted, a watch for one key among many others would
 // read for seconds.
 TEST_F(HistoryTest, ChangesOfOtherKeysCountForTheLimitsOfAChunk) {
   HistoryRequest request = all_from(2);
   request.key = "c";
   request.range_end = "";
-  request.max_bytes = 1;
+  request.max_changes = 1;
   const HistoryChunk chunk = read(request);
   EXPECT_THAT(chunk.events, IsEmpty());
   EXPECT_EQ(chunk.next, (Revision{3, 0}));

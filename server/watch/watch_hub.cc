@@ -77,12 +77,10 @@ void WatchHub::applied(kv::AppliedBatch& applied) {
     post([this] { on_batches_skipped(); });
     return;
   }
-  batch.with_previous = previous_wanted_.load() > 0;
-  for (kv::ChangeEvent& event : applied.events) {
-    if (batch.with_previous && event.previous_revision.main != 0) {
-      const auto read = kv::read_previous(store_->engine(), applied.compacted, event);
-      batch.with_previous = read.has_value();
-    }
+  batch.with_previous =
+      previous_wanted_.load() > 0 &&
+      kv::read_previous(store_->engine(), applied.compacted, applied.events).has_value();
+  for (const kv::ChangeEvent& event : applied.events) {
     batch.bytes += size_of(event);
   }
   batch.events = std::move(applied.events);

@@ -16,6 +16,7 @@ import os
 import pathlib
 import re
 import resource
+import secrets
 import shutil
 import signal
 import socket
@@ -592,7 +593,7 @@ class FullDisks(Folder):
         """Writes large values until the server refuses one. Returns the error."""
         answer = {}
         while "error" not in answer:
-            _, answer = put(port, "large", "v" * 1_000_000)
+            _, answer = put(port, "large", secrets.token_urlsafe(750_000))  # the store cannot compress it
         return answer["error"]
 
     def member_with_spare_segments(self):

@@ -133,8 +133,8 @@ class Child {
     auto finish = store_.snapshot(snapshot);
     report();
     const std::size_t to = std::min(at_ + 3, kCommands);
-    const bool fine = finish && finish.value()().has_value() &&
-                      do_commands(store_, commands_, at_, to) &&
+    const bool fine = finish && do_commands(store_, commands_, at_, to) &&
+                      finish.value()().has_value() &&
                       store_.restore(snapshot, std::to_string(then)).has_value();
     report();
     at_ = then;

@@ -4,12 +4,13 @@
 #include <rocksdb/cache.h>
 #include <rocksdb/convenience.h>
 #include <rocksdb/env.h>
+#include <rocksdb/filter_policy.h>
 #include <rocksdb/options.h>
 #include <rocksdb/table.h>
-#include <rocksdb/utilities/checkpoint.h>
 #include <rocksdb/version.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstdarg>
 #include <cstring>
@@ -20,6 +21,7 @@
 #include <vector>
 
 #include "server/store/record_format.h"
+#include "server/store/rocks/checkpointer.h"
 #include "server/store/rocks/flush_rate.h"
 #include "server/store/rocks/full_disk_retry.h"
 
@@ -27,6 +29,9 @@ namespace quorate::kv {
 namespace {
 
 constexpr const char* kChangesFamily = "changes";
+constexpr const char* kPagesFamily = "summaries";
+// An upper bound for the memory of an entry in a write buffer, apart from its key and value.
+constexpr std::size_t kBufferBytesPerEntry = 64;
 
 rocksdb::Slice slice(std::string_view text) { return {text.data(), text.size()}; }
 std::string_view text(const rocksdb::Slice& slice) { return {slice.data(), slice.size()}; }
@@ -48,8 +53,9 @@ rocksdb::DBOptions database_options() {
   options.paranoid_checks = true;
   options.allow_fallocate = false;  // even a tiny table would occupy up to 70 MB at first
   options.max_background_jobs = 2;
-  options.max_open_files = 512;
-  options.max_manifest_file_size = std::size_t{16} << 20U;
+  // Otherwise, the last reader of a file or a write buffer would delete it, and delay the applier.
+  options.avoid_unnecessary_blocking_io = true;
+  options.max_manifest_file_size = std::size_t{2} << 20U;  // each checkpoint copies this file
   // New files are synced in small pieces, because the Raft log syncs to the same disk. So a sync of
   // the Raft log waits for at most one piece.
   options.bytes_per_sync = std::size_t{512} << 10U;
@@ -61,14 +67,20 @@ rocksdb::ColumnFamilyOptions family_options(const RocksOptions& tuning,
                                             const std::shared_ptr<rocksdb::Cache>& cache) {
   rocksdb::BlockBasedTableOptions table;
   table.block_cache = cache;
-  table.block_size = std::size_t{16} << 10U;
+  table.block_size = std::size_t{4} << 10U;  // a list reads a block for each of its values
+  // After a compaction, the tables with removals overlap all others. Filters let reads skip them.
+  table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
   table.format_version = 5;
   table.checksum = rocksdb::kXXH3;
   rocksdb::ColumnFamilyOptions options;
   options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   options.write_buffer_size = tuning.write_buffer_bytes;
   options.max_write_buffer_number = 3;
-  options.compression = rocksdb::kNoCompression;
+  options.compression = rocksdb::kLZ4Compression;
+  options.optimize_filters_for_hits = true;  // the last level needs no filters
+  // This limit makes RocksDB put scattered removals into other tables than new changes. It then
+  // rewrites an old table only when enough of it is removed.
+  options.max_compaction_bytes = 4 * options.target_file_size_base;
   options.level_compaction_dynamic_level_bytes = true;
   return options;
 }
@@ -137,6 +149,8 @@ Result<std::unique_ptr<Database>> Database::open(const std::string& folder,
   std::unique_ptr<Database> opened{
       new Database{folder, verify, tuning.waits_for_room ? stop_token : no_waits.get_token(),
                    tuning.disk_is_full}};
+  opened->checkpointer_ = std::make_shared<Checkpointer>(stop_token);
+  opened->write_buffer_bytes_ = tuning.write_buffer_bytes;
   if (verify) {  // before RocksDB rewrites any table
     if (const auto status = verify_tables(folder, {}, stop_token); !status.ok()) {
       return opened->failed("cannot verify", status);
@@ -145,7 +159,8 @@ Result<std::unique_ptr<Database>> Database::open(const std::string& folder,
   const auto cache = rocksdb::NewLRUCache(tuning.block_cache_bytes);
   std::vector<rocksdb::ColumnFamilyDescriptor> families{
       {rocksdb::kDefaultColumnFamilyName, family_options(tuning, cache)},
-      {kChangesFamily, family_options(tuning, cache)}};
+      {kChangesFamily, family_options(tuning, cache)},
+      {kPagesFamily, family_options(tuning, cache)}};
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
 #if ROCKSDB_MAJOR >= 10
   std::unique_ptr<rocksdb::DB> database;
@@ -154,7 +169,8 @@ Result<std::unique_ptr<Database>> Database::open(const std::string& folder,
 #endif
   rocksdb::DBOptions options = database_options();
   options.create_if_missing = !verify;  // a staged snapshot must contain a database
-  options.listeners = {opened->full_disk_, opened->flush_rate_};
+  options.listeners = {opened->full_disk_, opened->flush_rate_, opened->checkpointer_};
+  options.max_open_files = tuning.max_open_files;
   if (tuning.throttles_flushes) {
     options.rate_limiter = opened->flush_rate_->limiter();
   } else {
@@ -167,6 +183,7 @@ Result<std::unique_ptr<Database>> Database::open(const std::string& folder,
   opened->database_ = std::unique_ptr<rocksdb::DB>{std::exchange(database, nullptr)};
   opened->default_family_ = handles[0];
   opened->changes_family_ = handles[1];
+  opened->pages_family_ = handles[2];
   opened->renew_oldest_snapshot();
   return opened;
 }
@@ -174,8 +191,9 @@ Result<std::unique_ptr<Database>> Database::open(const std::string& folder,
 Database::~Database() {
   const FlushRate::FullSpeed full_speed{*flush_rate_};
   if (database_ != nullptr) {
+    checkpointer_->wait();
     release_snapshot(oldest_snapshot_);
-    for (rocksdb::ColumnFamilyHandle* family : {default_family_, changes_family_}) {
+    for (rocksdb::ColumnFamilyHandle* family : families()) {
       database_->DestroyColumnFamilyHandle(family);
     }
     database_.reset();
@@ -198,8 +216,9 @@ Result<void> Database::write(const EngineBatch& batch) {
     if (!status.ok()) {
       return failed("cannot write to", status);
     }
-    removes = removes || (each.removes && family == changes_family_);
+    removes = removes || (each.removes && family != default_family_);
   }
+  protect_checkpoint();
   rocksdb::WriteOptions options;
   options.disableWAL = true;
   const rocksdb::Status status =
@@ -213,6 +232,22 @@ Result<void> Database::write(const EngineBatch& batch) {
   return {};
 }
 
+// Waits for the last checkpoint if `batch_` could fill a write buffer. Usually, the checkpoint is
+// complete long before.
+void Database::protect_checkpoint() {
+  if (!checkpoint_headroom_) {
+    return;
+  }
+  const std::size_t bytes = batch_.GetDataSize() + batch_.Count() * kBufferBytesPerEntry;
+  if (bytes < *checkpoint_headroom_) {
+    *checkpoint_headroom_ -= bytes;
+    return;
+  }
+  const FlushRate::FullSpeed full_speed{*flush_rate_};
+  checkpointer_->wait();
+  checkpoint_headroom_.reset();
+}
+
 void Database::renew_oldest_snapshot() {
   const rocksdb::Snapshot* const renewed = get_snapshot();
   if (oldest_snapshot_ != nullptr) {
@@ -223,9 +258,9 @@ void Database::renew_oldest_snapshot() {
 
 Result<void> Database::flush() {
   const FlushRate::FullSpeed full_speed{*flush_rate_};
-  const rocksdb::Status status = full_disk_->run([this] {
-    return database_->Flush(rocksdb::FlushOptions{}, {default_family_, changes_family_});
-  });
+  checkpointer_->wait();
+  const rocksdb::Status status =
+      full_disk_->run([this] { return database_->Flush(rocksdb::FlushOptions{}, families()); });
   return status.ok() ? Result<void>{} : failed("cannot flush", status);
 }
 
@@ -251,7 +286,8 @@ Result<void> Database::shrink(std::atomic<bool>& cancelled) {
     options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
   }
   options.canceled = &cancelled;
-  for (rocksdb::ColumnFamilyHandle* family : {default_family_, changes_family_}) {
+  for (rocksdb::ColumnFamilyHandle* family : families()) {
+    checkpointer_->wait();  // CompactRange() begins with a flush
     const rocksdb::Status status = database_->CompactRange(options, family, nullptr, nullptr);
     if (!status.ok()) {
       return failed("cannot compact", status);
@@ -260,15 +296,14 @@ Result<void> Database::shrink(std::atomic<bool>& cancelled) {
   return {};
 }
 
-Result<void> Database::checkpoint(const std::string& folder) {
-  const FlushRate::FullSpeed full_speed{*flush_rate_};
-  rocksdb::Checkpoint* made = nullptr;
-  rocksdb::Status status = rocksdb::Checkpoint::Create(database_.get(), &made);
-  const std::unique_ptr<rocksdb::Checkpoint> owned{made};
-  if (status.ok()) {
-    status = owned->CreateCheckpoint(folder);
-  }
-  return status.ok() ? Result<void>{} : failed("cannot create a checkpoint of", status);
+std::function<Result<void>()> Database::checkpoint(const std::string& folder) {
+  // RocksDB may waste a quarter of a write buffer, and replaces it before its last block is full.
+  checkpoint_headroom_ = write_buffer_bytes_ / 8 * 5;
+  return [result = checkpointer_->begin(*database_, families(), folder), source = folder_] {
+    const rocksdb::Status& status = result.get();
+    return status.ok() ? Result<void>{}
+                       : error_of("cannot create a checkpoint of", source, status, true);
+  };
 }
 
 Result<void> Database::verify_checkpoint(const std::string& checkpoint, const std::string& known,
@@ -291,12 +326,46 @@ Result<std::optional<Bytes>> Database::get(const rocksdb::ReadOptions& options,
   return std::optional{Bytes::copy_of(text(value))};
 }
 
-// Changes have their own column family, but sort between the other keys. So a scan may need three
-// parts.
+Result<std::vector<std::optional<Bytes>>> Database::get_many(
+    rocksdb::ReadOptions options, std::span<const std::string> keys) const {
+  // MultiGet() keeps the block of each value in memory, so it gets only a few keys at a time.
+  constexpr std::size_t kKeysPerCall = 32;
+  options.fill_cache = false;
+  std::vector<std::optional<Bytes>> found;
+  found.reserve(keys.size());
+  while (found.size() < keys.size()) {
+    const std::size_t count = std::min(kKeysPerCall, keys.size() - found.size());
+    std::array<rocksdb::ColumnFamilyHandle*, kKeysPerCall> handles{};
+    std::array<rocksdb::Slice, kKeysPerCall> names;
+    for (std::size_t i = 0; i < count; ++i) {
+      const std::string& key = keys[found.size() + i];
+      handles[i] = family_of(key);
+      names[i] = key;
+    }
+    std::vector<rocksdb::PinnableSlice> values(count);
+    std::vector<rocksdb::Status> statuses(count);
+    database_->MultiGet(options, count, handles.data(), names.data(), values.data(),
+                        statuses.data());
+    for (std::size_t i = 0; i < count; ++i) {
+      if (statuses[i].ok()) {
+        found.emplace_back(Bytes::copy_of(text(values[i])));
+      } else if (statuses[i].IsNotFound()) {
+        found.emplace_back();
+      } else {
+        return failed("cannot read from", statuses[i]);
+      }
+    }
+  }
+  return found;
+}
+
+// Changes and pages have their own column families, but sort between the other keys. So a scan may
+// need four parts.
 Result<void> Database::scan(const rocksdb::ReadOptions& options, std::string_view from,
                             std::string_view to, EngineReader::Visit visit) const {
   const std::string first(1, kChangeSpace);
-  const std::string behind(1, static_cast<char>(kChangeSpace + 1));
+  const std::string pages(1, kPageSpace);
+  const std::string behind(1, static_cast<char>(kPageSpace + 1));
   struct FamilyRange {
     rocksdb::ColumnFamilyHandle* family;
     std::string_view from;
@@ -304,6 +373,8 @@ Result<void> Database::scan(const rocksdb::ReadOptions& options, std::string_vie
   };
   const FamilyRange parts[] = {{default_family_, from, std::min<std::string_view>(to, first)},
                                {changes_family_, std::max<std::string_view>(from, first),
+                                std::min<std::string_view>(to, pages)},
+                               {pages_family_, std::max<std::string_view>(from, pages),
                                 std::min<std::string_view>(to, behind)},
                                {default_family_, std::max<std::string_view>(from, behind), to}};
   for (const FamilyRange& part : parts) {
@@ -337,7 +408,10 @@ Result<bool> Database::scan_family(rocksdb::ColumnFamilyHandle* family,
 }
 
 rocksdb::ColumnFamilyHandle* Database::family_of(std::string_view key) const {
-  return !key.empty() && key.front() == kChangeSpace ? changes_family_ : default_family_;
+  if (key.starts_with(kChangeSpace)) {
+    return changes_family_;
+  }
+  return key.starts_with(kPageSpace) ? pages_family_ : default_family_;
 }
 
 Error Database::failed(const char* what, const rocksdb::Status& status) const {

@@ -9,9 +9,11 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <stop_token>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "server/store/storage_engine.h"
 
@@ -22,6 +24,8 @@ struct RocksOptions {
   // The size of a write buffer. Each column family has up to three.
   std::size_t write_buffer_bytes = std::size_t{32} << 20U;
   std::size_t block_cache_bytes = std::size_t{32} << 20U;
+  // Reading from a table that is not open is slow, because its index must be loaded first.
+  int max_open_files = 512;
   // Called when the disk becomes full and writes start to wait, and again when there is space. It
   // can be called on any thread.
   std::function<void(bool full)> disk_is_full = {};
@@ -31,6 +35,7 @@ struct RocksOptions {
   bool throttles_flushes = true;
 };
 
+class Checkpointer;
 class FlushRate;
 class FullDiskRetry;
 
@@ -58,9 +63,9 @@ class Database {
   [[nodiscard]] std::uint64_t file_bytes() const;
   // Rewrites all files to free the space of removed keys. This takes long. Any thread may call it.
   Result<void> shrink(std::atomic<bool>& cancelled);
-  // Flushes everything, and creates hard links in `folder` to all files of the database. Requires:
-  // `folder` does not exist.
-  Result<void> checkpoint(const std::string& folder);
+  // Begins to flush, and to create hard links in `folder` to the files with the current content.
+  // Returns a function that waits for the result. Requires: `folder` does not exist.
+  std::function<Result<void>()> checkpoint(const std::string& folder);
   // Verifies the tables of a checkpoint of the database in `folder`, except for those that are also
   // in the older checkpoint `known`. A checkpoint shares its files with the database, so kCorrupt
   // means that the database itself is damaged.
@@ -68,6 +73,8 @@ class Database {
                                         const std::string& folder,
                                         const std::stop_token& stop_token);
   Result<std::optional<Bytes>> get(const rocksdb::ReadOptions& options, std::string_view key) const;
+  Result<std::vector<std::optional<Bytes>>> get_many(rocksdb::ReadOptions options,
+                                                     std::span<const std::string> keys) const;
   Result<void> scan(const rocksdb::ReadOptions& options, std::string_view from, std::string_view to,
                     EngineReader::Visit visit) const;
   [[nodiscard]] const rocksdb::Snapshot* get_snapshot() const { return database_->GetSnapshot(); }
@@ -83,6 +90,10 @@ class Database {
   [[nodiscard]] rocksdb::ColumnFamilyHandle* family_of(std::string_view key) const;
   [[nodiscard]] Error failed(const char* what, const rocksdb::Status& status) const;
   void renew_oldest_snapshot();
+  [[nodiscard]] std::vector<rocksdb::ColumnFamilyHandle*> families() const {
+    return {default_family_, changes_family_, pages_family_};
+  }
+  void protect_checkpoint();
   // Returns false if `visit` ended the scan.
   Result<bool> scan_family(rocksdb::ColumnFamilyHandle* family, rocksdb::ReadOptions options,
                            std::string_view from, std::string_view to,
@@ -92,9 +103,14 @@ class Database {
   bool verified_;  // true for a staged snapshot, whose damage does not affect the live state
   std::shared_ptr<FullDiskRetry> full_disk_;
   std::shared_ptr<FlushRate> flush_rate_;
+  std::shared_ptr<Checkpointer> checkpointer_;
+  std::size_t write_buffer_bytes_ = 0;
+  // How many more bytes can be written before the last checkpoint must be complete.
+  std::optional<std::size_t> checkpoint_headroom_;
   bool deletes_folder_ = false;
   rocksdb::ColumnFamilyHandle* default_family_ = nullptr;
   rocksdb::ColumnFamilyHandle* changes_family_ = nullptr;
+  rocksdb::ColumnFamilyHandle* pages_family_ = nullptr;
   std::unique_ptr<rocksdb::DB> database_;
   // RocksDB rewrites all older files when its oldest snapshot is released, usually without any
   // benefit. So the database always holds a snapshot that is older than any view, and renews it

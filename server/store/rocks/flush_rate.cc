@@ -1,5 +1,7 @@
 #include "server/store/rocks/flush_rate.h"
 
+#include <rocksdb/db.h>
+
 #include <algorithm>
 #include <chrono>
 #include <condition_variable>
@@ -106,7 +108,25 @@ void FlushRate::OnFlushCompleted(rocksdb::DB* /*database*/,
 
 void FlushRate::OnStallConditionsChanged(const rocksdb::WriteStallInfo& stall) {
   const MutexLock lock{mutex_};
-  stalled_ = stall.condition.cur != rocksdb::WriteStallCondition::kNormal;
+  if (stall.condition.cur == rocksdb::WriteStallCondition::kNormal) {
+    stalled_.erase(stall.cf_name);
+  } else {
+    stalled_.insert(stall.cf_name);
+  }
+  adjust();
+}
+
+void FlushRate::OnCompactionCompleted(rocksdb::DB* database,
+                                      const rocksdb::CompactionJobInfo& /*compaction*/) {
+  std::uint64_t bytes = 0;
+  database->GetAggregatedIntProperty(rocksdb::DB::Properties::kEstimatePendingCompactionBytes,
+                                     &bytes);
+  set_debt(static_cast<std::int64_t>(bytes));
+}
+
+void FlushRate::set_debt(std::int64_t bytes) {
+  const MutexLock lock{mutex_};
+  debt_ = bytes;
   adjust();
 }
 
@@ -117,7 +137,8 @@ void FlushRate::add_waiting(int more) {
 }
 
 void FlushRate::adjust() {
-  limiter_->SetBytesPerSecond(waiting_ > 0 || behind_ || stalled_ ? kFullSpeed : kSlow);
+  const bool is_urgent = waiting_ > 0 || behind_ || !stalled_.empty();
+  limiter_->SetBytesPerSecond(is_urgent ? kFullSpeed : kSlow + debt_ / kDebtSeconds);
 }
 
 }  // namespace quorate::kv

@@ -2,7 +2,8 @@
 //
 // The Raft log syncs to the same disk, and every put waits for such a sync. So RocksDB writes a
 // full buffer slowly and in small pieces. It writes at full speed only while other operations wait
-// for RocksDB, or may soon have to.
+// for RocksDB, or may soon have to. If compactions fall behind, the rate rises gradually, long
+// before RocksDB would delay writes.
 #pragma once
 
 #include <rocksdb/listener.h>
@@ -10,6 +11,8 @@
 
 #include <cstdint>
 #include <memory>
+#include <set>
+#include <string>
 
 #include "env/mutex.h"
 
@@ -19,6 +22,7 @@ class FlushRate final : public rocksdb::EventListener {
  public:
   static constexpr std::int64_t kSlow = std::int64_t{32} << 20U;  // bytes per second
   static constexpr std::int64_t kFullSpeed = std::int64_t{4} << 30U;
+  static constexpr std::int64_t kDebtSeconds = 60;
 
   FlushRate();
 
@@ -44,6 +48,11 @@ class FlushRate final : public rocksdb::EventListener {
   void OnFlushCompleted(rocksdb::DB* database, const rocksdb::FlushJobInfo& flush) override;
   // Raises the speed while RocksDB delays writes, for example because compactions are behind.
   void OnStallConditionsChanged(const rocksdb::WriteStallInfo& stall) override;
+  void OnCompactionCompleted(rocksdb::DB* database,
+                             const rocksdb::CompactionJobInfo& compaction) override;
+  // Sets how many bytes RocksDB's compactions still have to write. The rate suffices to write them
+  // within kDebtSeconds.
+  void set_debt(std::int64_t bytes);
 
  private:
   void add_waiting(int more);
@@ -52,10 +61,11 @@ class FlushRate final : public rocksdb::EventListener {
   const std::shared_ptr<rocksdb::RateLimiter> limiter_;
   Mutex mutex_;
   bool flushing_ QUORATE_GUARDED_BY(mutex_) = false;
+  std::int64_t debt_ QUORATE_GUARDED_BY(mutex_) = 0;
   // Each of these is a reason to write at full speed.
   int waiting_ QUORATE_GUARDED_BY(mutex_) = 0;
   bool behind_ QUORATE_GUARDED_BY(mutex_) = false;
-  bool stalled_ QUORATE_GUARDED_BY(mutex_) = false;
+  std::set<std::string> stalled_ QUORATE_GUARDED_BY(mutex_);  // names of column families
 };
 
 }  // namespace quorate::kv

@@ -10,8 +10,9 @@ namespace {
 class FlushRateTest : public ::testing::Test {
  protected:
   std::int64_t rate() const { return flush_rate_.limiter()->GetBytesPerSecond(); }
-  void stall(rocksdb::WriteStallCondition condition) {
+  void stall(rocksdb::WriteStallCondition condition, const char* family = "changes") {
     rocksdb::WriteStallInfo stall;
+    stall.cf_name = family;
     stall.condition.cur = condition;
     flush_rate_.OnStallConditionsChanged(stall);
   }
@@ -46,8 +47,16 @@ TEST_F(FlushRateTest, WritesAtFullSpeedWhileAnOperationWaits) {
 
 TEST_F(FlushRateTest, WritesAtFullSpeedWhileRocksDbDelaysWrites) {
   stall(rocksdb::WriteStallCondition::kDelayed);
+  stall(rocksdb::WriteStallCondition::kNormal, "another family");
   EXPECT_EQ(rate(), FlushRate::kFullSpeed);
   stall(rocksdb::WriteStallCondition::kNormal);
+  EXPECT_EQ(rate(), FlushRate::kSlow);
+}
+
+TEST_F(FlushRateTest, TheRateRisesWithTheDebtOfCompactions) {
+  flush_rate_.set_debt(FlushRate::kDebtSeconds * FlushRate::kSlow);
+  EXPECT_EQ(rate(), 2 * FlushRate::kSlow);
+  flush_rate_.set_debt(0);
   EXPECT_EQ(rate(), FlushRate::kSlow);
 }
 

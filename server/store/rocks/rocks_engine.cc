@@ -1,15 +1,12 @@
 #include "server/store/rocks/rocks_engine.h"
 
-#include <condition_variable>
 #include <cstddef>
-#include <deque>
 #include <filesystem>
 #include <fstream>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <system_error>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -17,119 +14,9 @@
 
 #include "base/result.h"
 #include "base/text.h"
-#include "env/mutex.h"
 #include "env/posix/files.h"
 
 namespace quorate::kv {
-namespace {
-
-constexpr std::size_t kPieceBytes = std::size_t{256} << 10U;
-constexpr std::size_t kMaxPieces = 8;
-
-// Key-value pairs, stored one after another in `bytes`.
-struct PairBatch {
-  struct PairSizes {
-    std::size_t key = 0;
-    std::size_t value = 0;
-  };
-  std::string bytes;
-  std::vector<PairSizes> entries;
-};
-
-// The queue between the two threads of read_ahead(). When one thread ends the queue, the other one
-// stops as well.
-class PieceQueue {
- public:
-  // Returns false if the queue has ended.
-  bool put(PairBatch piece) {
-    MutexLock lock{mutex_};
-    while (!ended_ && pieces_.size() >= kMaxPieces) {
-      lock.wait(changed_);
-    }
-    if (ended_) {
-      return false;
-    }
-    pieces_.push_back(std::move(piece));
-    changed_.notify_all();
-    return true;
-  }
-  // Returns the next piece, or nullopt if the queue is empty and has ended.
-  std::optional<PairBatch> take() {
-    MutexLock lock{mutex_};
-    while (!ended_ && pieces_.empty()) {
-      lock.wait(changed_);
-    }
-    if (pieces_.empty()) {
-      return std::nullopt;
-    }
-    PairBatch piece = std::move(pieces_.front());
-    pieces_.pop_front();
-    changed_.notify_all();
-    return piece;
-  }
-  void end() {
-    const MutexLock lock{mutex_};
-    ended_ = true;
-    changed_.notify_all();
-  }
-
- private:
-  Mutex mutex_;
-  std::condition_variable changed_;
-  std::deque<PairBatch> pieces_ QUORATE_GUARDED_BY(mutex_);
-  bool ended_ QUORATE_GUARDED_BY(mutex_) = false;
-};
-
-Result<void> fill(PieceQueue& queue, const std::function<Result<void>(EngineReader::Visit)>& scan) {
-  PairBatch piece;
-  bool wanted = true;
-  auto scanned = scan([&](std::string_view key, std::string_view value) {
-    piece.bytes.append(key).append(value);
-    piece.entries.push_back({key.size(), value.size()});
-    if (piece.bytes.size() >= kPieceBytes) {
-      wanted = queue.put(std::exchange(piece, {}));
-      piece.bytes.reserve(kPieceBytes + kPieceBytes / 8);
-    }
-    return wanted;
-  });
-  if (wanted) {
-    queue.put(std::move(piece));
-  }
-  queue.end();
-  return scanned;
-}
-
-bool visit_all(const PairBatch& piece, EngineReader::Visit visit) {
-  std::string_view rest = piece.bytes;
-  for (const PairBatch::PairSizes& sizes : piece.entries) {
-    const std::string_view key = rest.substr(0, sizes.key);
-    if (!visit(key, rest.substr(sizes.key, sizes.value))) {
-      return false;
-    }
-    rest.remove_prefix(sizes.key + sizes.value);
-  }
-  return true;
-}
-
-}  // namespace
-
-Result<void> read_ahead(const std::function<Result<void>(EngineReader::Visit)>& scan,
-                        EngineReader::Visit visit) {
-  PieceQueue queue;
-  Result<void> scanned;
-  {
-    const std::jthread reader{[&] { scanned = fill(queue, scan); }};
-    struct AtTheEnd {
-      PieceQueue& queue;
-      ~AtTheEnd() { queue.end(); }
-    } const at_the_end{queue};  // ends the queue before the thread is joined
-    std::optional<PairBatch> piece;
-    while ((piece = queue.take()) && visit_all(*piece, visit)) {
-    }
-  }
-  return scanned;
-}
-
 namespace {
 
 namespace fs = std::filesystem;
@@ -231,6 +118,10 @@ class View final : public EngineReader {
   [[nodiscard]] Result<std::optional<Bytes>> get(std::string_view key) const override {
     return database_->get(options_, key);
   }
+  [[nodiscard]] Result<std::vector<std::optional<Bytes>>> get_many(
+      std::span<const std::string> keys) const override {
+    return database_->get_many(options_, keys);
+  }
   [[nodiscard]] Result<void> scan(std::string_view from, std::string_view to,
                                   Visit visit) const override {
     return database_->scan(options_, from, to, visit);
@@ -317,8 +208,9 @@ Result<void> RocksEngine::scan(std::string_view from, std::string_view to, Visit
   return database_->scan({}, from, to, visit);
 }
 
-Result<void> RocksEngine::scan_long(std::string_view from, std::string_view to, Visit visit) const {
-  return read_ahead([&](Visit each) { return database_->scan({}, from, to, each); }, visit);
+Result<std::vector<std::optional<Bytes>>> RocksEngine::get_many(
+    std::span<const std::string> keys) const {
+  return database_->get_many({}, keys);
 }
 
 Result<void> RocksEngine::write(const EngineBatch& batch) { return database_->write(batch); }
@@ -340,22 +232,23 @@ StorageEngine::Shrink RocksEngine::shrink() {
       [database = database_](std::atomic<bool>& cancelled) { return database->shrink(cancelled); };
 }
 
-// Creates hard links in a temporary folder. The returned function verifies all tables first,
+// Begins to create hard links in a temporary folder. The returned function verifies all tables,
 // because a member that installs a damaged snapshot cannot start. It skips tables of the newest
 // snapshot, which were already verified. Then it moves the files to `folder`, or copies them if
 // that is on another file system. Writes continue in the meantime.
 Result<std::function<Result<void>()>> RocksEngine::checkpoint(const std::string& folder) {
   const std::string copy_path = path_of(kCopy, ++copies_);
-  QUORATE_RETURN_IF_ERROR(database_->checkpoint(copy_path));
-  return std::function<Result<void>()>{
-      [=, state = path_of(kState, live_), stop_token = stop_token_] {
-        const fs::path known = fs::path{folder}.parent_path() / "before" / "files";
-        auto done = Database::verify_checkpoint(copy_path, known.string(), state, stop_token);
-        done = done ? move_files(copy_path, folder, stop_token) : done;
-        std::error_code ignored;
-        fs::remove_all(copy_path, ignored);
-        return done;
-      }};
+  const auto wait_for_links = database_->checkpoint(copy_path);
+  return std::function<Result<void>()>{[=, state = path_of(kState, live_),
+                                        stop_token = stop_token_] {
+    const fs::path known = fs::path{folder}.parent_path() / "before" / "files";
+    auto done = wait_for_links();
+    done = done ? Database::verify_checkpoint(copy_path, known.string(), state, stop_token) : done;
+    done = done ? move_files(copy_path, folder, stop_token) : done;
+    std::error_code ignored;
+    fs::remove_all(copy_path, ignored);
+    return done;
+  }};
 }
 
 Result<void> RocksEngine::install(const std::string& folder, const EngineBatch& amend) {

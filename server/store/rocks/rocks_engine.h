@@ -1,9 +1,8 @@
 // RocksEngine: the storage engine on RocksDB.
 //
 // The Raft log makes commands durable, so RocksDB's write-ahead log is disabled. A crash loses the
-// writes after the last flush. Changes have their own column family: they arrive in order, so their
-// files do not overlap, and compactions rarely rewrite them. Both column families are flushed
-// together.
+// writes after the last flush. Changes and pages of summaries have their own column families,
+// because they arrive in order, and are read separately. All column families are flushed together.
 //
 // The folder contains:
 //
@@ -29,11 +28,6 @@
 
 namespace quorate::kv {
 
-// Runs `scan` in another thread, while the caller's thread calls `visit` for each entry. The other
-// thread ends before this function returns. `visit` may throw, but `scan` must not.
-Result<void> read_ahead(const std::function<Result<void>(EngineReader::Visit)>& scan,
-                        EngineReader::Visit visit);
-
 class RocksEngine final : public StorageEngine {
  public:
   // Does not access the folder before open(). The destructor does not flush, because the Raft log
@@ -49,8 +43,8 @@ class RocksEngine final : public StorageEngine {
   [[nodiscard]] Result<std::optional<Bytes>> get(std::string_view key) const override;
   [[nodiscard]] Result<void> scan(std::string_view from, std::string_view to,
                                   Visit visit) const override;
-  [[nodiscard]] Result<void> scan_long(std::string_view from, std::string_view to,
-                                       Visit visit) const override;
+  [[nodiscard]] Result<std::vector<std::optional<Bytes>>> get_many(
+      std::span<const std::string> keys) const override;
   Result<void> write(const EngineBatch& batch) override;
   Result<std::shared_ptr<const EngineReader>> view() override;
   Result<std::optional<Bytes>> persisted(std::string_view key) override;

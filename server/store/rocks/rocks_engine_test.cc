@@ -6,6 +6,7 @@
 
 #include <filesystem>
 #include <fstream>
+#include <future>
 #include <memory>
 #include <string>
 #include <thread>
@@ -40,6 +41,15 @@ EngineBatch batch_of(std::string key, std::string_view value) {
   EngineBatch batch;
   batch.put(std::move(key), Bytes::copy_of(value));
   return batch;
+}
+
+std::string incompressible(std::size_t size) {
+  Random random{1};
+  std::string bytes(size, '\0');
+  for (char& byte : bytes) {
+    byte = static_cast<char>(random.below(256));
+  }
+  return bytes;
 }
 
 std::string value_of(const Result<std::optional<Bytes>>& found) {
@@ -87,7 +97,7 @@ std::uintmax_t bytes_in(const std::string& folder) {
 
 TEST(RocksEngine, ShrinkingFreesTheSpaceOfRemovedKeys) {
   const TestFolder location;
-  const std::string value(std::size_t{1} << 20U, 'v');
+  const std::string value = incompressible(std::size_t{1} << 20U);
   EngineBatch removal;
   {
     RocksEngine engine{location / "map"};
@@ -133,11 +143,11 @@ TEST(RocksEngine, ReleasingAViewDoesNotRewriteFiles) {
   EXPECT_THAT(tables_in(location / "map/state-1"), ::testing::Contains(tables.front()));
 }
 
-TEST(RocksEngine, ScansTheKeysOfBothColumnFamiliesInOrder) {
+TEST(RocksEngine, ScansTheKeysOfAllColumnFamiliesInOrder) {
   const TestFolder location;
   RocksEngine engine{location / "map"};
   ASSERT_TRUE(engine.open().has_value());
-  for (const std::string key : {"z", "!a", "r2", "r1", "o", "u"}) {
+  for (const std::string key : {"z", "!a", "r2", "r1", "s1", "o", "u"}) {
     ASSERT_TRUE(engine.write(batch_of(key, "v")).has_value());
   }
   std::string seen;
@@ -146,7 +156,7 @@ TEST(RocksEngine, ScansTheKeysOfBothColumnFamiliesInOrder) {
     return true;
   });
   ASSERT_TRUE(all.has_value());
-  EXPECT_EQ(seen, "!a o r1 r2 u z ");
+  EXPECT_EQ(seen, "!a o r1 r2 s1 u z ");
 }
 
 TEST(RocksEngine, OnlyTheOwnerMayAccessItsFolder) {
@@ -156,28 +166,63 @@ TEST(RocksEngine, OnlyTheOwnerMayAccessItsFolder) {
   EXPECT_EQ(fs::status(location / "map").permissions(), fs::perms::owner_all);
 }
 
-// The scan reads several pieces, and the last one is not full.
-TEST(RocksEngine, ALongScanVisitsTheSameKeysAndCanEndEarly) {
+TEST(RocksEngine, AViewReturnsManyValuesInTheRequestedOrderAfterTheirRemoval) {
   const TestFolder location;
   RocksEngine engine{location / "map"};
   ASSERT_TRUE(engine.open().has_value());
-  const std::string value(1000, 'v');
-  for (int i = 10'000; i < 15'000; ++i) {
-    ASSERT_TRUE(
-        engine.write(batch_of("r" + std::to_string(i), value + std::to_string(i))).has_value());
+  std::vector<std::string> keys;
+  EngineBatch removal;
+  for (int i = 0; i < 100; ++i) {
+    keys.push_back("rsu"[i % 3] + std::to_string(i * 7 % 15));  // some keys occur several times
+    ASSERT_TRUE(engine.write(batch_of(keys.back(), keys.back())).has_value());
+    removal.remove(keys.back());
   }
-  int next = 10'000;
-  const auto same = [&](std::string_view key, std::string_view found) {
-    EXPECT_EQ(key, "r" + std::to_string(next));
-    EXPECT_EQ(found, value + std::to_string(next));
-    return ++next != 14'000;
-  };
-  EXPECT_TRUE(engine.scan_long("r", "s", same).has_value());
-  EXPECT_EQ(next, 14'000);
-  EXPECT_TRUE(engine.scan_long("r14", "s", same).has_value());
-  EXPECT_EQ(next, 15'000);
-  const auto fails = [](std::string_view, std::string_view) -> bool { throw 7; };
-  EXPECT_THROW(static_cast<void>(engine.scan_long("r", "s", fails)), int);
+  const auto view = engine.view().value();
+  ASSERT_TRUE(engine.write(removal).has_value());
+  std::atomic<bool> cancelled{false};
+  ASSERT_TRUE(engine.shrink()(cancelled).has_value());
+  const auto values = view->get_many(keys).value();
+  ASSERT_EQ(values.size(), keys.size());
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    EXPECT_EQ(value_of(values[i]), keys[i]);
+  }
+  EXPECT_THAT(engine.get_many(keys).value(), ::testing::Each(std::nullopt));
+}
+
+// Occupies RocksDB's thread for flushes while it exists.
+class BlockedFlushes {
+ public:
+  BlockedFlushes() {
+    const auto block = [](void* argument) {
+      const std::unique_ptr<std::future<void>> end{static_cast<std::future<void>*>(argument)};
+      end->wait();
+    };
+    rocksdb::Env::Default()->Schedule(block, new std::future<void>{end_.get_future()},
+                                      rocksdb::Env::HIGH);
+  }
+
+ private:
+  std::promise<void> end_;
+};
+
+TEST(RocksEngine, WritesDoNotWaitForTheFlushOfASnapshotAndAreNotPartOfIt) {
+  const TestFolder location;
+  RocksEngine engine{location / "map", {.write_buffer_bytes = std::size_t{64} << 10U}};
+  ASSERT_TRUE(engine.open().has_value());
+  ASSERT_TRUE(engine.write(batch_of("r1", "old")).has_value());
+  fs::create_directory(location / "snapshot");
+  auto blocked = std::make_unique<BlockedFlushes>();
+  const auto finish = engine.checkpoint(location / "snapshot");
+  ASSERT_TRUE(engine.write(batch_of("r1", "new")).has_value());
+  EXPECT_EQ(value_of(engine.persisted("r1")), "nothing");
+  blocked.reset();
+  for (int i = 0; i < 20; ++i) {  // these writes fill several buffers
+    ASSERT_TRUE(engine.write(batch_of("r1", std::string(30'000, 'x'))).has_value());
+  }
+  const auto made = finish.value()();
+  ASSERT_TRUE(made.has_value()) << made.error().message;
+  ASSERT_TRUE(engine.install(location / "snapshot", {}).has_value());
+  EXPECT_EQ(value_of(engine.get("r1")), "old");
 }
 
 TEST(RocksEngine, AViewDoesNotChangeWhenASnapshotIsInstalled) {
@@ -213,7 +258,7 @@ TEST(RocksEngine, ADamagedTableIsFoundWhenASnapshotIsCreated) {
   const TestFolder location;
   RocksEngine engine{location / "map"};
   ASSERT_TRUE(engine.open().has_value());
-  ASSERT_TRUE(engine.write(batch_of("r1", std::string(5000, 'x'))).has_value());
+  ASSERT_TRUE(engine.write(batch_of("r1", incompressible(5000))).has_value());
   ASSERT_TRUE(engine.flush().has_value());
   for (const std::string& name : tables_in(location / "map/state-1")) {
     rot((location / "map/state-1/") + name);
@@ -232,7 +277,7 @@ TEST(RocksEngine, TablesOfTheNewestSnapshotAreNotVerifiedAgain) {
   const TestFolder location;
   RocksEngine engine{location / "map"};
   ASSERT_TRUE(engine.open().has_value());
-  ASSERT_TRUE(engine.write(batch_of("r1", std::string(5000, 'x'))).has_value());
+  ASSERT_TRUE(engine.write(batch_of("r1", incompressible(5000))).has_value());
   ASSERT_TRUE(engine.flush().has_value());
   fs::create_directories(location / "before/files");
   fs::create_directory(location / "files");
@@ -249,7 +294,7 @@ TEST(RocksEngine, ADamagedSnapshotIsNotInstalled) {
   const TestFolder location;
   RocksEngine engine{location / "map"};
   ASSERT_TRUE(engine.open().has_value());
-  ASSERT_TRUE(engine.write(batch_of("r1", std::string(5000, 'x'))).has_value());
+  ASSERT_TRUE(engine.write(batch_of("r1", incompressible(5000))).has_value());
   fs::create_directory(location / "snapshot");
   ASSERT_TRUE(engine.checkpoint(location / "snapshot").value()().has_value());
   ASSERT_TRUE(engine.write(batch_of("r2", "kept")).has_value());
