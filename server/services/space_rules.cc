@@ -10,6 +10,10 @@ namespace {
 constexpr std::uint64_t kMebibyte = std::uint64_t{1} << 20U;
 constexpr Duration kReclaimPause = std::chrono::seconds{10};
 constexpr int kMaxReclaimRepetitions = 10;
+// A store is busy if it receives this many bytes within kBusyInterval.
+constexpr std::uint64_t kBusyBytes = 16 * kMebibyte;
+constexpr Duration kBusyInterval = std::chrono::minutes{1};
+constexpr std::uint64_t kLargeStoreBytes = 256 * kMebibyte;
 
 std::uint64_t excess(std::uint64_t value, std::uint64_t over) {
   return value - std::min(value, over);
@@ -38,7 +42,17 @@ bool is_quota_outdated(std::uint64_t quota, std::uint64_t limit, std::uint64_t u
   return quota == 0 || more_room - less_room > less_room / 4 + kMebibyte;
 }
 
+void ReclaimSchedule::measure_writes(Instant now, const StoreSizes& sizes) {
+  if (now >= measured_at_ + kBusyInterval) {
+    const std::uint64_t written = sizes.used + sizes.freed;
+    is_busy_ = excess(written, written_) >= kBusyBytes;
+    written_ = written;
+    measured_at_ = now;
+  }
+}
+
 bool ReclaimSchedule::begin_if_due(Instant now, const StoreSizes& sizes, const DiskSpace& disk) {
+  measure_writes(now, sizes);
   if (sizes.freed < reclaimed_) {  // a snapshot has replaced the store
     reclaimed_ = 0;
   }
@@ -48,6 +62,10 @@ bool ReclaimSchedule::begin_if_due(Instant now, const StoreSizes& sizes, const D
   // A rewrite copies all remaining data, so it must free a fair part of this size.
   const std::uint64_t worthwhile = std::max(sizes.used / 4, 8 * kMebibyte);
   const bool is_urgent = is_nearly_full(disk_limit(disk, sizes.used), sizes.used);
+  // While writes continue, RocksDB returns the space by itself, and copies much less for this.
+  if (is_busy_ && sizes.used >= kLargeStoreBytes && !is_urgent) {
+    return false;
+  }
   if (sizes.freed - reclaimed_ >= (is_urgent ? worthwhile / 8 : worthwhile)) {
     repetitions_ = 0;
   } else if (excess(sizes.files, sizes.used) >= worthwhile &&

@@ -42,6 +42,11 @@ class ReclaimSchedule {
   bool begin_if_due(Instant now, const StoreSizes& sizes, const DiskSpace& disk);
 
  private:
+  void measure_writes(Instant now, const StoreSizes& sizes);
+
+  Instant measured_at_ = Instant::min();
+  std::uint64_t written_ = 0;  // the used and the freed bytes at `measured_at_`
+  bool is_busy_ = true;
   std::uint64_t reclaimed_ = 0;  // StoreSizes::freed at the last rewrite
   Instant last_ = Instant::min();
   int repetitions_ = 0;  // the rewrites since the last one that a compaction has caused

@@ -129,6 +129,20 @@ TEST_F(SpaceTest, ALargeCompactionLeadsToOneRewrite) {
   EXPECT_EQ(backend.proposals(), proposals + 1);
 }
 
+TEST_F(SpaceTest, ALargeStoreIsRewrittenOnlyWhenItIsNotBusy) {
+  ReclaimSchedule schedule;
+  StoreSizes sizes{8000 * kMegabyte, 0, 0};
+  const auto is_due_after_a_minute = [&] {
+    now += std::chrono::minutes{1};
+    return schedule.begin_if_due(now, sizes, {99'000 * kMegabyte, 0});
+  };
+  for (int minute = 0; minute < 20; ++minute) {
+    sizes.freed += 500 * kMegabyte;
+    EXPECT_FALSE(is_due_after_a_minute());
+  }
+  EXPECT_TRUE(is_due_after_a_minute());
+}
+
 TEST_F(SpaceTest, FilesThatDoNotShrinkAreNotRewrittenForever) {
   ReclaimSchedule schedule;
   int rewrites = 0;

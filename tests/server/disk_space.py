@@ -5,6 +5,7 @@ usage: unshare --map-root-user --mount disk_space.py SERVER
 """
 
 import json
+import secrets
 import shutil
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
@@ -43,7 +44,8 @@ class SmallDisks(Folder):
     def put(self, key, size=1):
         """Returns the error, or an empty text."""
         command = ["etcdctl", "--command-timeout=30s", f"--endpoints=127.0.0.1:{self.members[0].client}", "put", key]
-        return subprocess.run(command, input="v" * size, text=True, capture_output=True, timeout=PATIENCE, check=False).stderr
+        value = secrets.token_urlsafe(size)[:size]  # the store cannot compress it
+        return subprocess.run(command, input=value, text=True, capture_output=True, timeout=PATIENCE, check=False).stderr
 
     def fill(self):
         """Sends more data than a disk holds, and does not stop at the alarm. A third of the keys begin with /old/."""
