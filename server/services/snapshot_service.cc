@@ -94,7 +94,9 @@ SnapshotStreams::StreamProgress SnapshotStreams::turn(SnapshotStream& stream) {
     if (env_.now() < stream.deadline) {
       return StreamProgress::kSlow;
     }
-    stream.reply.finish({rpc::Code::kDeadlineExceeded, "the client has received no part of the snapshot for a minute; check its disk and its network, and save the snapshot again"});
+    stream.reply.finish({rpc::Code::kDeadlineExceeded,
+                         "the client has received no part of the snapshot for a minute; check its "
+                         "disk and its network, and save the snapshot again"});
     return StreamProgress::kOver;
   }
   stream.deadline = kNever;

@@ -123,23 +123,24 @@ Result<void> SummaryPages::load(StorageEngine& engine,
   QUORATE_ASSERT(count_ == 0);
   Revision next;
   std::vector<Summary> summaries;
-  const auto scanned = scan_rest(engine, page_key(next), [&](std::string_view /*key*/, std::string_view page) {
-    summaries.clear();
-    auto decoded = visit_page(page, [&](const Summary& summary) {
-      summaries.push_back(summary);
-      next = successor_of(summary.info.revision());
-      return true;
-    });
-    count_ += summaries.size();
-    visit(summaries);
-    return decoded;
-  });
+  const auto scanned =
+      scan_rest(engine, page_key(next), [&](std::string_view /*key*/, std::string_view page) {
+        summaries.clear();
+        auto decoded = visit_page(page, [&](const Summary& summary) {
+          summaries.push_back(summary);
+          next = successor_of(summary.info.revision());
+          return true;
+        });
+        count_ += summaries.size();
+        visit(summaries);
+        return decoded;
+      });
   QUORATE_RETURN_IF_ERROR(scanned);
   while (true) {
     EngineBatch batch;
     const auto summarized = summarize_records(engine, next, [&](const Summary& summary) {
-visit({&summary, 1});
-return !add(summary, batch);
+      visit({&summary, 1});
+      return !add(summary, batch);
     });
     QUORATE_RETURN_IF_ERROR(summarized);
     if (batch.empty()) {

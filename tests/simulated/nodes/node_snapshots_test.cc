@@ -396,7 +396,8 @@ class NeverFlushed : public simenv::Registers {
  public:
   using Registers::Registers;
 
-  Result<void> apply(std::span<const Command> batch, std::string_view position, std::vector<Result<std::string>>& results) override {
+  Result<void> apply(std::span<const Command> batch, std::string_view position,
+                     std::vector<Result<std::string>>& results) override {
     QUORATE_RETURN_IF_ERROR(Registers::apply(batch, position, results));
     return Registers::flush();
   }
@@ -408,7 +409,8 @@ class NeverFlushed : public simenv::Registers {
 
 class NodesThatPersistByThemselves : public NodesWithoutSnapshots {
  protected:
-  std::unique_ptr<simenv::Registers> make_registers(env::Env& env, simenv::Registers::Persistence persistence) override {
+  std::unique_ptr<simenv::Registers> make_registers(
+      env::Env& env, simenv::Registers::Persistence persistence) override {
     return std::make_unique<NeverFlushed>(env.files(), std::move(persistence));
   }
 };
