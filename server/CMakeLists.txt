@@ -4,7 +4,7 @@ include(../cmake/server.cmake)
 add_compile_definitions(QUORATE_VERSION="${PROJECT_VERSION}")
 
 quorate_module(flags FOLDERS flags DEPS base LINK fmt::fmt)
-quorate_module(store FOLDERS store DEPS wire base LINK quorate_xxhash absl::btree absl::flat_hash_map fmt::fmt)
+quorate_module(store FOLDERS store DEPS wire env base LINK quorate_xxhash absl::btree absl::flat_hash_map fmt::fmt)
 quorate_module(store_rocks
   FOLDERS store/rocks
   LONG RocksCrash.*

@@ -185,10 +185,14 @@ void fill(pb::DeleteRangeResponse& message, const kv::DeleteRangeResponse& respo
   }
 }
 
+void fill(pb::ResponseOp& message, const kv::ResponseOp& response) {
+  std::visit(FillOne{message}, response.response);
+}
+
 void fill(pb::TxnResponse& message, const kv::TxnResponse& response) {
   message.set_succeeded(response.succeeded);
   for (const kv::ResponseOp& each : response.responses) {
-    std::visit(FillOne{*message.add_responses()}, each.response);
+    fill(*message.add_responses(), each);
   }
 }
 

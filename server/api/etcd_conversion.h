@@ -28,6 +28,7 @@ void fill(pb::RangeResponse& message, const kv::RangeResponse& response);
 void fill(pb::PutResponse& message, const kv::PutResponse& response);
 void fill(pb::DeleteRangeResponse& message, const kv::DeleteRangeResponse& response);
 // The header of each operation's response has only the revision, as in etcd.
+void fill(pb::ResponseOp& message, const kv::ResponseOp& response);
 void fill(pb::TxnResponse& message, const kv::TxnResponse& response);
 
 }  // namespace quorate::server

@@ -1,54 +1,156 @@
 #include "server/api/range_encoding.h"
 
+#include <cstdint>
+#include <span>
 #include <tuple>
 #include <utility>
+#include <variant>
 
-#include "base/assert.h"
 #include "server/api/etcd_conversion.h"
 #include "server/proto/kv.pb.h"
+#include "server/store/range_read.h"
 
 namespace quorate::server {
 namespace {
 
 // The maximum size in bytes of an encoded pair without its key and value. It is also the maximum
-// size of the encoded response without its pairs.
-constexpr std::size_t kMaxEncodingOverhead = 96;
+// size of an encoded response without its pairs.
+constexpr std::size_t kMaxEncodingOverhead = 64;
+// The values of one piece stay in the processor's cache until they are encoded.
+constexpr std::size_t kBytesPerPiece = std::size_t{512} << 10U;
+
+std::size_t max_size_of_pairs(std::span<const kv::KeyValue> pairs) {
+  std::size_t size = 0;
+  for (const kv::KeyValue& pair : pairs) {
+    size += kMaxEncodingOverhead + pair.key.size() + pair.value.size();
+  }
+  return size;
+}
+
+template <class Variant>
+std::size_t max_size_of_response(const Variant& response) {
+  std::size_t size = kMaxEncodingOverhead;
+  if (const auto* range = std::get_if<kv::RangeResponse>(&response)) {
+    size += max_size_of_pairs(range->kvs);
+    if (range->unread) {
+      size += range->unread->unread_bytes() + range->unread->unread_pairs() * kMaxEncodingOverhead;
+    }
+  } else if (const auto* txn = std::get_if<kv::TxnResponse>(&response)) {
+    for (const kv::ResponseOp& each : txn->responses) {
+      size += max_size_of_response(each.response);
+    }
+  } else if (const auto* deletion = std::get_if<kv::DeleteRangeResponse>(&response)) {
+    size += max_size_of_pairs(deletion->previous);
+  } else if (const auto& previous = std::get<kv::PutResponse>(response).previous) {
+    size += max_size_of_pairs({&*previous, 1});
+  }
+  return size;
+}
+
+// Writes a message as several messages of the same type, one after the other. Protobuf readers
+// merge them into one.
+class ResponseWriter {
+ public:
+  ResponseWriter(const kv::EngineReader* view, BytesBuilder& out) : view_(view), out_(out) {}
+
+  Result<void> write_range(const pb::ResponseHeader& header, const kv::RangeResponse& range) {
+    pb::RangeResponse part;
+    *part.mutable_header() = header;
+    if (!range.unread) {
+      fill(part, range);
+      append(part);
+      return {};
+    }
+    append(part);
+    part.clear_header();
+    mvccpb::KeyValue& message = *part.add_kvs();
+    while (range.unread->unread_pairs() > 0) {
+      auto pairs = range.unread->read(*view_, kBytesPerPiece);
+      if (!pairs) {
+        return pairs.error();
+      }
+      for (kv::KeyValue& pair : *pairs) {
+        fill(message, std::exchange(pair, {}));
+        append(part);
+      }
+    }
+    part.clear_kvs();
+    part.set_more(range.unread->more());
+    part.set_count(range.unread->count());
+    append(part);
+    return {};
+  }
+
+  Result<void> write_txn(const pb::ResponseHeader& header, const kv::TxnResponse& txn) {
+    pb::TxnResponse part;
+    *part.mutable_header() = header;
+    part.set_succeeded(txn.succeeded);
+    append(part);
+    for (const kv::ResponseOp& each : txn.responses) {
+      QUORATE_RETURN_IF_ERROR(write_field(pb::TxnResponse::kResponsesFieldNumber,
+                                          [&] { return write_operation(each); }));
+    }
+    return {};
+  }
+
+ private:
+  Result<void> write_operation(const kv::ResponseOp& operation) {
+    pb::ResponseHeader header;
+    if (const auto* range = std::get_if<kv::RangeResponse>(&operation.response)) {
+      header.set_revision(range->revision);
+      return write_field(pb::ResponseOp::kResponseRangeFieldNumber,
+                         [&] { return write_range(header, *range); });
+    }
+    if (const auto* txn = std::get_if<kv::TxnResponse>(&operation.response)) {
+      header.set_revision(txn->revision);
+      return write_field(pb::ResponseOp::kResponseTxnFieldNumber,
+                         [&] { return write_txn(header, *txn); });
+    }
+    pb::ResponseOp message;
+    fill(message, operation);
+    append(message);
+    return {};
+  }
+
+  // Writes a field that contains a message. Its length comes first but is known last, so the
+  // length is a varint that is padded to five bytes.
+  Result<void> write_field(int number, absl::FunctionRef<Result<void>()> write_content) {
+    constexpr int kLengthDelimited = 2;
+    out_.extend(1)[0] = static_cast<std::byte>(number * 8 + kLengthDelimited);
+    const std::span<std::byte> varint = out_.extend(5);
+    const std::size_t start = out_.size();
+    QUORATE_RETURN_IF_ERROR(write_content());
+    std::size_t length = out_.size() - start;
+    for (std::byte& each : varint) {
+      each = static_cast<std::byte>(length | 0x80U);
+      length >>= 7U;
+    }
+    varint.back() &= std::byte{0x7f};
+    return {};
+  }
+
+  void append(const google::protobuf::MessageLite& part) {
+    auto* at = reinterpret_cast<std::uint8_t*>(out_.extend(part.ByteSizeLong()).data());
+    std::ignore = part.SerializeWithCachedSizesToArray(at);
+  }
+
+  const kv::EngineReader* view_;
+  BytesBuilder& out_;
+};
 
 }  // namespace
 
-// Encodes the answer as several messages of the same type, one after the other. Protobuf readers
-// merge them into one.
-std::optional<Bytes> encode_range(const pb::ResponseHeader& header, kv::RangeResponse response,
-                                  std::size_t max_bytes) {
-  QUORATE_ASSERT(response.unread == nullptr);
-  std::size_t room = kMaxEncodingOverhead;
-  for (const kv::KeyValue& pair : response.kvs) {
-    room += kMaxEncodingOverhead + pair.key.size() + pair.value.size();
+std::size_t max_encoded_size(const kv::Response& response) {
+  return max_size_of_response(response);
+}
+
+Result<void> encode_read(const pb::ResponseHeader& header, const kv::StoreOutcome& outcome,
+                         BytesBuilder& out) {
+  ResponseWriter writer{outcome.view.get(), out};
+  if (const auto* range = std::get_if<kv::RangeResponse>(&outcome.response)) {
+    return writer.write_range(header, *range);
   }
-  BytesBuilder encoded{room};
-  const auto append = [&](const pb::RangeResponse& part) {
-    const std::size_t size = part.ByteSizeLong();
-    const bool fits = encoded.size() + size <= max_bytes;
-    if (fits) {
-      std::uint8_t* at = reinterpret_cast<std::uint8_t*>(encoded.extend(size).data());
-      std::ignore = part.SerializeWithCachedSizesToArray(at);
-    }
-    return fits;
-  };
-  pb::RangeResponse part;
-  *part.mutable_header() = header;
-  bool fits = append(part);
-  part.clear_header();
-  for (kv::KeyValue& pair : response.kvs) {
-    part.clear_kvs();
-    fill(*part.add_kvs(), std::exchange(pair, {}));
-    fits = fits && append(part);
-  }
-  part.clear_kvs();
-  part.set_more(response.more);
-  part.set_count(response.count);
-  fits = fits && append(part);
-  return fits ? std::optional{encoded.finish()} : std::nullopt;
+  return writer.write_txn(header, std::get<kv::TxnResponse>(outcome.response));
 }
 
 }  // namespace quorate::server

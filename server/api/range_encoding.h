@@ -1,18 +1,23 @@
-// Encodes the response to a range one pair at a time, so that large values are not in memory twice.
+// Encodes the response to a range or a transaction while it reads the pairs. So a large result is
+// in memory only once.
 #pragma once
 
 #include <cstddef>
-#include <optional>
 
+#include "base/result.h"
 #include "quorate/bytes.h"
 #include "server/proto/header.pb.h"
 #include "server/store/response.h"
 
 namespace quorate::server {
 
-// Returns the encoded etcdserverpb::RangeResponse, or nothing if it is longer than `max_bytes`
-// bytes. Frees each pair as soon as it is encoded.
-std::optional<Bytes> encode_range(const etcdserverpb::ResponseHeader& header,
-                                  kv::RangeResponse response, std::size_t max_bytes);
+// Returns an upper bound for the size of the encoded response. Requires: the response is that of a
+// range or a transaction, and its readers have found all their keys.
+std::size_t max_encoded_size(const kv::Response& response);
+
+// Appends the etcdserverpb::RangeResponse or TxnResponse to `out`. Fails if the storage engine
+// fails. Requires: `out` has room for max_encoded_size().
+Result<void> encode_read(const etcdserverpb::ResponseHeader& header,
+                         const kv::StoreOutcome& outcome, BytesBuilder& out);
 
 }  // namespace quorate::server

@@ -7,35 +7,59 @@
 
 #include "server/api/etcd_conversion.h"
 #include "server/grpc/typed_handlers.h"
+#include "server/store/store_fixture_test.h"
 
 namespace quorate::server {
 namespace {
 
-std::string by_message(const pb::ResponseHeader& header, const kv::RangeResponse& response) {
-  pb::RangeResponse message;
-  *message.mutable_header() = header;
-  fill(message, response);
-  return std::string{rpc::encode(message).text()};
-}
-
-// These sizes and numbers are on both sides of the limits at which a varint needs one more byte.
-TEST(RangeEncoding, IsTheSameAsThatOfTheMessage) {
-  pb::ResponseHeader header;
-  kv::RangeResponse response;
-  EXPECT_EQ(encode_range(header, response, SIZE_MAX)->text(), by_message(header, response));
-  header.set_cluster_id(UINT64_MAX);
-  header.set_revision(128);
-  for (const std::size_t size : {0, 1, 127, 128, 16383, 16384, 300'000}) {
-    for (const std::int64_t number :
-         {INT64_MIN, INT64_C(-1), INT64_C(0), INT64_C(127), INT64_MAX}) {
-      response.kvs.push_back({Bytes::copy_of(std::string(size % 1000, 'k')), number, 128, number,
-                              Bytes::copy_of(std::string(size, '\0')), number});
-      response.more = !response.more;
-      response.count = number;
-      EXPECT_TRUE(encode_range(header, response, SIZE_MAX)->text() == by_message(header, response))
-          << size << " bytes, " << number;
+template <class Message>
+Message encode_and_decode(const pb::ResponseHeader& header, const kv::StoreOutcome& outcome) {
+  for (kv::RangeReader* reader : kv::unread_ranges(outcome.response)) {
+    while (!reader->has_found_all()) {
+      reader->find();
     }
   }
+  BytesBuilder out{max_encoded_size(outcome.response)};
+  EXPECT_TRUE(encode_read(header, outcome, out).has_value());
+  Message message;
+  EXPECT_TRUE(rpc::decode(out.text(), message));
+  return message;
+}
+
+TEST(RangeEncoding, ATransactionWithTheLongestNumbersFitsAndEqualsItsMessage) {
+  pb::TxnResponse expected;
+  expected.mutable_header()->set_cluster_id(UINT64_MAX);
+  expected.mutable_header()->set_member_id(UINT64_MAX);
+  expected.mutable_header()->set_raft_term(UINT64_MAX);
+  expected.mutable_header()->set_revision(-1);
+  const Bytes text = Bytes::copy_of(std::string(300'000, 'x'));
+  const kv::KeyValue pair{text, -1, -1, -1, text, -1};
+  const kv::TxnResponse nested{0, true, {{kv::RangeResponse{-1, {20, pair}, true, -1}}}};
+  const kv::TxnResponse txn{
+      -1, true, {{kv::PutResponse{-1, pair}}, {nested}, {kv::DeleteRangeResponse{-1, -1, {pair}}}}};
+  fill(expected, txn);
+  const auto decoded = encode_and_decode<pb::TxnResponse>(expected.header(), {.response = txn});
+  EXPECT_TRUE(decoded.SerializeAsString() == expected.SerializeAsString());
+}
+
+TEST(RangeEncoding, AnUnreadRangeSeesOnlyTheEarlierWritesOfItsTransaction) {
+  kv::StoreFixture fixture;
+  for (int i = 0; i < 1100; ++i) {
+    fixture.put("k" + std::to_string(i), "old");
+  }
+  fixture.put("y", "old");
+  kv::TxnRequest request;
+  request.success = {{kv::PutRequest{"x", "earlier"}},
+                     {kv::StoreFixture::all()},
+                     {kv::PutRequest{"y", "later"}},
+                     {kv::PutRequest{"z", "later"}}};
+  const kv::StoreOutcome outcome = fixture.apply(request);
+  ASSERT_NE(outcome.view, nullptr);
+  const auto range = encode_and_decode<pb::TxnResponse>({}, outcome).responses(1).response_range();
+  ASSERT_EQ(range.kvs_size(), 1102);
+  EXPECT_EQ(range.count(), 1102);
+  EXPECT_EQ(range.kvs(1100).value(), "earlier");
+  EXPECT_EQ(range.kvs(1101).value(), "old");
 }
 
 }  // namespace

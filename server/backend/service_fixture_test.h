@@ -12,9 +12,11 @@
 #include <utility>
 #include <vector>
 
+#include "server/backend/long_reads.h"
 #include "server/backend/service_context.h"
 #include "server/store/command_codec.h"
 #include "server/store/memory_engine.h"
+#include "tests/support/immediate_env.h"
 
 namespace quorate::server {
 
@@ -401,6 +403,8 @@ class ServiceTest : public testing::Test {
   std::uint64_t drawn = 0;
   ServiceContext context{
       backend, tokens, {}, "3.5.21", [this] { return now; }, [this] { return ++drawn; }};
+  ImmediateEnv long_reads_env;
+  LongReads long_reads{long_reads_env, context};
   rpc::Router router;
 };
 

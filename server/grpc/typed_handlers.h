@@ -59,6 +59,7 @@ class TypedReply {
   // See Reply::has_room() and Reply::when_room().
   [[nodiscard]] bool has_room() const { return reply_.has_room(); }
   void when_room(ResumeCallback resume) const { reply_.when_room(std::move(resume)); }
+  [[nodiscard]] const Reply& untyped() const { return reply_; }
 
  private:
   Reply reply_;

@@ -294,10 +294,10 @@ std::string_view Http1Session::produce() {
   return sending_;
 }
 
-// Counts an unsent response as at most max_client_bytes. Http2Session::memory() explains why.
+// Counts an unsent response as at most half of the limit. Http2Session::memory() explains why.
 std::size_t Http1Session::memory() const {
   const std::size_t body = current_ && current_->receiver ? current_->receiver->buffered() : 0;
-  return pending_.size() + body + std::min(out_.size(), context_.options.max_client_bytes);
+  return pending_.size() + body + std::min(out_.size(), context_.options.max_connection_memory / 2);
 }
 
 void Http1Session::drain() {

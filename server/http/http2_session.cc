@@ -151,12 +151,12 @@ bool Http2Session::reads_while_full() const {
 }
 
 // Returns the memory of requests and unsent responses. A single large response may be exempt from
-// the limits for slow clients. Only max_client_bytes of such responses are counted, because a legal
-// response could otherwise exceed max_connection_memory by itself.
+// the limits for slow clients. Such responses count as at most half of max_connection_memory,
+// because a legal response could otherwise exceed this limit by itself.
 std::size_t Http2Session::memory() const {
   const std::size_t unsent = backlog_->unsent();
-  return request_bytes_ +
-         std::min(unsent, backlog_->exempt.counted(unsent) + context_.options.max_client_bytes);
+  return request_bytes_ + std::min(unsent, backlog_->exempt.counted(unsent) +
+                                               context_.options.max_connection_memory / 2);
 }
 
 void Http2Session::receive(std::string_view bytes) {

@@ -26,7 +26,7 @@ struct KeptRecord {
 class AuditLogTest : public ServiceTest {
  protected:
   AuditLogTest() {
-    add_kv_service(router, context);
+    add_kv_service(router, context, long_reads);
     add_auth_service(router, context, worker_);
     log_.observe(router);
   }

@@ -30,7 +30,7 @@ class CallChecksTest : public ServiceTest {
       router.add({streams ? "/stream" : "/unary", streams, streams,
                   [this](rpc::Call&) { return std::make_unique<Silent>(messages); }});
     }
-    add_kv_service(router, context);
+    add_kv_service(router, context, long_reads);
     calls.require_logins(router);
     calls.guard(router);
   }

@@ -23,7 +23,7 @@ class ClusterServiceTest : public ServiceTest {
  protected:
   ClusterServiceTest() {
     add_cluster_service(router, context);
-    add_kv_service(router, context);
+    add_kv_service(router, context, long_reads);
     handle_member_changes(backend.peers(), context);
     Members members;
     members.set({NodeId{7}, {"a", 1}, false});

@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <functional>
 #include <memory>
+#include <type_traits>
 #include <utility>
 #include <variant>
 
 #include "server/api/etcd_conversion.h"
-#include "server/api/range_encoding.h"
 #include "server/api/request_description.h"
 #include "server/backend/cluster_version.h"
 #include "server/store/request_check.h"
@@ -16,103 +16,101 @@ namespace quorate::server {
 namespace {
 
 using AnswerRange = rpc::TypedReply<pb::RangeResponse>;
+using AnswerTxn = rpc::TypedReply<pb::TxnResponse>;
 
-struct RangeCall {
-  std::shared_ptr<const pb::RangeRequest> message;
-  std::shared_ptr<const ClientIdentity> identity;
-  AnswerRange answer;
-  Instant began;
+// Sends the complete response to a range or a transaction.
+void send_outcome(ServiceContext& context, const rpc::Reply& reply,
+                  const kv::StoreOutcome& outcome) {
+  const auto send = [&](auto message, const auto& response) {
+    context.fill(*message.mutable_header(), outcome.revision);
+    fill(message, response);
+    reply.send(rpc::encode(message));
+    reply.finish({});
+  };
+  if (const auto* range = std::get_if<kv::RangeResponse>(&outcome.response)) {
+    send(pb::RangeResponse{}, *range);
+  } else {
+    send(pb::TxnResponse{}, std::get<kv::TxnResponse>(outcome.response));
+  }
+}
+
+// A range, or a transaction that changes nothing. It is not written to the log.
+template <class Request>
+class ReadCall : public std::enable_shared_from_this<ReadCall<Request>> {
+ public:
+  ReadCall(ServiceContext& context, LongReads& long_reads, Request message, bool is_serializable,
+           std::shared_ptr<const ClientIdentity> identity, rpc::Reply reply)
+      : context_(context),
+        long_reads_(long_reads),
+        message_(std::move(message)),
+        freshness_(is_serializable ? Freshness::kLocal : Freshness::kLinearizable),
+        identity_(std::move(identity)),
+        reply_(std::move(reply)) {}
+
+  void start() {
+    began_ = context_.now();
+    read_store_as(context_, freshness_, identity_,
+                  [self = this->shared_from_this()](
+                      const rpc::Status& status, const ClientIdentity& identity, kv::Store* store) {
+                    if (status.ok()) {
+                      self->execute(identity, *store);
+                    } else {
+                      self->reply_.finish(status);
+                    }
+                  });
+  }
+
+ private:
+  static constexpr bool kIsRange = std::is_same_v<Request, pb::RangeRequest>;
+
+  // Runs on the applier.
+  void execute(const ClientIdentity& identity, kv::Store& store) {
+    if (reply_.over()) {
+      return;
+    }
+    const auto repeat = [self = this->shared_from_this()] { self->start(); };
+    if (!reply_.has_room()) {  // otherwise the responses for a slow client would accumulate
+      reply_.when_room(repeat);
+      return;
+    }
+    auto outcome = read(identity.caller(), store);
+    if (!outcome) {
+      reply_.finish(context_.backend.report_store_failure(outcome.error()));
+    } else if (!outcome->ok()) {
+      reply_.finish(status_of(outcome->refusal));
+    } else if (outcome->view) {
+      long_reads_.add({std::move(*outcome), reply_, repeat,
+                       [self = this->shared_from_this()] { self->report_duration(); }});
+    } else {
+      report_duration();
+      send_outcome(context_, reply_, *outcome);
+    }
+  }
+
+  Result<kv::StoreOutcome> read(const kv::Caller& caller, kv::Store& store) const {
+    if constexpr (kIsRange) {
+      return store.range(caller, to_request(message_), kv::ReadBudget{});
+    } else {
+      return store.read(caller, to_request(message_));
+    }
+  }
+
+  void report_duration() const {
+    context_.backend.stats().served(context_.now() - began_,
+                                    kIsRange ? "read-only range " : "read-only txn ",
+                                    [this] { return describe(to_request(message_)); });
+  }
+
+  ServiceContext& context_;
+  LongReads& long_reads_;
+  const Request message_;
+  const Freshness freshness_;
+  const std::shared_ptr<const ClientIdentity> identity_;
+  const rpc::Reply reply_;
+  Instant began_;
 };
 
-void answer_range(ServiceContext& context, const RangeCall& range_call,
-                  Result<kv::RangeResponse> found) {
-  const AnswerRange& answer = range_call.answer;
-  context.backend.stats().served(context.now() - range_call.began, "read-only range ",
-                                 [&] { return describe(to_request(*range_call.message)); });
-  if (!found) {
-    answer(context.backend.report_store_failure(found.error()));
-    return;
-  }
-  pb::ResponseHeader header;
-  context.fill(header, found->revision);
-  auto encoded = encode_range(header, std::move(*found), context.limits.max_answer_bytes);
-  if (encoded) {
-    answer.encoded(std::move(*encoded));
-  } else {
-    answer(rpc::answer_too_large());
-  }
-}
-
-void read_range(ServiceContext& context, env::Worker* worker, const RangeCall& range_call);
-
-// Reads the range when the client has read its earlier answers. Otherwise large answers would
-// accumulate in memory.
-void read_range_when_room(ServiceContext& context, env::Worker* worker,
-                          const RangeCall& range_call) {
-  range_call.answer.when_room([&context, worker, range_call] {
-    read_range(context, worker,
-               {range_call.message, range_call.identity, range_call.answer, context.now()});
-  });
-}
-
-void read_plan(ServiceContext& context, env::Worker* worker, kv::Store& store, kv::RangePlan plan,
-               const RangeCall& range_call) {
-  if (!range_call.answer.has_room()) {
-    read_range_when_room(context, worker, range_call);
-    return;
-  }
-  kv::ReadBudget budget;
-  const auto all = store.fetch_first(plan, budget);
-  if (!all) {
-    answer_range(context, range_call, all.error());
-    return;
-  }
-  if (all.value() || worker == nullptr) {
-    answer_range(context, range_call, store.fetch(std::move(plan)));
-    return;
-  }
-  auto snapshot = store.view();
-  if (!snapshot) {
-    range_call.answer(context.backend.report_store_failure(snapshot.error()));
-    return;
-  }
-  const auto kept = std::make_shared<kv::RangePlan>(std::move(plan));
-  worker->run([&context, worker, range_call, kept, view = std::move(*snapshot)] {
-    if (range_call.answer.over()) {
-      return;
-    }
-    if (!range_call.answer.has_room()) {
-      read_range_when_room(context, worker, range_call);
-      return;
-    }
-    answer_range(context, range_call, kv::fetch_range(std::move(*kept), [&](kv::Revision revision) {
-                   return kv::read_record(*view.engine, revision);
-                 }));
-  });
-}
-
-void read_range(ServiceContext& context, env::Worker* worker, const RangeCall& range_call) {
-  const auto freshness =
-      range_call.message->serializable() ? Freshness::kLocal : Freshness::kLinearizable;
-  read_store_as(context, freshness, range_call.identity,
-                [&context, worker, range_call](const rpc::Status& status,
-                                               const ClientIdentity& identity, kv::Store* store) {
-                  if (!status.ok()) {
-                    range_call.answer(status);
-                    return;
-                  }
-                  kv::RangePlan plan;
-                  const auto refusal =
-                      store->plan(identity.caller(), to_request(*range_call.message), plan);
-                  if (refusal == kv::StoreRefusal::kNone) {
-                    read_plan(context, worker, *store, std::move(plan), range_call);
-                  } else {
-                    range_call.answer(status_of(refusal));
-                  }
-                });
-}
-
-void range(ServiceContext& context, env::Worker* worker, rpc::Call& call,
+void range(ServiceContext& context, LongReads* long_reads, rpc::Call& call,
            const pb::RangeRequest& message, const AnswerRange& answer) {
   if (context.backend.is_learner() && !message.serializable()) {
     answer(learner_refusal(call.metadata()));
@@ -123,9 +121,9 @@ void range(ServiceContext& context, env::Worker* worker, rpc::Call& call,
     return;
   }
   if (const auto identity = identify(context, call, answer)) {
-    read_range(
-        context, worker,
-        {std::make_shared<const pb::RangeRequest>(message), identity, answer, context.now()});
+    std::make_shared<ReadCall<pb::RangeRequest>>(context, *long_reads, message,
+                                                 message.serializable(), identity, answer.untyped())
+        ->start();
   }
 }
 
@@ -172,88 +170,7 @@ bool is_serializable(const pb::TxnRequest& message) {
          std::ranges::all_of(message.failure(), serializable);
 }
 
-using AnswerTxn = rpc::TypedReply<pb::TxnResponse>;
-
-void answer_txn(ServiceContext& context, const AnswerTxn& answer, kv::StoreOutcome& outcome) {
-  if (const auto completed = kv::read_unread_ranges(outcome); !completed) {
-    answer(context.backend.report_store_failure(completed.error()));
-    return;
-  }
-  pb::TxnResponse response;
-  context.fill(*response.mutable_header(), outcome.revision);
-  fill(response, std::get<kv::TxnResponse>(outcome.response));
-  answer(response);
-}
-
-// Calls `finish`. If it has to read large results, the worker calls it, so that writes do not wait.
-void finish_txn(env::Worker* worker, kv::StoreOutcome outcome,
-                std::function<void(kv::StoreOutcome&)> finish) {
-  if (!outcome.view || worker == nullptr) {
-    finish(outcome);
-    return;
-  }
-  worker->run([finish = std::move(finish),
-               kept = std::make_shared<kv::StoreOutcome>(std::move(outcome))] { finish(*kept); });
-}
-
-// A transaction that changes nothing. It is not written to the log.
-struct TxnCall {
-  std::shared_ptr<const pb::TxnRequest> message;
-  std::shared_ptr<const ClientIdentity> identity;
-  AnswerTxn answer;
-};
-
-void read_txn(ServiceContext& context, env::Worker* worker, const TxnCall& txn_call);
-
-// If the client must read its earlier answers first, returns true, and repeats the transaction when
-// the client has read them.
-bool waits_for_room(ServiceContext& context, env::Worker* worker, const TxnCall& txn_call) {
-  const bool waits = !txn_call.answer.has_room();
-  if (waits) {
-    txn_call.answer.when_room(
-        [&context, worker, txn_call] { read_txn(context, worker, txn_call); });
-  }
-  return waits;
-}
-
-void read_txn(ServiceContext& context, env::Worker* worker, const TxnCall& txn_call) {
-  const auto freshness =
-      is_serializable(*txn_call.message) ? Freshness::kLocal : Freshness::kLinearizable;
-  read_store_as(
-      context, freshness, txn_call.identity,
-      [&context, worker, txn_call](const rpc::Status& status, const ClientIdentity& identity,
-                                   kv::Store* store) {
-        if (!status.ok()) {
-          txn_call.answer(status);
-          return;
-        }
-        if (waits_for_room(context, worker, txn_call)) {
-          return;
-        }
-        if (txn_call.answer.over()) {
-          return;
-        }
-        const Instant began = context.now();
-        auto outcome = store->read(identity.caller(), to_request(*txn_call.message));
-        if (!outcome || !outcome->ok()) {
-          txn_call.answer(outcome ? status_of(outcome->refusal)
-                                  : context.backend.report_store_failure(outcome.error()));
-          return;
-        }
-        finish_txn(worker, std::move(*outcome),
-                   [&context, worker, txn_call, began](kv::StoreOutcome& read) {
-                     if (read.view && waits_for_room(context, worker, txn_call)) {
-                       return;
-                     }
-                     answer_txn(context, txn_call.answer, read);
-                     context.backend.stats().served(context.now() - began, "read-only txn ", [&] {
-                       return describe(to_request(*txn_call.message));
-                     });
-                   });
-      });
-}
-
-void txn(ServiceContext& context, env::Worker* worker, rpc::Call& call,
+void txn(ServiceContext& context, LongReads* long_reads, rpc::Call& call,
          const pb::TxnRequest& message, const AnswerTxn& answer) {
   const kv::TxnRequest request = to_request(message);
   if (const auto refusal = kv::check(request, context.limits.max_txn_operations);
@@ -270,12 +187,14 @@ void txn(ServiceContext& context, env::Worker* worker, rpc::Call& call,
     return;
   }
   if (kv::only_reads(request)) {
-    read_txn(context, worker,
-             {std::make_shared<const pb::TxnRequest>(message), std::move(identity), answer});
+    std::make_shared<ReadCall<pb::TxnRequest>>(context, *long_reads, message,
+                                               is_serializable(message), std::move(identity),
+                                               answer.untyped())
+        ->start();
     return;
   }
   propose_as(context, identity, request,
-             [&context, worker, answer](const rpc::Status& status, kv::StoreOutcome outcome) {
+             [&context, long_reads, answer](const rpc::Status& status, kv::StoreOutcome outcome) {
                if (outcome.refusal == kv::StoreRefusal::kNoSpace) {
                  raise_no_space_alarm(context);
                }
@@ -283,9 +202,11 @@ void txn(ServiceContext& context, env::Worker* worker, rpc::Call& call,
                  answer(status);
                  return;
                }
-               finish_txn(worker, std::move(outcome), [&context, answer](kv::StoreOutcome& done) {
-                 answer_txn(context, answer, done);
-               });
+               if (outcome.view) {
+                 long_reads->add({std::move(outcome), answer.untyped()});
+               } else {
+                 send_outcome(context, answer.untyped(), outcome);
+               }
              });
 }
 
@@ -338,11 +259,11 @@ void compact(ServiceContext& context, rpc::Call& call, const pb::CompactionReque
 
 }  // namespace
 
-void add_kv_service(rpc::Router& router, ServiceContext& context, env::Worker* worker) {
-  add_unary(router, context, "/etcdserverpb.KV/Range", range, worker);
+void add_kv_service(rpc::Router& router, ServiceContext& context, LongReads& long_reads) {
+  add_unary(router, context, "/etcdserverpb.KV/Range", range, &long_reads);
   add_unary(router, context, "/etcdserverpb.KV/Put", put);
   add_unary(router, context, "/etcdserverpb.KV/DeleteRange", delete_range);
-  add_unary(router, context, "/etcdserverpb.KV/Txn", txn, worker);
+  add_unary(router, context, "/etcdserverpb.KV/Txn", txn, &long_reads);
   add_unary(router, context, "/etcdserverpb.KV/Compact", compact);
 }
 

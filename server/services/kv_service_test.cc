@@ -10,7 +10,7 @@ namespace {
 
 class KvServiceTest : public ServiceTest {
  protected:
-  KvServiceTest() { add_kv_service(router, context); }
+  KvServiceTest() { add_kv_service(router, context, long_reads); }
 
   auto put(const std::string& key, const std::string& value) {
     pb::PutRequest request;
@@ -189,19 +189,18 @@ TEST_F(KvServiceTest, APhysicalCompactionDeletesAllObsoleteData) {
 }
 
 TEST_F(KvServiceTest, ARangeAboveTheMessageLimitIsRefused) {
-  ASSERT_TRUE(put("a", std::string(100, 'a')).status.ok());
-  const std::size_t size = rpc::encode(get("a").response).size();
-  context.limits.max_answer_bytes = size;
+  ASSERT_TRUE(put("a", std::string(300'000, 'a')).status.ok());
+  context.limits.max_answer_bytes = rpc::encode(get("a").response).size();
   EXPECT_TRUE(get("a").status.ok());
-  context.limits.max_answer_bytes = size - 1;
+  context.limits.max_answer_bytes = 300'000;
   EXPECT_EQ(get("a").status, rpc::answer_too_large());
 }
 
 TEST_F(KvServiceTest, TheWorkerReadsALongRangeFromAView) {
   SteppedEnv env;
-  env::Worker worker{env};
+  LongReads worker{env, context};
   rpc::Router with_worker;
-  add_kv_service(with_worker, context, &worker);
+  add_kv_service(with_worker, context, worker);
   constexpr int kMany = 200;
   for (int i = 0; i < kMany; ++i) {
     ASSERT_TRUE(put("k" + std::to_string(1000 + i), "old").status.ok());
@@ -231,9 +230,9 @@ TEST_F(KvServiceTest, TheWorkerReadsALongRangeFromAView) {
 
 TEST_F(KvServiceTest, TheWorkerReadsLargeValues) {
   SteppedEnv env;
-  env::Worker worker{env};
+  LongReads worker{env, context};
   rpc::Router with_worker;
-  add_kv_service(with_worker, context, &worker);
+  add_kv_service(with_worker, context, worker);
   for (const char* key : {"a", "b", "c"}) {
     ASSERT_TRUE(put(key, std::string(200'000, *key)).status.ok());
   }
@@ -253,9 +252,9 @@ TEST_F(KvServiceTest, TheWorkerReadsLargeValues) {
 
 TEST_F(KvServiceTest, ALongRangeIsNotReadIfTheClientHasLeft) {
   SteppedEnv env;
-  env::Worker worker{env};
+  LongReads worker{env, context};
   rpc::Router with_worker;
-  add_kv_service(with_worker, context, &worker);
+  add_kv_service(with_worker, context, worker);
   ASSERT_TRUE(put("a", std::string(300'000, 'a')).status.ok());
   pb::RangeRequest request;
   request.set_key("a");
@@ -269,9 +268,9 @@ TEST_F(KvServiceTest, ALongRangeIsNotReadIfTheClientHasLeft) {
 
 TEST_F(KvServiceTest, TheWorkerReadsTheLargeResultsOfATransaction) {
   SteppedEnv env;
-  env::Worker worker{env};
+  LongReads worker{env, context};
   rpc::Router with_worker;
-  add_kv_service(with_worker, context, &worker);
+  add_kv_service(with_worker, context, worker);
   for (const char* key : {"a", "b", "c"}) {
     ASSERT_TRUE(put(key, std::string(200'000, *key)).status.ok());
   }
@@ -305,6 +304,87 @@ TEST_F(KvServiceTest, TheWorkerReadsTheLargeResultsOfATransaction) {
   ASSERT_EQ(nested.kvs_size(), 3);
   EXPECT_EQ(nested.kvs(0).value().size(), 200'000U);
   EXPECT_EQ(after.responses(1).response_put().header().revision(), 5);
+}
+
+TEST_F(KvServiceTest, TheWorkerCountsALongRange) {
+  SteppedEnv env;
+  LongReads worker{env, context};
+  rpc::Router with_worker;
+  add_kv_service(with_worker, context, worker);
+  for (int i = 0; i < 2000; ++i) {
+    propose(kv::PutRequest{"k" + std::to_string(i), ""});
+  }
+  pb::RangeRequest request;
+  request.set_key("k");
+  request.set_range_end("l");
+  request.set_count_only(true);
+  TestCall held{{}};
+  with_worker.find("/etcdserverpb.KV/Range")->begin(held)->on_message(rpc::encode(request).text());
+  EXPECT_FALSE(held.is_finished());
+  propose(kv::DeleteRangeRequest{"k", "l"});
+  env.turn();
+  EXPECT_EQ(held.answered<pb::RangeResponse>().response.count(), 2000);
+}
+
+// The memory for responses is enough for one value of the key `large`, and one read may wait.
+class LargeResponses : public KvServiceTest {
+ protected:
+  LargeResponses() {
+    add_kv_service(limited, context, worker);
+    put("large", std::string(600'000, 'v'));
+    put("small", std::string(300'000, 'v'));
+  }
+  // The call keeps its response in memory until it is destroyed.
+  std::unique_ptr<TestCall> read(const std::string& key, bool writes = false) {
+    pb::TxnRequest request;
+    request.add_success()->mutable_request_range()->set_key(key);
+    if (writes) {
+      request.add_success()->mutable_request_put()->set_key("other");
+    }
+    auto call = std::make_unique<TestCall>("");
+    limited.find("/etcdserverpb.KV/Txn")->begin(*call)->on_message(rpc::encode(request).text());
+    env.turn();
+    return call;
+  }
+  static rpc::Status end_of(const std::unique_ptr<TestCall>& call) {
+    return call->answered<pb::TxnResponse>().status;
+  }
+
+  SteppedEnv env;
+  LongReads worker{
+      env, context, {.small_response = 400'000, .memory = 1'000'000, .waiting_reads = 1}};
+  rpc::Router limited;
+};
+
+TEST_F(LargeResponses, WaitUntilEarlierOnesAreSent) {
+  auto first = read("large");
+  const auto second = read("large");
+  EXPECT_TRUE(end_of(first).ok());
+  EXPECT_TRUE(end_of(read("small")).ok());
+  EXPECT_FALSE(second->is_finished());
+  EXPECT_NE(env.alarm(), kNever);
+  first.reset();
+  env.turn();
+  EXPECT_TRUE(end_of(second).ok());
+}
+
+TEST_F(LargeResponses, DoNotWaitForeverForAStalledClient) {
+  const auto stalled = read("large");
+  const auto second = read("large");
+  env.pass(LongReadLimits{}.time_to_send);
+  env.turn();
+  EXPECT_TRUE(end_of(second).ok());
+}
+
+TEST_F(LargeResponses, AreRefusedIfManyWaitUnlessTheyReportAWrite) {
+  auto first = read("large");
+  const auto second = read("large");
+  EXPECT_EQ(end_of(read("large")), status_of(fault::kTooManyRequests));
+  const auto write = read("large", true);
+  first.reset();
+  second->hang_up();
+  env.turn();
+  EXPECT_TRUE(end_of(write).ok());
 }
 
 }  // namespace

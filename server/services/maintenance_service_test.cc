@@ -15,7 +15,7 @@ class MaintenanceServiceTest : public ServiceTest {
   MaintenanceServiceTest() {
     add_maintenance_service(router, context, worker, defragmenter);
     add_cluster_service(router, context);
-    add_kv_service(router, context);
+    add_kv_service(router, context, long_reads);
   }
   rpc::Status put(const std::string& key) {
     pb::PutRequest request;

@@ -1,16 +1,14 @@
 // KV.RangeStream sends a range in parts, which all belong to the same revision. Each part takes
 // three steps:
 //
-//     event loop: wait for the client -> applier: find the keys -> worker: read and send the values
+//     event loop: wait for the client -> applier: check the permission -> worker: read and send
 //
-// Between two parts, the stream keeps only its position, so a slow client holds no view of the
-// store. As in etcd, the stream fails if its revision is compacted before its end.
+// The stream holds a view of the store, so a compaction does not end it. But the view keeps
+// compacted changes on the disk, so slow clients have deadlines.
 #include "server/services/services.h"
 
-#include <algorithm>
 #include <functional>
 #include <memory>
-#include <optional>
 #include <utility>
 
 #include "server/api/etcd_conversion.h"
@@ -19,12 +17,16 @@
 namespace quorate::server {
 namespace {
 
-// A part ends with the key that reaches one of these limits.
-constexpr std::int64_t kKeysPerPart = 1000;
+// A part ends soon after it has reached one of these limits.
+constexpr std::size_t kKeysPerPart = 1000;
 constexpr std::size_t kBytesPerPart = std::size_t{1} << 20U;
 // A stream with more unsent bytes pauses, which leaves room for the other calls of its connection.
 constexpr std::size_t kMaxUnsentOfRange = std::size_t{2} << 20U;
 constexpr Duration kRangePause = std::chrono::milliseconds{5};
+// A stream ends if its client accepts no part for this time.
+constexpr Duration kMaxRangeStall = std::chrono::minutes{1};
+// A stream whose revision is compacted ends when it has reached this age.
+constexpr Duration kMaxAgeIfCompacted = std::chrono::minutes{10};
 
 rpc::Status check_streamed_range(const kv::RangeRequest& request) {
   if (const auto refusal = kv::check(request); refusal != kv::StoreRefusal::kNone) {
@@ -56,7 +58,7 @@ class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
         on_idle_(std::move(on_idle)) {}
 
   void send_next_part() {
-    const bool is_local = count_.has_value() || request_.serializable();
+    const bool is_local = reader_ != nullptr || request_.serializable();
     read_store_as(context_, is_local ? Freshness::kLocal : Freshness::kLinearizable, identity_,
                   [self = shared_from_this()](const rpc::Status& status,
                                               const ClientIdentity& identity, kv::Store* store) {
@@ -64,76 +66,72 @@ class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
                       self->reply_.finish(status);
                       return;
                     }
-                    self->plan_part(identity, *store);
+                    self->prepare_part(identity, *store);
                   });
   }
 
  private:
-  [[nodiscard]] kv::RangeRequest next_request() const {
-    kv::RangeRequest part = to_request(request_);
-    part.sort_order = kv::SortOrder::kNone;  // the index is already sorted by key
-    part.limit = part.limit > 0 ? std::min(part.limit - sent_, kKeysPerPart) : kKeysPerPart;
-    if (part.revision <= 0) {
-      part.revision = revision_;
-    }
-    return part;
-  }
-
-  // Checks the permission, and finds the keys of the next part. Runs on the applier.
-  void plan_part(const ClientIdentity& identity, kv::Store& store) {
-    const auto remaining = count_ ? std::optional{*count_ - sent_} : std::nullopt;
-    kv::RangePlan plan;
-    const auto refusal = store.plan(identity.caller(), next_request(), plan, remaining);
-    if (refusal != kv::StoreRefusal::kNone) {
-      reply_.finish(status_of(refusal));
+  // Runs on the applier.
+  void prepare_part(const ClientIdentity& identity, kv::Store& store) {
+    const rpc::Status status = reader_ ? check_again(identity, store) : open(identity, store);
+    if (!status.ok()) {
+      reply_.finish(status);
       return;
     }
-    if (!count_) {
-      count_ = plan.response.count;
-      revision_ = plan.response.revision;
-    }
-    auto view = store.view();
-    if (!view) {
-      reply_.finish(context_.backend.report_store_failure(view.error()));
-      return;
-    }
-    worker_.run([self = shared_from_this(), plan = std::move(plan),
-                 view = std::move(*view)]() mutable { self->read_part(std::move(plan), view); });
+    worker_.run([self = shared_from_this()] { self->read_part(); });
   }
 
-  // Reads as many values as fit into a part, and sends them. Runs on the worker.
-  void read_part(kv::RangePlan plan, const kv::StoreView& view) {
+  rpc::Status open(const ClientIdentity& identity, kv::Store& store) {
+    auto outcome = store.range(identity.caller(), to_request(request_), kv::kNoBudget);
+    if (!outcome) {
+      return context_.backend.report_store_failure(outcome.error());
+    }
+    if (!outcome->ok()) {
+      return status_of(outcome->refusal);
+    }
+    reader_ = std::get<kv::RangeResponse>(outcome->response).unread;
+    view_ = outcome->view;
+    revision_ = outcome->revision;
+    opened_ = context_.now();
+    return {};
+  }
+
+  [[nodiscard]] rpc::Status check_again(const ClientIdentity& identity,
+                                        const kv::Store& store) const {
+    auto refusal = store.check_access(identity.caller(), to_request(request_));
+    if (refusal == kv::StoreRefusal::kNone && context_.now() - opened_ >= kMaxAgeIfCompacted) {
+      refusal = store.keys().check_readable(revision_);
+    }
+    return refusal == kv::StoreRefusal::kNone ? rpc::Status{} : status_of(refusal);
+  }
+
+  // Reads as many pairs as fit into a part, and sends them. Runs on the worker.
+  void read_part() {
+    while (!reader_->has_found_all() && reader_->unread_pairs() < kKeysPerPart && !reply_.over()) {
+      reader_->find();
+    }
     if (reply_.over() || !reply_.has_room()) {  // other calls may have used the room meanwhile
       on_idle_();
       return;
     }
-    kv::ReadBudget budget{plan.missing.size(), kBytesPerPart};
-    const auto fetched = kv::fetch_first(plan, budget, [&view](kv::Revision revision) {
-      return kv::read_record(*view.engine, revision);
-    });
-    if (!fetched) {
-      reply_.finish(context_.backend.report_store_failure(fetched.error()));
+    const auto pairs = reader_->read(*view_, kBytesPerPart);
+    if (!pairs) {
+      reply_.finish(context_.backend.report_store_failure(pairs.error()));
       return;
     }
     pb::RangeStreamResponse message;
     pb::RangeResponse& part = *message.mutable_range_response();
-    for (kv::KeyValue& pair : plan.response.kvs) {
-      if (plan.drop_values) {
-        pair.value = {};
-      }
+    for (const kv::KeyValue& pair : *pairs) {
       fill(*part.add_kvs(), pair);
     }
-    sent_ += part.kvs_size();
-    const bool has_more = plan.response.more || !plan.missing.empty();
-    if (has_more && sent_ != request_.limit()) {
-      request_.set_key(part.kvs().rbegin()->key() + '\0');  // the smallest key after this part
+    if (!reader_->has_found_all() || reader_->unread_pairs() > 0) {
       reply_.send_paced(rpc::encode(message));
       on_idle_();
       return;
     }
     context_.fill(*part.mutable_header(), revision_);
-    part.set_more(has_more);
-    part.set_count(*count_);
+    part.set_more(reader_->more());
+    part.set_count(reader_->count());
     reply_.send_paced(rpc::encode(message));
     reply_.finish({});
   }
@@ -142,12 +140,13 @@ class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
   env::Worker& worker_;
   const rpc::Reply reply_;
   const std::shared_ptr<const ClientIdentity> identity_;
-  pb::RangeRequest request_;  // its key is the start of the next part
+  const pb::RangeRequest request_;
   const std::function<void()> on_idle_;
-  std::int64_t sent_ = 0;  // the number of keys in the earlier parts
-  // The first part determines the number of keys in the whole range, and the store's revision.
-  std::optional<std::int64_t> count_;
+  // The first part sets these fields.
+  std::shared_ptr<kv::RangeReader> reader_;
+  std::shared_ptr<const kv::EngineReader> view_;
   std::int64_t revision_ = 0;
+  Instant opened_;
 };
 
 // Checks the request, and advances the cursor whenever the client is ready for another part.
@@ -182,7 +181,7 @@ class RangeStream final : public rpc::StreamHandler<pb::RangeRequest, pb::RangeS
 
   void advance() {
     const rpc::Reply reply = call().reply();
-    if (reply.over()) {
+    if (reply.over() || !cursor_) {
       return;
     }
     if (!reply.has_room()) {
@@ -190,8 +189,16 @@ class RangeStream final : public rpc::StreamHandler<pb::RangeRequest, pb::RangeS
     } else if (reply.unsent_bytes() > kMaxUnsentOfRange) {
       loop_.set(pause_, loop_.now() + kRangePause);
     } else {
+      loop_.set(stall_, loop_.now() + kMaxRangeStall);
       cursor_->send_next_part();
     }
+  }
+
+  void on_stall() {
+    cursor_.reset();
+    call().finish({rpc::Code::kDeadlineExceeded,
+                   "the client has received no part of the range for a minute; read the stream "
+                   "without pauses, or read the range in pages"});
   }
 
   ServiceContext& context_;
@@ -199,6 +206,7 @@ class RangeStream final : public rpc::StreamHandler<pb::RangeRequest, pb::RangeS
   env::Worker& worker_;
   std::shared_ptr<RangeCursor> cursor_;
   env::CallbackTimer pause_{[this](Instant) { advance(); }};
+  env::CallbackTimer stall_{[this](Instant) { on_stall(); }};
 };
 
 }  // namespace

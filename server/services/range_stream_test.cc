@@ -14,7 +14,7 @@ namespace {
 class RangeStreamTest : public ServiceTest {
  protected:
   RangeStreamTest() {
-    add_kv_service(router, context);
+    add_kv_service(router, context, long_reads);
     add_range_stream(router, context, loop, worker);
     request.set_key("k");
     request.set_range_end("l");
@@ -36,6 +36,17 @@ class RangeStreamTest : public ServiceTest {
       env.pass(std::chrono::seconds{1});
       env.turn();
     }
+  }
+  // Replaces all keys with a single other one, and compacts the history.
+  void delete_and_compact() {
+    propose(kv::DeleteRangeRequest{"k", "l"});
+    propose(kv::PutRequest{"other", ""});
+    propose(kv::CompactRequest{backend.store().keys().revision()});
+  }
+  std::size_t keys_after_cleaning() {
+    while (*backend.store().clean(1000)) {
+    }
+    return backend.store().keys().index().size();
   }
   std::string whole_range() {
     return call<pb::RangeResponse>("/etcdserverpb.KV/Range", request).response.SerializeAsString();
@@ -118,12 +129,40 @@ TEST_F(RangeStreamTest, TheStreamStopsWhenItsClientLeaves) {
   EXPECT_EQ(stream.sent().size(), 1U);
 }
 
-TEST_F(RangeStreamTest, TheStreamFailsIfItsRevisionIsCompacted) {
+TEST_F(RangeStreamTest, ACompactionDoesNotChangeASlowStream) {
+  put_keys(2500, 1000);
+  const std::string before = whole_range();
+  TestCall stream{""};
+  auto handler = begin(stream);
+  ASSERT_FALSE(stream.is_finished());
+  delete_and_compact();
+  EXPECT_GT(keys_after_cleaning(), 1U);
+  settle();
+  EXPECT_TRUE(merged_parts(stream) == before);
+  handler.reset();
+  EXPECT_EQ(keys_after_cleaning(), 1U);
+}
+
+TEST_F(RangeStreamTest, AStalledStreamEndsAndReleasesItsView) {
+  put_keys(4, kPart);
+  TestCall stream{""};
+  stream.read_slowly();
+  const auto handler = begin(stream);
+  delete_and_compact();
+  settle();
+  EXPECT_FALSE(stream.is_finished());
+  env.pass(std::chrono::minutes{1});
+  settle();
+  EXPECT_EQ(end_of(stream).code, rpc::Code::kDeadlineExceeded);
+  EXPECT_EQ(keys_after_cleaning(), 1U);
+}
+
+TEST_F(RangeStreamTest, AnOldStreamFailsIfItsRevisionIsCompacted) {
   put_keys(3, kPart);
   TestCall stream{""};
   const auto handler = begin(stream);
-  put_keys(1, 1);
-  propose(kv::CompactRequest{backend.store().keys().revision()});
+  delete_and_compact();
+  now += std::chrono::minutes{10};
   settle();
   EXPECT_EQ(end_of(stream), status_of(kv::StoreRefusal::kCompacted));
 }

@@ -29,6 +29,7 @@ Services::Services(env::Env& env, env::Executor& loop, Backend& backend,
       queues_(loop, backend),
       histories_(env),
       hub_(env, context_, histories_, settings.watches),
+      long_reads_(env, context_),
       worker_(env),
       hashes_(env),
       passwords_(env),
@@ -51,7 +52,7 @@ Services::Services(env::Env& env, env::Executor& loop, Backend& backend,
 }
 
 void Services::add_to(rpc::Router& router) {
-  add_kv_service(router, context_, &worker_);
+  add_kv_service(router, context_, long_reads_);
   add_range_stream(router, context_, loop_, worker_);
   add_maintenance_service(router, context_, hashes_, defragmenter_);
   add_downgrade_service(router, context_);
@@ -112,6 +113,7 @@ void Services::stop() {
 void Services::end() {
   hub_.end_actor();
   histories_.end_actor();
+  long_reads_.end_actor();
   worker_.end_actor();
   hashes_.end_actor();
   passwords_.end_actor();

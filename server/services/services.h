@@ -13,6 +13,7 @@
 #include "env/worker.h"
 #include "quorate/time.h"
 #include "server/auth/audit_log.h"
+#include "server/backend/long_reads.h"
 #include "server/backend/server_stats.h"
 #include "server/backend/service_context.h"
 #include "server/grpc/router.h"
@@ -32,9 +33,8 @@ namespace quorate::server {
 // ---- The services. Each function adds the methods of a service to the router. The router must not
 // outlive the other arguments.
 
-// KV: Range, Put, DeleteRange, Txn, Compact. The applier finds the keys of a long range, and the
-// worker reads their values. Without a worker, the applier also reads the values.
-void add_kv_service(rpc::Router& router, ServiceContext& context, env::Worker* worker = nullptr);
+// KV: Range, Put, DeleteRange, Txn, Compact.
+void add_kv_service(rpc::Router& router, ServiceContext& context, LongReads& long_reads);
 // KV.RangeStream: sends a range in parts, as fast as the client reads them.
 void add_range_stream(rpc::Router& router, ServiceContext& context, env::Executor& loop,
                       env::Worker& worker);
@@ -149,6 +149,7 @@ class Services final : public kv::ApplyListener {
   LockQueues queues_;
   env::Worker histories_;  // reads old events for watches that catch up
   WatchHub hub_;
+  LongReads long_reads_;
   env::Worker worker_;
   env::Worker hashes_;     // hashing reads the whole store, and must not delay other work
   env::Worker passwords_;  // many logins must not delay long ranges

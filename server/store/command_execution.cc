@@ -93,15 +93,7 @@ Result<DeleteRangeResponse> OperationExecutor::delete_range(const DeleteRangeReq
 
 Result<RangeResponse> OperationExecutor::range(const RangeRequest& request) {
   ++keys_.tally().ranges;
-  const auto read = [this](Revision revision) { return keys_.record(revision); };
-  RangePlan plan = plan_range(keys_.index(), request, revision());
-  QUORATE_RETURN_IF_ERROR(fetch_first(plan, budget_, read));
-  if (plan.missing.empty()) {
-    return fetch_range(std::move(plan), read);
-  }
-  RangeResponse later;
-  later.unread = std::make_shared<RangePlan>(std::move(plan));
-  return later;
+  return RangeReader::begin(keys_, request, {begun_at_ + 1, changes_}, budget_);
 }
 
 Result<TxnResponse> OperationExecutor::txn(const TxnRequest& request, const TxnPath& path) {

@@ -22,7 +22,7 @@ void remove_obsolete(Keyspace& keys, const Summary& change, EngineBatch& batch) 
   }
   key->remove_before(revision,
                      [&](const ChangeInfo& info) { batch.remove(change_key(info.revision())); });
-  if (change.info.is_tombstone() && revision.main < keys.compacted()) {
+  if (change.info.is_tombstone() && revision.main < keys.cleanable()) {
     if (key->newest().revision() == revision) {
       batch.remove(change_key(revision));
       keys.index().remove(*key);
@@ -36,7 +36,7 @@ void remove_obsolete(Keyspace& keys, const Summary& change, EngineBatch& batch) 
 }
 
 Result<void> remove_changes(Keyspace& keys, StorageEngine& engine, std::size_t budget) {
-  const Revision end{keys.compacted(), 0};
+  const Revision end{keys.cleanable(), 0};
   QUORATE_RETURN_IF_ERROR(keys.pages().store_until(end.main, engine));
   EngineBatch batch;
   Revision reached = end;

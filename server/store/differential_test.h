@@ -176,6 +176,7 @@ class DifferentialTest final : public ApplyListener {
   const Tally& tally() const { return tally_; }
 
   void step() {
+    advance_slow_read();
     switch (requests_.random.below(12)) {
       case 0:
         clean();
@@ -307,6 +308,31 @@ class DifferentialTest final : public ApplyListener {
     ASSERT_TRUE(outcome.value() == reference_.range(request));
   }
 
+  // Does one small step of a read that lasts while the store applies, compacts and cleans.
+  void advance_slow_read() {
+    if (!slow_read_.view) {
+      const RangeRequest request = requests_.range(reference_);
+      slow_read_ = *store_->range({}, request, kNoBudget);
+      slow_read_expected_ = reference_.range(request);
+      return;
+    }
+    auto& response = std::get<RangeResponse>(slow_read_.response);
+    RangeReader& reader = *response.unread;
+    if (!reader.has_found_all()) {
+      reader.find(1);
+    } else if (reader.unread_pairs() > 0) {
+      const auto pairs = reader.read(*slow_read_.view, 1);
+      ASSERT_TRUE(pairs.has_value());
+      response.kvs.insert(response.kvs.end(), pairs->begin(), pairs->end());
+    } else {
+      response.more = reader.more();
+      response.count = reader.count();
+      response.unread = nullptr;
+      slow_read_.view = nullptr;
+      ASSERT_TRUE(slow_read_ == slow_read_expected_);
+    }
+  }
+
   void compare_history() {
     HistoryRequest request;
     request.key = requests_.key();
@@ -374,6 +400,7 @@ class DifferentialTest final : public ApplyListener {
     apply();  // the snapshot must not contain these commands
     ASSERT_TRUE(finish.value()().has_value());
     auto other = location_->other();
+    slow_read_ = {};
     store_.reset();
     location_ = std::move(other);
     store_ = std::make_unique<Store>(location_->engine(), this);
@@ -385,6 +412,7 @@ class DifferentialTest final : public ApplyListener {
   }
 
   std::string reopen() {
+    slow_read_ = {};
     store_.reset();
     store_ = std::make_unique<Store>(location_->engine(), this);
     const auto position = store_->open();
@@ -395,6 +423,8 @@ class DifferentialTest final : public ApplyListener {
   Requests requests_;
   std::unique_ptr<StorageLocation> location_;
   std::unique_ptr<Store> store_;
+  StoreOutcome slow_read_;
+  StoreOutcome slow_read_expected_;
   ReferenceStore reference_;
   std::deque<std::string> log_;
   std::deque<StoreOutcome> answers_;

@@ -14,22 +14,21 @@ IndexedKey::IndexedKey(std::string_view key, const ChangeInfo& first)
   std::memcpy(reinterpret_cast<char*>(this) + sizeof(IndexedKey), key.data(), key.size());
 }
 
-const ChangeInfo* IndexedKey::at(std::int64_t main) const {
-  const ChangeInfo* info = newest_until(main);
+const ChangeInfo* IndexedKey::before(Revision next) const {
+  const ChangeInfo* info = newest_before(next);
   return info == nullptr || info->is_tombstone() ? nullptr : info;
 }
 
-const ChangeInfo* IndexedKey::newest_until(std::int64_t main) const {
-  if (newest_.main <= main) {
+const ChangeInfo* IndexedKey::newest_before(Revision next) const {
+  if (newest_.revision() < next) {
     return &newest_;
   }
   if (older_ == nullptr) {
     return nullptr;
   }
   const auto first = older_->begin() + removed_;
-  const auto after = std::upper_bound(
-      first, older_->end(), main,
-      [](std::int64_t revision, const ChangeInfo& info) { return revision < info.main; });
+  const auto after = std::partition_point(
+      first, older_->end(), [next](const ChangeInfo& info) { return info.revision() < next; });
   return after == first ? nullptr : &*std::prev(after);
 }
 
@@ -94,11 +93,6 @@ void KeyIndex::remove(const IndexedKey& key) {
   const auto at = keys_.find(key.key());
   QUORATE_ASSERT(at != keys_.end());
   keys_.erase(at);
-}
-
-void KeyIndex::clear() {
-  by_name_.clear();
-  keys_.clear();
 }
 
 void KeyIndex::scan(KeyRange range, absl::FunctionRef<bool(IndexedKey&)> visit) const {

@@ -5,12 +5,16 @@
 //
 // Each key is in two containers: a B-tree for ranges, and a hash table for single keys. The hash
 // table is faster: a search in a tree of 100,000 keys waits for memory 17 times.
+//
+// Only the applier changes the index, and it holds lock() meanwhile. Other threads read the index
+// in short steps, each with this lock. The applier itself reads without the lock.
 #pragma once
 
 #include <array>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <mutex>
 #include <string_view>
 #include <vector>
 
@@ -21,6 +25,7 @@
 #include "server/store/key_value.h"
 
 #include "base/assert.h"
+#include "env/mutex.h"
 
 namespace quorate::kv {
 
@@ -55,10 +60,14 @@ class IndexedKey {
   [[nodiscard]] bool is_live() const { return !newest_.is_tombstone(); }
   // Returns the change that was valid at revision `main`, or null if the key did not exist or the
   // change was removed.
-  [[nodiscard]] const ChangeInfo* at(std::int64_t main) const;
+  [[nodiscard]] const ChangeInfo* at(std::int64_t main) const { return before({main + 1, 0}); }
+  // Does the same for the moment before the change `next`, which can be within a transaction.
+  [[nodiscard]] const ChangeInfo* before(Revision next) const;
   // Returns the newest change up to revision `main`, which may be a deletion. Returns null if there
   // is none.
-  [[nodiscard]] const ChangeInfo* newest_until(std::int64_t main) const;
+  [[nodiscard]] const ChangeInfo* newest_until(std::int64_t main) const {
+    return newest_before({main + 1, 0});
+  }
   // Returns the lease to which the key is attached, or 0.
   [[nodiscard]] std::int64_t lease() const { return lease_; }
   void attach(std::int64_t lease) { lease_ = lease; }
@@ -71,6 +80,7 @@ class IndexedKey {
   friend class KeyIndexBuilder;
   explicit IndexedKey(std::string_view key, const ChangeInfo& first);
   void add(const ChangeInfo& info);
+  [[nodiscard]] const ChangeInfo* newest_before(Revision next) const;
 
   ChangeInfo newest_;
   std::unique_ptr<std::vector<ChangeInfo>> older_;  // oldest first; null if there are none
@@ -107,11 +117,6 @@ class KeyHashTable {
   void reserve(std::size_t keys) {
     for (KeyTable& part : parts_) {
       part.reserve(keys / parts_.size());
-    }
-  }
-  void clear() {
-    for (KeyTable& part : parts_) {
-      part = {};
     }
   }
 
@@ -151,12 +156,18 @@ class KeyIndex {
   IndexedKey& add(IndexedKey* known, std::string_view key, const ChangeInfo& info);
   // Removes and destroys the key.
   void remove(const IndexedKey& key);
-  void clear();
   // Visits the keys of the range in order, including deleted ones, until `visit` returns false.
   // Requires: `visit` does not add or remove keys.
   void scan(KeyRange range, absl::FunctionRef<bool(IndexedKey&)> visit) const;
 
   [[nodiscard]] std::size_t size() const { return keys_.size(); }
+
+  // Locks the index. A waiting thread holds `next_in_line_`, so the current owner cannot take the
+  // lock again before that thread has had its turn.
+  [[nodiscard]] std::unique_lock<Mutex> lock() const {
+    const MutexLock waiting{next_in_line_};
+    return std::unique_lock{mutex_};
+  }
 
  private:
   friend class KeyIndexBuilder;
@@ -176,6 +187,8 @@ class KeyIndex {
 
   Keys keys_;
   KeyHashTable by_name_;
+  mutable Mutex next_in_line_;
+  mutable Mutex mutex_;
 };
 
 }  // namespace quorate::kv

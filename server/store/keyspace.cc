@@ -81,7 +81,7 @@ Error missing_change(Revision revision) {
 }  // namespace
 
 Result<void> Keyspace::load(Leases& leases) {
-  index_.clear();
+  index_ = std::make_shared<KeyIndex>();  // readers may still use the previous one
   usage_ = QuotaUsage{};
   live_keys_ = 0;
   revision_ = kFirstRevision;
@@ -92,6 +92,7 @@ Result<void> Keyspace::load(Leases& leases) {
     return compacted ? cleaned.error() : compacted.error();
   }
   compacted_ = *compacted;
+  pins_ = {std::make_shared<IndexPin>(IndexPin{index_, compacted_})};
   cleaned_ = {*cleaned, 0};
   pages_ = {};
   const auto key_count = read_number(engine_, kKeyCountKey, 0);
@@ -180,15 +181,23 @@ StoreRefusal Keyspace::compact(std::int64_t revision) {
   if (revision > revision_) {
     return StoreRefusal::kFutureRevision;
   }
-  if (cleaned_.main == compacted_) {
-    cleaned_.sub = 0;  // the deletions at the last compacted revision can be removed now
-  }
   compacted_ = revision;
+  pins_.push_back(std::make_shared<IndexPin>(IndexPin{index_, compacted_}));
+  drop_unused_pins();
   usage_.compact(revision);
   std::string number;
   wire::append(number, revision);
   pending_.put(std::string{kCompactedKey}, number);
   return StoreRefusal::kNone;
+}
+
+void Keyspace::drop_unused_pins() {
+  while (pins_.size() > 1 && pins_.front().use_count() == 1) {
+    if (cleaned_.main == cleanable()) {
+      cleaned_.sub = 0;  // the deletions at this revision can be removed now
+    }
+    pins_.pop_front();
+  }
 }
 
 IndexedKey& Keyspace::change(IndexedKey* known, Revision revision, const Change& change,
@@ -202,7 +211,7 @@ IndexedKey& Keyspace::change(IndexedKey* known, Revision revision, const Change&
     pending_.put(std::string{kKeyCountKey}, number);
   }
   count(info, known != nullptr ? &known->newest() : nullptr);
-  IndexedKey& key = index_.add(known, change.key, info);
+  IndexedKey& key = index_->add(known, change.key, info);
   pending_.add_change(revision, std::move(record));
   return key;
 }

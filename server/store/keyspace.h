@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <span>
 #include <vector>
 
@@ -70,6 +71,13 @@ struct Tally {
   std::uint64_t cleaned = 0;  // obsolete changes that the cleaner removed
 };
 
+// While a pin exists, its index exists, and the cleaner keeps all changes that readers can see at
+// the revision `compacted` or later.
+struct IndexPin {
+  std::shared_ptr<const KeyIndex> index;
+  std::int64_t compacted = kNeverCompacted;
+};
+
 class Keyspace {
  public:
   Keyspace(StorageEngine& engine, BatchChanges& pending) : engine_(engine), pending_(pending) {}
@@ -83,15 +91,20 @@ class Keyspace {
   [[nodiscard]] std::int64_t compacted() const { return compacted_; }
   // Returns the progress of the cleaner: all obsolete changes before this revision are removed.
   [[nodiscard]] Revision cleaned() const { return cleaned_; }
-  // Returns true if the cleaner has nothing to do until the next compaction.
-  [[nodiscard]] bool is_clean() const { return cleaned_.main >= compacted_ && cleaned_.sub == 0; }
+  // Returns the compacted revision up to which the cleaner may work. It is that of an earlier
+  // compaction while readers from that time exist.
+  [[nodiscard]] std::int64_t cleanable() const { return pins_.front()->compacted; }
+  // Returns true if the cleaner has nothing to do until cleanable() rises.
+  [[nodiscard]] bool is_clean() const { return cleaned_.main >= cleanable() && cleaned_.sub == 0; }
   // Returns the number of keys that exist at the current revision.
   [[nodiscard]] std::size_t live_keys() const { return live_keys_; }
   // Returns the number of logical bytes, which the quota limits.
   [[nodiscard]] std::uint64_t bytes() const { return usage_.bytes(); }
   // Returns the logical bytes that compactions have freed since load(). It is not replicated.
   [[nodiscard]] std::uint64_t freed_bytes() const { return usage_.freed_bytes(); }
-  [[nodiscard]] const KeyIndex& index() const { return index_; }
+  [[nodiscard]] const KeyIndex& index() const { return *index_; }
+  // Returns a pin, with which another thread can read the revisions that are readable now.
+  [[nodiscard]] std::shared_ptr<const IndexPin> pin() const { return pins_.back(); }
   [[nodiscard]] const Tally& tally() const { return tally_; }
 
   // Returns kCompacted or kFutureRevision if the revision cannot be read. 0 or less means the
@@ -111,8 +124,10 @@ class Keyspace {
   // Requires: `revision` is newer than all others.
   IndexedKey& change(IndexedKey* known, Revision revision, const Change& change, Bytes record);
   void advance(std::int64_t revision) { revision_ = revision; }
-  KeyIndex& index() { return index_; }
+  KeyIndex& index() { return *index_; }
   Tally& tally() { return tally_; }
+  // Raises cleanable() as far as the readers allow.
+  void drop_unused_pins();
   void set_cleaned(Revision revision) {
     cleaned_ = revision;
     usage_.forget(revision.main);
@@ -125,7 +140,9 @@ class Keyspace {
 
   StorageEngine& engine_;
   BatchChanges& pending_;
-  KeyIndex index_;
+  std::shared_ptr<KeyIndex> index_ = std::make_shared<KeyIndex>();
+  // One pin for each compaction from cleanable() on.
+  std::deque<std::shared_ptr<const IndexPin>> pins_{std::make_shared<IndexPin>()};
   QuotaUsage usage_;
   std::size_t live_keys_ = 0;
   Tally tally_;

@@ -1,22 +1,18 @@
 #include "server/store/range_read.h"
 
 #include <algorithm>
-#include <limits>
 #include <utility>
 #include <variant>
 
-#include "server/store/keyspace.h"
+#include <absl/container/inlined_vector.h>
+#include "base/assert.h"
 #include "server/store/record_format.h"
 
 namespace quorate::kv {
 namespace {
 
-constexpr std::size_t kAny = std::numeric_limits<std::size_t>::max();
-
-struct FoundKey {
-  const IndexedKey* key;
-  const ChangeInfo* info;
-};
+// read() locks the index, and asks the storage engine, once for this number of pairs.
+constexpr std::size_t kPairsPerSlice = 256;
 
 bool passes(const RangeRequest& request, const ChangeInfo& info) {
   const auto within = [](std::int64_t value, std::int64_t low, std::int64_t high) {
@@ -50,204 +46,309 @@ void sort_by(List& list, SortOrder order, Value value) {
   }
 }
 
-void sort_found(std::vector<FoundKey>& found, SortTarget target, SortOrder order) {
+bool is_in_key_order(const RangeRequest& request) {
+  return request.sort_target == SortTarget::kKey && request.sort_order != SortOrder::kDescend;
+}
+
+// Returns how many of the first keys of the range can be part of the response.
+std::size_t max_candidates(const RangeRequest& request) {
+  if (request.limit <= 0) {
+    return SIZE_MAX;
+  }
+  const auto limit = static_cast<std::size_t>(request.limit);
+  if (is_in_key_order(request)) {
+    return limit;
+  }
+  // If the request has a sort target but no order, etcd sorts only the first keys.
+  return request.sort_order == SortOrder::kNone && !filters(request) ? limit + 1 : SIZE_MAX;
+}
+
+std::int64_t rank_of(const ChangeInfo& info, SortTarget target) {
   switch (target) {
-    case SortTarget::kKey:
-      if (order == SortOrder::kDescend) {
-        std::reverse(found.begin(), found.end());
-      }
-      return;
     case SortTarget::kVersion:
-      sort_by(found, order, [](const FoundKey& each) { return each.info->version; });
-      return;
+      return info.version;
     case SortTarget::kCreate:
-      sort_by(found, order, [](const FoundKey& each) { return each.info->create_revision; });
-      return;
-    case SortTarget::kMod:
-      sort_by(found, order, [](const FoundKey& each) { return each.info->main; });
-      return;
-    case SortTarget::kValue:
-      return;  // fetch_range() sorts when it has read the values
+      return info.create_revision;
+    default:
+      return info.main;
   }
 }
 
-// Removes the elements beyond the limit. Returns true if there were any.
+// Removes the elements beyond the limit.
 template <class List>
-bool keep_limit(List& list, std::int64_t limit) {
-  if (limit <= 0 || static_cast<std::int64_t>(list.size()) <= limit) {
-    return false;
+void keep_limit(List& list, std::int64_t limit) {
+  if (limit > 0 && std::ssize(list) > limit) {
+    list.erase(list.begin() + limit, list.end());
   }
-  list.erase(list.begin() + limit, list.end());
-  return true;
 }
 
-// Returns the keys that the request selects, and sets `count` to the number of keys in the range.
-// If the caller already knows this number and passes it as `known`, the scan can end early.
-std::vector<FoundKey> collect(const KeyIndex& index, const RangeRequest& request, std::int64_t at,
-                              std::optional<std::int64_t> known, std::int64_t& count) {
-  std::vector<FoundKey> found;
-  // Without a sort order and filters, the first `limit` keys are enough, plus one that shows that
-  // there are more. If the request has a sort target but no order, only these keys are sorted, as
-  // in etcd.
-  const bool all = request.limit <= 0 || request.sort_order != SortOrder::kNone || filters(request);
-  const auto enough = static_cast<std::size_t>(request.limit > 0 ? request.limit : 0) + 1;
-  index.scan({request.key, request.range_end}, [&](const IndexedKey& key) {
-    if (const ChangeInfo* info = key.at(at)) {
-      ++count;
-      if (!request.count_only && (all || found.size() < enough) && passes(request, *info)) {
-        found.push_back({&key, info});
-      }
+// Reads records on the applier, which also sees the changes of the current batch.
+Result<std::vector<Bytes>> current_records(const Keyspace& keys,
+                                           std::span<const Revision> revisions) {
+  std::vector<Bytes> records;
+  records.reserve(revisions.size());
+  for (const Revision revision : revisions) {
+    auto record = keys.record(revision);
+    if (!record) {
+      return record.error();
     }
-    return !known || all || found.size() < enough;
-  });
-  count = known.value_or(count);
-  return found;
+    records.push_back(std::move(*record));
+  }
+  return records;
 }
 
-// Returns true if the index is sufficient for this key, so that its record need not be read. The
-// index lacks two things: the values, and the leases of old changes.
-bool knows_without_value(const RangeRequest& request, const FoundKey& found) {
-  return request.keys_only && found.info == &found.key->newest() &&
-         request.sort_target != SortTarget::kValue;
-}
-
-Result<void> read_unread(TxnResponse& response, ReadRecord read) {
-  for (ResponseOp& each : response.responses) {
-    if (auto* nested = std::get_if<TxnResponse>(&each.response)) {
-      QUORATE_RETURN_IF_ERROR(read_unread(*nested, read));
-    }
-    if (auto* range = std::get_if<RangeResponse>(&each.response); range && range->unread) {
-      auto fetched = fetch_range(std::move(*range->unread), read);
-      if (!fetched) {
-        return fetched.error();
-      }
-      *range = std::move(*fetched);
+void collect_readers(const auto& response, std::vector<RangeReader*>& readers) {
+  if (const auto* range = std::get_if<RangeResponse>(&response); range && range->unread) {
+    readers.push_back(range->unread.get());
+  }
+  if (const auto* txn = std::get_if<TxnResponse>(&response)) {
+    for (const ResponseOp& each : txn->responses) {
+      collect_readers(each.response, readers);
     }
   }
-  return {};
 }
 
 }  // namespace
 
-RangePlan plan_range(const KeyIndex& index, const RangeRequest& request, std::int64_t now,
-                     std::optional<std::int64_t> count) {
-  RangePlan plan;
-  plan.response.revision = now;
-  const std::int64_t at = request.revision > 0 ? request.revision : now;
-  std::vector<FoundKey> found = collect(index, request, at, count, plan.response.count);
-  const SortOrder order = order_of(request);
-  sort_found(found, request.sort_target, order);
-  if (request.sort_target == SortTarget::kValue) {
-    plan.by_value = order;
-    plan.limit = request.limit;
-  } else {
-    const bool in_order = order == SortOrder::kNone && !filters(request);
-    const auto kept = static_cast<std::size_t>(std::max<std::int64_t>(request.limit, 0));
-    if (in_order && kept > 0 && found.size() > kept) {
-      plan.rest = found[kept - 1].key->key();
-      plan.rest.push_back('\0');  // the smallest key after this page
-      plan.rest_count = plan.response.count - request.limit;
-    }
-    plan.response.more = keep_limit(found, request.limit);
-  }
-  plan.drop_values = request.keys_only;
-  const bool known = std::all_of(found.begin(), found.end(), [&](const FoundKey& each) {
-    return knows_without_value(request, each);
-  });
-  for (const FoundKey& each : found) {
-    if (known) {
-      plan.response.kvs.push_back({.key = Bytes::copy_of(each.key->key()),
-                                   .create_revision = each.info->create_revision,
-                                   .mod_revision = each.info->main,
-                                   .version = each.info->version,
-                                   .value = {},
-                                   .lease = each.key->lease()});
-    } else {
-      plan.missing.push_back(each.info->revision());
-    }
-  }
-  return plan;
-}
+RangeReader::RangeReader(const Keyspace& keys, const RangeRequest& request, Revision next_change)
+    : index_(&keys.index()),
+      request_(request),
+      from_(std::exchange(request_.key, {})),
+      end_(std::exchange(request_.range_end, {})),
+      next_change_(request.revision > 0 ? Revision{request.revision + 1, 0} : next_change),
+      wanted_keys_(max_candidates(request)) {}
 
-Result<bool> fetch_first(RangePlan& plan, ReadBudget& budget, ReadRecord read) {
-  if (plan.missing.size() > budget.values) {
-    return false;
+Result<RangeResponse> RangeReader::begin(const Keyspace& keys, const RangeRequest& request,
+                                         Revision next_change, ReadBudget& budget,
+                                         const std::shared_ptr<RangeCountCache>& counts) {
+  RangeReader reader{keys, request, next_change};
+  if (counts && request.limit > 0 && is_in_key_order(request) && !filters(request)) {
+    QUORATE_ASSERT(reader.next_change_.sub == 0);
+    reader.counts_ = counts;
+    reader.known_count_ =
+        counts->take({request.key, request.range_end}, reader.next_change_.main - 1);
   }
-  std::vector<KeyValue>& kvs = plan.response.kvs;
-  kvs.reserve(kvs.size() + plan.missing.size());
-  auto next = plan.missing.begin();
-  for (; next != plan.missing.end() && budget.bytes > 0; ++next) {
-    const auto record = read(*next);
-    if (!record) {
-      return record.error();
-    }
-    const auto change = decode_change(record->text());
-    if (!change) {
-      return change.error();
-    }
-    kvs.push_back(key_value_of(*record, *change, *next));
-    budget.bytes -= std::min(budget.bytes, record->size());
-    --budget.values;
+  RangeResponse response;
+  response.revision = keys.revision();
+  if (budget.keys > 0) {
+    reader.find(budget.keys);
+    budget.keys -= reader.examined_;
   }
-  plan.missing.erase(plan.missing.begin(), next);
-  return budget.bytes > 0;
-}
-
-Result<RangeResponse> fetch_range(RangePlan plan, ReadRecord read) {
-  ReadBudget whole{kAny, kAny};
-  QUORATE_RETURN_IF_ERROR(fetch_first(plan, whole, read));
-  RangeResponse response = std::move(plan.response);
-  if (plan.by_value != SortOrder::kNone) {
-    sort_by(response.kvs, plan.by_value, [](const KeyValue& kv) { return kv.value.text(); });
-    response.more = keep_limit(response.kvs, plan.limit);
+  if (!reader.has_found_all() || !reader.charge(budget)) {
+    reader.pin_ = keys.pin();
+    response.unread = std::make_shared<RangeReader>(std::move(reader));
+    return response;
   }
-  if (plan.drop_values) {
-    for (KeyValue& kv : response.kvs) {
-      kv.value = {};
-    }
+  auto pairs = reader.read_with(
+      [&keys](std::span<const Revision> revisions) { return current_records(keys, revisions); },
+      SIZE_MAX);
+  if (!pairs) {
+    return pairs.error();
   }
+  response.kvs = std::move(*pairs);
+  response.more = reader.more();
+  response.count = reader.count();
   return response;
 }
 
-bool has_unread_ranges(const TxnResponse& response) {
-  return std::ranges::any_of(response.responses, [](const ResponseOp& each) {
-    const auto* nested = std::get_if<TxnResponse>(&each.response);
-    const auto* range = std::get_if<RangeResponse>(&each.response);
-    return nested != nullptr ? has_unread_ranges(*nested) : range != nullptr && range->unread;
-  });
+// Subtracts the cost of reading the found keys from the budget, or returns false if it is too high.
+bool RangeReader::charge(ReadBudget& budget) const {
+  if (found_.size() > budget.values) {
+    return false;
+  }
+  std::size_t bytes = 0;
+  for (const FoundKey& each : found_) {
+    bytes += each.key->before(next_change_)->record_size;
+  }
+  if (bytes > budget.bytes) {
+    return false;
+  }
+  budget.values -= found_.size();
+  budget.bytes -= bytes;
+  return true;
 }
 
-Result<void> read_unread_ranges(StoreOutcome& outcome) {
-  auto* txn = std::get_if<TxnResponse>(&outcome.response);
-  return txn == nullptr || !outcome.view
-             ? Result<void>{}
-             : read_unread(*txn, [&](Revision at) { return read_record(*outcome.view, at); });
+std::unique_lock<Mutex> RangeReader::lock_index() const {
+  return pin_ ? index_->lock() : std::unique_lock<Mutex>{};
 }
 
-std::optional<std::int64_t> RangeCountCache::find(const RangeRequest& request,
-                                                  std::int64_t now) const {
-  const std::int64_t revision = request.revision > 0 ? request.revision : now;
-  const auto* known = std::ranges::find_if(entries_, [&](const CachedCount& list) {
-    return list.revision == revision && list.first == request.key && list.end == request.range_end;
-  });
-  return known != entries_.end() ? std::optional{known->count} : std::nullopt;
+bool RangeReader::needs_values() const {
+  return !request_.keys_only || request_.sort_target == SortTarget::kValue;
 }
 
-// Stores the count for the next page in place of the entry for this page. So a long list occupies
-// only one entry.
-void RangeCountCache::add(const RangeRequest& request, const RangePlan& plan) {
-  if (plan.rest.empty()) {
+void RangeReader::find(std::size_t max_keys) {
+  QUORATE_ASSERT(!has_found_all_);
+  {
+    const auto lock = lock_index();
+    const IndexedKey* unexamined = nullptr;
+    index_->scan({from_, end_}, [&](const IndexedKey& key) {
+      if (max_keys-- == 0) {
+        unexamined = &key;
+        return false;
+      }
+      examine(key);
+      return !(more_ && known_count_);
+    });
+    if (unexamined != nullptr) {
+      from_ = unexamined->key();
+      return;
+    }
+  }
+  finish_finding();
+}
+
+void RangeReader::examine(const IndexedKey& key) {
+  ++examined_;
+  const ChangeInfo* info = key.before(next_change_);
+  if (info == nullptr) {
     return;
   }
-  const std::int64_t revision = request.revision > 0 ? request.revision : plan.response.revision;
-  auto* place = std::ranges::find_if(entries_, [&](const CachedCount& list) {
-    return list.revision == revision && list.first == request.key && list.end == request.range_end;
-  });
-  if (place == entries_.end()) {
-    place = &entries_[next_];
-    next_ = (next_ + 1) % kLists;
+  ++count_;
+  if (request_.count_only || !passes(request_, *info)) {
+    return;
   }
-  *place = CachedCount{plan.rest, std::string{request.range_end}, revision, plan.rest_count};
+  if (wanted_keys_ == 0) {
+    more_ = true;
+    return;
+  }
+  --wanted_keys_;
+  const auto bytes =
+      needs_values() ? info->record_size : static_cast<std::uint32_t>(key.key().size());
+  found_.push_back({&key, rank_of(*info, request_.sort_target), bytes});
+  unread_bytes_ += bytes;
+}
+
+// Sorts and limits the keys, or stores the count for the next page. The names of the found keys
+// never change, so this function needs no lock.
+void RangeReader::finish_finding() {
+  has_found_all_ = true;
+  if (is_in_key_order(request_)) {
+    if (counts_ && more_ && !found_.empty()) {
+      const std::string next_page = std::string{found_.back().key->key()} + '\0';
+      counts_->add({next_page, end_}, next_change_.main - 1, count() - request_.limit);
+    }
+    return;
+  }
+  more_ = request_.limit > 0 && std::ssize(found_) > request_.limit;
+  if (request_.sort_target == SortTarget::kValue) {
+    return;  // read() sorts when it has the values
+  }
+  if (request_.sort_target == SortTarget::kKey) {
+    std::ranges::reverse(found_);
+  } else {
+    sort_by(found_, order_of(request_), [](const FoundKey& each) { return each.rank; });
+  }
+  keep_limit(found_, request_.limit);
+  found_.shrink_to_fit();
+  unread_bytes_ = 0;
+  for (const FoundKey& each : found_) {
+    unread_bytes_ += each.bytes;
+  }
+}
+
+Result<std::vector<KeyValue>> RangeReader::read(const EngineReader& engine, std::size_t max_bytes) {
+  return read_with(
+      [&engine](std::span<const Revision> revisions) { return read_records(engine, revisions); },
+      max_bytes);
+}
+
+Result<std::vector<KeyValue>> RangeReader::read_with(ReadRecords read_records,
+                                                     std::size_t max_bytes) {
+  QUORATE_ASSERT(has_found_all_ || is_in_key_order(request_));
+  const bool sorts_by_value = request_.sort_target == SortTarget::kValue;
+  if (sorts_by_value) {
+    max_bytes = SIZE_MAX;
+  }
+  std::vector<KeyValue> pairs;
+  while (unread_pairs() > 0 && max_bytes > 0) {
+    QUORATE_RETURN_IF_ERROR(read_slice(read_records, max_bytes, pairs));
+  }
+  if (next_ >= unread_pairs()) {  // a stream must not accumulate the keys that it has sent
+    found_.erase(found_.begin(), found_.begin() + static_cast<std::ptrdiff_t>(next_));
+    next_ = 0;
+  }
+  if (sorts_by_value) {
+    sort_by(pairs, order_of(request_), [](const KeyValue& pair) { return pair.value.text(); });
+    keep_limit(pairs, request_.limit);
+  }
+  if (request_.keys_only) {
+    for (KeyValue& pair : pairs) {
+      pair.value = {};
+    }
+  }
+  return pairs;
+}
+
+// Appends the next pairs, and subtracts their size from `max_bytes`. The index is not locked while
+// the storage engine reads.
+Result<void> RangeReader::read_slice(ReadRecords read_records, std::size_t& max_bytes,
+                                     std::vector<KeyValue>& pairs) {
+  absl::InlinedVector<Revision, 4> revisions;
+  absl::InlinedVector<std::size_t, 4> positions;  // in `pairs`, for each of the revisions
+  {
+    const auto lock = lock_index();
+    for (std::size_t i = 0; i < kPairsPerSlice && unread_pairs() > 0 && max_bytes > 0; ++i) {
+      const FoundKey& found = found_[next_++];
+      const ChangeInfo* info = found.key->before(next_change_);
+      QUORATE_ASSERT(info != nullptr, "the cleaner has removed a change that a reader needs");
+      unread_bytes_ -= found.bytes;
+      // The index lacks two things: the values, and the leases of old changes.
+      const bool needs_record = needs_values() || info != &found.key->newest();
+      max_bytes -= std::min<std::size_t>(max_bytes, needs_record ? info->record_size : found.bytes);
+      if (needs_record) {
+        revisions.push_back(info->revision());
+        positions.push_back(pairs.size());
+        pairs.emplace_back();
+      } else {
+        pairs.push_back({.key = Bytes::copy_of(found.key->key()),
+                         .create_revision = info->create_revision,
+                         .mod_revision = info->main,
+                         .version = info->version,
+                         .value = {},
+                         .lease = found.key->lease()});
+      }
+    }
+  }
+  const auto records = read_records(revisions);
+  if (!records) {
+    return records.error();
+  }
+  for (std::size_t i = 0; i < revisions.size(); ++i) {
+    const Bytes& record = (*records)[i];
+    const auto change = decode_change(record.text());
+    if (!change) {
+      return change.error();
+    }
+    pairs[positions[i]] = key_value_of(record, *change, revisions[i]);
+  }
+  return {};
+}
+
+std::vector<RangeReader*> unread_ranges(const Response& response) {
+  std::vector<RangeReader*> readers;
+  collect_readers(response, readers);
+  return readers;
+}
+
+std::optional<std::int64_t> RangeCountCache::take(KeyRange range, std::int64_t revision) {
+  const MutexLock lock{mutex_};
+  const auto found = std::ranges::find_if(entries_, [&](const CachedCount& list) {
+    return list.revision == revision && list.first == range.first && list.end == range.end;
+  });
+  if (found == entries_.end()) {
+    return std::nullopt;
+  }
+  const std::int64_t count = found->count;
+  entries_.erase(found);
+  return count;
+}
+
+void RangeCountCache::add(KeyRange range, std::int64_t revision, std::int64_t count) {
+  const MutexLock lock{mutex_};
+  if (entries_.size() == kMaxLists) {
+    entries_.erase(entries_.begin());
+  }
+  entries_.push_back({std::string{range.first}, std::string{range.end}, revision, count});
 }
 
 }  // namespace quorate::kv

@@ -1,88 +1,131 @@
 // Reads a range of keys in two steps.
 //
-//     plan_range()    index -> RangePlan     counts, filters, limits, and sorts except by value
-//     fetch_range()   RangePlan -> response  reads the missing values from the storage engine
+//     find()   walks the index: counts, filters, sorts and limits the keys
+//     read()   gets the values of these keys from the storage engine
 //
-// The applier makes the plan. Another thread may fetch the values, from a view that was created
-// together with the plan.
+// The applier does both steps if the range is small. Otherwise it only creates a RangeReader, and
+// another thread continues with it, so that writes do not wait.
 #pragma once
 
-#include <array>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
+#include <mutex>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
 #include <absl/functional/function_ref.h>
 #include "base/result.h"
+#include "env/mutex.h"
 #include "server/store/command.h"
 #include "server/store/key_index.h"
 #include "server/store/key_value.h"
+#include "server/store/keyspace.h"
 #include "server/store/response.h"
 
 namespace quorate::kv {
 
-struct RangePlan {
-  RangeResponse response;         // complete except for the values in `missing`
-  std::vector<Revision> missing;  // changes to read, in the order of the response
-  bool drop_values = false;       // the request wants only keys
-  // If the request sorts by value, fetch_range() sorts and limits the response.
-  SortOrder by_value = SortOrder::kNone;
-  std::int64_t limit = 0;
-  // If more keys follow this page in key order: the start of the next page, and their number.
-  std::string rest;
-  std::int64_t rest_count = 0;
-};
-
-// Plans a read. `now` is the current revision. If the caller knows the number of keys in the range,
-// it passes this `count`, so that the function need not scan the whole range. Requires:
-// check_readable() allows the revision of the request.
-RangePlan plan_range(const KeyIndex& index, const RangeRequest& request, std::int64_t now,
-                     std::optional<std::int64_t> count = std::nullopt);
-
-using ReadRecord = absl::FunctionRef<Result<Bytes>(Revision)>;
-// How much data the applier may read for one request, while other commands wait.
+// How much the applier may read for one request, while other commands wait.
 struct ReadBudget {
+  std::size_t keys = 1000;  // examined in the index
   std::size_t values = 64;
   std::size_t bytes = std::size_t{256} << 10U;
 };
-// Reads the missing values. If there are more than `budget.values`, reads none of them. Stops when
-// `budget.bytes` is used up. Returns true if it has read all values and bytes are left in the
-// budget.
-Result<bool> fetch_first(RangePlan& plan, ReadBudget& budget, ReadRecord read);
-// Reads all remaining values of the plan.
-Result<RangeResponse> fetch_range(RangePlan plan, ReadRecord read);
-// Returns true if the transaction contains ranges that the applier has planned, but not read.
-bool has_unread_ranges(const TxnResponse& response);
-// Reads the ranges that the applier has planned, but not read. Any thread may call it.
-Result<void> read_unread_ranges(StoreOutcome& outcome);
+inline constexpr ReadBudget kNoBudget{0, 0, 0};
+inline constexpr ReadBudget kUnlimitedBudget{SIZE_MAX, SIZE_MAX, SIZE_MAX};
 
 // RangeCountCache: a cache of key counts, for clients that read a long list page by page.
 //
 // Every page reports how many keys its range contains, including those beyond its limit. Without
-// the cache, the store would count all remaining keys again for each page. add() stores the count
-// for the next page of the same list at the same revision.
+// the cache, the store would count all remaining keys again for each page. Thread-safe.
 class RangeCountCache {
  public:
-  // Returns the number of keys in the range if the cache contains it. `now` is the revision for
-  // requests that do not specify one.
-  [[nodiscard]] std::optional<std::int64_t> find(const RangeRequest& request,
-                                                 std::int64_t now) const;
-  // Stores how many keys follow this page. Replaces the oldest entry if the cache is full.
-  void add(const RangeRequest& request, const RangePlan& plan);
+  // Returns the number of keys in the range, and removes it from the cache. So a long list occupies
+  // only one entry.
+  std::optional<std::int64_t> take(KeyRange range, std::int64_t revision);
+  // Stores the number of keys in the range. Replaces the oldest entry if the cache is full.
+  void add(KeyRange range, std::int64_t revision, std::int64_t count);
 
  private:
   struct CachedCount {
     std::string first;
     std::string end;
-    std::int64_t revision = 0;  // 0: unused
+    std::int64_t revision = 0;
     std::int64_t count = 0;
   };
-  static constexpr std::size_t kLists = 32;
+  static constexpr std::size_t kMaxLists = 32;
 
-  std::array<CachedCount, kLists> entries_;
-  std::size_t next_ = 0;
+  Mutex mutex_;
+  std::vector<CachedCount> entries_ QUORATE_GUARDED_BY(mutex_);  // oldest first
 };
+
+// RangeReader: the progress of one read. It sees the keys as they were at its creation, whatever is
+// written or compacted later. One thread at a time may use it.
+class RangeReader {
+ public:
+  // Returns the complete response if the budget suffices, and otherwise a response with a reader in
+  // `unread`. A request without a revision sees the changes before `next_change`. `counts` can be
+  // null. Requires: runs on the applier, and check_readable() allows the request's revision.
+  static Result<RangeResponse> begin(const Keyspace& keys, const RangeRequest& request,
+                                     Revision next_change, ReadBudget& budget,
+                                     const std::shared_ptr<RangeCountCache>& counts = nullptr);
+
+  // Examines the next keys of the range. The applier cannot execute commands during this call.
+  void find(std::size_t max_keys = 512);
+  [[nodiscard]] bool has_found_all() const { return has_found_all_; }
+
+  // Returns the next pairs of the response, up to the one that reaches `max_bytes`. A response that
+  // is sorted by value comes in one piece. Requires: has_found_all(), unless the response is in
+  // ascending order of keys.
+  Result<std::vector<KeyValue>> read(const EngineReader& engine, std::size_t max_bytes);
+  // These functions describe the pairs that find() has found and read() has not yet returned. The
+  // number of bytes is an upper bound for their keys and values.
+  [[nodiscard]] std::size_t unread_pairs() const { return found_.size() - next_; }
+  [[nodiscard]] std::size_t unread_bytes() const { return unread_bytes_; }
+
+  // These functions return the fields of RangeResponse. Requires: has_found_all().
+  [[nodiscard]] bool more() const { return more_; }
+  [[nodiscard]] std::int64_t count() const { return known_count_.value_or(count_); }
+
+ private:
+  struct FoundKey {
+    const IndexedKey* key;
+    std::int64_t rank;  // the number by which the request sorts
+    std::uint32_t bytes;
+  };
+  using ReadRecords = absl::FunctionRef<Result<std::vector<Bytes>>(std::span<const Revision>)>;
+
+  RangeReader(const Keyspace& keys, const RangeRequest& request, Revision next_change);
+  [[nodiscard]] std::unique_lock<Mutex> lock_index() const;
+  bool charge(ReadBudget& budget) const;
+  void examine(const IndexedKey& key);
+  void finish_finding();
+  Result<std::vector<KeyValue>> read_with(ReadRecords read_records, std::size_t max_bytes);
+  Result<void> read_slice(ReadRecords read_records, std::size_t& max_bytes,
+                          std::vector<KeyValue>& pairs);
+  [[nodiscard]] bool needs_values() const;
+
+  const KeyIndex* index_;
+  std::shared_ptr<const IndexPin> pin_;  // null while the applier reads
+  std::shared_ptr<RangeCountCache> counts_;
+  RangeRequest request_;  // without its strings
+  std::string from_;      // find() continues at this key
+  std::string end_;
+  Revision next_change_;      // the first change that the read does not see
+  std::size_t wanted_keys_;   // how many more keys find() adds to `found_`
+  std::size_t examined_ = 0;  // the number of keys that find() has examined
+  std::vector<FoundKey> found_;
+  std::size_t next_ = 0;  // read() continues at this position of `found_`
+  std::size_t unread_bytes_ = 0;
+  std::optional<std::int64_t> known_count_;
+  std::int64_t count_ = 0;
+  bool more_ = false;
+  bool has_found_all_ = false;
+};
+
+// Returns the readers of all ranges that the applier has left to another thread.
+std::vector<RangeReader*> unread_ranges(const Response& response);
 
 }  // namespace quorate::kv

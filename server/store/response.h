@@ -27,15 +27,15 @@ struct DeleteRangeResponse {
   std::vector<KeyValue> previous;  // if requested
   friend bool operator==(const DeleteRangeResponse&, const DeleteRangeResponse&) = default;
 };
-struct RangePlan;
+class RangeReader;
 struct RangeResponse {
   std::int64_t revision = 0;
   std::vector<KeyValue> kvs;
   bool more = false;       // the limit has cut off some pairs
   std::int64_t count = 0;  // number of all keys in the range, ignoring limit and filters
-  // Set if a transaction reads a range that is so large that other commands would have to wait. The
-  // other fields are empty until read_unread_ranges() reads the range (range_read.h).
-  std::shared_ptr<RangePlan> unread = nullptr;
+  // Set if the range is so large that other commands would have to wait. Then another thread gets
+  // `kvs`, `more` and `count` from this reader (range_read.h).
+  std::shared_ptr<RangeReader> unread = nullptr;
   friend bool operator==(const RangeResponse&, const RangeResponse&) = default;
 };
 
@@ -74,7 +74,7 @@ struct StoreOutcome {
   StoreRefusal refusal = StoreRefusal::kNone;
   std::int64_t revision = 0;
   Response response;
-  // The view from which read_unread_ranges() reads. Null if the response is complete.
+  // The view for the readers of unread ranges. Null if the response is complete.
   std::shared_ptr<const EngineReader> view = nullptr;
   friend bool operator==(const StoreOutcome&, const StoreOutcome&) = default;
 

@@ -65,7 +65,7 @@ Result<void> Store::load() {
   if (!format.value()) {
     pending_.put(std::string{kFormatKey}, kStoreFormat);
   }
-  count_cache_ = {};
+  count_cache_ = std::make_shared<RangeCountCache>();
   // Keys refer to their leases, so the leases must be loaded first.
   auto loaded = leases_.load(*engine_);
   loaded = loaded ? keys_.load(leases_) : loaded;
@@ -104,6 +104,7 @@ Result<void> Store::execute_batch(std::span<const std::string_view> commands,
   if (failed_) {
     return *failed_;
   }
+  auto lock = keys_.index().lock();
   for (const std::string_view command : commands) {
     if (listener_ != nullptr) {
       listener_->begins(command);
@@ -114,16 +115,15 @@ Result<void> Store::execute_batch(std::span<const std::string_view> commands,
     }
     outcomes.push_back(std::move(*outcome));
   }
+  lock.unlock();
   auto committed = commit(position);
   return committed ? add_view(std::span{outcomes}.last(commands.size())) : committed;
 }
 
-// Adds a view of the current content to the outcomes of transactions whose ranges must still be
-// read. Requires: the cleaner has not run since the transactions were executed.
+// Adds a view of the current content to the outcomes whose ranges must still be read.
 Result<void> Store::add_view(std::span<StoreOutcome> outcomes) {
   for (StoreOutcome& each : outcomes) {
-    const auto* txn = std::get_if<TxnResponse>(&each.response);
-    if (txn == nullptr || !has_unread_ranges(*txn)) {
+    if (unread_ranges(each.response).empty()) {
       continue;
     }
     auto view = engine_->view();
@@ -180,61 +180,34 @@ void Store::notify_listener(bool replaced) {
   applied_ = AppliedBatch{};
 }
 
-StoreRefusal Store::plan(const Caller& caller, const RangeRequest& request, RangePlan& plan,
-                         std::optional<std::int64_t> count) {
-  StoreRefusal refusal =
+StoreRefusal Store::check_access(const Caller& caller, const RangeRequest& request) const {
+  const StoreRefusal refusal =
       settings_.is_active(AlarmKind::kCorrupt) ? StoreRefusal::kCorrupt : check(request);
-  if (refusal == StoreRefusal::kNone) {
-    refusal = check_permission(auth_, caller, request);
-  }
-  if (refusal == StoreRefusal::kNone) {
-    refusal = keys_.check_readable(request.revision);
-  }
-  if (refusal == StoreRefusal::kNone) {
-    ++keys_.tally().ranges;
-    plan = plan_range(keys_.index(), request, keys_.revision(),
-                      count ? count : count_cache_.find(request, keys_.revision()));
-    if (!count) {
-      count_cache_.add(request, plan);
-    }
-  }
-  return refusal;
+  return refusal == StoreRefusal::kNone ? check_permission(auth_, caller, request) : refusal;
 }
 
-Result<StoreOutcome> Store::range(const Caller& caller, const RangeRequest& request) {
+Result<StoreOutcome> Store::range(const Caller& caller, const RangeRequest& request,
+                                  ReadBudget budget) {
   if (failed_) {
     return *failed_;
   }
   StoreOutcome outcome{
-      .refusal = StoreRefusal::kNone, .revision = keys_.revision(), .response = {}};
-  RangePlan planned;
-  outcome.refusal = plan(caller, request, planned);
+      .refusal = check_access(caller, request), .revision = keys_.revision(), .response = {}};
   if (outcome.ok()) {
-    auto fetched = fetch(std::move(planned));
-    if (!fetched) {
-      return fetched.error();
-    }
-    outcome.response = std::move(*fetched);
+    outcome.refusal = keys_.check_readable(request.revision);
   }
+  if (!outcome.ok()) {
+    return outcome;
+  }
+  ++keys_.tally().ranges;
+  auto response =
+      RangeReader::begin(keys_, request, {keys_.revision() + 1, 0}, budget, count_cache_);
+  if (!response) {
+    return fail(response.error());
+  }
+  outcome.response = std::move(*response);
+  QUORATE_RETURN_IF_ERROR(add_view({&outcome, 1}));
   return outcome;
-}
-
-Result<bool> Store::fetch_first(RangePlan& plan, ReadBudget& budget) {
-  if (failed_) {
-    return *failed_;
-  }
-  const auto fetched =
-      kv::fetch_first(plan, budget, [this](Revision revision) { return keys_.record(revision); });
-  return fetched ? fetched : Result<bool>{fail(fetched.error())};
-}
-
-Result<RangeResponse> Store::fetch(RangePlan plan) {
-  if (failed_) {
-    return *failed_;
-  }
-  auto fetched =
-      fetch_range(std::move(plan), [this](Revision revision) { return keys_.record(revision); });
-  return fetched ? std::move(fetched) : Result<RangeResponse>{fail(fetched.error())};
 }
 
 Result<StoreOutcome> Store::read(const Caller& caller, const TxnRequest& request) {
@@ -265,6 +238,8 @@ Result<bool> Store::clean(std::size_t budget) {
   if (failed_) {
     return *failed_;
   }
+  keys_.drop_unused_pins();
+  const auto lock = keys_.index().lock();
   auto cleaned = kv::clean(keys_, *engine_, budget);
   return cleaned ? cleaned : Result<bool>{fail(cleaned.error())};
 }

@@ -77,16 +77,14 @@ class Store final : public StateMachine {
 
   // ---- Reads
 
-  Result<StoreOutcome> range(const Caller& caller, const RangeRequest& request);
-  // plan(), fetch_first() and fetch() together do the same as range(). Instead of fetch(), another
-  // thread can call fetch_range() with a view (range_read.h). If the caller knows the number of
-  // keys in the range, it passes this `count`, so that the store need not count them.
-  StoreRefusal plan(const Caller& caller, const RangeRequest& request, RangePlan& plan,
-                    std::optional<std::int64_t> count = std::nullopt);
-  Result<bool> fetch_first(RangePlan& plan, ReadBudget& budget);
-  Result<RangeResponse> fetch(RangePlan plan);
-  // Executes a transaction that only reads, without writing it to the log. Large ranges are read
-  // later, by read_unread_ranges() (range_read.h).
+  // Reads a range. If it exceeds the budget, the outcome contains a reader and a view, with which
+  // another thread continues (range_read.h).
+  Result<StoreOutcome> range(const Caller& caller, const RangeRequest& request,
+                             ReadBudget budget = kUnlimitedBudget);
+  // Checks the permission and the alarms for a read that has already begun.
+  [[nodiscard]] StoreRefusal check_access(const Caller& caller, const RangeRequest& request) const;
+  // Executes a transaction that only reads, without writing it to the log. It leaves large ranges
+  // to another thread.
   Result<StoreOutcome> read(const Caller& caller, const TxnRequest& request);
   // Returns a view of the current state. While it exists, the storage engine cannot free the space
   // of removed changes.
@@ -124,7 +122,7 @@ class Store final : public StateMachine {
   std::uint8_t version_;
   BatchChanges pending_;
   Keyspace keys_;
-  RangeCountCache count_cache_;
+  std::shared_ptr<RangeCountCache> count_cache_;
   Leases leases_;
   Auth auth_;
   ClusterSettings settings_;

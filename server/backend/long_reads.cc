@@ -1,0 +1,119 @@
+#include "server/backend/long_reads.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "server/api/range_encoding.h"
+#include "server/store/range_read.h"
+
+namespace quorate::server {
+namespace {
+
+// How often the actor looks for large responses that their clients have received.
+constexpr Duration kSentCheckInterval = std::chrono::milliseconds{10};
+
+// Returns false if the client has left, or must first receive its earlier responses. In the second
+// case, the request is executed again later, so that it holds no view in the meantime.
+bool client_is_ready(const LongRead& read) {
+  if (read.reply.over()) {
+    return false;
+  }
+  if (read.repeat && !read.reply.has_room()) {
+    read.reply.when_room(read.repeat);
+    return false;
+  }
+  return true;
+}
+
+}  // namespace
+
+LongReads::LongReads(env::Env& env, ServiceContext& context, LongReadLimits limits)
+    : env_(env),
+      context_(context),
+      limits_(limits),
+      actor_(env.start_long_actor("reads", [this] { turn(); })) {}
+
+void LongReads::turn() {
+  std::vector<LongRead> incoming;
+  mailbox_.take(incoming);
+  std::ranges::move(incoming, std::back_inserter(new_reads_));
+  if (!new_reads_.empty()) {
+    find_keys(std::move(new_reads_.front()));
+    new_reads_.pop_front();
+    actor_->wake();
+  }
+  free_sent_responses();
+  std::erase_if(waiting_, [](const LongRead& read) { return !client_is_ready(read); });
+  if (!waiting_.empty() && has_memory_for(waiting_.front())) {
+    respond(waiting_.front());
+    waiting_.pop_front();
+    actor_->wake();
+  }
+  actor_->alarm(sent_.empty() ? kNever : env_.now() + kSentCheckInterval);
+}
+
+// Finds the keys of all ranges, and then answers the call or lets it wait.
+void LongReads::find_keys(LongRead read) {
+  if (!client_is_ready(read)) {
+    return;
+  }
+  std::size_t bytes = 0;
+  for (kv::RangeReader* reader : kv::unread_ranges(read.outcome.response)) {
+    while (!reader->has_found_all()) {
+      if (read.reply.over()) {
+        return;
+      }
+      reader->find();
+    }
+    bytes += reader->unread_bytes();
+    if (bytes > context_.limits.max_answer_bytes) {
+      read.reply.finish(rpc::answer_too_large());
+      return;
+    }
+  }
+  if (max_encoded_size(read.outcome.response) <= limits_.small_response) {
+    respond(read);
+  } else if (read.repeat && waiting_.size() >= limits_.waiting_reads) {
+    read.reply.finish(status_of(fault::kTooManyRequests));
+  } else {
+    waiting_.push_back(std::move(read));
+  }
+}
+
+bool LongReads::has_memory_for(const LongRead& read) const {
+  std::size_t bytes = max_encoded_size(read.outcome.response);
+  for (const SentResponse& each : sent_) {
+    bytes += each.capacity;
+  }
+  return sent_.empty() || bytes <= limits_.memory;
+}
+
+void LongReads::respond(const LongRead& read) {
+  pb::ResponseHeader header;
+  context_.fill(header, read.outcome.revision);
+  const std::size_t capacity = max_encoded_size(read.outcome.response);
+  BytesBuilder buffer{capacity};
+  if (const auto encoded = encode_read(header, read.outcome, buffer); !encoded) {
+    read.reply.finish(context_.backend.report_store_failure(encoded.error()));
+    return;
+  }
+  read.on_read();
+  read.reply.send(buffer.take());
+  read.reply.finish({});
+  if (capacity > limits_.small_response) {
+    sent_.push_back({std::move(buffer), capacity, env_.now() + limits_.time_to_send});
+  }
+}
+
+// Freeing a large buffer takes milliseconds, so this actor does it instead of the event loop.
+void LongReads::free_sent_responses() {
+  for (SentResponse& each : sent_) {
+    each.buffer.recycle();  // empties the buffer if the connection no longer refers to it
+  }
+  std::erase_if(sent_, [now = env_.now()](const SentResponse& each) {
+    return each.buffer.room() == each.capacity || now >= each.deadline;
+  });
+}
+
+}  // namespace quorate::server

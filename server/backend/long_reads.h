@@ -1,0 +1,74 @@
+// LongReads: an actor that finishes the ranges and transactions that are too large for the applier.
+//
+// The index shows the size of a response before any value is read. If the large responses that
+// clients are still receiving leave no room for it, the read waits. Small responses, such as counts
+// and pages, do not wait for memory.
+#pragma once
+
+#include <cstddef>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <vector>
+
+#include "env/env.h"
+#include "env/mailbox.h"
+#include "server/backend/service_context.h"
+#include "server/store/response.h"
+
+namespace quorate::server {
+
+struct LongRead {
+  kv::StoreOutcome outcome;  // with unread ranges
+  rpc::Reply reply;
+  // Executes the request again. Null if it has changed the store, so that it must be answered.
+  std::function<void()> repeat = nullptr;
+  std::function<void()> on_read = [] {};
+};
+
+struct LongReadLimits {
+  std::size_t small_response = std::size_t{4} << 20U;
+  // The memory of all larger responses. A single response may exceed it.
+  std::size_t memory = std::size_t{512} << 20U;
+  std::size_t waiting_reads = 32;  // further reads are refused
+  // After this time, a response no longer delays others. If its memory is needed, the client port
+  // closes the connection of its slow client.
+  Duration time_to_send = std::chrono::seconds{30};
+};
+
+class LongReads {
+ public:
+  LongReads(env::Env& env, ServiceContext& context, LongReadLimits limits = {});
+  ~LongReads() { end_actor(); }
+  LongReads(const LongReads&) = delete;
+  LongReads& operator=(const LongReads&) = delete;
+
+  void end_actor() { actor_->end(); }
+  // Reads the rest of the response, and answers the call. Thread-safe.
+  void add(LongRead read) { mailbox_.put(std::move(read), *actor_); }
+
+ private:
+  // A large response that the client is receiving.
+  struct SentResponse {
+    BytesBuilder buffer;
+    std::size_t capacity = 0;
+    Instant deadline;
+  };
+
+  void turn();
+  void find_keys(LongRead read);
+  [[nodiscard]] bool has_memory_for(const LongRead& read) const;
+  void respond(const LongRead& read);
+  void free_sent_responses();
+
+  env::Env& env_;
+  ServiceContext& context_;
+  const LongReadLimits limits_;
+  env::Mailbox<LongRead> mailbox_;
+  std::deque<LongRead> new_reads_;
+  std::deque<LongRead> waiting_;  // for memory
+  std::vector<SentResponse> sent_;
+  std::unique_ptr<env::Actor> actor_;
+};
+
+}  // namespace quorate::server
