@@ -46,6 +46,7 @@ nav:
           - Kubernetes: server/kubernetes.md
           - Patroni: server/patroni.md
           - Sizing: server/sizing.md
+          - Large clusters: server/large-clusters.md
       - Operate:
           - Monitoring: server/monitoring.md
           - Backup: server/backup.md

@@ -38,7 +38,7 @@ Result<std::vector<std::uint16_t>> choose_ports(std::size_t count) {
   constexpr int kFirst = 20'000;
   constexpr int kPorts = 10'000;
   std::vector<std::uint16_t> free;
-  const int start = static_cast<int>(::getpid()) * 8;
+  const int start = static_cast<int>(::getpid()) * 19;
   for (int i = 0; i < kPorts && free.size() < count; ++i) {
     const auto port = static_cast<std::uint16_t>(kFirst + (start + i) % kPorts);
     if (is_free(port)) {

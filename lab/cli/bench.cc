@@ -14,6 +14,7 @@
 
 #include "lab/bench/bench.h"
 #include "lab/bench/etcd/compare.h"
+#include "lab/bench/fleet/fleet.h"
 #include "lab/bench/local_cluster.h"
 #include "lab/bench/member.h"
 #include "lab/cli/commands.h"
@@ -356,6 +357,74 @@ void add_etcd(CLI::App& bench, int& exit_code) {
   command->callback([arguments, &exit_code] { exit_code = run_etcd(*arguments); });
 }
 
+// ---- fleet
+
+struct FleetArguments {
+  Common common;
+  bench::FleetOptions options;
+  bool no_tls = false;
+};
+
+int run_fleet(FleetArguments& arguments) {
+  arguments.common.uses_tls = !arguments.no_tls;
+  return run("fleet", arguments.common, [&](bench::Setting setting, Progress& progress) {
+    // The steps differ too much for an estimate of the remaining time.
+    setting.progress = [&](const std::string& now, std::size_t done, std::size_t all) {
+      progress.say(now + " (" + std::to_string(done) + " of " + std::to_string(all) + ")");
+    };
+    return bench::bench_fleet(setting, arguments.options, [&](const bench::Finding& found) {
+      if (arguments.common.json || !found.text.empty()) {
+        printer(arguments.common, progress)(found);
+      }
+    });
+  });
+}
+
+void add_fleet(CLI::App& bench, int& exit_code) {
+  const auto arguments = std::make_shared<FleetArguments>();
+  bench::FleetOptions& options = arguments->options;
+  CLI::App* command = add_benchmark(
+      bench, "fleet",
+      "Send the load of a large Kubernetes cluster to the server and to etcd, and disturb them",
+      arguments->common);
+  command->footer("\nSteps:\n" + bench::describe_fleet_steps() + "\nThe default is " +
+                  options.steps +
+                  ".\nThe run fails if a write or an event is lost. docs/server/large-clusters.md "
+                  "explains the results.\n");
+  command
+      ->add_option(
+          "--servers", options.servers,
+          "Servers to measure: quorate, etcd, or the path of a program with one of these names")
+      ->delimiter(',')
+      ->capture_default_str();
+  command->add_option("--members", options.members, "Members of each cluster")
+      ->check(CLI::IsMember({1, 3, 5}))
+      ->capture_default_str();
+  command
+      ->add_option("--clients", options.clients,
+                   "API servers; each one writes, and watches all objects")
+      ->check(CLI::Range(1, 20))
+      ->capture_default_str();
+  command->add_option("--nodes", options.nodes, "Nodes; each one has a Lease object of 500 bytes")
+      ->check(CLI::Range(100, 10'000'000))
+      ->capture_default_str();
+  command->add_option("--pods", options.pods, "Pods")
+      ->check(CLI::Range(100, 100'000'000))
+      ->capture_default_str();
+  command->add_option("--pod-bytes", options.pod_bytes, "Size of a pod")
+      ->check(CLI::Range(100, 10'000))
+      ->capture_default_str();
+  command->add_option("--steps", options.steps, "Steps, separated by commas");
+  command->add_option("--flag", options.flags,
+                      "A flag for all servers, as in --flag=--election-timeout=500");
+  command
+      ->add_option("--output", options.output,
+                   "Save the results as NAME.json, and a chart as NAME.svg")
+      ->type_name("NAME");
+  command->add_flag("--no-tls", arguments->no_tls, "Do not use mutual TLS");
+  command->callback([arguments, &exit_code] { exit_code = run_fleet(*arguments); });
+}
+
 // ---- bench-member
 
 struct MemberArguments {
@@ -400,6 +469,7 @@ void add_bench_command(CLI::App& app, int& exit_code) {
   add_recover(*command, exit_code);
   add_snapshots(*command, exit_code);
   add_etcd(*command, exit_code);
+  add_fleet(*command, exit_code);
 }
 
 void add_bench_member_command(CLI::App& app, int& exit_code) {

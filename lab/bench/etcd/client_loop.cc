@@ -10,6 +10,7 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <cerrno>
 #include <cstring>
 #include <ctime>
@@ -22,11 +23,12 @@ namespace quorate::bench {
 namespace {
 
 constexpr Duration kAskSlice = std::chrono::milliseconds{100};
+constexpr Duration kHandshakeTimeout = std::chrono::seconds{30};
 
 constexpr std::size_t kReadAtOnce = std::size_t{256} << 10U;
 // The windows are large, so that flow control never stops the server.
 constexpr client::GrpcSession::SessionOptions kWindows{
-    .max_message_bytes = std::size_t{256} << 20U,
+    .max_message_bytes = INT32_MAX,
     .stream_window = std::uint32_t{4} << 20U,
     .connection_window = std::uint32_t{64} << 20U,
 };
@@ -34,7 +36,7 @@ constexpr client::GrpcSession::SessionOptions kWindows{
 // Binds the socket to the next of the addresses 127.0.0.2 to 127.0.0.251. The server then sees
 // several clients, as it does in a real network.
 bool bind_to_next_address(int socket) {
-  static thread_local std::uint32_t count = 0;
+  static std::atomic<std::uint32_t> count = 0;
   sockaddr_in address{};
   address.sin_family = AF_INET;
   address.sin_addr.s_addr = htonl(INADDR_LOOPBACK + 1 + count++ % 250);
@@ -64,22 +66,31 @@ class OneAnswer final : public client::CallListener {
 
 }  // namespace
 
-// ---- GrpcConnection
-
-Result<std::unique_ptr<GrpcConnection>> GrpcConnection::open(const ClientPort& port) {
+Result<env::Descriptor> connect_to_loopback(std::uint16_t port, Duration timeout) {
   env::Descriptor socket{::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)};
-  const std::string name = "127.0.0.1:" + std::to_string(port.number);
   sockaddr_in address{};
   address.sin_family = AF_INET;
   address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  address.sin_port = htons(port.number);
+  address.sin_port = htons(port);
   if (!socket.valid() || !bind_to_next_address(socket.number()) ||
       ::connect(socket.number(), reinterpret_cast<const sockaddr*>(&address), sizeof address) !=
           0) {
-    return env::refused("reach", name, errno);
+    return env::refused("reach", "127.0.0.1:" + std::to_string(port), errno);
   }
   const int yes = 1;
   ::setsockopt(socket.number(), IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes);
+  const timeval wait{timeout.count() / 1'000'000, timeout.count() % 1'000'000};
+  ::setsockopt(socket.number(), SOL_SOCKET, SO_RCVTIMEO, &wait, sizeof wait);
+  return socket;
+}
+
+// ---- GrpcConnection
+
+Result<std::unique_ptr<GrpcConnection>> GrpcConnection::open(const ClientPort& port) {
+  auto connected = connect_to_loopback(port.number, kHandshakeTimeout);
+  QUORATE_RETURN_IF_ERROR(connected);
+  env::Descriptor socket = std::move(connected.value());
+  const std::string name = "127.0.0.1:" + std::to_string(port.number);
   TlsState tls{port.tls ? port.tls->connect() : nullptr, SSL_free};
   if (tls) {
     SSL_set_fd(tls.get(), socket.number());
@@ -87,6 +98,7 @@ Result<std::unique_ptr<GrpcConnection>> GrpcConnection::open(const ClientPort& p
     if (SSL_connect(tls.get()) != 1) {
       return Error{ErrorCode::kIo, "TLS with " + name + " failed: " + tls::take_openssl_error()};
     }
+    SSL_set_read_ahead(tls.get(), 1);  // one system call can then read several records
   }
   if (::fcntl(socket.number(), F_SETFL, O_NONBLOCK) != 0) {
     return env::refused("set up", name, errno);
@@ -142,14 +154,17 @@ Result<void> GrpcConnection::write() {
 
 Result<void> GrpcConnection::read() {
   static thread_local std::array<char, kReadAtOnce> buffer;
-  const ssize_t came = receive(buffer.data(), buffer.size());
-  if (came < 0 && (errno == EAGAIN || errno == EINTR)) {
-    return {};
-  }
-  if (came <= 0) {
-    return lose(came == 0 ? "the server has closed the connection" : std::strerror(errno));
-  }
-  session_.receive({buffer.data(), static_cast<std::size_t>(came)});
+  do {
+    errno = 0;
+    const ssize_t came = receive(buffer.data(), buffer.size());
+    if (came < 0 && (errno == EAGAIN || errno == EINTR)) {
+      return {};
+    }
+    if (came <= 0) {
+      return lose(came == 0 ? "the server has closed the connection" : std::strerror(errno));
+    }
+    session_.receive({buffer.data(), static_cast<std::size_t>(came)});
+  } while (tls_ && SSL_has_pending(tls_.get()) == 1);
   return session_.is_over() ? Result<void>{lose(session_.shutdown_reason())} : Result<void>{};
 }
 
@@ -182,6 +197,11 @@ Result<GrpcConnection*> ClientLoop::connect(const ClientPort& port) {
 
 void ClientLoop::drop(GrpcConnection* connection) {
   std::erase_if(all_, [&](const auto& driven) { return driven->connection.get() == connection; });
+}
+
+bool ClientLoop::has(const GrpcConnection* connection) const {
+  return std::ranges::any_of(
+      all_, [&](const auto& driven) { return driven->connection.get() == connection; });
 }
 
 Result<void> ClientLoop::write(Driven& driven) {

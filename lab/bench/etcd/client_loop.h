@@ -23,6 +23,10 @@ struct ClientPort {
   std::shared_ptr<const tls::Credentials> tls;  // null without TLS
 };
 
+// Connects a socket to a port of 127.0.0.1, each time from another loopback address. A read from
+// the socket blocks for at most `timeout`.
+Result<env::Descriptor> connect_to_loopback(std::uint16_t port, Duration timeout);
+
 // One connection to a server. Its functions never block. ClientLoop calls them when the socket is
 // ready.
 class GrpcConnection {
@@ -41,6 +45,8 @@ class GrpcConnection {
   // Reads the available data. After an error, the connection is lost, and all of its calls have
   // ended.
   Result<void> read();
+  // Ends all calls, and returns an error with this reason.
+  Error lose(const std::string& why);
   // Returns whether unsent data waits for the socket.
   [[nodiscard]] bool is_blocked() const { return written_ < unsent_.size(); }
   [[nodiscard]] int socket() const { return socket_.number(); }
@@ -51,7 +57,6 @@ class GrpcConnection {
   GrpcConnection(env::Descriptor socket, TlsState tls);
   ssize_t send(const char* from, std::size_t size);
   ssize_t receive(char* into, std::size_t size);
-  Error lose(const std::string& why);
 
   env::Descriptor socket_;
   TlsState tls_;  // null without TLS
@@ -70,6 +75,8 @@ class ClientLoop {
   // Opens a connection to the port. It exists until drop() or the end of this loop.
   Result<GrpcConnection*> connect(const ClientPort& port);
   void drop(GrpcConnection* connection);
+  // Returns false if the connection was dropped. Requires: no connect() since then.
+  [[nodiscard]] bool has(const GrpcConnection* connection) const;
   // Sends all requests, waits up to `timeout` for data, and reads the data. If a connection is
   // lost, drops it and returns an error.
   Result<void> turn(Duration timeout);
@@ -104,6 +111,16 @@ Result<Response> ask(ClientLoop& loop, GrpcConnection& connection, std::string_v
                                           std::string{response.GetTypeName()}};
   }
   return response;
+}
+
+// Makes a call on a new connection.
+template <class Response, class Request>
+Result<Response> ask(const ClientPort& port, std::string_view path, const Request& request,
+                     Duration timeout = std::chrono::seconds{60}) {
+  ClientLoop loop;
+  const auto connection = loop.connect(port);
+  QUORATE_RETURN_IF_ERROR(connection);
+  return ask<Response>(loop, *connection.value(), path, request, timeout);
 }
 
 }  // namespace quorate::bench

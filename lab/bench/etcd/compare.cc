@@ -74,7 +74,7 @@ class Comparison {
     if (works.empty()) {
       return {};
     }
-    auto cluster = ServerCluster::start(setting_, kind);
+    auto cluster = ServerCluster::start(setting_, {.kind = kind});
     if (!cluster) {
       return cluster.error();
     }

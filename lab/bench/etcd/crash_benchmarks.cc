@@ -1,9 +1,6 @@
 #include "lab/bench/etcd/benchmarks.h"
 
-#include <sys/stat.h>
-
 #include <algorithm>
-#include <filesystem>
 #include <memory>
 #include <string>
 #include <utility>
@@ -55,7 +52,7 @@ Result<double> lose_leader(const Setting& setting, ServerCluster& cluster, bool 
   AnySuccess success;
   ClientLoop loop;
   std::vector<GrpcConnection*> left;
-  for (std::size_t i = 0; i < ServerCluster::kSize; ++i) {
+  for (std::size_t i = 0; i < cluster.size(); ++i) {
     if (i != leader.value()) {
       auto connection = loop.connect(cluster.port(i));
       if (!connection) {
@@ -100,19 +97,6 @@ Result<double> lose_leader(const Setting& setting, ServerCluster& cluster, bool 
   return milliseconds;
 }
 
-double disk_of(const std::string& directory) {
-  double bytes = 0;
-  std::error_code unknown;
-  for (std::filesystem::recursive_directory_iterator at{directory, unknown}, end;
-       !unknown && at != end; at.increment(unknown)) {
-    struct stat what{};
-    if (::lstat(at->path().c_str(), &what) == 0) {
-      bytes += static_cast<double>(what.st_blocks) * 512;
-    }
-  }
-  return bytes;
-}
-
 // The highest memory use of any member in several measurements, in bytes.
 struct HighestMemory {
   // Heaps and stacks. Cached files do not count, because the kernel can drop them.
@@ -121,7 +105,7 @@ struct HighestMemory {
   double resident = 0;
 
   void measure(ServerCluster& cluster) {
-    for (std::size_t i = 0; i < ServerCluster::kSize; ++i) {
+    for (std::size_t i = 0; i < cluster.size(); ++i) {
       const ServerProcess& process = cluster.process(i);
       anonymous = std::max(anonymous, static_cast<double>(process.memory_bytes("RssAnon")));
       resident = std::max(resident, static_cast<double>(process.memory_bytes("VmHWM")));
@@ -141,7 +125,7 @@ Result<void> scan_all(const Setting& setting, ServerCluster& cluster, std::size_
 
 Result<std::vector<Sample>> run_kills(const Setting& setting, ServerKind kind,
                                       std::uint32_t kills) {
-  auto cluster = ServerCluster::start(setting, kind);
+  auto cluster = ServerCluster::start(setting, {.kind = kind});
   if (!cluster) {
     return cluster.error();
   }
@@ -160,7 +144,7 @@ Result<std::vector<Sample>> run_kills(const Setting& setting, ServerKind kind,
 
 Result<std::vector<Sample>> run_many_keys(const Setting& setting, ServerKind kind,
                                           std::uint32_t keys) {
-  auto started = ServerCluster::start(setting, kind);
+  auto started = ServerCluster::start(setting, {.kind = kind});
   if (!started) {
     return started.error();
   }
@@ -192,7 +176,7 @@ Result<std::vector<Sample>> run_many_keys(const Setting& setting, ServerKind kin
     return scanned.error();
   }
   memory.measure(cluster);
-  const std::size_t killed = (leader.value() + 1) % ServerCluster::kSize;
+  const std::size_t killed = (leader.value() + 1) % cluster.size();
   cluster.process(killed).kill();
   const double disk = disk_of(cluster.directory(killed));
   begun = env::read_clock();

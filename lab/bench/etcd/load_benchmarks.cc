@@ -43,7 +43,7 @@ Result<Loaded> load_and_check(const BenchmarkContext& context, const ServerLoad&
   }
   const double cpu_before = context.cluster.cpu_us();
   const std::size_t at =
-      load.at_follower ? (context.leader + 1) % ServerCluster::kSize : context.leader;
+      load.at_follower ? (context.leader + 1) % context.cluster.size() : context.leader;
   auto done = run_server_load(context.setting, context.cluster.port(at), load);
   if (!done) {
     return done.error();

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <spawn.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -110,6 +111,23 @@ std::uint64_t ServerProcess::memory_bytes(const std::string& field) const {
   return 0;
 }
 
+void ServerProcess::reset_peak_memory() const {
+  std::ofstream{"/proc/" + std::to_string(process_) + "/clear_refs"} << "5";
+}
+
+double disk_of(const std::string& directory) {
+  double bytes = 0;
+  std::error_code unknown;
+  for (std::filesystem::recursive_directory_iterator at{directory, unknown}, end;
+       !unknown && at != end; at.increment(unknown)) {
+    struct stat what{};
+    if (::lstat(at->path().c_str(), &what) == 0) {
+      bytes += static_cast<double>(what.st_blocks) * 512;
+    }
+  }
+  return bytes;
+}
+
 Result<std::string> run_program(const std::vector<std::string>& words) {
   std::array<int, 2> ends{};
   if (::pipe2(ends.data(), O_CLOEXEC) != 0) {
@@ -178,30 +196,32 @@ etcdserverpb::RangeRequest some_read(bool linearizable) {
 std::string name_of(ServerKind kind) { return kind == ServerKind::kEtcd ? "etcd" : "quorate"; }
 
 Result<std::unique_ptr<ServerCluster>> ServerCluster::start(const Setting& setting,
-                                                            ServerKind kind) {
-  std::unique_ptr<ServerCluster> cluster{new ServerCluster{setting, kind}};
-  auto program = kind == ServerKind::kEtcd ? find_program("etcd", "etcd-server")
-                                           : Result<std::string>{quorate_program()};
-  if (!program) {
-    return program.error();
+                                                            ClusterOptions options) {
+  if (options.program.empty()) {
+    const auto program = options.kind == ServerKind::kEtcd ? find_program("etcd", "etcd-server")
+                                                           : Result<std::string>{quorate_program()};
+    QUORATE_RETURN_IF_ERROR(program);
+    options.program = program.value();
   }
-  cluster->program_ = program.value();
+  const std::size_t size = options.size;
+  std::unique_ptr<ServerCluster> cluster{new ServerCluster{setting, std::move(options)}};
   auto directory = TemporaryDirectory::make(setting.directory);
   if (!directory) {
     return directory.error();
   }
   cluster->directory_ = std::move(directory.value());
   QUORATE_RETURN_IF_ERROR(setting.uses_tls ? cluster->create_certificates() : Result<void>{});
-  const auto ports = choose_ports(2 * kSize);
+  const auto ports = choose_ports(3 * (size + 1));
   if (!ports) {
     return ports.error();
   }
-  std::copy_n(ports.value().begin(), kSize, cluster->client_ports_.begin());
-  std::copy_n(ports.value().begin() + kSize, kSize, cluster->peer_ports_.begin());
-  for (std::size_t i = 0; i < kSize; ++i) {
+  for (std::size_t i = 0; i < ports.value().size(); i += 3) {
+    cluster->ports_.push_back({ports.value()[i], ports.value()[i + 1], ports.value()[i + 2]});
+  }
+  for (std::size_t i = 0; i < size; ++i) {
     QUORATE_RETURN_IF_ERROR(cluster->start_again(i));
   }
-  for (std::size_t i = 0; i < kSize; ++i) {
+  for (std::size_t i = 0; i < size; ++i) {
     QUORATE_RETURN_IF_ERROR(cluster->await_read(i, true));
   }
   return cluster;
@@ -221,9 +241,10 @@ Result<void> ServerCluster::create_certificates() {
   }
   tls_ = std::move(loaded.value());
   for (const std::string prefix : {"--", "--peer-"}) {
-    tls_flags_.insert(tls_flags_.end(), {prefix + "cert-file=" + path + "all.pem",
-                                         prefix + "key-file=" + path + "all.key",
-                                         prefix + "trusted-ca-file=" + path + "ca.pem"});
+    tls_flags_.insert(
+        tls_flags_.end(),
+        {prefix + "cert-file=" + path + "all.pem", prefix + "key-file=" + path + "all.key",
+         prefix + "trusted-ca-file=" + path + "ca.pem", prefix + "client-cert-auth=true"});
   }
   return {};
 }
@@ -238,15 +259,15 @@ std::string ServerCluster::directory(std::size_t which) const {
 
 std::vector<std::string> ServerCluster::words(std::size_t which) const {
   std::string all;
-  for (std::size_t i = 0; i < kSize; ++i) {
-    all += (i == 0 ? "" : ",") + member_name(i) + "=" + url(peer_ports_[i]);
+  for (std::size_t i = 0; i < std::max(size(), which + 1); ++i) {
+    all += (i == 0 ? "" : ",") + member_name(i) + "=" + peer_url(i);
   }
-  std::vector<std::string> words{program_};
-  if (kind_ == ServerKind::kQuorate) {
+  std::vector<std::string> words{options_.program};
+  if (kind() == ServerKind::kQuorate) {
     words.emplace_back("serve");
   }
-  const std::string client = url(client_ports_[which]);
-  const std::string peer = url(peer_ports_[which]);
+  const std::string client = url(ports_[which].client);
+  const std::string peer = peer_url(which);
   words.insert(words.end(), {"--name",
                              member_name(which),
                              "--data-dir",
@@ -262,7 +283,7 @@ std::vector<std::string> ServerCluster::words(std::size_t which) const {
                              "--initial-cluster",
                              all,
                              "--initial-cluster-state",
-                             "new",
+                             which < size() ? "new" : "existing",
                              "--initial-cluster-token",
                              "bench",
                              "--log-level",
@@ -270,7 +291,25 @@ std::vector<std::string> ServerCluster::words(std::size_t which) const {
   // These are etcd's defaults. Quorate's own are shorter, which would shorten its failover.
   words.insert(words.end(), {"--heartbeat-interval=100", "--election-timeout=1000"});
   words.insert(words.end(), tls_flags_.begin(), tls_flags_.end());
+  words.push_back("--listen-metrics-urls=http://127.0.0.1:" + std::to_string(metrics_port(which)));
+  words.insert(words.end(), options_.flags.begin(), options_.flags.end());
   return words;
+}
+
+ServerProcess& ServerCluster::process(std::size_t which) {
+  const MutexLock lock{mutex_};
+  return *processes_.at(which);
+}
+
+bool ServerCluster::runs(std::size_t which) {
+  const MutexLock lock{mutex_};
+  return processes_.at(which)->runs();
+}
+
+void ServerCluster::kill(std::size_t which) {
+  const MutexLock lock{mutex_};
+  killed_cpu_us_ += processes_.at(which)->cpu_us();
+  processes_.at(which)->kill();
 }
 
 Result<void> ServerCluster::start_again(std::size_t which) {
@@ -278,6 +317,7 @@ Result<void> ServerCluster::start_again(std::size_t which) {
   if (!started) {
     return started.error();
   }
+  const MutexLock lock{mutex_};
   processes_[which] = std::move(started.value());
   return {};
 }
@@ -285,7 +325,7 @@ Result<void> ServerCluster::start_again(std::size_t which) {
 Result<void> ServerCluster::await_read(std::size_t which, bool linearizable) {
   const Instant end = env::read_clock() + kServingTimeout;
   std::string last = "it has not opened its port";
-  while (env::read_clock() < end && processes_[which]->runs()) {
+  while (env::read_clock() < end && runs(which)) {
     ClientLoop loop;
     if (auto connection = loop.connect(port(which))) {
       const auto answer =
@@ -305,13 +345,13 @@ Result<void> ServerCluster::await_read(std::size_t which, bool linearizable) {
   for (std::string each; std::getline(log, each);) {
     line = each;
   }
-  return Error{ErrorCode::kIo, "a member of " + name_of(kind_) + " does not answer (" + last +
+  return Error{ErrorCode::kIo, "a member of " + name_of(kind()) + " does not answer (" + last +
                                    "); the last line of its log: " + line};
 }
 
 Result<void> ServerCluster::connect_idle_clients(ClientLoop& loop) const {
-  for (std::size_t i = 0; i < 2 * kSize; ++i) {
-    auto connection = loop.connect(port(i % kSize));
+  for (std::size_t i = 0; i < 2 * size(); ++i) {
+    auto connection = loop.connect(port(i % size()));
     if (!connection) {
       return connection.error();
     }
@@ -327,69 +367,80 @@ Result<void> ServerCluster::connect_idle_clients(ClientLoop& loop) const {
 Result<std::size_t> ServerCluster::leader() {
   const Instant end = env::read_clock() + kServingTimeout;
   while (env::read_clock() < end) {
-    std::array<std::uint64_t, kSize> ids{};
-    std::array<std::uint64_t, kSize> leaders{};
-    for (std::size_t i = 0; i < kSize; ++i) {
-      ClientLoop loop;
-      auto connection = loop.connect(port(i));
-      if (!connection) {
-        return connection.error();
-      }
-      auto status = ask<etcdserverpb::StatusResponse>(loop, *connection.value(),
-                                                      "/etcdserverpb.Maintenance/Status",
-                                                      etcdserverpb::StatusRequest{});
-      if (!status) {
-        return status.error();
-      }
-      ids[i] = status.value().header().member_id();
-      leaders[i] = status.value().leader();
+    std::vector<std::uint64_t> ids;
+    std::vector<std::uint64_t> leaders;
+    for (std::size_t i = 0; i < size(); ++i) {
+      const auto response = status(i);
+      QUORATE_RETURN_IF_ERROR(response);
+      ids.push_back(response.value().header().member_id());
+      leaders.push_back(response.value().leader());
     }
-    const auto* found = std::ranges::find(ids, leaders[0]);
-    if (found != ids.end() && leaders[0] == leaders[1] && leaders[0] == leaders[2]) {
+    const auto found = std::ranges::find(ids, leaders[0]);
+    if (found != ids.end() && std::ranges::count(leaders, leaders[0]) == std::ssize(leaders)) {
       return static_cast<std::size_t>(found - ids.begin());
     }
     QUORATE_RETURN_IF_ERROR(pause(setting_, kBetweenTries));
   }
-  return Error{ErrorCode::kIo, "the members of " + name_of(kind_) + " have not found a leader"};
+  return Error{ErrorCode::kIo, "the members of " + name_of(kind()) + " have not found a leader"};
 }
 
 double ServerCluster::cpu_us() const {
-  double all = 0;
-  for (const auto& process : processes_) {
+  const MutexLock lock{mutex_};
+  double all = killed_cpu_us_;
+  for (const auto& [which, process] : processes_) {
     all += process->cpu_us();
   }
   return all;
 }
 
-Result<std::int64_t> ServerCluster::revision() {
-  ClientLoop loop;
-  auto connection = loop.connect(port(0));
-  if (!connection) {
-    return connection.error();
+std::uint64_t ServerCluster::memory_bytes(const std::string& field) const {
+  const MutexLock lock{mutex_};
+  std::uint64_t highest = 0;
+  for (const auto& [which, process] : processes_) {
+    highest = std::max(highest, process->memory_bytes(field));
   }
-  const auto answer = ask<etcdserverpb::RangeResponse>(loop, *connection.value(),
-                                                       "/etcdserverpb.KV/Range", some_read(true));
+  return highest;
+}
+
+void ServerCluster::reset_peak_memory() const {
+  const MutexLock lock{mutex_};
+  for (const auto& [which, process] : processes_) {
+    process->reset_peak_memory();
+  }
+}
+
+double ServerCluster::disk_bytes() const {
+  double highest = 0;
+  for (std::size_t i = 0; i < size(); ++i) {
+    highest = std::max(highest, disk_of(directory(i)));
+  }
+  return highest;
+}
+
+Result<etcdserverpb::StatusResponse> ServerCluster::status(std::size_t which) const {
+  return ask<etcdserverpb::StatusResponse>(port(which), "/etcdserverpb.Maintenance/Status",
+                                           etcdserverpb::StatusRequest{});
+}
+
+Result<std::int64_t> ServerCluster::revision() {
+  const auto answer =
+      ask<etcdserverpb::RangeResponse>(port(0), "/etcdserverpb.KV/Range", some_read(true));
   return answer ? Result<std::int64_t>{answer.value().header().revision()} : answer.error();
 }
 
 Result<std::uint32_t> ServerCluster::hash(std::size_t which, std::int64_t revision) {
-  ClientLoop loop;
-  auto connection = loop.connect(port(which));
-  if (!connection) {
-    return connection.error();
-  }
   etcdserverpb::HashKVRequest request;
   request.set_revision(revision);
   const auto answer = ask<etcdserverpb::HashKVResponse>(
-      loop, *connection.value(), "/etcdserverpb.Maintenance/HashKV", request);
+      port(which), "/etcdserverpb.Maintenance/HashKV", request, kServingTimeout);
   return answer ? Result<std::uint32_t>{answer.value().hash()} : answer.error();
 }
 
 // Reads from each member before it requests the hash, because a member has reached the revision
 // only after a linearizable read.
 Result<void> ServerCluster::expect_agreement(std::int64_t revision) {
-  std::array<std::uint32_t, kSize> hashes{};
-  for (std::size_t i = 0; i < kSize; ++i) {
+  std::vector<std::uint32_t> hashes(size());
+  for (std::size_t i = 0; i < size(); ++i) {
     if (auto caught_up = await_read(i, true); !caught_up) {
       return caught_up;
     }
@@ -399,8 +450,8 @@ Result<void> ServerCluster::expect_agreement(std::int64_t revision) {
     }
     hashes[i] = found.value();
   }
-  if (hashes[0] != hashes[1] || hashes[0] != hashes[2]) {
-    return Error{ErrorCode::kCorrupt, "the members of " + name_of(kind_) +
+  if (std::ranges::count(hashes, hashes[0]) != std::ssize(hashes)) {
+    return Error{ErrorCode::kCorrupt, "the members of " + name_of(kind()) +
                                           " have different data at revision " +
                                           std::to_string(revision)};
   }

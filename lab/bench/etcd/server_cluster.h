@@ -1,20 +1,23 @@
-// ServerCluster: three servers on this machine, either Quorate or etcd, with the same flags. Their
-// data is in a temporary directory, which is deleted with the cluster.
+// ServerCluster: the servers of a cluster on this machine, either Quorate or etcd, with the same
+// flags. Their data is in a temporary directory, which is deleted with the cluster.
 #pragma once
 
 #include <sys/types.h>
 
-#include <array>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/result.h"
+#include "env/mutex.h"
 #include "lab/bench/bench.h"
 #include "lab/bench/etcd/client_loop.h"
 #include "lab/bench/local_cluster.h"
 #include "quorate/time.h"
+#include "server/proto/maintenance.pb.h"
 
 namespace quorate::bench {
 
@@ -40,6 +43,8 @@ class ServerProcess {
   [[nodiscard]] double cpu_us() const;
   // Returns a field of /proc/PID/status, such as `RssAnon`, in bytes.
   [[nodiscard]] std::uint64_t memory_bytes(const std::string& field) const;
+  // Lowers the field `VmHWM` to the current resident memory.
+  void reset_peak_memory() const;
 
  private:
   explicit ServerProcess(pid_t process) : process_(process) {}
@@ -56,20 +61,40 @@ Result<std::string> find_program(const std::string& name, const std::string& pac
 enum class ServerKind : std::uint8_t { kEtcd, kQuorate };
 std::string name_of(ServerKind kind);
 
+// Returns the disk space of all files below a directory, in bytes.
+double disk_of(const std::string& directory);
+
+struct ClusterOptions {
+  ServerKind kind = ServerKind::kQuorate;
+  std::string program{};  // empty: `etcd` in PATH, or `quorate` beside this program
+  std::size_t size = 3;
+  std::vector<std::string> flags{};  // additional flags of all members
+};
+
+// The const functions may be called on any thread, unless another one uses process().
 class ServerCluster {
  public:
-  static constexpr std::size_t kSize = 3;
+  // Starts the servers, and waits until all of them answer requests.
+  static Result<std::unique_ptr<ServerCluster>> start(const Setting& setting,
+                                                      ClusterOptions options);
 
-  // Starts three servers, and waits until all of them answer requests.
-  static Result<std::unique_ptr<ServerCluster>> start(const Setting& setting, ServerKind kind);
-
-  [[nodiscard]] ServerKind kind() const { return kind_; }
-  [[nodiscard]] ClientPort port(std::size_t which) const { return {client_ports_[which], tls_}; }
-  [[nodiscard]] ServerProcess& process(std::size_t which) { return *processes_[which]; }
+  [[nodiscard]] ServerKind kind() const { return options_.kind; }
+  // Returns the number of voters. This is also the index of the learner.
+  [[nodiscard]] std::size_t size() const { return options_.size; }
+  [[nodiscard]] ClientPort port(std::size_t which) const { return {ports_[which].client, tls_}; }
+  // Returns the port that serves /health without TLS.
+  [[nodiscard]] std::uint16_t metrics_port(std::size_t which) const {
+    return ports_[which].metrics;
+  }
+  [[nodiscard]] std::string peer_url(std::size_t which) const { return url(ports_[which].peer); }
+  [[nodiscard]] ServerProcess& process(std::size_t which);
   // Returns the data directory of a member.
   [[nodiscard]] std::string directory(std::size_t which) const;
 
-  // Restarts a killed member. Does not wait until it answers requests.
+  [[nodiscard]] bool runs(std::size_t which);
+  // Sends SIGKILL to a member, and waits until it has ended.
+  void kill(std::size_t which);
+  // Starts a killed member, or the learner after MemberAdd. Does not wait until it answers.
   Result<void> start_again(std::size_t which);
   // Waits until this member answers a read.
   Result<void> await_read(std::size_t which, bool linearizable);
@@ -77,8 +102,14 @@ class ServerCluster {
   Result<void> connect_idle_clients(ClientLoop& loop) const;
   // Waits until all members agree on a leader, and returns it.
   Result<std::size_t> leader();
-  // Returns the CPU time of all members together.
+  // Returns the CPU time of all members together, including those that kill() has ended.
   [[nodiscard]] double cpu_us() const;
+  // Returns the highest ServerProcess::memory_bytes() of all members.
+  [[nodiscard]] std::uint64_t memory_bytes(const std::string& field) const;
+  void reset_peak_memory() const;
+  // Returns the disk space of the largest voter.
+  [[nodiscard]] double disk_bytes() const;
+  Result<etcdserverpb::StatusResponse> status(std::size_t which) const;
 
   // Returns the current revision, which it reads linearizably.
   Result<std::int64_t> revision();
@@ -86,21 +117,28 @@ class ServerCluster {
   Result<void> expect_agreement(std::int64_t revision);
 
  private:
-  ServerCluster(const Setting& setting, ServerKind kind) : setting_(setting), kind_(kind) {}
+  struct Ports {
+    std::uint16_t client = 0;
+    std::uint16_t peer = 0;
+    std::uint16_t metrics = 0;
+  };
+
+  ServerCluster(const Setting& setting, ClusterOptions options)
+      : setting_(setting), options_(std::move(options)) {}
   Result<void> create_certificates();
   [[nodiscard]] std::string url(std::uint16_t port) const;
   [[nodiscard]] std::vector<std::string> words(std::size_t which) const;
   Result<std::uint32_t> hash(std::size_t which, std::int64_t revision);
 
   const Setting& setting_;
-  ServerKind kind_;
-  std::string program_;
+  ClusterOptions options_;
   std::unique_ptr<TemporaryDirectory> directory_;
   std::shared_ptr<const tls::Credentials> tls_;  // for clients; null without TLS
   std::vector<std::string> tls_flags_;
-  std::array<std::uint16_t, kSize> client_ports_{};
-  std::array<std::uint16_t, kSize> peer_ports_{};
-  std::array<std::unique_ptr<ServerProcess>, kSize> processes_;
+  std::vector<Ports> ports_;
+  mutable Mutex mutex_;
+  std::map<std::size_t, std::unique_ptr<ServerProcess>> processes_ QUORATE_GUARDED_BY(mutex_);
+  double killed_cpu_us_ QUORATE_GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace quorate::bench

@@ -123,8 +123,8 @@ class WatchBenchmark {
 
   Result<void> watch() {
     std::vector<GrpcConnection*> connections;
-    for (std::uint32_t i = 0; i < kConnectionsOfMember * ServerCluster::kSize; ++i) {
-      auto connection = loop_.connect(cluster_.port(i % ServerCluster::kSize));
+    for (std::uint32_t i = 0; i < kConnectionsOfMember * cluster_.size(); ++i) {
+      auto connection = loop_.connect(cluster_.port(i % cluster_.size()));
       if (!connection) {
         return connection.error();
       }

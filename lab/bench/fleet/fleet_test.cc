@@ -1,0 +1,131 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <cmath>
+
+#include "lab/bench/fleet/recorder.h"
+#include "lab/bench/fleet/resource.h"
+#include "lab/bench/fleet/schedule.h"
+
+namespace quorate::bench {
+namespace {
+
+using namespace std::chrono_literals;
+using testing::HasSubstr;
+
+std::string error_of(const auto& result) { return result ? "" : result.error().message; }
+
+// Has one pod with the versions 1 to 3, and one watch. Version N has the revision 10 N.
+class FleetCheck : public testing::Test {
+ protected:
+  FleetCheck() {
+    for (const int revision : {10, 20, 30}) {
+      pods_.on_acknowledged(0, revision);
+    }
+  }
+
+  [[nodiscard]] mvccpb::KeyValue stored(std::int64_t version) const {
+    mvccpb::KeyValue pod;
+    pod.set_key(pods_.key(0));
+    pod.set_version(version);
+    pod.set_mod_revision(10 * version);
+    pods_.make_value(0, version, *pod.mutable_value());
+    return pod;
+  }
+  [[nodiscard]] mvccpb::Event event(std::int64_t version) const {
+    mvccpb::Event update;
+    *update.mutable_kv() = stored(version);
+    *update.mutable_prev_kv() = stored(version - 1);
+    return update;
+  }
+
+  Resource pods_{"pods", 1, 500, 1};
+};
+
+TEST_F(FleetCheck, FindsALostWrite) {
+  EXPECT_TRUE(pods_.check_stored(0, stored(3)));
+  EXPECT_THAT(error_of(pods_.check_stored(0, stored(2))), HasSubstr("a write is lost"));
+  EXPECT_THAT(error_of(pods_.check_conflict(0, {})), HasSubstr("a write is lost"));
+}
+
+TEST_F(FleetCheck, OnlyAWriteWithAnUnknownOutcomeMayAppear) {
+  EXPECT_THAT(error_of(pods_.check_stored(0, stored(4))), HasSubstr("took effect"));
+  pods_.on_unknown_outcome(0);
+  EXPECT_TRUE(pods_.check_stored(0, stored(3)));
+  EXPECT_FALSE(pods_.check_conflict(0, stored(3)));
+  EXPECT_TRUE(pods_.check_conflict(0, stored(4)));
+  EXPECT_FALSE(pods_.check_stored(0, stored(3)));
+  EXPECT_FALSE(pods_.check_stored(0, stored(5)));
+}
+
+TEST_F(FleetCheck, FindsSkippedAndRepeatedEvents) {
+  EXPECT_THAT(error_of(pods_.check_event(0, event(3))), HasSubstr("an event is lost"));
+  EXPECT_TRUE(pods_.check_event(0, event(2)));
+  EXPECT_THAT(error_of(pods_.check_event(0, event(2))), HasSubstr("out of order"));
+}
+
+TEST_F(FleetCheck, FindsTheLossOfTheLastEvent) {
+  EXPECT_TRUE(pods_.check_event(0, event(2)));
+  EXPECT_FALSE(pods_.watches_are_current());
+  EXPECT_THAT(error_of(pods_.check_watches_complete()), HasSubstr("an event is lost"));
+  EXPECT_TRUE(pods_.check_event(0, event(3)));
+  EXPECT_TRUE(pods_.watches_are_current());
+  EXPECT_TRUE(pods_.check_watches_complete());
+}
+
+TEST_F(FleetCheck, FindsTheValueOfAnotherVersion) {
+  mvccpb::Event wrong = event(2);
+  wrong.mutable_prev_kv()->set_value(stored(2).value());
+  EXPECT_THAT(error_of(pods_.check_event(0, wrong)), HasSubstr("wrong previous value"));
+  wrong.mutable_kv()->set_value(stored(1).value());
+  EXPECT_THAT(error_of(pods_.check_event(0, wrong)), HasSubstr("wrong value"));
+}
+
+TEST(FleetRecorder, PercentilesAreAtMostTwoPercentTooHigh) {
+  Percentiles latencies;
+  EXPECT_TRUE(std::isnan(latencies.milliseconds(0.5)));
+  for (int i = 1; i <= 1000; ++i) {
+    latencies.add(i * 1ms);
+  }
+  for (const double share : {0.5, 0.99, 1.0}) {
+    EXPECT_NEAR(latencies.milliseconds(share), share * 1010, share * 10);
+  }
+}
+
+TEST(FleetRecorder, ALateWriteBelongsToTheStepOfItsPlannedStart) {
+  Recorder recorder{Instant{}};
+  const Recorder::Step first = recorder.begin_step(Instant{1s});
+  const Recorder::Step second = recorder.begin_step(Instant{3s});
+  recorder.on_write_ended(recorder.on_planned(Instant{2s}), Instant{2s}, Instant{7s},
+                          WriteOutcome::kAcknowledged);
+  EXPECT_NEAR(recorder.counts(first).latencies.milliseconds(1), 5000, 100);
+  EXPECT_EQ(recorder.counts(second).writes, 0U);
+}
+
+TEST(FleetRecorder, ALongTimelineKeepsAllWritesInFewIntervals) {
+  Timeline timeline;
+  for (Duration time{0}; time < 1h; time += 1s) {
+    ++timeline.at(time).writes;
+  }
+  EXPECT_EQ(timeline.width, 8s);
+  EXPECT_EQ(timeline.intervals.size(), 450U);
+  EXPECT_THAT(timeline.intervals, testing::Each(testing::Field(&Timeline::Interval::writes, 8U)));
+}
+
+TEST(FleetSchedule, ASettingAffectsOnlyLaterSteps) {
+  const auto steps = parse_steps("pages,rate=0,pages=500", 11).value();
+  ASSERT_EQ(steps.size(), 2U);
+  EXPECT_EQ(steps[0].rate, 11U);
+  EXPECT_EQ(steps[0].number, 10'000U);
+  EXPECT_EQ(steps[1].rate, 0U);
+  EXPECT_EQ(steps[1].number, 500U);
+}
+
+TEST(FleetSchedule, AnErrorNamesTheStep) {
+  for (const std::string step : {"stedy", "steady=3", "pages=0", "rate=x", "overload", "expiry"}) {
+    EXPECT_THAT(error_of(parse_steps("count," + step, 11)), HasSubstr(step));
+  }
+}
+
+}  // namespace
+}  // namespace quorate::bench

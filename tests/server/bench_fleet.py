@@ -1,0 +1,93 @@
+"""Tests `quorate-lab bench fleet`, and tests large stores with it.
+
+usage: bench_fleet.py QUORATE_LAB [Small|AllSteps|EightGigabytes|LevellingOff]
+"""
+
+import json
+import os
+import statistics
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+from xml.etree import ElementTree
+
+LAB = Path(sys.argv.pop(1)).resolve()
+TINY = "--nodes 1000 --pods 1000"
+
+
+class Fleet(unittest.TestCase):
+    def measure(self, options):
+        """Runs the benchmark, which must succeed in every step. Returns the JSON lines by their kind, and the chart."""
+        with tempfile.TemporaryDirectory(dir=os.environ.get("TMPDIR", "/var/tmp")) as folder:
+            subprocess.run([LAB, "bench", "fleet", "--dir", folder, "--output", f"{folder}/run", *options.split()], check=True)
+            self.assertCountEqual(os.listdir(folder), ["run.json", "run.svg"])
+            results = {"chart": ElementTree.parse(f"{folder}/run.svg").getroot()}
+            for line in map(json.loads, Path(folder, "run.json").read_text().splitlines()):
+                results.setdefault(line["kind"], []).append(line)
+        for step in results["step"]:
+            self.assertEqual(step["error"], "", step)
+        for check in results["check"]:
+            self.assertGreater(check["writes"], 0)
+            self.assertGreaterEqual(check["events"], 3 * check["writes"])
+        return results
+
+    def assert_uninterrupted(self, steps):
+        for step in steps:
+            self.assertEqual((step["elections"], step["timed_out"]), (0, 0), step)
+
+
+class Small(Fleet):
+    def error_with_fault(self, fault, steps):
+        done = subprocess.run([LAB, "bench", "fleet", "--servers", Path(__file__).with_name("faulty_server.py"), "--no-tls",
+                               "--dir", tempfile.gettempdir(), "--members", "1", *TINY.split(), "--steps", steps],
+                              env=os.environ | {"FAULT": fault, "SERVER": str(LAB.with_name("quorate"))},
+                              capture_output=True, text=True, timeout=300)
+        self.assertEqual(done.returncode, 1, done.stdout)
+        return done.stderr
+
+    def test_both_servers_lose_nothing_when_their_leader_is_killed(self):
+        results = self.measure(f"{TINY} --steps compact,pages=300,kill-leader")
+        self.assertEqual([check["server"] for check in results["check"]], ["etcd", "quorate"])
+        self.assertEqual([step["elections"] > 0 for step in results["step"] if step["step"] == "kill-leader"], [True, True])
+        self.assertLessEqual({"etcd", "quorate", "kill-leader", "p99"}, set(results["chart"].itertext()))
+
+    def test_a_lost_write_fails_the_run(self):
+        self.assertIn("a write is lost", self.error_with_fault("write", "rate=0,restart"))
+
+    def test_a_lost_event_fails_the_run(self):
+        self.assertIn("an event is lost", self.error_with_fault("event", "count"))
+
+
+class AllSteps(Fleet):
+    def test_every_step_works(self):
+        self.measure(f"{TINY} --servers quorate --steps seconds=2,steady,old-watch,compact,count,pages=300,list,stream,hash,"
+                     "backup,join,restart,kill-leader,connections=200,watches=2000,leases=1000,expiry,"
+                     "compact-every=1,saturate,overload")
+
+
+class EightGigabytes(Fleet):
+    def test_no_operation_causes_an_election(self):
+        results = self.measure("--servers quorate --nodes 20000 --pods 2000000 --steps steady,compact,count,stream,backup,join,restart")
+        self.assert_uninterrupted(results["step"])
+
+
+class LevellingOff(Fleet):
+    def test_memory_and_disk_space_stop_growing(self):
+        # The run writes 9 GB to a store of 0.4 GB.
+        results = self.measure("--servers quorate --nodes 50000 --pods 100000 --steps seconds=2100,compact-every=30,steady")
+        self.assert_uninterrupted(results["step"])
+        for figure in "anonymous_mib", "disk_mib":
+            values = [interval[figure] for interval in results["interval"] if figure in interval]
+            third = len(values) // 3
+            middle, last = statistics.mean(values[third:-third]), statistics.mean(values[-third:])
+            print(f"{figure}: {middle:.0f} in the second third of the run, {last:.0f} in the last third")
+            self.assertLess(last, 1.15 * middle, figure)
+
+
+if __name__ == "__main__":
+    result = unittest.main(exit=False, defaultTest="Small").result
+    failed = len(result.failures) + len(result.errors)
+    print(f"{result.testsRun - failed} passed, {failed} failed")
+    sys.exit(1 if failed else 0)
