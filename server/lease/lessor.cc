@@ -11,14 +11,30 @@
 namespace quorate::server {
 namespace {
 
-// The shortest interval between two checks for expired leases.
+// The shortest interval between two checks for expired leases, unless some remain after a check.
 constexpr Duration kCheckInterval = std::chrono::milliseconds{200};
-// The most leases that are revoked in one check, so that many expired leases do not fill the log.
-constexpr std::size_t kRevocationsAtOnce = 500;
+// Expired leases and their keys are removed at this pace, so that the store has time for clients.
+constexpr Duration kTimePerRemoval{100};
+// One step removes as much as the pace permits in the time of a confirmation, within these limits.
+constexpr Duration kMinRemovalStep = std::chrono::milliseconds{10};
+constexpr Duration kMaxRemovalStep = std::chrono::milliseconds{200};
 // Time after which a failed revocation is repeated.
 constexpr Duration kRevocationRetry = std::chrono::seconds{3};
-// The most leases in one checkpoint command.
-constexpr std::size_t kCheckpointsAtOnce = 1000;
+// The most leases in one step of a scan, and the pause after a step. Checkpoints prolong the pause.
+constexpr std::size_t kScannedAtOnce = 500;
+constexpr Duration kScanPause = std::chrono::milliseconds{1};
+constexpr Duration kTimePerCheckpoint{100};
+
+// Shortens `ids` to the leases that fill a step of this length. Returns the time that they fill.
+Duration fit_into_step(std::vector<std::int64_t>& ids, const kv::Leases& leases, Duration step) {
+  Duration filled{0};
+  std::size_t count = 0;
+  for (; count < ids.size() && filled < step; ++count) {
+    filled += (1 + std::ssize(leases.keys(ids[count]))) * kTimePerRemoval;
+  }
+  ids.resize(count);
+  return filled;
+}
 
 std::int64_t seconds_of(Duration time) {
   return std::chrono::duration_cast<std::chrono::seconds>(time).count();
@@ -32,7 +48,7 @@ Lessor::Lessor(env::Executor& loop, Backend& backend, Duration checkpoint_interv
       checkpoint_interval_(checkpoint_interval),
       retry_start_([this](Instant) { resume(); }),
       next_end_([this](Instant now) { end_due(now); }),
-      next_checkpoint_([this](Instant now) { write_checkpoints(now); }) {}
+      next_scan_([this](Instant now) { scan_some(now); }) {}
 
 // ---- Changes of the store
 
@@ -42,7 +58,7 @@ void Lessor::applied(const kv::AppliedBatch& applied) {
     if (notice.kind == kv::LeaseNotice::NoticeKind::kRevoked) {
       backend_.stats().count(&ServerStats::Values::leases_revoked);
       if (const auto at = leases_.find(notice.id); at != leases_.end()) {
-        stop_measuring(notice.id, at->second);
+        schedule_revocation(notice.id, at->second, kNever);
         leases_.erase(at);
       }
       repeat_requests(notice.id);
@@ -74,12 +90,12 @@ void Lessor::begin(const LeaseList& leases) {
   leases_.clear();
   expiries_.clear();
   for (const auto& [id, terms] : leases) {
-    MeasuredLease& lease = leases_[id];
+    MeasuredLease& lease = leases_.try_emplace(leases_.end(), id)->second;
     lease.granted = terms.granted_ttl;
     lease.remaining = terms.remaining_ttl;
-    if (measuring_) {
-      extend(id, lease, loop_.now());
-    }
+  }
+  if (measuring_) {
+    begin_epoch();
   }
   resume();
 }
@@ -118,30 +134,43 @@ void Lessor::start_measuring(Term term) {
       return;
     }
     measuring_ = true;
-    for (auto& [id, lease] : leases_) {
-      lease.revoking = lease.outcome_unknown = false;
-      extend(id, lease, now);
-    }
-    if (checkpoint_interval_ > Duration{0}) {
-      loop_.set(next_checkpoint_, now + std::max(checkpoint_interval_ / 10, kCheckInterval));
-    }
+    begin_epoch();
   });
 }
 
-void Lessor::extend(std::int64_t id, MeasuredLease& lease, Instant now) {
-  stop_measuring(id, lease);
-  const std::int64_t seconds = lease.remaining > 0 ? lease.remaining : lease.granted;
-  lease.ends = now + std::chrono::seconds{seconds};
-  lease.known = now;
-  expiries_.emplace(lease.ends, id);
-  if (expiries_.begin()->second == id) {
-    loop_.set(next_end_, std::max(lease.ends, now + kCheckInterval));
+// Makes the times of all leases outdated. A scan extends them, and no lease ends before it is done.
+void Lessor::begin_epoch() {
+  ++epoch_;
+  has_extended_all_ = false;
+  is_confirming_ = false;
+  next_to_scan_ = INT64_MIN;
+  scan_some(loop_.now());
+}
+
+void Lessor::extend_if_outdated(std::int64_t id, MeasuredLease& lease, Instant now) {
+  if (lease.epoch != epoch_) {
+    lease.revoking = lease.outcome_unknown = false;
+    extend(id, lease, now);
   }
 }
 
-void Lessor::stop_measuring(std::int64_t id, MeasuredLease& lease) {
-  expiries_.erase({lease.ends, id});
-  lease.ends = kNever;
+void Lessor::extend(std::int64_t id, MeasuredLease& lease, Instant now) {
+  const std::int64_t seconds = lease.remaining > 0 ? lease.remaining : lease.granted;
+  lease.ends = now + std::chrono::seconds{seconds};
+  lease.known = now;
+  lease.epoch = epoch_;
+  schedule_revocation(id, lease, lease.ends);
+}
+
+void Lessor::schedule_revocation(std::int64_t id, MeasuredLease& lease, Instant at) {
+  expiries_.erase({std::exchange(lease.revoke_at, at), id});
+  if (at == kNever) {
+    return;
+  }
+  expiries_.emplace(at, id);
+  if (expiries_.begin()->second == id) {
+    loop_.set(next_end_, at);
+  }
 }
 
 // ---- Renewals and queries
@@ -165,6 +194,7 @@ void Lessor::confirmed(std::int64_t id, bool renews, const TtlCallback& callback
       callback(LeaseTtl{});
       return;
     }
+    extend_if_outdated(id, at->second, loop_.now());
     if (at->second.revoking) {
       delayed_requests_[id].emplace_back(
           [this, id, renews, callback] { confirmed(id, renews, callback); });
@@ -203,29 +233,38 @@ void Lessor::remove_checkpoint_and_renew(std::int64_t id, const TtlCallback& cal
       });
 }
 
-// Writes a checkpoint for long leases. The remaining TTL is rounded up, because a lease must not
-// end early. `lease.remaining` changes even if the proposal fails, because the command may still be
-// applied.
-void Lessor::write_checkpoints(Instant now) {
+// Continues the scan of all leases, which extends outdated ones and writes checkpoints for long
+// ones. The remaining TTL is rounded up, because a lease must not end early. `lease.remaining`
+// changes even if the proposal fails, because the command may still be applied.
+void Lessor::scan_some(Instant now) {
   if (!measuring_) {
     return;
   }
   kv::LeaseCheckpointRequest notes;
-  for (auto& [id, lease] : leases_) {
-    if (notes.leases.size() == kCheckpointsAtOnce) {
-      break;
-    }
+  const bool writes_checkpoints = checkpoint_interval_ > Duration{0};
+  auto next = leases_.lower_bound(next_to_scan_);
+  for (std::size_t i = 0; i < kScannedAtOnce && next != leases_.end(); ++i, ++next) {
+    auto& [id, lease] = *next;
+    extend_if_outdated(id, lease, now);
     const Duration left = lease.ends - now;
-    if (!lease.revoking && left > checkpoint_interval_ &&
+    if (writes_checkpoints && !lease.revoking && left > checkpoint_interval_ &&
         lease.known + checkpoint_interval_ <= now) {
       lease.remaining = seconds_of(left + std::chrono::seconds{1} - Duration{1});
       lease.known = now;
       notes.leases.push_back({id, lease.remaining});
     }
   }
-  const bool all = notes.leases.size() < kCheckpointsAtOnce;
-  loop_.set(next_checkpoint_,
-            now + (all ? std::max(checkpoint_interval_ / 10, kCheckInterval) : kCheckInterval));
+  if (next != leases_.end()) {
+    next_to_scan_ = next->first;
+    loop_.set(next_scan_, now + kScanPause + std::ssize(notes.leases) * kTimePerCheckpoint);
+  } else {
+    next_to_scan_ = INT64_MIN;
+    has_extended_all_ = true;
+    schedule_check(now);
+    loop_.set(next_scan_, writes_checkpoints
+                              ? now + std::max(checkpoint_interval_ / 10, kCheckInterval)
+                              : kNever);
+  }
   if (!notes.leases.empty()) {
     backend_.propose_as_leader({server_caller(), notes},
                                [](const rpc::Status&, const kv::StoreOutcome&) {});
@@ -234,50 +273,71 @@ void Lessor::write_checkpoints(Instant now) {
 
 // ---- Revoking expired leases
 
-void Lessor::end_due(Instant now) {
-  std::vector<std::int64_t> due;
-  Instant next = kNever;
-  for (const auto& [ends, id] : expiries_) {
-    if (ends > now || due.size() == kRevocationsAtOnce) {
-      next = std::min(next, std::max(ends, now + kCheckInterval));
-      break;
-    }
-    const MeasuredLease& lease = leases_.at(id);
-    if ((!lease.revoking || lease.outcome_unknown) && lease.again <= now) {
-      due.push_back(id);
-    }
-    next = now + kCheckInterval;
-  }
-  loop_.set(next_end_, next);
-  if (measuring_) {
-    std::ranges::for_each(due, [this](std::int64_t id) { end(id); });
-  }
+void Lessor::schedule_check(Instant earliest) {
+  loop_.set(next_end_, expiries_.empty() ? kNever : std::max(expiries_.begin()->first, earliest));
 }
 
-// Revokes an expired lease. First confirms that this member is still the leader, because otherwise
-// a new leader may have renewed the lease.
-void Lessor::end(std::int64_t id) {
-  backend_.confirm([this, id](const rpc::Status& status) {
-    const auto at = leases_.find(id);
-    if (!status.ok() || !measuring_ || at == leases_.end() ||
-        (at->second.revoking && !at->second.outcome_unknown) || at->second.ends > loop_.now()) {
-      return;
+// Revokes some expired leases. First confirms that this member is still the leader, because
+// otherwise a new leader may have renewed them. The confirmation is a linearizable read, so it also
+// waits until the store has applied the revocations that are committed.
+void Lessor::end_due(Instant now) {
+  if (!measuring_ || !has_extended_all_ || is_confirming_) {
+    return;
+  }
+  const Duration step = std::clamp(confirmation_time_, kMinRemovalStep, kMaxRemovalStep);
+  std::vector<std::int64_t> due;
+  for (const auto& [at, id] : expiries_) {
+    if (at > now || std::ssize(due) == step / kTimePerRemoval) {
+      break;
     }
-    at->second.revoking = true;
-    const bool doubted = std::exchange(at->second.outcome_unknown, false);
-    // Only this member may append the command to the log. If a later leader appended it, the
-    // command could end a lease that this leader has renewed.
-    backend_.propose_as_leader(
-        {server_caller(), kv::LeaseRevokeRequest{id}},
-        [this, id, term = term_, doubted](const rpc::Status& status,
-                                          const kv::StoreOutcome& outcome) {
-          // `doubted` means that the outcome of an earlier revocation was unknown. It is still
-          // unknown if this command did not reach the log.
-          const bool taken = status.ok() || outcome.refusal != kv::StoreRefusal::kNone;
-          const bool outcome_unknown = status == status_of(fault::kTimedOut) || (doubted && !taken);
-          ended(id, term, status.ok(), outcome_unknown);
-        });
-  });
+    due.push_back(id);
+  }
+  if (due.empty()) {
+    schedule_check(now + kCheckInterval);
+    return;
+  }
+  is_confirming_ = true;
+  auto read = [this, due, step, now, epoch = epoch_](const rpc::Status& status, kv::Store* store) {
+    std::vector<std::int64_t> ids;
+    Duration filled{0};
+    if (status.ok()) {
+      ids = due;
+      filled = fit_into_step(ids, store->leases(), step);
+    }
+    return [this, ids, now, epoch, pause = filled < step ? kCheckInterval : filled] {
+      if (!measuring_ || epoch != epoch_) {
+        return;
+      }
+      is_confirming_ = false;
+      confirmation_time_ = loop_.now() - now;
+      std::ranges::for_each(ids, [this](std::int64_t id) { end(id); });
+      schedule_check(now + std::min(pause, kCheckInterval));
+    };
+  };
+  backend_.read_and_continue(Freshness::kLinearizable, std::move(read));
+}
+
+// Revokes a lease, unless it was renewed or revoked during the confirmation.
+void Lessor::end(std::int64_t id) {
+  const auto at = leases_.find(id);
+  if (at == leases_.end() || at->second.revoke_at > loop_.now()) {
+    return;
+  }
+  schedule_revocation(id, at->second, kNever);
+  at->second.revoking = true;
+  const bool doubted = std::exchange(at->second.outcome_unknown, false);
+  // Only this member may append the command to the log. If a later leader appended it, the
+  // command could end a lease that this leader has renewed.
+  backend_.propose_as_leader(
+      {server_caller(), kv::LeaseRevokeRequest{id}},
+      [this, id, term = term_, doubted](const rpc::Status& status,
+                                        const kv::StoreOutcome& outcome) {
+        // `doubted` means that the outcome of an earlier revocation was unknown. It is still
+        // unknown if this command did not reach the log.
+        const bool taken = status.ok() || outcome.refusal != kv::StoreRefusal::kNone;
+        const bool outcome_unknown = status == status_of(fault::kTimedOut) || (doubted && !taken);
+        ended(id, term, status.ok(), outcome_unknown);
+      });
 }
 
 // Handles the outcome of a revocation. If the outcome is unknown, the command may still be applied.
@@ -290,7 +350,7 @@ void Lessor::ended(std::int64_t id, Term term, bool done, bool outcome_unknown) 
   const auto at = leases_.find(id);
   if (!done && term == term_ && at != leases_.end() && at->second.revoking) {
     at->second.revoking = at->second.outcome_unknown = outcome_unknown;
-    at->second.again = loop_.now() + kRevocationRetry;
+    schedule_revocation(id, at->second, loop_.now() + kRevocationRetry);
   }
   if (!outcome_unknown) {
     repeat_requests(id);

@@ -8,16 +8,18 @@
 // - It ends a lease only by a command, which it proposes after another confirmation.
 // - A new leader extends all leases to their full TTL, or to the TTL of their last checkpoint. It
 //   does so after it has applied the first entry of its term.
+//
+// The lessor runs on the event loop, so it extends, checkpoints and revokes leases in small steps.
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <optional>
-#include <set>
 #include <utility>
 #include <vector>
 
+#include <absl/container/btree_set.h>
 #include "env/executor.h"
 #include "server/backend/backend.h"
 #include "server/store/apply_listener.h"
@@ -86,7 +88,8 @@ class Lessor {
     bool revoking = false;         // a revocation was proposed
     bool outcome_unknown = false;  // the outcome of the revocation is unknown, so it is repeated
     Instant known;                 // time of the last renewal or checkpoint
-    Instant again;                 // a failed revocation is not repeated before this time
+    Instant revoke_at = kNever;    // its time in `expiries_`; after a failure, later than `ends`
+    std::uint64_t epoch = 0;       // if this is not `epoch_`, only the two TTLs are valid
   };
   using Expiry = std::pair<Instant, std::int64_t>;
   using DelayedRequest = std::function<void()>;
@@ -96,28 +99,36 @@ class Lessor {
   LeaseTtl time_of(std::int64_t id, MeasuredLease& lease, bool renews);
   void remove_checkpoint_and_renew(std::int64_t id, const TtlCallback& callback);
   void extend(std::int64_t id, MeasuredLease& lease, Instant now);
-  void stop_measuring(std::int64_t id, MeasuredLease& lease);
+  void extend_if_outdated(std::int64_t id, MeasuredLease& lease, Instant now);
+  void schedule_revocation(std::int64_t id, MeasuredLease& lease, Instant at);
   void start_measuring(Term term);
+  void begin_epoch();
+  void schedule_check(Instant earliest);
   void end_due(Instant now);
   void end(std::int64_t id);
   void ended(std::int64_t id, Term term, bool done, bool outcome_unknown);
-  void write_checkpoints(Instant now);
+  void scan_some(Instant now);
 
   env::Executor& loop_;
   Backend& backend_;
   const Duration checkpoint_interval_;
   bool leading_ = false;
-  bool measuring_ = false;  // this member is the leader and has extended all leases
+  bool measuring_ = false;   // this member is the leader and has applied an entry of its term
+  std::uint64_t epoch_ = 0;  // grows whenever all leases must be extended
+  bool has_extended_all_ = false;
+  std::int64_t next_to_scan_ = INT64_MIN;
+  bool is_confirming_ = false;     // end_due() waits for its confirmation
+  Duration confirmation_time_{0};  // how long the last one took
   Term term_;
   std::map<std::int64_t, MeasuredLease> leases_;
-  std::set<Expiry> expiries_;
+  absl::btree_set<Expiry> expiries_;
   // Renewals and queries that arrived while their lease was being revoked, by lease. The lessor
   // processes them again when the outcome of the revocation is known, or when this member is no
   // longer the leader.
   std::map<std::int64_t, std::vector<DelayedRequest>> delayed_requests_;
   env::CallbackTimer retry_start_;  // repeats start_measuring() if confirm() failed
   env::CallbackTimer next_end_;
-  env::CallbackTimer next_checkpoint_;
+  env::CallbackTimer next_scan_;
 };
 
 }  // namespace quorate::server

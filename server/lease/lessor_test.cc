@@ -198,5 +198,65 @@ TEST_F(LessorTest, ALeaseThatIsRenewedOftenNeedsNoCheckpoints) {
   EXPECT_EQ(backend.proposals(), before);
 }
 
+TEST_F(LessorTest, ManyExpiredLeasesAreRevokedInSmallSteps) {
+  begin(Duration{0});
+  for (int id = 100; id < 400; ++id) {
+    grant(id, 10);
+  }
+  pass(minutes{1});
+  for (const std::size_t remaining : {201, 101, 1}) {
+    EXPECT_EQ(backend.store().leases().all().size(), remaining);
+    pass(std::chrono::milliseconds{20});
+  }
+}
+
+TEST_F(LessorTest, LeasesWithManyKeysAreRevokedOneAtATime) {
+  begin(Duration{0});
+  grant(kLease + 1, kHalfAnHour);
+  for (int i = 0; i < 400; ++i) {
+    const std::string key = std::to_string(i);
+    kv::PutRequest put;
+    put.key = key;
+    put.lease = kLease + i % 2;
+    backend.propose({{}, put}, [](const rpc::Status&, const kv::StoreOutcome&) {});
+  }
+  for (const std::size_t remaining : {1, 0}) {
+    pass(minutes{31});
+    EXPECT_EQ(backend.store().leases().all().size(), remaining);
+  }
+}
+
+TEST_F(LessorTest, ALeaseThatANewLeaderHasNotScannedYetHasItsFullTtl) {
+  begin(Duration{0});
+  for (int id = -2000; id < 0; ++id) {
+    grant(id, kHalfAnHour);
+  }
+  pass(minutes{29});
+  lead(1);
+  lead(0);
+  EXPECT_EQ(left(), kHalfAnHour);
+  for (int i = 0; i < 10; ++i) {
+    pass(minutes{2});
+  }
+  EXPECT_EQ(backend.store().leases().all().size(), 2001U);
+  for (int i = 0; i < 40; ++i) {
+    pass(minutes{2});
+  }
+  EXPECT_EQ(backend.store().leases().all().size(), 0U);
+}
+
+TEST_F(LessorTest, ManyLeasesGetTheirCheckpointsInSmallSteps) {
+  begin(minutes{5});
+  for (int id = -1200; id < 0; ++id) {
+    grant(id, kHalfAnHour);
+  }
+  const kv::Leases& leases = backend.store().leases();
+  const auto has_checkpoint = [&](std::int64_t id) { return leases.find(id)->remaining_ttl > 0; };
+  for (const int expected : {500, 1000, 1201}) {
+    pass(minutes{6});
+    EXPECT_EQ(std::ranges::count_if(leases.all(), has_checkpoint), expected);
+  }
+}
+
 }  // namespace
 }  // namespace quorate::server

@@ -1,11 +1,13 @@
 #include "server/services/services.h"
 
 #include <algorithm>
+#include <array>
 #include <atomic>
 #include <memory>
 #include <optional>
 #include <utility>
 
+#include <google/protobuf/io/coded_stream.h>
 #include "server/proto/lease.pb.h"
 
 namespace quorate::server {
@@ -66,21 +68,60 @@ void revoke(ServiceContext& context, rpc::Call& call, const pb::LeaseRevokeReque
   }
 }
 
+// Checks that the user exists, and may read the keys of all leases.
+kv::StoreRefusal check_all_leases(const kv::Store& store, const ClientIdentity& identity) {
+  const kv::StoreRefusal refusal = store.auth().check_administrator(identity.caller());
+  if (refusal != kv::StoreRefusal::kPermissionDenied) {
+    return refusal;
+  }
+  const bool may_read = std::ranges::all_of(store.leases().all(), [&](std::int64_t id) {
+    return check_lease_keys(store, identity, id, kv::PermissionKind::kRead) ==
+           kv::StoreRefusal::kNone;
+  });
+  return may_read ? kv::StoreRefusal::kNone : refusal;
+}
+
+// Encodes a LeaseLeasesResponse without an object for each lease, because writes wait meanwhile.
+Bytes encode_lease_list(const ServiceContext& context, const kv::Store& store) {
+  using google::protobuf::io::CodedOutputStream;
+  constexpr std::uint8_t kLeaseTag = pb::LeaseLeasesResponse::kLeasesFieldNumber * 8 + 2;
+  constexpr std::uint8_t kIdTag = pb::LeaseStatus::kIDFieldNumber * 8;
+  pb::LeaseLeasesResponse response;
+  context.fill(*response.mutable_header(), store.keys().revision());
+  std::string encoded = response.SerializeAsString();
+  for (const std::int64_t id : store.leases().all()) {
+    std::array<std::uint8_t, 16> field{kLeaseTag, 0, kIdTag};
+    const std::uint8_t* end =
+        CodedOutputStream::WriteVarint64ToArray(static_cast<std::uint64_t>(id), &field[3]);
+    field[1] = static_cast<std::uint8_t>(end - &field[2]);  // the length of the LeaseStatus
+    encoded.append(reinterpret_cast<const char*>(field.data()), 2U + field[1]);
+  }
+  return Bytes::copy_of(std::string_view{encoded});
+}
+
+void list_leases(ServiceContext& context, const std::shared_ptr<const ClientIdentity>& identity,
+                 const rpc::TypedReply<pb::LeaseLeasesResponse>& reply) {
+  read_store_as(
+      context, Freshness::kLinearizable, identity,
+      [&context, identity, reply](const rpc::Status& read, const ClientIdentity& now,
+                                  kv::Store* store) {
+        if (read.ok() && !reply.has_room()) {
+          reply.when_room([&context, identity, reply] { list_leases(context, identity, reply); });
+          return;
+        }
+        const rpc::Status status = read.ok() ? status_of(check_all_leases(*store, now)) : read;
+        if (status.ok()) {
+          reply.encoded(encode_lease_list(context, *store));
+        } else {
+          reply(status);
+        }
+      });
+}
+
 void leases(ServiceContext& context, rpc::Call& call, const pb::LeaseLeasesRequest& /*message*/,
             const rpc::TypedReply<pb::LeaseLeasesResponse>& answer) {
   if (const auto identity = identify(context, call, answer)) {
-    respond_to_user(
-        context, identity, answer,
-        [](pb::LeaseLeasesResponse& response, const kv::Store& store, const ClientIdentity& now) {
-          for (const std::int64_t id : store.leases().all()) {
-            const auto refusal = check_lease_keys(store, now, id, kv::PermissionKind::kRead);
-            if (refusal != kv::StoreRefusal::kNone) {
-              return status_of(refusal);
-            }
-            response.add_leases()->set_id(id);
-          }
-          return rpc::Status{};
-        });
+    list_leases(context, identity, answer);
   }
 }
 

@@ -171,5 +171,16 @@ TEST_F(LeaseServiceTest, ListingLeasesNeedsReadPermissionForTheirKeys) {
   EXPECT_EQ(list().response.leases_size(), 1);
 }
 
+TEST_F(LeaseServiceTest, TheListContainsIdsOfEveryLength) {
+  const std::vector<std::int64_t> ids{INT64_MIN, -1, 1, 128, INT64_MAX};
+  for (const std::int64_t id : ids) {
+    propose(kv::LeaseGrantRequest{id, 60});
+  }
+  const auto answer =
+      call<pb::LeaseLeasesResponse>("/etcdserverpb.Lease/LeaseLeases", pb::LeaseLeasesRequest{});
+  EXPECT_EQ(answer.response.header().revision(), 1);
+  EXPECT_TRUE(std::ranges::equal(answer.response.leases(), ids, {}, &pb::LeaseStatus::id));
+}
+
 }  // namespace
 }  // namespace quorate::server
