@@ -243,7 +243,10 @@ void CallChecks::check_leader(Instant now) {
   for (const LongCall& open : long_calls_) {
     const bool wants = open.needs_leader && !open.reply.over();
     is_wanted = is_wanted || wants;
-    if (wants && too_long) {
+    if (wants && !too_long) {
+      break;
+    }
+    if (wants) {
       open.reply.finish(status_of(fault::kNoLeader));
     }
   }

@@ -211,5 +211,54 @@ TEST_F(WatchWakesTest, AProgressResponseWithoutWatchesHasTheRevisionOfTheStore) 
   EXPECT_EQ(last_of(call).header().revision(), backend.store().keys().revision());
 }
 
+TEST_F(WatchWakesTest, TheWatchesOfAStalledClientLetTheHubSleep) {
+  TestCall call{""};
+  const auto stream = watch(call, "a");
+  call.crowd();
+  put("a");
+  env.turn();
+  env.pass(std::chrono::seconds{10});
+  env.turn();
+  EXPECT_EQ(env.alarm(), env.now() + std::chrono::seconds{1});
+  EXPECT_EQ(hub.sizes().behind, 1U);
+  call.leave_room();
+  env.pass(std::chrono::seconds{1});
+  for (int i = 0; i < 4; ++i) {
+    env.turn();
+  }
+  put("a");
+  env.turn();
+  EXPECT_EQ(call.sent().size(), 3U);
+  call.crowd();
+  put("a");
+  env.turn();
+  hub.close(stream);
+  EXPECT_EQ(hub.sizes().behind, 0U);
+}
+
+TEST_F(WatchWakesTest, ABatchWithTooManyEventsPausesOnlyTheWatchesOfItsKeys) {
+  constexpr std::size_t kCount = 320;
+  for (std::size_t i = 0; i < kCount; ++i) {
+    put("a" + std::to_string(i));
+  }
+  TestCall call{""};
+  const auto stream = watch(call, "other");
+  pb::WatchRequest request;
+  request.mutable_create_request()->set_key("a");
+  request.mutable_create_request()->set_range_end("b");
+  for (std::size_t i = 0; i < kCount; ++i) {
+    hub.handle_request(stream, {}, request);
+  }
+  env.turn();
+  env.turn();
+  call.crowd();
+  propose(kv::DeleteRangeRequest{.key = "a", .range_end = "b"});
+  env.turn();
+  EXPECT_EQ(hub.sizes().behind, kCount);
+  call.leave_room();
+  env.turn();
+  EXPECT_EQ(hub.sizes().events, kCount * kCount);
+}
+
 }  // namespace
 }  // namespace quorate::server

@@ -90,12 +90,35 @@ std::optional<std::map<WatchHub::WatchKey, WatchHub::Events>> WatchHub::wanted_o
   return wanted;
 }
 
+// Makes the watches of the batch's keys fall behind. Each one leaves the table, so that it is found
+// only once. If even this takes too long, all watches fall behind.
+void WatchHub::pause_watches_of(const Batch& batch) {
+  std::size_t comparisons = 0;
+  for (const kv::ChangeEvent& event : batch.events) {
+    std::vector<WatchKey> found;
+    comparisons += table_.find(event.kv.key.text(), [&](WatchKey key) { found.push_back(key); });
+    comparisons += found.size();
+    if (comparisons > kMaxComparisons) {
+      pause_live_watches(batch.before);
+      return;
+    }
+    for (const WatchKey key : found) {
+      Watch& watch = watches_.at(key);
+      remove_from_table(key, watch);
+      if (watch.live) {
+        watch.may_join = true;
+        fall_behind(key, watch, batch.before);
+      }
+    }
+  }
+}
+
 // Sends the events of a batch to the live watches. Most watches of a key receive the same response.
 // Encoding it for each watch would take most of the hub's time, so it is encoded only once.
 void WatchHub::deliver(const Batch& batch) {
   const auto wanted = wanted_of(batch);
   if (!wanted) {
-    pause_live_watches(batch.before);
+    pause_watches_of(batch);
     return;
   }
   std::size_t encoded_bytes = 0;

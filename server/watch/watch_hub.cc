@@ -14,6 +14,7 @@ constexpr std::size_t kChunkBytes = std::size_t{1} << 20U;  // size of a chunk o
 constexpr std::size_t kSlowBytes = std::size_t{1} << 20U;
 // How often the hub tries again to send to slow clients, and to read from a busy store.
 constexpr Duration kRetryInterval = std::chrono::milliseconds{10};
+constexpr Duration kMaxSlowCheckInterval = std::chrono::seconds{1};
 // The longest time per turn that the hub spends on watches that have fallen behind.
 constexpr Duration kCatchUpSlice = std::chrono::milliseconds{1};
 // The most requests or watches that are handled in one turn. Other work can run between two turns.
@@ -26,6 +27,10 @@ constexpr std::size_t kMaxEarlyRequests =
 bool is_empty_range(std::string_view key, std::string_view range_end) {
   const kv::KeyRange range{key, range_end};
   return !range.is_single() && !range.is_unbounded() && range_end <= key;
+}
+
+bool has_slow_client(const rpc::Reply& reply) {
+  return reply.unsent_bytes() > kSlowBytes || !reply.has_room();
 }
 
 // Returns whether the member was too busy for a request. The hub then repeats the request later.
@@ -114,7 +119,6 @@ void WatchHub::half_close(StreamId stream) {
 }
 
 void WatchHub::close(StreamId stream) {
-  std::erase_if(early_requests_, [&](const EarlyRequest& early) { return early.id == stream; });
   // Larger streams are removed in later turns, because a connection can close thousands at once.
   if (!remove_stream(stream, 1)) {
     closed_streams_.push_back(stream);
@@ -136,7 +140,13 @@ bool WatchHub::remove_stream(StreamId stream, std::size_t max_watches) {
     }
     forget(watches.begin()->second);
   }
+  closed_early_requests_ += open->second.early_requests;
   streams_.erase(open);
+  if (closed_early_requests_ > early_requests_.size() / 2) {  // one pass serves many streams
+    std::erase_if(early_requests_,
+                  [this](const EarlyRequest& early) { return !streams_.contains(early.id); });
+    closed_early_requests_ = 0;
+  }
   if (streams_.empty()) {
     is_open_ = false;
     forget_recent();
@@ -169,6 +179,7 @@ void WatchHub::enqueue(EarlyRequest early) {
     at->second.stream.reply.finish(status_of(fault::kTooManyWatches));
     return;
   }
+  ++at->second.early_requests;
   early_requests_.push_back(std::move(early));
   wait_for_store();
 }
@@ -184,17 +195,52 @@ void WatchHub::work() {
   if (!closed_streams_.empty() && remove_stream(closed_streams_.front(), kWatchesAtOnce)) {
     closed_streams_.pop_front();
   }
+  const Instant now = env_.now();
+  check_slow_streams(now);
   const bool more = catch_up_some() || !closed_streams_.empty();
   send_store_requests();
-  for (auto& [id, open] : streams_) {
-    report_progress(open);
-    finish_if_done(open);
-  }
-  const Instant now = env_.now();
+  check_changed_streams();
   notify_idle(now);
   const bool idle = behind_.empty() && waiting_.empty() && !rules_changed_;
-  const Instant retry_at = idle ? kNever : now + kRetryInterval;
+  const Instant next_check = slow_streams_.empty() ? kNever : slow_streams_.begin()->first;
+  const Instant retry_at = std::max(idle ? next_check : now, now + kRetryInterval);
   actor_->alarm(more ? now : std::min(retry_at, watches_.empty() ? kNever : next_notice_));
+}
+
+void WatchHub::check_changed_streams() {
+  for (const StreamId id : std::exchange(changed_streams_, {})) {
+    if (const auto at = streams_.find(id); at != streams_.end()) {
+      report_progress(at->second);
+      if (at->second.progress_wanted) {
+        changed_streams_.insert(id);
+      }
+      finish_if_done(at->second);
+    }
+  }
+}
+
+// Continues the watches of clients that have room again. The longer a client has been slow, the
+// less often it is checked.
+void WatchHub::check_slow_streams(Instant now) {
+  std::multimap<Instant, StreamId> still_slow;
+  while (!slow_streams_.empty() && slow_streams_.begin()->first <= now &&
+         still_slow.size() < kWatchesAtOnce) {
+    const auto at = streams_.find(slow_streams_.extract(slow_streams_.begin()).mapped());
+    if (at == streams_.end()) {
+      continue;
+    }
+    OpenStream& open = at->second;
+    if (has_slow_client(open.stream.reply)) {
+      still_slow.emplace(now + std::min((now - open.slow_since) / 4, kMaxSlowCheckInterval),
+                         at->first);
+      continue;
+    }
+    behind_.insert(behind_.end(), open.blocked.begin(), open.blocked.end());
+    blocked_ -= open.blocked.size();
+    open.blocked.clear();
+    open.slow_since = kNever;
+  }
+  slow_streams_.merge(still_slow);
 }
 
 void WatchHub::send_store_requests() {
@@ -227,6 +273,7 @@ bool WatchHub::catch_up_some() {
 }
 
 void WatchHub::answer(EarlyRequest& early, OpenStream& open) {
+  changed_streams_.insert(early.id);
   if (!early.request) {
     open.half_closed = true;
   } else if (early.request->has_create_request()) {
@@ -271,7 +318,12 @@ void WatchHub::on_store_ready(const rpc::Status& status) {
   for (std::size_t i = 0; i < kWatchesAtOnce && !early_requests_.empty(); ++i) {
     EarlyRequest early = std::move(early_requests_.front());
     early_requests_.pop_front();
-    answer(early, streams_.at(early.id));
+    if (const auto open = streams_.find(early.id); open != streams_.end()) {
+      --open->second.early_requests;
+      answer(early, open->second);
+    } else {
+      --closed_early_requests_;
+    }
   }
   is_store_ready_ = early_requests_.empty();  // if false, new requests wait behind the early ones
   if (!is_store_ready_) {
@@ -321,7 +373,6 @@ void WatchHub::create(StreamId stream, OpenStream& open, const pb::WatchCreateRe
   }
   open.watches[id] = key;
   key_bytes_ += watch.key.size() + watch.range_end.size();
-  table_.add({watch.key, watch.range_end}, key);
   previous_wanted_.fetch_add(watch.prev_kv ? 1 : 0);
   request_snapshot(key, watch);
 }
@@ -375,11 +426,16 @@ void WatchHub::forget(WatchKey key) {
   if (at == watches_.end()) {
     return;
   }
-  const Watch& watch = at->second;
+  Watch& watch = at->second;
   previous_wanted_.fetch_sub(watch.prev_kv ? 1 : 0);
   key_bytes_ -= watch.key.size() + watch.range_end.size();
-  table_.remove({watch.key, watch.range_end}, key);
-  streams_.at(watch.stream).watches.erase(watch.id);
+  remove_from_table(key, watch);
+  OpenStream& open = streams_.at(watch.stream);
+  open.watches.erase(watch.id);
+  blocked_ -= open.blocked.erase(key);
+  if (open.half_closed) {
+    changed_streams_.insert(watch.stream);
+  }
   watches_.erase(at);
 }
 
@@ -459,6 +515,7 @@ void WatchHub::on_snapshot(const SnapshotResult& result) {
     } else if (const auto open = streams_.find(first.stream);
                first.watch == 0 && open != streams_.end()) {
       --open->second.refusals;
+      changed_streams_.insert(first.stream);
       refuse(open->second, first.reason);
     }
   }
@@ -493,23 +550,47 @@ void WatchHub::start_watch(WatchKey key, const WaitingWatch& waiter, const kv::S
   watch.next = std::max(watch.next, waiter.next);
   const bool lacks_nothing = watch.next.main > revision_;
   if (lacks_nothing && !rules_changed_ && rules_unknown_ == 0) {
-    watch.live = true;  // it lacks nothing, so it need not wait in `behind_`
+    make_live(key, watch);  // it lacks nothing, so it need not wait in `behind_`
     return;
   }
   watch.view = view;
   behind_.push_back(key);
 }
 
+void WatchHub::make_live(WatchKey key, Watch& watch) {
+  watch.live = true;
+  if (!std::exchange(watch.is_in_table, true)) {
+    table_.add({watch.key, watch.range_end}, key);
+  }
+}
+
+void WatchHub::remove_from_table(WatchKey key, Watch& watch) {
+  if (std::exchange(watch.is_in_table, false)) {
+    table_.remove({watch.key, watch.range_end}, key);
+  }
+}
+
 bool WatchHub::is_slow(const Watch& watch) const {
-  const rpc::Reply& reply = streams_.at(watch.stream).stream.reply;
-  return reply.unsent_bytes() > kSlowBytes || !reply.has_room();
+  return has_slow_client(streams_.at(watch.stream).stream.reply);
+}
+
+// Sets a watch aside, so that it causes no work until its client has read more.
+void WatchHub::block(WatchKey key, Watch& watch) {
+  watch.view.reset();  // the client may take long, and a snapshot keeps compacted data alive
+  remove_from_table(key, watch);
+  OpenStream& open = streams_.at(watch.stream);
+  open.blocked.insert(key);
+  ++blocked_;
+  if (open.slow_since == kNever) {
+    open.slow_since = env_.now();
+    slow_streams_.emplace(open.slow_since, watch.stream);
+  }
 }
 
 void WatchHub::catch_up(WatchKey key, Watch& watch) {
   if (is_slow(watch)) {
-    watch.view.reset();  // the client may take long, and a snapshot keeps compacted data alive
-    behind_.push_back(key);
-  } else if (!std::exchange(watch.may_join, false) || !join(watch)) {
+    block(key, watch);
+  } else if (!std::exchange(watch.may_join, false) || !join(key, watch)) {
     if (watch.view) {
       read_history(key, watch);
     } else {
@@ -572,7 +653,7 @@ void WatchHub::on_history_read(const HistoryResult& read) {
 
 // Sends a watch the recent batches that it lacks, and makes it live. Returns false if `recent_`
 // does not contain all of them.
-bool WatchHub::join(Watch& watch) {
+bool WatchHub::join(WatchKey key, Watch& watch) {
   if (watch.next.main <= revision_) {
     if (recent_.empty() || recent_.front().before >= watch.next.main ||
         recent_.back().revision < revision_) {
@@ -593,7 +674,7 @@ bool WatchHub::join(Watch& watch) {
     send(watch, answers_of(watch, events), events.size());
     watch.next = {revision_ + 1, 0};
   }
-  watch.live = true;
+  make_live(key, watch);
   return true;
 }
 

@@ -31,6 +31,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -106,7 +107,7 @@ class WatchHub {
   };
   [[nodiscard]] Sizes sizes() const {
     QUORATE_ASSERT(env_.is_on_loop());
-    return {streams_.size(), watches_.size(), behind_.size() + waiting_.size() + reads_,
+    return {streams_.size(), watches_.size(), behind_.size() + waiting_.size() + reads_ + blocked_,
             events_sent_, events_pending_.load()};
   }
 
@@ -123,6 +124,7 @@ class WatchHub {
     bool fragment = false;
     bool notify = false;
     bool live = false;
+    bool is_in_table = false;
     bool may_join = false;                  // `recent_` may contain all that the watch lacks
     bool announced = false;                 // the client knows that the watch exists
     std::optional<std::string> end_reason;  // the reason, if the watch ended before `announced`
@@ -142,6 +144,9 @@ class WatchHub {
     std::size_t refusals = 0;      // refused requests in `waiting_`
     bool was_cancelled = false;    // the client has canceled a watch
     bool half_closed = false;
+    std::size_t early_requests = 0;  // its requests in `early_requests_`
+    std::set<WatchKey> blocked;      // watches that wait until the client has read more
+    Instant slow_since = kNever;     // kNever: the stream is not in `slow_streams_`
   };
 
   struct Batch {
@@ -204,6 +209,8 @@ class WatchHub {
   // Starts reads of the store, unless the member was too busy a moment ago.
   void send_store_requests();
   bool catch_up_some();
+  void check_slow_streams(Instant now);
+  void check_changed_streams();
   // Handles the first read of the store after the start. `status` is ok if the store has recovered
   // all changes from before the restart.
   void on_store_ready(const rpc::Status& status);
@@ -233,10 +240,14 @@ class WatchHub {
                                kv::Store* store);
   void start_watch(WatchKey key, const WaitingWatch& waiter, const kv::StoreView& view);
   void pause_live_watches(std::int64_t complete_revision);
+  void pause_watches_of(const Batch& batch);
+  void make_live(WatchKey key, Watch& watch);
+  void remove_from_table(WatchKey key, Watch& watch);
+  void block(WatchKey key, Watch& watch);
   void check_permissions();
   void catch_up(WatchKey key, Watch& watch);
   void read_history(WatchKey key, Watch& watch);
-  bool join(Watch& watch);
+  bool join(WatchKey key, Watch& watch);
   // Returns the approximate size of an event in memory.
   static std::size_t size_of(const kv::ChangeEvent& event);
   // Returns the events of a batch that each live watch should receive, or nullopt if this would
@@ -282,14 +293,18 @@ class WatchHub {
   StreamId last_stream_ = 0;
   std::map<StreamId, OpenStream> streams_;
   std::deque<StreamId> closed_streams_;  // their watches are not all removed yet
+  std::set<StreamId> changed_streams_;   // they may need a progress response, or may have to end
+  std::multimap<Instant, StreamId> slow_streams_;  // by the time of their next check
+  std::size_t blocked_ = 0;                        // the blocked watches of all streams
   std::uint64_t events_sent_ = 0;
   bool is_store_ready_ = false;              // the store was read successfully since the start
   bool is_checking_store_ = false;           // the first read of the store is running
   std::deque<EarlyRequest> early_requests_;  // requests that arrived before the store was ready
+  std::size_t closed_early_requests_ = 0;    // those of them whose stream was removed
   WatchKey last_key_ = 0;
   std::map<WatchKey, Watch> watches_;
   std::size_t key_bytes_ = 0;            // of all watches
-  WatchTable table_;                     // all watches, live or not
+  WatchTable table_;                     // all live watches, and some that were live
   std::deque<WatchKey> behind_;          // watches that can read history now
   std::size_t reads_ = 0;                // watches that are reading history
   std::deque<PendingResponse> waiting_;  // requests that wait for a read of the store
