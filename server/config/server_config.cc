@@ -594,6 +594,10 @@ RuntimeOptions runtime_options_of(const ServeOptions& options, const ServerConfi
   }
   runtime.core.set_timeouts(options.heartbeat_interval, options.election_timeout);
   runtime.deadline = std::chrono::seconds{5} + 2 * Duration{options.election_timeout};
+  // The client port limits the writes. The runtime's limits are higher, because they also refuse
+  // reads and the server's own commands, and because the leader gets the writes of all members.
+  runtime.limits.max_command_bytes = 3 * options.max_write_bytes;
+  runtime.core.max_uncommitted_bytes = 4 * options.max_write_bytes;
   // The store cannot be opened on a full disk. So if the disk is almost full, the log deletes its
   // unused segments first.
   const auto free = files.free_bytes(env::parent_of(config.node_directory));

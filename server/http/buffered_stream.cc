@@ -3,17 +3,28 @@
 #include <utility>
 
 namespace quorate::http {
+namespace {
 
-BufferedStream::BufferedStream(std::unique_ptr<env::Stream> socket, std::function<void()> on_input)
-    : socket_(std::move(socket)), on_input_(std::move(on_input)) {
+// New input is appended to a smaller piece, so that tiny packets need little memory.
+constexpr std::size_t kMinInputPiece = 4096;
+
+}  // namespace
+
+BufferedStream::BufferedStream(std::unique_ptr<env::Stream> socket, const FairShares& shares,
+                               std::function<void()> on_input)
+    : socket_(std::move(socket)), shares_(shares), on_input_(std::move(on_input)) {
   socket_->listen(*this);
 }
 
 // Pauses the socket only if earlier input still waits. Most input is delivered before the next
 // read, and a pause costs two system calls.
 void BufferedStream::received(std::string_view bytes) {
-  set_paused(buffered() > 0);
-  input_ += bytes;
+  set_paused(buffered() > 0 && !shares_.may_read_ahead(buffered()));
+  if (input_.empty() || input_.back().bytes.size() >= kMinInputPiece) {
+    input_.push_back({{}, shares_.accepted_writes()});
+  }
+  input_.back().bytes += bytes;
+  buffered_ += bytes.size();
   on_input_();
 }
 
@@ -29,14 +40,23 @@ void BufferedStream::deliver(std::size_t limit) {
   if (!can_deliver()) {
     return;
   }
-  const std::string_view part = std::string_view{input_}.substr(delivered_, limit);
+  const std::string_view part = std::string_view{input_.front().bytes}.substr(delivered_, limit);
   delivered_ += part.size();
+  buffered_ -= part.size();
+  is_delivering_ = true;
   events_->received(part);
-  if (buffered() == 0) {
-    std::string{}.swap(input_);  // frees the memory
+  is_delivering_ = false;
+  if (delivered_ == input_.front().bytes.size()) {
+    input_.pop_front();
     delivered_ = 0;
-    set_paused(false);
+    if (buffered() == 0 || shares_.may_read_ahead(buffered())) {
+      set_paused(false);
+    }
   }
+}
+
+std::uint64_t BufferedStream::arrival() const {
+  return is_delivering_ ? input_.front().arrival : shares_.accepted_writes();
 }
 
 void BufferedStream::want(bool more) {

@@ -1,29 +1,37 @@
 // BufferedStream: keeps the input of a socket until it is the turn of its client (fair_shares.h).
-// It lies below TLS, so that the decryption also happens in this turn.
+// It lies below TLS, so that the decryption also happens in this turn. It reads ahead, because
+// the server can only measure a queue whose arrivals it sees (write_queue.h).
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
+#include <list>
 #include <memory>
 #include <span>
 #include <string>
 #include <string_view>
 
 #include "env/stream.h"
+#include "server/http/fair_shares.h"
 
 namespace quorate::http {
 
 class BufferedStream final : public env::Stream, private env::StreamEvents {
  public:
   // `on_input` is called whenever the buffer has grown, or the listener wants input again.
-  BufferedStream(std::unique_ptr<env::Stream> socket, std::function<void()> on_input);
+  BufferedStream(std::unique_ptr<env::Stream> socket, const FairShares& shares,
+                 std::function<void()> on_input);
 
   // Returns whether there is buffered input, and the listener wants it.
   [[nodiscard]] bool can_deliver() const { return is_wanted_ && buffered() > 0; }
   // Passes at most `limit` buffered bytes to the listener. Requires: the listener does not destroy
   // the stream during this call.
   void deliver(std::size_t limit);
-  [[nodiscard]] std::size_t buffered() const { return input_.size() - delivered_; }
+  [[nodiscard]] std::size_t buffered() const { return buffered_; }
+  // Returns FairShares::accepted_writes() at the arrival of the bytes that deliver() is passing on.
+  // Outside of deliver(), returns the current value.
+  [[nodiscard]] std::uint64_t arrival() const;
 
   void listen(env::StreamEvents& events) override { events_ = &events; }
   void send(std::span<const Bytes> parts) override { socket_->send(parts); }
@@ -32,6 +40,11 @@ class BufferedStream final : public env::Stream, private env::StreamEvents {
   void want(bool more) override;
 
  private:
+  struct Piece {
+    std::string bytes;
+    std::uint64_t arrival = 0;
+  };
+
   void opened() override { events_->opened(); }
   void received(std::string_view bytes) override;
   void drained() override { events_->drained(); }
@@ -41,12 +54,15 @@ class BufferedStream final : public env::Stream, private env::StreamEvents {
   void set_paused(bool is_paused);
 
   const std::unique_ptr<env::Stream> socket_;
+  const FairShares& shares_;
   const std::function<void()> on_input_;
   env::StreamEvents* events_ = nullptr;
-  std::string input_;
-  std::size_t delivered_ = 0;  // the part of `input_` that the listener has received
+  std::list<Piece> input_;
+  std::size_t buffered_ = 0;
+  std::size_t delivered_ = 0;  // the part of the first piece that the listener has received
   bool is_wanted_ = true;      // the last value of want()
-  bool is_paused_ = false;     // the socket is not read until the buffer is empty
+  bool is_paused_ = false;     // the socket is not read until the buffer has room
+  bool is_delivering_ = false;
 };
 
 }  // namespace quorate::http

@@ -23,7 +23,7 @@ constexpr std::size_t kBytesPerTurn = 4096;
 Connection::Connection(SessionContext& context, ConnectionOwner& owner, FairShares& shares,
                        std::unique_ptr<env::Stream> socket, const env::StreamLayer& layer)
     : context_(context), owner_(owner), shares_(shares), alarm_([this](Instant) { on_timeout(); }) {
-  auto input = std::make_unique<BufferedStream>(std::move(socket), [this] { on_input(); });
+  auto input = std::make_unique<BufferedStream>(std::move(socket), shares, [this] { on_input(); });
   input_ = input.get();
   stream_ = layer.accept(std::move(input));
   stream_->listen(*this);
@@ -63,6 +63,13 @@ void Connection::received(std::string_view bytes) {
   } else if (state_ == ConnectionState::kSpeaking) {
     session_->receive(bytes);
   }
+}
+
+rpc::RequestTicket Connection::admit_request(std::size_t bytes, RequestKind kind) {
+  if (kind == RequestKind::kWrite) {
+    return shares_.admit_write(*this, bytes, input_->arrival());
+  }
+  return shares_.admit_request(*this, bytes);
 }
 
 void Connection::count_memory() {

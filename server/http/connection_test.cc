@@ -61,6 +61,7 @@ class ConnectionTest : public ::testing::Test, private ConnectionOwner {
     HttpOptions options;
     options.max_unsent = 10;
     options.max_waiting_frames = 10;
+    options.max_queued_writes = 10;
     return options;
   }
   void flush_later(Connection& connection) override { connection.flush_scheduled = true; }
@@ -103,7 +104,8 @@ TEST_F(ConnectionTest, AClientThatClosesItsSendingSideDuringACallIsDisconnected)
   EXPECT_FALSE(events->half_closed());
 }
 
-TEST_F(ConnectionTest, TheSocketIsNotReadWhileEarlierInputWaitsForItsTurn) {
+TEST_F(ConnectionTest, TheSocketIsNotReadWhileEarlierInputWaitsAndMemoryIsScarce) {
+  shares.set_memory(connection, world.options().max_connection_memory / 2);
   events->received("GET /health HTTP/1.1\r\n");
   events->received("Host: a\r\n\r\n");
   EXPECT_FALSE(is_read);
@@ -111,6 +113,46 @@ TEST_F(ConnectionTest, TheSocketIsNotReadWhileEarlierInputWaitsForItsTurn) {
   read_all();
   EXPECT_TRUE(heard.ends_with("well ")) << heard;
   EXPECT_TRUE(is_read);
+}
+
+// Returns the frames of a gRPC call that stays open. Requires: all numbers and sizes are below 127.
+std::string frames_of_call(int stream, const std::string& path, const std::string& message) {
+  const auto frame = [stream](char type, char flags, const std::string& payload) {
+    return std::string{0, 0, static_cast<char>(payload.size()), type, flags, 0,
+                       0, 0, static_cast<char>(stream)} +
+           payload;
+  };
+  const std::string head = std::string{"\x83\x86\x04"} + static_cast<char>(path.size()) + path +
+                           "\x0f\x10\x10" + "application/grpc";
+  return frame(NGHTTP2_HEADERS, NGHTTP2_FLAG_END_HEADERS, head) +
+         frame(NGHTTP2_DATA, 0, framed(message));
+}
+
+TEST_F(ConnectionTest, AFloodOfWritesIsRefusedButOtherCallsOfItsConnectionAreServed) {
+  const std::string grant = "/etcdserverpb.Lease/LeaseGrant";
+  say("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + std::string("\0\0\0\4\0\0\0\0\0", 9));
+  const std::string ignored_frame =
+      std::string("\0\x10\0\x77\0\0\0\0\0", 9) + std::string(4096, 'x');
+  for (int stream = 1; stream < 100; stream += 2) {
+    events->received(frames_of_call(stream, grant, "") + ignored_frame);
+  }
+  events->received(frames_of_call(101, "/etcdserverpb.Lease/LeaseKeepAlive", "\x08\x07"));
+  events->received(frames_of_call(103, "/etcdserverpb.KV/Range", "\x0a\x04hold"));
+  EXPECT_TRUE(is_read);
+  const auto slow_clock = [this] {
+    world.pass(std::chrono::milliseconds{25});  // each write then takes 100 ms
+    return world.context().now();
+  };
+  while (shares.run(slow_clock) != kNever) {
+    world.deliver();
+  }
+  flush();
+  read_all();
+  EXPECT_EQ(world.seen.grants, 20) << "the limit, and the burst of one second";
+  EXPECT_NE(heard.find(framed("\x10\x07")), std::string::npos) << "the lease was not renewed";
+  EXPECT_EQ(world.seen.held.size(), 1U);
+  say(frames_of_call(105, grant, ""));
+  EXPECT_EQ(world.seen.grants, 21);
 }
 
 }  // namespace

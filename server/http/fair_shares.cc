@@ -87,7 +87,7 @@ void FairShares::forget_clients(Instant now) {
   next_cleanup_ = now + kCleanupInterval;
   std::erase_if(clients_, [this](const auto& entry) {
     const ClientShare& client = entry.second;
-    return client.connections.empty() && !client.is_scheduled && *client.pending_bytes == 0 &&
+    return client.connections.empty() && !client.is_scheduled && *client.pending.bytes == 0 &&
            !with_waiting_handshakes_.contains(&client);
   });
 }
@@ -120,13 +120,32 @@ void FairShares::set_memory(MeteredConnection& connection, std::size_t bytes) {
   }
 }
 
+bool FairShares::may_read_ahead(std::size_t buffered) const {
+  return buffered < options_.connection_window && memory_ < options_.max_connection_memory / 4;
+}
+
+// ---- Pending requests
+
+bool FairShares::may_add_request(const MeteredConnection& connection) const {
+  const ClientShare* const client = connection.client_;
+  return client != nullptr && *client->pending.bytes < options_.max_pending_bytes;
+}
+
 rpc::RequestTicket FairShares::admit_request(const MeteredConnection& connection,
                                              std::size_t bytes) const {
-  const ClientShare* const client = connection.client_;
-  if (client == nullptr || *client->pending_bytes >= options_.max_pending_bytes) {
+  if (!may_add_request(connection)) {
     return nullptr;
   }
-  return std::make_shared<rpc::PendingRequest>(client->pending_bytes, bytes + kRequestOverhead);
+  return std::make_shared<rpc::PendingRequest>(connection.client_->pending.bytes,
+                                               bytes + kRequestOverhead);
+}
+
+rpc::RequestTicket FairShares::admit_write(const MeteredConnection& connection, std::size_t bytes,
+                                           std::uint64_t arrival) {
+  if (!may_add_request(connection)) {
+    return nullptr;
+  }
+  return writes_.admit(connection.client_->pending, bytes + kRequestOverhead, arrival, last_run_);
 }
 
 // ---- Handshakes
@@ -189,6 +208,7 @@ void FairShares::schedule(ClientShare& client) {
 
 Instant FairShares::run(const std::function<Instant()>& clock) {
   Instant now = clock();
+  last_run_ = now;
   forget_clients(now);
   const Instant next_handshake = admit_waiting_handshakes(now);
   while (!paused_.empty() && paused_.front().first <= now) {
@@ -201,6 +221,9 @@ Instant FairShares::run(const std::function<Instant()>& clock) {
   }
   if (!ready_.empty()) {
     return now;
+  }
+  if (paused_.empty()) {
+    writes_.on_input_drained();
   }
   return std::min(next_handshake, paused_.empty() ? kNever : paused_.front().first);
 }
@@ -216,7 +239,7 @@ Instant FairShares::give_turn(Instant began, const std::function<Instant()>& clo
   }
   const Instant now = clock();
   client.used_time += now - began;
-  if (*client.pending_bytes >= options_.pause_at_pending_bytes) {
+  if (*client.pending.bytes >= options_.pause_at_pending_bytes) {
     paused_.emplace_back(now + kPause, &client);
   } else {
     schedule(client);

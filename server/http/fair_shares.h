@@ -6,13 +6,14 @@
 //   Idle clients get no turns, so a single busy client can use the whole server.
 // - Pending requests. A client may fill only a part of the queues behind the port, such as those of
 //   the log and the workers. Its further input waits, and TCP's flow control stops the client.
+// - Writes. If too many of them wait, the busy clients are refused (write_queue.h).
 // - Handshakes. An IP address may begin only a certain number of TLS handshakes per second.
 // - Connections and memory. If all clients together exceed a limit, the client with the largest
 //   part loses a connection.
 #pragma once
 
-#include <atomic>
 #include <cstddef>
+#include <cstdint>
 #include <deque>
 #include <functional>
 #include <list>
@@ -26,6 +27,7 @@
 #include "server/grpc/async_reply.h"
 #include "server/http/options.h"
 #include "server/http/token_bucket.h"
+#include "server/http/write_queue.h"
 
 namespace quorate::http {
 
@@ -43,9 +45,7 @@ struct ClientShare {
   Duration used_time{0};
   bool is_scheduled = false;  // the client has its turn, or is in `ready_` or `paused_`
   std::size_t memory = 0;
-  // The total size of the pending requests. They can end on any thread, also after the server.
-  std::shared_ptr<std::atomic<std::size_t>> pending_bytes =
-      std::make_shared<std::atomic<std::size_t>>(0);
+  PendingTotals pending = {};
 };
 
 // A connection whose consumption FairShares counts.
@@ -94,6 +94,13 @@ class FairShares {
   // client has too many pending requests.
   [[nodiscard]] rpc::RequestTicket admit_request(const MeteredConnection& connection,
                                                  std::size_t bytes) const;
+  // Does the same for a write, and also returns null if the member is overloaded. `arrival` is the
+  // value of accepted_writes() at the arrival of the write.
+  [[nodiscard]] rpc::RequestTicket admit_write(const MeteredConnection& connection,
+                                               std::size_t bytes, std::uint64_t arrival);
+  [[nodiscard]] std::uint64_t accepted_writes() const { return writes_.accepted(); }
+  // Returns whether a connection may read more input although `buffered` bytes wait for their turn.
+  [[nodiscard]] bool may_read_ahead(std::size_t buffered) const;
   // Records the memory of a connection. If all connections together exceed the limit, closes some
   // of them, which may include this one.
   void set_memory(MeteredConnection& connection, std::size_t bytes);
@@ -104,6 +111,7 @@ class FairShares {
 
  private:
   ClientShare& client_of(const std::string& address, const std::string& user);
+  [[nodiscard]] bool may_add_request(const MeteredConnection& connection) const;
   void link(MeteredConnection& connection, ClientShare& client);
   static void enqueue(MeteredConnection& connection, ClientShare::Connections& queue);
   static void dequeue(MeteredConnection& connection);
@@ -122,6 +130,8 @@ class FairShares {
   Duration min_used_time_{0};                            // of the client that had the last turn
   std::size_t connections_ = 0;
   std::size_t memory_ = 0;
+  WriteQueue writes_{options_};
+  Instant last_run_;
   Instant next_cleanup_;
 };
 

@@ -252,7 +252,7 @@ void GatewayCall::parse_object(std::string text) {
     pass_parsed(encode_request(text, route_, call_context_.options));
     return;
   }
-  if (rpc::RequestTicket ticket = admit(text.size())) {
+  if (rpc::RequestTicket ticket = admit(text.size(), RequestKind::kOther)) {
     long_request_ = std::make_unique<LongRequest>(*this, std::move(text), std::move(ticket));
   }
 }

@@ -47,6 +47,10 @@ struct HttpOptions {
   // its requests are refused. Both leave room for other clients in the queues of the runtime.
   std::size_t pause_at_pending_bytes = std::size_t{16} << 20U;
   std::size_t max_pending_bytes = std::size_t{48} << 20U;
+  // If this many writes keep waiting, further ones are refused (write_queue.h).
+  std::size_t max_queued_writes = 2'000;
+  // The maximum size of the pending writes of all clients, also during a burst.
+  std::size_t max_write_bytes = std::size_t{64} << 20U;
 
   // ---- HTTP/2 streams
   //
@@ -59,7 +63,9 @@ struct HttpOptions {
   std::uint64_t reset_burst = 10'000;
   std::uint64_t resets_a_second = 200;
   std::uint32_t stream_window = std::uint32_t{256} << 10U;
-  std::uint32_t connection_window = std::uint32_t{4} << 20U;
+  // This window holds several times `max_queued_writes` ordinary writes. Otherwise, the excess
+  // would wait in the client, where the server cannot refuse it.
+  std::uint32_t connection_window = std::uint32_t{16} << 20U;
 
   // The largest response message. A call with a larger response fails.
   std::size_t max_answer_bytes = rpc::kMaxMessage;

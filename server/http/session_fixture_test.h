@@ -37,6 +37,7 @@ struct Seen {
   rpc::Metadata metadata;
   int half_closed = 0;
   int pages = 0;
+  int grants = 0;
 };
 
 // Answers each keepalive with its id; id 0 ends the call.
@@ -136,6 +137,11 @@ class World {
     router_.add(rpc::unary<pb::RangeRequest, pb::RangeResponse>(
         "/etcdserverpb.KV/Range", [this](rpc::Call& call, const pb::RangeRequest& request,
                                          const auto& answer) { range(call, request, answer); }));
+    router_.add(rpc::unary<pb::LeaseGrantRequest, pb::LeaseGrantResponse>(
+        "/etcdserverpb.Lease/LeaseGrant", [this](rpc::Call&, const auto&, const auto& answer) {
+          ++seen.grants;
+          answer(pb::LeaseGrantResponse{});
+        }));
     router_.add({"/etcdserverpb.Lease/LeaseKeepAlive", true, true,
                  [this](rpc::Call& call) { return std::make_unique<EchoStream>(call, seen); }});
     router_.add({"/etcdserverpb.Watch/Watch", true, true,
@@ -219,7 +225,9 @@ class Client : public SessionOwner {
   bool is_wanted = true;
 
  private:
-  rpc::RequestTicket admit_request(std::size_t /*bytes*/) override { return ticket; }
+  rpc::RequestTicket admit_request(std::size_t /*bytes*/, RequestKind /*kind*/) override {
+    return ticket;
+  }
   void has_output() override {}
   void confirm_protocol() override { is_greeted = true; }
   void on_timeout() override { is_cut = true; }

@@ -1,0 +1,92 @@
+#include "server/http/write_queue.h"
+
+#include <gtest/gtest.h>
+
+#include <chrono>
+#include <deque>
+
+namespace quorate::http {
+namespace {
+
+// A model of a member, whose event loop and store each handle a certain number of writes.
+class WriteQueueTest : public ::testing::Test {
+ protected:
+  struct PerMillisecond {
+    int arrivals = 0;
+    int loop = 0;
+    int store = 0;
+  };
+
+  void run(int duration_ms, PerMillisecond rates) {
+    answered = refused = 0;
+    for (int ms = 0; ms < duration_ms; ++ms, now += std::chrono::milliseconds{1}) {
+      input.insert(input.end(), static_cast<std::size_t>(rates.arrivals), queue.accepted());
+      for (int accepted = 0; accepted < rates.loop && !input.empty(); input.pop_front()) {
+        if (auto ticket = queue.admit(busy_client, 1500, input.front(), now)) {
+          tickets.push_back(ticket);
+          ++accepted;
+        } else {
+          ++refused;
+        }
+      }
+      if (input.empty()) {
+        queue.on_input_drained();
+      }
+      for (int i = 0; i < rates.store && !tickets.empty(); ++i, ++answered) {
+        tickets.pop_front();
+      }
+    }
+  }
+  bool admits_another_client() { return queue.admit({}, 1, queue.accepted(), now) != nullptr; }
+
+  HttpOptions options;
+  WriteQueue queue{options};
+  PendingTotals busy_client;
+  Instant now = instant(1);
+  std::deque<std::uint64_t> input;
+  std::deque<rpc::RequestTicket> tickets;
+  int answered = 0;
+  int refused = 0;
+};
+
+TEST_F(WriteQueueTest, AtTwiceTheCapacityTheQueueIsBoundedAndTheThroughputRemains) {
+  for (const PerMillisecond rates : {PerMillisecond{20, 100, 10}, PerMillisecond{20, 10, 100}}) {
+    run(3000, rates);
+    run(2000, rates);
+    EXPECT_EQ(answered, 20'000);
+    EXPECT_NEAR(refused, 20'000, 2000);
+    EXPECT_LE(tickets.size(), options.max_queued_writes);
+    EXPECT_LE(input.size(), 2 * options.max_queued_writes);
+    EXPECT_TRUE(admits_another_client());
+    run(1000, {0, 100, 100});
+  }
+}
+
+TEST_F(WriteQueueTest, ABusyClientCannotDisplaceOneThatSendsLittle) {
+  run(2000, {10, 10, 0});
+  EXPECT_GT(refused, 0);
+  EXPECT_TRUE(admits_another_client());
+}
+
+TEST_F(WriteQueueTest, NoRateIsRefusedWhileTheQueueIsShort) {
+  run(1500, {200, 200, 200});
+  EXPECT_EQ(refused, 0);
+}
+
+TEST_F(WriteQueueTest, RepeatedBurstsAreAccepted) {
+  for (int burst = 0; burst < 5; ++burst) {
+    run(1, {9000, 0, 0});
+    run(900, {0, 20, 10});
+    EXPECT_EQ(answered, 9000);
+  }
+}
+
+TEST_F(WriteQueueTest, TheMemoryIsLimitedEvenDuringABurst) {
+  auto ticket = queue.admit(busy_client, options.max_write_bytes, 0, now);
+  EXPECT_FALSE(admits_another_client());
+  ticket.reset();
+  EXPECT_TRUE(admits_another_client());
+}
+
+}  // namespace
+}  // namespace quorate::http
