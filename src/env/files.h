@@ -44,6 +44,10 @@ class File {
   // Writes the concatenated parts to `offset`, completely or with an error. The file grows if
   // necessary.
   virtual Result<void> write(std::uint64_t offset, std::span<const std::string_view> parts) = 0;
+  // Writes `size` zeros to `offset`, which small writes will replace later.
+  virtual Result<void> write_zeros(std::uint64_t offset, std::size_t size) {
+    return write(offset, std::string(size, '\0'));
+  }
   // Makes all previous writes durable.
   virtual Result<void> sync() = 0;
   virtual Result<std::uint64_t> size() = 0;

@@ -15,15 +15,9 @@ constexpr std::size_t kZeroedAtOnce = std::size_t{256} << 10U;
 // Syncs after each piece. So if the log is synced at the same time, it waits until the disk has
 // written one piece, and not the whole file.
 Result<void> write_zeros(env::File& file, std::uint32_t size) {
-  const std::string zeros(std::min<std::size_t>(size, kZeroedAtOnce), '\0');
-  for (std::uint64_t at = 0; at < size; at += zeros.size()) {
-    auto done = file.write(at, std::string_view{zeros}.substr(0, size - at));
-    if (done) {
-      done = file.sync();
-    }
-    if (!done) {
-      return done;
-    }
+  for (std::size_t at = 0; at < size; at += kZeroedAtOnce) {
+    QUORATE_RETURN_IF_ERROR(file.write_zeros(at, std::min(kZeroedAtOnce, size - at)));
+    QUORATE_RETURN_IF_ERROR(file.sync());
   }
   return {};
 }

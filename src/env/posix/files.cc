@@ -153,6 +153,18 @@ class PosixFile final : public File {
     return {};
   }
 
+  // Writes one page at a time. Linux caches a larger write as one unit, and then counts each change
+  // of this unit with its full size in /proc/PID/io. Dropping the zeros from the cache would also
+  // prevent this, but later writes would then have to read their pages from the disk.
+  Result<void> write_zeros(std::uint64_t offset, std::size_t size) override {
+    const std::string page(static_cast<std::size_t>(::getpagesize()), '\0');
+    for (std::size_t done = 0; done < size; done += page.size()) {
+      QUORATE_RETURN_IF_ERROR(
+          File::write(offset + done, std::string_view{page}.substr(0, size - done)));
+    }
+    return {};
+  }
+
   Result<void> sync() override {
     if (uninterrupted([&] { return ::fdatasync(descriptor_.number()); }) != 0) {
       return refused("sync", path_, errno);

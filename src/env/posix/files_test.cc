@@ -318,5 +318,10 @@ TEST_F(Files, PathsAreJoinedWithOneSlash) {
   EXPECT_EQ(join("", "b"), "b");
 }
 
+TEST_F(Files, WritesExactlyTheRequestedZeros) {
+  ASSERT_TRUE(make("a", std::string(10'002, 'x'))->write_zeros(1, 10'000).has_value());
+  EXPECT_EQ(content("a"), "x" + std::string(10'000, '\0') + "x");
+}
+
 }  // namespace
 }  // namespace quorate::env
