@@ -116,15 +116,6 @@ Configuration configuration_of(const ServerConfig& config) {
   return configuration;
 }
 
-// Loads the restored store from the disk as a server would, and returns its summary.
-Result<ContentSummary> summarize_restored(const RestoreTarget& data) {
-  kv::Store store{engine_for_restore(data.scratch())};
-  QUORATE_RETURN_IF_ERROR(store.open());
-  const auto view = store.view();
-  QUORATE_RETURN_IF_ERROR(view);
-  return summarize(*view);
-}
-
 Result<RestoredMember> restore_node(env::Env& env, const RestoreOptions& options,
                                     const RestoreTarget& data, const std::string& node) {
   // This call reports wrong flags before the long work begins.
@@ -141,7 +132,7 @@ Result<RestoredMember> restore_node(env::Env& env, const RestoreOptions& options
   QUORATE_RETURN_IF_ERROR(config);
   QUORATE_RETURN_IF_ERROR(create_node_directory(env, config->cluster, config->self,
                                                 configuration_of(*config), *engine, node));
-  return RestoredMember{options.data_dir, config->self, config->cluster, imported->revision, {}};
+  return RestoredMember{options.data_dir, config->self, config->cluster, imported->revision};
 }
 
 Result<RestoredMember> restore_directories(env::Env& env, const RestoreOptions& options) {
@@ -153,11 +144,6 @@ Result<RestoredMember> restore_directories(env::Env& env, const RestoreOptions& 
   }
   auto member = restore_node(env, options, data, log ? log->node() : data.node());
   QUORATE_RETURN_IF_ERROR(member);
-  if (options.summarizes) {
-    const auto summary = summarize_restored(data);
-    QUORATE_RETURN_IF_ERROR(summary);
-    member->summary = *summary;
-  }
   QUORATE_RETURN_IF_ERROR(store_member_name(options.data_dir, options.name, env.files()));
   QUORATE_RETURN_IF_ERROR(env::remove_all(env.files(), data.scratch()));
   if (log) {

@@ -11,7 +11,6 @@
 
 #include <cstdint>
 #include <memory>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -35,7 +34,6 @@ struct RestoreOptions {
   bool skip_hash_check = false;  // necessary for etcd's `member/snap/db`
   std::int64_t bump_revision = 0;
   bool mark_compacted = false;
-  bool summarizes = false;  // loads the restored store, and sets RestoredMember::summary
   OnProgress progress;
 };
 
@@ -44,7 +42,6 @@ struct RestoredMember {
   NodeId member;
   ClusterId cluster;
   std::int64_t revision = 0;
-  std::optional<ContentSummary> summary;
 };
 
 // Fills the data directory, which must be empty or not exist. It is complete and durable when this

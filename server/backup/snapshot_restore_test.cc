@@ -243,12 +243,5 @@ TEST_F(SnapshotTest, AMemberWithItsLogElsewhereStartsOnlyWithThisLog) {
   EXPECT_FALSE(make_server_config(serving, env).value().is_first_start);
 }
 
-TEST_F(SnapshotTest, TheRestoredStoreHasTheSummaryOfTheFile) {
-  auto summarizing = options();
-  summarizing.summarizes = true;
-  const auto snapshot = SnapshotReader::open(env.files(), file.string(), DigestCheck::kRequired);
-  EXPECT_EQ(restore_snapshot(env, summarizing).value().summary, summarize(*snapshot).value());
-}
-
 }  // namespace
 }  // namespace quorate::server
