@@ -225,7 +225,7 @@ release_step(alone exercise ${with_etcd} --newest ${python} tests/release/exerci
 release_step(alone chart ${python} tests/release/chart.py dist)
 # The server's tests with the static program for x86-64.
 foreach(test IN ITEMS clients rpcs/run random_requests ctl/side_by_side restore members tls access abuse costly_requests
-                      logs operate monitoring)
+                      logs operate monitoring migrate guide)
   string(REGEX REPLACE "/.*" "" name ${test})
   release_step(alone static_${name} ${with_etcd} ${with_prometheus} ${python} tests/server/${test}.py build/static/amd64/quorate)
   if(NOT memory_is_unusable)
