@@ -579,7 +579,7 @@ client-transport-security:
 
 
 class FullDisks(Folder):
-    """A member on a small disk."""
+    """A member on a small disk. It has no quota, which would refuse writes before the disk is full (disk_space.py)."""
 
     def small_disk(self, folder, size):
         folder.mkdir()
@@ -597,8 +597,9 @@ class FullDisks(Folder):
         return answer["error"]
 
     def member_with_spare_segments(self):
-        self.small_disk(self.folder / "a", "220m")
-        member = self.alone()
+        self.small_disk(self.folder / "a", "5g")  # on a smaller disk, the log would use small segments
+        member = self.alone("--quota-backend-bytes=-1")
+        subprocess.run(["mount", "-o", "remount,size=220m", self.folder / "a"], check=True)
         self.assertTrue(until(lambda: list((self.folder / "a" / "node" / "log").glob("spare-*"))))
         return member
 
@@ -627,7 +628,7 @@ class FullDisks(Folder):
 
     def test_a_member_names_its_full_disk_as_the_cause(self):
         self.small_disk(self.folder / "a", "10m")
-        member = self.alone("--wal-dir", str(self.folder / "log"))
+        member = self.alone("--quota-backend-bytes=-1", "--wal-dir", str(self.folder / "log"))
         # When a lease expires on the full disk, the member commits a command that it cannot apply.
         for seconds in range(2, 120, 2):
             ask(member.client, "/v3/lease/grant", {"TTL": seconds})
