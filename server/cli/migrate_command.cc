@@ -146,6 +146,9 @@ Result<int> convert_step(env::Env& env, const MigrateArguments& arguments) {
   print_transfer(*transfer);
   fmt::print("Now start {} with the flags of {}.\n", migrate::name_of(transfer->to),
              migrate::name_of(migrate::other_program(transfer->to)));
+  if (transfer->to == migrationpb::ETCD) {
+    fmt::print("Leave out the flags that only Quorate has.\n");
+  }
   return 0;
 }
 

@@ -221,6 +221,8 @@ class ServerProcess final : private MemberHost {
   Result<std::unique_ptr<ClientPort>> open_port(const ServerConfig& config,
                                                 const rpc::Router& router,
                                                 tls::TlsPort* tls) override {
+    // From now on, the directory can contain writes of clients.
+    QUORATE_RETURN_IF_ERROR(migrate::block_etcd(env_.files(), {options_.data_dir}));
     return open_http_port(env_, options_, config, router, tls);
   }
 

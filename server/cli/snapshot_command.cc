@@ -1,6 +1,7 @@
 // The subcommand `quorate snapshot`: checks a snapshot that a client has saved, or restores a data
 // directory from it.
 #include "server/cli/snapshot_command.h"
+#include "server/migrate/directory.h"
 
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
@@ -57,10 +58,14 @@ int restore(server::RestoreOptions options) {
   if (!restored) {
     return print_error("quorate snapshot", restored.error());
   }
+  if (const auto blocked = migrate::block_etcd(env.files(), {restored->data_dir}); !blocked) {
+    return print_error("quorate snapshot", blocked.error());
+  }
   std::printf("restored revision %lld into %s, as member %s of the new cluster %s\n",
               static_cast<long long>(restored->revision), restored->data_dir.c_str(),
               hex_of_number(restored->member.value()).c_str(),
               hex_of_number(restored->cluster.value()).c_str());
+  std::puts("Only Quorate can use this directory. If you move it, move all its contents.");
   return 0;
 }
 

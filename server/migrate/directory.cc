@@ -18,7 +18,7 @@ namespace {
 constexpr std::string_view kJournalFile = "migration";
 constexpr std::uint64_t kMaxJournalBytes = std::uint64_t{1} << 20U;
 constexpr std::string_view kEtcdBlocker =
-    "`quorate migrate` has put this text here, so that etcd cannot start with stale or no data.\n"
+    "Quorate has put this text here, so that etcd cannot start with stale or no data.\n"
     "Do not delete it. To return to etcd, see `quorate migrate --help`.\n";
 
 // A lock of flock(2), which bbolt uses. Files::lock() takes another kind of lock.
@@ -116,6 +116,14 @@ bool has_data_of(Program program, env::Files& files, const MemberPaths& paths) {
   }
   const auto text = env::read_all(files, paths.etcd_database(), kEtcdBlocker.size());
   return text ? *text != kEtcdBlocker : files.exists(paths.etcd_database());
+}
+
+Result<void> block_etcd(env::Files& files, const MemberPaths& paths) {
+  if (files.exists(paths.etcd_database())) {
+    return {};
+  }
+  QUORATE_RETURN_IF_ERROR(server::make_directories(files, paths.etcd_snapshots()));
+  return env::replace(files, paths.etcd_database(), kEtcdBlocker);
 }
 
 Result<std::unique_ptr<env::FileLock>> lock_out(Program program, env::Files& files,

@@ -45,6 +45,9 @@ struct MemberPaths {
 };
 
 bool has_data_of(Program program, env::Files& files, const MemberPaths& paths);
+// Makes etcd fail to start with this directory of Quorate, in which it would otherwise begin with
+// an empty store. Never replaces a database.
+Result<void> block_etcd(env::Files& files, const MemberPaths& paths);
 // Takes the lock that the running program would hold. Requires: `files` are the real files.
 Result<std::unique_ptr<env::FileLock>> lock_out(Program program, env::Files& files,
                                                 const MemberPaths& paths);

@@ -255,9 +255,9 @@ Result<void> check_has_only(Program program, env::Files& files, const MemberPath
       return {};
     }
     return invalid(
-        fmt::format("{0} contains data of both etcd and Quorate. To use etcd's, move {1} and {2} "
-                    "away; to use Quorate's, move {0}/member away",
-                    paths.data_dir, paths.quorate_store(), paths.quorate_node()));
+        fmt::format("{0} contains data of both etcd and Quorate. To use etcd's, move everything "
+                    "except {0}/member away, including {1}; to use Quorate's, move {0}/member away",
+                    paths.data_dir, paths.quorate_node()));
   }
   if (has_other) {
     return invalid(fmt::format(

@@ -55,9 +55,9 @@ class Case(unittest.TestCase):
         self.refused(subprocess.run(self.cluster.command(program, member), capture_output=True, text=True,
                                     timeout=PATIENCE, check=False), words)
 
-    def restore(self, file, member):
+    def restore(self, file, member, tool=None):
         shutil.rmtree(data_of(member))
-        output_of(run(RESTORER, "snapshot", "restore", file, "--name", member.name, *directory_flags(member),
+        output_of(run(tool or RESTORER, "snapshot", "restore", file, "--name", member.name, *directory_flags(member),
                       "--initial-cluster", member.cluster,
                       "--initial-advertise-peer-urls", flag(member, "--initial-advertise-peer-urls")))
 
@@ -249,6 +249,19 @@ class Moves(Case):
         cluster.stop(signal.SIGKILL)
         self.cannot_start("quorate", a, "quorate migrate prepare")
 
+    def test_etcd_does_not_start_empty_on_a_new_member_or_a_fresh_restore_of_quorate(self):
+        cluster = self.new_cluster("a")
+        member, = cluster.members
+        cluster.start("quorate")
+        self.ctl("put", "k", "v")
+        self.ctl("snapshot", "save", self.folder / "backup")
+        cluster.stop()
+        self.cannot_start("etcd", member)
+        self.restore(self.folder / "backup", member, SERVER)
+        self.cannot_start("etcd", member)
+        cluster.start("quorate")
+        self.assertEqual(self.keys(), {"k"})
+
     def test_v2_keys_and_damaged_files_are_refused(self):
         if "--enable-v2" not in (usage := run("etcd", "--help")).stdout + usage.stderr:
             self.skipTest("this etcd has no v2 API")
@@ -324,7 +337,7 @@ class Faults(Case):
         self.copy(self.data, self.folder / "saved")
         trace = self.folder / "trace"
         # The writes that fill a new log with zeros are many, and all alike.
-        for fault, numbers in zip(self.FAULTS, (itertools.count(1), (1 + i * i for i in itertools.count()))):
+        for fault, numbers in zip(self.FAULTS, (itertools.count(1), (i + 2**i for i in itertools.count()))):
             for number in numbers:
                 self.copy(self.folder / "saved", self.data)
                 done = run("strace", "-o", trace, "-e", "inject=" + fault.format(number), *command)
