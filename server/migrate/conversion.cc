@@ -1,6 +1,7 @@
 #include "server/migrate/conversion.h"
 
 #include <algorithm>
+#include <future>
 #include <utility>
 #include <vector>
 
@@ -76,6 +77,11 @@ Result<void> copy_pages(const SourceFile& source, env::File& out, server::Sha256
   return {};
 }
 
+// Syncs the file on another thread, so that the caller can compute hashes while the disk works.
+std::future<Result<void>> begin_sync(env::File& file) {
+  return std::async(std::launch::async, [&file] { return file.sync(); });
+}
+
 std::string trailer_of(const migrationpb::Plan& plan) {
   std::string trailer = plan.SerializeAsString();
   wal::put64(trailer, trailer.size());
@@ -128,10 +134,12 @@ Result<ExportedData> describe_database(const SourceFile& database, migrationpb::
 
 Result<ExportedData> export_database(const SourceFile& database, migrationpb::Plan plan,
                                      env::File& out, const server::OnProgress& progress) {
-  auto data = describe_database(database, std::move(plan));
-  QUORATE_RETURN_IF_ERROR(data);
   server::Sha256 digest;
   QUORATE_RETURN_IF_ERROR(copy_pages(database, out, &digest, progress));
+  auto synced = begin_sync(out);
+  auto data = describe_database(database, std::move(plan));
+  QUORATE_RETURN_IF_ERROR(data);
+  QUORATE_RETURN_IF_ERROR(synced.get());
   const std::string trailer = trailer_of(data->plan);
   digest.add(trailer);
   QUORATE_RETURN_IF_ERROR(out.write(data->database_bytes, trailer + digest.finish()));
@@ -211,11 +219,12 @@ Result<void> create_etcd_member(env::Files& files, const SourceFile& source,
   const auto database = files.open(path, env::OpenMode::kCreate);
   QUORATE_RETURN_IF_ERROR(database);
   QUORATE_RETURN_IF_ERROR(copy_pages(source, **database, nullptr, progress));
-  QUORATE_RETURN_IF_ERROR((*database)->sync());
+  auto synced = begin_sync(**database);
   const auto copy =
       server::SnapshotReader::open(files, path, server::DigestCheck::kSkipped, progress);
   QUORATE_RETURN_IF_ERROR(copy);
   QUORATE_RETURN_IF_ERROR(compare(plan, server::summarize(*copy)));
+  QUORATE_RETURN_IF_ERROR(synced.get());
   migrationpb::EtcdIdentity identity;
   identity.set_member(member.self.id());
   identity.set_cluster(member.cluster);
