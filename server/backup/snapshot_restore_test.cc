@@ -114,7 +114,9 @@ TEST_F(SnapshotTest, ASnapshotDoesNotReadTheTablesOfThePreviousOne) {
   const auto take = [&](const LogPosition& last) {
     SnapshotMeta meta;
     meta.last = last;
-    const auto made = map.checkpoint(snapshots.begin(GroupId{1}, last).value()).value()();
+    const auto finish = map.checkpoint(snapshots.begin(GroupId{1}, last).value());
+    snapshots.link_newest(GroupId{1}, last);
+    const auto made = finish.value()();
     return made ? snapshots.seal(GroupId{1}, meta) : made.error();
   };
   const LogPosition first{Index{1}, Term{1}};
