@@ -14,7 +14,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <mutex>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -143,6 +143,9 @@ class KeyHashTable {
   std::array<KeyTable, std::size_t{1} << kPartBits> parts_;
 };
 
+// A lock of the index, or none for a read of the applier. The compiler cannot check this rule.
+using IndexLock = std::optional<MutexLock>;
+
 class KeyIndex {
  public:
   KeyIndex() = default;
@@ -164,9 +167,9 @@ class KeyIndex {
 
   // Locks the index. A waiting thread holds `next_in_line_`, so the current owner cannot take the
   // lock again before that thread has had its turn.
-  [[nodiscard]] std::unique_lock<Mutex> lock() const {
+  [[nodiscard]] IndexLock lock() const {
     const MutexLock waiting{next_in_line_};
-    return std::unique_lock{mutex_};
+    return IndexLock{std::in_place, mutex_};
   }
 
  private:

@@ -168,9 +168,7 @@ bool RangeReader::charge(ReadBudget& budget) const {
   return true;
 }
 
-std::unique_lock<Mutex> RangeReader::lock_index() const {
-  return pin_ ? index_->lock() : std::unique_lock<Mutex>{};
-}
+IndexLock RangeReader::lock_index() const { return pin_ ? index_->lock() : IndexLock{}; }
 
 bool RangeReader::needs_values() const {
   return !request_.keys_only || request_.sort_target == SortTarget::kValue;

@@ -10,7 +10,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <span>
 #include <string>
@@ -98,7 +97,7 @@ class RangeReader {
   using ReadRecords = absl::FunctionRef<Result<std::vector<Bytes>>(std::span<const Revision>)>;
 
   RangeReader(const Keyspace& keys, const RangeRequest& request, Revision next_change);
-  [[nodiscard]] std::unique_lock<Mutex> lock_index() const;
+  [[nodiscard]] IndexLock lock_index() const;
   bool charge(ReadBudget& budget) const;
   void examine(const IndexedKey& key);
   void finish_finding();

@@ -115,7 +115,7 @@ Result<void> Store::execute_batch(std::span<const std::string_view> commands,
     }
     outcomes.push_back(std::move(*outcome));
   }
-  lock.unlock();
+  lock.reset();
   auto committed = commit(position);
   return committed ? add_view(std::span{outcomes}.last(commands.size())) : committed;
 }
