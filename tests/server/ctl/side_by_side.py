@@ -38,6 +38,8 @@ class Cluster:
     def __init__(self, server, folder, ports):
         cluster = ",".join(f"{name}=http://127.0.0.1:{port}" for name, port in zip(NAMES, ports[3:]))
         self.members = [Member(server, folder, *each, cluster) for each in zip(NAMES, ports, ports[3:])]
+        for member in self.members:  # a quota that follows the disk would add log entries at different times in both runs
+            member.command.append(f"--quota-backend-bytes={2 << 30}")
         for member in self.members[1:]:
             member.command[member.command.index("--election-timeout") + 1] = "10000"
         self.endpoints = [f"127.0.0.1:{member.client}" for member in self.members]

@@ -4,7 +4,7 @@ import re
 
 from google.protobuf import text_format
 
-CHANCE = ("token", "dbSize", "dbSizeInUse", "raftIndex", "raftAppliedIndex", "raftTerm", "hash", "blob",
+CHANCE = ("token", "dbSize", "dbSizeInUse", "dbSizeQuota", "raftIndex", "raftAppliedIndex", "raftTerm", "hash", "blob",
           "remaining_bytes", "authRevision")
 REVISIONS = ("create_revision", "mod_revision", "compact_revision", "hash_revision", "rev")
 UNORDERED = ("members", "leases", "alarms")
