@@ -132,6 +132,19 @@ Result<int> export_step(env::Env& env, const MigrateArguments& arguments) {
   return 0;
 }
 
+// The old files can occupy the room that the new member needs for its log and a copy of its store.
+void warn_of_little_space(const std::string& data_dir, std::uint64_t database_bytes) {
+  constexpr std::uint64_t kRoomForLog = 100'000'000;
+  std::error_code error;
+  const std::uint64_t free = std::filesystem::space(data_dir, error).available;
+  if (!error && free < database_bytes + database_bytes / 2 + kRoomForLog) {
+    fmt::print(
+        "WARNING: only {} MB are free, so the cluster may refuse writes. Enlarge the disk,\n"
+        "or move {}/before-migration-* to another disk.\n",
+        free / 1'000'000, data_dir);
+  }
+}
+
 Result<int> convert_step(env::Env& env, const MigrateArguments& arguments) {
   const server::OnProgress progress = ctl::ProgressLine{};
   const auto exported = migrate::SourceFile::open(env.files(), arguments.file,
@@ -144,6 +157,7 @@ Result<int> convert_step(env::Env& env, const MigrateArguments& arguments) {
   fmt::print("Converted {}. The new data has the same hashes as the source:\n",
              arguments.paths.data_dir);
   print_transfer(*transfer);
+  warn_of_little_space(arguments.paths.data_dir, transfer->data.database_bytes);
   fmt::print("Now start {} with the flags of {}.\n", migrate::name_of(transfer->to),
              migrate::name_of(migrate::other_program(transfer->to)));
   if (transfer->to == migrationpb::ETCD) {

@@ -30,6 +30,9 @@ Error unfinished(const Journal& journal, const std::string& data_dir) {
   if (journal.phase() == Journal::MOVING_OLD || journal.phase() == Journal::REMOVING_NEW) {
     next = prepare_command(journal.from(), {data_dir, journal.wal_dir()});
   }
+  if (journal.is_automatic()) {
+    next = "quorate serve";
+  }
   return invalid(
       fmt::format("the move of {0} to {1} is unfinished; continue it with `{2}`, or cancel it with "
                   "`quorate migrate undo --data-dir {0}`",
@@ -431,7 +434,15 @@ Result<void> make_servable(env::Env& env, const MemberPaths& paths, server::Logg
     return unfinished(**journal, paths.data_dir);
   }
   if (is_unfinished || has_data_of(ETCD, env.files(), paths)) {
-    return import_restored(env, paths, log);
+    auto imported = import_restored(env, paths, log);
+    if (!imported && imported.error().code == ErrorCode::kExhausted) {
+      return Error{ErrorCode::kExhausted,
+                   fmt::format("the disk is too full to import the restored snapshot; make room "
+                               "for its size plus 200 MB, and start again. The import needs only "
+                               "the newest of the folders {}/before-migration-* ({})",
+                               paths.data_dir, imported.error().message)};
+    }
+    return imported;
   }
   if (env.files().exists(env::join(paths.data_dir, "snap/db"))) {  // the folder `member` itself
     return needs_migration({env::parent_of(paths.data_dir), paths.wal_dir});

@@ -144,7 +144,7 @@ Result<void> check_space(env::Files& files, Program from, const MemberPaths& pat
   const auto free = files.free_bytes(paths.data_dir);
   QUORATE_RETURN_IF_ERROR(free);
   const std::string text =
-      fmt::format("the data has {} MB; the move needs about {} MB, and {} MB are free",
+      fmt::format("the files have {} MB; the move needs about {} MB, and {} MB are free",
                   size / kMegabyte + 1, needed / kMegabyte, *free / kMegabyte);
   add_result(report, *free >= needed ? Result<void>{} : invalid(text + "; make room first"), text);
   return {};
@@ -163,7 +163,8 @@ Result<PreflightReport> run_preflight(env::Env& env, Program from, MemberPaths p
   QUORATE_RETURN_IF_ERROR(states);
   QUORATE_RETURN_IF_ERROR(check_space(env.files(), from, paths, report));
   report.text += fmt::format(R"(
-Every member must take part. Remove a dead one first (`etcdctl endpoint health --cluster`).
+Every member must take part. Remove a dead one first.
+`etcdctl endpoint health --cluster` shows whether there is one.
 
 1. On each host, stop {0}. Then this command prints the state of the member:
      {1}
