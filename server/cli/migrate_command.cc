@@ -133,15 +133,15 @@ Result<int> export_step(env::Env& env, const MigrateArguments& arguments) {
 }
 
 // The old files can occupy the room that the new member needs for its log and a copy of its store.
-void warn_of_little_space(const std::string& data_dir, std::uint64_t database_bytes) {
+void warn_of_little_space(env::Files& files, const std::string& data_dir,
+                          std::uint64_t database_bytes) {
   constexpr std::uint64_t kRoomForLog = 100'000'000;
-  std::error_code error;
-  const std::uint64_t free = std::filesystem::space(data_dir, error).available;
-  if (!error && free < database_bytes + database_bytes / 2 + kRoomForLog) {
+  const auto free = files.free_bytes(data_dir);
+  if (free && *free < database_bytes + database_bytes / 2 + kRoomForLog) {
     fmt::print(
         "WARNING: only {} MB are free, so the cluster may refuse writes. Enlarge the disk,\n"
         "or move {}/before-migration-* to another disk.\n",
-        free / 1'000'000, data_dir);
+        *free / 1'000'000, data_dir);
   }
 }
 
@@ -157,7 +157,7 @@ Result<int> convert_step(env::Env& env, const MigrateArguments& arguments) {
   fmt::print("Converted {}. The new data has the same hashes as the source:\n",
              arguments.paths.data_dir);
   print_transfer(*transfer);
-  warn_of_little_space(arguments.paths.data_dir, transfer->data.database_bytes);
+  warn_of_little_space(env.files(), arguments.paths.data_dir, transfer->data.database_bytes);
   fmt::print("Now start {} with the flags of {}.\n", migrate::name_of(transfer->to),
              migrate::name_of(migrate::other_program(transfer->to)));
   if (transfer->to == migrationpb::ETCD) {

@@ -139,8 +139,9 @@ Result<void> check_space(env::Files& files, Program from, const MemberPaths& pat
   const bool is_etcd = from == migrationpb::ETCD;
   const std::uint64_t size =
       bytes_in(files, is_etcd ? paths.etcd_snapshots() : paths.quorate_store());
-  // etcd's pages are partly empty, so its database can have twice the size of the store.
-  const std::uint64_t needed = size * (is_etcd ? 2 : 4) + kLogBytes;
+  // The move writes the data twice. etcd's pages are partly empty and not compressed, so with
+  // Kubernetes objects, its database has about four times the size of the store.
+  const std::uint64_t needed = size * (is_etcd ? 2 : 8) + kLogBytes;
   const auto free = files.free_bytes(paths.data_dir);
   QUORATE_RETURN_IF_ERROR(free);
   const std::string text =
