@@ -178,7 +178,7 @@ Every member must take part. Remove a dead one first.
                              name_of(from), prepare_command(from, paths), paths.data_dir, *states,
                              name_of(other_program(from)));
   if (from == migrationpb::ETCD && paths.data_dir.starts_with("/var/lib/etcd") &&
-      env.files().exists("/var/lib/dpkg/info/etcd-server.postrm")) {
+      env.files().exists("/usr/share/doc/etcd-server")) {
     report.text +=
         "   First move the directory elsewhere, because `apt purge etcd-server` deletes "
         "/var/lib/etcd.\n"
