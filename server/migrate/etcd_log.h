@@ -41,7 +41,7 @@ struct EtcdLog {
   migrationpb::EtcdHardState hard_state;
   migrationpb::EtcdSnapshotMark snapshot;  // the newest committed one; index 0 if there is none
   std::vector<EtcdLogEntry> entries;       // in order; a received snapshot leaves a gap
-  // Whether etcd has closed the log. Otherwise, the commit index can be older than an acknowledged
+  // False if etcd was killed. In this case, the commit index can be older than an acknowledged
   // write, because etcd does not flush the log for a new commit index.
   bool was_closed = true;
 

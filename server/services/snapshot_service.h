@@ -18,7 +18,7 @@ namespace quorate::server {
 // SnapshotStreams: the actor that sends snapshots to clients. It sends one piece to each client in
 // turn. It reads from views of the store, so the store can apply commands at the same time. A
 // client that does not read receives no more pieces, but its view keeps compacted data on the disk.
-// So its stream ends after a minute without progress.
+// So the server ends a stream whose client has read nothing for a minute.
 class SnapshotStreams {
  public:
   // Requires: `context` outlives this object.

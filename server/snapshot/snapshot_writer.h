@@ -17,13 +17,13 @@
 
 namespace quorate::server {
 
-// Requires: check_hash_functions() succeeds.
-// What a migration adds to a snapshot.
+// The records and the trailer that a migration adds to a snapshot.
 struct SnapshotExtras {
   EtcdBuckets pairs;
   std::string trailer;  // follows the last page; its size is a multiple of 512
 };
 
+// Requires: check_hash_functions() succeeds.
 class SnapshotWriter {
  public:
   explicit SnapshotWriter(kv::StoreView view, SnapshotExtras extras = {})
