@@ -10,6 +10,8 @@
 #include <optional>
 #include <stop_token>
 #include <string>
+#include <string_view>
+#include <typeinfo>
 #include <vector>
 
 #include "quorate/event.h"
@@ -100,6 +102,29 @@ struct RequestOptions {
   // The read sees every write that was acknowledged at least this long ago. The node answers
   // without asking the leader, if an earlier read with this option has asked it within this time.
   std::optional<std::chrono::milliseconds> max_staleness = {};
+
+  // ---- Only for commands
+
+  // The command is refused as Refusal::kNeedsUpgrade until all members except witnesses have this
+  // StateMachine::version(). Afterwards, older programs cannot run the group any more. Typed
+  // commands declare their version themselves (docs/library/upgrades.md).
+  std::uint32_t min_version = 0;
+};
+
+// A request at the client port, for NodeOptions::authorize. It is valid only during this call.
+struct ClientCall {
+  std::string_view client;  // the common name in the client's certificate
+  GroupId group;
+  // The command or query, and its type. Both are null for a request of the tool `quorate members`.
+  const void* command = nullptr;
+  const std::type_info* type = nullptr;
+
+  // Returns the command or query if it has this type, and otherwise null.
+  template <class Command>
+  [[nodiscard]] const Command* as() const {
+    return type != nullptr && *type == typeid(Command) ? static_cast<const Command*>(command)
+                                                       : nullptr;
+  }
 };
 
 // The configuration of a node.
@@ -139,6 +164,9 @@ struct NodeOptions {
   // If true, each client of the client port may list and change the members of all groups, with the
   // tool `quorate members`.
   bool clients_manage_members = false;
+  // Decides whether a client may send a request. If it returns false or throws, the request is
+  // refused as Refusal::kForbidden. It must not block. Requires: `client_tls` is set.
+  std::function<bool(const ClientCall&)> authorize = {};
   // The maximum number of connections to the client port. The port also never uses more than half
   // of the file descriptors of the process. At either limit, a new connection replaces a silent or
   // idle one (docs/library/requests.md).

@@ -9,7 +9,9 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
+#include <type_traits>
 
 #include "quorate/export.h"
 #include "quorate/types.h"
@@ -38,6 +40,9 @@ enum class Refusal : std::uint8_t {
   kInvalid,   // the request is not valid; Outcome::detail has the reason
   kShutDown,  // the node was stopped, or its state machine has failed; see Outcome::detail
   kInternalError,  // this node no longer takes part in the group, because of a bug in Quorate
+  kRejected,       // the state machine has rejected the command; see Outcome::rejected_as()
+  kForbidden,      // this client may not send the command (NodeOptions::authorize)
+  kNeedsUpgrade,   // a member lacks the version that the request needs; Outcome::detail names it
 };
 QUORATE_API const char* describe(Refusal refusal);
 
@@ -49,8 +54,15 @@ struct Outcome {
   Refusal why = Refusal::kNotLeader;  // only if the request was refused
   NodeId leader;                      // the current leader, if it is another node and known
   std::string detail;
+  std::optional<int> reason = {};  // the reason that the state machine has passed to Rejected
 
   [[nodiscard]] bool done() const { return fate == Fate::kDone; }
+  // Returns whether the state machine has rejected the command for this reason (see Rejected).
+  template <class Enum>
+    requires std::is_enum_v<Enum>
+  [[nodiscard]] bool rejected_as(Enum expected) const {
+    return reason == static_cast<int>(expected);
+  }
 };
 // Returns a text for logs, such as `refused: not leader, n2 leads`.
 QUORATE_API std::string describe(const Outcome& outcome);

@@ -2,6 +2,7 @@
 // cause a failure. Bugs cause exceptions instead.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <type_traits>
 #include <utility>
@@ -24,6 +25,8 @@ enum class ErrorCode {
 struct Error {
   ErrorCode code = ErrorCode::kInvalid;
   std::string message;  // for people: what happened, to which thing, and what to do
+  // If a state machine has rejected a command: the reason that it has passed to Rejected, if any.
+  std::optional<int> reason = {};
 };
 
 // Internal: throws std::logic_error with this message.

@@ -19,6 +19,7 @@
 #include <stdexcept>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <vector>
 
 #include "quorate/export.h"
@@ -35,11 +36,29 @@ struct Command {
   std::string_view payload;  // the proposed bytes, valid until apply() returns
 };
 
-// Rejects a command. MemoryMachine::execute() throws it before it changes the state. The caller of
-// Group::propose() then receives Refusal::kInvalid, with the text in Outcome::detail.
+// Rejects a command. A state machine throws it, or returns it as a Result, before it changes the
+// state. The proposer then receives Refusal::kRejected, with the text in Outcome::detail.
 class QUORATE_API Rejected : public std::runtime_error {
  public:
   using std::runtime_error::runtime_error;
+  // `reason` is a value of the program's own enum. The proposer tests it with
+  // Outcome::rejected_as().
+  template <class Enum>
+    requires std::is_enum_v<Enum>
+  Rejected(Enum reason, const std::string& text)
+      : std::runtime_error(text), reason_(static_cast<int>(reason)) {}
+  explicit Rejected(const Error& error)
+      : std::runtime_error(error.message), reason_(error.reason) {}
+
+  // Returns the text and the reason as an Error.
+  [[nodiscard]] Error error() const { return {ErrorCode::kInvalid, what(), reason_}; }
+  template <class T>
+  operator Result<T>() const {  // NOLINT(google-explicit-constructor)
+    return error();
+  }
+
+ private:
+  std::optional<int> reason_;
 };
 
 class QUORATE_API StateMachine {
@@ -100,9 +119,17 @@ class QUORATE_API StateMachine {
   // function, and the node calls hash() instead.
   virtual FinishHash begin_hash();
 
+  // Returns the version of this state machine, which the node reports to the other members. A
+  // command can require a version (RequestOptions::min_version, docs/library/upgrades.md).
+  [[nodiscard]] virtual std::uint32_t version() const noexcept { return 0; }
+
   // Internal, for typed state machines (typed.h): returns the time on the leader's clock at which
   // the next timer expires. The leader then appends a command that contains only this time.
   [[nodiscard]] virtual std::optional<Timestamp> next_timer() const;
+  // Internal: returns the number of the timer at whose command apply() has failed, or 0.
+  [[nodiscard]] virtual std::uint64_t failed_timer() const { return 0; }
+  // Internal: drops the command of the timer with this number when the timer expires.
+  virtual void skip_timer(std::uint64_t /*number*/) {}
 
   // Returns the state machine that queries receive. A wrapper returns the state machine inside it.
   [[nodiscard]] virtual const StateMachine& query_target() const { return *this; }

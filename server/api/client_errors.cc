@@ -101,6 +101,9 @@ Fault fault_of(Refusal refusal) {
     case Refusal::kInternalError:
       return fault::kStoreFailed;
     case Refusal::kInvalid:
+    case Refusal::kRejected:
+    case Refusal::kForbidden:
+    case Refusal::kNeedsUpgrade:
       return fault::kBadRequest;
   }
   return fault::kBadRequest;

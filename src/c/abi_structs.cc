@@ -178,6 +178,9 @@ quorate_status status_of_refusal(Refusal why) {
     case Refusal::kBusy:
       return QUORATE_BUSY;
     case Refusal::kInvalid:
+    case Refusal::kRejected:
+    case Refusal::kForbidden:
+    case Refusal::kNeedsUpgrade:
       return QUORATE_INVALID;
     case Refusal::kInternalError:
       return QUORATE_INTERNAL_ERROR;

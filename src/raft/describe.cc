@@ -146,6 +146,12 @@ const char* describe(Refusal refusal) {
       return "shut down";
     case Refusal::kInternalError:
       return "poisoned";
+    case Refusal::kRejected:
+      return "rejected";
+    case Refusal::kForbidden:
+      return "forbidden";
+    case Refusal::kNeedsUpgrade:
+      return "needs upgrade";
   }
   return "unknown";
 }

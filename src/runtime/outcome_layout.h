@@ -10,7 +10,7 @@ namespace quorate {
 
 constexpr std::uint8_t last_of(Fate) { return static_cast<std::uint8_t>(Fate::kUnknown); }
 constexpr std::uint8_t last_of(Refusal) {
-  return static_cast<std::uint8_t>(Refusal::kInternalError);
+  return static_cast<std::uint8_t>(Refusal::kNeedsUpgrade);
 }
 
 void layout(auto& io, Is<Outcome> auto& v) {
