@@ -54,8 +54,8 @@ function(quorate_fuzz_targets)
   add_library(fuzz_sealed OBJECT tests/fuzz/sealed.cc)
   target_link_libraries(fuzz_sealed PRIVATE quorate_wire)
   add_library(fuzz_disk STATIC
-    lab/sim/env/file_content.cc lab/sim/env/disk.cc lab/sim/env/disk_files.cc
-    lab/sim/env/crash_survival.cc lab/sim/env/directory_tree.cc)
+    src/env/sim/file_content.cc src/env/sim/disk.cc src/env/sim/disk_files.cc
+    src/env/sim/crash_survival.cc src/env/sim/directory_tree.cc)
   target_include_directories(fuzz_disk PUBLIC "${PROJECT_SOURCE_DIR}")
   target_link_libraries(fuzz_disk PUBLIC quorate_env)
 

@@ -3,15 +3,11 @@
 add_compile_definitions(QUORATE_VERSION="${PROJECT_VERSION}")
 
 quorate_module(sim FOLDERS sim DEPS base)
-quorate_module(explorer FOLDERS explorer LONG Shrink.* DEPS raft wire base sim LINK Threads::Threads)
+quorate_module(explorer FOLDERS explorer LONG Shrink.* DEPS diagnosis raft wire base sim LINK Threads::Threads)
 quorate_module(explorer_transcripts FOLDERS explorer/transcripts DEPS explorer)
 quorate_module(playground FOLDERS playground DEPS explorer raft base)
 quorate_module(course FOLDERS course THREADS DEPS raft wire base LINK Threads::Threads)
 
-quorate_module(sim_env FOLDERS sim/env DEPS env_tls env base)
-# Fibers jump to other stacks, which the hardened longjmp() and shadow stacks forbid.
-set_source_files_properties(sim/env/fiber.cc PROPERTIES
-  COMPILE_OPTIONS "-U_FORTIFY_SOURCE;-fcf-protection=none" SKIP_UNITY_BUILD_INCLUSION ON)
 quorate_module(sim_runtime
   FOLDERS sim/runtime
   LONG Cluster.Under*:Cluster.Corrupt*:Cluster.After*:Cluster.Nodes*:Cluster.Failing*:Cluster.ADisk*
@@ -34,7 +30,6 @@ quorate_module(lab_cli
   FOLDERS cli
   DEPS cli live_store live bench_fleet bench_etcd bench sim_store sim_runtime course explorer server server_http runtime wal
        env_posix env raft wire base)
-quorate_embed(lab_cli timeline_page timeline.html)
 quorate_embed(lab_cli playground_page playground.html)
 quorate_binary(quorate-lab cli/main.cc lab_cli)
 quorate_binary(playground_native playground/main.cc playground)

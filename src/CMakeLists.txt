@@ -29,6 +29,15 @@ quorate_module(library_extras
 if(NOT QUORATE_FUZZ)  # the fuzz targets have a precompiled header, which needs the same flags for all code
   quorate_library()
 endif()
+
+# The following modules are only for tests, and are not part of libquorate.
+quorate_module(sim_env FOLDERS env/sim DEPS env_tls env base)
+# Fibers jump to other stacks, which the hardened longjmp() and shadow stacks forbid.
+set_source_files_properties(env/sim/fiber.cc PROPERTIES
+  COMPILE_OPTIONS "-U_FORTIFY_SOURCE;-fcf-protection=none" SKIP_UNITY_BUILD_INCLUSION ON)
+quorate_module(diagnosis FOLDERS diagnosis DEPS base)
+quorate_embed(diagnosis timeline_page timeline.html)
+
 if(QUORATE_INSTALL)
   quorate_install()
 endif()

@@ -23,8 +23,8 @@
 #include "base/trace_record.h"
 #include "lab/cli/commands.h"
 #include "lab/cli/progress.h"
+#include "lab/cli/save_timeline.h"
 #include "lab/cli/sweep.h"
-#include "lab/cli/timeline_page.h"
 #include "lab/explorer/bounded_cluster.h"
 #include "lab/explorer/bounds.h"
 #include "lab/explorer/random_walk.h"
@@ -76,7 +76,7 @@ bool save_script(const sim::Script& script, const std::string& command, const st
   page.add(TraceRecord{{}, "members", describe(script.setup.bootstrap)}.text());
   page.set_failure(
       sim::replay(script, page.sink(), TraceFormat::kJson).violation.value_or(violation));
-  return page.save(path);
+  return save_timeline(page, path);
 }
 
 // Removes steps that the violation does not need, for at most a minute. Then prints the remaining
@@ -114,7 +114,7 @@ bool save_walk(const RandomCheck& check, std::uint64_t seed) {
   options.trace = page.sink();
   options.trace_format = TraceFormat::kJson;
   sim::walk_randomly(options);
-  return page.save(check.html);
+  return save_timeline(page, check.html);
 }
 
 int check_one(const RandomCheck& check, std::uint64_t seed) {

@@ -19,7 +19,7 @@
 #include "base/trace_record.h"
 #include "lab/cli/commands.h"
 #include "lab/cli/progress.h"
-#include "lab/cli/timeline_page.h"
+#include "lab/cli/save_timeline.h"
 #include "lab/course/report.h"
 #include "lab/course/runner.h"
 #include "lab/explorer/shrink.h"
@@ -117,7 +117,7 @@ bool save_lab_page(const LabArguments& arguments, const std::vector<lab::Runs>& 
   }
   page.add(TraceRecord{{}, "members", describe(members)}.text());
   page.set_failure(lab::run_once(runs.scenario, settings, runs.seed_of(run), page.sink()).reason);
-  return page.save(arguments.html);
+  return save_timeline(page, arguments.html);
 }
 
 int run_lab(const LabArguments& arguments) {

@@ -15,8 +15,8 @@
 
 #include "lab/cli/commands.h"
 #include "lab/cli/progress.h"
+#include "lab/cli/save_timeline.h"
 #include "lab/cli/sweep.h"
-#include "lab/cli/timeline_page.h"
 #include "lab/explorer/shrink.h"
 #include "lab/explorer/step.h"
 #include "lab/sim/runtime/cluster.h"
@@ -148,7 +148,7 @@ bool save_page(Arguments arguments, std::uint64_t seed) {
   arguments.sink = page.sink();
   arguments.json = true;
   page.set_failure(run_seed(arguments, seed).wrong);
-  return page.save(arguments.html);
+  return save_timeline(page, arguments.html);
 }
 
 // Searches for a few faults and requests with which the run still fails, and prints them. Returns

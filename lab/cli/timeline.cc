@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "lab/cli/commands.h"
-#include "lab/cli/timeline_page.h"
+#include "lab/cli/save_timeline.h"
 #include "server/cli/command_helpers.h"
 
 namespace quorate::cli {
@@ -55,7 +55,7 @@ int run_timeline(const TimelineArguments& arguments) {
       return print_error("quorate-lab timeline", added.error());
     }
   }
-  return page.save(arguments.html) ? 0 : 1;
+  return save_timeline(page, arguments.html) ? 0 : 1;
 }
 
 constexpr const char* kTimelineFooter = R"(

@@ -1,8 +1,5 @@
-// Shrinking: removes everything from a failing run that the failure does not need.
-//
-// A run of cores (random_walk.h) becomes a short list of steps, as a transcript that can be
-// replayed. A run of whole nodes or servers (lab/sim) is repeated from its seed, with fewer
-// faults and requests.
+// Shrinks a failing run of cores (random_walk.h) to a short list of steps, and writes it as a
+// transcript that can be replayed.
 #pragma once
 
 #include <cstdint>
@@ -13,6 +10,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "diagnosis/shrink.h"
 #include "lab/explorer/core_cluster.h"
 #include "lab/explorer/step.h"
 
@@ -35,10 +33,6 @@ struct Replayed {
 Replayed replay(const Script& script, const CoreCluster::Sink& trace = {},
                 TraceFormat format = TraceFormat::kText);
 
-// Returns the text without its numbers. For example, "n1 and n2 lead term 7" and "n3 and n1 lead
-// term 5" are the same kind of violation.
-std::string kind_of(std::string_view violation);
-
 struct Shrunk {
   Script script;
   // The violation at the end of the short script. It is of the same kind as the original one.
@@ -48,25 +42,8 @@ struct Shrunk {
   bool minimal = false;  // no single step can be left out; false if time ran out before
 };
 
-struct ShrinkLimits {
-  std::function<bool()> out_of_time = [] { return false; };
-  std::function<void(std::size_t left, std::uint64_t replays)> progress = [](std::size_t,
-                                                                             std::uint64_t) {};
-};
-
 // Removes steps that the violation does not need. Requires: `script` ends in a violation.
 Shrunk shrink(Script script, const ShrinkLimits& limits = {});
-
-// The faults and requests of a run of whole nodes, by their numbers.
-struct Selection {
-  std::vector<std::uint64_t> faults;
-  std::vector<std::uint64_t> requests;
-};
-// Repeats the run with only these faults and requests. Returns its first error, or an empty string.
-using RunSelection = std::function<std::string(const Selection&)>;
-
-// Returns a small part of `all` with which the run still fails in the same way.
-Selection shrink(Selection all, const RunSelection& run, const ShrinkLimits& limits = {});
 
 // ---- Scripts as text: one line for the cluster, one for each step, and `agree 1 2 3` if these
 // nodes must agree in the end. Comments begin with `#`.

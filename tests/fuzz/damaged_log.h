@@ -18,7 +18,7 @@
 #include <string_view>
 #include <vector>
 
-#include "lab/sim/env/disk.h"
+#include "env/sim/disk.h"
 #include "wal/wal.h"
 
 namespace quorate::fuzz {

@@ -1,6 +1,6 @@
 // Reads the file `identity`, which names the owner of a directory (wal/data_directory.h).
+#include "env/sim/disk.h"
 #include "harness.h"
-#include "lab/sim/env/disk.h"
 #include "wal/data_directory.h"
 
 using namespace quorate;

@@ -4,8 +4,8 @@
 #include <array>
 #include <charconv>
 
+#include "env/sim/disk.h"
 #include "harness.h"
-#include "lab/sim/env/disk.h"
 #include "runtime/known_peer_incarnations.h"
 
 using namespace quorate;

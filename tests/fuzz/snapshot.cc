@@ -1,7 +1,7 @@
 // Reads a snapshot in etcd's format (server/snapshot). If the reader accepts it, a store must work
 // with its content, and must write a snapshot with the same content.
+#include "env/sim/disk.h"
 #include "harness.h"
-#include "lab/sim/env/disk.h"
 #include "server/grpc/protobuf_log.h"
 #include "server/snapshot/content_summary.h"
 #include "server/snapshot/snapshot_bytes_test.h"

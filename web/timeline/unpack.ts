@@ -1,4 +1,4 @@
-// Reads the run that quorate-lab has written into this page. lab/cli/timeline_page.h describes the format.
+// Reads the run that quorate-lab has written into this page. src/diagnosis/timeline_page.h describes the format.
 import { Run, type TraceRecord } from "../run/run";
 import { mergeByCausality } from "./merge";
 

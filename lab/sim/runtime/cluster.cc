@@ -8,8 +8,8 @@
 #include <set>
 #include <utility>
 
+#include "env/sim/tls.h"
 #include "lab/explorer/step.h"
-#include "lab/sim/env/tls.h"
 #include "lab/sim/linearizable.h"
 #include "lab/sim/runtime/cluster_observer.h"
 #include "lab/sim/runtime/disk_faults.h"

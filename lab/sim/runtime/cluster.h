@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "lab/sim/env/delays.h"
-#include "lab/sim/env/faults.h"
+#include "env/sim/delays.h"
+#include "env/sim/faults.h"
 #include "raft/trace.h"
 #include "runtime/runtime.h"
 

@@ -9,7 +9,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "lab/sim/env/faults.h"
+#include "env/sim/faults.h"
 
 namespace quorate::simenv {
 

@@ -8,7 +8,7 @@
 #include <set>
 #include <utility>
 
-#include "lab/sim/env/faults.h"
+#include "env/sim/faults.h"
 #include "lab/sim/runtime/cluster_observer.h"
 #include "runtime/runtime.h"
 

@@ -4,7 +4,7 @@
 #include <cstddef>
 #include <vector>
 
-#include "lab/sim/env/faults.h"
+#include "env/sim/faults.h"
 #include "lab/sim/linearizable.h"
 
 namespace quorate::simenv {

@@ -16,8 +16,8 @@
 #include <utility>
 #include <vector>
 
-#include "lab/sim/env/delays.h"
-#include "lab/sim/env/faults.h"
+#include "env/sim/delays.h"
+#include "env/sim/faults.h"
 #include "quorate/raft/options.h"
 #include "quorate/raft/status.h"
 #include "raft/using_raft.h"

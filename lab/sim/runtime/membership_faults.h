@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "lab/sim/env/faults.h"
+#include "env/sim/faults.h"
 #include "lab/sim/runtime/cluster.h"
 #include "runtime/runtime.h"
 

@@ -9,7 +9,7 @@
 #include <string>
 
 #include "base/random.h"
-#include "lab/sim/env/world.h"
+#include "env/sim/world.h"
 #include "quorate/session.h"
 
 namespace quorate::simenv {

@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "lab/sim/env/delays.h"
-#include "lab/sim/env/faults.h"
+#include "env/sim/delays.h"
+#include "env/sim/faults.h"
 #include "quorate/time.h"
 #include "raft/trace.h"
 #include "raft/using_raft.h"

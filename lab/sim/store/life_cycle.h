@@ -5,8 +5,8 @@
 
 #include <utility>
 
-#include "lab/sim/env/delays.h"
-#include "lab/sim/env/faults.h"
+#include "env/sim/delays.h"
+#include "env/sim/faults.h"
 #include "lab/sim/store/simulated_server.h"
 
 namespace quorate::storesim {

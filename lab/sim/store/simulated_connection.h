@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "lab/sim/env/world.h"
+#include "env/sim/world.h"
 #include "lab/sim/store/client_environment.h"
 #include "server/grpc/call.h"
 #include "server/grpc/router.h"

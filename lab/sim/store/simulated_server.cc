@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "lab/sim/env/tls.h"
+#include "env/sim/tls.h"
 #include "server/store/memory_engine.h"
 #include "server/store/store_hash.h"
 

@@ -13,7 +13,7 @@
 
 #include "base/trace_record.h"
 #include "env/notification.h"
-#include "lab/sim/env/world.h"
+#include "env/sim/world.h"
 #include "lab/sim/store/client_environment.h"
 #include "lab/sim/store/history.h"
 #include "lab/sim/store/simulated_connection.h"

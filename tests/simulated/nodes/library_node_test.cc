@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <optional>
 
-#include "lab/sim/env/world.h"
+#include "env/sim/world.h"
 #include "lab/sim/runtime/registers.h"
 #include "node/node_implementation.h"
 

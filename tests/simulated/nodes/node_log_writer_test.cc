@@ -9,7 +9,7 @@
 #include <variant>
 #include <vector>
 
-#include "lab/sim/env/world.h"
+#include "env/sim/world.h"
 #include "wal/data_directory.h"
 #include "wal/log_inspection.h"
 

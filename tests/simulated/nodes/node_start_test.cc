@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "lab/sim/env/disk.h"
+#include "env/sim/disk.h"
 #include "runtime/fence_planner.h"
 #include "runtime/node_storage.h"
 #include "runtime/replica_starter.h"

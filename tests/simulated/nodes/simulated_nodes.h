@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "lab/sim/env/world.h"
+#include "env/sim/world.h"
 #include "lab/sim/runtime/registers.h"
 #include "runtime/runtime.h"
 

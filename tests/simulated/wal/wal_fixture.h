@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "env/files.h"
-#include "lab/sim/env/disk.h"
+#include "env/sim/disk.h"
 #include "wal/data_directory.h"
 #include "wal/wal.h"
 
