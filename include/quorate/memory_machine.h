@@ -10,12 +10,8 @@
 // Quorate makes the state durable: the log contains the commands, and a snapshot contains the
 // result of save().
 //
-// Snapshots and comparisons of a state above 1 MB call save() in a forked child process, while this
-// process executes further commands. Commands only wait for the fork, which takes about 40 ms for
-// each gigabyte of memory that the process uses. A smaller state is also saved in a child if the
-// process has grown much since the last save(). Parent and child together can need twice the memory
-// of the process, plus the string that save() returns. If the machine has less memory, or if the
-// state is on disk, use StateMachine.
+// Commands wait while a snapshot or a comparison calls save(). If that takes too long, override
+// may_fork(). If the state is on disk, or too large to copy, use StateMachine.
 #pragma once
 
 #include <cstdint>
@@ -47,11 +43,15 @@ class QUORATE_API MemoryMachine : public StateMachine {
   [[nodiscard]] virtual std::string save() const = 0;
   virtual Result<void> load(std::string_view saved) = 0;
 
-  // Returns whether save() and hash() may run in a forked child process, which has a copy of the
-  // memory, but no other threads and no open files. Override it with `false` if these functions
-  // wait for a lock that other threads use, or if the runtime of another language does not permit
-  // forks. Commands then wait until save() has returned.
-  [[nodiscard]] virtual bool may_fork() const { return true; }
+  // Returns whether save() and hash() of a state above about 1 MB may run in a forked child
+  // process. Commands then wait only for the fork, which takes about 40 ms for each gigabyte of
+  // memory that the process uses. Both processes together can need twice this memory. The child has
+  // no other threads and no open files, so these functions must not wait for a lock that other
+  // threads use (docs/library/state-machines.md).
+  [[nodiscard]] virtual bool may_fork() const { return false; }
+  // Returns whether the node may move the heap of the whole process into huge pages, which makes
+  // forks about four times as fast. It has no effect without may_fork().
+  [[nodiscard]] virtual bool may_use_huge_pages() const { return false; }
 
   // ---- Implemented by this class
 

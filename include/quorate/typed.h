@@ -15,6 +15,10 @@
 //   state.
 // - apply() can have a second parameter: the Timestamp of the command, or `Timers<Machine>&`.
 // - If apply() is const, its command is a query. It runs as a read, and is not written to the log.
+// - If the state machine has a function fields(), only the members that it lists are replicated.
+// The
+//   others are local data, which `void after_load()` can rebuild after a snapshot was loaded.
+// - A large state machine can define may_fork() and may_use_huge_pages() (memory_machine.h).
 //
 // docs/library/typed.md lists the types of fields. docs/library/upgrades.md explains how to add
 // fields and commands.
@@ -74,12 +78,14 @@ class Timers {
   detail::TypedMachineBase& machine_;
 };
 
-// Creates a StateMachine for Node::open() or for the conformance suite. Do not pass `Base`: it only
-// saves compile time in programs that do not call this function.
-template <class Machine, class Base = MemoryMachine>
-std::unique_ptr<Base> typed_machine() {
-  if constexpr (detail::is_valid_machine<Machine>()) {
-    return std::make_unique<detail::TypedMachine<Machine>>();
+// Creates a StateMachine for Node::open() or for the conformance suite. The constructor of
+// `Machine` receives the arguments. Do not pass `Base`: it only saves compile time in programs that
+// do not call this function.
+template <class Machine, class Base = MemoryMachine, class... Argument>
+std::unique_ptr<Base> typed_machine(const Argument&... arguments) {
+  if constexpr (detail::is_valid_machine<Machine>() &&
+                detail::can_be_constructed<Machine, std::decay_t<const Argument>...>()) {
+    return std::make_unique<detail::TypedMachine<Machine>>(arguments...);
   } else {
     return nullptr;
   }
@@ -175,10 +181,18 @@ QUORATE_API Result<SharedNode> open_shared(const Result<NodeOptions>& options,
 
 // Opens a node whose groups all have this state machine, as Node::open() does. Returns a handle for
 // the first group in `options`. The node stops when the last handle is destroyed.
-template <class Machine>
-Result<Replicated<Machine>> open(const Result<NodeOptions>& options) {
-  const auto opened =
-      detail::open_shared(options, [](GroupId) { return typed_machine<Machine>(); });
+//
+// The node keeps copies of `arguments`, and passes them to the constructor of each state machine.
+// To pass a reference, use std::ref(). The object must then exist until the node has stopped.
+template <class Machine, class... Argument>
+Result<Replicated<Machine>> open(const Result<NodeOptions>& options, Argument&&... arguments) {
+  Node::Machines machines;
+  if constexpr (detail::can_be_constructed<Machine, std::decay_t<Argument>...>()) {
+    machines = [... copies = std::forward<Argument>(arguments)](GroupId) {
+      return typed_machine<Machine>(copies...);
+    };
+  }
+  const auto opened = detail::open_shared(options, std::move(machines));
   if (!opened) {
     return opened.error();
   }

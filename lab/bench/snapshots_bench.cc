@@ -82,6 +82,8 @@ struct Map {
     }
     return values.size();
   }
+  static bool may_fork() { return true; }
+  static bool may_use_huge_pages() { return true; }
 };
 
 class LargeState {

@@ -140,9 +140,13 @@ TEST_F(ConformanceTest, CorrectStateMachinesPass) {
 
 // These commands are so long that a MemoryMachine takes its snapshots in a forked child process.
 TEST_F(ConformanceTest, ALargeStateInMemoryPasses) {
+  struct ForkingSum : Sum {
+    using Sum::Sum;
+    [[nodiscard]] bool may_fork() const override { return true; }
+  };
   const std::string spaces(1U << 20U, ' ');
   EXPECT_THAT(names_of(check_state_machine(
-                  {[](const std::string& folder) { return std::make_unique<Sum>(folder); },
+                  {[](const std::string& folder) { return std::make_unique<ForkingSum>(folder); },
                    {"1" + spaces, "20" + spaces, "-3" + spaces, "7" + spaces},
                    scratch_.string()})),
               IsEmpty());

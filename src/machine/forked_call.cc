@@ -192,7 +192,6 @@ Result<void> ForkedCall::finish(const Receive& receive) {
   // Waits until the child has ended, so that it shares no pages with this process any more.
   socket_ = env::Descriptor{};
   ::waitpid(std::exchange(child_, 0), nullptr, 0);
-  use_huge_pages();  // restores the huge pages that writes have split while the child existed
   return header.kind == Header::Kind::kEnd ? Result<void>{}
                                            : invalid("the forked child process threw: " + piece);
 }

@@ -54,6 +54,29 @@ std::chrono::seconds time_to_save(std::uint64_t size) {
   return std::chrono::seconds{60 + (size >> 22U)};
 }
 
+// Writes the files of a snapshot. `produce` passes the state to its argument in pieces. Returns the
+// size of the state.
+Result<std::uint64_t> write_in_pieces(
+    const std::string& folder,
+    const std::function<Result<void>(const ForkedCall::Receive&)>& produce) {
+  env::PosixFiles files;
+  const auto file = files.open(env::join(folder, kStateFile), env::OpenMode::kOverwrite);
+  QUORATE_RETURN_IF_ERROR(file);
+  std::uint64_t size = 0;
+  wire::RunningChecksum checksum;
+  const auto append = [&](std::string_view piece) {
+    const std::uint64_t offset = std::exchange(size, size + piece.size());
+    checksum.add(piece);
+    const Result<void> appended = file.value()->write(offset, piece);
+    const bool is_sync_due = size / kBytesPerSync > offset / kBytesPerSync;
+    return appended && is_sync_due ? file.value()->sync() : appended;
+  };
+  QUORATE_RETURN_IF_ERROR(produce(append));
+  QUORATE_RETURN_IF_ERROR(file.value()->sync());
+  QUORATE_RETURN_IF_ERROR(write_state_checksum(files, folder, checksum.value()));
+  return size;
+}
+
 }  // namespace
 
 // Statistics of earlier calls of save(), which decide how the next snapshot or hash is computed.
@@ -107,9 +130,14 @@ Result<StateMachine::FinishSnapshot> MemoryMachine::snapshot(const std::string& 
     std::string state = save();
     history_->size = state.size();
     history_->failures = 0;
-    return FinishSnapshot{[folder, state = std::move(state)] {
-      env::PosixFiles files;
-      return write_state(files, folder, state);
+    return FinishSnapshot{[folder, state = std::move(state)]() -> Result<void> {
+      const auto size = write_in_pieces(folder, [&state](const auto& append) -> Result<void> {
+        for (std::size_t offset = 0; offset < state.size(); offset += kBytesPerSync) {
+          QUORATE_RETURN_IF_ERROR(append(std::string_view{state}.substr(offset, kBytesPerSync)));
+        }
+        return {};
+      });
+      return size ? Result<void>{} : size.error();
     }};
   }
   const auto child = ForkedCall::begin(
@@ -118,25 +146,17 @@ Result<StateMachine::FinishSnapshot> MemoryMachine::snapshot(const std::string& 
     ++history_->failures;
     return child.error();
   }
-  return FinishSnapshot{[folder, child = *child, history = history_]() -> Result<void> {
-    env::PosixFiles files;
-    const auto file = files.open(env::join(folder, kStateFile), env::OpenMode::kOverwrite);
-    if (!file) {
-      return file.error();
+  return FinishSnapshot{[folder, child = *child, history = history_,
+                         uses_huge_pages = may_use_huge_pages()]() -> Result<void> {
+    const auto size =
+        write_in_pieces(folder, [&child](const auto& append) { return child->finish(append); });
+    history->failures = size ? 0 : history->failures + 1;
+    QUORATE_RETURN_IF_ERROR(size);
+    history->size = *size;
+    if (uses_huge_pages) {
+      use_huge_pages();
     }
-    std::uint64_t size = 0;
-    wire::RunningChecksum checksum;
-    auto saved = child->finish([&](std::string_view piece) {
-      const std::uint64_t offset = std::exchange(size, size + piece.size());
-      checksum.add(piece);
-      const Result<void> appended = file.value()->write(offset, piece);
-      const bool is_sync_due = size / kBytesPerSync > offset / kBytesPerSync;
-      return appended && is_sync_due ? file.value()->sync() : appended;
-    });
-    saved = saved ? file.value()->sync() : saved;
-    history->failures = saved ? 0 : history->failures + 1;
-    history->size = saved ? size : history->size.load();
-    return saved ? write_state_checksum(files, folder, checksum.value()) : saved;
+    return {};
   }};
 }
 
@@ -149,7 +169,7 @@ Result<void> MemoryMachine::restore(const std::string& folder, std::string_view 
   history_->size = state->size();
   // std::exchange frees the saved bytes before use_huge_pages() would copy them.
   auto loaded = load(std::exchange(*state, {}));
-  if (loaded && history_->size > kLargeGrowth && may_fork()) {
+  if (loaded && history_->size > kLargeGrowth && may_fork() && may_use_huge_pages()) {
     use_huge_pages();
   }
   return loaded;
@@ -187,7 +207,7 @@ StateMachine::FinishHash MemoryMachine::begin_hash() {
   if (!child) {
     throw std::runtime_error{child.error().message};
   }
-  return [child = *child, history = history_] {
+  return [child = *child, history = history_, uses_huge_pages = may_use_huge_pages()] {
     ComputedHash computed;
     const auto received = child->finish([&computed](std::string_view bytes) {
       std::memcpy(&computed, bytes.data(), sizeof computed);
@@ -198,6 +218,9 @@ StateMachine::FinishHash MemoryMachine::begin_hash() {
     }
     history->hash_saves = computed.saved.has_value();
     history->size = computed.saved.value_or(history->size);
+    if (uses_huge_pages) {
+      use_huge_pages();
+    }
     return computed.hash;
   };
 }

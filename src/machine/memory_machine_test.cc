@@ -34,9 +34,13 @@ std::string large_command(int amount = kWaits) {
   return std::to_string(amount) + std::string(2U << 20U, ' ');
 }
 
+struct ForkingTally : testing::Tally {
+  [[nodiscard]] bool may_fork() const override { return true; }
+};
+
 // A counter. From the sum kWaits on, save() waits until the test opens the gate for writing and
 // closes it again. The gate is a FIFO. If it does not exist, save() does not wait.
-class Gated : public testing::Tally {
+class Gated : public ForkingTally {
  public:
   explicit Gated(std::string gate) : gate_(std::move(gate)) {}
   [[nodiscard]] std::string save() const override {
@@ -227,7 +231,7 @@ void make_large(MemoryMachine& machine) {
 }
 
 // Its save() fails in a child process.
-struct SavesOnlyInItsOwnProcess : testing::Tally {
+struct SavesOnlyInItsOwnProcess : ForkingTally {
   [[nodiscard]] std::string save() const override {
     return ::getpid() == process ? Tally::save() : throw std::runtime_error{"another process"};
   }
@@ -245,6 +249,12 @@ TEST_F(MemoryMachineTest, AMachineThatForbidsForksIsSavedAndHashedInItsOwnProces
   EXPECT_TRUE(machine.snapshot(directory_).value()().has_value());
 }
 
+TEST_F(MemoryMachineTest, AMachineDoesNotForkByDefault) {
+  testing::Tally machine;
+  make_large(machine);
+  EXPECT_FALSE(machine.begin_hash());
+}
+
 TEST_F(MemoryMachineTest, AfterThreeFailedChildrenTheStateIsSavedInItsOwnProcess) {
   SavesOnlyInItsOwnProcess machine;
   make_large(machine);
@@ -254,7 +264,7 @@ TEST_F(MemoryMachineTest, AfterThreeFailedChildrenTheStateIsSavedInItsOwnProcess
 }
 
 TEST_F(MemoryMachineTest, AHashThatDoesNotCallSaveIsComputedWithoutAFork) {
-  struct Hashed : testing::Tally {
+  struct Hashed : ForkingTally {
     std::uint64_t hash() override { return static_cast<std::uint64_t>(total()) + 1; }
   };
   Hashed machine;
@@ -267,7 +277,7 @@ TEST_F(MemoryMachineTest, AHashThatDoesNotCallSaveIsComputedWithoutAFork) {
 
 TEST_F(MemoryMachineTest, ADamagedStateIsNotRestored) {
   for (const std::string& payload : {std::to_string(kWaits), large_command()}) {
-    testing::Tally machine;
+    ForkingTally machine;
     std::vector<Result<std::string>> results;
     const Command command{Index{1}, Term{1}, payload};
     ASSERT_TRUE(machine.apply({&command, 1}, {}, results).has_value());
@@ -294,6 +304,7 @@ struct AddLines {
 struct Lines {
   using Commands = quorate::Commands<AddLines>;
   void apply(const AddLines& add) { lines.insert(lines.end(), add.count, Line{add.text}); }
+  static bool may_fork() { return true; }
   std::vector<Line> lines;
 };
 
@@ -322,6 +333,21 @@ TEST_F(MemoryMachineTest, ATypedStateOfManyPiecesIsSavedAndHashedCompletely) {
   const auto restored = typed_machine<Lines>();
   ASSERT_TRUE(restored->restore(directory_, {}).has_value());
   EXPECT_TRUE(restored->save() == saved);
+}
+
+TEST_F(MemoryMachineTest, ALargeTypedStateIsSavedWithoutAForkByDefault) {
+  struct Text {
+    using Commands [[maybe_unused]] = quorate::Commands<AddLines>;
+    void apply(const AddLines& add) { text += add.text; }
+    std::string text;
+  };
+  const auto machine = typed_machine<Text>();
+  add_lines(*machine, 1, large_command());
+  EXPECT_FALSE(machine->begin_hash());
+  ASSERT_TRUE(machine->snapshot(directory_).value()().has_value());
+  const auto restored = typed_machine<Text>();
+  ASSERT_TRUE(restored->restore(directory_, {}).has_value());
+  EXPECT_TRUE(restored->save() == machine->save());
 }
 
 // The encoding fails at the last line. By then, the earlier lines must be in the file.

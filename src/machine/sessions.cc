@@ -87,6 +87,7 @@ class SessionMachine final : public MemoryMachine {
   }
 
   [[nodiscard]] bool may_fork() const override { return machine_->may_fork(); }
+  [[nodiscard]] bool may_use_huge_pages() const override { return machine_->may_use_huge_pages(); }
 
   // Returns 0 if the inner state machine has no hash. Members do not compare states with the hash
   // 0.

@@ -123,6 +123,38 @@ TEST_F(TypedMachineTest, CommandsAndSnapshotsOfFormatOneAreReadable) {
   EXPECT_EQ(apply_bytes("\xa1\x40\x42\x0f\0\0\0\0\0\x01\x00\x31\x0a"s).value(), "\x18");
 }
 
+// A later version of Account with a constructor, local data and a new replicated field.
+class ObservedAccount {
+ public:
+  using Commands = quorate::Commands<Deposit>;
+  ObservedAccount(std::vector<std::string>& calls, const std::string& name) : calls_(calls) {
+    calls_.push_back("construct " + name);
+  }
+  auto fields() { return std::tie(balance_, bonus_); }
+  void after_load() { calls_.push_back("load " + std::to_string(balance_)); }
+  std::int64_t apply(Deposit deposit) {
+    return balance_ += deposit.amount + std::exchange(bonus_, 0);
+  }
+
+ private:
+  std::int64_t balance_ = 0;
+  std::int64_t bonus_ = 100;
+  std::vector<std::string>& calls_;
+};
+
+TEST_F(TypedMachineTest, ALoadKeepsLocalDataAndResetsOmittedFieldsToTheirInitialValues) {
+  apply(Deposit{5}, 1s);
+  const std::string without_bonus = machine_->save();
+  std::vector<std::string> calls;
+  machine_ = typed_machine<ObservedAccount>(std::ref(calls), "ann");
+  EXPECT_EQ(apply(Deposit{1}, 1s), 101);
+  ASSERT_TRUE(machine_->load(machine_->save()).has_value());
+  EXPECT_EQ(apply(Deposit{1}, 1s), 102);
+  ASSERT_TRUE(machine_->load(without_bonus).has_value());
+  EXPECT_EQ(apply(Deposit{1}, 1s), 106);
+  EXPECT_THAT(calls, ::testing::ElementsAre("construct ann", "load 101", "load 5"));
+}
+
 TEST_F(TypedApiTest, CommandsQueriesAndReadsReturnTypedValuesAtEveryMember) {
   begin_accounts();
   for (std::size_t i = 0; i < 3; ++i) {

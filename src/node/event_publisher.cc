@@ -1,5 +1,6 @@
 #include "node/event_publisher.h"
 
+#include <cstdio>
 #include <optional>
 #include <utility>
 
@@ -51,6 +52,12 @@ std::optional<Health> health_after(Kind kind) {
     default:
       return std::nullopt;
   }
+}
+
+// Returns whether events of this kind report a problem, or the end of one.
+bool concerns_a_problem(Kind kind) {
+  return health_after(kind) || kind == Kind::kDiskFull || kind == Kind::kDiskHasSpace ||
+         kind == Kind::kDiverged || kind == Kind::kRemoved || kind == Kind::kNote;
 }
 
 }  // namespace
@@ -140,6 +147,27 @@ void EventPublisher::on_leader_ready(GroupId group, Term term) {
   on_event(event);
 }
 
+void EventPublisher::on_machine_work(MachineWork what, Duration took) {
+  if (what == MachineWork::kPause && took >= long_pause_) {
+    long_pause_ = 2 * took;  // so that the note is not repeated for each snapshot
+    log_note(this, "commands have waited for a snapshot or a comparison of the members",
+             {{"took", took},
+              {"advice",
+               "if the state is in memory, let may_fork() of the state machine return true, and "
+               "may_use_huge_pages() if that is not enough. Otherwise, do the slow work in the "
+               "functions that snapshot() and begin_hash() return"}});
+  }
+  const MutexLock lock{mutex_};
+  machine_work_[static_cast<std::size_t>(what)].add(took);
+}
+
+// Keeps failed connections off standard error, because they occur at each start of a cluster.
+void EventPublisher::on_runtime_event(const RuntimeEvent& event) {
+  if (on_event_ || event.topic != RuntimeEvent::Topic::kConnectFailed) {
+    RuntimeObserver::on_runtime_event(event);
+  }
+}
+
 void EventPublisher::note(const std::string& text) {
   NodeEvent event;
   event.text = text;
@@ -152,6 +180,9 @@ void EventPublisher::on_event(const NodeEvent& event) {
   ++events_[static_cast<std::size_t>(event.kind)];
   remember(event);
   if (!on_event_) {
+    if (concerns_a_problem(event.kind)) {
+      std::fputs(("quorate: " + describe(event) + "\n").c_str(), stderr);
+    }
     return;
   }
   const UserCallbackScope inside;

@@ -84,6 +84,7 @@ class EventPublisher final : public RuntimeObserver {
   void set_comparison(ConsistencyChecker* comparison) { comparison_ = comparison; }
 
   void on_state_change(GroupId group, const BasicStatus& at, StateChange what) override;
+  void on_runtime_event(const RuntimeEvent& event) override;
   void note(const std::string& text) override;
   void on_event(const NodeEvent& event) override;
   void on_leader_change(GroupId group, NodeId leader, Term term) override;
@@ -93,10 +94,7 @@ class EventPublisher final : public RuntimeObserver {
     const MutexLock lock{mutex_};
     syncs_.add(took);
   }
-  void on_machine_work(MachineWork what, Duration took) override {
-    const MutexLock lock{mutex_};
-    machine_work_[static_cast<std::size_t>(what)].add(took);
-  }
+  void on_machine_work(MachineWork what, Duration took) override;
 
  private:
   using Counter = std::atomic<std::uint64_t>;
@@ -113,6 +111,8 @@ class EventPublisher final : public RuntimeObserver {
   std::array<Counter, kEvents> events_{};
   Counter elections_won_{0};
   std::atomic<bool> reported_missing_hash_;
+  // A pause of this length is reported. Only the applier uses this field.
+  Duration long_pause_ = std::chrono::milliseconds{250};
   mutable Mutex mutex_;
   // The times from requests to their answers, as one histogram for each RequestKind.
   std::vector<Histogram> answers_ QUORATE_GUARDED_BY(mutex_) = std::vector(kRequestKinds,

@@ -47,7 +47,15 @@ struct Counter {
   std::int64_t total = 0;
 #if defined(HASH_TABLE)  // the order of a hash table differs between members
   std::unordered_map<int, int> totals;
-#elif defined(PRIVATE_FIELD)  // this type has private members
+#elif defined(NO_ARGUMENTS)        // has no constructor for copies of these arguments
+  explicit Counter(int& calls);
+  auto fields() { return std::tie(total); }
+#elif defined(MUTABLE_MAY_FORK)    // bool may_fork() const
+  bool may_fork() { return true; }
+#elif defined(PRIVATE_AFTER_LOAD)  // declare after_load as a public function
+ private:
+  void after_load();
+#elif defined(PRIVATE_FIELD)       // this type has private members
  private:
   int calls_ = 0;
 #endif

@@ -76,8 +76,8 @@ inline constexpr auto kFirstBytes = []<std::size_t... I>(std::index_sequence<I..
 }(std::make_index_sequence<kFieldCount<T>>{});
 
 // Calls `visit(i, a, b)` for each i, where a and b are the i-th elements of the two tuples.
-template <class Tuple, class Visit>
-void for_each_pair(const Tuple& first, const Tuple& second, Visit visit) {
+template <class Tuple, class Other, class Visit>
+void for_each_pair(const Tuple& first, Other&& second, Visit visit) {
   [&]<std::size_t... I>(std::index_sequence<I...>) {
     (visit(I, std::get<I>(first), std::get<I>(second)), ...);
   }(std::make_index_sequence<std::tuple_size_v<Tuple>>{});
@@ -122,6 +122,11 @@ inline void put_number(std::string& out, std::uint64_t number) {
 // Receives the next piece of a long encoding.
 using WritePiece = std::function<void(std::string_view piece)>;
 inline constexpr std::size_t kPieceBytes = std::size_t{64} << 10U;
+
+// Appends the encoding of a struct. `defaults` is a tuple with the initial values of its fields.
+template <class T, class Defaults>
+void put_struct(std::string& out, const T& value, const Defaults& defaults,
+                const WritePiece* write);
 
 // Appends the encoding of a value to `out`. If the caller passes `write`, `out` is only a buffer:
 // the function flushes it to `write` in pieces of about kPieceBytes. The caller writes the rest.
@@ -173,19 +178,24 @@ void put_value(std::string& out, const T& value, const WritePiece* write = nullp
     std::apply([&](const auto&... each) { (put_value(out, each, write), ...); }, value);
   } else {
     static const T kDefault{};
-    const auto fields = fields_to_read(value);
-    std::size_t count = 0;
-    for_each_pair(fields, fields_to_read(kDefault),
-                  [&](std::size_t i, const auto& a, const auto& b) {
-                    count = is_zero(a) && is_zero(b) ? count : i + 1;
-                  });
-    out.push_back(static_cast<char>(kFirstBytes<T>[count]));
-    for_each_pair(fields, fields, [&](std::size_t i, const auto& field, const auto& /*same*/) {
-      if (i < count) {
-        put_value(out, field, write);
-      }
-    });
+    put_struct(out, value, fields_to_read(kDefault), write);
   }
+}
+
+template <class T, class Defaults>
+void put_struct(std::string& out, const T& value, const Defaults& defaults,
+                const WritePiece* write) {
+  const auto fields = fields_to_read(value);
+  std::size_t count = 0;
+  for_each_pair(fields, defaults, [&](std::size_t i, const auto& a, const auto& b) {
+    count = is_zero(a) && is_zero(b) ? count : i + 1;
+  });
+  out.push_back(static_cast<char>(kFirstBytes<T>[count]));
+  for_each_pair(fields, fields, [&](std::size_t i, const auto& field, const auto& /*same*/) {
+    if (i < count) {
+      put_value(out, field, write);
+    }
+  });
 }
 
 // ---- Decoding
@@ -262,7 +272,8 @@ class ValueReader {
     } else if constexpr (IsTuple<T>) {
       std::apply([this](auto&... each) { (this->take(each), ...); }, value);
     } else {
-      take_struct(value);
+      T defaults{};
+      take_struct(value, fields_of(defaults));
     }
   }
   // Returns the next value.
@@ -271,6 +282,27 @@ class ValueReader {
     T value{};
     take(value);
     return value;
+  }
+  // Replaces the fields of a struct. Fields that the encoding omits are moved from the tuple
+  // `defaults`, because `value` may have other values in them.
+  template <class T, class Defaults>
+  void take_struct(T& value, Defaults&& defaults) {
+    const auto first = static_cast<unsigned char>(bytes(1).front());
+    const std::size_t count = first & 15U;
+    if (count > kFieldCount<T> || kFirstBytes<T>[count] != first) {
+      fail_fields(type_name<T>(), count, kFieldCount<T>);
+    }
+    if (depth_left_-- == 0) {
+      fail_invalid("the structs are nested too deeply");
+    }
+    for_each_pair(fields_of(value), defaults, [&](std::size_t i, auto& field, auto& unset) {
+      if (i < count) {
+        this->take(field);
+      } else {
+        field = std::move(unset);
+      }
+    });
+    ++depth_left_;
   }
 
  private:
@@ -316,29 +348,6 @@ class ValueReader {
     if (!(take_alternative<I>(value, index) || ...)) {
       throw DecodingError{"a variant has an alternative that this program does not know", true};
     }
-  }
-  template <class T>
-  void take_struct(T& value) {
-    const auto first = static_cast<unsigned char>(bytes(1).front());
-    const std::size_t count = first & 15U;
-    if (count > kFieldCount<T> || kFirstBytes<T>[count] != first) {
-      fail_fields(type_name<T>(), count, kFieldCount<T>);
-    }
-    if (depth_left_-- == 0) {
-      fail_invalid("the structs are nested too deeply");
-    }
-    // Resets the omitted fields to the defaults of T, because an enclosing struct may have
-    // initialized `value` differently.
-    T defaults{};
-    for_each_pair(fields_of(value), fields_of(defaults),
-                  [&](std::size_t i, auto& field, auto& unset) {
-                    if (i < count) {
-                      this->take(field);
-                    } else {
-                      field = std::move(unset);
-                    }
-                  });
-    ++depth_left_;
   }
   [[noreturn, gnu::cold]] static void fail_invalid(const char* why) {
     throw DecodingError{why, false};

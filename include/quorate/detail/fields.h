@@ -188,11 +188,14 @@ consteval bool can_be_encoded() {
     return true;
   } else if constexpr (requires { typename T::hasher; }) {
     static_assert(!sizeof(T),
-                  "the order of a hash table differs between members: use std::map or std::set");
+                  "the order of a hash table differs between members: use std::map or std::set, "
+                  "or make it local data by listing only the other members in fields()");
     return false;
   } else if constexpr (std::is_pointer_v<T> || std::is_same_v<T, std::string_view> ||
                        requires { typename T::element_type; }) {
-    static_assert(!sizeof(T), "a pointer cannot be stored: use the value, or a container");
+    static_assert(!sizeof(T),
+                  "a pointer cannot be stored: use the value or a container, "
+                  "or make it local data by listing only the other members in fields()");
     return false;
   } else if constexpr (IsContainer<T> || IsOptional<T>) {
     return can_be_encoded<typename T::value_type, Outer...>();

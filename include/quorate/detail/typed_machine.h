@@ -3,6 +3,7 @@
 #pragma once
 
 #include <array>
+#include <concepts>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -158,10 +159,38 @@ consteval bool is_valid_command() {
     return all_of(can_be_encoded<Command>(), can_be_encoded<ResultOf<Machine, Command>>());
   }
 }
+// The names of the optional functions of a state machine. In WithOptionalNames, such a name is
+// ambiguous if the state machine declares it in any way.
+struct OptionalNames {
+  int after_load, may_fork, may_use_huge_pages;
+};
+// Combines a state machine with these names.
+template <class Machine>
+struct WithOptionalNames : std::conditional_t<std::is_final_v<Machine>, std::monostate, Machine>,
+                           OptionalNames {};
+// Checks that the library can call the optional functions, because it would otherwise ignore them.
+template <class Machine>
+consteval void check_optional_functions() {
+  using Names = WithOptionalNames<Machine>;
+  static_assert(
+      requires { &Names::after_load; } ||
+          requires(Machine& machine) {
+            { machine.after_load() } -> std::same_as<void>;
+          },
+      "declare after_load as a public function: void after_load()");
+  static_assert(
+      requires { &Names::may_fork; } || requires(const Machine& machine) { machine.may_fork(); },
+      "declare may_fork as a public function: bool may_fork() const");
+  static_assert(
+      requires { &Names::may_use_huge_pages; } ||
+          requires(const Machine& machine) { machine.may_use_huge_pages(); },
+      "declare may_use_huge_pages as a public function: bool may_use_huge_pages() const");
+}
 // Checks a state machine and all its commands.
 template <class Machine>
 consteval bool is_valid_machine() {
   if constexpr (requires { typename Machine::Commands; }) {
+    check_optional_functions<Machine>();
     return []<class... Listed>(Commands<Listed...>* /*list*/) {
       return all_of(is_valid_command<Machine, Listed>()..., can_be_encoded<Machine>());
     }(static_cast<typename Machine::Commands*>(nullptr));
@@ -171,6 +200,18 @@ consteval bool is_valid_machine() {
                   "using Commands = quorate::Commands<First, Second>;");
     return false;
   }
+}
+
+// Checks whether the library can store copies of these arguments, and construct a state machine
+// from them.
+template <class Machine, class... Argument>
+consteval bool can_be_constructed() {
+  constexpr bool kFits = (std::is_copy_constructible_v<Argument> && ...) &&
+                         std::is_constructible_v<Machine, const Argument&...>;
+  static_assert(kFits,
+                "the state machine has no constructor for copies of these arguments: call "
+                "open<Machine>(options, arguments...), and wrap references in std::ref()");
+  return kFits;
 }
 
 // Returns Machine::kVersion, or 0 if the state machine has none.
@@ -253,7 +294,12 @@ Response<T> decode_response(Outcome&& outcome) {
 template <class Machine>
 class TypedMachine final : public TypedMachineBase {
  public:
-  TypedMachine() : TypedMachineBase(version_of<Machine>()) {}
+  // Passes the arguments to the constructor of the program's state machine.
+  template <class... Argument>
+  explicit TypedMachine(const Argument&... arguments)
+      : TypedMachineBase(version_of<Machine>()), state_(arguments...) {
+    put_value(initial_fields_, fields_of(state_));
+  }
 
   // Returns the state machine of the program.
   [[nodiscard]] const Machine& state() const { return state_; }
@@ -278,6 +324,18 @@ class TypedMachine final : public TypedMachineBase {
       take_command<Machine>(command, [](const auto&) {}, kMaxCommandMemory);
     };
   }
+  [[nodiscard]] bool may_fork() const override {
+    if constexpr (requires { state_.may_fork(); }) {
+      return state_.may_fork();
+    }
+    return false;
+  }
+  [[nodiscard]] bool may_use_huge_pages() const override {
+    if constexpr (requires { state_.may_use_huge_pages(); }) {
+      return state_.may_use_huge_pages();
+    }
+    return false;
+  }
 
  private:
   std::string run(std::string_view command) override {
@@ -289,11 +347,24 @@ class TypedMachine final : public TypedMachineBase {
     return result;
   }
   void save_state(std::string& out, const WritePiece& write) const override {
-    put_value(out, state_, &write);
+    put_struct(out, state_, initial_fields(), &write);
   }
-  void load_state(ValueReader& in) override { in.take(state_); }
+  void load_state(ValueReader& in) override {
+    in.take_struct(state_, initial_fields());
+    if constexpr (requires { state_.after_load(); }) {
+      state_.after_load();
+    }
+  }
+  // Returns a tuple with the values that the constructor has given to the replicated fields.
+  // Snapshots need them, and constructing a second state machine could have side effects.
+  [[nodiscard]] auto initial_fields() const {
+    return [this]<class... Field>(std::tuple<Field...>* /*types*/) {
+      return ValueReader{initial_fields_}.next<std::tuple<std::remove_cvref_t<Field>...>>();
+    }(static_cast<FieldsOf<Machine>*>(nullptr));
+  }
 
-  Machine state_{};
+  Machine state_;
+  std::string initial_fields_;  // encoded
 };
 
 }  // namespace detail

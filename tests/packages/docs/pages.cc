@@ -21,6 +21,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 #include <vector>
 
 #include "quorate/client.h"
@@ -208,6 +209,7 @@ struct Task {
 #include "conformance-1.inc"
 #include "requests-2.inc"
 #include "typed-1.inc"
+#include "typed-3.inc"
 
 namespace version_2 {
 #include "upgrades-1.inc"
@@ -231,6 +233,14 @@ void locks_expire() {
   expect(!locks.propose(Lock{"printer", 1s}).get(), "the lock was given out twice");
   expect(locks.propose(Lock{"door", 1ms}).get().outcome);
   while (*locks.propose(IsLocked{"door"}).get()) {
+  }
+}
+
+void rebuilds_an_index() {
+  for (int start = 0; start < 2; ++start) {
+    const auto users = open_users(alone_in("users")).value();
+    expect(*users.propose(Register{"ann"}).get() == 0);
+    expect(users.group().snapshot().get());
   }
 }
 
@@ -286,6 +296,7 @@ void upgrades() {
 void run() {
   expect(counter_conforms());
   locks_expire();
+  rebuilds_an_index();
   answers_before_the_commit();
   sends_requests();
   upgrades();
