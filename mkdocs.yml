@@ -71,6 +71,7 @@ nav:
           - library/conformance.md
           - library/typed.md
           - library/requests.md
+          - library/authorization.md
           - library/reads.md
           - library/guarantees.md
           - library/membership.md

@@ -31,7 +31,7 @@ Member = struct(id=c_uint64, address=c_char_p)
 Status = struct(role=c_uint32, health=c_uint32, leader=c_uint64, term=c_uint64, committed=c_uint64)  # the first fields
 Machine = struct(version=c_uint32, size=c_uint32, context=c_void_p, open=c_void_p, apply=c_void_p, snapshot=c_void_p,
                  finish_snapshot=c_void_p, restore=c_void_p, persisted=c_void_p, flush=c_void_p, hash=c_void_p,
-                 close=c_void_p)
+                 close=c_void_p, machine_version=c_uint32)
 Config = struct(version=c_uint32, size=c_uint32, directory=c_char_p, address=c_char_p, members=POINTER(Member),
                 member_count=c_size_t, start=c_uint32, lease_reads=c_uint32, forward=c_uint32, reserved=c_uint32,
                 machine=POINTER(Machine), id=c_uint64, listen=c_char_p, cluster=c_char_p, groups=c_void_p,

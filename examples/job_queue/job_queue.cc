@@ -24,6 +24,7 @@ struct Acknowledge {
   std::uint64_t ticket;
 };
 struct Expire {
+  static constexpr bool kInternal = true;  // only the timer sends it, and clients cannot
   std::uint64_t ticket;
 };
 struct TakenJob {

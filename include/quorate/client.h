@@ -74,6 +74,9 @@ class Client {
   }
   template <class Command, class Function>
   void call(const Command& command, const RequestOptions& options, Function done) const {
+    static_assert(
+        !detail::is_internal<Command>(),
+        "a client cannot send an internal command: propose it at a member, or remove kInternal");
     std::string bytes;
     detail::put_command<Machine>(bytes, command);
     using Kind = detail::ClientRequestKind;

@@ -77,6 +77,8 @@ struct QueryTraits<Function> : QueryCall<decltype(&Function::operator())> {};
 
 // Returns the outcome for a query that has thrown, or that expects another type of state machine.
 QUORATE_API Outcome query_failed(std::string detail);
+// Returns the outcome for a query that the state machine has rejected.
+QUORATE_API Outcome query_rejected(LogPosition position, const Rejected& rejected);
 
 // Calls `query` with `machine` as a `Machine`, and returns the result or the error as a Response.
 template <class Machine, class Function>
@@ -87,6 +89,8 @@ auto run_query(Function& query, const Outcome& outcome, const StateMachine* mach
   if (const auto* typed = dynamic_cast<const Machine*>(machine)) {
     try {
       response.value.emplace(query(*typed));
+    } catch (const Rejected& rejected) {
+      response.outcome = query_rejected(outcome.position, rejected);
     } catch (const std::exception& thrown) {
       response.outcome = query_failed(std::string{"the query threw: "} + thrown.what());
     } catch (...) {
@@ -202,7 +206,8 @@ class QUORATE_API Group {
   // UNSAFE. Skips the command at this index, at which the state machines have failed. No member
   // executes it any more, not even one that joins later or runs a corrected program. Commands that
   // depend on it may then have other results. Only the leader accepts this request, and only while
-  // its own state machine has failed at this command (docs/library/operate.md).
+  // its own state machine has failed at this command (docs/library/operate.md). If the command of a
+  // timer has failed just before this entry, skips only this timer, and keeps the entry.
   void skip_failed_command(Index index, Callback<Outcome> done) const;
   Future<Outcome> skip_failed_command(Index index) const;
   // Returns the state of the group on this node.

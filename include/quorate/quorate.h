@@ -5,21 +5,8 @@
 //
 // ---- The node
 //
-//     quorate_node_config config;
-//     quorate_node_config_init(&config);
-//     config.directory = "data";
-//     config.address = "10.0.0.1:4001";
-//     config.members = members;                 the same for each node
-//     config.member_count = 3;
-//     config.start = QUORATE_START_NEW;         only for the first start
-//     config.machine = counter;                 your functions (a quorate_machine*)
-//     quorate_node_open(&config, &node, &error);
-//     quorate_node_propose(node, 1, "+1", 2, &outcome, &error);
-//     quorate_outcome_free(outcome);
-//     quorate_node_close(node, &error);
-//
 // Acknowledged commands survive the loss of any minority of the members, and a crash or power
-// failure of all members.
+// failure of all members. docs/library/c-abi.md and examples/counter_c show how to run a node.
 //
 // ---- The core
 //
@@ -145,7 +132,11 @@ typedef enum quorate_status QUORATE_C_ENUM {
   // The operating system reported an error, for example for a file or a port.
   QUORATE_IO = 13,
   // This function waits for the node, so it cannot be called within a callback. It did nothing.
-  QUORATE_IN_CALLBACK = 14
+  QUORATE_IN_CALLBACK = 14,
+  // The state machine has rejected the command with quorate_reject().
+  QUORATE_REJECTED = 15,
+  // A member lacks the version that the request needs. The error message names the member.
+  QUORATE_NEEDS_UPGRADE = 16
 } quorate_status;
 
 // Returns the name of the status, such as `QUORATE_NOT_LEADER`. Never returns NULL.
@@ -466,7 +457,7 @@ typedef struct quorate_sink {
 // added all its results.
 QUORATE_C_API quorate_status quorate_put(quorate_sink sink, const void* bytes, size_t size);
 // Rejects a command: adds an error to the results of `apply`, in place of the command's result. The
-// program that has proposed the command receives QUORATE_INVALID and the reason.
+// program that has proposed the command receives QUORATE_REJECTED and the reason.
 QUORATE_C_API quorate_status quorate_reject(quorate_sink sink, const char* reason);
 // Sets the reason for the function's failure. A later text replaces an earlier one.
 QUORATE_C_API quorate_status quorate_set_error(quorate_sink sink, const char* text);
@@ -521,6 +512,8 @@ typedef struct quorate_machine {
   uint64_t (*hash)(void* machine);
   // Destroys the state machine. The node calls this function last, and only if `open` succeeded.
   void (*close)(void* machine);
+
+  uint32_t machine_version;  // of your state machine, or 0; see quorate_node_propose_versioned()
 } quorate_machine;
 
 // Receives a check that failed: its name, as in quorate/conformance.h, and a description of what
@@ -701,6 +694,14 @@ QUORATE_C_API quorate_status quorate_node_propose(quorate_node node, uint64_t gr
                                                   const void* bytes, size_t size,
                                                   quorate_outcome** outcome, quorate_error* error);
 
+// Works like quorate_node_propose(), but returns QUORATE_NEEDS_UPGRADE until all members have a
+// quorate_machine::machine_version of at least `min_version`. After the first such command, older
+// programs cannot run the group any more (docs/library/upgrades.md).
+QUORATE_C_API quorate_status quorate_node_propose_versioned(quorate_node node, uint64_t group,
+                                                            uint32_t min_version, const void* bytes,
+                                                            size_t size, quorate_outcome** outcome,
+                                                            quorate_error* error);
+
 // Replicates a command without waiting. If this function returns QUORATE_OK, the node calls `done`
 // exactly once, and otherwise never. `done` runs on a thread of the node. If the node refuses the
 // command immediately, `done` runs on the caller's thread, before this function returns. So `done`
@@ -777,7 +778,9 @@ typedef struct quorate_group_status {
   size_t voter_count;
   const uint64_t* learners;
   size_t learner_count;
-  const char* trouble;  // what happened, if `health` is not QUORATE_HEALTH_OK; or else ""
+  const char* trouble;         // what happened, if `health` is not QUORATE_HEALTH_OK; or else ""
+  uint32_t version;            // the highest version that a command has needed so far
+  uint32_t available_version;  // the highest version that commands can use now
 } quorate_group_status;
 
 // Returns the state of a group, which the caller frees, or QUORATE_NOT_FOUND if the group is not on

@@ -12,7 +12,10 @@
 //     quorate::Response<std::int64_t> total = counter->propose(Add{5}).get();
 //
 // - apply() must be deterministic. To reject a command, it throws Rejected before it changes the
-//   state.
+//   state. If apply() returns a Result<T>, it can also return Rejected.
+// - A command with `static constexpr bool kInternal = true` is refused if a Client sends it.
+// - A command with `static constexpr int kSince = 2` is refused until the state machines of all
+//   members have `static constexpr int kVersion = 2` or more.
 // - apply() can have a second parameter: the Timestamp of the command, or `Timers<Machine>&`.
 // - If apply() is const, its command is a query. It runs as a read, and is not written to the log.
 // - If the state machine has a function fields(), only the members that it lists are replicated.
@@ -66,9 +69,8 @@ class Timers {
   template <class Command>
   TimerId start(Duration delay, const Command& command) {
     std::string bytes;
-    // Uses version 0, because timers are part of the state, which must be the same on members that
-    // run different versions.
-    detail::put_command<Machine>(bytes, command, /*version=*/0);
+    machine_.check_timer_version(detail::type_name<Command>(), detail::version_needed_by(command));
+    detail::put_command<Machine>(bytes, command, /*is_timer=*/true);
     return machine_.start_timer(delay, std::move(bytes));
   }
   // Cancels a timer. Returns false if it has expired or was cancelled before.
@@ -134,7 +136,9 @@ class Replicated {
       };
       group_.read(query, ReadKind::kLinearizable, options).then(std::move(done));
     } else {
-      group_.submit(bytes, true, options, [done = std::move(done)](Outcome&& outcome) mutable {
+      RequestOptions versioned = options;
+      versioned.min_version = std::max(options.min_version, detail::version_needed_by(command));
+      group_.submit(bytes, true, versioned, [done = std::move(done)](Outcome&& outcome) mutable {
         done(detail::decode_response<Value>(std::move(outcome)));
       });
     }

@@ -178,10 +178,12 @@ quorate_status status_of_refusal(Refusal why) {
     case Refusal::kBusy:
       return QUORATE_BUSY;
     case Refusal::kInvalid:
-    case Refusal::kRejected:
     case Refusal::kForbidden:
-    case Refusal::kNeedsUpgrade:
       return QUORATE_INVALID;
+    case Refusal::kRejected:
+      return QUORATE_REJECTED;
+    case Refusal::kNeedsUpgrade:
+      return QUORATE_NEEDS_UPGRADE;
     case Refusal::kInternalError:
       return QUORATE_INTERNAL_ERROR;
     case Refusal::kTransferring:
@@ -266,6 +268,8 @@ std::unique_ptr<OwnedStatus> owned_status(const GroupStatus& status) {
   owned->asleep = status.asleep ? 1 : 0;
   owned->removed = status.removed ? 1 : 0;
   owned->diverged_at = status.diverged_at.value();
+  owned->version = status.version;
+  owned->available_version = status.available_version;
   owned->voter_ids = numbers_of(status.voters);
   owned->learner_ids = numbers_of(status.learners);
   owned->text = status.trouble;

@@ -143,6 +143,10 @@ const char* quorate_status_name(quorate_status status) {
       return "QUORATE_IO";
     case QUORATE_IN_CALLBACK:
       return "QUORATE_IN_CALLBACK";
+    case QUORATE_REJECTED:
+      return "QUORATE_REJECTED";
+    case QUORATE_NEEDS_UPGRADE:
+      return "QUORATE_NEEDS_UPGRADE";
   }
   return "an unknown status";
 }

@@ -196,6 +196,10 @@ Result<void> ForeignMachine::flush() {
   });
 }
 
+std::uint32_t ForeignMachine::version() const noexcept {
+  return instance_->functions.machine_version;
+}
+
 std::uint64_t ForeignMachine::hash() {
   const UserCallbackScope inside;
   const quorate_machine& functions = instance_->functions;

@@ -56,6 +56,7 @@ class ForeignMachine final : public StateMachine {
   Result<std::string> persisted() override;
   Result<void> flush() override;
   std::uint64_t hash() override;
+  [[nodiscard]] std::uint32_t version() const noexcept override;
 
   // Executes a query. Requires: apply() is not running.
   [[nodiscard]] Result<std::string> run_query(quorate_query query, void* context) const;

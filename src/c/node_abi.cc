@@ -282,13 +282,19 @@ quorate_status quorate_node_close(quorate_node node, quorate_error* error) {
 
 quorate_status quorate_node_propose(quorate_node node, uint64_t group, const void* bytes,
                                     size_t size, quorate_outcome** outcome, quorate_error* error) {
+  return quorate_node_propose_versioned(node, group, 0, bytes, size, outcome, error);
+}
+
+quorate_status quorate_node_propose_versioned(quorate_node node, uint64_t group,
+                                              uint32_t min_version, const void* bytes, size_t size,
+                                              quorate_outcome** outcome, quorate_error* error) {
   set_output<quorate_outcome*>(outcome, nullptr);
   return waiting_on_node(node, "quorate_node_propose", error, [&](Node& open) {
     const auto command = command_of(bytes, size);
-    return command
-               ? return_outcome(outcome,
-                                [&] { return open.group(GroupId{group}).propose(*command).get(); })
-               : refused(command.error());
+    const auto propose = [&] {
+      return open.group(GroupId{group}).propose(*command, {.min_version = min_version}).get();
+    };
+    return command ? return_outcome(outcome, propose) : refused(command.error());
   });
 }
 

@@ -64,6 +64,7 @@ quorate_machine rude_machine(std::vector<quorate_sink>& sinks) {
   machine.finish_snapshot = finish_rude;
   machine.restore = restore_rude;
   machine.close = close_rude;
+  machine.machine_version = 2;
   return machine;
 }
 
@@ -154,6 +155,23 @@ TEST_F(NodeAbiTest, AResultIsValidUntilItsCallerFreesIt) {
     EXPECT_EQ((std::string{outcome->result, outcome->result + outcome->result_size}), "done");
     quorate_outcome_free(outcome);
   }
+}
+
+TEST_F(NodeAbiTest, ACommandCanRequireAVersion) {
+  const quorate_node node = open_rude_node();
+  while (quorate_node_propose(node, 1, "1", 1, nullptr, &error_) != QUORATE_OK) {
+    std::this_thread::yield();  // there is no leader yet
+  }
+  EXPECT_EQ(quorate_node_propose_versioned(node, 1, 3, "1", 1, nullptr, &error_),
+            QUORATE_NEEDS_UPGRADE);
+  EXPECT_THAT(error_.message, HasSubstr("n1 has version 2"));
+  EXPECT_EQ(quorate_node_propose_versioned(node, 1, 1, "1", 1, nullptr, &error_), QUORATE_OK);
+  quorate_group_status* status = nullptr;
+  ASSERT_EQ(quorate_node_status(node, 1, &status, &error_), QUORATE_OK);
+  EXPECT_EQ(status->version, 1U);
+  EXPECT_EQ(status->available_version, 2U);
+  quorate_group_status_free(status);
+  EXPECT_EQ(quorate_node_close(node, &error_), QUORATE_OK);
 }
 
 // A cancellation unwinds the stack like an exception. It must wait until the library has returned.

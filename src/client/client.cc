@@ -15,6 +15,7 @@
 #include "env/mailbox.h"
 #include "env/posix/env.h"
 #include "env/posix/system.h"
+#include "machine/session_codec.h"
 #include "node/client_protocol.h"
 #include "node/node_tls.h"
 #include "node/once_callback.h"
@@ -248,8 +249,7 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
     if (call != calls_.end() && outcome.fate != Fate::kUnknown) {
       call->second.is_sent = false;  // the outcome of this attempt is known
     }
-    const bool is_invalid = outcome.fate == Fate::kRefused && outcome.why == Refusal::kInvalid;
-    if (!outcome.done() && !is_invalid) {
+    if (!outcome.done() && !is_final_refusal(outcome)) {
       use_next_node(describe(addresses_[current_]) + " answers " + describe(outcome),
                     outcome.leader);
       return;
@@ -308,8 +308,11 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
       has_session_ended_ = true;
       return;
     }
-    Outcome refusal = refused(Refusal::kInvalid, result.error().message);
-    refusal.position = outcome.position;
+    Outcome refusal = rejected_at(outcome.position, result.error());
+    if (const auto decoded = session::decode_result(outcome.result);
+        !decoded || !std::holds_alternative<session::PayloadRejected>(*decoded)) {
+      refusal.why = Refusal::kInvalid;  // the session has refused it, and not the state machine
+    }
     finish(at, std::move(refusal));
   }
 

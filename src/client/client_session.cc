@@ -75,7 +75,7 @@ Result<std::string> Session::result(std::uint64_t sequence, std::string_view res
   }
   if (const auto* rejected = std::get_if<session::PayloadRejected>(&decoded.value())) {
     waiting_.erase(sequence);
-    return invalid(std::string{rejected->reason});
+    return Error{ErrorCode::kInvalid, std::string{rejected->text}, rejected->reason};
   }
   return unexpected();
 }

@@ -20,7 +20,29 @@ namespace {
 
 using namespace std::chrono_literals;
 using ::testing::HasSubstr;
-using RemoteClientTest = TypedApiTest;
+
+class RemoteClientTest : public TypedApiTest {
+ protected:
+  // Writes a certificate with this common name.
+  TlsFiles certificate_of(const std::string& name) {
+    static const auto kCa = tls::create_ca("CA", 1).value();
+    const auto own =
+        tls::create_certificate(kCa, {.common_name = name, .hosts = {"127.0.0.1"}}).value();
+    const std::string path = directory_ / name;
+    TlsFiles files{path + ".pem", path + ".key", path + "-ca.pem"};
+    std::ofstream{files.certificate} << own.certificate;
+    std::ofstream{files.key} << own.key;
+    std::ofstream{files.trusted_ca} << kCa.certificate;
+    std::filesystem::permissions(files.key, std::filesystem::perms::owner_read);
+    return files;
+  }
+  // Returns the options of a node that is the only member of its cluster.
+  NodeOptions single_node() {
+    members_ = {new_member(1)};
+    client_ports_ = {"127.0.0.1:" + std::to_string(free_port())};
+    return account_options(0);
+  }
+};
 
 const ClientSettings kPatient{.deadline = 5min};
 
@@ -50,7 +72,7 @@ TEST_F(RemoteClientTest, AClientThatKnowsOnlyAFollowerReachesTheLeader) {
   const Client<Account> client{{client_ports_[(leader() + 1) % 3]}, kPatient};
   EXPECT_EQ(*client.call(Deposit{2}).get(), 2);
   const Outcome rejected = client.call(Deposit{-3}).get().outcome;
-  EXPECT_EQ(rejected.why, Refusal::kInvalid);
+  EXPECT_EQ(rejected.why, Refusal::kRejected);
   EXPECT_EQ(rejected.detail, "the balance is too low");
 }
 
@@ -58,7 +80,7 @@ TEST_F(RemoteClientTest, ACommandOfANewerProgramDoesNotReachTheLog) {
   begin_accounts();
   const Client<NewerAccount> client{client_ports_, kPatient};
   EXPECT_THAT(client.call(CloseAccount{}).get().outcome.detail,
-              HasSubstr("does not know command number 6"));
+              HasSubstr("has version 1; run the new program"));
   EXPECT_EQ(*client.call(DepositWithNote{3}).get(), 3);
 }
 
@@ -117,14 +139,7 @@ TEST_F(RemoteClientTest, ClientsManageTheMembersOnlyIfTheNodeAllowsIt) {
 }
 
 TEST_F(RemoteClientTest, APortWithTlsAcceptsOnlyClientsWithACertificate) {
-  const auto ca = tls::create_ca("CA", 1).value();
-  const auto own =
-      tls::create_certificate(ca, {.common_name = "n", .hosts = {"127.0.0.1"}}).value();
-  const TlsFiles files{directory_ / "own.pem", directory_ / "own.key", directory_ / "ca.pem"};
-  std::ofstream{files.certificate} << own.certificate;
-  std::ofstream{files.key} << own.key;
-  std::ofstream{files.trusted_ca} << ca.certificate;
-  std::filesystem::permissions(files.key, std::filesystem::perms::owner_read);
+  const TlsFiles files = certificate_of("n");
   begin_accounts([&](NodeOptions& options, std::size_t) { options.client_tls = files; });
   const Client<Account> trusted{client_ports_, {.deadline = 5min, .tls = files}};
   EXPECT_EQ(*trusted.call(Deposit{1}).get(), 1);
@@ -133,6 +148,119 @@ TEST_F(RemoteClientTest, APortWithTlsAcceptsOnlyClientsWithACertificate) {
   NodeOptions unprotected = account_options(0);
   unprotected.tls = std::exchange(unprotected.client_tls, {});
   EXPECT_THAT(quorate::open<Account>(unprotected).error().message, HasSubstr("client_tls: empty"));
+}
+
+enum class SeatProblem : std::uint8_t { kTaken, kFree };
+struct HoldSeat {
+  std::string user;
+};
+struct GetHolder {};
+struct FreeSeat {
+  static constexpr bool kInternal = true;
+};
+struct SellSeat {
+  static constexpr int kSince = 2;
+};
+struct Seat {
+  using Commands = quorate::Commands<HoldSeat, GetHolder, FreeSeat, SellSeat>;
+  static constexpr int kVersion = 2;
+
+  Result<void> apply(HoldSeat hold) {
+    if (!holder.empty()) {
+      return Rejected{SeatProblem::kTaken, holder + " holds the seat"};
+    }
+    holder = std::move(hold.user);
+    return {};
+  }
+  Result<std::string> apply(GetHolder /*query*/) const {
+    if (holder.empty()) {
+      throw Rejected{SeatProblem::kFree, "the seat is free"};
+    }
+    return holder;
+  }
+  void apply(FreeSeat /*command*/) { holder.clear(); }
+  Result<int> apply(SellSeat /*command*/) { return Error{ErrorCode::kNotFound, "no buyer"}; }
+
+  std::string holder;
+};
+// The commands of Seat and a further one, without their declarations.
+template <int Position>
+struct Forged {};
+struct ForgedSeat {
+  using Commands =
+      quorate::Commands<RemovedCommand, RemovedCommand, Forged<2>, Forged<3>, Forged<4>>;
+  template <int Position>
+  void apply(Forged<Position> /*command*/) {}
+};
+
+TEST_F(RemoteClientTest, MembersAndClientsCanTellRejectionsApart) {
+  const auto seat = quorate::open<Seat>(single_node()).value();
+  const Client<Seat> client{client_ports_, kPatient};
+  const auto expect_rejected = [&](const auto& command, std::optional<SeatProblem> reason,
+                                   const char* text) {
+    for (const Outcome& outcome :
+         {client.call(command).get().outcome, seat.propose(command).get().outcome}) {
+      EXPECT_EQ(outcome.why, Refusal::kRejected);
+      EXPECT_EQ(outcome.detail, text);
+      for (const SeatProblem each : {SeatProblem::kTaken, SeatProblem::kFree}) {
+        EXPECT_EQ(outcome.rejected_as(each), each == reason) << text;
+      }
+    }
+  };
+  expect_rejected(GetHolder{}, SeatProblem::kFree, "the seat is free");
+  ASSERT_TRUE(client.call(HoldSeat{"ann"}).get());
+  expect_rejected(HoldSeat{"bob"}, SeatProblem::kTaken, "ann holds the seat");
+  expect_rejected(SellSeat{}, std::nullopt, "no buyer");
+  EXPECT_EQ(*client.call(GetHolder{}).get(), "ann");
+}
+
+TEST_F(RemoteClientTest, ThePortRefusesInternalAndUndeclaredCommands) {
+  const auto seat = quorate::open<Seat>(single_node()).value();
+  const Client<ForgedSeat> client{client_ports_, kPatient};
+  const Outcome internal = client.call(Forged<2>{}).get().outcome;
+  EXPECT_EQ(internal.why, Refusal::kForbidden);
+  EXPECT_THAT(internal.detail, HasSubstr("FreeSeat is internal"));
+  EXPECT_THAT(client.call(Forged<3>{}).get().outcome.detail,
+              HasSubstr("does not declare the version"));
+  EXPECT_THAT(client.call(Forged<4>{}).get().outcome.detail,
+              HasSubstr("does not know command number 5"));
+  EXPECT_TRUE(seat.propose(FreeSeat{}).get());
+}
+
+TEST_F(RemoteClientTest, ANewNodeRefusesAnEarlyCommandOfANewClient) {
+  begin_accounts();
+  accounts_.erase(0);
+  const auto newer = quorate::open<NewerAccount>(account_options(0)).value();
+  const Client<NewerAccount> client{{client_ports_[0]}, kPatient};
+  EXPECT_THAT(client.call(CloseAccount{}).get().outcome.detail,
+              HasSubstr("command needs version 2"));
+  EXPECT_EQ(*client.call(DepositWithNote{3}).get(), 3);
+}
+
+TEST_F(RemoteClientTest, AProgramAuthorizesRequestsByTheCertificate) {
+  NodeOptions options = single_node();
+  options.clients_manage_members = true;
+  options.authorize = [](const ClientCall& call) {
+    if (call.as<SellSeat>() != nullptr) {
+      throw std::runtime_error{"no rule"};
+    }
+    const auto* hold = call.as<HoldSeat>();
+    return call.client == (hold != nullptr ? hold->user : "admin");
+  };
+  EXPECT_THAT(quorate::open<Seat>(options).error().message, HasSubstr("set `client_tls`"));
+  options.client_tls = certificate_of("node");
+  const auto seat = quorate::open<Seat>(options).value();
+  const TlsFiles files = certificate_of("ann");
+  const Client<Seat> ann{client_ports_, {.deadline = 5min, .tls = files}};
+  EXPECT_THAT(ann.call(HoldSeat{"bob"}).get().outcome.detail, HasSubstr("\"ann\" may not send"));
+  EXPECT_TRUE(ann.call(HoldSeat{"ann"}).get());
+  EXPECT_EQ(ann.call(GetHolder{}).get().outcome.why, Refusal::kForbidden);
+  EXPECT_EQ(ann.call(SellSeat{}).get().outcome.why, Refusal::kForbidden);
+  RemoteGroup group{.addresses = client_ports_, .deadline = 5min};
+  group.tls = files;
+  EXPECT_EQ(send_members_request(group, {MembersAction::kList, {}}).why, Refusal::kForbidden);
+  group.tls = certificate_of("admin");
+  EXPECT_TRUE(send_members_request(group, {MembersAction::kList, {}}).done());
 }
 
 }  // namespace

@@ -117,7 +117,7 @@ Result<void> MemoryMachine::apply(std::span<const Command> batch, std::string_vi
     try {
       results.emplace_back(execute(command.payload));
     } catch (const Rejected& rejected) {
-      results.emplace_back(invalid(rejected.what()));
+      results.emplace_back(rejected.error());
     }
     history_->size += command.payload.size();
   }

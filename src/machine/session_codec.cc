@@ -15,6 +15,7 @@ constexpr char kOpened = 2;
 constexpr char kClosed = 3;
 constexpr char kRefused = 4;
 constexpr char kRejected = 5;
+constexpr char kRejectedWithReason = 6;
 
 struct PutCommand {
   std::string& out;
@@ -44,8 +45,11 @@ struct PutResult {
     out.append(ran.result);
   }
   void operator()(const PayloadRejected& rejected) const {
-    out.push_back(kRejected);
-    out.append(rejected.reason);
+    out.push_back(rejected.reason ? kRejectedWithReason : kRejected);
+    if (rejected.reason) {
+      append_varint(out, static_cast<std::uint64_t>(*rejected.reason));
+    }
+    out.append(rejected.text);
   }
   void operator()(const Opened& opened) const {
     out.push_back(kOpened);
@@ -122,6 +126,11 @@ Result<SessionResult> decode_result(std::string_view bytes) {
       return decode_refused(in.rest());
     case kRejected:
       return SessionResult{PayloadRejected{in.rest()}};
+    case kRejectedWithReason: {
+      int reason = 0;
+      in("reason", reason);
+      return whole(PayloadRejected{in.text(in.rest().size()), reason});
+    }
     default:
       return invalid("result: its type is unknown; check that the command belongs to a session");
   }

@@ -8,13 +8,15 @@
 //             | 2 session                             the session was opened
 //             | 3                                     the session was closed
 //             | 4 why                                 refused: the command never takes effect
-//             | 5 reason                              the state machine has rejected the payload
+//             | 5 text                                the state machine has rejected the payload
+//             | 6 reason text                         the same, with the number of a reason
 //
 // The first byte is the type. Numbers are varints (LEB128) of minimal length. The payload, the
-// result and the reason are all bytes that follow.
+// result and the text are all bytes that follow.
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -75,7 +77,8 @@ struct Ran {
 };
 // The state machine has rejected the payload (quorate::Rejected).
 struct PayloadRejected {
-  std::string_view reason;
+  std::string_view text;
+  std::optional<int> reason = {};
   friend bool operator==(const PayloadRejected&, const PayloadRejected&) = default;
 };
 struct Opened {

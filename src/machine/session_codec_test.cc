@@ -32,6 +32,8 @@ TEST(SessionEnvelope, ResultsAreEqualAfterEncodingAndDecoding) {
   const std::vector<SessionResult> results{Ran{""},
                                            Ran{"result"},
                                            PayloadRejected{"reason"},
+                                           PayloadRejected{"text", 0},
+                                           PayloadRejected{"", -1},
                                            Opened{SessionId{9}},
                                            Closed{},
                                            SessionRefused{SessionRefusal::kNoSession},

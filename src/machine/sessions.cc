@@ -27,7 +27,8 @@ std::string run_payload(const Sessions::Run& run, std::string_view payload) {
   try {
     return encode(session::SessionResult{session::Ran{run(payload)}});
   } catch (const Rejected& rejected) {
-    return encode(session::SessionResult{session::PayloadRejected{rejected.what()}});
+    return encode(
+        session::SessionResult{session::PayloadRejected{rejected.what(), rejected.error().reason}});
   }
 }
 
@@ -86,6 +87,7 @@ class SessionMachine final : public MemoryMachine {
     return machine_->query_target();
   }
 
+  [[nodiscard]] std::uint32_t version() const noexcept override { return machine_->version(); }
   [[nodiscard]] bool may_fork() const override { return machine_->may_fork(); }
   [[nodiscard]] bool may_use_huge_pages() const override { return machine_->may_use_huge_pages(); }
 

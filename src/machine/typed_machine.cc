@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstring>
 #include <map>
+#include <set>
 #include <stdexcept>
 
 #include "base/result.h"
@@ -19,11 +20,6 @@ constexpr Duration kMaxTime{std::int64_t{1} << 60U};
 
 static_assert(kTimeOnlyCommand.size() == kTimedHeadBytes &&
               kTimeOnlyCommand.front() == static_cast<char>(TimedKind::kTimeOnly));
-
-// The command of a timer has thrown an exception other than Rejected.
-struct TimerFailed : std::runtime_error {
-  using std::runtime_error::runtime_error;
-};
 
 }  // namespace
 
@@ -46,9 +42,11 @@ Result<SharedNode> open_shared(const Result<NodeOptions>& options, Node::Machine
 struct TypedMachineBase::Tables {
   std::map<std::pair<Timestamp, std::uint64_t>, std::string> timers;  // the values are commands
   Sessions sessions;
+  // The numbers of skipped timers. The configuration stores them, so snapshots do not.
+  std::set<std::uint64_t> skipped_timers;
 };
 
-TypedMachineBase::TypedMachineBase(std::uint64_t version)
+TypedMachineBase::TypedMachineBase(std::uint32_t version)
     : version_(version), tables_(std::make_shared<Tables>()) {}
 TypedMachineBase::~TypedMachineBase() = default;
 
@@ -56,21 +54,13 @@ TypedMachineBase::~TypedMachineBase() = default;
 
 Result<void> TypedMachineBase::apply(std::span<const Command> batch, std::string_view position,
                                      std::vector<Result<std::string>>& results) {
-  const std::size_t result_count = results.size() + batch.size();
   while (!batch.empty()) {
     const Term term = batch.front().term;
     if (std::exchange(term_, term) != term) {
       ahead_of_leader_ = Duration{0};  // another leader has another clock
     }
     const auto end = std::ranges::upper_bound(batch, term, {}, &Command::term);
-    try {
-      QUORATE_RETURN_IF_ERROR(MemoryMachine::apply({batch.begin(), end}, position, results));
-    } catch (const TimerFailed& failure) {
-      // With a result for each command, the node blames none of them, and refuses to skip one. A
-      // skip would only lose this command, because the timer would expire before the next one.
-      results.resize(result_count, std::string{});
-      return invalid(failure.what());
-    }
+    QUORATE_RETURN_IF_ERROR(MemoryMachine::apply({batch.begin(), end}, position, results));
     batch = {end, batch.end()};
   }
   return {};
@@ -116,7 +106,9 @@ void TypedMachineBase::fail_command(const DecodingError& error, std::string_view
 std::string TypedMachineBase::name_needed_version(const DecodingError& error,
                                                   std::uint64_t version) const {
   if (version <= version_) {
-    return std::string{error.what()} + "; run the version of the program that wrote this data";
+    return std::string{error.what()} +
+           "; run the version of the program that wrote this data, and declare new commands with "
+           "kSince, and new fields with needed_version()";
   }
   return std::string{error.what()} + "; this program has version " + std::to_string(version_) +
          ", and this data needs version " + std::to_string(version);
@@ -138,14 +130,30 @@ inline void TypedMachineBase::advance_time(Timestamp leader_time) {
 void TypedMachineBase::run_expired_timers() {
   auto& timers = tables_->timers;
   while (!timers.empty() && timers.begin()->first.first <= now_) {
+    const auto timer = timers.extract(timers.begin());
+    if (tables_->skipped_timers.contains(timer.key().second)) {
+      continue;
+    }
+    running_timer_ = timer.key().second;
     try {
-      run_or_reject(timers.extract(timers.begin()).mapped());
+      run_or_reject(timer.mapped());
     } catch (const Rejected&) {  // NOLINT(bugprone-empty-catch): no client waits for the result
     } catch (const std::exception& error) {
-      throw TimerFailed{std::string{"the command of a timer has failed: "} + error.what() +
-                        ". A timer cannot be skipped. Restart the node with a program that "
-                        "executes this command, or rejects it with quorate::Rejected"};
+      throw std::runtime_error{std::string{"the command of a timer has failed: "} + error.what()};
     }
+    running_timer_ = 0;
+  }
+}
+
+void TypedMachineBase::skip_timer(std::uint64_t number) { tables_->skipped_timers.insert(number); }
+
+// Older members do not start such a timer, so the states would differ. Failing at once also keeps
+// the timer out of snapshots, so that the operator can still return to the old program.
+void TypedMachineBase::check_timer_version(std::string_view name, std::uint32_t version) const {
+  if (version > newest_version_) {
+    throw std::logic_error{"an older command has started a timer with " + std::string{name} +
+                           ", which needs version " + std::to_string(version) +
+                           "; start this timer only in a command that needs this version, too"};
   }
 }
 

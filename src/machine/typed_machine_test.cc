@@ -199,7 +199,7 @@ struct Alarm {
   int count = 0;
 };
 
-TEST_F(TypedApiTest, ATimerThatThrowsIsNotSkippedButACorrectedProgramRejectsIt) {
+TEST_F(TypedApiTest, ACorrectedProgramCanRejectATimerThatHasThrown) {
   members_ = {new_member(1)};
   client_ports_ = {""};
   {
@@ -208,10 +208,7 @@ TEST_F(TypedApiTest, ATimerThatThrowsIsNotSkippedButACorrectedProgramRejectsIt) 
     ASSERT_EQ(*broken->propose(SetAlarm{}).get(), 1);
     wait_until([&] { return group.status().get()->health == Health::kMachineFailed; });
     const GroupStatus failed = group.status().get().value();
-    EXPECT_THAT(failed.trouble, HasSubstr("the bell is broken. A timer cannot be skipped"));
-    for (Index index{1}; index <= failed.last; index = index.next()) {
-      EXPECT_FALSE(group.skip_failed_command(index).get().done()) << index;
-    }
+    EXPECT_THAT(failed.trouble, HasSubstr("a timer has failed: the bell is broken"));
   }
   const auto corrected = quorate::open<Alarm<Rejected>>(account_options(0));
   EXPECT_EQ(*corrected->propose(SetAlarm{}).get(), 2);

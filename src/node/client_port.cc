@@ -7,6 +7,7 @@
 #include <utility>
 #include <variant>
 
+#include "base/text.h"
 #include "env/notification.h"
 #include "machine/session_codec.h"
 #include "node/member_requests.h"
@@ -34,33 +35,20 @@ std::size_t max_callers(std::size_t max_clients) {
   return std::min<std::size_t>(files.rlim_cur / 2, max_clients);
 }
 
-// Returns why this program cannot execute a request, or nullopt. Without this check, a client of
-// another version could put a command into the log that stops every member's state machine.
-std::optional<std::string> find_problem(const ClientRequest& request,
-                                        detail::TypedMachineBase::CommandCheck check) {
-  std::string_view command = request.bytes;
-  if (request.kind == ClientRequestKind::kCommand) {
-    const auto decoded = session::decode_command(request.bytes);
-    if (!decoded) {
-      return decoded.error().message;
-    }
-    const auto* open = std::get_if<session::OpenSession>(&decoded.value());
-    if (open != nullptr && std::cmp_greater(open->lifetime, kSessionLifetime.count())) {
-      return "the lifetime of a session must be at most " +
-             std::to_string(kSessionLifetime.count()) + " microseconds";
-    }
-    const auto* run = std::get_if<session::RunInSession>(&decoded.value());
-    if (run == nullptr) {
-      return std::nullopt;
-    }
-    command = run->payload;
+// Returns the typed command or query in a request, or nullopt if it opens or closes a session.
+Result<std::optional<std::string_view>> typed_command_of(const ClientRequest& request) {
+  if (request.kind != ClientRequestKind::kCommand) {
+    return std::optional{request.bytes};
   }
-  try {
-    check(command);
-    return std::nullopt;
-  } catch (const std::exception& error) {
-    return std::string{"the node cannot decode the command: "} + error.what();
+  const auto decoded = session::decode_command(request.bytes);
+  QUORATE_RETURN_IF_ERROR(decoded);
+  const auto* open = std::get_if<session::OpenSession>(&decoded.value());
+  if (open != nullptr && std::cmp_greater(open->lifetime, kSessionLifetime.count())) {
+    return invalid("the lifetime of a session must be at most " +
+                   std::to_string(kSessionLifetime.count()) + " microseconds");
   }
+  const auto* run = std::get_if<session::RunInSession>(&decoded.value());
+  return run != nullptr ? std::optional{run->payload} : std::nullopt;
 }
 
 }  // namespace
@@ -111,9 +99,12 @@ class ClientPort::Caller final : private net::FrameStream::Owner {
       close();
       return;
     }
+    if (is_new_) {
+      name_ = frames_.user();
+    }
     is_new_ = false;
     deadline_ = kNever;
-    port_.serve(id_, request.value());
+    port_.serve(id_, name_, request.value());
   }
   void line_consumed() override {
     if (frames_.reserved() > 0 && deadline_ == kNever) {
@@ -136,6 +127,7 @@ class ClientPort::Caller final : private net::FrameStream::Owner {
   std::uint64_t running_ = 0;
   std::uint64_t last_active_ = id_;
   bool is_new_ = true;
+  std::string name_;  // ClientCall::client
   std::size_t buffered_ = 0;
   // When the current request must be complete, or kNever between two requests.
   Instant deadline_ = port_.env_.now() + port_.limits_.receive_timeout;
@@ -148,7 +140,8 @@ ClientPort::ClientPort(env::Env& env, NodeImplementation& node, const NodeOption
       limits_(limits),
       layer_(std::move(layer)),
       max_clients_(options.max_clients),
-      clients_manage_members_(options.clients_manage_members) {}
+      clients_manage_members_(options.clients_manage_members),
+      authorize_(options.authorize) {}
 
 ClientPort::~ClientPort() { end(); }
 
@@ -160,6 +153,10 @@ Result<std::unique_ptr<ClientPort>> ClientPort::open(env::Env& env, const NodeOp
   }
   if (!options.tls.certificate.empty() && options.client_tls.certificate.empty()) {
     return invalid("client_tls: empty, although `tls` is set; every program could send commands");
+  }
+  if (options.authorize && options.client_tls.certificate.empty()) {
+    return invalid(
+        "authorize: set `client_tls` as well, because certificates identify the clients");
   }
   if (options.max_clients == 0) {
     return invalid("max_clients: 0; leave `client_address` empty if the node has no clients");
@@ -267,7 +264,74 @@ void ClientPort::work() {
   }
 }
 
-void ClientPort::serve(std::uint64_t caller, const ClientRequest& request) {
+// Returns a refusal unless the program permits the call. `name` describes the request.
+std::optional<Outcome> ClientPort::refusal_for(const ClientCall& call,
+                                               std::string_view name) const {
+  if (!authorize_) {
+    return std::nullopt;
+  }
+  const auto permitted =
+      call_user_code("authorize()", [&] { return Result<bool>{authorize_(call)}; });
+  if (permitted.value_or(false)) {
+    return std::nullopt;
+  }
+  return refused(Refusal::kForbidden,
+                 "the client \"" + std::string{call.client} + "\" may not send " +
+                     std::string{name} + "; " +
+                     (permitted ? "use a certificate that NodeOptions::authorize permits"
+                                : permitted.error().message));
+}
+
+// Returns a refusal if this program cannot execute a request, or if the client may not send it.
+// Otherwise, sets `min_version`. Without this check, a client could put a command into the log that
+// stops every member's state machine.
+std::optional<Outcome> ClientPort::check_command(std::string_view client,
+                                                 const ClientRequest& request,
+                                                 std::uint32_t& min_version) const {
+  const auto check = node_.command_check(request.group);
+  if (check.decode == nullptr) {
+    return refused(Refusal::kNotReady,
+                   "this node has no typed state machine for " + describe(request.group));
+  }
+  const auto command = typed_command_of(request);
+  if (!command) {
+    return refused(Refusal::kInvalid, command.error().message);
+  }
+  if (!command->has_value()) {
+    return std::nullopt;
+  }
+  std::optional<Outcome> refusal;
+  const auto inspect = [&](const detail::DecodedCommand& decoded) {
+    if (decoded.is_internal) {
+      refusal =
+          refused(Refusal::kForbidden,
+                  std::string{decoded.name} + " is internal: only timers and members can send it");
+    } else if (decoded.needed_version > min_version) {
+      refusal = refused(Refusal::kInvalid, "the client does not declare the version that " +
+                                               std::string{decoded.name} +
+                                               " needs; compile it with the commands of the nodes");
+    } else {
+      refusal = refusal_for({client, request.group, decoded.value, decoded.type}, decoded.name);
+    }
+  };
+  try {
+    min_version = detail::ValueReader{**command}.next<std::uint32_t>();
+    if (min_version > check.version) {
+      return refused(Refusal::kNeedsUpgrade,
+                     "the command needs version " + std::to_string(min_version) + ", but " +
+                         node_label(node_.id()) + " has version " + std::to_string(check.version) +
+                         "; run the new program on all members");
+    }
+    check.decode(**command, inspect);
+  } catch (const std::exception& error) {
+    return refused(Refusal::kInvalid,
+                   std::string{"the node cannot decode the command: "} + error.what());
+  }
+  return refusal;
+}
+
+void ClientPort::serve(std::uint64_t caller, std::string_view client,
+                       const ClientRequest& request) {
   const std::size_t cost = kRequestOverhead + request.bytes.size();
   const auto respond = [this, caller, cost, number = request.number](Outcome outcome) {
     const std::size_t result_size = outcome.result.size();
@@ -280,7 +344,9 @@ void ClientPort::serve(std::uint64_t caller, const ClientRequest& request) {
     return;
   }
   if (request.kind == ClientRequestKind::kMembers) {
-    if (clients_manage_members_) {
+    if (auto refusal = refusal_for({client, request.group}, "requests about members")) {
+      respond(std::move(*refusal));
+    } else if (clients_manage_members_) {
       serve_members_request(node_.group(request.group), request.bytes, respond);
     } else {
       respond(refused(Refusal::kInvalid,
@@ -289,20 +355,15 @@ void ClientPort::serve(std::uint64_t caller, const ClientRequest& request) {
     }
     return;
   }
-  const auto check = node_.command_check(request.group);
-  if (check == nullptr) {
-    respond(refused(Refusal::kNotReady,
-                    "this node has no typed state machine for " + describe(request.group)));
-    return;
-  }
-  if (auto problem = find_problem(request, check)) {
-    respond(refused(Refusal::kInvalid, std::move(*problem)));
+  std::uint32_t min_version = 0;
+  if (auto refusal = check_command(client, request, min_version)) {
+    respond(std::move(*refusal));
     return;
   }
   const auto route = request.may_forward ? RequestRoute::kThroughLeader : RequestRoute::kThisMember;
   if (request.kind == ClientRequestKind::kCommand) {
     const std::string command = detail::timed_head(detail::TimedKind::kInSession) += request.bytes;
-    node_.propose(request.group, command, route, true, {}, respond);
+    node_.propose(request.group, command, route, true, {.min_version = min_version}, respond);
     return;
   }
   node_.read(

@@ -60,7 +60,12 @@ class ClientPort {
   bool make_room();
   void limit_buffers();
   void close_late_callers();
-  void serve(std::uint64_t caller, const ClientRequest& request);
+  [[nodiscard]] std::optional<Outcome> refusal_for(const ClientCall& call,
+                                                   std::string_view name) const;
+  [[nodiscard]] std::optional<Outcome> check_command(std::string_view client,
+                                                     const ClientRequest& request,
+                                                     std::uint32_t& min_version) const;
+  void serve(std::uint64_t caller, std::string_view client, const ClientRequest& request);
 
   env::Env& env_;
   NodeImplementation& node_;
@@ -68,6 +73,7 @@ class ClientPort {
   const env::StreamLayer layer_;
   const std::size_t max_clients_;
   const bool clients_manage_members_;
+  const std::function<bool(const ClientCall&)> authorize_;
   std::function<void()> start_listening_;  // runs in the first turn
   std::atomic<bool> is_serving_ = false;
   std::unique_ptr<env::Listener> listener_;

@@ -60,6 +60,13 @@ void layout(auto& io, Is<ClientResponse> auto& v) {
   io("number", v.number);
   io("node", v.node);
   io("outcome", v.outcome);
+  bool has_reason = v.outcome.reason.has_value();
+  int reason = v.outcome.reason.value_or(0);
+  io("has_reason", has_reason);
+  io("reason", reason);
+  if constexpr (requires { v.outcome.reason.reset(); }) {
+    v.outcome.reason = has_reason ? std::optional{reason} : std::nullopt;
+  }
 }
 
 template <class Message>

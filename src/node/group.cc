@@ -89,10 +89,11 @@ Result<Configuration> configuration_of(const MembershipTarget& wanted, const Con
                      (before->is_witness ? "true" : "false"));
     }
   }
-  for (const LogPosition& command : known->skipped_commands()) {
+  for (const CommandId& command : known->skipped_commands()) {
     located->skip_command(command);
   }
   located->set_read_only(known->is_read_only());
+  located->set_version(known->version());
   for (const Member& member : wanted.voters) {
     target.voters.push_back(member.id);
   }
@@ -238,13 +239,14 @@ void Group::status(Callback<Result<GroupStatus>> done) const {
       RequestKind::kOther,
       [result, done = std::move(done)](const Outcome&) { done(std::move(*result)); },
       [&](Runtime& runtime, Done answer) {
-        runtime.status(id_, [node = node_.get(), id = id_, result,
+        runtime.status(id_, [&runtime, node = node_.get(), id = id_, result,
                              answer = std::move(answer)](const auto& status) {
           const bool fenced = !status && node->publisher().trouble_of(id).health == Health::kFenced;
-          *result =
-              status || fenced
-                  ? Result<GroupStatus>{node->status_of(id, status ? &status.value() : nullptr)}
-                  : Result<GroupStatus>{status.error()};
+          if (status) {
+            *result = node->status_of(id, &*status, runtime.available_version(id));
+          } else {
+            *result = fenced ? Result<GroupStatus>{node->status_of(id, nullptr)} : status.error();
+          }
           answer(done_at({}));
         });
       });
@@ -341,6 +343,10 @@ Outcome detail::query_failed(std::string detail) {
   return refused(Refusal::kInvalid, std::move(detail));
 }
 
+Outcome detail::query_rejected(LogPosition position, const Rejected& rejected) {
+  return rejected_at(position, rejected.error());
+}
+
 std::string describe(const GroupStatus& status) {
   std::string text = describe(status.group) + " " + describe(status.role) + " t" +
                      std::to_string(status.term.value()) +
@@ -349,6 +355,10 @@ std::string describe(const GroupStatus& status) {
                      " last=" + std::to_string(status.last.value());
   if (status.leader != kNoNode) {
     text += ", " + name_of(status.leader) + " leads";
+  }
+  if (status.available_version > 0) {
+    text += ", version " + std::to_string(status.version) + " in use, " +
+            std::to_string(status.available_version) + " available";
   }
   if (status.read_only) {
     text += ", read-only";

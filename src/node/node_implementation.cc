@@ -34,7 +34,8 @@ Result<std::vector<LoggedCommand>> committed_commands(Runtime& runtime, GroupId 
                              " is corrupt; read it at another member");
     }
     for (const Entry& entry : read->entries) {
-      const bool is_skipped = std::ranges::count(members->skipped_commands(), entry.position()) > 0;
+      const bool is_skipped =
+          std::ranges::count(members->skipped_commands(), CommandId{entry.position()}) > 0;
       if (entry.kind == EntryKind::kCommand && !is_skipped) {
         commands.push_back({entry.position(), std::string{entry.payload.text()}});
       }
@@ -111,7 +112,7 @@ Result<void> NodeImplementation::start(const NodeOptions& options, Node::Machine
     auto machine = machines(group);
     const auto* typed = dynamic_cast<const detail::TypedMachineBase*>(machine.get());
     const MutexLock lock{groups_mutex_};
-    command_checks_[group] = typed != nullptr ? typed->command_check() : nullptr;
+    command_checks_[group] = typed != nullptr ? typed->command_check() : detail::CommandCheck{};
     return machine;
   };
   auto opened = Runtime::open(env_, settings.value(), remember_check, publisher_.get());
@@ -218,6 +219,8 @@ void NodeImplementation::propose(GroupId group, std::string_view command, Reques
                                  bool is_timed, const RequestOptions& options, Done&& done) {
   const bool fits = command.size() <= kMaxCommandBytes;
   Bytes copy = fits ? Bytes::copy_of(command) : Bytes{};
+  RequestConditions conditions = conditions_of(options, is_timed);
+  conditions.min_version = options.min_version;
   const auto submit = [&](Runtime& runtime, auto answer) {
     if (!fits) {
       answer(refused(Refusal::kInvalid, "command: " + std::to_string(command.size()) +
@@ -229,7 +232,7 @@ void NodeImplementation::propose(GroupId group, std::string_view command, Reques
         [answer = std::move(answer)](Outcome&& outcome, StateMachine*) {
           answer(std::move(outcome));
         },
-        conditions_of(options, is_timed));
+        std::move(conditions));
   };
   request(EventPublisher::RequestKind::kCommand, std::move(done), submit, options);
 }
@@ -317,10 +320,10 @@ void NodeImplementation::forget(GroupId group) {
   command_checks_.erase(group);
 }
 
-detail::TypedMachineBase::CommandCheck NodeImplementation::command_check(GroupId group) {
+detail::CommandCheck NodeImplementation::command_check(GroupId group) {
   const MutexLock lock{groups_mutex_};
   const auto found = command_checks_.find(group);
-  return found != command_checks_.end() ? found->second : nullptr;
+  return found != command_checks_.end() ? found->second : detail::CommandCheck{};
 }
 
 // Passes the statuses of all groups to `done`, or an error if the node stops first.
@@ -331,27 +334,29 @@ void NodeImplementation::statuses(std::function<void(Result<std::vector<GroupSta
       EventPublisher::RequestKind::kOther,
       [result, done = std::move(done)](const Outcome&) { done(std::move(*result)); },
       [this, result](Runtime& runtime, Done answer) {
-        runtime.statuses([this, result, answer = std::move(answer)](auto all) {
+        runtime.statuses([this, &runtime, result, answer = std::move(answer)](auto all) {
           // `all` does not contain fenced groups, because they have no core. The list of fenced
           // groups is read here, and not later on the worker. Otherwise, a group that is repaired
           // in between would be in neither list.
           std::vector<GroupId> fenced = publisher_->fenced();
+          std::map<GroupId, std::uint32_t> available;
           for (const auto& [group, status] : all) {
             std::erase(fenced, group);
+            available[group] = runtime.available_version(group);
           }
           std::vector<GroupStatus> here;
           for (const GroupId group : fenced) {
             here.push_back(status_of(group, nullptr));
           }
-          worker_->run(
-              [this, result, answer, all = std::move(all), here = std::move(here)]() mutable {
-                for (const auto& [group, status] : all) {
-                  here.push_back(status_of(group, &status));
-                }
-                std::ranges::sort(here, {}, &GroupStatus::group);
-                *result = std::move(here);
-                answer(done_at({}));
-              });
+          worker_->run([this, result, answer, all = std::move(all), here = std::move(here),
+                        available = std::move(available)]() mutable {
+            for (const auto& [group, status] : all) {
+              here.push_back(status_of(group, &status, available[group]));
+            }
+            std::ranges::sort(here, {}, &GroupStatus::group);
+            *result = std::move(here);
+            answer(done_at({}));
+          });
         });
       });
 }
@@ -379,7 +384,8 @@ void NodeImplementation::close() {
   has_closed_->notify();
 }
 
-GroupStatus NodeImplementation::status_of(GroupId group, const Status* status) const {
+GroupStatus NodeImplementation::status_of(GroupId group, const Status* status,
+                                          std::uint32_t available_version) const {
   GroupStatus result;
   result.group = group;
   EventPublisher::Trouble trouble = publisher_->trouble_of(group);
@@ -408,6 +414,8 @@ GroupStatus NodeImplementation::status_of(GroupId group, const Status* status) c
   result.learners = status->configuration.learners;
   if (const auto members = Members::decode(status->configuration.context)) {
     result.read_only = members->is_read_only();
+    result.version = members->version();
+    result.available_version = available_version;
     for (const Location& member : members->all()) {
       result.members.push_back({member.id, env::describe(member.address), member.data,
                                 member.priority, member.is_witness});

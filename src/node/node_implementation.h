@@ -56,7 +56,8 @@ class NodeImplementation : public std::enable_shared_from_this<NodeImplementatio
   [[nodiscard]] RequestRoute route() const { return route_; }
   // Returns the status for the public API. `status` is null while the group waits for the repair of
   // its log (rule 12).
-  [[nodiscard]] GroupStatus status_of(GroupId group, const Status* status) const;
+  [[nodiscard]] GroupStatus status_of(GroupId group, const Status* status,
+                                      std::uint32_t available_version = 0) const;
 
   // Calls `use` with the runtime. Returns false if the node is closed.
   template <class Use>
@@ -92,9 +93,9 @@ class NodeImplementation : public std::enable_shared_from_this<NodeImplementatio
                 std::function<void(Result<std::vector<LoggedCommand>>)> done);
   // Deletes the information about a group that was removed.
   void forget(GroupId group);
-  // Returns the function that checks the commands of a group, or null if the group has no typed
+  // Returns the check for the commands of a group. It is empty if the group has no typed
   // state machine on this node.
-  [[nodiscard]] detail::TypedMachineBase::CommandCheck command_check(GroupId group);
+  [[nodiscard]] detail::CommandCheck command_check(GroupId group);
   void statuses(std::function<void(Result<std::vector<GroupStatus>>)> done);
 
   // Stops the runtime and destroys it. A second caller waits until the first one has finished.
@@ -131,8 +132,7 @@ class NodeImplementation : public std::enable_shared_from_this<NodeImplementatio
   Mutex groups_mutex_;
   // For each group, the start time of the last `max_staleness` read that contacted the leader.
   std::map<GroupId, Instant> fresh_at_ QUORATE_GUARDED_BY(groups_mutex_);
-  std::map<GroupId, detail::TypedMachineBase::CommandCheck> command_checks_
-      QUORATE_GUARDED_BY(groups_mutex_);
+  std::map<GroupId, detail::CommandCheck> command_checks_ QUORATE_GUARDED_BY(groups_mutex_);
   std::unique_ptr<NodeTls> peer_tls_;
   std::unique_ptr<NodeTls> client_tls_;
   std::unique_ptr<ClientPort> client_port_;

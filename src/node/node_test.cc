@@ -405,7 +405,7 @@ TEST_F(ApiTest, TheProposerOfARejectedCommandReceivesTheReason) {
   add(1);
   const Outcome rejected = node(1).group().propose("reject").get();
   EXPECT_EQ(rejected.fate, Fate::kRefused);
-  EXPECT_EQ(rejected.why, Refusal::kInvalid);
+  EXPECT_EQ(rejected.why, Refusal::kRejected);
   EXPECT_EQ(rejected.detail, "not a number");
   EXPECT_GT(rejected.position.index, Index{});
   EXPECT_EQ(add(2).result, "3");

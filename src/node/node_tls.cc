@@ -15,6 +15,7 @@ tls::TlsOptions tls_options_of(const TlsFiles& files, const std::string& protoco
           .key = files.key,
           .trusted_ca = files.trusted_ca,
           .requires_client_certificate = true,
+          .names_users = true,
           .resumes_sessions = false,
           .protocols = {protocol}};
 }

@@ -135,7 +135,7 @@ TEST_F(StoredFormats, DISABLED_WriteTheCurrentFormat) {
 TEST(StoredMembers, AllFieldsKeepTheirEncoding) {
   Members members;
   members.set({NodeId{7}, {"h", 80}, true, {{"i", 81}}, 5, "z"});
-  members.skip_command({Index{9}, Term{2}});
+  members.skip_command({{Index{9}, Term{2}}});
   members.set_read_only(true);
   const std::string bytes =
       "\x05\x01"           // version 5, one member
@@ -146,6 +146,11 @@ TEST(StoredMembers, AllFieldsKeepTheirEncoding) {
       "\x01";              // read-only
   EXPECT_EQ(members.encode().text(), bytes);
   EXPECT_EQ(Members::decode(Bytes::copy_of(bytes)).value(), members);
+
+  members.set_version(3);
+  const std::string longer = "\x06" + bytes.substr(1) + "\x03" + '\0';  // version 3, no timer
+  EXPECT_EQ(members.encode().text(), longer);
+  EXPECT_EQ(Members::decode(Bytes::copy_of(longer)).value(), members);
 }
 
 }  // namespace

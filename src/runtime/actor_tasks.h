@@ -20,6 +20,7 @@
 #include "quorate/raft/output.h"
 #include "quorate/raft/status.h"
 #include "runtime/log_repairs.h"
+#include "runtime/members.h"
 #include "runtime/peer_messages.h"
 #include "runtime/peer_requests.h"
 #include "runtime/pending_proposals.h"
@@ -148,7 +149,7 @@ struct MachineFailed {
   std::optional<Index> lacks = {};
   // The command that the state machine cannot execute. The replica then continues to vote and to
   // replicate the log. Otherwise, such a command would stop all members.
-  LogPosition command = {};
+  CommandId command = {};
 };
 // Reports that the state machine waits for an entry that the log cannot read. A leader then cannot
 // answer any request, so it transfers its leadership.
@@ -223,7 +224,7 @@ struct ApplyBatch {
 };
 // Lists the commands that the group skips, according to the newest committed configuration.
 struct SkipCommands {
-  std::vector<LogPosition> commands;
+  std::vector<CommandId> commands;
 };
 struct RestoreSnapshot {
   SnapshotMeta snapshot;

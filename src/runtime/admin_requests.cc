@@ -16,6 +16,11 @@ void AdminRequests::on_change_membership(ChangeMembershipTask& task) {
     task.done(refused(Refusal::kInvalid, target.error().message));
     return;
   }
+  if (const auto fits = replica.versions().check_change(replica.raft().configuration(), *target);
+      !fits && replica.leader() == context_.self) {
+    task.done(refused(Refusal::kNeedsUpgrade, fits.error().message));
+    return;
+  }
   replica.add_request({.event = ChangeMembership{{}, std::move(*target)},
                        .completion = {without_machine(std::move(task.done)), task.deadline},
                        .term = task.term});
@@ -54,8 +59,8 @@ void AdminRequests::on_skip_command(SkipCommandTask& task) {
     task.done(refused(Refusal::kNotLeader, {}, replica.leader()));
     return;
   }
-  const LogPosition command = replica.failed_command();
-  if (task.index == Index{} || task.index != command.index) {
+  const CommandId command = replica.failed_command();
+  if (task.index == Index{} || task.index != command.entry.index) {
     task.done(
         refused(Refusal::kInvalid, "the state machine of the leader has not failed at entry " +
                                        std::to_string(task.index.value())));

@@ -8,6 +8,7 @@
 #include "base/overloaded.h"
 #include "base/vector_reuse.h"
 #include "runtime/applied_state.h"
+#include "runtime/machine_versions.h"
 #include "runtime/members.h"
 #include "runtime/user_callback.h"
 
@@ -33,13 +34,13 @@ std::string machine_failed(const std::string& why) {
 bool knows_members(const SnapshotMeta& at) { return !at.configuration.voters.empty(); }
 
 // Returns the commands that the configuration of this state lists as skipped.
-std::vector<LogPosition> skipped_commands(const SnapshotMeta& at) {
+std::vector<CommandId> skipped_commands(const SnapshotMeta& at) {
   const auto members = Members::decode(at.configuration.context);
-  return members ? members->skipped_commands() : std::vector<LogPosition>{};
+  return members ? members->skipped_commands() : std::vector<CommandId>{};
 }
 
-bool contains(const std::vector<LogPosition>& positions, const LogPosition& position) {
-  return std::ranges::find(positions, position) != positions.end();
+bool contains(const std::vector<CommandId>& commands, const CommandId& command) {
+  return std::ranges::find(commands, command) != commands.end();
 }
 
 Result<SnapshotMeta> persisted_state(StateMachine& machine) {
@@ -110,7 +111,7 @@ void Applier::begin(GroupState& state, OpenMachine open_machine) {
   state.open_machine = std::move(open_machine);
   state.hashes = HashSchedule{hashes_, env_.now()};
   set_snapshot_interval(state, after_bytes);
-  state.skipped = skipped_commands(state.open_machine.at);
+  set_skipped(state, skipped_commands(state.open_machine.at));
   state.delivered = state.open_machine.at.last.index;
 }
 
@@ -138,12 +139,22 @@ void Applier::on_apply_batch(GroupId group, GroupState& state, ApplyBatch& batch
 // failed at this command, or may have executed it, if this member runs a corrected program.
 void Applier::on_skip_commands(GroupId /*group*/, GroupState& state, SkipCommands& skip) {
   const Index last = state.open_machine.at.last.index;
-  state.is_outdated |= std::ranges::any_of(skip.commands, [&](const LogPosition& command) {
-    return command.index <= last && !contains(state.skipped, command);
+  state.is_outdated |= std::ranges::any_of(skip.commands, [&](const CommandId& command) {
+    return command.entry.index <= last && !contains(state.skipped, command);
   });
-  state.skipped = std::move(skip.commands);
+  set_skipped(state, std::move(skip.commands));
   if (state.is_outdated) {
     state.failure = "it has received a skipped command, and is being replaced";
+  }
+}
+
+// The applier omits skipped entries itself, but only the state machine can omit timers.
+void Applier::set_skipped(GroupState& state, std::vector<CommandId> commands) {
+  state.skipped = std::move(commands);
+  for (const CommandId& command : state.skipped) {
+    if (command.timer != 0 && state.open_machine.machine != nullptr) {
+      state.open_machine.machine->skip_timer(command.timer);
+    }
   }
 }
 
@@ -179,6 +190,8 @@ void Applier::replace_machine(GroupId group, GroupState& state) {
   if (state.failure.empty()) {
     driver_.post(MachineReplaced{group});
     driver_.post(CoreEvent{group, Applied{last.index}});
+    state.timer = state.open_machine.machine->next_timer();
+    driver_.post(SetCommandTimer{group, state.timer});
   }
 }
 
@@ -191,12 +204,18 @@ void Applier::apply(GroupId group, GroupState& state, const ApplyBatch& batch, D
     QUORATE_ASSERT(entry.index == at.last.index.next());
     applied = false;
     at.last = entry.position();
-    if (entry.kind == EntryKind::kCommand && !contains(state.skipped, entry.position())) {
+    if (entry.kind == EntryKind::kCommand && !contains(state.skipped, {entry.position()})) {
       commands_.push_back({entry.index, entry.term, entry.payload.text()});
       state.open_machine.bytes_since_snapshot += entry.cost();
     } else if (entry.kind == EntryKind::kConfiguration) {
       at.configuration = Configuration::decode(entry.payload).value();
       at.configuration_index = entry.index;
+      const auto fits =
+          check_machine_version(state.open_machine.machine->version(), at.configuration);
+      if (!fits) {
+        fail(group, state, fits.error().message);
+        return;
+      }
     }
     if (state.hashes.is_due(entry.index)) {
       if (!apply_commands(group, state, due)) {
@@ -229,14 +248,16 @@ bool Applier::apply_commands(GroupId group, GroupState& state, DueProposals& due
   if (!applied && results_.size() < commands_.size()) {
     const Command& command = commands_[results_.size()];
     const LogPosition position{command.index, command.term};
+    const std::uint64_t timer = state.open_machine.machine->failed_timer();
     fail(group, state,
          "entry " + describe(position) + " of " + describe(group) + ": " + applied.error().message +
              ". This node applies no more entries before you restart it with a program that can "
              "execute this command. If no member can execute it, you can skip it on all members: "
              "run `quorate members unsafe-skip " +
              std::to_string(position.index.value()) +
-             "`, or call Group::skip_failed_command() (in C: quorate_node_skip_failed_command)",
-         position);
+             "`, or call Group::skip_failed_command() (in C: quorate_node_skip_failed_command)" +
+             (timer != 0 ? ". This skips only the timer, and keeps the entry" : ""),
+         {position, timer});
     return false;
   }
   fail(group, state,
@@ -316,22 +337,26 @@ void Applier::complete_proposals(const GroupState& state, DueProposals& due) {
     while (command < commands_.size() && commands_[command].index < position.index) {
       ++command;
     }
-    if (contains(state.skipped, position)) {
+    if (contains(state.skipped, {position})) {
       due.front().callback(failed_at(position, "an operator has skipped the command"), nullptr);
     } else if (command == commands_.size() || commands_[command].index != position.index) {
       due.front().callback(done_at(position), state.open_machine.machine.get());
     } else if (Result<std::string>& result = results_[command]; result) {
       due.front().callback(done_at(position, std::move(*result)), state.open_machine.machine.get());
     } else {
-      Outcome rejected = refused(Refusal::kInvalid, result.error().message);
-      rejected.position = position;
-      due.front().callback(std::move(rejected), nullptr);
+      due.front().callback(rejected_at(position, result.error()), nullptr);
     }
   }
 }
 
 void Applier::on_restore_snapshot(GroupId group, GroupState& state, RestoreSnapshot& restore) {
   if (!state.failure.empty()) {
+    return;
+  }
+  const auto fits =
+      check_machine_version(state.open_machine.machine->version(), restore.snapshot.configuration);
+  if (!fits) {
+    fail(group, state, fits.error().message);
     return;
   }
   const auto folder = snapshots_.files_of(group, restore.snapshot.last);
@@ -352,7 +377,7 @@ void Applier::on_restore_snapshot(GroupId group, GroupState& state, RestoreSnaps
   }
   finish_({group, DeleteOlderSnapshots{restore.snapshot.last}});
   state.open_machine.at = std::move(restore.snapshot);
-  state.skipped = skipped_commands(state.open_machine.at);
+  set_skipped(state, skipped_commands(state.open_machine.at));
   state.open_machine.bytes_since_snapshot = 0;
   driver_.post(CoreEvent{group, Applied{state.open_machine.at.last.index}});
 }
@@ -540,7 +565,7 @@ Result<void> Applier::begin_snapshot(GroupId group, GroupState& state) {
   return {};
 }
 
-void Applier::fail(GroupId group, GroupState& state, const std::string& why, LogPosition command) {
+void Applier::fail(GroupId group, GroupState& state, const std::string& why, CommandId command) {
   state.failure = why;
   driver_.post(MachineFailed{group, why, {}, command});
 }

@@ -90,7 +90,7 @@ class Applier {
     std::vector<Done> snapshot_callbacks;  // called when the current snapshot has ended
     std::string failure;                   // why the state machine has failed, or empty
     Index delivered;                       // the last entry that the applier has received
-    std::vector<LogPosition> skipped;      // the commands that the state machine does not receive
+    std::vector<CommandId> skipped;        // the commands that the state machine does not receive
     bool is_outdated = false;  // the state machine has received a skipped command: replace it
   };
   struct NewGroup {
@@ -102,6 +102,7 @@ class Applier {
   void begin(GroupState& state, OpenMachine open_machine);
   void on_apply_batch(GroupId group, GroupState& state, ApplyBatch& batch);
   void on_skip_commands(GroupId group, GroupState& state, SkipCommands& skip);
+  static void set_skipped(GroupState& state, std::vector<CommandId> commands);
   void replace_machine(GroupId group, GroupState& state);
   void on_restore_snapshot(GroupId group, GroupState& state, RestoreSnapshot& restore);
   void on_run_query(GroupId group, GroupState& state, RunQuery& query);
@@ -119,7 +120,7 @@ class Applier {
   void snapshot_if_due(GroupId group, GroupState& state);
   void flush_if_due(GroupId group, GroupState& state);
   Result<void> begin_snapshot(GroupId group, GroupState& state);
-  void fail(GroupId group, GroupState& state, const std::string& why, LogPosition command = {});
+  void fail(GroupId group, GroupState& state, const std::string& why, CommandId command = {});
   void report_work(MachineWork what, Instant since);
 
   env::Env& env_;

@@ -95,7 +95,8 @@ void ClientRequests::add_request(Replica& replica, Event&& event, Task&& task) {
   ReplicaEvent request{.event = std::move(event),
                        .completion = {{}, task.deadline},
                        .term = task.conditions.term,
-                       .is_timed = task.conditions.is_timed};
+                       .is_timed = task.conditions.is_timed,
+                       .min_version = task.conditions.min_version};
   request.completion.callback = task.route == RequestRoute::kThroughLeader
                                     ? retry_callback(std::forward<Task>(task))
                                     : std::move(task.callback);
@@ -152,7 +153,7 @@ void ClientRequests::retry(ReadTask task, Outcome refusal) {
 // Sends a command to the leader. Sends it again only if it certainly was not appended.
 void ClientRequests::forward(NodeId leader, ProposeTask task) {
   PeerRequest request{0, task.conditions.is_timed ? kAppendTimedCommand : kAppendCommand,
-                      task.group, task.payload};
+                      task.group, task.payload, task.conditions.min_version};
   const Instant deadline = task.deadline;
   context_.inbox.add_command_bytes(task.payload.size());
   forwarder_.send_request(leader, std::move(request), deadline, false,

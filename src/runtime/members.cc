@@ -8,7 +8,8 @@
 namespace quorate {
 namespace {
 
-constexpr std::uint8_t kMembersVersion = 5;
+constexpr std::uint8_t kShortMembersFormat = 5;
+constexpr std::uint8_t kLongMembersFormat = 6;
 constexpr std::uint64_t kPromote = 1;
 constexpr std::uint64_t kWitness = 2;
 
@@ -21,14 +22,18 @@ static void layout(auto& io, Is<Address> auto& v) {
 }
 }  // namespace env
 
+// Omits the timer, which only the long format contains.
+static void layout(auto& io, Is<CommandId> auto& v) { io("entry", v.entry); }
+
 Result<Members> Members::decode(const Bytes& context) {
   Members members;
   if (context.empty()) {
     return members;
   }
   wire::Decoder decoder{context, "members"};
-  if (const std::uint8_t version = decoder.byte(); version != kMembersVersion) {
-    decoder.fail("version " + std::to_string(version) +
+  const std::uint8_t format = decoder.byte();
+  if (format != kShortMembersFormat && format != kLongMembersFormat) {
+    decoder.fail("version " + std::to_string(format) +
                  " is unknown; use the version of Quorate that wrote it");
   }
   const std::uint64_t count = decoder.number();
@@ -50,6 +55,15 @@ Result<Members> Members::decode(const Bytes& context) {
   }
   decoder("skipped", members.skipped_);
   decoder("read_only", members.is_read_only_);
+  if (format == kLongMembersFormat) {
+    decoder("version", members.version_);
+    for (CommandId& command : members.skipped_) {
+      decoder("timer", command.timer);
+    }
+    if (!members.needs_long_format()) {
+      decoder.fail("the long format contains no version and no timer");
+    }
+  }
   decoder.expect_end();
   if (decoder.failed()) {
     return decoder.error();
@@ -57,8 +71,14 @@ Result<Members> Members::decode(const Bytes& context) {
   return members;
 }
 
+bool Members::needs_long_format() const {
+  return version_ != 0 ||
+         std::ranges::any_of(skipped_, [](const CommandId& command) { return command.timer != 0; });
+}
+
 Bytes Members::encode() const {
-  std::string out(1, static_cast<char>(kMembersVersion));
+  const bool is_long = needs_long_format();
+  std::string out(1, static_cast<char>(is_long ? kLongMembersFormat : kShortMembersFormat));
   wire::append(out, members_.size());
   for (const Location& member : members_) {
     const std::uint64_t flags =
@@ -69,6 +89,12 @@ Bytes Members::encode() const {
   }
   wire::append(out, skipped_);
   wire::append(out, is_read_only_);
+  if (is_long) {
+    wire::append(out, version_);
+    for (const CommandId& command : skipped_) {
+      wire::append(out, command.timer);
+    }
+  }
   return Bytes::copy_of(std::string_view{out});
 }
 

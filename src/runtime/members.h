@@ -1,14 +1,15 @@
 // Members: the addresses of the members of a configuration, which learners become voters
-// automatically, which commands the group skips, and whether it is read-only. They are stored in
-// Configuration::context, and so replicated with the configuration.
+// automatically, which commands the group skips, whether it is read-only, and its version. They are
+// stored in Configuration::context, and so replicated with the configuration.
 //
-//     members = version count member... count (index term)... read_only
+//     members = format count member... count (index term)... read_only [version timer...]
 //     member  = id flags port host count (port host)... priority data
 //
-// The version is the byte 5, and read_only is the byte 0 or 1. Numbers are varints. A host and the
-// data consist of their size and their bytes. Members are sorted by id. Flag 1 means that the
-// learner is promoted when it has caught up, and flag 2 marks a witness. Each index and term is the
-// position of a skipped command.
+// Numbers are varints, and read_only is the byte 0 or 1. A host and the data consist of their size
+// and their bytes. Members are sorted by id. Flag 1 means that the learner is promoted when it has
+// caught up, and flag 2 marks a witness. Each skipped command has an index, a term and a timer. The
+// format is the byte 6. If the numbers in brackets are all 0, they are omitted, and the format
+// is 5.
 #pragma once
 
 #include <functional>
@@ -36,6 +37,15 @@ struct Location {
   friend bool operator==(const Location&, const Location&) = default;
 };
 
+// Identifies a command that has failed or is skipped: that of an entry, or that of a timer which
+// expires just before this entry.
+struct CommandId {
+  LogPosition entry;
+  std::uint64_t timer = 0;  // TimerId::number, or 0 for the entry's own command
+
+  friend bool operator==(const CommandId&, const CommandId&) = default;
+};
+
 class Members {
  public:
   // Decodes the context of a configuration. An empty context has no members.
@@ -50,20 +60,27 @@ class Members {
   [[nodiscard]] const std::vector<Location>& all() const { return members_; }
 
   // The commands that no member executes (Group::skip_failed_command).
-  [[nodiscard]] const std::vector<LogPosition>& skipped_commands() const { return skipped_; }
-  void skip_command(LogPosition command) { skipped_.push_back(command); }
+  [[nodiscard]] const std::vector<CommandId>& skipped_commands() const { return skipped_; }
+  void skip_command(CommandId command) { skipped_.push_back(command); }
 
   // Returns whether the group is read-only. The leader of a read-only group appends no commands to
   // the log (Group::set_read_only).
   [[nodiscard]] bool is_read_only() const { return is_read_only_; }
   void set_read_only(bool read_only) { is_read_only_ = read_only; }
 
+  // Returns the lowest version of the state machine that can run the group (machine_versions.h).
+  [[nodiscard]] std::uint32_t version() const { return version_; }
+  void set_version(std::uint32_t version) { version_ = version; }
+
   friend bool operator==(const Members&, const Members&) = default;
 
  private:
+  [[nodiscard]] bool needs_long_format() const;
+
   std::vector<Location> members_;  // sorted by id
-  std::vector<LogPosition> skipped_;
+  std::vector<CommandId> skipped_;
   bool is_read_only_ = false;
+  std::uint32_t version_ = 0;
 };
 
 // Returns the final form of `now`, with the changes that `revise` makes to its Members.

@@ -41,7 +41,8 @@ TEST(MembersTest, MayHaveSeveralAddresses) {
 
 TEST(MembersTest, MayHaveSkippedCommands) {
   Members members = three();
-  members.skip_command({Index{300}, Term{7}});
+  members.skip_command({{Index{300}, Term{7}}});
+  members.skip_command({{Index{300}, Term{7}}, 200});
   const auto decoded = Members::decode(members.encode());
   ASSERT_TRUE(decoded.has_value()) << decoded.error().message;
   EXPECT_EQ(decoded.value(), members);
@@ -72,7 +73,7 @@ TEST(MembersTest, ATruncatedContextIsRefused) {
 
 TEST(MembersTest, OtherVersionsAreRefused) {
   std::string bytes{three().encode().text()};
-  for (const int version : {1, 4, 6}) {
+  for (const int version : {1, 4, 7}) {
     bytes.front() = static_cast<char>(version);
     EXPECT_THAT(Members::decode(Bytes::copy_of(bytes)).error().message,
                 HasSubstr("version " + std::to_string(version) + " is unknown"));

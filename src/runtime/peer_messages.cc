@@ -107,6 +107,24 @@ static void layout(auto& io, Is<PeerRequest> auto& v) {
   io("kind", v.kind);
   io("group", v.group);
   io("body", v.body);
+  if constexpr (requires { io.fail(""); }) {
+    if (!io.rest().empty()) {
+      io("min_version", v.min_version);
+      if (v.min_version == 0) {
+        io.fail("version 0 must be omitted");
+      }
+    }
+  } else if (v.min_version != 0) {
+    io("min_version", v.min_version);
+  }
+}
+static void layout(auto& io, Is<VersionReport::OfGroup> auto& v) {
+  io("group", v.group);
+  io("version", v.version);
+}
+static void layout(auto& io, Is<VersionReport> auto& v) {
+  io("groups", v.groups);
+  io("wants_reply", v.wants_reply);
 }
 static void layout(auto& io, Is<PeerResponse> auto& v) {
   io("number", v.number);

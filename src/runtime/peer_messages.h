@@ -11,10 +11,11 @@
 //     7 entry      group entry                          the entry that `ask` requested
 //     8 no-entry   group index term why last-term       the sender cannot send this entry
 //     9 ask-offer  group index term                     requests a snapshot up to this index
-//    10 request    number kind group bytes              a request to a member (peer_requests.h)
+//    10 request    number kind group bytes [version]    a request to a member (peer_requests.h)
 //    11 ask-end    group term                           requests the end of the leader's log
 //    12 end        group term index                     the end of the log of this term's leader
 //    13 response   number outcome                       the response to `request`
+//    14 versions   count (group version)... reply       versions of the sender's state machines
 //
 // The type is one byte, and numbers are varints. Messages and entries are encoded as in
 // quorate/raft/codec.h. Unknown types are skipped, so that newer versions can add types.
@@ -108,10 +109,20 @@ struct PeerRequest {
   std::uint64_t kind = 0;
   GroupId group;
   Bytes body;
+  std::uint32_t min_version = 0;  // of a command; 0 is not encoded
 };
 struct PeerResponse {
   std::uint64_t number = 0;
   Outcome outcome;
+};
+// Reports the versions of the sender's state machines (machine_versions.h).
+struct VersionReport {
+  struct OfGroup {
+    GroupId group;
+    std::uint32_t version = 0;
+  };
+  std::vector<OfGroup> groups;
+  bool wants_reply = false;  // the receiver then reports its versions for the same groups
 };
 struct GroupMessage {
   GroupId group;
@@ -122,7 +133,7 @@ struct GroupMessage {
 using PeerMessage =
     std::variant<GroupMessage, SnapshotOffer, SnapshotPieceRequest, SnapshotPiece, SnapshotGone,
                  LostEntryRequest, EntryFound, EntryMissing, SnapshotOfferRequest, PeerRequest,
-                 LogEndRequest, LeaderLogEnd, PeerResponse>;
+                 LogEndRequest, LeaderLogEnd, PeerResponse, VersionReport>;
 
 // Collects messages of many groups for one frame.
 class FrameBodyBuilder {

@@ -36,6 +36,14 @@ void PeerTracker::retire_departed_nodes() {
 void PeerTracker::connected(NodeId peer) {
   report_event(context_.observer, NodeEvent::Kind::kPeerUp, {}, "a peer is connected",
                {{"peer", peer}}, peer);
+  connected_.insert(peer);
+  VersionReport report{{}, true};
+  for (const Replica* replica : groups_.all()) {
+    if (replica->versions().own() > 0) {
+      report.groups.push_back({replica->id(), replica->versions().own()});
+    }
+  }
+  send_versions(peer, report);
   if (unreachable_.erase(peer) == 0) {
     return;
   }
@@ -56,6 +64,10 @@ void PeerTracker::connected(NodeId peer) {
 // Starts no election, because a broken connection does not prove that the node has failed. If the
 // node stays away too long, find_lost_peers() calls on_peer_lost().
 void PeerTracker::disconnected(NodeId peer, const std::string& why) {
+  connected_.erase(peer);
+  for (Replica* replica : groups_.all()) {
+    replica->versions().forget(peer);
+  }
   unreachable_.try_emplace(peer, context_.env.now() + context_.election_timeout);
   context_.inbox.wake();
   report_event(context_.observer, NodeEvent::Kind::kPeerDown, {}, "a peer cannot be reached",
@@ -105,6 +117,36 @@ void PeerTracker::on_traffic(NodeId peer, const Traffic& traffic) {
                    traffic.round_trip, context_.election_timeout);
   } else if (traffic.round_trip < longest / 2) {
     slow_peers_.erase(peer);
+  }
+}
+
+void PeerTracker::exchange_versions(const Replica& replica) {
+  for (const NodeId peer : connected_) {
+    send_versions(peer, {{{replica.id(), replica.versions().own()}}, true});
+  }
+}
+
+// Ignores the report while this node has no connection to the peer, because it would not notice a
+// restart of the peer. It requests a new report when it connects, or when it starts a group.
+void PeerTracker::on_version_report(NodeId peer, const VersionReport& report) {
+  if (!connected_.contains(peer)) {
+    return;
+  }
+  VersionReport reply;
+  for (const auto& [group, version] : report.groups) {
+    if (Replica* replica = groups_.find(group)) {
+      replica->versions().on_report(peer, version);
+      reply.groups.push_back({group, replica->versions().own()});
+    }
+  }
+  if (report.wants_reply) {
+    send_versions(peer, reply);
+  }
+}
+
+void PeerTracker::send_versions(NodeId peer, const VersionReport& report) {
+  if (!report.groups.empty()) {
+    context_.peers.send(peer, Channel::kControl, encode(report));
   }
 }
 

@@ -35,13 +35,21 @@ class PeerTracker {
   // the time of the next necessary call.
   Instant find_lost_peers(Instant now);
 
+  // ---- Versions of state machines (machine_versions.h)
+
+  // Reports the version of this replica to all connected nodes, and requests their versions.
+  void exchange_versions(const Replica& replica);
+  void on_version_report(NodeId peer, const VersionReport& report);
+
  private:
+  void send_versions(NodeId peer, const VersionReport& report);
   void on_peer_lost(NodeId peer);
 
   const DriverContext& context_;
   GroupTable& groups_;
 
   std::set<NodeId> known_nodes_;  // the members of all groups on this node
+  std::set<NodeId> connected_;
   // Nodes without a connection, and the time at which they count as lost. kNever: they do already.
   std::map<NodeId, Instant> unreachable_;
   std::set<NodeId> slow_peers_;  // peers for which the warning about long round trips was logged

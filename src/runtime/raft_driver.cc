@@ -146,6 +146,9 @@ void RaftDriver::run_scheduled_replicas() {
       retries_.expedite();
       offer_leadership(replica.id(), {});
     }
+    if (replica.versions().take_wants_reports()) {
+      peers_.exchange_versions(replica);
+    }
     if (replica.poisoned() && !poisoned) {
       report_event(context_.observer, NodeEvent::Kind::kInternalError, replica.id(),
                    "a bug has stopped this replica", {{"error", replica.report()}});
@@ -233,7 +236,7 @@ void RaftDriver::on_machine_failed(MachineFailed& failed) {
   if (replica == nullptr) {
     return;
   }
-  if (failed.command == LogPosition{}) {
+  if (failed.command == CommandId{}) {
     groups_.add_event(*replica, Stop{});
   }
   replica->end(why, failed.command);
@@ -246,7 +249,7 @@ void RaftDriver::on_machine_failed(MachineFailed& failed) {
 // failed, too, ignores the request (Replica::end).
 void RaftDriver::offer_leadership(GroupId id, std::vector<NodeId> tried) {
   const Replica* replica = groups_.find(id);
-  if (replica == nullptr || replica->failed_command() == LogPosition{} ||
+  if (replica == nullptr || replica->failed_command() == CommandId{} ||
       replica->leader() != context_.self) {
     return;
   }
@@ -294,6 +297,7 @@ void RaftDriver::received(NodeId from, const Bytes& body) {
                    [&](EntryMissing& it) { repairs_.on_entry_missing(from, it); },
                    [&](LogEndRequest& it) { repairs_.on_log_end_request(from, it); },
                    [&](LeaderLogEnd& it) { repairs_.on_leader_log_end(it); },
+                   [&](VersionReport& it) { peers_.on_version_report(from, it); },
                    [&](PeerRequest& it) { forwarder_.on_peer_request(from, it); },
                    [&](PeerResponse& it) { forwarder_.on_peer_response(from, it); }},
         received);

@@ -94,12 +94,13 @@ void report_if_vote_or_rejection(RuntimeObserver* observer, GroupId group, const
 }  // namespace
 
 Replica::Replica(GroupId id, Raft raft, std::shared_ptr<FlightRecorder> history,
-                 RuntimeObserver* observer, bool is_witness)
+                 RuntimeObserver* observer, bool is_witness, std::uint32_t machine_version)
     : id_(id),
       core_(std::move(raft), std::move(history)),
       observer_(observer),
       traced_(observer != nullptr && observer->traces()),
-      is_witness_(is_witness) {
+      is_witness_(is_witness),
+      versions_(core_.raft().basic_status().id, is_witness ? 0 : machine_version) {
   const BasicStatus at = core_.raft().basic_status();
   delivered_ = at.applied;
   wake_at_ = Instant::min();  // so the first turn sends a Tick to the core
@@ -220,6 +221,10 @@ void Replica::step(ReplicaEvent& pending, DriverTurn& turn) {
     handle_answers(pending, id, turn);
     return;
   }
+  if (pending.min_version > group_version_ && !raise_version(pending.min_version, id, turn)) {
+    handle_answers(pending, id, turn);
+    return;
+  }
   if (pending.is_timed) {
     write_timestamp(std::get<Propose>(pending.event).payload, turn.wall_clock());
   }
@@ -246,6 +251,30 @@ void Replica::step(ReplicaEvent& pending, DriverTurn& turn) {
   } else if (leader_commit > Index{} && raft().configuration_index() != role_checked_at_) {
     check_own_role(leader_commit, turn);
   }
+}
+
+// Appends a configuration with this version. Each member receives it before the command, so the
+// command need not wait for its commit. Returns false if it has refused the command instead.
+bool Replica::raise_version(std::uint32_t version, RequestId command, DriverTurn& turn) {
+  if (raft().basic_status().role != Role::kLeader) {
+    return true;  // the core refuses the command
+  }
+  auto& answers = turn.output.answers;
+  auto target = versions_.raise(raft().configuration(), version);
+  const auto raised = target ? step_core(ChangeMembership{command, *target}, turn) : target.error();
+  if (!raised) {
+    answers.push_back({command, Refused{Refusal::kNeedsUpgrade, {}, raised.error().message}});
+    return false;
+  }
+  const auto answer = std::ranges::find(answers, command, &Answer::id);
+  QUORATE_ASSERT(answer != answers.end());
+  if (auto* refusal = std::get_if<Refused>(&answer->outcome)) {
+    refusal->why = refusal->why == Refusal::kChangePending ? Refusal::kNotReady : refusal->why;
+    return false;
+  }
+  answers.erase(answer);
+  group_version_ = version;
+  return true;
 }
 
 // Fences the replica if this node and the configuration disagree about whether it is a witness. The
@@ -632,7 +661,8 @@ void Replica::promote_learners(DriverTurn& turn) {
   Configuration target = now;
   for (const PeerStatus& peer : status.peers) {
     const Location* member = members.find(peer.id);
-    const bool wanted = member != nullptr && member->promote && !peer.voter;
+    const bool wanted = member != nullptr && member->promote && !peer.voter &&
+                        (member->is_witness || versions_.of(peer.id) >= group_version_);
     // The learner must also have accepted its role in the configuration (see check_own_role).
     const bool knows_role = peer.match >= status.at.configuration_index;
     if (wanted && knows_role && peer.pace == ProgressState::kReplicate &&
@@ -665,6 +695,7 @@ void Replica::update_configuration() {
              {{"error", members.error().message}});
   }
   has_new_skips_ = members && !members->skipped_commands().empty();
+  group_version_ = members ? members->version() : 0;
   is_read_only_ = members && members->is_read_only();
   has_learners_to_promote_ =
       std::ranges::any_of(core_.raft().configuration().learners, [&](NodeId id) {
@@ -722,7 +753,7 @@ Instant Replica::wake_at() const {
                                               pending_work_->reads_until()});
 }
 
-void Replica::end(const std::string& why, LogPosition failed_command) {
+void Replica::end(const std::string& why, CommandId failed_command) {
   end_reason_ = std::make_unique<const std::string>(why);
   failed_command_ = failed_command;
   abandon(why);

@@ -25,6 +25,7 @@
 #include "raft/successor.h"
 #include "runtime/actor_tasks.h"
 #include "runtime/command_timer.h"
+#include "runtime/machine_versions.h"
 #include "runtime/members.h"
 #include "runtime/peer_messages.h"
 #include "runtime/pending_proposals.h"
@@ -47,9 +48,10 @@ struct ReplicaEvent {
   Event event;
   Completion completion{};
   ForwardedBy forwarded_by{};
-  Bytes entries = {};     // the encoded entries of a received append
-  Term term = {};         // RequestConditions::term
-  bool is_timed = false;  // RequestConditions::is_timed
+  Bytes entries = {};             // the encoded entries of a received append
+  Term term = {};                 // RequestConditions::term
+  bool is_timed = false;          // RequestConditions::is_timed
+  std::uint32_t min_version = 0;  // RequestConditions::min_version
 };
 
 // EventQueues: a queue of events for each group. All queues share one piece of memory, and are
@@ -156,12 +158,14 @@ class Replica {
  public:
   // `history` records events for bug reports. All groups share it.
   Replica(GroupId id, Raft raft, std::shared_ptr<FlightRecorder> history, RuntimeObserver* observer,
-          bool is_witness = false);
+          bool is_witness = false, std::uint32_t machine_version = 0);
 
   [[nodiscard]] GroupId id() const { return id_; }
   [[nodiscard]] const Raft& raft() const { return core_.raft(); }
   [[nodiscard]] bool poisoned() const { return core_.poisoned(); }
   [[nodiscard]] std::string report() const { return core_.report(); }
+  [[nodiscard]] MachineVersions& versions() { return versions_; }
+  [[nodiscard]] const MachineVersions& versions() const { return versions_; }
 
   // Sets where events are queued. Requires: no event was added yet.
   void set_event_queues(EventQueues& event_queues) {
@@ -198,14 +202,14 @@ class Replica {
   // Calls abandon(), and refuses all later commands and reads with the reason `why`. If the state
   // machine has failed at a command, the core continues, but does not accept leadership from
   // another member. resume() ends this state.
-  void end(const std::string& why, LogPosition failed_command = {});
+  void end(const std::string& why, CommandId failed_command = {});
   void resume();
   // Returns why the replica is fenced, or null. A fenced replica must not even serve local reads.
   [[nodiscard]] const std::string* fence_reason() const {
     return is_fenced_ ? end_reason_.get() : nullptr;
   }
   // Returns the command at which the state machine has failed, or index 0.
-  [[nodiscard]] LogPosition failed_command() const { return failed_command_; }
+  [[nodiscard]] CommandId failed_command() const { return failed_command_; }
 
   // Returns how many proposals wait until the applier receives their entries.
   [[nodiscard]] std::size_t waiting() const;
@@ -274,6 +278,7 @@ class Replica {
 
   void step(ReplicaEvent& pending, DriverTurn& turn);
   Result<void> step_core(Event&& event, DriverTurn& turn);
+  bool raise_version(std::uint32_t version, RequestId command, DriverTurn& turn);
   void check_own_role(Index leader_commit, DriverTurn& turn);
   void fence(const std::string& why, DriverTurn& turn);
   void handle_answers(ReplicaEvent& pending, RequestId current, DriverTurn& turn);
@@ -304,6 +309,8 @@ class Replica {
   RuntimeObserver* observer_;
   bool traced_;
   bool is_witness_;
+  std::uint32_t group_version_ = 0;  // Members::version() of the current configuration
+  MachineVersions versions_;
   EventQueues* event_queues_ = nullptr;
   EventQueues::Queue events_;
   std::uint64_t requests_ = 0;
@@ -319,7 +326,7 @@ class Replica {
   Index committed_;            // as last reported to the observer, like `applied_`
   Index applied_;
   std::unique_ptr<const std::string> end_reason_;  // the argument of end(), or null
-  LogPosition failed_command_;
+  CommandId failed_command_;
   bool is_fenced_ = false;
   bool has_new_skips_ = false;            // the applier must be notified of newly skipped commands
   bool has_learners_to_promote_ = false;  // whether learners shall become voters

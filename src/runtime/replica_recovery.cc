@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "runtime/applied_state.h"
+#include "runtime/machine_versions.h"
 #include "runtime/runtime_observer.h"
 #include "runtime/user_callback.h"
 
@@ -30,6 +31,13 @@ Result<wal::Manifest> verify_with_retries(wal::SnapshotStore& snapshots, GroupId
 Result<RecoveredReplica> recover(GroupId id, std::unique_ptr<StateMachine> machine,
                                  wal::RecoveredGroup recovered, wal::SnapshotStore& snapshots) {
   const std::string group = describe(id) + ": ";
+  const SnapshotMeta snapshot = recovered.snapshot.value_or(SnapshotMeta{});
+  const Configuration& latest = recovered.configurations.empty()
+                                    ? snapshot.configuration
+                                    : recovered.configurations.back().configuration;
+  if (const auto fits = check_machine_version(machine->version(), latest); !fits) {
+    return invalid(group + fits.error().message);
+  }
   const auto blob = call_user_code("open()", [&] { return machine->open(); });
   if (!blob) {
     return Error{blob.error().code, group + "opening the state machine: " + blob.error().message};
@@ -38,7 +46,6 @@ Result<RecoveredReplica> recover(GroupId id, std::unique_ptr<StateMachine> machi
   if (!at) {
     return Error{at.error().code, group + "the state machine's position: " + at.error().message};
   }
-  const SnapshotMeta snapshot = recovered.snapshot.value_or(SnapshotMeta{});
   if (at->last.index < snapshot.last.index) {
     if (const auto verified = verify_with_retries(snapshots, id, snapshot.last); !verified) {
       const Error& error = verified.error();

@@ -175,11 +175,13 @@ std::shared_ptr<Replica> ReplicaStarter::make_replica(GroupId id, RecoveredRepli
   core.seed = env_.random();
   auto raft = Raft::create(core, std::move(replica.core), env_.now());
   QUORATE_ASSERT(raft.has_value(), raft.error().message);
+  const std::uint32_t version = replica.open_machine.machine->version();
   applier_.add_group(id, std::move(replica.open_machine));
   if (own.snapshot_after_bytes) {
     applier_.put({id, SetSnapshotInterval{*own.snapshot_after_bytes}});
   }
-  return std::make_shared<Replica>(id, std::move(*raft), history_, observer_, options_.is_witness);
+  return std::make_shared<Replica>(id, std::move(*raft), history_, observer_, options_.is_witness,
+                                   version);
 }
 
 bool ReplicaStarter::reserve_group(GroupId group) {

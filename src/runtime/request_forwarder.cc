@@ -86,7 +86,8 @@ void RequestForwarder::on_peer_request(NodeId from, PeerRequest& request) {
     Replica& replica = *groups_.find(request.group);
     replica.add_request({.event = Propose{{}, std::move(request.body), from},
                          .forwarded_by = {from, request.number},
-                         .is_timed = request.kind == kAppendTimedCommand});
+                         .is_timed = request.kind == kAppendTimedCommand,
+                         .min_version = request.min_version});
     groups_.schedule(replica);
     return;
   }

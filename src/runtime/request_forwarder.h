@@ -16,10 +16,10 @@
 namespace quorate {
 
 // Returns whether this node repeats a request that another member has refused, because another
-// leader may accept it. A refusal as busy or invalid goes to the caller.
+// leader may accept it. A final refusal, or one as busy, goes to the caller.
 inline bool is_temporary_there(const Outcome& outcome) {
   return outcome.fate == Fate::kRefused && outcome.why != Refusal::kBusy &&
-         outcome.why != Refusal::kInvalid;
+         !is_final_refusal(outcome);
 }
 
 // Returns the outcome of a request whose deadline has passed while it waited for a leader.

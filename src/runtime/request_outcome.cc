@@ -49,6 +49,13 @@ Outcome refused(Refusal why, std::string detail, NodeId leader) {
   return outcome;
 }
 
+Outcome rejected_at(LogPosition position, const Error& rejection) {
+  Outcome outcome = refused(Refusal::kRejected, rejection.message);
+  outcome.position = position;
+  outcome.reason = rejection.reason;
+  return outcome;
+}
+
 Outcome failed_at(LogPosition position, std::string detail) {
   Outcome outcome;
   outcome.fate = Fate::kFailed;

@@ -20,8 +20,16 @@ namespace quorate {
 
 Outcome done_at(LogPosition position, std::string result = {});
 Outcome refused(Refusal why, std::string detail, NodeId leader = {});
+Outcome rejected_at(LogPosition position, const Error& rejection);
 Outcome failed_at(LogPosition position, std::string detail);
 Outcome unknown(std::string detail, LogPosition position = {});
+
+// Returns whether every other member would refuse the request as well.
+inline bool is_final_refusal(const Outcome& outcome) {
+  return outcome.fate == Fate::kRefused &&
+         (outcome.why == Refusal::kInvalid || outcome.why == Refusal::kRejected ||
+          outcome.why == Refusal::kForbidden || outcome.why == Refusal::kNeedsUpgrade);
+}
 
 // Returns the next configuration. `now` is the configuration that is in effect when the request is
 // carried out.
@@ -52,6 +60,7 @@ struct RequestConditions {
   Term term = {};
   Index min_index = {};
   bool is_timed = false;  // the leader writes its time into the command (command_timer.h)
+  std::uint32_t min_version = 0;
 };
 
 }  // namespace quorate

@@ -331,6 +331,12 @@ void Runtime::statuses(std::function<void(std::vector<std::pair<GroupId, Status>
   parts_->inbox.post(AllStatusesTask{std::move(done)});
 }
 
+std::uint32_t Runtime::available_version(GroupId group) const {
+  const Replica* replica = parts_->driver.find(group);
+  QUORATE_ASSERT(replica != nullptr);
+  return replica->versions().available(replica->members());
+}
+
 void Runtime::stop(std::function<void()> done) { parts_->inbox.post(StopDriver{std::move(done)}); }
 
 const std::vector<GroupId>& Runtime::groups() const { return parts_->storage.groups; }

@@ -89,6 +89,9 @@ class Runtime final : public PeerRequests {
   void status(GroupId group, std::function<void(Result<Status>)> done);
   // Passes the status of all groups on this node to `done`.
   void statuses(std::function<void(std::vector<std::pair<GroupId, Status>>)> done);
+  // Returns GroupStatus::available_version. Requires: the caller is a callback that has just
+  // received the status of this group.
+  [[nodiscard]] std::uint32_t available_version(GroupId group) const;
   // Deletes the unused segments of the log. Called when a state machine needs their disk space.
   void delete_spare_segments();
   // Hands leadership over if possible, stops all groups, and completes all requests.

@@ -49,6 +49,8 @@ inline void remove_command(raft::Entry& entry) {
 // The state machine of a witness. It has no state, and its snapshots have no files.
 class WitnessMachine final : public StateMachine {
  public:
+  // A witness can follow a group of any version.
+  [[nodiscard]] std::uint32_t version() const noexcept override { return UINT32_MAX; }
   Result<std::string> open() override { return std::string{}; }
   Result<void> apply(std::span<const Command> batch, std::string_view /*position*/,
                      std::vector<Result<std::string>>& results) override {

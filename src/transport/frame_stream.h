@@ -54,6 +54,7 @@ class FrameStream final : private env::StreamEvents {
   [[nodiscard]] std::size_t unsent() const { return stream_->unsent(); }
   [[nodiscard]] std::size_t reserved() const { return reader_.reserved(); }
   [[nodiscard]] std::string peer() const { return stream_->peer(); }
+  [[nodiscard]] std::string user() const { return stream_->user(); }
   // Returns whether any bytes have arrived since the last call.
   [[nodiscard]] bool has_received() { return std::exchange(has_received_, false); }
   // Sets the maximum size of a body, beginning with the next frame. The default is kMaxGreeting.

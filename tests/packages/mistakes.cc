@@ -29,6 +29,34 @@ std::string_view name;
 #endif
 };
 
+struct Reset {
+#if defined(SINCE_TOO_HIGH)  // increase kVersion
+  static constexpr int kSince = 3;
+#elif defined(SINCE_AS_FIELD)          // static constexpr int kSince
+  int kSince = 2;
+#elif defined(SINCE_MISSING)           // give each a kSince
+  static constexpr int kSince = 2;
+#elif defined(MUTABLE_NEEDED_VERSION)  // int needed_version() const
+  int needed_version() { return 2; }
+#elif defined(INTERNAL_AS_FIELD)       // static constexpr bool kInternal
+  bool kInternal = true;
+#elif defined(CALL_INTERNAL)           // a client cannot send an internal command
+  static constexpr bool kInternal = true;
+#endif
+};
+struct Undo {};
+struct Versioned {
+  using Commands = quorate::Commands<Reset, Undo>;
+#if defined(VERSION_AS_FIELD)  // static constexpr int kVersion
+  int kVersion = 2;
+#else
+  static constexpr int kVersion = 2;
+#endif
+  void apply(Reset) {}
+  void apply(Undo) {}
+};
+void reset(const quorate::Client<Versioned>& client) { client.call(Reset{}).get(); }
+
 struct Counter {
 #if defined(NO_APPLY)  // has no apply() for one of its Commands
   using Commands = quorate::Commands<Add, Unlisted>;

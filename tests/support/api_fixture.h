@@ -100,7 +100,8 @@ class ApiTest : public ::testing::Test {
     for (;;) {
       for (auto& [id, node] : nodes_) {
         Outcome outcome = ask(node.group()).get();
-        const bool elsewhere = outcome.fate == Fate::kRefused && outcome.why != Refusal::kInvalid;
+        const bool elsewhere = outcome.fate == Fate::kRefused && outcome.why != Refusal::kInvalid &&
+                               outcome.why != Refusal::kRejected;
         if (!elsewhere) {
           return outcome;
         }

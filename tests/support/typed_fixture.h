@@ -45,8 +45,11 @@ struct Account {
 struct DepositWithNote {
   std::int64_t amount = 0;
   std::string note = {};
+  [[nodiscard]] int needed_version() const { return note.empty() ? 0 : 2; }
 };
-struct CloseAccount {};
+struct CloseAccount {
+  static constexpr int kSince = 2;
+};
 struct NewerAccount {
   using Commands = quorate::Commands<DepositWithNote, RemovedCommand, RemovedCommand,
                                      RemovedCommand, RemovedCommand, CloseAccount>;

@@ -6,12 +6,14 @@
 #include <concepts>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
 #include <type_traits>
+#include <typeinfo>
 #include <utility>
 #include <vector>
 
@@ -47,24 +49,39 @@ inline std::string timed_head(TimedKind kind) {
   return head;
 }
 
+// A command of a client, with the declarations of its type.
+struct DecodedCommand {
+  const void* value;
+  const std::type_info* type;
+  std::string_view name;
+  std::uint32_t needed_version;
+  bool is_internal;
+};
+// What the client port needs to check commands without access to the state machine.
+struct CommandCheck {
+  using Inspect = std::function<void(const DecodedCommand&)>;
+  std::uint32_t version = 0;  // of the state machine
+  // Passes the decoded command to `inspect`, or throws DecodingError.
+  void (*decode)(std::string_view command, const Inspect& inspect) = nullptr;
+};
+
 // The part of a typed state machine that does not depend on the program's types: the time, the
 // timers and the sessions.
 class QUORATE_API TypedMachineBase : public MemoryMachine {
  public:
-  // Throws DecodingError unless this program can decode the command.
-  using CommandCheck = void (*)(std::string_view command);
-
   ~TypedMachineBase() override;
 
   // Returns the time of the last command.
   [[nodiscard]] Timestamp now() const { return now_; }
   // Starts a timer that executes the command after this delay.
   TimerId start_timer(Duration delay, std::string command);
+  // Throws unless a command has already needed the version that the command of a new timer needs.
+  void check_timer_version(std::string_view name, std::uint32_t version) const;
   // Cancels a timer. Returns false if it has expired or was cancelled before.
   bool cancel_timer(const TimerId& timer);
   // Executes a command whose apply() is const. Returns the encoded result.
   [[nodiscard]] virtual std::string query(std::string_view command) const = 0;
-  // Returns the function with which the client port checks commands.
+  // Returns the check for the commands of clients.
   [[nodiscard]] virtual CommandCheck command_check() const = 0;
 
   // ---- The functions of MemoryMachine
@@ -75,10 +92,13 @@ class QUORATE_API TypedMachineBase : public MemoryMachine {
   [[nodiscard]] std::string save() const final;
   Result<void> load(std::string_view saved) final;
   [[nodiscard]] std::optional<Timestamp> next_timer() const final;
+  [[nodiscard]] std::uint64_t failed_timer() const final { return running_timer_; }
+  void skip_timer(std::uint64_t number) final;
+  [[nodiscard]] std::uint32_t version() const noexcept final { return version_; }
 
  protected:
   // `version` is the version of the program's state machine, or 0.
-  explicit TypedMachineBase(std::uint64_t version);
+  explicit TypedMachineBase(std::uint32_t version);
 
  private:
   virtual std::string run(std::string_view command) = 0;
@@ -93,14 +113,15 @@ class QUORATE_API TypedMachineBase : public MemoryMachine {
   [[nodiscard]] std::string name_needed_version(const DecodingError& error,
                                                 std::uint64_t version) const;
 
-  const std::uint64_t version_;
-  // The highest program version in any command applied so far. A snapshot contains it instead of
+  const std::uint32_t version_;
+  // The highest version that any applied command has needed. A snapshot contains it instead of
   // `version_`, so that members with different versions save the same bytes.
   std::uint64_t newest_version_ = 0;
   Timestamp now_;
   Term term_;                    // the term of the last command
   Duration ahead_of_leader_{0};  // how far now_ is ahead of the leader's clock
   std::uint64_t started_timers_ = 0;
+  std::uint64_t running_timer_ = 0;  // remains set if the command of the timer throws
   struct Tables;  // the timers and the sessions, whose containers are slow to compile
   std::shared_ptr<Tables> tables_;
 };
@@ -123,7 +144,12 @@ concept HasApply = TakesTime<Machine, Command> || requires(Machine& machine, Com
 template <class Machine, class Command>
 concept IsQuery = HasApply<const Machine, Command>;
 
-// Calls apply(), and returns its result, or std::monostate if apply() returns void.
+// True for each Result<T>.
+template <class T>
+concept IsResult = std::is_same_v<T, Result<typename T::value_type>>;
+
+// Calls apply(), and returns its result, or std::monostate if apply() returns void. If it returns a
+// Result, returns the value, or throws the error as Rejected.
 template <class Machine, class Command, class Time>
 auto call_apply(Machine& machine, Command command, Time& time) {
   const auto call = [&]() -> decltype(auto) {
@@ -136,6 +162,12 @@ auto call_apply(Machine& machine, Command command, Time& time) {
   if constexpr (std::is_void_v<decltype(call())>) {
     call();
     return std::monostate{};
+  } else if constexpr (IsResult<std::remove_cvref_t<decltype(call())>>) {
+    auto result = call();
+    if (!result) {
+      throw Rejected{result.error()};
+    }
+    return *std::move(result);
   } else {
     return call();
   }
@@ -144,6 +176,65 @@ auto call_apply(Machine& machine, Command command, Time& time) {
 template <class Machine, class Command>
 using ResultOf = decltype(call_apply(std::declval<Machine&>(), std::declval<Command>(),
                                      std::declval<Timers<Machine>&>()));
+
+// ---- Versions and internal commands
+
+// Returns Machine::kVersion, or 0 if the state machine has none.
+template <class Machine>
+consteval std::uint32_t version_of() {
+  if constexpr (requires { typename std::integral_constant<std::uint32_t, Machine::kVersion>; }) {
+    return Machine::kVersion;
+  } else {
+    static_assert(
+        !requires { &Machine::kVersion; },
+        "declare the version as a positive constant: static constexpr int kVersion = 2;");
+    return 0;
+  }
+}
+// Returns Command::kSince, or 0 if the command has none.
+template <class Command>
+consteval std::uint32_t since_of() {
+  if constexpr (requires { typename std::integral_constant<std::uint32_t, Command::kSince>; }) {
+    return Command::kSince;
+  } else {
+    static_assert(
+        !requires { &Command::kSince; },
+        "declare the version as a positive constant: static constexpr int kSince = 2;");
+    return 0;
+  }
+}
+// Returns the version that the members need for this command.
+template <class Command>
+std::uint32_t version_needed_by(const Command& command) {
+  if constexpr (requires { command.needed_version(); }) {
+    return std::max(since_of<Command>(), static_cast<std::uint32_t>(command.needed_version()));
+  } else {
+    static_assert(
+        !requires { &Command::needed_version; },
+        "declare needed_version as a function: int needed_version() const");
+    return since_of<Command>();
+  }
+}
+// Returns Command::kInternal, or false if the command has none.
+template <class Command>
+consteval bool is_internal() {
+  if constexpr (requires { typename std::bool_constant<Command::kInternal>; }) {
+    return Command::kInternal;
+  } else {
+    static_assert(
+        !requires { &Command::kInternal; },
+        "declare kInternal as a constant: static constexpr bool kInternal = true;");
+    return false;
+  }
+}
+// Returns false if a command follows a newer one in the list, which shows that it lacks kSince.
+template <class Machine, class... Listed>
+consteval bool are_ordered_by_version() {
+  std::uint32_t previous = 0;
+  return ((std::is_same_v<Listed, RemovedCommand> || IsQuery<Machine, Listed> ||
+           std::exchange(previous, since_of<Listed>()) <= since_of<Listed>()) &&
+          ...);
+}
 
 // ---- Compile-time checks. After a failed check, callers skip code that would cause more errors.
 
@@ -156,6 +247,8 @@ consteval bool is_valid_command() {
     static_assert(!sizeof(Command), "the state machine has no apply() for one of its Commands");
     return false;
   } else {
+    static_assert(since_of<Command>() <= version_of<Machine>(),
+                  "a command's kSince is above the state machine's kVersion: increase kVersion");
     return all_of(can_be_encoded<Command>(), can_be_encoded<ResultOf<Machine, Command>>());
   }
 }
@@ -192,6 +285,9 @@ consteval bool is_valid_machine() {
   if constexpr (requires { typename Machine::Commands; }) {
     check_optional_functions<Machine>();
     return []<class... Listed>(Commands<Listed...>* /*list*/) {
+      static_assert(are_ordered_by_version<Machine, Listed...>(),
+                    "a command follows a newer one in Commands: add new commands at the end, and "
+                    "give each a kSince");
       return all_of(is_valid_command<Machine, Listed>()..., can_be_encoded<Machine>());
     }(static_cast<typename Machine::Commands*>(nullptr));
   } else {
@@ -214,22 +310,11 @@ consteval bool can_be_constructed() {
   return kFits;
 }
 
-// Returns Machine::kVersion, or 0 if the state machine has none.
-template <class Machine>
-consteval std::uint64_t version_of() {
-  if constexpr (requires { Machine::kVersion; }) {
-    return Machine::kVersion;
-  } else {
-    return 0;
-  }
-}
-
 // ---- Commands and results as bytes
 
-// Appends the version of the program, the position of the command in the list, and its fields.
+// Appends the version that the command needs, its position in the list, and its fields.
 template <class Machine, class Command>
-void put_command(std::string& out, const Command& command,
-                 std::uint64_t version = version_of<Machine>()) {
+void put_command(std::string& out, const Command& command, bool is_timer = false) {
   if constexpr (is_valid_machine<Machine>()) {
     constexpr auto kPosition = []<class... Listed>(Commands<Listed...>* /*list*/) {
       const std::array<bool, sizeof...(Listed)> matches{std::is_same_v<Command, Listed>...};
@@ -242,7 +327,8 @@ void put_command(std::string& out, const Command& command,
     }(static_cast<typename Machine::Commands*>(nullptr));
     static_assert(kPosition != SIZE_MAX,
                   "this command is not one of the state machine's Commands: add it at their end");
-    put_number(out, version);
+    // Timers are part of the state, which must not depend on the declarations of a program.
+    put_number(out, is_timer ? 0 : version_needed_by(command));
     put_number(out, kPosition);
     put_value(out, command);
   }
@@ -320,9 +406,14 @@ class TypedMachine final : public TypedMachineBase {
     return result;
   }
   [[nodiscard]] CommandCheck command_check() const override {
-    return [](std::string_view command) {
-      take_command<Machine>(command, [](const auto&) {}, kMaxCommandMemory);
+    const auto decode = [](std::string_view bytes, const CommandCheck::Inspect& inspect) {
+      const auto use = [&]<class Command>(const Command& command) {
+        inspect({&command, &typeid(Command), type_name<Command>(), version_needed_by(command),
+                 is_internal<Command>()});
+      };
+      take_command<Machine>(bytes, use, kMaxCommandMemory);
     };
+    return {version(), decode};
   }
   [[nodiscard]] bool may_fork() const override {
     if constexpr (requires { state_.may_fork(); }) {

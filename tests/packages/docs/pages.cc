@@ -244,6 +244,18 @@ void rebuilds_an_index() {
   }
 }
 
+#include "authorization-1.inc"
+static_assert(detail::is_internal<Expire>());
+
+void authorizes() {
+  NodeOptions options;
+#include "authorization-2.inc"
+  const Lock lock{"ann/door", 1s};
+  expect(options.authorize({"ann", kFirstGroup, &lock, &typeid(Lock)}));
+  expect(!options.authorize({"bob", kFirstGroup, &lock, &typeid(Lock)}));
+  expect(!options.authorize({"ann", kFirstGroup}));
+}
+
 void sends_requests() {
   NodeOptions options = alone_in("requests");
 #include "requests-4.inc"
@@ -290,6 +302,7 @@ void upgrades() {
   }
   const auto counter = open<version_2::Counter>(alone_in("upgrades")).value();
   expect(*counter.propose(version_2::Add{3, "ann"}).get() == 6);
+  expect(counter.group().status().get()->version == 2);
   typed_machine<Counter>()->execute(encode_command<version_2::Counter>(version_2::Add{5}));
 }
 
@@ -299,6 +312,7 @@ void run() {
   rebuilds_an_index();
   answers_before_the_commit();
   sends_requests();
+  authorizes();
   upgrades();
 }
 

@@ -8,7 +8,9 @@
 
 #include "env/sim/world.h"
 #include "lab/sim/runtime/registers.h"
+#include "machine/saved_state.h"
 #include "node/node_implementation.h"
+#include "quorate/typed.h"
 
 namespace quorate::simenv {
 namespace {
@@ -25,9 +27,13 @@ struct LibraryProgram final : Program {
 // The machines n1, n2 and n3, each with a node of the same new cluster.
 class LibraryCluster {
  public:
-  explicit LibraryCluster(std::uint64_t seed) : world(seed) {
+  // Can change the options of a node, and returns its state machines. The default is Registers.
+  using Prepare = std::function<Node::Machines(NodeId, NodeOptions&, env::Files&)>;
+
+  explicit LibraryCluster(std::uint64_t seed, Prepare prepare = {})
+      : world(seed), prepare_(std::move(prepare)) {
     for (const char* name : {"n1", "n2", "n3"}) {
-      world.add(name).run([this, name](env::Env& env) { return open(env, name); });
+      add_machine(name);
     }
     start_all();
   }
@@ -37,6 +43,9 @@ class LibraryCluster {
     }
   }
 
+  void add_machine(const std::string& name) {
+    world.add(name).run([this, name](env::Env& env) { return open(env, name); });
+  }
   void run_until(const std::function<bool()>& condition) {
     QUORATE_ASSERT(world.run_until(condition, 60s), start_error);
   }
@@ -91,22 +100,26 @@ class LibraryCluster {
     options.start = start;
     options.forward = true;
     options.segment_bytes = 64U << 10U;
-    options.on_event = [this,
-                        id = NodeId{world.machine(name).index() + 1}](const NodeEvent& event) {
+    const NodeId id{world.machine(name).index() + 1};
+    options.on_event = [this, id](const NodeEvent& event) {
       if (event.kind == NodeEvent::Kind::kLeaderReady) {
         last_leader = id;
       }
     };
     const std::shared_ptr<env::Env> owned_by_machine{&env, [](env::Env*) {}};
-    auto opened = NodeImplementation::open(owned_by_machine, options, [&env](GroupId) {
-      return std::make_unique<Registers>(env.files());
-    });
+    Node::Machines machines = [&env](GroupId) { return std::make_unique<Registers>(env.files()); };
+    if (prepare_) {
+      machines = prepare_(id, options, env.files());
+    }
+    auto opened = NodeImplementation::open(owned_by_machine, options, machines);
     if (!opened) {
       start_error = opened.error().message;
       return nullptr;
     }
     return std::make_unique<LibraryProgram>(std::move(*opened));
   }
+
+  Prepare prepare_;
 };
 
 // Returns the fingerprint of the run.
@@ -189,6 +202,309 @@ TEST(LibraryNodes, ATransferWithoutATargetChoosesAResponsiveVoter) {
   cluster.machine(first).kill();
   cluster.world.run_for(50ms);
   EXPECT_EQ(cluster.transfer_to_best_successor(others[1]).why, Refusal::kNotReady);
+}
+
+// ---- Versions and timers of typed state machines
+
+using ::testing::HasSubstr;
+
+struct AddOne {};
+struct BreakLater {};
+struct BreakNow {};
+struct DoubleNow {
+  static constexpr int kSince = 2;
+};
+struct DoubleLater {
+  static constexpr int kSince = 2;
+};
+
+struct OldTally {
+  using Commands = quorate::Commands<AddOne, BreakLater, BreakNow>;
+  static constexpr int kVersion = 1;
+
+  int apply(AddOne /*command*/) { return ++total; }
+  void apply(BreakLater /*command*/, Timers<OldTally>& timers) { timers.start(1h, BreakNow{}); }
+  void apply(BreakNow /*command*/) {
+    total += 100;
+    throw std::out_of_range{"no such seat"};
+  }
+
+  int total = 0;
+};
+struct NewTally {
+  using Commands = quorate::Commands<AddOne, BreakLater, RemovedCommand, DoubleNow, DoubleLater>;
+  static constexpr int kVersion = 2;
+
+  int apply(AddOne /*command*/) { return ++total; }
+  // This is a mistake: an old command starts a timer with a new command.
+  void apply(BreakLater /*command*/, Timers<NewTally>& timers) { timers.start(1h, DoubleNow{}); }
+  void apply(DoubleNow /*command*/) {
+    total *= 2;
+    ++doublings;
+  }
+  void apply(DoubleLater /*command*/, Timers<NewTally>& timers) { timers.start(1s, DoubleNow{}); }
+
+  int total = 0;
+  int doublings = 0;
+};
+
+// Stores the snapshots of a MemoryMachine on a simulated disk, instead of the real one.
+class OnSimulatedDisk final : public StateMachine {
+ public:
+  OnSimulatedDisk(std::unique_ptr<MemoryMachine> inner, env::Files& files)
+      : inner_(std::move(inner)), files_(files) {}
+
+  Result<FinishSnapshot> snapshot(const std::string& folder) override {
+    return FinishSnapshot{
+        [this, folder, state = inner_->save()] { return write_state(files_, folder, state); }};
+  }
+  Result<void> restore(const std::string& folder, std::string_view /*position*/) override {
+    return inner_->load(*read_state(files_, folder));
+  }
+  Result<std::string> open() override { return inner_->open(); }
+  Result<void> apply(std::span<const Command> batch, std::string_view position,
+                     std::vector<Result<std::string>>& results) override {
+    return inner_->apply(batch, position, results);
+  }
+  std::uint64_t hash() override { return inner_->hash(); }
+  std::uint32_t version() const noexcept override { return inner_->version(); }
+  std::optional<Timestamp> next_timer() const override { return inner_->next_timer(); }
+  std::uint64_t failed_timer() const override { return inner_->failed_timer(); }
+  void skip_timer(std::uint64_t number) override { inner_->skip_timer(number); }
+  const StateMachine& query_target() const override { return *inner_; }
+
+ private:
+  std::unique_ptr<MemoryMachine> inner_;
+  env::Files& files_;
+};
+
+// Three members that begin with OldTally. The functions take the numbers of nodes.
+class TypedNodes : public ::testing::Test {
+ protected:
+  TypedNodes() { lead(1); }
+
+  Machine& machine(unsigned node) const { return cluster_.machine(NodeId{node}); }
+  Group group(unsigned node) const { return cluster_.group(NodeId{node}); }
+  GroupStatus status(unsigned node) { return *cluster_.await(group(node).status()); }
+  void settle() { cluster_.world.run_for(3s); }
+  void lead(unsigned node) {
+    if (cluster_.leader() != NodeId{node}) {
+      ASSERT_TRUE(cluster_.await(cluster_.group(cluster_.leader()).transfer(NodeId{node})).done());
+    }
+    settle();
+  }
+  void restart(unsigned node, int version) {
+    if (machine(node).up()) {
+      machine(node).kill();
+    }
+    versions_[node] = version;
+    machine(node).start();
+    settle();
+  }
+  void upgrade_all() {
+    for (const unsigned node : {1U, 2U, 3U}) {
+      restart(node, 2);
+    }
+    lead(1);
+  }
+  void start_fourth(int version) {
+    cluster_.add_machine("n4");
+    restart(4, version);
+  }
+  Future<Outcome> send(unsigned node, const auto& command) {
+    return Future<Outcome>::of([&](Done done) {
+      cluster_.node(NodeId{node})
+          .propose(kFirstGroup, encode_command<NewTally>(command), RequestRoute::kThroughLeader,
+                   true, {.min_version = detail::version_needed_by(command)}, std::move(done));
+    });
+  }
+  Outcome propose(unsigned node, const auto& command) {
+    return cluster_.await(send(node, command));
+  }
+  int add_one(unsigned node) { return *detail::decode_response<int>(propose(node, AddOne{})); }
+  static void expect_lagging(const Outcome& outcome, const char* text) {
+    EXPECT_EQ(outcome.why, Refusal::kNeedsUpgrade) << describe(outcome);
+    EXPECT_THAT(outcome.detail, HasSubstr(text));
+  }
+  Node::Machines prepare(NodeId id, NodeOptions& options, env::Files& files) {
+    if (id == fourth_.id) {
+      options.members.push_back(fourth_);
+      options.start = Start::kJoin;
+    }
+    options.compare_every = 1;
+    return [&files, is_new = versions_[id.value()] == 2](GroupId) {
+      return std::make_unique<OnSimulatedDisk>(
+          is_new ? typed_machine<NewTally>() : typed_machine<OldTally>(), files);
+    };
+  }
+
+  Member fourth_{NodeId{4}, "n4:7000"};
+  std::map<std::uint64_t, int> versions_;
+  LibraryCluster cluster_{6, std::bind_front(&TypedNodes::prepare, this)};
+};
+
+TEST_F(TypedNodes, EveryLeaderRefusesANewCommandUntilAllMembersAreNew) {
+  restart(2, 2);
+  expect_lagging(propose(2, DoubleNow{}), "n1 has version 1, and n3 has version 1");
+  restart(3, 2);
+  lead(2);
+  expect_lagging(propose(2, DoubleNow{}), "needs version 2, but n1 has version 1;");
+  EXPECT_EQ(status(3).available_version, 1U);
+  EXPECT_EQ(add_one(1), 1);
+  restart(1, 2);
+  EXPECT_EQ(cluster_
+                .await(Future<Result<std::vector<GroupStatus>>>::of(
+                    [&](auto done) { cluster_.node(NodeId{3}).statuses(done); }))
+                ->at(0)
+                .available_version,
+            2U);
+  EXPECT_EQ(status(3).version, 0U);
+  const auto first = send(3, DoubleNow{});
+  EXPECT_TRUE(propose(3, DoubleLater{}).done());
+  EXPECT_TRUE(cluster_.await(first).done());
+  settle();
+  EXPECT_EQ(add_one(1), 5);
+  EXPECT_EQ(status(1).version, 2U);
+}
+
+TEST_F(TypedNodes, AReportEndsWithItsConnection) {
+  upgrade_all();
+  machine(3).crash();
+  settle();
+  expect_lagging(propose(1, DoubleNow{}), "n3 is unreachable");
+  restart(3, 1);
+  expect_lagging(propose(1, DoubleNow{}), "n3 has version 1");
+  restart(3, 2);
+  cluster_.world.network().reset(machine(1), machine(3));
+  settle();
+  EXPECT_TRUE(propose(1, DoubleNow{}).done());
+}
+
+TEST_F(TypedNodes, AllMembersCanReturnToTheOldProgramUntilTheFirstNewCommand) {
+  upgrade_all();
+  for (const unsigned node : {1U, 2U, 3U}) {
+    add_one(node);
+    ASSERT_TRUE(cluster_.await(group(node).snapshot()).done());
+    restart(node, 1);
+    ASSERT_TRUE(machine(node).up()) << cluster_.start_error;
+    add_one(node);
+    settle();
+    EXPECT_EQ(status(node).diverged_at, Index{});
+  }
+  EXPECT_EQ(add_one(1), 7);
+}
+
+TEST_F(TypedNodes, AnOldProgramDoesNotStartAfterTheFirstNewCommand) {
+  upgrade_all();
+  ASSERT_TRUE(propose(1, DoubleNow{}).done());
+  ASSERT_TRUE(cluster_.await(group(1).change({status(1).members, {}})).done());
+  for (const char* source : {"the log", "a snapshot"}) {
+    restart(1, 1);
+    EXPECT_THAT(std::exchange(cluster_.start_error, {}),
+                HasSubstr("Start this node with version 2"))
+        << source;
+    EXPECT_TRUE(propose(2, DoubleNow{}).done()) << "a new leader needs no reports any more";
+    restart(1, 2);
+    ASSERT_TRUE(cluster_.await(group(1).snapshot()).done());
+  }
+}
+
+TEST_F(TypedNodes, ANewCommandThatIsLostWithItsLeaderDoesNotRaiseTheVersion) {
+  upgrade_all();
+  cluster_.world.network().isolate(machine(1));
+  EXPECT_EQ(propose(1, DoubleNow{}).fate, Fate::kUnknown);
+  EXPECT_EQ(status(1).version, 2U);
+  restart(3, 1);
+  cluster_.world.network().heal();
+  settle();
+  settle();
+  lead(1);
+  expect_lagging(propose(1, DoubleNow{}), "n3 has version 1");
+  restart(1, 1);
+  EXPECT_EQ(add_one(1), 1);
+}
+
+TEST_F(TypedNodes, AMemberThatMissesTheFirstNewCommandAndReturnsOldStopsAlone) {
+  upgrade_all();
+  machine(3).crash();
+  ASSERT_TRUE(propose(1, DoubleNow{}).done()) << "the leader has not noticed the crash yet";
+  restart(3, 1);
+  EXPECT_THAT(status(3).trouble, HasSubstr("Start this node with version 2"));
+  EXPECT_EQ(add_one(1), 1);
+  restart(3, 2);
+  EXPECT_EQ(add_one(3), 2);
+}
+
+TEST_F(TypedNodes, ALearnerCountsFromTheMomentOfItsAddition) {
+  upgrade_all();
+  start_fourth(1);
+  const auto added = group(1).add_learner(fourth_);
+  status(1);  // waits until the leader has appended the change, but not until it is committed
+  expect_lagging(propose(1, DoubleNow{}), "n4 has version 1");
+  ASSERT_TRUE(cluster_.await(added).done());
+  const auto removed = group(1).remove(fourth_.id);
+  status(1);
+  EXPECT_TRUE(propose(1, DoubleNow{}).done()) << "it waits for the end of the change";
+  EXPECT_TRUE(cluster_.await(removed).done());
+  expect_lagging(cluster_.await(group(1).add(fourth_)), "n4 has version 1");
+}
+
+TEST_F(TypedNodes, AnOldNodeThatJoinsLaterDoesNotBecomeAVoter) {
+  upgrade_all();
+  ASSERT_TRUE(propose(1, DoubleNow{}).done());
+  ASSERT_TRUE(cluster_.await(group(1).add(fourth_)).done());
+  start_fourth(1);
+  EXPECT_THAT(status(4).trouble, HasSubstr("Start this node with version 2"));
+  expect_lagging(cluster_.await(group(1).change({status(1).members, {}})), "n4 has version 1");
+  EXPECT_EQ(status(1).voters.size(), 3U);
+  restart(4, 2);
+  EXPECT_EQ(status(1).voters.size(), 4U);
+}
+
+TEST_F(TypedNodes, AWitnessNeedsNoUpgrade) {
+  upgrade_all();
+  fourth_.witness = true;
+  start_fourth(1);
+  ASSERT_TRUE(cluster_.await(group(1).add(fourth_)).done());
+  EXPECT_TRUE(propose(1, DoubleNow{}).done());
+  settle();
+  restart(4, 1);
+  EXPECT_EQ(status(4).health, Health::kHealthy);
+  EXPECT_EQ(status(4).voters.size(), 4U);
+}
+
+TEST_F(TypedNodes, AnOldCommandCannotStartATimerWithANewCommand) {
+  restart(3, 2);
+  ASSERT_TRUE(propose(1, BreakLater{}).done());
+  settle();
+  EXPECT_THAT(status(3).trouble, HasSubstr("DoubleNow, which needs version 2"));
+  restart(3, 1);
+  EXPECT_EQ(add_one(3), 1);
+}
+
+TEST_F(TypedNodes, SkippingFailedTimersKeepsTheEntryThatTriggeredThem) {
+  propose(1, BreakLater{});
+  ASSERT_TRUE(cluster_.await(group(1).snapshot()).done());
+  propose(1, BreakLater{});
+  machine(3).kill();
+  const auto now = [](const detail::TypedMachineBase& typed) { return typed.now(); };
+  const Timestamp later = *cluster_.await(group(1).read(now)) + 2h;
+  const Outcome trigger =
+      cluster_.await(group(1).propose(encode_command<OldTally>(AddOne{}, later)));
+  for (int timer = 0; timer < 2; ++timer) {
+    settle();
+    EXPECT_THAT(status(2).trouble, HasSubstr("This skips only the timer"));
+    cluster_.await(cluster_.group(status(2).leader).skip_failed_command(trigger.position.index));
+  }
+  settle();
+  const Index last = status(1).last;
+  settle();
+  EXPECT_EQ(status(1).last, last) << "no timer is left for which the leader appends entries";
+  EXPECT_EQ(add_one(1), 2);
+  restart(3, 1);
+  EXPECT_EQ(add_one(3), 3);
+  restart(1, 1);
+  EXPECT_EQ(add_one(1), 4);
 }
 
 }  // namespace
