@@ -44,7 +44,11 @@ struct Reset {
   static constexpr bool kInternal = true;
 #endif
 };
-struct Undo {};
+struct Undo {
+#ifdef SINCE_TOO_HIGH
+  static constexpr int kSince = 3;
+#endif
+};
 struct Versioned {
   using Commands = quorate::Commands<Reset, Undo>;
 #if defined(VERSION_AS_FIELD)  // static constexpr int kVersion

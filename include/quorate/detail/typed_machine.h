@@ -182,26 +182,24 @@ using ResultOf = decltype(call_apply(std::declval<Machine&>(), std::declval<Comm
 // Returns Machine::kVersion, or 0 if the state machine has none.
 template <class Machine>
 consteval std::uint32_t version_of() {
-  if constexpr (requires { typename std::integral_constant<std::uint32_t, Machine::kVersion>; }) {
-    return Machine::kVersion;
-  } else {
-    static_assert(
-        !requires { &Machine::kVersion; },
-        "declare the version as a positive constant: static constexpr int kVersion = 2;");
-    return 0;
+  if constexpr (requires { requires std::is_member_pointer_v<decltype(&Machine::kVersion)>; }) {
+    static_assert(!sizeof(Machine),
+                  "declare the version as a constant: static constexpr int kVersion = 2;");
+  } else if constexpr (requires { Machine::kVersion; }) {
+    return std::uint32_t{Machine::kVersion};
   }
+  return 0;
 }
 // Returns Command::kSince, or 0 if the command has none.
 template <class Command>
 consteval std::uint32_t since_of() {
-  if constexpr (requires { typename std::integral_constant<std::uint32_t, Command::kSince>; }) {
-    return Command::kSince;
-  } else {
-    static_assert(
-        !requires { &Command::kSince; },
-        "declare the version as a positive constant: static constexpr int kSince = 2;");
-    return 0;
+  if constexpr (requires { requires std::is_member_pointer_v<decltype(&Command::kSince)>; }) {
+    static_assert(!sizeof(Command),
+                  "declare the version as a constant: static constexpr int kSince = 2;");
+  } else if constexpr (requires { Command::kSince; }) {
+    return std::uint32_t{Command::kSince};
   }
+  return 0;
 }
 // Returns the version that the members need for this command.
 template <class Command>
