@@ -113,26 +113,30 @@ class Member {
   Member& operator=(const Member&) = delete;
   ~Member() { quorate_core_destroy(core_, nullptr); }
 
-  // Adds a message from another member, or a command if `from` is 0, to the inbox of this member's
-  // thread. Can be called on any thread.
+  // Adds a message from another member to the inbox of this member's thread. Can be called on any
+  // thread.
   void arrived(std::uint64_t from, std::string_view bytes) {
     const std::scoped_lock lock{mutex_};
     inbox_.push_back({from, std::string{bytes}});
-    changed_.notify_one();
+    changed_.notify_all();
   }
-  std::set<std::string> names() {
-    const std::scoped_lock lock{mutex_};
-    return names_;
+  // Waits until this member has exactly these names.
+  void wait_for(const std::set<std::string>& names) {
+    std::unique_lock lock{mutex_};
+    changed_.wait(lock, [&] { return names_ == names; });
   }
 
   // Runs the core until `end` is set: passes the messages in the inbox to it, and carries out its
-  // output.
-  void run(const std::stop_token& end, CoreTransport& transport) {
+  // output. Proposes `name` whenever this member becomes the leader.
+  void run(const std::stop_token& end, CoreTransport& transport, const std::string& name) {
     while (!end.stop_requested()) {
       for (const Packet& packet : next_packets(end)) {
-        bring_in(packet);
+        // The result is ignored, because a damaged message does not matter.
+        quorate_core_step(core_, now(), packet.from, packet.bytes.data(), packet.bytes.size(),
+                          nullptr, nullptr);
       }
       check(quorate_core_tick(core_, now(), &error_));
+      propose_once_per_term(name);
       quorate_output* output = nullptr;
       check(quorate_core_take(core_, &output, &error_));
       carry_out(*output, transport);
@@ -163,14 +167,15 @@ class Member {
     changed_.wait_until(lock, end, Clock::time_point{timeout}, [&] { return !inbox_.empty(); });
     return std::exchange(inbox_, {});
   }
-  // The results are ignored. A refused command has no effect, and a damaged message does not
-  // matter.
-  void bring_in(const Packet& packet) {
-    const std::string& bytes = packet.bytes;
-    if (packet.from == 0) {
-      quorate_core_propose(core_, now(), bytes.data(), bytes.size(), nullptr, nullptr, nullptr);
-    } else {
-      quorate_core_step(core_, now(), packet.from, bytes.data(), bytes.size(), nullptr, nullptr);
+  // Proposes a command, unless this member has done so in this term. Only the leader accepts it.
+  // Each new leader repeats the command, because the entry of its predecessor may be lost.
+  void propose_once_per_term(const std::string& command) {
+    quorate_state state{};
+    check(quorate_core_state(core_, &state, &error_));
+    if (state.term != proposed_in_ &&
+        quorate_core_propose(core_, now(), command.data(), command.size(), nullptr, nullptr,
+                             nullptr) == QUORATE_OK) {
+      proposed_in_ = state.term;
     }
   }
   void carry_out(const quorate_output& output, CoreTransport& transport) {
@@ -191,6 +196,7 @@ class Member {
       const quorate_apply& entry = output.applies[i];
       if (entry.kind == QUORATE_APPLY_COMMAND) {
         names_.emplace(text(entry.bytes, entry.size));
+        changed_.notify_all();
       }
     }
   }
@@ -199,6 +205,7 @@ class Member {
   std::unique_ptr<CoreStore> store_;
   quorate_core core_{};
   quorate_error error_{};
+  std::uint64_t proposed_in_ = 0;  // a term
   std::mutex mutex_;
   std::condition_variable_any changed_;
   std::vector<Packet> inbox_;
@@ -230,14 +237,11 @@ void live(const std::filesystem::path& folder, std::set<std::string> names,
   });
   std::vector<std::jthread> threads;  // destroyed first, because they use the objects above
   for (auto& [id, member] : members) {
-    threads.emplace_back([&](const std::stop_token& end) { member.run(end, *transport); });
+    threads.emplace_back([&](const std::stop_token& end) { member.run(end, *transport, added); });
   }
   names.insert(added);
-  while (!std::ranges::all_of(members, [&](auto& each) { return each.second.names() == names; })) {
-    for (auto& [id, member] : members) {
-      member.arrived(0, added);  // only the leader accepts the command
-    }
-    std::this_thread::sleep_for(std::chrono::milliseconds{10});
+  for (auto& [id, member] : members) {
+    member.wait_for(names);
   }
   std::cout << "all three members have " << names.size() << " names" << std::endl;
 }

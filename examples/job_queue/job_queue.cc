@@ -10,7 +10,6 @@
 #include <deque>
 #include <iostream>
 #include <map>
-#include <thread>
 
 using namespace std::chrono_literals;
 
@@ -27,13 +26,14 @@ struct Expire {
   static constexpr bool kInternal = true;  // only the timer sends it, and clients cannot
   std::uint64_t ticket;
 };
+struct IsEmpty {};
 struct TakenJob {
   std::uint64_t ticket;  // differs each time the job is taken
   std::string job;
 };
 
 struct Queue {
-  using Commands = quorate::Commands<Enqueue, Take, Acknowledge, Expire>;
+  using Commands = quorate::Commands<Enqueue, Take, Acknowledge, Expire, IsEmpty>;
   std::deque<std::string> waiting;
   std::map<std::uint64_t, std::string> taken;  // by ticket
   std::uint64_t tickets = 0;
@@ -55,6 +55,7 @@ struct Queue {
       waiting.push_front(std::move(job.mapped()));
     }
   }
+  bool apply(IsEmpty /*query*/) const { return waiting.empty(); }
 };
 
 int fail(const std::string& why) {
@@ -83,7 +84,7 @@ int main(int argc, char** argv) {
       return fail(describe(taken.outcome));
     }
     if (!*taken) {
-      std::this_thread::sleep_for(50ms);  // the queue is empty
+      queue.wait_for_change(IsEmpty{}, true).wait();  // after a failure, Take reports the reason
     } else if (queue.call(Acknowledge{(*taken)->ticket}).get().value == true) {
       std::cout << (*taken)->job << std::endl;
     }

@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -42,6 +43,9 @@ class QUORATE_API ClientBase {
   // Sends an encoded request. `done` receives the encoded result in Outcome::result.
   void send(std::string request, ClientRequestKind kind, const RequestOptions& options,
             Callback<Outcome> done) const;
+  // Sends an encoded query. Calls `done` as soon as the encoded result differs from `known`.
+  void wait_for_change(std::string query, std::string_view known, const RequestOptions& options,
+                       Callback<Outcome> done) const;
 
  private:
   class Connector;
@@ -85,6 +89,28 @@ class Client {
                  using Value = detail::ResultOf<Machine, Command>;
                  done(detail::decode_response<Value>(std::move(outcome)));
                });
+  }
+
+  // Waits until the result of `query` differs from `known`, and returns this result as a Future of
+  // a Response. If a node fails, the wait continues at another one. Without a deadline in
+  // `options`, it gives up only if the group is unreachable for ClientSettings::deadline.
+  template <class Query>
+  auto wait_for_change(const Query& query, const detail::ValueOf<Machine, Query>& known,
+                       const RequestOptions& options = {}) const {
+    using Value = detail::ValueOf<Machine, Query>;
+    std::string bytes;
+    if constexpr (std::is_invocable_v<Query&, const Machine&>) {
+      static_assert(!sizeof(Query),
+                    "a client cannot send a function: pass a command whose apply() is const");
+    } else {
+      detail::put_command<Machine>(bytes, query);
+    }
+    return Future<Response<Value>>::of([&](auto done) {
+      base_.wait_for_change(std::move(bytes), detail::encoding_of(known), options,
+                            [done = std::move(done)](Outcome&& outcome) {
+                              done(detail::decode_response<Value>(std::move(outcome)));
+                            });
+    });
   }
 
  private:

@@ -108,6 +108,8 @@ class QUORATE_API Group {
  public:
   // Receives the outcome of a read. The state machine is null unless the outcome is done.
   using Query = Callback<const Outcome&, const StateMachine*>;
+  // Like Query, but returns whether a wait is over.
+  using Check = std::function<bool(const Outcome&, const StateMachine*)>;
 
   // There is no move constructor, because each Group must always refer to a node.
   Group(const Group& other);
@@ -142,6 +144,12 @@ class QUORATE_API Group {
     requires std::is_class_v<Request>
   auto read(Request query, ReadKind kind = ReadKind::kLinearizable,
             const RequestOptions& options = {}) const;
+  // Waits for a state: calls `check` as a linearizable read, and again whenever this node has
+  // applied more entries, until it returns true. If the wait fails, the last call receives the
+  // reason, and no state machine. Of the options, only `deadline` and `cancel` apply. Without a
+  // deadline, the wait lasts as long as this node can reach a leader (docs/library/reads.md).
+  // `check` must not block or throw.
+  void read_until(Check check, const RequestOptions& options = {}) const;
 
   // Returns the committed commands in this node's log, in order, starting at the index `first`. One
   // call returns at most about a megabyte, and an empty list if there is no such command yet. If

@@ -731,6 +731,13 @@ typedef int (*quorate_query)(void* machine, void* context, quorate_sink answer);
 QUORATE_C_API quorate_status quorate_node_read(quorate_node node, uint64_t group, uint32_t kind,
                                                quorate_query query, void* context,
                                                quorate_outcome** outcome, quorate_error* error);
+// Waits until the result of `query` differs from the bytes `known`, and returns it like a
+// linearizable read. The node calls `query` again after new commands, also if the leader changes.
+// After `timeout_ms`, the function returns QUORATE_NO_EFFECT. If `timeout_ms` is 0, it waits as
+// long as the node is open and can reach a leader.
+QUORATE_C_API quorate_status quorate_node_wait_for_change(
+    quorate_node node, uint64_t group, quorate_query query, void* context, const void* known,
+    size_t known_size, uint32_t timeout_ms, quorate_outcome** outcome, quorate_error* error);
 
 // quorate_node_add() adds a learner, which becomes a voter when it has caught up.
 // quorate_node_transfer() transfers leadership to another voter. Only the leader accepts these

@@ -158,6 +158,30 @@ class Replicated {
         kind, options);
   }
 
+  // Waits until the result of `query` differs from `known`, and returns this result as a Future of
+  // a Response. The query is a command with a const apply(), or an argument of read(). The wait
+  // continues across changes of the leader. Group::read_until() describes the options.
+  template <class Query>
+  auto wait_for_change(Query query, const detail::ValueOf<Machine, Query>& known,
+                       const RequestOptions& options = {}) const {
+    using Typed = detail::TypedMachine<Machine>;
+    auto run = [query = std::move(query)](const Typed& machine) mutable {
+      return detail::evaluate(query, machine.state(), machine.now());
+    };
+    return Future<Response<detail::ValueOf<Machine, Query>>>::of([&](auto done) {
+      auto check = [run = std::move(run), done = std::move(done), old = detail::encoding_of(known)](
+                       const Outcome& outcome, const StateMachine* machine) mutable {
+        auto response = detail::run_query<Typed>(run, outcome, machine);
+        if (response && detail::encoding_of(*response) == old) {
+          return false;
+        }
+        done(std::move(response));
+        return true;
+      };
+      group_.read_until(std::move(check), options);
+    });
+  }
+
   // Return the Group, for example for its members and its status, and the Node that runs it.
   [[nodiscard]] const Group& group() const { return group_; }
   [[nodiscard]] const std::shared_ptr<Node>& node() const { return node_; }

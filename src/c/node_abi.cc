@@ -342,6 +342,38 @@ quorate_status quorate_node_read(quorate_node node, uint64_t group, uint32_t kin
   });
 }
 
+quorate_status quorate_node_wait_for_change(quorate_node node, uint64_t group, quorate_query query,
+                                            void* context, const void* known, size_t known_size,
+                                            uint32_t timeout_ms, quorate_outcome** outcome,
+                                            quorate_error* error) {
+  set_output<quorate_outcome*>(outcome, nullptr);
+  return waiting_on_node(node, "quorate_node_wait_for_change", error, [&](Node& open) {
+    if (query == nullptr || (known == nullptr && known_size > 0)) {
+      return missing(query == nullptr ? "query" : "known");
+    }
+    const std::string_view old{static_cast<const char*>(known), known_size};
+    quorate::RequestOptions options;
+    if (timeout_ms != 0) {
+      options.deadline = std::chrono::milliseconds{timeout_ms};
+    }
+    return return_outcome(outcome, [&] {
+      auto promise = std::make_shared<std::promise<Outcome>>();
+      auto future = promise->get_future();
+      auto check = [promise = std::move(promise), query, context, old](
+                       const Outcome& read, const quorate::StateMachine* machine) {
+        Outcome answer = query_machine(read, machine, query, context);
+        if (answer.done() && answer.result == old) {
+          return false;
+        }
+        promise->set_value(std::move(answer));
+        return true;
+      };
+      open.group(GroupId{group}).read_until(std::move(check), options);
+      return future.get();
+    });
+  });
+}
+
 quorate_status quorate_node_add(quorate_node node, uint64_t group, const quorate_member* member,
                                 quorate_error* error) {
   return waiting_on_node(node, "quorate_node_add", error, [&](Node& open) {

@@ -28,6 +28,7 @@ namespace {
 
 // If a node answers nothing for this time, the client tries the next one, and doubles the time.
 constexpr Duration kFirstResponseTimeout = std::chrono::seconds{1};
+static_assert(2 * kMaxWaitAtPort <= kFirstResponseTimeout);
 constexpr Duration kMaxResponseTimeout = std::chrono::seconds{8};
 constexpr Duration kPauseBetweenRounds = std::chrono::milliseconds{20};
 constexpr Duration kSearchBeforeForwarding = std::chrono::seconds{1};
@@ -42,6 +43,8 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
   struct RemoteCall {
     ClientRequestKind kind = ClientRequestKind::kCommand;
     std::string bytes = {};
+    std::uint64_t known = 0;        // ClientRequest::known; not 0 for a call of wait_for_change()
+    bool extends_deadline = false;  // each response of the group postpones `deadline`
     bool closes_session = false;
     Instant deadline = kNever;
     std::function<void(Outcome)> done = {};
@@ -78,8 +81,9 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
                    usable_ ? "the command is too large" : usable_.error().message));
       return;
     }
-    call.deadline = env_.now() + *Interrupter::deadline_of(
-                                     {.deadline = options.deadline.value_or(settings_.deadline)});
+    call.extends_deadline = call.known != 0 && !options.deadline;
+    call.deadline = call.extends_deadline ? extended_deadline()
+                                          : after(options.deadline.value_or(settings_.deadline));
     call.done = std::move(done);
     if (options.cancel.stop_possible()) {
       call.cancel = options.cancel;
@@ -94,6 +98,11 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
 
  private:
   using Calls = std::map<std::uint64_t, RemoteCall>;
+
+  Instant after(std::chrono::milliseconds time) {
+    return env_.now() + *Interrupter::deadline_of({.deadline = time});
+  }
+  Instant extended_deadline() { return after(settings_.deadline) + kMaxWaitAtPort; }
 
   Result<void> configure(const std::vector<std::string>& addresses) {
     for (const std::string& text : addresses) {
@@ -188,11 +197,14 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
   // ---- Sending
 
   // Sends the calls in their order. Stops at a command that is too far ahead of the oldest call,
-  // because the session keeps the results of all commands after the oldest one.
+  // because the session keeps the results of all commands after the oldest one. Waits do not count
+  // as old calls.
   void send_calls(Instant now) {
+    const auto oldest =
+        std::ranges::find_if(calls_, [](const auto& each) { return each.second.known == 0; });
     for (auto at = calls_.lower_bound(next_to_send_); at != calls_.end(); ++at) {
       RemoteCall& call = at->second;
-      if (at->first - calls_.begin()->first >= kMaxClientRequests ||
+      if ((call.known == 0 && at->first - oldest->first >= kMaxClientRequests) ||
           unanswered_ >= kMaxClientRequests) {
         return;
       }
@@ -207,7 +219,7 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
         call.numbered = session_->command(call.bytes);
       }
       if (!std::exchange(call.is_sent, true)) {
-        send(at->first, call.kind, is_command ? call.numbered.bytes : call.bytes, now);
+        send(at->first, call.kind, is_command ? call.numbered.bytes : call.bytes, now, call.known);
       }
       next_to_send_ = at->first + 1;
     }
@@ -220,14 +232,15 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
     }
   }
 
-  void send(std::uint64_t number, ClientRequestKind kind, std::string_view bytes, Instant now) {
+  void send(std::uint64_t number, ClientRequestKind kind, std::string_view bytes, Instant now,
+            std::uint64_t known = 0) {
     silent_at_ = unanswered_++ == 0 ? now + response_timeout_ : silent_at_;
     if (kind == ClientRequestKind::kMembers) {
       // Waits for the answer until the call's deadline, instead of repeating the request at the
       // next node. A membership change can take long, and sessions do not deduplicate it.
       silent_at_ = kNever;
     }
-    const ClientRequest request{number, settings_.group, kind, may_forward_, bytes};
+    const ClientRequest request{number, settings_.group, kind, may_forward_, bytes, known};
     frames_.send_frame(kClientRequestFrame, false, encode_client_message(request));
   }
 
@@ -295,6 +308,10 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
       finish(at, call.may_have_effect ? unknown(outcome.detail) : std::move(outcome));
       return;
     }
+    if (call.known != 0 && outcome.result.empty()) {
+      renew_wait(at);
+      return;
+    }
     if (call.kind != ClientRequestKind::kCommand || call.closes_session) {
       finish(at, std::move(outcome));
       return;
@@ -314,6 +331,16 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
       refusal.why = Refusal::kInvalid;  // the session has refused it, and not the state machine
     }
     finish(at, std::move(refusal));
+  }
+
+  // Moves a wait whose result has not changed behind all other calls, so that it is sent again.
+  void renew_wait(Calls::iterator at) {
+    auto wait = calls_.extract(at);
+    wait.key() = ++last_number_;
+    if (wait.mapped().extends_deadline) {
+      wait.mapped().deadline = extended_deadline();
+    }
+    calls_.insert(std::move(wait));
   }
 
   // Drops the session that has ended, and prepares the commands for a new one. Only commands that
@@ -419,6 +446,12 @@ ClientBase::ClientBase(const std::vector<std::string>& addresses, const ClientSe
 void ClientBase::send(std::string request, ClientRequestKind kind, const RequestOptions& options,
                       Callback<Outcome> done) const {
   connector_->submit({kind, std::move(request)}, options, std::move(done));
+}
+
+void ClientBase::wait_for_change(std::string query, std::string_view known,
+                                 const RequestOptions& options, Callback<Outcome> done) const {
+  connector_->submit({ClientRequestKind::kQuery, std::move(query), digest_of_result(known)},
+                     options, std::move(done));
 }
 
 }  // namespace quorate::detail

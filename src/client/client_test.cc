@@ -67,6 +67,37 @@ TEST_F(RemoteClientTest, EachCommandTakesEffectOnceWhileLeadersAreLost) {
   EXPECT_EQ(*client.call(GetBalance{}).get(), calls.size());
 }
 
+TEST_F(RemoteClientTest, AWaitContinuesAfterTheLossOfTheLeader) {
+  begin_accounts();
+  const Client<Account> client{client_ports_, kPatient};
+  EXPECT_EQ(*client.wait_for_change(GetBalance{}, 7).get(), 0);
+  auto remote = client.wait_for_change(GetBalance{}, 0);
+  const std::size_t lost = leader();
+  auto local = account((lost + 1) % 3).wait_for_change(&Account::balance, 0);
+  auto stopped = account(lost).wait_for_change(GetBalance{}, 0);
+  EXPECT_EQ(*client.call(Deposit{0}).get(), 0);
+  accounts_.erase(lost);
+  EXPECT_FALSE(stopped.get());
+  EXPECT_EQ(*client.call(Deposit{5}).get(), 5);
+  EXPECT_EQ(*remote.get(), 5);
+  EXPECT_EQ(*local.get(), 5);
+}
+
+TEST_F(RemoteClientTest, AWaitIsRenewedUntilItsDeadlineOrItsCancellation) {
+  begin_accounts();
+  const Client<Account> client{client_ports_, kPatient};
+  ASSERT_TRUE(client.call(Deposit{0}).get());
+  std::stop_source source;
+  auto cancelled = client.wait_for_change(GetBalance{}, 0, {.cancel = source.get_token()});
+  auto renewed = client.wait_for_change(GetBalance{}, 0);
+  EXPECT_EQ(client.wait_for_change(GetBalance{}, 0, {.deadline = 700ms}).get().outcome.why,
+            Refusal::kTimedOut);
+  source.request_stop();
+  EXPECT_THAT(cancelled.get().outcome.detail, HasSubstr("cancelled"));
+  ASSERT_TRUE(client.call(DepositLater{1ms, 3}).get());
+  EXPECT_EQ(*renewed.get(), 3);
+}
+
 TEST_F(RemoteClientTest, AClientThatKnowsOnlyAFollowerReachesTheLeader) {
   begin_accounts([](NodeOptions& options, std::size_t) { options.forward = false; });
   const Client<Account> client{{client_ports_[(leader() + 1) % 3]}, kPatient};

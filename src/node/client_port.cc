@@ -366,21 +366,48 @@ void ClientPort::serve(std::uint64_t caller, std::string_view client,
     node_.propose(request.group, command, route, true, {.min_version = min_version}, respond);
     return;
   }
-  node_.read(
-      request.group, ReadKind::kLinearizable, route, {},
-      [this, respond, bytes = std::string{request.bytes}](const Outcome& outcome,
-                                                          const StateMachine* machine) {
-        if (running_bytes_ > limits_.running_bytes) {  // small queries can have large results
-          respond(port_is_busy());
-          return;
-        }
-        const auto query = [&](const detail::TypedMachineBase& typed) {
-          return typed.query(bytes);
-        };
-        auto response = detail::run_query<detail::TypedMachineBase>(query, outcome, machine);
-        response.outcome.result = std::move(response.value).value_or(std::string{});
-        respond(std::move(response.outcome));
-      });
+  serve_query(request, route, respond);
+}
+
+// Runs a query as a linearizable read. If the client knows the result, waits for another one.
+void ClientPort::serve_query(const ClientRequest& request, RequestRoute route,
+                             const Done& respond) {
+  auto respond_if_new = [this, respond, query = std::string{request.bytes}, known = request.known](
+                            const Outcome& read, const StateMachine* machine) {
+    Outcome outcome = run_query(query, read, machine);
+    if (known != 0 && outcome.done() && digest_of_result(outcome.result) == known) {
+      return false;
+    }
+    respond(std::move(outcome));
+    return true;
+  };
+  auto on_read = [this, respond, respond_if_new = std::move(respond_if_new), group = request.group](
+                     const Outcome& first, const StateMachine* first_machine) {
+    if (respond_if_new(first, first_machine)) {
+      return;
+    }
+    node_.read_until(group, {.deadline = kMaxWaitAtPort, .min_index = first.position.index.next()},
+                     [respond, respond_if_new](const Outcome& read, const StateMachine* machine) {
+                       if (read.fate == Fate::kRefused && read.why == Refusal::kTimedOut) {
+                         respond(done_at({}));
+                         return true;
+                       }
+                       return respond_if_new(read, machine);
+                     });
+  };
+  node_.read(request.group, ReadKind::kLinearizable, route, {}, std::move(on_read));
+}
+
+// Returns the outcome of a read together with the encoded result of the query.
+Outcome ClientPort::run_query(std::string_view query, const Outcome& read,
+                              const StateMachine* machine) const {
+  if (running_bytes_ > limits_.running_bytes) {  // small queries can have large results
+    return port_is_busy();
+  }
+  const auto run = [query](const detail::TypedMachineBase& typed) { return typed.query(query); };
+  auto response = detail::run_query<detail::TypedMachineBase>(run, read, machine);
+  response.outcome.result = std::move(response.value).value_or(std::string{});
+  return std::move(response.outcome);
 }
 
 }  // namespace quorate

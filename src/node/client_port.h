@@ -13,6 +13,7 @@
 #include "env/mailbox.h"
 #include "node/client_protocol.h"
 #include "quorate/options.h"
+#include "runtime/request_outcome.h"
 
 namespace quorate {
 
@@ -66,6 +67,9 @@ class ClientPort {
                                                      const ClientRequest& request,
                                                      std::uint32_t& min_version) const;
   void serve(std::uint64_t caller, std::string_view client, const ClientRequest& request);
+  void serve_query(const ClientRequest& request, RequestRoute route, const Done& respond);
+  [[nodiscard]] Outcome run_query(std::string_view query, const Outcome& read,
+                                  const StateMachine* machine) const;
 
   env::Env& env_;
   NodeImplementation& node_;

@@ -13,6 +13,7 @@
 #include "quorate/outcome.h"
 #include "runtime/outcome_layout.h"
 #include "transport/frame.h"
+#include "wire/checksum.h"
 #include "wire/schema.h"
 
 namespace quorate {
@@ -27,6 +28,14 @@ inline constexpr std::size_t kMaxClientRequest = kMaxCommandBytes + 1024;
 inline constexpr std::uint64_t kMaxClientRequests = 1000;
 // The group ends a session that has sent no command for this time. The port refuses longer ones.
 inline constexpr Duration kSessionLifetime = std::chrono::minutes{10};
+// The port answers a waiting query after this time at the latest, so that the client can tell an
+// idle group from a node that has failed silently.
+inline constexpr std::chrono::milliseconds kMaxWaitAtPort{500};
+
+// Returns the value of ClientRequest::known for an encoded result. It is never 0.
+inline std::uint64_t digest_of_result(std::string_view result) {
+  return wire::checksum_of(result) | 1U;
+}
 
 namespace detail {
 constexpr std::uint8_t last_of(ClientRequestKind) {
@@ -42,6 +51,9 @@ struct ClientRequest {
   bool may_forward = false;  // a node that does not lead forwards a command or a query
   // A command of a session (session_codec.h), a query, or a MembersRequest (member_requests.h).
   std::string_view bytes;
+  // If this is not 0, a query waits until its result has another digest. If this does not happen
+  // within kMaxWaitAtPort, the outcome is done, but has no result.
+  std::uint64_t known = 0;
 };
 void layout(auto& io, Is<ClientRequest> auto& v) {
   io("number", v.number);
@@ -49,6 +61,7 @@ void layout(auto& io, Is<ClientRequest> auto& v) {
   io("kind", v.kind);
   io("may_forward", v.may_forward);
   io("bytes", v.bytes);
+  io("known", v.known);
 }
 
 struct ClientResponse {

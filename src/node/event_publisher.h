@@ -25,8 +25,8 @@ namespace quorate {
 class EventPublisher final : public RuntimeObserver {
  public:
   // The kinds of requests. Each kind has a counter for each outcome.
-  enum class RequestKind : std::uint8_t { kCommand, kRead, kOther };
-  static constexpr std::size_t kRequestKinds = 3;
+  enum class RequestKind : std::uint8_t { kCommand, kRead, kOther, kWait };
+  static constexpr std::size_t kRequestKinds = 4;
   static constexpr std::size_t kFates = 4;
   static constexpr std::size_t kEvents = 20;
 

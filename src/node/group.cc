@@ -133,6 +133,11 @@ void Group::read(ReadKind kind, Query query, const RequestOptions& options) cons
   node_->read(id_, kind, node_->route(), options, std::move(query));
 }
 
+void Group::read_until(Check check, const RequestOptions& options) const {
+  node_->read_until(id_, {.deadline = options.deadline, .cancel = options.cancel},
+                    std::move(check));
+}
+
 void Group::read_log(Index first, Callback<Result<std::vector<LoggedCommand>>> done) const {
   node_->read_log(id_, first, std::move(done));
 }

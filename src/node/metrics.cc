@@ -12,8 +12,8 @@
 namespace quorate {
 namespace {
 
-constexpr std::array kNames{"command", "read",
-                            "other"};  // in the order of EventPublisher::RequestKind
+constexpr std::array kNames{"command", "read", "other",
+                            "wait"};  // in the order of EventPublisher::RequestKind
 
 void add_requests(PrometheusWriter& text, const std::string& self,
                   const EventPublisher& publisher) {

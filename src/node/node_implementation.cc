@@ -241,10 +241,10 @@ void NodeImplementation::propose(GroupId group, std::string_view command, Reques
 // This member has then applied all writes that were acknowledged before that earlier read began.
 // The clocks of the members need not be synchronized.
 void NodeImplementation::read(GroupId group, ReadKind kind, RequestRoute route,
-                              const RequestOptions& options, Group::Query query) {
+                              const RequestOptions& options, Group::Query query,
+                              EventPublisher::RequestKind what) {
   using Once = OnceCallback<const StateMachine*>;
-  const auto once =
-      std::make_shared<Once>(std::move(query), *publisher_, EventPublisher::RequestKind::kRead);
+  const auto once = std::make_shared<Once>(std::move(query), *publisher_, what);
   if (kind > ReadKind::kLocal) {
     once->answer(refused(Refusal::kInvalid, "kind: " + std::to_string(static_cast<int>(kind)) +
                                                 "; there are kLinearizable, kLease and kLocal"),
@@ -281,6 +281,49 @@ void NodeImplementation::read(GroupId group, ReadKind kind, RequestRoute route,
   if (!open) {
     once->answer(closed(), nullptr);
   }
+}
+
+// A call of read_until(). It is a sequence of ordinary reads, so it adds no work to commands.
+struct NodeImplementation::Wait {
+  GroupId group;
+  Instant deadline;
+  std::stop_token cancel;
+  Group::Check check;
+};
+
+void NodeImplementation::read_until(GroupId group, const RequestOptions& options,
+                                    Group::Check check) {
+  const auto limit = Interrupter::deadline_of(options);
+  Wait wait{group, limit ? env_.now() + *limit : kNever, options.cancel, std::move(check)};
+  continue_wait(std::make_shared<Wait>(std::move(wait)), options.min_index);
+}
+
+// Reads the state as soon as this node has applied the entry `next`. If `next` is 0, makes a
+// linearizable read. Such a read also follows each long silence, because only the leader can tell
+// whether the group is idle or this node is cut off.
+void NodeImplementation::continue_wait(const std::shared_ptr<Wait>& wait, Index next) {
+  const bool asks_leader = next == Index{};
+  RequestOptions options{.cancel = wait->cancel, .min_index = next};
+  if (wait->deadline != kNever) {
+    const auto left = std::chrono::ceil<std::chrono::milliseconds>(wait->deadline - env_.now());
+    options.deadline = asks_leader ? left : std::min(left, request_deadline_);
+  }
+  const auto on_read = [this, wait, asks_leader](const Outcome& outcome,
+                                                 const StateMachine* machine) {
+    const bool is_late = env_.now() >= wait->deadline;
+    const bool is_silent = !asks_leader && outcome.fate == Fate::kRefused &&
+                           outcome.why == Refusal::kTimedOut && !wait->cancel.stop_requested();
+    if (!is_silent && (wait->check(outcome, machine) || !outcome.done())) {
+      return;
+    }
+    if (is_late) {
+      wait->check(refused(Refusal::kTimedOut, "its deadline has passed"), nullptr);
+    } else {
+      continue_wait(wait, is_silent ? Index{} : outcome.position.index.next());
+    }
+  };
+  read(wait->group, asks_leader ? ReadKind::kLinearizable : ReadKind::kLocal,
+       RequestRoute::kThroughLeader, options, on_read, EventPublisher::RequestKind::kWait);
 }
 
 void NodeImplementation::read_log(GroupId group, Index first,

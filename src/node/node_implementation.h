@@ -88,7 +88,11 @@ class NodeImplementation : public std::enable_shared_from_this<NodeImplementatio
   void propose(GroupId group, std::string_view command, RequestRoute route, bool is_timed,
                const RequestOptions& options, Done&& done);
   void read(GroupId group, ReadKind kind, RequestRoute route, const RequestOptions& options,
-            Group::Query query);
+            Group::Query query,
+            EventPublisher::RequestKind what = EventPublisher::RequestKind::kRead);
+  // Implements Group::read_until(). With `options.min_index`, begins at this entry instead of with
+  // a linearizable read.
+  void read_until(GroupId group, const RequestOptions& options, Group::Check check);
   void read_log(GroupId group, Index first,
                 std::function<void(Result<std::vector<LoggedCommand>>)> done);
   // Deletes the information about a group that was removed.
@@ -102,11 +106,14 @@ class NodeImplementation : public std::enable_shared_from_this<NodeImplementatio
   void close();
 
  private:
+  struct Wait;
+
   NodeImplementation(std::shared_ptr<env::Env> env, const NodeOptions& options)
       : shared_env_(std::move(env)),
         publisher_(std::make_unique<EventPublisher>(env_, options.on_event,
                                                     options.compare_every.has_value())),
         id_(options.id),
+        request_deadline_(options.request_deadline),
         route_(options.forward ? RequestRoute::kThroughLeader : RequestRoute::kThisMember) {}
   // Creates the ConsistencyChecker, which compares the states of this node and its peers.
   void make_comparison();
@@ -115,12 +122,14 @@ class NodeImplementation : public std::enable_shared_from_this<NodeImplementatio
   Result<void> start(const NodeOptions& options, Node::Machines machines);
   Result<void> begin_groups(const NodeOptions& options);
   static Outcome closed();
+  void continue_wait(const std::shared_ptr<Wait>& wait, Index next);
   bool is_fresh(GroupId group, std::chrono::milliseconds max_staleness);
 
   const std::shared_ptr<env::Env> shared_env_;
   env::Env& env_ = *shared_env_;
   std::unique_ptr<EventPublisher> publisher_;
   NodeId id_;
+  std::chrono::milliseconds request_deadline_;
   RequestRoute route_;
   ClusterId cluster_;
   ShutdownGate gate_{env_};

@@ -109,7 +109,8 @@ class OnceCallback final : public Interruptible {
   }
 
   void interrupt(const char* why) override {
-    const bool is_read = request_.what == EventPublisher::RequestKind::kRead;
+    const bool is_read = request_.what == EventPublisher::RequestKind::kRead ||
+                         request_.what == EventPublisher::RequestKind::kWait;
     answer(is_read ? refused(Refusal::kTimedOut, why) : unknown(why), Rest{}...);
   }
   void answer(Outcome outcome, Rest... rest) {

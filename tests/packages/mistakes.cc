@@ -102,6 +102,10 @@ void use(const quorate::Replicated<Counter>& counter, const quorate::Client<Coun
   counter.read([](Counter& changed) { return ++changed.total; }).get();
 #elif defined(QUERY_WITHOUT_RESULT)  // a query must return a value
   counter.read([](const Counter&) {}).get();
+#elif defined(WAIT_FOR_COMMAND)      // only a query can be waited for
+  client.wait_for_change(Add{}, {}).get();
+#elif defined(CLIENT_WITH_FUNCTION)  // a client cannot send a function
+  client.wait_for_change(&Counter::total, 0).get();
 #elif defined(QUERY_WITH_AUTO)       // and not auto
   counter.group().read([](const auto&) { return 1; }).get();
 #else

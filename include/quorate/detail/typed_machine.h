@@ -374,6 +374,32 @@ Response<T> decode_response(Outcome&& outcome) {
   return {std::move(outcome)};
 }
 
+// Returns the encoding of a value. A wait compares encodings, so that structs need no operator==.
+template <class T>
+std::string encoding_of(const T& value) {
+  std::string bytes;
+  if constexpr (can_be_encoded<T>()) {
+    put_value(bytes, value);
+  }
+  return bytes;
+}
+
+// Returns the result of a query, which is a function, a pointer to a member, or a command.
+template <class Machine, class Query>
+auto evaluate(Query& query, const Machine& state, [[maybe_unused]] Timestamp time) {
+  if constexpr (std::is_invocable_v<Query&, const Machine&>) {
+    return std::invoke(query, state);
+  } else {
+    static_assert(IsQuery<Machine, Query>,
+                  "only a query can be waited for: pass a command whose apply() is const, or a "
+                  "function that accepts a const reference to the state machine");
+    return call_apply(state, query, time);
+  }
+}
+// The type of the result of evaluate().
+template <class Machine, class Query>
+using ValueOf = decltype(evaluate(std::declval<Query&>(), std::declval<const Machine&>(), {}));
+
 // The StateMachine that wraps the program's typed state machine.
 template <class Machine>
 class TypedMachine final : public TypedMachineBase {

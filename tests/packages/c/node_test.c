@@ -539,6 +539,10 @@ static void test_a_machine_that_fails_ends_its_group_alone(void) {
   CHECK(quorate_node_read(c.nodes[0], 1, QUORATE_READ_LINEARIZABLE, fail_to_answer, NULL, NULL,
                           &error) == QUORATE_NO_EFFECT);
   CHECK(strstr(error.message, "query() returned 2: not today") != NULL);
+  CHECK(quorate_node_wait_for_change(c.nodes[0], 1, query_total, &kept_sink, "0", 1, 0, NULL,
+                                     &error) == QUORATE_OK);
+  CHECK(quorate_node_wait_for_change(c.nodes[0], 1, query_total, &kept_sink, "1", 1, 50, NULL,
+                                     &error) == QUORATE_NO_EFFECT);
 
   CHECK_REFUSED(quorate_node_propose(c.nodes[0], 1, "fail", 4, NULL, &error), QUORATE_UNKNOWN,
                 "apply() returned 3: no such number");

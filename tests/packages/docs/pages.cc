@@ -207,6 +207,7 @@ struct Task {
 };
 
 #include "conformance-1.inc"
+#include "reads-4.inc"
 #include "requests-2.inc"
 #include "typed-1.inc"
 #include "typed-3.inc"
@@ -256,6 +257,14 @@ void authorizes() {
   expect(!options.authorize({"ann", kFirstGroup}));
 }
 
+void follows_a_feed() {
+  NodeOptions options = alone_in("feed");
+  options.client_address = addresses[1];
+  const auto feed = open<Feed>(options).value();
+  expect(feed.propose(Post{"hello"}).get().outcome);
+  expect(follow(Client<Feed>{{addresses[1]}}, {.deadline = 3s}) == 1);
+}
+
 void sends_requests() {
   NodeOptions options = alone_in("requests");
 #include "requests-4.inc"
@@ -272,6 +281,7 @@ void sends_requests() {
   expect(*fresh == 13 && *old == 13);
 #include "reads-2.inc"
   expect(*own == 14 && *recent == 14);
+#include "reads-3.inc"
 #include "requests-3.inc"
   pending.wait();
   const Node& node = *counter.node();
@@ -309,6 +319,7 @@ void upgrades() {
 void run() {
   expect(counter_conforms());
   locks_expire();
+  follows_a_feed();
   rebuilds_an_index();
   answers_before_the_commit();
   sends_requests();

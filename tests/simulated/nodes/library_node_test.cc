@@ -78,6 +78,20 @@ class LibraryCluster {
   std::string read(NodeId id) {
     return *await(group(id).read([](const Registers& all) { return all.get("k"); }));
   }
+  Future<Outcome> wait_for(NodeId id, const std::string& text,
+                           const RequestOptions& options = {}) const {
+    return Future<Outcome>::of([&](const Done& done) {
+      const auto check = [done, text](const Outcome& outcome, const StateMachine* state) {
+        const bool is_over =
+            state == nullptr || dynamic_cast<const Registers&>(*state).get("k") == text;
+        if (is_over) {
+          done(outcome);
+        }
+        return is_over;
+      };
+      group(id).read_until(check, options);
+    });
+  }
   Outcome transfer_to_best_successor(NodeId from) {
     return await(Future<Outcome>::of([&](const Done& done) {
       node(from).with_runtime(
@@ -139,6 +153,36 @@ std::uint64_t crash_and_restart_the_leader(std::uint64_t seed) {
 
 TEST(LibraryNodes, SurviveACrashAndRepeatTheRunOfASeed) {
   EXPECT_EQ(crash_and_restart_the_leader(1), crash_and_restart_the_leader(1));
+}
+
+TEST(LibraryNodes, AWaitOutlastsIdleTimesAndTheLeaderAndEndsWithTheChange) {
+  LibraryCluster cluster{6};
+  const NodeId first = cluster.leader();
+  const auto waiting = cluster.wait_for(NodeId{first.value() % 3 + 1}, "ab");
+  ASSERT_TRUE(cluster.append("a").done());
+  cluster.world.run_for(21s);
+  cluster.machine(first).crash();
+  const Outcome written = cluster.append("b");
+  const Instant written_at = cluster.world.now();
+  EXPECT_EQ(cluster.await(waiting).position, written.position);
+  EXPECT_LT(cluster.world.now() - written_at, 100ms);
+}
+
+TEST(LibraryNodes, AWaitEndsAtItsDeadlineByCancellationOrWithoutAMajority) {
+  LibraryCluster cluster{7};
+  ASSERT_TRUE(cluster.append("a").done());
+  std::stop_source source;
+  const auto cancelled = cluster.wait_for(NodeId{1}, "never", {.cancel = source.get_token()});
+  const auto cut_off = cluster.wait_for(NodeId{1}, "never");
+  const Instant began = cluster.world.now();
+  EXPECT_EQ(cluster.await(cluster.wait_for(NodeId{1}, "never", {.deadline = 12s})).why,
+            Refusal::kTimedOut);
+  EXPECT_EQ(std::chrono::round<std::chrono::seconds>(cluster.world.now() - began), 12s);
+  source.request_stop();
+  EXPECT_EQ(cluster.await(cancelled).detail, "the request was cancelled");
+  cluster.machine(NodeId{2}).crash();
+  cluster.machine(NodeId{3}).crash();
+  EXPECT_EQ(cluster.await(cut_off).fate, Fate::kRefused);
 }
 
 TEST(LibraryNodes, AStopWaitsForAReadOfTheLog) {
