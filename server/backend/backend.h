@@ -86,9 +86,7 @@ class Backend {
   // Returns the last known leader, or kNoNode.
   [[nodiscard]] virtual NodeId leader() const = 0;
   [[nodiscard]] virtual Term term() const = 0;
-  // These functions return how much of the log is committed and applied, as far as this member
-  // knows.
-  [[nodiscard]] virtual Index committed() const = 0;
+  // Returns how much of the log this member has applied.
   [[nodiscard]] virtual Index applied_index() const = 0;
   // Returns whether this member has applied all commands that were committed before its start.
   [[nodiscard]] virtual bool has_caught_up() const = 0;

@@ -315,8 +315,7 @@ void ClusterBackend::on_leader_change(GroupId /*group*/, NodeId leader, Term ter
   }
 }
 
-void ClusterBackend::on_progress(GroupId /*group*/, Index committed, Index applied) {
-  committed_.store(committed.value());
+void ClusterBackend::on_progress(GroupId /*group*/, Index /*committed*/, Index applied) {
   applied_.store(applied.value());
 }
 

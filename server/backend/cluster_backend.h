@@ -83,7 +83,6 @@ class ClusterBackend final : public Backend, public RuntimeObserver {
   [[nodiscard]] ClusterId cluster() const override { return settings_.cluster; }
   [[nodiscard]] NodeId leader() const override { return NodeId{leader_.load()}; }
   [[nodiscard]] Term term() const override { return Term{term_.load()}; }
-  [[nodiscard]] Index committed() const override { return Index{committed_.load()}; }
   [[nodiscard]] Index applied_index() const override { return Index{applied_.load()}; }
   [[nodiscard]] std::uint64_t leader_changes() const override { return leader_changes_.load(); }
   [[nodiscard]] std::size_t pending() const override { return commands_; }
@@ -148,7 +147,6 @@ class ClusterBackend final : public Backend, public RuntimeObserver {
   std::atomic<std::uint64_t> leader_{0};
   std::atomic<std::uint64_t> term_{0};
   std::atomic<std::uint64_t> leader_changes_{0};
-  std::atomic<std::uint64_t> committed_{0};
   std::atomic<std::uint64_t> applied_{0};
   std::atomic<std::int64_t> failure_second_{-1};  // when a failure of the store was logged last
   std::atomic<bool> is_learner_{false};

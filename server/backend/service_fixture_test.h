@@ -114,7 +114,6 @@ class MemoryBackend final : public Backend {
   [[nodiscard]] ClusterId cluster() const override { return ClusterId{9}; }
   [[nodiscard]] NodeId leader() const override { return fault_ ? kNoNode : self(); }
   [[nodiscard]] Term term() const override { return Term{3}; }
-  [[nodiscard]] Index committed() const override { return Index{1}; }
   [[nodiscard]] Index applied_index() const override { return Index{1}; }
   [[nodiscard]] std::uint64_t leader_changes() const override { return has_caught_up_ ? 1 : 0; }
   [[nodiscard]] bool has_caught_up() const override { return has_caught_up_; }

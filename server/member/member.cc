@@ -321,13 +321,6 @@ Result<void> Member::run_checks(const Result<Status>& status) {
     services_->compare_with_members(while_running(&Member::on_keys_compared));
   }
   publish();
-  if (stall_detector_.is_stalled(backend_->committed(), backend_->applied_index(), env_.now())) {
-    if (!backend_->stats().disk_is_full()) {  // this was logged when the disk became full
-      log_.warn("the store has applied nothing for a while; does its disk hang?",
-                {{"data-dir", options_.data_dir}});
-    }
-    transfer_leadership();
-  }
   measure_resources();
   if (status && disk_) {
     loop_.post([this, disk = *disk_, status] { services_->check_space(disk, *status); });

@@ -26,7 +26,6 @@
 #include "server/config/serve_options.h"
 #include "server/config/server_config.h"
 #include "server/log/logger.h"
-#include "server/member/apply_stall_detector.h"
 #include "server/member/event_log.h"
 #include "server/member/key_check.h"
 #include "server/member/member_host.h"
@@ -129,7 +128,6 @@ class Member {
   Instant grace_ends_at_ = Instant::min();
   std::uint64_t disk_reserve_ = 0;  // see DiskSpace::reserve
   std::optional<DiskSpace> disk_;   // nullopt if the free space is unknown
-  ApplyStallDetector stall_detector_;
   KeyCheck key_check_{log_, options_.data_dir};
   std::stop_source ending_;
 

@@ -146,6 +146,7 @@ void Replica::turn(DriverTurn& turn) {
   pending_work_->proposals.expire(turn.now, pending_work_->ready,
                                   !at.joint && at.configuration_index <= pending_work_->ready);
   expire_reads(turn);
+  hand_over_if_stalled(at, turn);
   if (has_learners_to_promote_) {
     promote_learners(turn);
   }
@@ -528,6 +529,31 @@ void Replica::prefer_better_leader(DriverTurn& turn) {
   }
 }
 
+// Reports a stalled state machine. A leader also transfers its leadership, because its heartbeats
+// would otherwise keep the clients at a member that cannot answer them.
+void Replica::hand_over_if_stalled(const BasicStatus& at, DriverTurn& turn) {
+  using Stall = ApplyStallDetector::Stall;
+  const bool should_apply = pause_ == nullptr && end_reason_ == nullptr && !at.stopped;
+  const Stall stall = pending_work_->stall_detector.check(should_apply ? at.committed : at.applied,
+                                                          at.applied, turn.now);
+  if (stall == Stall::kNone) {
+    return;
+  }
+  if (stall == Stall::kNew) {
+    log_note(observer_, id_, "the state machine has applied nothing for a while",
+             {{"applied", at.applied.value()},
+              {"committed", at.committed.value()},
+              {"advice",
+               "unless it restores a large snapshot, check whether its disk hangs or is full, or "
+               "whether its thread is blocked"}});
+  }
+  if (const NodeId successor = best_successor({.must_be_responsive = true}); successor != kNoNode) {
+    ReplicaEvent request{TransferLeadership{{}, successor},
+                         {[](const Outcome&, StateMachine*) {}, kNever}};
+    step(request, turn);
+  }
+}
+
 void Replica::persist(DriverTurn& turn) {
   Persist& wanted = turn.output.persist;
   if (wanted.number == WriteNumber{}) {
@@ -748,9 +774,10 @@ std::size_t Replica::reads_waiting() const {
 }
 
 Instant Replica::wake_at() const {
-  return pending_work_ == nullptr ? wake_at_
-                                  : std::min({wake_at_, pending_work_->proposals.deadline(),
-                                              pending_work_->reads_until()});
+  return pending_work_ == nullptr
+             ? wake_at_
+             : std::min({wake_at_, pending_work_->proposals.deadline(),
+                         pending_work_->reads_until(), pending_work_->stall_detector.next_check()});
 }
 
 void Replica::end(const std::string& why, CommandId failed_command) {

@@ -24,6 +24,7 @@
 #include "raft/fail_stop.h"
 #include "raft/successor.h"
 #include "runtime/actor_tasks.h"
+#include "runtime/apply_stall_detector.h"
 #include "runtime/command_timer.h"
 #include "runtime/machine_versions.h"
 #include "runtime/members.h"
@@ -245,6 +246,8 @@ class Replica {
     Ring<DeferredMessage> deferred;  // messages that wait for a write
     std::vector<SnapshotWrite> snapshot_writes;
 
+    ApplyStallDetector stall_detector;
+
     Index ready;  // the last entry that can be passed to the applier, as of the last turn
 
     // Returns the first read that waits for an entry after `ready`. Earlier reads only wait for the
@@ -298,6 +301,7 @@ class Replica {
   [[nodiscard]] bool may_promote() const;
   void promote_learners(DriverTurn& turn);
   void prefer_better_leader(DriverTurn& turn);
+  void hand_over_if_stalled(const BasicStatus& at, DriverTurn& turn);
   void expire_command_timer(DriverTurn& turn);
   [[nodiscard]] Instant next_leader_duty() const;
   void update_configuration();

@@ -102,10 +102,12 @@ class LibraryCluster {
   Start start = Start::kNewCluster;
   std::string start_error;
   NodeId last_leader;
+  std::map<NodeId, env::Env*> envs;
   World world;
 
  private:
   std::unique_ptr<Program> open(env::Env& env, const std::string& name) {
+    envs[NodeId{world.machine(name).index() + 1}] = &env;
     NodeOptions options;
     options.directory = "/data";
     options.address = name + ":7000";
@@ -183,6 +185,30 @@ TEST(LibraryNodes, AWaitEndsAtItsDeadlineByCancellationOrWithoutAMajority) {
   cluster.machine(NodeId{2}).crash();
   cluster.machine(NodeId{3}).crash();
   EXPECT_EQ(cluster.await(cut_off).fate, Fate::kRefused);
+}
+
+TEST(LibraryNodes, AStalledLeaderHandsOverButAPausedOneDoesNot) {
+  LibraryCluster cluster{8};
+  const NodeId first = cluster.leader();
+  const Group group = cluster.group(first);
+  const Bytes command = Registers::command(sim::Act::kAppend, "k", "a");
+  ASSERT_TRUE(cluster.await(group.pause()).done());
+  const auto paused = group.propose(command.text());
+  cluster.world.run_for(20s);
+  EXPECT_EQ(cluster.leader(), first);
+  ASSERT_TRUE(cluster.await(group.resume()).done());
+  ASSERT_TRUE(cluster.await(paused).done());
+
+  const auto unblocked = cluster.envs.at(first)->make_notification();
+  group.read(ReadKind::kLocal,
+             [unblocked](const Outcome&, const StateMachine*) { unblocked->wait(); });
+  const auto stalled = group.propose(command.text());
+  cluster.world.run_for(4s);
+  EXPECT_EQ(cluster.leader(), first);
+  cluster.world.run_for(2s);
+  EXPECT_NE(cluster.leader(), first);
+  unblocked->notify();
+  EXPECT_TRUE(cluster.await(stalled).done());
 }
 
 TEST(LibraryNodes, AStopWaitsForAReadOfTheLog) {
