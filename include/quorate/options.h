@@ -239,11 +239,12 @@ struct NodeOptions {
 
 // Returns the options for a command line of this form, or an error that explains the form:
 //
-//     PROGRAM DIRECTORY ADDRESS [--new] [--listen ADDRESS] [--tls FOLDER NAME]
+//     PROGRAM DIRECTORY ADDRESS [--new | --join ID] [--listen ADDRESS] [--tls FOLDER NAME]
 //             [--clients ADDRESS [--client-tls FOLDER NAME] [--manage]] MEMBER...
 //
-// The members are addresses, and get the ids 1, 2, 3 and so on. `--new` stands for
-// Start::kNewCluster. `--tls` and `--client-tls` use the files that
+// A member is `ID=ADDRESS`, or only an address, whose id is its position in the list, from 1.
+// `--new` stands for Start::kNewCluster, and `--join` for Start::kJoin with this id.
+// `--tls` and `--client-tls` use the files that
 // `quorate cert create NAME --dir FOLDER` has created. `--manage` sets `clients_manage_members`.
 // The node forwards commands to the leader.
 QUORATE_API Result<NodeOptions> options_from_arguments(int count, const char* const* arguments);

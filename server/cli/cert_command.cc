@@ -115,6 +115,10 @@ int create(const CreateArguments& words) {
         "The last flag keeps clients from connecting as members.\n",
         file, file, directory, file, file, directory, kMemberName);
   }
+  std::printf(
+      "A program with the library uses them as TlsFiles:\n  {\"%s.pem\", \"%s.key\", "
+      "\"%s/ca.pem\"}\n",
+      file, file, directory);
   return 0;
 }
 

@@ -22,6 +22,23 @@ struct MembersArguments {
   std::uint32_t timeout = 10;  // seconds
 };
 
+// Waits until a member that was just added is a voter. Until then, the operator must not rely on
+// it, for example by removing another member.
+int await_voter(const MembersArguments& arguments) {
+  const std::string name = "n" + std::to_string(arguments.id);
+  std::printf("%s was added as a learner; waiting until it has caught up\n", name.c_str());
+  std::fflush(stdout);
+  if (!send_members_request(arguments.to, {MembersAction::kAwaitVoter, arguments.member}).done()) {
+    return print_error("quorate members",
+                       invalid(name + " is not a voter after " + std::to_string(arguments.timeout) +
+                               " s. Check that it runs at " + arguments.member.address +
+                               ". It becomes a voter by itself when it has caught up, which "
+                               "`quorate members list` shows"));
+  }
+  std::printf("%s is a voter\n", name.c_str());
+  return 0;
+}
+
 int run_members_action(MembersAction action, MembersArguments arguments) {
   arguments.to.group = GroupId{arguments.group};
   arguments.to.deadline = std::chrono::seconds{arguments.timeout};
@@ -30,6 +47,9 @@ int run_members_action(MembersAction action, MembersArguments arguments) {
       send_members_request(arguments.to, {action, arguments.member, Index{arguments.index}});
   if (!outcome.done()) {
     return print_error("quorate members", invalid(describe(outcome)));
+  }
+  if (action == MembersAction::kAdd) {
+    return await_voter(arguments);
   }
   std::fputs(action == MembersAction::kList ? outcome.result.c_str() : "done\n", stdout);
   return 0;
@@ -79,7 +99,7 @@ void add_members_command(CLI::App& app, int& exit_code) {
         [arguments, action, &exit_code] { exit_code = run_members_action(action, *arguments); });
   };
   add("list", "Print the members that the first reachable node knows", MembersAction::kList);
-  add("add", "Add a member, which becomes a voter when it has caught up", MembersAction::kAdd);
+  add("add", "Add a member, and wait until it has caught up and is a voter", MembersAction::kAdd);
   add("add-learner", "Add a member that does not vote", MembersAction::kAddLearner);
   add("promote", "Make a learner a voter", MembersAction::kPromote);
   add("remove", "Remove a member", MembersAction::kRemove);

@@ -126,6 +126,25 @@ TEST_F(RemoteClientTest, ACallEndsAtItsDeadlineOrWhenItIsCancelled) {
   EXPECT_THAT(call.get().outcome.detail, HasSubstr("cancelled"));
 }
 
+TEST_F(RemoteClientTest, TheToolCanWaitUntilANewMemberIsAVoter) {
+  members_ = {new_member(1)};
+  NodeOptions options = options_of(members_[0], Start::kNewCluster);
+  options.client_address = new_member(0).address;
+  options.clients_manage_members = true;
+  nodes_.emplace(NodeId{1}, open(options).value());
+  members_.push_back(new_member(2));
+  const auto send = [&](MembersAction action, std::chrono::milliseconds deadline) {
+    return send_members_request({.addresses = {options.client_address}, .deadline = deadline},
+                                {action, members_[1]})
+        .done();
+  };
+  ASSERT_TRUE(send(MembersAction::kAdd, 5min));
+  EXPECT_FALSE(send(MembersAction::kAwaitVoter, 100ms));
+  start(members_[1], Start::kJoin);
+  EXPECT_TRUE(send(MembersAction::kAwaitVoter, 5min));
+  EXPECT_EQ(node(1).group().status().get()->voters.size(), 2U);
+}
+
 TEST_F(RemoteClientTest, AnInvalidAddressIsReportedByEachCall) {
   EXPECT_THAT(Client<Account>{{"no port"}}.call(Deposit{1}).get().outcome.detail,
               HasSubstr("no port"));

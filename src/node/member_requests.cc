@@ -10,7 +10,7 @@
 namespace quorate {
 
 constexpr std::uint8_t last_of(MembersAction) {
-  return static_cast<std::uint8_t>(MembersAction::kSkip);
+  return static_cast<std::uint8_t>(MembersAction::kAwaitVoter);
 }
 void layout(auto& io, Is<MembersRequest> auto& v) {
   io("action", v.action);
@@ -38,10 +38,19 @@ std::string list_members(const GroupStatus& status) {
   return text;
 }
 
+// Returns `done` if the member is a voter, and the group is ready for the next change.
+Outcome check_voter(const GroupStatus& status, NodeId member) {
+  const bool is_voter = std::ranges::count(status.voters, member) > 0 &&
+                        status.old_voters.empty() && status.configuration_index <= status.committed;
+  return is_voter ? done_at({}) : refused(Refusal::kNotReady, "the member is not a voter yet");
+}
+
 void carry_out_members_request(const Group& group, const GroupStatus& status,
                                const MembersRequest& request, const Done& done) {
   // A follower must not check a change, because its configuration may be out of date.
-  if (request.action != MembersAction::kList && status.role != Role::kLeader) {
+  const bool is_change =
+      request.action != MembersAction::kList && request.action != MembersAction::kAwaitVoter;
+  if (is_change && status.role != Role::kLeader) {
     done(refused(Refusal::kNotLeader, {}, status.leader));
     return;
   }
@@ -63,6 +72,9 @@ void carry_out_members_request(const Group& group, const GroupStatus& status,
       return;
     case MembersAction::kTransfer:
       group.transfer(request.member.id, done);
+      return;
+    case MembersAction::kAwaitVoter:
+      done(check_voter(status, request.member.id));
       return;
     case MembersAction::kSkip:
       group.skip_failed_command(request.skipped, done);

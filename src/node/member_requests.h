@@ -22,7 +22,8 @@ enum class MembersAction : std::uint8_t {
   kPromote,
   kRemove,
   kTransfer,
-  kSkip
+  kSkip,
+  kAwaitVoter,  // is refused, and so repeated by the client, until the member is a voter
 };
 
 struct MembersRequest {

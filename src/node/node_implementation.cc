@@ -64,7 +64,7 @@ Result<std::shared_ptr<NodeImplementation>> NodeImplementation::open(std::shared
     if (why.code == ErrorCode::kNotFound && options.start == Start::kAgain) {
       why.message +=
           ". On the very first start set `start`: Start::kNewCluster, or kJoin (in C "
-          "QUORATE_START_NEW, or QUORATE_START_JOIN)";
+          "QUORATE_START_NEW, or QUORATE_START_JOIN; on a command line --new, or --join ID)";
     }
     return why;
   }

@@ -6,6 +6,7 @@
 #include <system_error>
 #include <utility>
 
+#include "base/text.h"
 #include "node/bootstrap.h"
 #include "runtime/witness.h"
 
@@ -152,6 +153,15 @@ Result<void> check_start(const NodeOptions& options, NodeId self, const Members&
   return {};
 }
 
+// Parses a node's id on the command line. `argument` names the place for the error.
+Result<NodeId> parse_node_id(const std::string& argument, const std::string& text) {
+  const auto id = parse_integer<std::uint64_t>(text);
+  if (!id || *id == 0) {
+    return invalid(argument + ": '" + text + "' is not the id of a node; write a number above 0");
+  }
+  return NodeId{*id};
+}
+
 }  // namespace
 
 Result<void> check_group_options(const GroupOptions& options) {
@@ -166,16 +176,26 @@ Result<NodeOptions> options_from_arguments(int count, const char* const* argumen
   const std::vector<std::string> words(arguments, arguments + count);
   const Error usage = invalid(
       "usage: " + (words.empty() ? "PROGRAM" : words[0]) +
-      " DIRECTORY ADDRESS [--new] [--listen ADDRESS] [--tls FOLDER NAME]\n"
+      " DIRECTORY ADDRESS [--new | --join ID] [--listen ADDRESS] [--tls FOLDER NAME]\n"
       "         [--clients ADDRESS [--client-tls FOLDER NAME] [--manage]] MEMBER...\n"
-      "  ADDRESS and each MEMBER are HOST:PORT. Use --new only at the first start of a cluster.");
+      "  ADDRESS is HOST:PORT. A MEMBER is ID=HOST:PORT, or HOST:PORT if its position is its id.\n"
+      "  At the first start, use --new for a new cluster, or --join with an unused id.");
   if (words.size() < 4) {
     return usage;
   }
   NodeOptions options{.directory = words[1], .address = words[2], .members = {}, .forward = true};
   for (std::size_t i = 3; i < words.size(); ++i) {
+    if ((words[i] == "--new" && options.start == Start::kJoin) ||
+        (words[i] == "--join" && options.start == Start::kNewCluster)) {
+      return invalid("--new and --join exclude each other; use --join if the cluster exists");
+    }
     if (words[i] == "--new") {
       options.start = Start::kNewCluster;
+    } else if (words[i] == "--join" && i + 1 < words.size()) {
+      const auto id = parse_node_id("--join", words[++i]);
+      QUORATE_RETURN_IF_ERROR(id);
+      options.start = Start::kJoin;
+      options.id = *id;
     } else if (words[i] == "--manage") {
       options.clients_manage_members = true;
     } else if (words[i] == "--listen" && i + 1 < words.size()) {
@@ -190,9 +210,18 @@ Result<NodeOptions> options_from_arguments(int count, const char* const* argumen
       i += 2;
     } else if (words[i].starts_with('-')) {
       return usage;
+    } else if (const std::size_t equals = words[i].find('='); equals != std::string::npos) {
+      const auto id = parse_node_id(words[i], words[i].substr(0, equals));
+      QUORATE_RETURN_IF_ERROR(id);
+      options.members.push_back({*id, words[i].substr(equals + 1)});
     } else {
       options.members.push_back({NodeId{options.members.size() + 1}, words[i]});
     }
+  }
+  const auto same_id = std::ranges::find(options.members, options.id, &Member::id);
+  if (same_id != options.members.end() && same_id->address != options.address) {
+    return invalid("--join: the member " + same_id->address +
+                   " has this id; choose an id that the cluster has never used");
   }
   return options;
 }
