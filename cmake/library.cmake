@@ -75,6 +75,25 @@ function(quorate_install)
     DESTINATION "${CMAKE_INSTALL_LIBDIR}/pkgconfig" COMPONENT library)
 endfunction()
 
+# Adds a program `quorate` with only the subcommands `cert`, `members` and `log`, which is installed with the library.
+function(quorate_cli_without_server)
+  find_package(CLI11 QUIET)
+  find_package(fmt QUIET)
+  if(NOT TARGET CLI11::CLI11 OR NOT TARGET fmt::fmt)
+    message(WARNING "The program `quorate`, which creates certificates and changes members, is not built. Install CLI11 "
+                    "and fmt (Debian: libcli11-dev libfmt-dev), or pass -DQUORATE_CLI=OFF.")
+    return()
+  endif()
+  set(sources cert_command.cc command_helpers.cc command_line.cc log_command.cc members_command.cc)
+  list(TRANSFORM sources PREPEND "${PROJECT_SOURCE_DIR}/server/cli/")
+  add_executable(quorate "${PROJECT_SOURCE_DIR}/packaging/library/main.cc" ${sources})
+  target_link_libraries(quorate PRIVATE quorate_library CLI11::CLI11 fmt::fmt)
+  set_target_properties(quorate PROPERTIES UNITY_BUILD ${QUORATE_UNITY} RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
+  if(QUORATE_INSTALL)
+    install(TARGETS quorate COMPONENT library)
+  endif()
+endfunction()
+
 # Adds an executable build/bin/<name> for each folder examples/<name>. The target `examples` builds all of them.
 # An example is skipped if it needs a library that is not installed.
 function(quorate_examples)

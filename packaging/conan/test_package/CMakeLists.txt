@@ -1,0 +1,5 @@
+cmake_minimum_required(VERSION 3.18)
+project(counter LANGUAGES CXX)
+find_package(quorate CONFIG REQUIRED)
+add_executable(counter ../../../examples/counter/counter.cc)
+target_link_libraries(counter PRIVATE quorate::quorate)

@@ -1,0 +1,16 @@
+// The program `quorate` of a build without the server. It has only the subcommands that operators
+// of the library need.
+#include "server/cli/commands.h"
+
+int main(int argc, char** argv) {
+  namespace cli = quorate::cli;
+  const cli::Program program{
+      .name = "quorate",
+      .about = "Quorate: consensus for C++. This build has no server; -DQUORATE_TOOLS=ON adds it.",
+      .examples =
+          "  quorate cert create n1 --host 10.0.0.1       create the certificate of a node\n"
+          "  quorate members list --nodes 10.0.0.1:5001   print the members of a group\n",
+      .commands = {cli::add_log_command, cli::add_members_command, cli::add_cert_command},
+  };
+  return cli::main_with(program, argc, argv);
+}
