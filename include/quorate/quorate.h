@@ -3,27 +3,20 @@
 // your state machine. A `quorate_core` is only the Raft algorithm: your program provides the
 // storage, the network and the clock.
 //
-// ---- The node
-//
-// Acknowledged commands survive the loss of any minority of the members, and a crash or power
-// failure of all members. docs/library/c-abi.md and examples/counter_c show how to run a node.
+// A node's acknowledged commands survive the loss of any minority of the members, and a crash or
+// power failure of all members. docs/library/c-abi.md and examples/counter_c show how to run a
+// node.
 //
 // ---- The core
 //
 // A `quorate_core` is one member of one Raft group. It has no threads, clocks, callbacks, files or
 // sockets. The program reports events to it: time has passed, a message has arrived, or a client
-// proposes a command. Then the program takes the output, which consists of three steps. Their order
-// is essential for safety:
+// proposes a command. Then quorate_core_take() returns the output, which consists of three steps.
+// Their order is essential for safety:
 //
-//     for (;;) {
-//       ... wait for a message, a proposal, or until the deadline
-//       quorate_core_tick / _step / _propose / _snapshot / _unreachable   any number of these
-//       quorate_core_take(core, &output, &error);
-//       1. persist   output->state, and output->snapshot with it, before anything else happens
-//       2. send      output->messages
-//       3. apply     output->applies, in order
-//       quorate_output_free(output);
-//     }
+//     1. persist   output->state, and output->snapshot with it, before anything else happens
+//     2. send      output->messages
+//     3. apply     output->applies, in order
 //
 // Reporting an event changes only memory. A `take` returns the output for all events since the
 // previous `take`, so that a burst of proposals shares one write and one message to each peer.
