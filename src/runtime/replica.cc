@@ -514,12 +514,13 @@ void Replica::hand_over_if_stalled(const BasicStatus& at, DriverTurn& turn) {
     return;
   }
   if (stall == Stall::kNew) {
-    log_note(observer_, id_, "the state machine has applied nothing for a while",
-             {{"applied", at.applied.value()},
-              {"committed", at.committed.value()},
-              {"advice",
-               "unless it restores a large snapshot, check whether its disk hangs or is full, or "
-               "whether its thread is blocked"}});
+    const std::string advice =
+        "unless it restores a large snapshot, check whether its disk hangs, or its thread is "
+        "blocked";
+    report_event(observer_, {.message = "the state machine has applied nothing for a while",
+                             .fields = {{"applied", at.applied.value()}, {"advice", advice}},
+                             .group = id_,
+                             .topic = RuntimeEvent::Topic::kStall});
   }
   if (const NodeId successor = best_successor({.must_be_responsive = true}); successor != kNoNode) {
     ReplicaEvent request{TransferLeadership{{}, successor},

@@ -637,7 +637,7 @@ class FullDisks(Folder):
             "error": "the disk of this member is full", "code": 14, "message": "the disk of this member is full"}))
         for _ in range(2):  # a member suspects its disk after about 7 s, and each read times out after 6 s
             self.assertTrue(until(lambda: ask(member.client, "/v3/kv/range", {"key": encoded("k")})[0] == 503))
-        self.assertNotIn("does its disk hang?", member.log.read_text())
+        self.assertNotIn("has applied nothing for a while", member.log.read_text())
         subprocess.run(["mount", "-o", "remount,size=200m", self.folder / "a"], check=True)
         self.assertTrue(until(lambda: put(member.client, "k", "v")[0] == 200))
 
