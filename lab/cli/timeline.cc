@@ -1,8 +1,12 @@
-// `quorate-lab timeline`: turns the files of `quorate serve --trace-file` into one page.
+// `quorate-lab timeline`: turns the files of `quorate serve --trace-file`, or the output of another
+// Raft, into one page.
 #include <CLI/CLI.hpp>
+#include <cstdint>
 #include <cstdio>
 #include <memory>
+#include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "lab/cli/commands.h"
@@ -17,31 +21,46 @@ struct TimelineArguments {
   std::string html;
 };
 
-// Adds the lines of a file to the page. Skips damaged lines, because a crash can leave one.
-Result<void> add_trace_file(TimelinePage& page, const std::string& path, std::size_t trace) {
+enum class TraceKind : std::uint8_t { kQuorate, kForeign };
+
+// A browser could not open a page with more output.
+constexpr std::size_t kMaxOutputBytes = std::size_t{1} << 30U;
+constexpr const char* kWhichFiles =
+    "; give the files of `quorate serve --trace-file`, or the output of a Raft that uses "
+    "lab/trace/trace.go";
+
+// Adds a file to the page. Skips damaged lines of Quorate, because a crash can leave one.
+Result<TraceKind> add_trace_file(TimelinePage& page, const std::string& path, std::size_t trace) {
   std::ifstream file = open_text(path);
   if (!file) {
-    return Error{
-        ErrorCode::kNotFound,
-        path + " cannot be read; give the files that `quorate serve --trace-file` has written"};
+    return Error{ErrorCode::kNotFound, path + " cannot be read" + kWhichFiles};
   }
   std::size_t valid = 0;
   std::size_t damaged = 0;
+  std::string other_lines;
   for (std::string line; std::getline(file, line);) {
-    if (!line.empty()) {
-      const bool is_record = line.starts_with(R"({"at":)") && page.add(line, trace);
-      ++(is_record ? valid : damaged);
+    if (line.starts_with(R"({"at":)") && page.add(line, trace)) {
+      ++valid;
+      continue;
+    }
+    damaged += line.empty() ? 0U : 1U;
+    other_lines.append(line).append("\n");
+    if (other_lines.size() > kMaxOutputBytes) {
+      return invalid(path + " is larger than 1 GiB; save only the output of the run that fails");
     }
   }
   if (valid == 0) {
-    return invalid(
-        path + " contains no trace; give the files that `quorate serve --trace-file` has written");
+    if (other_lines.find(R"("raft")") == std::string::npos) {
+      return invalid(path + " contains no trace" + kWhichFiles);
+    }
+    page.add_output(path, std::move(other_lines));
+    return TraceKind::kForeign;
   }
   if (damaged > 0) {
     std::fprintf(stderr, "quorate-lab timeline: %s: skipped %zu damaged lines\n", path.c_str(),
                  damaged);
   }
-  return {};
+  return TraceKind::kQuorate;
 }
 
 int run_timeline(const TimelineArguments& arguments) {
@@ -50,19 +69,32 @@ int run_timeline(const TimelineArguments& arguments) {
     command += " " + path;
   }
   TimelinePage page{command, TimelinePage::Clock::kMembers, arguments.files.size()};
+  std::optional<TraceKind> kind;
   for (std::size_t i = 0; i < arguments.files.size(); ++i) {
-    if (const auto added = add_trace_file(page, arguments.files[i], i); !added) {
+    const auto added = add_trace_file(page, arguments.files[i], i);
+    if (!added) {
       return print_error("quorate-lab timeline", added.error());
     }
+    if (kind && *kind != *added) {
+      return print_error("quorate-lab timeline",
+                         invalid(arguments.files[0] + " and " + arguments.files[i] +
+                                 " are from different programs; give the files of one run"));
+    }
+    kind = *added;
+  }
+  if (kind == TraceKind::kForeign) {
+    std::puts("the page checks the trace, and lists its mistakes and its invalid lines");
   }
   return save_timeline(page, arguments.html) ? 0 : 1;
 }
 
 constexpr const char* kTimelineFooter = R"(
-Example:
-  quorate-lab timeline a.trace b.trace c.trace --html cluster.html
+Examples:
+  quorate-lab timeline test.log --html test.html                     your own Raft
+  quorate-lab timeline a.trace b.trace c.trace --html cluster.html   three Quorate servers
 
-The page orders the events by the messages between the members, so their clocks may differ.
+docs/learning/course.md shows how to trace your own Raft. The page names its first mistake.
+The clocks of Quorate servers may differ, because the page orders their events by their messages.
 docs/learning/timeline.md describes the page.
 )";
 
@@ -70,12 +102,13 @@ docs/learning/timeline.md describes the page.
 
 void add_timeline_command(CLI::App& app, int& exit_code) {
   const auto arguments = std::make_shared<TimelineArguments>();
-  CLI::App* command =
-      app.add_subcommand("timeline", "Show the trace files of a real cluster as a page");
+  CLI::App* command = app.add_subcommand(
+      "timeline", "Show the trace of your own Raft, or of a real cluster, as a page");
   command->footer(kTimelineFooter);
   command
-      ->add_option("FILE", arguments->files,
-                   "The file of `quorate serve --trace-file` of each member")
+      ->add_option(
+          "FILE", arguments->files,
+          "The output of `go test`, or the file of `quorate serve --trace-file` of each member")
       ->required();
   command->add_option("--html", arguments->html, "The page to write")->required();
   command->callback([arguments, &exit_code] { exit_code = run_timeline(*arguments); });

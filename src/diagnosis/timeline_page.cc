@@ -178,6 +178,10 @@ std::function<void(const std::string&)> TimelinePage::sink() {
   };
 }
 
+void TimelinePage::add_output(std::string file_name, std::string text) {
+  outputs_.emplace_back(std::move(file_name), std::move(text));
+}
+
 void TimelinePage::set_failure(const std::string& why) {
   if (!why.empty()) {
     sink()(violation_record(why));
@@ -185,6 +189,14 @@ void TimelinePage::set_failure(const std::string& why) {
 }
 
 std::string TimelinePage::data(Gzip gzip) const {
+  if (!outputs_.empty()) {
+    std::string outputs;
+    for (const auto& [name, text] : outputs_) {
+      outputs += outputs.empty() ? "" : ",";
+      outputs += R"({"name":)" + json_quoted(name) + R"(,"gzip":")" + base64_of(gzip(text)) + "\"}";
+    }
+    return R"({"outputs":[)" + outputs + "]}";
+  }
   static constexpr std::array kClocks{"shared", "steps", "members"};
   std::string members;
   for (const std::string& line : member_lines_) {

@@ -15,6 +15,7 @@
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "base/result.h"
@@ -44,6 +45,9 @@ class TimelinePage {
   bool add(std::string_view line, std::size_t trace = 0);
   // Returns a function that adds lines to the first trace.
   std::function<void(const std::string&)> sink();
+  // Adds the output of another Raft (docs/reference/formats/trace.md), which the page itself parses
+  // and shows instead of the traces.
+  void add_output(std::string file_name, std::string text);
   // Marks the run as failed, unless `why` is empty.
   void set_failure(const std::string& why);
 
@@ -67,6 +71,7 @@ class TimelinePage {
   Table texts_;
   std::vector<std::deque<std::string>> traces_;
   std::set<std::string> member_lines_;  // the records that name members, which are never omitted
+  std::vector<std::pair<std::string, std::string>> outputs_;  // file names and texts
   std::size_t omitted_ = 0;
 };
 

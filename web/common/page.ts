@@ -14,7 +14,7 @@ function setting(name: string): string | null {
 function storeSetting(name: string, value: string) {
   const address = new URL(location.href);
   address.searchParams.set(name, value);
-  history.replaceState(null, "", address);
+  history.replaceState(history.state, "", address);
   try {
     localStorage.setItem(`quorate-${name}`, value);
   } catch {

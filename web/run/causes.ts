@@ -17,6 +17,9 @@ export function causesOf(event: RunEvent, run: Run): RunEvent[] {
 // Returns the direct cause of an event. If the event completes a write and so releases messages, the cause is the event
 // that created the last of them, which may be older than the event that began the write.
 function causeOf(event: RunEvent): RunEvent | undefined {
+  if (event.record.name === "send" && effectOf(event, "sends", "request-vote")) {
+    return findBack(event, (earlier) => effectOf(earlier, "happened", "became candidate") !== undefined);
+  }
   return event.released?.at(-1)?.author ?? event.cause;
 }
 

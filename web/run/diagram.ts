@@ -9,6 +9,7 @@ import {
   type Run,
   type RunEvent,
   type Track,
+  NO_NODE,
   effectOf,
   firstFrom,
   isFault,
@@ -213,7 +214,7 @@ export class Diagram {
     }
     const replicas = this.nodes.map((node) => run.replica(node, view.group));
     const isShown = ({ kind, peer }: Track<string, unknown>) =>
-      !view.hidden?.has(kind) && (peer === 0 || this.nodes.includes(peer));
+      !view.hidden?.has(kind) && (peer === NO_NODE || this.nodes.includes(peer));
     this.opacity = opacity * (view.chain?.length ? BEHIND_CHAIN : 1);
     const links = replicas.flatMap((replica) => [...replica.links.values()]);
     links
@@ -380,12 +381,12 @@ export class Diagram {
     chain.forEach((event, i) => {
       const x = this.x(event.time);
       const lane =
-        event.node === 0
+        event.node === NO_NODE
           ? (this.y(this.nodes[0]) + this.y(this.nodes[1] ?? this.nodes[0])) / 2
           : this.y(event.node);
       const isFree = (y: number) =>
         y > 9 && y < this.height - 9 && badges.every((other) => Math.hypot(other.x - x, other.y - y) >= 20);
-      if ((event.node === 0 || this.shows(event)) && x >= this.margins.left - 1) {
+      if ((event.node === NO_NODE || this.shows(event)) && x >= this.margins.left - 1) {
         // It moves away from the arrow that ends here.
         const step = event.message && this.y(event.message.from) > lane ? -22 : 22;
         const y = [0, step, -step, 2 * step, -2 * step].map((offset) => lane + offset).find(isFree) ?? lane;

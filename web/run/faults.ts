@@ -1,7 +1,7 @@
 // Describes the faults of the simulator, of the lab suite and of the playground.
 import { say } from "../common/page";
-import { type TraceRecord, nodesOfFault } from "./run";
-import { formatDuration, listOf } from "./words";
+import { type RunEvent, type TraceRecord, entryOf, isCrash, nodesOfFault } from "./run";
+import { describe, formatDuration, formatSeconds, listOf, namesOf } from "./words";
 
 // By the name of a fault: its sentence in English and in Chinese. $A stands for the node, and $B for its peer.
 const FAULTS: Record<string, [string, string]> = {
@@ -76,18 +76,46 @@ export function isCauseOfCrash({ name }: TraceRecord): boolean {
 }
 
 export function describeFault(fault: TraceRecord): string {
-  const text = fault.links
-    ? describeLinks(fault)
-    : fill(FAULTS[fault.name] ?? [`A fault begins: ${fault.name}.`, `故障开始：${fault.name}。`], fault);
+  const text = describeKind(fault);
   const duration = fault.until && hasDuration(fault) && formatDuration(fault.until - fault.at);
   return duration ? text + say(` This lasts ${duration}.`, `持续 ${duration}。`) : text;
+}
+
+// Groups the faults that do the same to the same nodes.
+export function groupFaults(faults: RunEvent[]): RunEvent[][] {
+  const groups = new Map<string, RunEvent[]>();
+  faults.forEach((fault) => entryOf(groups, describeKindOfEvent(fault), () => []).push(fault));
+  return [...groups.values()];
+}
+
+// Returns one sentence for a result of groupFaults().
+export function describeRepeatedFault(group: RunEvent[]): string {
+  if (group.length === 1) {
+    return describe(group[0]).text;
+  }
+  const [text, last] = [describeKindOfEvent(group[0]).slice(0, -1), formatSeconds(group.at(-1)!.time)];
+  const sum = group.reduce((sum, { time, until = time }) => sum + until - time, 0);
+  const total = sum > 0 && hasDuration(group[0].record) ? formatSeconds(sum) : "";
+  return say(
+    `${text} (${group.length} times until ${last}${total && `, for ${total} in all`}).`,
+    `${text}（到 ${last} 为止共 ${group.length} 次${total && `，合计 ${total}`}）。`,
+  );
+}
+
+function describeKindOfEvent(fault: RunEvent): string {
+  return isCrash(fault) ? describe(fault).text : describeKind(fault.record);
+}
+
+function describeKind(fault: TraceRecord): string {
+  return fault.links
+    ? describeLinks(fault)
+    : fill(FAULTS[fault.name] ?? [`A fault begins: ${fault.name}.`, `故障开始：${fault.name}。`], fault);
 }
 
 function describeLinks(fault: TraceRecord): string {
   const links: string[] = fault.links.split(" ");
   const nodes = nodesOfFault(fault);
   const receiversOf = (node: number) => nodes.filter((other) => links.includes(`${node}>${other}`));
-  const names = (some: number[]) => listOf(some.map((node) => `n${node}`));
   const others = receiversOf(nodes[0]);
   const side = nodes.filter((node) => !others.includes(node));
   const isSplit =
@@ -95,8 +123,8 @@ function describeLinks(fault: TraceRecord): string {
     side.every((a) => others.every((b) => links.includes(`${a}>${b}`) && links.includes(`${b}>${a}`)));
   if (isSplit && fault.name === "cut links") {
     return say(
-      `The network splits: ${names(side)} cannot reach ${names(others)}.`,
-      `网络分区：${names(side)} 与 ${names(others)} 无法互通。`,
+      `The network splits: ${namesOf(side)} cannot reach ${namesOf(others)}.`,
+      `网络分区：${namesOf(side)} 与 ${namesOf(others)} 无法互通。`,
     );
   }
   const list = listOf(links.map((link) => `n${link.replace(">", "→n")}`));

@@ -29,10 +29,13 @@
 
 export type TraceRecord = { at: number; kind: string; name: string; node: number; [field: string]: any };
 
+// Other programs number their nodes from 0.
+export const NO_NODE = -1;
+
 export interface RunEvent {
   id: number; // the index in Run.events
   time: number;
-  node: number; // 0 if the event belongs to no node
+  node: number; // NO_NODE if the event belongs to no node
   group: number;
   record: TraceRecord; // the record that begins the event
   effects: TraceRecord[];
@@ -174,7 +177,7 @@ export class Run {
     const event: RunEvent = {
       id: this.events.length,
       time: this.end,
-      node: record.node ?? 0,
+      node: replica?.node ?? (record.node || NO_NODE),
       group: replica?.group ?? 0,
       record,
       effects: NO_EFFECTS,
@@ -197,7 +200,8 @@ export class Run {
     } else if (record.name === "persisted") {
       this.completeWrites(replica, event);
     } else if (record.name === "applied") {
-      event.cause = findBack(event, (earlier) => effectOf(earlier, "applies") !== undefined);
+      const kind = isForeign(event) ? "commit" : "applies";
+      event.cause = findBack(event, (earlier) => effectOf(earlier, kind) !== undefined);
     } else if (["propose", "change", "transfer", "read"].includes(record.name)) {
       addMark(replica, "requests", event);
     }
@@ -334,7 +338,7 @@ export class Run {
       this.replicas.forEach((each) => each.node === record.node && this.crash(each));
     } else if (record.name === "fenced") {
       this.crash(replica); // the core does not run until the log is repaired
-    } else if (record.name.startsWith("restarted")) {
+    } else if (isRestart(event)) {
       event.cause = this.faults.findLast((fault) => fault.node === record.node && isCrash(fault));
       this.setRole(replica, "follower", record.in_term ?? replica.periods.at(-1)?.term ?? 0);
     }
@@ -406,12 +410,29 @@ export function isCrash({ record }: RunEvent): boolean {
   return record.kind === "note" && record.name.startsWith("crashed");
 }
 
+export function isRestart({ record }: RunEvent): boolean {
+  return record.kind === "note" && record.name.startsWith("restarted");
+}
+
+// Returns whether the event is from the trace of another program, which shows neither timers nor writes to a disk.
+export function isForeign({ record }: RunEvent): boolean {
+  return record.line !== undefined;
+}
+
+// Returns the record that has the `role` and the `in_term` of the node after the event.
+export function stateAfter({ record, effects }: RunEvent): TraceRecord {
+  return effects.at(-1) ?? record;
+}
+
 export function isFault(event: RunEvent): boolean {
   return event.record.kind === "fault" || isCrash(event);
 }
 
 // Returns the nodes that a fault affects, or no nodes if it affects all.
-export function nodesOfFault({ node, peer, links }: TraceRecord): number[] {
+export function nodesOfFault({ kind, node, peer, links }: TraceRecord): number[] {
+  if (kind === "note") {
+    return [node];
+  }
   return links ? [...new Set<number>(links.split(/[ >]/).map(Number))] : [node, peer].filter(Boolean);
 }
 
@@ -495,10 +516,11 @@ function canProduce({ record, effects, previous }: RunEvent, effect: TraceRecord
 
 function addMark(replica: Replica, kind: MarkKind, event: RunEvent) {
   const { node, group } = replica;
-  entryOf(replica.marks, kind, () => ({ kind, group, node, peer: 0, items: [] })).items.push(event);
+  entryOf(replica.marks, kind, () => ({ kind, group, node, peer: NO_NODE, items: [] })).items.push(event);
 }
 
-function entryOf<Key, Value>(map: Map<Key, Value>, key: Key, create: () => NoInfer<Value>): Value {
+// Returns the value for a key, which it creates if the map has none.
+export function entryOf<Key, Value>(map: Map<Key, Value>, key: Key, create: () => NoInfer<Value>): Value {
   let value = map.get(key);
   if (value === undefined) {
     map.set(key, (value = create()));

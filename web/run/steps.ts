@@ -1,7 +1,7 @@
 // Shows events as a list of numbered sentences. The diagram shows the same numbers.
 import { html, say } from "../common/page";
 import { isTimeout, lastContactBefore } from "./causes";
-import { type RunEvent, type TraceRecord, isFault } from "./run";
+import { type RunEvent, type TraceRecord, isFault, isForeign } from "./run";
 import "./steps.css";
 import { describe, formatDuration, nameOfRange, parsePosition, sourceOf } from "./words";
 
@@ -24,8 +24,16 @@ export function stepsOf(chain: RunEvent[]): Step[] {
           `${me} 最后一次收到领导者 ${leader} 的消息。`,
         )
       : sentence.text;
-    return { event, text, source: sourceOf(sentence) };
+    return { event, text, source: sourceOfStep(event) };
   });
+}
+
+// Returns the rule that an event follows, or its place in a foreign trace and in the traced program.
+export function sourceOfStep(event: RunEvent): string {
+  const { line, where } = event.record;
+  return isForeign(event)
+    ? say(`output line ${line}`, `输出第 ${line} 行`) + (where ? ` · ${where}` : "")
+    : sourceOf(describe(event));
 }
 
 // Returns a few words that say what a received message contains.
@@ -41,7 +49,9 @@ export function labelOfMessage({ name, granted, prev, entries, match }: TraceRec
     "vote-answer": granted ? say("vote", "选票") : say("no vote", "拒绝投票"),
     append: say("no entries", "没有条目"),
     "append-accepted": say(`has entry ${match}`, `已有条目 ${match}`),
-    "append-rejected": say("logs differ", "日志不一致"),
+    "stale-term": say("higher term", "更高的任期"),
+    "snapshot-accepted": say("has the snapshot", "已有快照"),
+    "append-rejected": say("rejected", "拒绝"),
     heartbeat: say("heartbeat", "心跳"),
     "heartbeat-answer": say("answer to a heartbeat", "心跳应答"),
     "install-snapshot": say("snapshot", "快照"),

@@ -2,7 +2,8 @@
 import { say } from "../common/page";
 import { lastContactBefore } from "./causes";
 import { describeFault, describeFaultEnd, isCauseOfCrash } from "./faults";
-import { type RunEvent, type TraceRecord, effectOf, isCrash } from "./run";
+import { describeForeign } from "./foreign_words";
+import { type RunEvent, type TraceRecord, effectOf, isCrash, isForeign, stateAfter } from "./run";
 
 // For each part of the algorithm: its rule in docs/learning/rules.md, and its section of the Raft paper or of the dissertation.
 const TOPICS = {
@@ -39,6 +40,7 @@ export interface Sentence {
 export function describe(event: RunEvent): Sentence {
   const told =
     describeFirstStart(event) ??
+    (isForeign(event) ? describeForeign(event) : undefined) ??
     describeOutside(event) ??
     describeChange(event) ??
     describeCommit(event) ??
@@ -67,10 +69,18 @@ export const ruleOf = (topic: Topic): number => TOPICS[topic][0];
 
 export function formatDuration(micros: number): string {
   if (micros >= 10_000_000) {
-    return `${(micros / 1e6).toFixed(1)}\u00a0s`;
+    return formatSeconds(micros);
   }
   return `${(micros / 1000).toFixed(micros < 10_000 ? 1 : 0)}\u00a0ms`;
 }
+
+export const formatSeconds = (micros: number) => `${(micros / 1e6).toFixed(1)}\u00a0s`;
+
+export function joinSentences(sentences: (string | undefined)[]): string {
+  return withUnbrokenNumbers(sentences.filter(Boolean).join(say(" ", "")));
+}
+
+export const namesOf = (nodes: number[]) => listOf(nodes.map((node) => `n${node}`));
 
 export function listOf(names: string[]): string {
   const others = names.slice(0, -1).join(say(", ", "、"));
@@ -82,6 +92,12 @@ export function listOf(names: string[]): string {
 // Returns the index and the term of a position such as `7/3`.
 export function parsePosition(position: string): [index: number, term: number] {
   return position.split("/").map(Number) as [number, number];
+}
+
+// Compares two logs by the positions of their last entries (Raft paper, 5.4.1).
+export function isOlderLog(end: string, otherEnd: string): boolean {
+  const [[index, term], [otherIndex, otherTerm]] = [end, otherEnd].map(parsePosition);
+  return term < otherTerm || (term === otherTerm && index < otherIndex);
 }
 
 // Returns a text such as "entry 7 of term 3", for a position or for a range such as `7/3..9/4`.
@@ -111,7 +127,7 @@ export function nameOfRange(first: number, last: number): string {
     : say(`entries ${first} ${last === first + 1 ? "and" : "to"} ${last}`, `条目 ${first} 至 ${last}`);
 }
 
-function sentence(
+export function sentence(
   weight: Sentence["weight"],
   topic: Topic | undefined,
   english: string,
@@ -120,17 +136,29 @@ function sentence(
   return { weight, topic, text: say(english, chinese) };
 }
 
+// Returns the votes of any term that a new leader has received during its term, newest first. A vote also counts if
+// the candidate has timed out, and is a pre-candidate again.
+export function votesBefore(elected: RunEvent): RunEvent[] {
+  const { in_term } = stateAfter(elected);
+  const votes: RunEvent[] = [];
+  for (
+    let event: RunEvent | undefined = elected;
+    event && (event.record.in_term ?? in_term) === in_term;
+    event = event.previous
+  ) {
+    if (event.record.name === "vote-answer" && event.record.granted) {
+      votes.push(event);
+    }
+  }
+  return votes;
+}
+
 // Returns the nodes whose votes have made the node the leader in this event, including the node itself.
 export function votersOf(elected: RunEvent): number[] {
   const voters = new Set([elected.node]);
-  for (
-    let event: RunEvent | undefined = elected;
-    event?.record.role === "candidate";
-    event = event.previous
-  ) {
-    const { name, granted, term, from } = event.record;
-    if (name === "vote-answer" && granted && term === elected.record.in_term) {
-      voters.add(from);
+  for (const { record } of votesBefore(elected)) {
+    if (record.term === stateAfter(elected).in_term) {
+      voters.add(record.from);
     }
   }
   return [...voters].sort((a, b) => a - b);
@@ -279,7 +307,7 @@ function describeChange(event: RunEvent): Sentence | undefined {
         `${reasonToCampaign(event)}它开始任期 ${term} 并请求投票。`,
       );
     case "became leader": {
-      const voters = listOf(votersOf(event).map((node) => `n${node}`));
+      const voters = namesOf(votersOf(event));
       return sentence(
         2,
         "elected",
@@ -340,7 +368,7 @@ function describeChange(event: RunEvent): Sentence | undefined {
       if (
         record.role === "leader" &&
         term > record.in_term &&
-        record.from &&
+        record.kind === "received" &&
         record.name !== "request-vote"
       ) {
         return sentence(

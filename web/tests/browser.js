@@ -78,6 +78,10 @@ export async function checkAccessibility(page) {
   );
 }
 
+export const textsOf = async (page, selector) =>
+  (await page.locator(selector).allTextContents()).map((text) => text.replaceAll("\u00a0", " "));
+export const textOf = async (page, selector) => (await textsOf(page, selector)).join("\n");
+
 // Writes build/screenshots/NAME.png.
 export function screenshot(page, name) {
   return page.screenshot({ path: `${BUILD}/screenshots/${name}.png` });

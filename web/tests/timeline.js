@@ -4,7 +4,18 @@ import { spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { gunzipSync, gzipSync } from "node:zlib";
-import { BUILD, PHONE, ROOT, checkAccessibility, finish, open, screenshot, test } from "./browser.js";
+import {
+  BUILD,
+  PHONE,
+  ROOT,
+  checkAccessibility,
+  finish,
+  open,
+  screenshot,
+  test,
+  textOf,
+  textsOf,
+} from "./browser.js";
 import { Cluster, until } from "./cluster.js";
 
 const folder = mkdtempSync(`${tmpdir()}/quorate-timeline-`);
@@ -28,10 +39,6 @@ async function openRun(url, options) {
   await page.waitForSelector("h1");
   return page;
 }
-
-const textsOf = async (page, selector) =>
-  (await page.locator(selector).allTextContents()).map((text) => text.replaceAll("\u00a0", " "));
-const textOf = async (page, selector) => (await textsOf(page, selector)).join("\n");
 
 // Waits until the list of events has changed its heading, and returns the number of visible events.
 async function visibleAfter(page, action) {
@@ -122,12 +129,24 @@ await test("the title names the node that has made the first mistake, not the no
 // The file is the complete trace of `sim --seed 480428269 --for 1m --quiet --disk-faults` up to its verdict. Round
 // trips take longer than the election timeout, and n5, whose links often fail, wins one election after another. The
 // simulator now accepts such a run, so this command no longer reproduces the verdict.
-await test("the page shows a run in which no write succeeds for 20 seconds", async () => {
+await test("the page explains why no write succeeds for 20 seconds", async () => {
   const trace = gunzipSync(readFileSync(`${ROOT}web/tests/failures/elections-without-a-commit.jsonl.gz`));
-  writeFileSync(`${folder}/elections.jsonl`, trace);
-  const page = await openRun(save("timeline elections.jsonl"));
-  assert.match(await textOf(page, "h1"), /^The run failed/);
-  assert.match(await textOf(page, "main"), /no write succeeds in the 20036050us before 21100ms/);
+  // The simulator continues after the failure, and adds its verdict at the end.
+  const later = '{"at":50000000,"node":1,"kind":"note","name":"crashed"}\n';
+  writeFileSync(`${folder}/elections.jsonl`, String(trace).replace(/^.*"violation"/m, `${later}$&`));
+  const url = save("timeline elections.jsonl");
+  const page = await openRun(url);
+  await screenshot(page, "timeline-progress");
+  assert.equal(await textOf(page, "h1"), "The run failed. No write succeeded between 1.1 s and 21.1 s.");
+  assert.match(await textOf(page, ".lead"), /n1, n2.* come too late: a round trip typically takes/);
+  const steps = await textsOf(page, ".steps span");
+  const terms = steps.filter((step) => step.startsWith("Term"));
+  assert.equal(terms.length, 5);
+  terms.forEach((term) => assert.match(term, /n5 is elected by n\d, .* and n5.*does not commit entry/));
+  assert.match(terms[0], /has the confirmation of n4\..*n5 gets no answers from a majority/);
+  assert.equal(steps.length, 7);
+  assert.match(steps[1], /cannot reach n5 \(25 times until 20.9 s/);
+  await screenshot(await openRun(`${url}?lang=zh`), "timeline-progress-chinese");
 });
 
 await test("the page finds no mistake in a correct run", async () => {

@@ -59,8 +59,12 @@ export class Chart {
   }
 
   showAll() {
+    this.showInterval(0, this.run.end);
+  }
+
+  showInterval(from: number, until: number) {
     this.diagram.scale.folds = [];
-    this.show(0, this.run.end * 1.01 + SHORTEST_VIEW);
+    this.show(from, until + 0.01 * (until - from) + SHORTEST_VIEW);
   }
 
   // Shows the events at equal distances, because the real ones range from microseconds to seconds.

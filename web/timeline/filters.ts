@@ -1,6 +1,6 @@
 // Filters: the controls that select events by node, kind, group and key. Their labels are also the legend.
 import { html, say } from "../common/page";
-import { type Run, type RunEvent, effectOf, firstFrom, isFault, kindOfMessage } from "../run/run";
+import { type Run, type RunEvent, NO_NODE, effectOf, firstFrom, isFault, kindOfMessage } from "../run/run";
 
 const KINDS = {
   entries: say("entries", "日志条目"),
@@ -38,7 +38,7 @@ export class Filters {
     const { kind } = event.record;
     const call = kind === "call" ? event : kind === "return" ? event.cause : undefined;
     return (
-      (event.node === 0 || this.nodes.includes(event.node)) &&
+      (event.node === NO_NODE || this.nodes.includes(event.node)) &&
       (event.group === 0 || event.group === this.group) &&
       (this.hidden.size === 0 || !this.hidden.has(kindOf(event))) &&
       (call && this.key ? call.record.key === this.key : this.concernsKey(event))

@@ -2,6 +2,7 @@
 //
 // A record names only the last entry of a log. This is enough, because two logs that have the same entry also have
 // the same entries before it (Raft paper, 5.3), and each term's entries follow the log with which its leader began.
+// Another program may break this property, so a foreign trace contains all entries.
 import { type Run, type RunEvent, effectOf, firstFrom } from "../run/run";
 import { parsePosition } from "../run/words";
 
@@ -14,10 +15,23 @@ export interface NodeState {
   commit: number;
 }
 
+// An entry of a foreign trace.
+export interface Entry {
+  position: string; // such as `7/3`; `7/3/1` is a second entry 7 of term 3, with another command or log before it
+  index: number;
+  term: number;
+  command?: string;
+  previous?: Entry;
+  endBeforeTerm: string; // the position of the last entry before it that has another term
+}
+
 export class Logs {
   private endsBeforeTerms = new Map<string, string>(); // by group and term: the end of the leader's log at its election
 
-  constructor(private run: Run) {
+  constructor(
+    private run: Run,
+    readonly entries?: Map<string, Entry>,
+  ) {
     for (const { group, periods, events } of run.replicas.values()) {
       for (const { time, term } of periods.filter(({ role }) => role === "leader")) {
         const first = firstFrom(events, time);
@@ -31,6 +45,17 @@ export class Logs {
 
   // Returns the term of an entry in the log that ends at `logEnd`, or undefined if it is missing or unknown.
   termAt(logEnd: string, index: number, group = 1): number | undefined {
+    if (this.entries) {
+      let term: number | undefined;
+      for (
+        let entry = this.entries.get(logEnd);
+        entry && entry.index >= index;
+        entry = this.entries.get(entry.endBeforeTerm)
+      ) {
+        term = entry.term;
+      }
+      return term;
+    }
     for (let [last, term] = parsePosition(logEnd); index <= last;) {
       const before = this.endsBeforeTerms.get(`${group} ${term}`);
       const [lastBefore, termBefore] = parsePosition(before ?? `${last - 1}/${term}`);
@@ -60,7 +85,7 @@ export class Logs {
       const [role, term] = [newest?.role ?? "follower", newest?.in_term ?? 0];
       const {
         log_end: logEnd = "0/0",
-        log_stable: stable = 0,
+        log_stable: stable = parsePosition(logEnd)[0],
         commit_before = 0,
       } = latest?.record ?? ({} as RunEvent["record"]);
       const commit = (latest && effectOf(latest, "commit")?.index) ?? commit_before;

@@ -1,375 +1,174 @@
-// The timeline: a page that shows one recorded run. `quorate-lab --html` appends the run to a copy of this page.
+// The timeline: a page that shows one recorded run. `quorate-lab` appends a run, or the output of another program, to a
+// copy of this page. The user can also drop such output on the page.
 import { type Child, header, html, say } from "../common/page";
-import { causesOf } from "../run/causes";
-import { type RunEvent, firstFrom } from "../run/run";
-import { type Step, listOfSteps, stepsOf } from "../run/steps";
-import { describe, formatDuration, listOf } from "../run/words";
-import { Chart } from "./chart";
-import { listOfFields, tableOfLogs } from "./details";
-import { Filters } from "./filters";
-import { Logs } from "./logs";
-import { type Story, storyOf } from "./story";
+import type { TraceRecord } from "../run/run";
+import { Timeline } from "./view";
+import { type ForeignTrace, translate } from "./foreign";
 import "./style.css";
-import { type Recording, STEP_MICROS, unpack } from "./unpack";
+import { MAX_LINES, type OutputFile, type Test, readTests } from "./test_output";
+import { blobOf, unpack } from "./unpack";
 
-const LISTED_EVENTS = 40;
-// The list of events is updated after the view has stood still for this many milliseconds.
-const LIST_DELAY = 150;
+const LISTED_LINES = 5;
 
-class Timeline {
-  private logs: Logs;
-  private story?: Story;
-  private filters: Filters;
-  private chart: Chart;
-  private title = html("h1", { "aria-live": "polite" });
-  private lead = html("div", { class: "lead" });
-  private side = html("section", { class: "side", "aria-label": say("Explanation", "说明") });
-  private details = html("section", { class: "details", "aria-label": say("Selected event", "选中的事件") });
-  private hint = html("span", { class: "hint" });
-  private isListing = false;
-  private listTimer = 0;
-  private listedView = "";
+// The browser keeps this in history.state, so that it survives the reload after a change of the language.
+interface Selection {
+  dropped?: OutputFile[];
+  test?: number;
+}
 
-  constructor(private recording: Recording) {
-    const { run } = recording;
-    this.logs = new Logs(run);
-    this.story = run.violation === undefined ? undefined : storyOf(recording, this.logs);
-    this.filters = new Filters(run, () => this.chart.requestDraw());
-    this.chart = new Chart(run, this.filters, recording.clock === "steps" ? undefined : this.formatTime);
-    this.chart.onSelect = (event) =>
-      this.chart.highlight.chain.includes(event) ? this.focus(event) : this.showCauses(event);
-    this.chart.onMove = () => this.onMove();
-    this.chart.canvas.onkeydown = (event) => this.onKey(event);
-    this.render();
-    const selected = run.events[Number(new URLSearchParams(location.hash.slice(1)).get("event") ?? NaN)];
-    this.chart.showAll();
-    selected
-      ? this.showCauses(selected)
-      : this.story
-        ? this.showStory(this.story.steps)
-        : this.showOverview();
-    // The observer also reports the first size, and so draws the first picture.
-    new ResizeObserver(() => this.chart.fit()).observe(this.chart.canvas);
-    addEventListener("themechange", () => this.chart.fit());
-  }
+const packed = JSON.parse(document.getElementById("run")?.textContent ?? "null");
+let timeline: Timeline | undefined;
 
-  // Formats a time with enough decimals to distinguish two times that are `precision` microseconds apart.
-  private formatTime = (time: number, precision = 1000): string => {
-    if (this.recording.clock === "steps") {
-      return `#${time / STEP_MICROS}`;
-    }
-    return `${(time / 1e6).toFixed(Math.min(6, Math.max(0, 6 - Math.floor(Math.log10(precision)))))}\u00a0s`;
-  };
-
-  private render() {
-    const { chart, story } = this;
-    const navigation = [
-      story && button(say("Why it failed", "失败原因"), () => this.showStory(story.steps)),
-      button(say("Whole run", "整个运行"), () => this.showOverview()),
-    ];
-    const roles = Object.entries({
-      leader: say("leader", "领导者"),
-      candidate: say("candidate", "候选人"),
-      follower: say("follower", "跟随者"),
-      down: say("down", "停机"),
-      lost: say("message never arrives", "消息未送达"),
-    }).map(([symbol, label]) => html("span", {}, html("i", { class: symbol }), label));
-    const zoom = [
-      button("−", () => chart.zoom(0.5), say("Zoom out", "缩小")),
-      button("+", () => chart.zoom(2), say("Zoom in", "放大")),
-    ];
-    const legend = html("p", { class: "legend small" }, ...roles, this.hint, ...zoom);
-    const figure = html(
-      "div",
-      { class: "figure" },
-      html("div", { class: "canvas" }, chart.canvas),
-      legend,
-      this.filters.render(),
+async function open({ dropped, test }: Selection) {
+  const files: OutputFile[] | undefined =
+    dropped ??
+    packed?.outputs?.map(({ name, gzip }: Record<string, string>) => ({ name, content: blobOf(gzip) }));
+  timeline = undefined;
+  if (files) {
+    document.body.replaceChildren(
+      header([]),
+      html("main", { class: "start" }, html("p", {}, say("Reading the trace…", "正在读取记录……"))),
     );
-    document.body.append(
-      header(navigation),
-      html(
-        "main",
-        { class: story && "failed" },
-        html("div", { class: "heading" }, this.title, this.lead),
-        figure,
-        this.side,
-        this.details,
-      ),
-    );
-  }
-
-  private showStory(steps: Step[]) {
-    const story = this.story!;
-    const first = steps.findIndex((step) => step.warning);
-    const other = steps === story.steps ? story.allSteps : story.steps;
-    const otherLabel =
-      other === story.steps
-        ? say("Show only the main steps", "只显示主要步骤")
-        : say(`Show all ${other?.length} events`, `显示全部 ${other?.length} 个事件`);
-    const title = story.firstMistake ?? story.headline;
-    this.setHeading(
-      say(`The run failed. ${title}`, `运行失败：${title}`),
-      story.hasMistake &&
-        first >= 0 &&
-        paragraph(
-          say(`The first mistake is in step ${first + 1}.`, `第一个错误在第 ${first + 1} 步：`),
-          `${describe(steps[first].event).text} ${steps[first].warning}`,
-        ),
-      title !== story.headline && paragraph(say("The consequence.", "后果："), story.headline),
-      story.promise && paragraph(say("What must hold.", "必须成立的条件："), story.promise),
-    );
-    this.title.className = "violation";
-    this.showSteps(
-      steps,
-      [
-        primer(this.recording),
-        html(
-          "h2",
-          { class: "small" },
-          say(
-            "What happened, in order. Red marks the first mistake and its consequences. Hollow numbers are faults, such as crashes, which the test causes on purpose.",
-            "事情的经过。红色表示第一个错误及其后果。空心的编号是崩溃等故障，它们是测试故意制造的。",
-          ),
-        ),
-      ],
-      [
-        html(
-          "p",
-          { class: "checker small" },
-          say("The check that failed: ", "未通过的检查："),
-          html("code", {}, story.violation),
-        ),
-        other && button(otherLabel, () => this.showStory(other)),
-      ],
-    );
-    history.replaceState(null, "", "#");
-  }
-
-  private showCauses(event: RunEvent) {
-    this.setHeading(describe(event).text);
-    const heading = html(
-      "h2",
-      { class: "small" },
-      say(
-        "What led to it. Click any event to ask the same about it.",
-        "它的起因。点击任意事件，可以查看该事件的起因。",
-      ),
-    );
-    this.showSteps(stepsOf(causesOf(event, this.recording.run)), [heading]);
-    history.replaceState(null, "", `#event=${event.id}`);
-  }
-
-  private showSteps(steps: Step[], before: Child[], after: Child[] = []) {
-    const chain = steps.map(({ event }) => event);
-    this.isListing = false;
-    this.chart.highlight = { chain, wrong: steps.filter(({ warning }) => warning).map(({ event }) => event) };
-    this.chart.showEvents(chain);
-    const list = listOfSteps(
-      steps,
-      (event) => this.focus(event),
-      (time) => (this.recording.clock === "steps" ? "" : this.formatTime(time)),
-    );
-    this.side.replaceChildren(html("div", {}, ...before, list, ...after, this.origin()));
-    chain.length > 0 && this.focus(chain.at(-1)!);
-  }
-
-  // Shows the fields of one of the numbered events, and the logs after it.
-  private focus(event: RunEvent) {
-    const { highlight } = this.chart;
-    const number = highlight.chain.indexOf(event) + 1;
-    highlight.focus = event;
-    this.chart.showAround(event.time);
-    this.side
-      .querySelectorAll(".steps button")
-      .forEach((step, i) => step.setAttribute("aria-current", String(i + 1 === number)));
-    const key = say(
-      "t1, t2: the term of the entry. Filled: committed. Dashed: not on disk yet.",
-      "t1、t2：条目的任期。实心：已提交。虚线：尚未写入磁盘。",
-    );
-    const logs = [
-      html("h2", { class: "small" }, say(`The logs after step ${number}`, `第 ${number} 步之后的日志`)),
-      tableOfLogs(event, this.logs, event.group || this.filters.group),
-      html("p", { class: "small" }, key),
-    ];
-    const fields = [
-      html(
-        "h2",
-        { class: "small" },
-        say(`The fields of step ${number}`, `第 ${number} 步的字段`),
-        button(say("Why did this happen?", "为什么会这样？"), () => this.showCauses(event)),
-      ),
-      listOfFields(event),
-    ];
-    this.details.replaceChildren(html("div", {}, ...logs), html("div", {}, ...fields));
-  }
-
-  private showOverview() {
-    const { run, clock } = this.recording;
-    const [events, nodes] = [run.events.length.toLocaleString("en"), run.nodes.length];
-    const duration = formatDuration(run.end);
-    this.setHeading(
-      clock === "steps"
-        ? say(`${events} events on ${nodes} nodes.`, `${nodes} 个节点上的 ${events} 个事件。`)
-        : say(
-            `${events} events on ${nodes} nodes in ${duration}.`,
-            `${duration} 内，${nodes} 个节点上的 ${events} 个事件。`,
-          ),
-    );
-    this.isListing = true;
-    this.chart.highlight = { chain: [], wrong: [] };
-    this.chart.showAll();
-    this.details.replaceChildren();
-    this.listEvents();
-    history.replaceState(null, "", "#");
-  }
-
-  // Lists the visible events. If there are many, lists only the faults and the changes of leaders.
-  private listEvents() {
-    const { events } = this.recording.run;
-    const visible = events
-      .slice(firstFrom(events, this.chart.from), firstFrom(events, this.chart.until))
-      .filter((event) => this.filters.matches(event));
-    const milestones = visible.length > LISTED_EVENTS ? visible.filter(isMilestone) : [];
-    const listed = (milestones.length > 0 ? milestones : visible).slice(0, LISTED_EVENTS);
-    const item = (event: RunEvent) =>
-      html(
-        "li",
-        {},
-        html(
-          "button",
-          { onclick: () => this.showCauses(event) },
-          html("small", {}, this.formatTime(event.time)),
-          describe(event).text,
-        ),
-      );
-    const count = visible.length.toLocaleString("en");
-    const heading = say(
-      `${listed.length} of ${count} visible events. Click an event to see why it happened.`,
-      `可见的 ${count} 个事件中的 ${listed.length} 个。点击事件可查看它的起因。`,
-    );
-    this.listedView = this.describeView();
-    this.side.replaceChildren(
-      html(
-        "div",
-        {},
-        html("h2", { class: "small" }, heading),
-        html("ol", { class: "events" }, ...listed.map(item)),
-        this.origin(),
-      ),
-    );
-  }
-
-  private onMove() {
-    this.hint.textContent = this.chart.isStretched
-      ? say("Time runs to the right, not to scale.", "时间向右流动，不按比例。")
-      : say("Scroll to zoom, drag to move.", "滚动缩放，拖动平移。");
-    clearTimeout(this.listTimer);
-    if (this.isListing && this.describeView() !== this.listedView) {
-      this.listTimer = setTimeout(() => this.isListing && this.listEvents(), LIST_DELAY);
-    }
-  }
-
-  // Returns a text that changes whenever the set of visible events changes.
-  private describeView(): string {
-    const { nodes, hidden, group, key } = this.filters;
-    return [this.chart.from, this.chart.until, nodes, [...hidden], group, key].join(" ");
-  }
-
-  private onKey(event: KeyboardEvent) {
-    const actions: Record<string, () => void> = {
-      ArrowRight: () => this.selectNext(1),
-      ArrowLeft: () => this.selectNext(-1),
-      "+": () => this.chart.zoom(2),
-      "=": () => this.chart.zoom(2),
-      "-": () => this.chart.zoom(0.5),
-      "0": () => this.showOverview(),
-    };
-    if (event.key in actions && !event.ctrlKey && !event.metaKey && !event.altKey) {
-      event.preventDefault();
-      actions[event.key]();
-    }
-  }
-
-  // Selects the next or the previous event that passes the filters and is not routine.
-  private selectNext(direction: 1 | -1) {
-    const { events } = this.recording.run;
-    const current = this.chart.highlight.focus?.id ?? firstFrom(events, this.chart.from) - direction;
-    for (let id = current + direction; events[id]; id += direction) {
-      if (this.filters.matches(events[id]) && describe(events[id]).weight > 0) {
-        return this.showCauses(events[id]);
-      }
-    }
-  }
-
-  private setHeading(title: string, ...lead: Child[]) {
-    this.title.textContent = title;
-    this.title.className = "";
-    this.lead.replaceChildren(html("div", {}, ...lead));
-  }
-
-  // Returns the command that has produced the run, and the names of real members.
-  private origin(): HTMLElement {
-    const { command, names, omitted } = this.recording;
-    return html(
-      "div",
-      { class: "origin small" },
-      ...[...names].map(([node, name]) => html("p", {}, `n${node}: ${name}`)),
-      omitted > 0 &&
+    await openOutput(files, test).catch((error) =>
+      showStart(
         html(
           "p",
           {},
-          say(`The first ${omitted} lines of the trace are omitted.`, `记录的前 ${omitted} 行已省略。`),
+          say(
+            `The file cannot be read. Choose it again. (${error})`,
+            `无法读取文件，请重新选择。（${error}）`,
+          ),
         ),
-      html("code", {}, command),
+      ),
+    );
+  } else if (packed) {
+    timeline = new Timeline(await unpack(packed));
+  } else {
+    showStart();
+  }
+  requestAnimationFrame(() => setTimeout(() => performance.mark("opened"))); // after the first frame
+}
+
+function select(selection: Selection) {
+  history.replaceState(selection, "", "#");
+  open(selection);
+}
+
+function drop(files?: FileList | null) {
+  if (files?.length) {
+    select({ dropped: [...files].map((file) => ({ name: file.name, content: file })) });
+  }
+}
+
+// Shows a test of another program: the selected one, or else the first that has failed, or else the last.
+async function openOutput(files: OutputFile[], selected?: number) {
+  const command = files.map(({ name }) => name).join(" ");
+  let tests = await readTests(files, selected ?? 0);
+  if (tests.length === 0) {
+    const text = say(
+      `${command} contains no line with the field “raft”. Check that your program calls Start of trace.go. For Quorate's own traces, use quorate-lab timeline.`,
+      `${command} 里没有带“raft”字段的行。请检查程序是否调用了 trace.go 的 Start。Quorate 自己的记录请用 quorate-lab timeline 打开。`,
+    );
+    return showStart(html("p", {}, text));
+  }
+  const index = tests.indexOf(tests[selected ?? -1] ?? tests.find(({ failure }) => failure) ?? tests.at(-1));
+  if (tests[index].lines.length === 0) {
+    tests = await readTests(files, index);
+  }
+  const { lines, failure, length } = tests[index];
+  const { run, foreign } = translate(lines);
+  const notices = noticesOf(foreign, length);
+  if (run.events.length === 0) {
+    return showStart(...notices, menuOfTests(tests, index));
+  }
+  if (failure) {
+    run.add({ violation: failure } as unknown as TraceRecord);
+  }
+  timeline = new Timeline(
+    { run, foreign, command, clock: "shared", omitted: 0, names: new Map() },
+    menuOfTests(tests, index),
+    noticeOf(notices),
+  );
+}
+
+function menuOfTests(tests: Test[], selected: number): HTMLElement {
+  const options = tests.map(({ name, failure }, i) =>
+    html(
+      "option",
+      { selected: i === selected },
+      `${i + 1}/${tests.length} ${name}${failure ? say(" (failed)", "（失败）") : ""}`,
+    ),
+  );
+  const onchange = () => select({ ...history.state, test: menu.selectedIndex });
+  const menu: HTMLSelectElement = html("select", { onchange, "aria-label": say("Test", "测试") }, ...options);
+  return menu;
+}
+
+function noticesOf({ defects }: ForeignTrace, length: number): HTMLElement[] {
+  const texts = [...defects].map(([text, lines]) => {
+    const places = lines.slice(0, LISTED_LINES).map(({ file, number }) => `${file}:${number}`);
+    const more = lines.length - places.length;
+    return `${places.join(", ")}${more > 0 ? say(` and ${more} more lines`, ` 及另外 ${more} 行`) : ""}: ${text}`;
+  });
+  if (texts.length > 0) {
+    texts.unshift(
+      say(
+        "The trace has defects, so all findings are only suspicions.",
+        "记录本身有缺陷，因此所有发现都只是怀疑。",
+      ),
     );
   }
-}
-
-// Returns whether the event is a fault, or whether a node gains or loses the leadership in it.
-function isMilestone(event: RunEvent): boolean {
-  const { record, effects } = event;
-  if (record.kind === "fault" || record.kind === "note") {
-    return describe(event).weight === 2;
+  if (length > MAX_LINES) {
+    texts.push(
+      say(
+        `The page shows only the first ${MAX_LINES} of the ${length} lines of this test.`,
+        `这个测试共有 ${length} 行，页面只显示前 ${MAX_LINES} 行。`,
+      ),
+    );
   }
-  return effects[0]?.kind === "happened" && (effects[0].role === "leader") !== (record.role === "leader");
+  return texts.map((text) => html("p", {}, text));
 }
 
-// Explains the words of the story to a reader who does not know Raft.
-function primer({ run }: Recording): HTMLElement {
-  const nodes = listOf(run.nodes.map((node) => `n${node}`));
+function noticeOf(children: Child[]): Child {
+  return children.length > 0 && html("div", { class: "notice", role: "alert", tabindex: 0 }, ...children);
+}
+
+function showStart(...errors: Child[]) {
+  const input: HTMLInputElement = html("input", {
+    type: "file",
+    multiple: true,
+    "aria-label": say("The output of your test", "测试的输出"),
+    onchange: () => drop(input.files),
+  });
   const text = say(
-    `The nodes ${nodes} keep copies of one log, a numbered list of commands called entries. For each term (a numbered period), they elect one leader. The leader copies new entries to the others. When a majority has saved an entry of the current term, the leader commits it and all earlier entries: they are then final. Crashes and lost messages are normal, and must do no harm.`,
-    `节点 ${nodes} 各自保存同一份日志的副本。日志是一串带编号的命令，称为条目。节点在每个任期（带编号的时间段）选出一个领导者，由它把新条目复制给其他节点。多数节点保存了本任期的某个条目后，领导者就提交它及之前的所有条目，此后它们不可再更改。崩溃和消息丢失是正常现象，不应造成任何损害。`,
+    "Add trace.go to your Raft, save the output of go test in a file, and drop this file here. It stays on your computer. ",
+    "把 trace.go 加进你的 Raft，将 go test 的输出存成文件，再把文件拖到这里。文件不会离开你的电脑。",
   );
-  return html(
-    "details",
-    { class: "primer small", open: true },
-    html("summary", {}, say("New to Raft?", "不熟悉 Raft？")),
-    text,
-  );
-}
-
-function paragraph(label: string, text: string): HTMLElement {
-  return html("p", {}, html("b", {}, label), " ", text);
-}
-
-function button(label: string, onclick: () => void, name?: string): HTMLElement {
-  return html("button", { class: "bare", onclick, "aria-label": name }, label);
-}
-
-const packed = document.getElementById("run")?.textContent;
-if (packed) {
-  new Timeline(await unpack(packed));
-  requestAnimationFrame(() => setTimeout(() => performance.mark("opened"))); // after the first frame
-} else {
-  const text = say("This page contains no run. Save one with: ", "此页面不包含运行记录。可以这样保存：");
-  document.body.append(
+  const guide = say("learning/course", "learning/course.zh-CN");
+  document.body.replaceChildren(
     header([]),
     html(
       "main",
-      {},
-      html("h1", { class: "heading" }, text, html("code", {}, "quorate-lab sim --html run.html")),
+      { class: "start" },
+      html("h1", {}, say("Find the first mistake of your Raft", "找出你的 Raft 的第一个错误")),
+      html(
+        "p",
+        {},
+        text,
+        location.protocol === "file:"
+          ? html("code", {}, `docs/${guide}.md`)
+          : html("a", { href: `${guide}.html` }, say("Read how.", "查看步骤。")),
+      ),
+      input,
+      noticeOf(errors),
     ),
   );
 }
+
+addEventListener("themechange", () => timeline?.redraw());
+addEventListener("dragover", (event) => event.preventDefault());
+addEventListener("drop", (event) => {
+  event.preventDefault();
+  drop(event.dataTransfer?.files);
+});
+await open(history.state ?? {});

@@ -1,48 +1,158 @@
 // Tells why a run has failed: selects the few events that matter, and describes them in numbered sentences.
 import { say } from "../common/page";
-import { type RunEvent, effectOf, isFault } from "../run/run";
-import { type Step } from "../run/steps";
-import { describe, endOfLog, parsePosition, sourceOf, withUnbrokenNumbers } from "../run/words";
+import { describeRepeatedFault, groupFaults } from "../run/faults";
+import { type Run, type RunEvent, effectOf, isFault, isForeign } from "../run/run";
+import { type Step, sourceOfStep } from "../run/steps";
+import { describe, endOfLog, joinSentences, namesOf, parsePosition } from "../run/words";
 import type { Logs } from "./logs";
-import { type Mistake, findMistakes, namesOf } from "./mistakes";
+import { type Mistake, findMistakes } from "./mistakes";
+import { type Interval, intervalIn, storyOfTerms } from "./progress";
+import { findSuspicions } from "./suspicions";
 import type { Recording } from "./unpack";
-import { type Meaning, meaningOf, mistakeOfResult, rejectedCall } from "./violations";
+import { PROGRESS, meaningOf, mistakeOfResult, rejectedCall } from "./violations";
 
 const LONGEST_STORY = 22;
+// A foreign run is not reduced to the steps that the failure needs, so more context would only distract.
+const LONGEST_FOREIGN_STORY = 10;
 // If a run has at most this many events, the page also offers a story with all of them.
 const LONGEST_FULL_STORY = 200;
 
-export interface Story extends Meaning {
-  violation: string; // the message of the checker
-  hasMistake: boolean; // the page has recognized an event that breaks a rule
-  firstMistake?: string; // says which node has broken which rule first
+export interface Story {
+  // A story tells a broken rule, a suspicion, the terms without a commit, or only the way to a failed check.
+  kind: "mistake" | "suspicion" | "terms" | "check";
+  title: string;
+  lead: Paragraph[];
   steps: Step[]; // the events that matter
   allSteps?: Step[];
+  interval?: Interval; // what the diagram shows; by default, it shows the steps
 }
 
+type Paragraph = [label: string, text?: string];
+
+// Returns what the page has to tell about a run, beginning with the best explanation.
+export function storiesOf(recording: Recording, logs: Logs): Story[] {
+  const { run, foreign, clock } = recording;
+  if (foreign) {
+    const stories = foreignStories(run, logs, foreign.defects.size === 0);
+    const needsTerms =
+      run.violation !== undefined &&
+      (stories[0]?.kind !== "mistake" || meaningOf(run.violation).promise === PROGRESS);
+    return needsTerms ? [...stories, storyOfTerms(run, run.events)] : stories;
+  }
+  if (run.violation === undefined) {
+    return [];
+  }
+  const story = storyOf(recording, logs);
+  if (meaningOf(run.violation).promise !== PROGRESS || clock === "steps") {
+    return [story];
+  }
+  const terms = storyOfTerms(run, eventsOfFailure(run));
+  terms.lead.push([WHAT_MUST_HOLD, PROGRESS]);
+  return story.kind === "mistake" ? [story, terms] : [terms];
+}
+
+const WHAT_MUST_HOLD = say("What must hold.", "必须成立的条件：");
+
+// Returns the message of the checker. The lab suite numbers its peers from 0.
+export function violationOf(run: Run): string {
+  return run.violation!.replace(/\bpeer (\d+)/g, (_, peer) => `n${Number(peer) + 1}`);
+}
+
+function eventsOfFailure(run: Run): RunEvent[] {
+  const until = intervalIn(run.violation!)?.until ?? Infinity;
+  return run.events.slice(0, run.eventsBeforeViolation).filter(({ time }) => time <= until);
+}
+
+// Returns the story of a run of Quorate that a checker has rejected.
 export function storyOf(
   { run, clock, configuration }: Pick<Recording, "run" | "clock" | "configuration">,
   logs: Logs,
 ): Story {
-  // The lab suite numbers its peers from 0.
-  const violation = run.violation!.replace(/\bpeer (\d+)/g, (_, peer) => `n${Number(peer) + 1}`);
+  const violation = violationOf(run);
   const call = rejectedCall(violation, run);
-  const events = run.events.slice(0, call ? (call.answer ?? call).id + 1 : run.eventsBeforeViolation);
+  const events = call ? run.events.slice(0, (call.answer ?? call).id + 1) : eventsOfFailure(run);
   const voters = configuration?.split("+")[0].match(/\d+/g)?.map(Number);
   const mistakes = [...findMistakes(events, logs, voters), ...(call ? [mistakeOfResult(call, run)] : [])];
   const hasMistake = mistakes.length > 0;
   if (!hasMistake && events.length > 0) {
     mistakes.push(failedCheck(violation, events));
   }
-  const stepsOf = (selected: RunEvent[]) => describeEvents(selected, mistakes, logs);
-  const selected = selectEvents(events, selectMistakes(mistakes), call?.record.key);
+  // A fault with its own duration needs no further step, so the first one can stand for its repetitions.
+  const faults = groupFaults(events.filter(({ record }) => record.kind === "fault" && record.until));
+  const repetitions = new Set(faults.flatMap((group) => group.slice(1)));
+  const selected = selectEvents(
+    events.filter((event) => !repetitions.has(event)),
+    selectMistakes(mistakes),
+    LONGEST_STORY,
+    call?.record.key,
+  );
   // The explorer checks after each event, so the last event of its runs is the violation.
-  const steps = stepsOf([...new Set([...selected, ...(clock === "steps" ? events.slice(-1) : [])])]);
+  const steps = describeEvents(
+    [...new Set([...selected, ...(clock === "steps" ? events.slice(-1) : [])])],
+    mistakes,
+    logs,
+    faults,
+  );
   const hasMore = events.length <= LONGEST_FULL_STORY && events.length > steps.length;
   const firstWrong = steps.find(({ warning }) => warning)?.event;
-  const firstMistake = mistakes.find(({ event }) => event === firstWrong)?.title;
-  const allSteps = hasMore ? stepsOf(events) : undefined;
-  return { ...meaningOf(violation), violation, hasMistake, firstMistake, steps, allSteps };
+  const first = mistakes.find(({ event }) => event === firstWrong);
+  const { headline, promise } = meaningOf(violation);
+  const title = first?.title ?? headline;
+  return {
+    kind: hasMistake ? "mistake" : "check",
+    title,
+    lead: [
+      [say("The consequence.", "后果："), title === headline ? undefined : headline],
+      [WHAT_MUST_HOLD, promise],
+    ],
+    steps,
+    allSteps: hasMore ? describeEvents(events, mistakes, logs) : undefined,
+  };
+}
+
+// Returns a story for the first violation of each rule, and then one for each suspicion.
+function foreignStories(run: Run, logs: Logs, isComplete: boolean): Story[] {
+  const found = findMistakes(run.events, logs, run.nodes);
+  const firsts = new Map<string, Mistake>();
+  for (const mistake of [
+    ...found.filter(({ isSuspicion }) => !isSuspicion),
+    ...found,
+    ...findSuspicions(run),
+  ]) {
+    firsts.set(mistake.rule, firsts.get(mistake.rule) ?? mistake);
+  }
+  return [...firsts.values()].map((mistake) => {
+    const isProven = isComplete && !mistake.isSuspicion;
+    const paper = say(
+      `Raft paper, ${mistake.paper}.`,
+      `Raft 论文，${mistake.paper!.replace("Figure", "图").replace("rule", "规则")}。`,
+    );
+    let steps: Step[] | undefined;
+    return {
+      kind: isProven ? "mistake" : "suspicion",
+      title: mistake.title!,
+      lead: [
+        isProven
+          ? [say("The trace proves that this breaks a rule:", "记录证明这违反了规则："), paper]
+          : [
+              say("The trace does not prove this.", "记录不能证明这一点。"),
+              say(
+                "A slow machine, an unusual design or a defective trace could look the same. The rule: ",
+                "机器很慢、设计特殊或记录有缺陷时，也可能出现这种情况。相关规则：",
+              ) + paper,
+            ],
+      ],
+      // The selection reads the whole run, so it waits until the page shows this story.
+      get steps() {
+        const events = run.events.slice(0, mistake.event.id + 1).filter(({ previous }) => previous);
+        return (steps ??= describeEvents(
+          selectEvents(events, [mistake], LONGEST_FOREIGN_STORY),
+          [mistake],
+          logs,
+        ));
+      },
+    };
+  });
 }
 
 // Marks the last event of a run in which the page has recognized no mistake.
@@ -80,13 +190,12 @@ function selectMistakes(mistakes: Mistake[]): Mistake[] {
 }
 
 // Returns the mistakes with their related events, and as much of their context as fits.
-function selectEvents(events: RunEvent[], mistakes: Mistake[], key?: string): RunEvent[] {
+function selectEvents(events: RunEvent[], mistakes: Mistake[], limit: number, key?: string): RunEvent[] {
   const needed = mistakes.flatMap(({ event, related }) => [event, ...related]);
   const indexes = mistakes.map(({ index }) => index).filter((index) => index !== undefined);
   const distance = ({ id }: RunEvent) => Math.min(...needed.map((event) => Math.abs(event.id - id)));
   const selected = new Set(needed);
-  const add = (some: RunEvent[]) =>
-    some.forEach((event) => selected.size < LONGEST_STORY && selected.add(event));
+  const add = (some: RunEvent[]) => some.forEach((event) => selected.size < limit && selected.add(event));
   const nearestFirst = (some: RunEvent[]) =>
     some
       .map((event) => ({ event, far: distance(event) }))
@@ -103,7 +212,7 @@ function selectEvents(events: RunEvent[], mistakes: Mistake[], key?: string): Ru
   add(aboutEntries.filter(isDuringWrite).slice(0, 2));
   add(nearestFirst(events.filter(isMilestone)));
   for (const details of [aboutKey, aboutEntries, events.filter(isReadOrCampaign)]) {
-    if (new Set([...selected, ...details]).size <= LONGEST_STORY) {
+    if (new Set([...selected, ...details]).size <= limit) {
       add(details);
     }
   }
@@ -113,7 +222,8 @@ function selectEvents(events: RunEvent[], mistakes: Mistake[], key?: string): Ru
 // Returns whether the event is a fault, or changes the leader or the members.
 function isMilestone(event: RunEvent): boolean {
   const { weight, topic } = describe(event);
-  const stepsDown = event.previous?.record.role === "leader" && event.record.role === "follower";
+  const stepsDown =
+    !isForeign(event) && event.previous?.record.role === "leader" && event.record.role === "follower";
   return (
     (event.group === 1 && stepsDown) ||
     (event.group <= 1 &&
@@ -146,9 +256,14 @@ function concerns(event: RunEvent, index: number): boolean {
   return first <= index && index <= last;
 }
 
-function describeEvents(events: RunEvent[], mistakes: Mistake[], logs: Logs): Step[] {
+function describeEvents(
+  events: RunEvent[],
+  mistakes: Mistake[],
+  logs: Logs,
+  faults: RunEvent[][] = [],
+): Step[] {
   return events.map((event) => {
-    const sentence = describe(event);
+    const repeated = faults.find(([first]) => first === event);
     const warnings = mistakes
       .filter(
         (mistake) => mistake.event === event && mistake.related.every((related) => events.includes(related)),
@@ -156,9 +271,10 @@ function describeEvents(events: RunEvent[], mistakes: Mistake[], logs: Logs): St
       .map(({ text, related }) =>
         text.replace(/\$(\d)/g, (_, i) => String(events.indexOf(related[i - 1]) + 1)),
       );
-    const text = [sentence.text, detailOf(event, logs)].filter(Boolean).join(say(" ", ""));
-    const warning = withUnbrokenNumbers(warnings.join(say(" ", ""))) || undefined;
-    return { event, text: withUnbrokenNumbers(text), source: sourceOf(sentence), warning };
+    const text = repeated
+      ? describeRepeatedFault(repeated)
+      : joinSentences([describe(event).text, detailOf(event, logs)]);
+    return { event, text, source: sourceOfStep(event), warning: joinSentences(warnings) || undefined };
   });
 }
 
@@ -171,6 +287,15 @@ function detailOf(event: RunEvent, logs: Logs): string | undefined {
   }
   if (commit && role === "leader") {
     const holders = namesOf(logs.holdersAfter(event, commit.index, logs.termAt(log_end, commit.index)));
+    if (isForeign(event)) {
+      return (
+        holders &&
+        say(
+          `Entry ${commit.index} is in the logs of ${holders}.`,
+          `条目 ${commit.index} 在 ${holders} 的日志里。`,
+        )
+      );
+    }
     return (
       holders &&
       say(`Entry ${commit.index} is saved on ${holders}.`, `条目 ${commit.index} 在 ${holders} 的磁盘上。`)

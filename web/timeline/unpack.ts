@@ -1,5 +1,6 @@
 // Reads the run that quorate-lab has written into this page. src/diagnosis/timeline_page.h describes the format.
 import { Run, type TraceRecord } from "../run/run";
+import type { ForeignTrace } from "./foreign";
 import { mergeByCausality } from "./merge";
 
 interface PackedRun {
@@ -22,6 +23,7 @@ export interface Recording {
   omitted: number; // the number of old records that the page does not contain
   names: Map<number, string>; // by node: the name and the id of a real member
   configuration?: string; // the first members, such as `{1,2,3}+{4}`
+  foreign?: ForeignTrace; // only for the trace of another program
 }
 
 // In a run without a clock, the events are this far apart.
@@ -29,12 +31,13 @@ export const STEP_MICROS = 1000;
 // Matches the id of a server, which is a hash.
 const LONG_ID = /\d{16,}/g;
 
-export async function unpack(json: string): Promise<Recording> {
-  const packed: PackedRun = JSON.parse(json);
+export async function unpack(packed: PackedRun): Promise<Recording> {
   const { texts, names } = renameMembers(packed);
   const expanded = await Promise.all(packed.traces.map(decompress));
   const traces = expanded.map((bytes) => decode(bytes, packed.shapes, texts));
-  const records = packed.clock === "members" ? mergeByCausality(traces) : traces[0];
+  // A single file that names no member is the trace of a simulation.
+  const hasOwnClocks = packed.clock === "members" && (traces.length > 1 || packed.members.length > 0);
+  const records = hasOwnClocks ? mergeByCausality(traces) : traces[0];
   if (packed.clock === "steps") {
     numberSteps(records);
   }
@@ -90,13 +93,17 @@ const NODE_FIELDS = ["node", "from", "to", "peer", "vote", "vote_before", "leade
 
 type Texts = ReturnType<typeof renameMembers>["texts"];
 
-async function decompress(base64: string): Promise<Uint8Array> {
+export function blobOf(base64: string): Blob {
   const text = atob(base64);
   const bytes = new Uint8Array(text.length);
   for (let i = 0; i < text.length; i++) {
     bytes[i] = text.charCodeAt(i);
   }
-  const stream = new Response(bytes).body!.pipeThrough(new DecompressionStream("gzip"));
+  return new Blob([bytes]);
+}
+
+async function decompress(base64: string): Promise<Uint8Array> {
+  const stream = blobOf(base64).stream().pipeThrough(new DecompressionStream("gzip"));
   return new Uint8Array(await new Response(stream).arrayBuffer());
 }
 

@@ -33,7 +33,7 @@ const FRESH_READS = say(
   "A request must see the effect of every write that has succeeded before the request began, exactly once.",
   "每个请求都必须看到在它开始之前已经成功的所有写入，而且每次写入只生效一次。",
 );
-const PROGRESS = say(
+export const PROGRESS = say(
   "While a majority of the nodes runs and is connected, the cluster must elect a leader, commit commands, and bring all nodes up to date.",
   "只要多数节点在运行且互相连通，集群就必须选出领导者、提交命令，并让所有节点跟上进度。",
 );
@@ -165,7 +165,7 @@ const MEANINGS: [RegExp, string, string, string][] = [
     ),
   ],
   [
-    /no write succeeds|no leader|was not applied by|never answered|took longer|does not finish|accepts no command/,
+    /no write succeeds|no leader|was not applied by|never answered|took longer|does not finish|accepts no command|failed to reach agreement|one leader, got none|test timed out/,
     "The cluster stopped making progress.",
     "集群不再有进展。",
     PROGRESS,

@@ -1,0 +1,428 @@
+// Translates a foreign trace into the records of a run (run.ts), so that the same rules check all programs.
+//
+// Each record has the field `line`. A state line becomes the effects of the message that has caused it, or else an
+// event of its own. These events exist only here: `state`, `send` and `end`.
+import { say } from "../common/page";
+import { Run, type TraceRecord } from "../run/run";
+import { isOlderLog } from "../run/words";
+import { type Line, type Report, keyOfRequest, parseLines } from "./foreign_lines";
+import type { Entry } from "./logs";
+import type { TextLine } from "./test_output";
+
+export interface ForeignTrace {
+  entries: Map<string, Entry>; // by position
+  // By the description of a defect: the lines that have it. A trace with defects proves nothing.
+  defects: Map<string, TextLine[]>;
+}
+
+interface Server {
+  role: string;
+  term: number;
+  vote?: number;
+  commit: number;
+  snapshot: number;
+  log: Entry[]; // including the entries in the snapshot
+  candidacies: Map<number, string>; // by term: the end of its log when it has asked for votes
+}
+
+type Fields = Record<string, any>;
+
+// A request counts as an effect of the previous event if it follows within this many microseconds.
+const SAME_EVENT = 1000;
+
+export function translate(texts: TextLine[]): { run: Run; foreign: ForeignTrace } {
+  const defects: ForeignTrace["defects"] = new Map();
+  const report: Report = (source, english, chinese) => {
+    const lines = defects.get(say(english, chinese)) ?? [];
+    lines.push(source);
+    defects.set(say(english, chinese), lines);
+  };
+  const { lines, end } = parseLines(texts, report);
+  findCauses(lines);
+  const translator = new Translator(lines, report);
+  lines.forEach((line) => translator.add(line));
+  translator.finish(end);
+  return { run: translator.run, foreign: { entries: translator.entries, defects } };
+}
+
+// Links each state line to the message that has caused it (`cause` and `state`). Also lists the peers whose successful
+// replies have arrived during its critical section (`overlaps`), because the server may have counted them already.
+function findCauses(lines: Line[]) {
+  const latest = new Map<number, Line>(); // by server: its last state
+  for (const line of lines) {
+    const { raft, request, server } = line;
+    const before = latest.get(server)!;
+    if (raft === "return" && request && line.success && line.time <= before.until) {
+      (before.overlaps ??= []).push(request.to);
+    } else if (raft === "start" || raft === "state") {
+      const cause = request?.raft === "call" ? request.answer : request;
+      // A reply must not move behind another state, which may depend on it.
+      const isDirect = cause === request || (cause?.time ?? 0) >= before.time;
+      if (
+        cause &&
+        !cause.state &&
+        isDirect &&
+        !(line.role === "candidate" && line.currentTerm > before.currentTerm)
+      ) {
+        line.cause = cause;
+        cause.state = line;
+      }
+      latest.set(server, line);
+    }
+  }
+}
+
+class Translator {
+  run = new Run();
+  entries = new Map<string, Entry>();
+  private servers = new Map<number, Server>();
+  private committed: Entry[] = [];
+  private requests = new Map<string, Fields[]>(); // by keyOfRequest(): the last such message of each sender
+  private replies = new Set<string>();
+  private lastVoteRequests = new Map<string, number>(); // by server and term: a time
+
+  constructor(
+    private lines: Line[],
+    private report: Report,
+  ) {
+    for (const { server, term, time } of lines.filter(
+      ({ raft, rpc }) => raft === "call" && rpc === "RequestVote",
+    )) {
+      this.lastVoteRequests.set(`${server} ${term}`, time);
+    }
+  }
+
+  add(line: Line) {
+    switch (line.raft) {
+      case "start":
+        return this.start(line);
+      case "state":
+        return this.addStep(line, line.cause, line);
+      case "call":
+        return this.call(line);
+      case "receive":
+      case "return":
+        return line.state ? undefined : this.addStep(line, line);
+      case "reply":
+        return this.checkReply(line);
+      case "apply":
+        return this.addEvent(line, {
+          kind: "event",
+          name: "applied",
+          index: line.index,
+          command: line.command,
+          snapshot: line.snapshot,
+        });
+      case "crash":
+        this.addEvent(line, { kind: "note", name: "crashed" });
+        this.servers.delete(line.server);
+    }
+  }
+
+  // Adds a last event to each running server, at which the rules can notice what the server has not done.
+  finish(time: number) {
+    for (const server of this.servers.keys()) {
+      this.addEvent(
+        { raft: "", time, server, source: this.lines.at(-1)!.source },
+        { kind: "event", name: "end" },
+      );
+    }
+  }
+
+  private start(line: Line) {
+    const { role, currentTerm: term, commitIndex: commit } = line;
+    const server = { role, term, commit, snapshot: 0, log: [], candidacies: new Map() };
+    this.servers.set(line.server, server);
+    this.update(server, line);
+    this.addEvent(line, { kind: "note", name: "restarted" });
+  }
+
+  // Adds the event for an arriving message, for a new state, or for both.
+  private addStep(line: Line, arrival?: Line, state?: Line) {
+    const server = this.servers.get(line.server)!;
+    const before = { ...server };
+    const last = server.log.at(-1);
+    const message = arrival && (arrival.rpc ? this.requestOf(arrival) : this.returnOf(arrival));
+    const isReceived = message && message.from !== line.server; // Some programs send requests to themselves.
+    if (state) {
+      this.update(server, state);
+    } else if (!isReceived) {
+      return;
+    }
+    const isProposal = before.role === "leader" && server.log.length > (last?.index ?? 0);
+    const fields = isReceived
+      ? { ...message, kind: "received", locked_by: arrival.lockedBy }
+      : { kind: "event", name: isProposal ? "propose" : "state" };
+    const record = this.addEvent(line, { ...fields, overlaps: state?.overlaps }, before);
+    if (server.role !== before.role || server.term !== before.term) {
+      this.addEffect(line, { kind: "happened", name: `became ${server.role}` });
+    }
+    if (last && server.log[last.index - 1] !== last && record.name !== "install-snapshot") {
+      this.addEffect(line, { kind: "happened", name: "truncated" });
+    }
+    if (record.name === "propose") {
+      this.addEffect(line, { kind: "answers", name: "appended", position: record.log_end });
+    }
+    if (server.commit > before.commit) {
+      this.addEffect(line, { kind: "commit", name: "commit", index: server.commit });
+    }
+    if (isReceived && arrival.answer) {
+      const reply = messageOfAnswer(arrival.answer);
+      arrival.record = record;
+      this.replies.add([line.server, message.from, Object.values(reply)].join());
+      this.addEffect(line, { ...reply, kind: "sends", to: message.from });
+    }
+  }
+
+  private call(line: Line) {
+    const server = this.servers.get(line.server)!;
+    const message = messageOfRequest(line);
+    if (line.rpc === "RequestVote") {
+      // Programs count lastLogIndex in different ways, so the rules compare the real logs.
+      const earlier = server.candidacies.get(line.term) ?? "0/0";
+      message.last = isOlderLog(earlier, endOf(server)) ? endOf(server) : earlier;
+      server.candidacies.set(line.term, message.last);
+    }
+    if (line.term > server.term && line.rpc !== "PreVote") {
+      this.report(
+        line.source,
+        "The field “term” is higher than the currentTerm of the sender. Trace each change of the state.",
+        "字段“term”高于发送方的 currentTerm。请记录状态的每一次变化。",
+      );
+    }
+    const key = keyOfRequest(line);
+    const others = this.requests.get(key)?.filter(({ from }) => from !== line.server) ?? [];
+    this.requests.set(key, [{ ...message, from: line.server }, ...others]);
+    if (line.to === line.server) {
+      return;
+    }
+    this.run.replica(line.to); // A server that never starts still counts for the majority.
+    const { node, time, record } = this.run.events.at(-1)!;
+    if (
+      node !== line.server ||
+      this.timeOf(line) > time + SAME_EVENT ||
+      !["state", "propose", "send"].includes(record.name)
+    ) {
+      this.addEvent(line, { kind: "event", name: "send" });
+    }
+    this.addEffect(line, { ...message, kind: "sends", to: line.to });
+  }
+
+  private requestOf(line: Line): Fields | undefined {
+    const sent = this.requests.get(keyOfRequest(line)) ?? [];
+    // Many programs leave leaderId at 0, because they do not need it.
+    const message =
+      sent.find(({ from }) => from === line.from) ??
+      (sent.length === 1 || line.rpc !== "RequestVote" ? sent[0] : undefined);
+    if (!message) {
+      this.report(
+        line.source,
+        `No earlier “call” line has the arguments and the field “from” of this ${line.rpc}. Trace each request that a server sends (Call in trace.go).`,
+        `此前没有哪个“call”行与这个 ${line.rpc} 的参数和字段“from”相符。请记录发出的每个请求（trace.go 的 Call）。`,
+      );
+    }
+    return message;
+  }
+
+  private returnOf(line: Line): Fields | undefined {
+    if (!line.request) {
+      return undefined;
+    }
+    const { to: from, rpc } = line.request;
+    const message = messageOfAnswer(line);
+    if (from !== line.server && !this.replies.has([from, line.server, Object.values(message)].join())) {
+      this.report(
+        line.source,
+        `No “reply” line has the results of this ${rpc}. Trace its handler (Handle in trace.go), and use a new reply struct for each call.`,
+        `没有哪个“reply”行与这个 ${rpc} 的结果相符。请记录它的处理函数（trace.go 的 Handle），并为每次调用使用新的应答结构体。`,
+      );
+    }
+    return { ...message, from };
+  }
+
+  // Marks a request if the log has changed between its event and its reply. The handler may have seen either log.
+  private checkReply({ request, server }: Line) {
+    if (request?.record && request.record.log_end !== endOf(this.servers.get(server)!)) {
+      request.record.log_changes = true;
+    }
+  }
+
+  private update(server: Server, line: Line) {
+    const { role, currentTerm: term, votedFor, commitIndex } = line;
+    // Some programs take the role of a candidate first, and begin the election later.
+    const isWaiting =
+      role === "candidate" &&
+      server.role === "follower" &&
+      term === server.term &&
+      (this.lastVoteRequests.get(`${line.server} ${term}`) ?? -1) < line.time;
+    this.checkState(server, line);
+    this.updateLog(server, line);
+    if (role === "leader" && commitIndex > Math.max(server.commit, server.log.length)) {
+      this.report(
+        line.source,
+        "The field “commitIndex” of a leader lies beyond its log. Check that the trace has all entries, and how you advance commitIndex.",
+        "领导者的字段“commitIndex”超出了它的日志。请检查记录是否包含所有条目，以及推进 commitIndex 的代码。",
+      );
+    }
+    server.role = isWaiting ? "follower" : role;
+    server.term = term;
+    server.vote = votedFor >= 0 ? votedFor : undefined;
+    server.commit = commitIndex;
+    if (role === "candidate" && !server.candidacies.has(term)) {
+      server.candidacies.set(term, endOf(server));
+    }
+    server.log
+      .slice(this.committed.length, Math.max(commitIndex, server.snapshot))
+      .forEach((entry) => this.committed.push(entry));
+  }
+
+  // Reports the usual mistakes in the tracing, which would look like mistakes of the program.
+  private checkState(server: Server, line: Line) {
+    if (line.unlocked) {
+      this.report(
+        line.source,
+        "The state has changed while the mutex was free. Hold it for each change (go test -race finds the place), and call Start after the state is restored.",
+        "状态在没有加锁时发生了变化。请在每次修改时持有锁（go test -race 能找到位置），并在恢复状态之后再调用 Start。",
+      );
+    }
+    const length = (line.firstIndex ?? 1) - 1 + (line.log?.length ?? Infinity);
+    if (
+      !line.lastIncludedIndex &&
+      line.request?.rpc !== "AppendEntries" &&
+      length < Math.min(server.commit, server.log.length)
+    ) {
+      this.report(
+        line.source,
+        "The log has lost committed entries. If a snapshot contains them, set the field “lastIncludedIndex”.",
+        "日志里少了已提交的条目。如果它们在快照里，请设置字段“lastIncludedIndex”。",
+      );
+    }
+    const hasPeers = () => this.lines.some((other) => other.server !== line.server);
+    if (
+      line.role === "leader" &&
+      server.role !== "leader" &&
+      this.lastVoteRequests.size === 0 &&
+      hasPeers()
+    ) {
+      this.report(
+        line.source,
+        "The field “role” is leader, but the trace contains no RequestVote. Trace all RPCs (Call and Handle in trace.go).",
+        "字段“role”是 leader，但记录中没有 RequestVote。请记录所有 RPC（trace.go 的 Call 和 Handle）。",
+      );
+    }
+  }
+
+  private updateLog(
+    server: Server,
+    { lastIncludedIndex = 0, firstIndex = lastIncludedIndex + 1, log, source }: Line,
+  ) {
+    const lastIncluded = this.committed[lastIncludedIndex - 1];
+    if (
+      lastIncludedIndex > server.snapshot &&
+      lastIncluded &&
+      server.log[lastIncludedIndex - 1] !== lastIncluded
+    ) {
+      // The snapshot is from the leader or from the disk, and stands for the committed entries.
+      const kept = server.log.slice(lastIncludedIndex, log && firstIndex - 1);
+      server.log = this.committed.slice(0, lastIncludedIndex);
+      kept.forEach((entry) => this.append(server.log, entry));
+    }
+    server.snapshot = lastIncludedIndex;
+    if (firstIndex > server.log.length + 1) {
+      const field = firstIndex === lastIncludedIndex + 1 ? "lastIncludedIndex" : "firstIndex";
+      this.report(
+        source,
+        `The field “${field}” lies beyond all known entries. Trace the run from its beginning, and number the entries from 1.`,
+        `字段“${field}”超出了所有已知的条目。请从头记录整个运行，并从 1 开始给条目编号。`,
+      );
+    } else if (log) {
+      server.log.length = firstIndex - 1;
+      log.forEach((entry: Entry) => this.append(server.log, entry));
+    }
+  }
+
+  // Appends an entry. Logs share an Entry exactly if they are equal up to it.
+  private append(log: Entry[], { term, command }: Entry) {
+    const [previous, index] = [log.at(-1), log.length + 1];
+    const endBeforeTerm = (previous?.term === term ? previous.endBeforeTerm : previous?.position) ?? "0/0";
+    for (let variant = 0; log.length < index; variant++) {
+      const position = `${index}/${term}${variant > 0 ? `/${variant}` : ""}`;
+      const entry = this.entries.get(position) ?? { position, index, term, command, previous, endBeforeTerm };
+      if (entry.previous === previous && entry.command === command) {
+        this.entries.set(position, entry);
+        log.push(entry);
+      }
+    }
+  }
+
+  private timeOf(line: Line): number {
+    return line.time - this.lines[0].time;
+  }
+
+  // Gives each event a time of its own, because a run treats events with equal times as one batch.
+  private addEvent(line: Line, fields: Fields, before = this.servers.get(line.server)!): TraceRecord {
+    const server = this.servers.get(line.server)!;
+    const record = {
+      at: Math.max(this.timeOf(line), this.run.end + 1),
+      node: line.server,
+      role: before.role,
+      in_term: before.term,
+      kind: fields.kind,
+      name: fields.name,
+      line: line.source.number,
+      where: line.where,
+      voted_for: server.vote,
+      commit_before: before.commit,
+      log_end: endOf(server),
+    };
+    this.run.add(Object.assign(record, fields));
+    return record;
+  }
+
+  private addEffect({ server: node }: Line, fields: Fields) {
+    const { role, term } = this.servers.get(node)!;
+    this.run.add(
+      Object.assign(
+        { at: this.run.end, node, role, in_term: term, kind: fields.kind, name: fields.name },
+        fields,
+      ),
+    );
+  }
+}
+
+const endOf = ({ log }: Server) => log.at(-1)?.position ?? "0/0";
+
+function messageOfRequest(line: Line): Fields {
+  const { term, prevLogIndex = 0, prevLogTerm = 0, entries = 0, lastLogIndex, lastLogTerm } = line;
+  switch (line.rpc) {
+    case "AppendEntries":
+      return {
+        name: "append",
+        term,
+        prev: `${prevLogIndex}/${prevLogTerm}`,
+        entries,
+        commit: line.leaderCommit,
+      };
+    case "InstallSnapshot":
+      return { name: "install-snapshot", term, index: line.lastIncludedIndex };
+    default:
+      return { name: line.rpc === "PreVote" ? "pre-vote" : "request-vote", term, lastLogIndex, lastLogTerm };
+  }
+}
+
+// A reply gets the term of its request unless it refuses this term, because programs often fill in an older term.
+function messageOfAnswer(answer: Line): Fields {
+  const { rpc, term, prevLogIndex = 0, entries = 0, lastIncludedIndex = 0 } = answer.request!;
+  if (!answer.success && answer.term > term && rpc !== "PreVote") {
+    return { name: "stale-term", term: answer.term, request_term: term, rpc };
+  }
+  if (rpc.endsWith("Vote")) {
+    return { name: rpc === "PreVote" ? "pre-vote-answer" : "vote-answer", term, granted: answer.success };
+  }
+  if (rpc === "InstallSnapshot") {
+    return { name: "snapshot-accepted", term, match: lastIncludedIndex };
+  }
+  return answer.success
+    ? { name: "append-accepted", term, match: prevLogIndex + entries }
+    : { name: "append-rejected", term, prev: prevLogIndex };
+}
