@@ -109,6 +109,7 @@ nav:
           - reference/formats/state.md
           - reference/formats/packet.md
           - reference/formats/typed.md
+          - reference/formats/trace.md
   - Internals:
       - internals/architecture.md
       - internals/store.md
@@ -121,3 +122,4 @@ nav:
           - internals/transcripts.md
           - internals/scenarios.md
   - Playground: playground.html
+  - Check your Raft: timeline.html

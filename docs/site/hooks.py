@@ -1,7 +1,7 @@
 """Turns the pages into a site without changing how they read in the repository. mkdocs.yml loads these hooks.
 
-The hooks add the playground, and a page under source/ for each linked file or folder outside of docs/. They also check all
-links and anchors of the finished site. Each warning fails the build.
+The hooks add the playground, the timeline, and a page under source/ for each linked file or folder outside of docs/. They
+also check all links and anchors of the finished site. Each warning fails the build.
 """
 
 import json
@@ -28,7 +28,7 @@ SITE_ONLY = re.compile(r"<!-- site: (.*?) -->")
 REFERENCES = ("reference/flags.html", "reference/metrics.html")
 ROW = re.compile(r"<tr[^>]*>(\s*<td><code>(?P<name>[\w-]+)</code>(?P<rest>.*?)</tr>)", re.S)
 LANGUAGES = {".h": "cpp", ".cc": "cpp", ".c": "c", ".py": "python", ".ts": "typescript", ".yml": "yaml", ".yaml": "yaml",
-             ".json": "json", ".toml": "toml", ".proto": "protobuf"}
+             ".go": "go", ".json": "json", ".toml": "toml", ".proto": "protobuf"}
 
 log = logging.getLogger("mkdocs.quorate")
 generated = tempfile.TemporaryDirectory(prefix="quorate-site-")
@@ -63,7 +63,7 @@ def file_page(path):
 
 
 def on_files(files, config):
-    """Removes the tools in docs/ from the site, and adds the playground and the linked sources."""
+    """Removes the tools in docs/ from the site, and adds the playground, the timeline and the linked sources."""
     def add(uri, content):
         file = Path(generated.name, uri)
         file.parent.mkdir(parents=True, exist_ok=True)
@@ -73,7 +73,7 @@ def on_files(files, config):
     for file in list(files):
         if file.src_uri.endswith((".py", ".pyc", "Doxyfile")):
             files.remove(file)
-    for path in (ROOT / "web/dist/playground.html", BUILD / "playground.wasm"):
+    for path in (ROOT / "web/dist/playground.html", ROOT / "web/dist/timeline.html", BUILD / "playground.wasm"):
         if path.exists():
             add(path.name, path.read_bytes())
         else:

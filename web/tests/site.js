@@ -48,6 +48,19 @@ await test("the playground elects a leader", async () => {
   await page.locator(".node .role", { hasText: "leader" }).first().waitFor();
 });
 
+await test("the course page leads to the timeline, which reads a trace", async () => {
+  const page = await open(`${SITE}/learning/course.html`);
+  await screenshot(page, "site-course");
+  await page.getByRole("link", { name: "Open the timeline" }).click();
+  const [, example] = readFileSync(`${ROOT}docs/reference/formats/trace.md`, "utf8").split("```");
+  await page.setInputFiles("input[type=file]", {
+    name: "test.log",
+    mimeType: "text/plain",
+    buffer: Buffer.from(example),
+  });
+  await page.getByText("n0 becomes the leader of term").waitFor();
+});
+
 await test("a page with a wide table fits a phone", async () => {
   const page = await open(`${SITE}/reference/flags.html`, PHONE);
   assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth));

@@ -33,6 +33,7 @@ CLIENT = re.compile(r"^(etcdctl|quorate ctl|quorate top) ", re.M)
 BEGUN = re.compile(b"ready to serve client requests|cannot connect to")
 # Files that the commands use, and that a reader would have.
 FILES = {"random-7.transcript": "nodes 3\ncampaign 1\n", "Makefile": "deploy:\n\ttrue\n",
+         "test.log": '{"raft":"start","time":0,"server":0,"role":"follower","currentTerm":0,"commitIndex":0}\n',
          **{f"{name}.trace": f'{{"at":0,"kind":"member","name":"{name}","node":{ord(name)}}}\n' for name in "abc"}}
 
 
