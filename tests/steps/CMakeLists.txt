@@ -131,7 +131,7 @@ set_tests_properties(asan_clients asan_members asan_rpcs PROPERTIES FIXTURES_REQ
 # installs the packages of npm.
 add_test(NAME web_check COMMAND scripts/dev/web check WORKING_DIRECTORY "${ROOT}")
 set_tests_properties(web_check PROPERTIES LABELS ci FIXTURES_SETUP web)
-foreach(test IN ITEMS playground timeline console wasm site)
+foreach(test IN ITEMS playground timeline foreign console wasm site)
   step(ci waits web_${test} scripts/dev/web test ${test})
   set_property(TEST web_${test} APPEND PROPERTY FIXTURES_REQUIRED web)
 endforeach()
@@ -181,6 +181,7 @@ step(night busy tidy scripts/dev/tidy)
 step(night busy check_large ${quorate_lab} check --night --states 12000000)
 step(night busy repair_model sh -c "scripts/dev/build release repair_model && build/bin/repair_model --night")
 step(night busy web_stories_many env QUORATE_SEEDS=100 ONLY=seeds scripts/dev/web test playground)
+step(night busy web_foreign_others sh -c "scripts/setup night && ONLY=blamed exec scripts/dev/web test foreign others")
 step(night busy fuzz_long scripts/dev/fuzz 200)
 step(night busy costly_requests_search ${python} tests/server/costly_requests.py ${quorate} --seconds 2400 --seed ${SEED})
 step(night busy rocks_killed env QUORATE_CRASH_ROUNDS=1000 QUORATE_CRASH_FIRST=${SEED}

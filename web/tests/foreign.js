@@ -1,0 +1,292 @@
+// usage: ./dev web test foreign [others]
+// Tests the timeline with the traces of the Go programs in rafts/. With `others`, it searches many runs of correct
+// programs for false alarms. Two of them are Debian's packages of etcd and of HashiCorp's Raft (scripts/setup night).
+import assert from "node:assert/strict";
+import { execFileSync, spawnSync } from "node:child_process";
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import {
+  BUILD,
+  PHONE,
+  ROOT,
+  checkAccessibility,
+  finish,
+  open,
+  screenshot,
+  test,
+  textOf,
+  textsOf,
+} from "./browser.js";
+
+const withOthers = process.argv[2] === "others";
+const folder = mkdtempSync(`${tmpdir()}/quorate-foreign-`);
+const PAGE = `file://${ROOT}web/dist/timeline.html`;
+
+cpSync(`${ROOT}web/tests/rafts`, folder, { recursive: true });
+cpSync(`${ROOT}lab/trace/trace.go`, `${folder}/trace.go`);
+execFileSync("go", ["test", "-c", "-o", "rafts", ...(withOthers ? ["-tags", "others"] : [])], {
+  cwd: folder,
+  env: { ...process.env, GO111MODULE: "off", GOPATH: "/usr/share/gocode", CGO_ENABLED: "0" },
+  stdio: "inherit",
+});
+
+function outputOf(name, flags) {
+  const { stdout, stderr } = spawnSync(`${folder}/rafts`, [`-test.run=${name}`, ...flags.split(" ")], {
+    maxBuffer: 1e9,
+  });
+  return `${stdout}${stderr}`;
+}
+
+// Drops a file with this text on the page, and returns the new title.
+async function drop(page, text) {
+  await page.waitForSelector("h1");
+  await page.evaluate((text) => {
+    const dataTransfer = new DataTransfer();
+    dataTransfer.items.add(new File([text], "test.log"));
+    document.body.dispatchEvent(new DragEvent("drop", { dataTransfer, bubbles: true }));
+  }, text);
+  return titleOf(page);
+}
+
+async function titleOf(page) {
+  await page.waitForSelector("h1");
+  return textOf(page, "h1");
+}
+
+// By mistake: a seed with which it happens, and what the top of the page must say.
+const PROVEN = {
+  "lower-term-acted-upon": [4, /acted on a message of an old term/],
+  "vote-without-log-check": [
+    2,
+    /voted for a candidate whose log was older.*RequestVote, small_test.go:\d+.*§5.4.1/,
+  ],
+  "vote-by-commit-index": [2, /voted for a candidate whose log was older/],
+  "late-votes-counted": [3, /without a majority.*belongs to the earlier election/],
+  "stale-timer-acts-in-the-next-role": [2, /began an election while it was the leader.*onTimeout/],
+  "commit-past-the-append": [8, /contradicts an earlier commit.*must not commit beyond/],
+  "vote-not-persisted": [2, /forgot its vote.*Persist votedFor/],
+  "term-not-persisted": [2, /went back to an earlier term/],
+  "log-not-persisted": [2, /lost an entry that it had acknowledged/],
+  "old-append-erases-a-suffix": [2, /deleted entries that it should have kept/],
+  "older-terms-committed-by-counting": [2, /committed an entry of an earlier term.*Figure 8/],
+  "match-from-the-current-log": [2, /too few nodes had saved.*Set matchIndex/],
+  "role-not-checked-again": [2, /leader of a term that it had not won/],
+  "entries-skipped": [2, /applied entries in the wrong order/],
+  "leader-deletes-entries": [2, /Leader Append-Only/],
+  "previous-term-not-compared": [2, /has prevLogTerm.*Log Matching/],
+  "wrong-entry-applied": [2, /State Machine Safety/],
+};
+const SUSPECTED = {
+  "candidates-wait-for-each-other": [8, /A candidate that has not won must begin a new election/],
+  "timeouts-all-alike": [2, /used the same election timeout/],
+  "answers-terms-not-compared": [2, /ignored a higher term.*reply.Term/],
+  "vote-reset-within-a-term": [2, /forgot its vote.*only when the term increases/],
+  "timer-reset-by-a-refused-vote": [4, /restarted its election timer when it refused a vote/],
+  "candidate-deaf-to-the-winner": [2, /remained a candidate after another node had won/],
+  "election-waits-for-every-answer": [2, /seems to wait for the answers of all peers/],
+  "no-timer-after-leading": [6, /timer also runs after a leader/],
+  "timer-not-reset-by-the-leader": [8, /began an election too early/],
+  "heartbeats-too-rare": [6, /sent no heartbeat/],
+  "return-without-unlock": [4, /stopped answering requests.*locked in onAppended/],
+  "next-index-not-lowered": [2, /lowered nextIndex too slowly/],
+  "followers-do-not-apply": [2, /did not apply a committed entry/],
+  "stale-snapshot-taken": [4, /ignore snapshots that are older/],
+};
+
+const outputWith = (mistake) =>
+  outputOf("Small", `-mistake=${mistake} -seed=${{ ...PROVEN, ...SUSPECTED }[mistake][0]}`);
+
+// Returns a trace. Each argument is the kind of a line, its server and its other fields.
+const traceOf = (...lines) =>
+  lines
+    .map(([raft, server, fields], i) => JSON.stringify({ raft, time: 1000 * i, server, ...fields }))
+    .join("\n");
+const state = (role, currentTerm, votedFor, more) => ({
+  role,
+  currentTerm,
+  votedFor,
+  commitIndex: 0,
+  ...more,
+});
+const STARTS = [0, 1, 2].map((server) => ["start", server, state("follower", 0, -1)]);
+const election = (candidate, voter, id) => [
+  ["state", candidate, state("candidate", 1, candidate)],
+  ["call", candidate, { id, to: voter, rpc: "RequestVote", term: 1 }],
+  ["receive", voter, { id, from: candidate, rpc: "RequestVote", term: 1 }],
+  ["state", voter, state("follower", 1, candidate, { id })],
+  ["reply", voter, { id, term: 1, voteGranted: true }],
+  ["return", candidate, { id, term: 1, voteGranted: true }],
+  ["state", candidate, state("leader", 1, candidate, { id })],
+];
+
+async function checkNoProof(page, text, name) {
+  await drop(page, text);
+  assert.match(await textOf(page, ".heading"), /The trace proves no mistake\.$/, name);
+}
+
+await test("the page names each mistake, and says whether the trace proves it", async () => {
+  const page = await open(PAGE);
+  for (const [mistake, [, expected]] of Object.entries({ ...PROVEN, ...SUSPECTED })) {
+    await drop(page, outputWith(mistake));
+    await page.locator("header nav button").first().dispatchEvent("click");
+    const heading = await textOf(page, ".heading");
+    assert.match(heading, expected);
+    assert.match(heading, mistake in PROVEN ? /The trace proves that/ : /Suspicion: /);
+    assert.doesNotMatch(await textOf(page, "main"), /undefined|NaN|\$\d|step 0|defects/, mistake);
+  }
+});
+
+await test("the tested mistakes include the table of the course page", () => {
+  const [table] = /^\| mistake \| NAME[^#]*/m.exec(readFileSync(`${ROOT}docs/learning/course.md`, "utf8"));
+  for (const name of table.match(/(?<=`)[a-z]+-[a-z-]+(?=`)/g)) {
+    assert.ok(name in PROVEN || name in SUSPECTED, name);
+  }
+});
+
+await test("the violated safety properties follow the first mistake", async () => {
+  const page = await open(PAGE);
+  const forgets = ["state", 1, state("follower", 1, -1)];
+  assert.match(
+    await drop(page, traceOf(...STARTS, ...election(0, 1, 1), forgets, ...election(2, 1, 2))),
+    /^n1 voted for two/,
+  );
+  assert.match(await textOf(page, ".lead"), /already voted for n0.*cleared votedFor/);
+  await page.getByText("n2 became the second leader").click();
+  assert.match(await textOf(page, ".lead"), /Election Safety/);
+  await drop(page, outputWith("vote-without-log-check"));
+  await page.getByText("became the leader without an entry").click();
+  assert.match(await textOf(page, ".lead"), /Leader Completeness/);
+});
+
+await test("a correct Raft is not blamed", async () => {
+  const page = await open(PAGE);
+  const runs = withOthers
+    ? { Small: 100, Concurrent: 50, Etcd: 100, Hashicorp: 20 }
+    : { Small: 4, Concurrent: 2 };
+  for (const [name, count] of Object.entries(runs)) {
+    for (let seed = 1; seed <= count; seed++) {
+      // The verdict is omitted, because random timeouts can make a correct Raft miss the deadline of the test.
+      const output = outputOf(name, `-seed=${seed}`).replace("--- FAIL", "--- PASS");
+      assert.match(output, /"raft":"apply"/);
+      await checkNoProof(page, output, `${name} ${seed}`);
+      // Only this program repeats exactly. The timing of the others may raise a suspicion.
+      assert.ok(name !== "Small" || (await textOf(page, ".findings")) === "", `${name} ${seed}`);
+    }
+  }
+});
+
+await test("a vote that has never arrived does not bind a restarted server, but one that has arrived does", async () => {
+  const page = await open(PAGE);
+  const rest = [["crash", 1], ["state", 1, state("leader", 9, 1)], STARTS[1], ...election(2, 1, 2)];
+  await checkNoProof(page, traceOf(...STARTS, ...election(0, 1, 1).slice(0, 5), ...rest));
+  assert.match(await drop(page, traceOf(...STARTS, ...election(0, 1, 1), ...rest)), /^n1 went back/);
+});
+
+await test("a candidate may count the votes that arrive while it holds its mutex", async () => {
+  const page = await open(PAGE);
+  const wins = (until) =>
+    traceOf(...STARTS, ["state", 0, state("leader", 1, 0, { until })], ...election(0, 1, 1).slice(1, 6));
+  await checkNoProof(page, wins(9000));
+  assert.match(await drop(page, wins(3500)), /^n0 became the leader without a majority/);
+});
+
+await test("the page says for each term why it has brought no commit", async () => {
+  const page = await open(PAGE);
+  await drop(page, outputWith("timeouts-all-alike"));
+  await page.getByText("Nothing was committed").click();
+  assert.match(
+    await textOf(page, ".steps"),
+    /Terms \d+ to \d+: No leader.*does not reach n0.*has gone to another candidate/,
+  );
+  await screenshot(page, "foreign-terms");
+});
+
+await test("quorate-lab saves the output of several tests, and the page opens the first that has failed", async () => {
+  const flags = "-mistake=commit-past-the-append -seed=7 -test.count=2";
+  const unnamed = outputOf("Small", `${flags} -test.v`).replace(/"test":"[^"]*",/g, "");
+  for (const output of [outputOf("Small", flags), unnamed]) {
+    writeFileSync(`${folder}/test.log`, `</script> {debug} ${output}${outputOf("Small", "-seed=2")}`);
+    execFileSync(`${BUILD}/quorate-lab`, ["timeline", "test.log", "--html", "test.html"], { cwd: folder });
+    const page = await open(`file://${folder}/test.html`);
+    assert.match(await titleOf(page), /^The run failed. n\d committed an entry/);
+    assert.match(await textOf(page, ".heading"), /The test reports: world_test.go:\d+: apply error[^.]*$/);
+    assert.match(
+      (await textsOf(page, "header option")).join(),
+      /^1\/3 TestSmall,2\/3 TestSmall.* \(failed\),3\/3 TestSmall$/,
+    );
+    await page.getByLabel("Test", { exact: true }).selectOption({ index: 0 });
+    assert.match(await titleOf(page), /events on 5 nodes/);
+  }
+  const files = ["test.log", `${ROOT}web/tests/failures/vote-without-log-check.jsonl`];
+  const { stderr } = spawnSync(`${BUILD}/quorate-lab`, ["timeline", ...files, "--html", "a.html"], {
+    cwd: folder,
+  });
+  assert.match(String(stderr), /are from different programs/);
+});
+
+await test("a panic and log.Fatal fail a test, and a cut-off last line is tolerated", async () => {
+  const page = await open(PAGE);
+  for (const message of ["panic: index out of range", "2026/01/02 apply error: out of order"]) {
+    const title = await drop(
+      page,
+      `${traceOf(...STARTS, ...election(0, 1, 1))}\n{"raft":"cra\n${message}\nexit status 2\n`,
+    );
+    assert.equal(title, "The run failed. The trace proves no mistake.");
+    assert.ok((await textOf(page, ".heading")).endsWith(message));
+  }
+});
+
+await test("a bad line is reported with its number and field, and turns proofs into suspicions", async () => {
+  const page = await open(PAGE);
+  const trace = `${traceOf(...STARTS, ...election(0, 1, 1), ...election(2, 1, 2))}\n--- FAIL: TestVotes`;
+  for (const [good, bad, expected] of [
+    [
+      '"voteGranted":true',
+      '"voteGranted":"yes"',
+      /test.log:8: The field “voteGranted” must be true or false/,
+    ],
+    ['"call"', '"cal"', /test.log:5: The field “raft”.*test.log:6: No earlier “call” line/],
+    ['"time":3000,', '"time":3000', /test.log:4: This is not valid JSON/],
+    [
+      '"commitIndex":0',
+      '"commitIndex":0,"log":[{"term":0}]',
+      /test.log:1: The field “log”.*omit a dummy entry/,
+    ],
+    [
+      '"role":"leader"',
+      '"unlocked":true,"role":"leader"',
+      /test.log:10: The state has changed while the mutex was free/,
+    ],
+  ]) {
+    await drop(page, trace.replace(good, bad));
+    assert.match(await textOf(page, ".notice"), expected);
+    assert.doesNotMatch(await textOf(page, ".heading"), /proves that/);
+  }
+  await screenshot(page, "foreign-defects");
+  await drop(page, "PASS\n");
+  assert.match(await textOf(page, ".notice"), /test.log contains no line with the field “raft”/);
+});
+
+await test("the example in the description of the format is a correct trace", async () => {
+  const [, example] = readFileSync(`${ROOT}docs/reference/formats/trace.md`, "utf8").split("```");
+  await checkNoProof(await open(PAGE), example);
+});
+
+await test("a chosen file survives a change of the language, and the page is accessible", async () => {
+  writeFileSync(`${folder}/test.log`, outputWith("commit-past-the-append"));
+  for (const [name, options] of [["foreign"], ["foreign-phone", PHONE]]) {
+    const page = await open(PAGE, options);
+    await checkAccessibility(page);
+    await screenshot(page, `${name}-start`);
+    await page.setInputFiles("input", `${folder}/test.log`);
+    await page.waitForSelector("h1.violation");
+    await checkAccessibility(page);
+    await screenshot(page, name);
+    await page.getByText("中文").click();
+    await page.getByText(/^运行失败：n\d 提交的条目与先前的提交相矛盾/).waitFor();
+    await screenshot(page, `${name}-chinese`);
+  }
+});
+
+rmSync(folder, { recursive: true });
+await finish();
