@@ -38,13 +38,22 @@ void SentRequests::end_all(const Outcome& outcome, Matches matches) {
 }
 
 void SentRequests::on_connection_lost(NodeId to) {
+  for (auto& [number, sent] : requests_) {
+    sent.was_disconnected = sent.was_disconnected || sent.to == to;
+  }
   end_all(refused(Refusal::kNotReady, "the connection was lost"),
           [to](const SentRequest& sent) { return sent.repeatable && sent.to == to; });
 }
 
-void SentRequests::on_leader_change(GroupId group) {
+void SentRequests::on_leader_change(GroupId group, NodeId leader) {
   end_all(refused(Refusal::kNotReady, "the group has another leader"),
           [group](const SentRequest& sent) { return sent.repeatable && sent.group == group; });
+  if (leader != kNoNode) {
+    end_all(unknown("the request was sent to a leader that has failed before it responded"),
+            [group, leader](const SentRequest& sent) {
+              return sent.was_disconnected && sent.group == group && sent.to != leader;
+            });
+  }
 }
 
 void SentRequests::expire(Instant now) {

@@ -163,8 +163,11 @@ class SentRequests {
   void end(NodeId from, std::uint64_t number, Outcome outcome);
   // These functions end repeatable requests as refused: those to the node `to`, or those to the
   // leader of `group`. If a request was meant for a leader, the Raft driver then sends it again.
+  //
+  // Other requests keep waiting, because the response may still arrive. But if a leader is first
+  // disconnected and then replaced, it has probably failed, and their outcome is unknown.
   void on_connection_lost(NodeId to);
-  void on_leader_change(GroupId group);
+  void on_leader_change(GroupId group, NodeId leader);
   // Ends all requests whose deadline has passed.
   void expire(Instant now);
   // Returns the time by which expire() must be called.
@@ -177,6 +180,7 @@ class SentRequests {
     Instant deadline;
     bool repeatable = false;
     Done done;
+    bool was_disconnected = false;
   };
   // Removes the requests that match, and then calls their callbacks.
   template <class Matches>

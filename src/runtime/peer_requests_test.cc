@@ -48,8 +48,19 @@ TEST_F(SentRequestsTest, ANewLeaderEndsOnlyRepeatableRequestsToTheLeaderOfItsGro
   add(NodeId{2}, true, GroupId{2});
   add(NodeId{2}, false, GroupId{1});
   add(NodeId{2}, true);
-  sent_.on_leader_change(GroupId{1});
+  sent_.on_leader_change(GroupId{1}, NodeId{3});
   EXPECT_THAT(fates_, ElementsAre(Fate::kRefused));
+}
+
+TEST_F(SentRequestsTest, ARequestEndsWhenItsDisconnectedLeaderIsReplaced) {
+  add(NodeId{2}, false, GroupId{1});
+  add(NodeId{2}, false, GroupId{2});
+  sent_.on_connection_lost(NodeId{2});
+  sent_.on_leader_change(GroupId{1}, kNoNode);
+  sent_.on_leader_change(GroupId{1}, NodeId{2});
+  EXPECT_THAT(fates_, IsEmpty());
+  sent_.on_leader_change(GroupId{1}, NodeId{3});
+  EXPECT_THAT(fates_, ElementsAre(Fate::kUnknown));
 }
 
 }  // namespace

@@ -142,7 +142,7 @@ void RaftDriver::run_scheduled_replicas() {
     const NodeId leader = replica.leader();
     replica.turn(turn_);
     if (replica.leader() != leader) {
-      forwarder_.on_leader_change(replica.id());
+      forwarder_.on_leader_change(replica.id(), replica.leader());
       retries_.expedite();
       offer_leadership(replica.id(), {});
     }

@@ -48,7 +48,7 @@ class RequestForwarder {
   void on_peer_response(NodeId from, PeerResponse& response);
   // SentRequests describes these functions.
   void on_connection_lost(NodeId peer) { sent_.on_connection_lost(peer); }
-  void on_leader_change(GroupId group) { sent_.on_leader_change(group); }
+  void on_leader_change(GroupId group, NodeId leader) { sent_.on_leader_change(group, leader); }
   void expire(Instant now) { sent_.expire(now); }
   [[nodiscard]] Instant deadline() const { return sent_.deadline(); }
 
