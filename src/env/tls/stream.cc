@@ -605,13 +605,20 @@ void TlsStream::read(std::string_view bytes) {
   const std::size_t room = bytes.size() + kMaxRecord + 1;
   const auto plain = std::make_unique_for_overwrite<char[]>(room);
   std::size_t filled = 0;
-  std::size_t count = 0;
-  ERR_clear_error();
-  while (SSL_read_ex(ssl, plain.get() + filled, room - filled, &count) == 1) {
-    filled += count;
-    session_->decrypted_bytes += count;
+  if (ERR_peek_error() != 0) {  // clearing an empty queue costs as much as a small record
+    ERR_clear_error();
   }
-  const int error = SSL_get_error(ssl, 0);
+  // OpenSSL does not read ahead, so it has returned all complete records when no input is left.
+  int error = SSL_ERROR_NONE;
+  while (error == SSL_ERROR_NONE && !session_->received.empty()) {
+    std::size_t count = 0;
+    if (SSL_read_ex(ssl, plain.get() + filled, room - filled, &count) == 1) {
+      filled += count;
+      session_->decrypted_bytes += count;
+    } else {
+      error = SSL_get_error(ssl, 0);
+    }
+  }
   const std::string why = error == SSL_ERROR_SSL ? explain_failure(ssl) : std::string{};
   session_->received = {};
   flush();  // OpenSSL answers some messages itself
