@@ -118,7 +118,7 @@ Result<void> read_previous(const EngineReader& engine, std::int64_t compacted,
   std::vector<ChangeEvent*> replacing;
   std::vector<Revision> revisions;
   for (ChangeEvent& event : events) {
-    if (event.previous_revision.main != 0 && event.revision.main > compacted) {
+    if (!event.previous && event.previous_revision.main != 0 && event.revision.main > compacted) {
       replacing.push_back(&event);
       revisions.push_back(event.previous_revision);
     }

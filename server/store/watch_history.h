@@ -49,8 +49,8 @@ struct HistoryChunk {
 
 Result<HistoryChunk> read_history(const StoreView& view, const HistoryRequest& request);
 
-// Sets `previous` of each event to the key-value pair before it, unless that pair is compacted.
-// `compacted` is the compacted revision of the store.
+// Sets `previous` of each event to the key-value pair before it, unless it is set already or
+// that pair is compacted. `compacted` is the compacted revision of the store.
 Result<void> read_previous(const EngineReader& engine, std::int64_t compacted,
                            std::span<ChangeEvent> events);
 

@@ -64,6 +64,7 @@ WatchHub::~WatchHub() { actor_->end(); }
 
 void WatchHub::begin(kv::Store& store) {
   store_ = &store;
+  recent_values_.clear();
   reported_revision_ = store.keys().revision();
 }
 
@@ -73,6 +74,10 @@ void WatchHub::applied(kv::AppliedBatch& applied) {
   batch.revision = applied.revision;
   batch.auth_changed = applied.auth_changed && applied.auth_enabled;
   batch.replaced = applied.replaced;
+  const bool wants_previous = previous_wanted_.load() > 0;
+  if (batch.replaced || !wants_previous) {
+    recent_values_.clear();
+  }
   const bool is_empty = applied.events.empty() && !batch.auth_changed && !batch.replaced;
   if (is_empty || !is_open_.load() || skips_batches_.load()) {
     return;
@@ -82,9 +87,11 @@ void WatchHub::applied(kv::AppliedBatch& applied) {
     post([this] { on_batches_skipped(); });
     return;
   }
-  batch.with_previous =
-      previous_wanted_.load() > 0 &&
-      kv::read_previous(store_->engine(), applied.compacted, applied.events).has_value();
+  if (wants_previous) {
+    recent_values_.exchange(applied.events, applied.compacted, env_.now());
+    batch.with_previous =
+        kv::read_previous(store_->engine(), applied.compacted, applied.events).has_value();
+  }
   for (const kv::ChangeEvent& event : applied.events) {
     batch.bytes += size_of(event);
   }

@@ -45,6 +45,7 @@
 #include "server/proto/watch.pb.h"
 #include "server/store/apply_listener.h"
 #include "server/store/watch_history.h"
+#include "server/watch/recent_values.h"
 #include "server/watch/watch_table.h"
 
 namespace quorate::server {
@@ -278,6 +279,7 @@ class WatchHub {
   env::Worker& reader_;
   const Settings settings_;
   kv::Store* store_ = nullptr;  // used only by the applier
+  RecentValues recent_values_;  // used only by the applier
   std::atomic<std::int64_t> previous_wanted_{0};
   std::atomic<std::int64_t> reported_revision_{0};  // the last revision that the store has reported
   std::atomic<std::uint64_t> events_pending_{0};
