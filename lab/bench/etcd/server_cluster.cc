@@ -13,6 +13,7 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
+#include <set>
 #include <sstream>
 #include <utility>
 
@@ -117,11 +118,12 @@ void ServerProcess::reset_peak_memory() const {
 
 double disk_of(const std::string& directory) {
   double bytes = 0;
+  std::set<ino_t> counted;  // snapshots have hard links to the files of the store
   std::error_code unknown;
   for (std::filesystem::recursive_directory_iterator at{directory, unknown}, end;
        !unknown && at != end; at.increment(unknown)) {
     struct stat what{};
-    if (::lstat(at->path().c_str(), &what) == 0) {
+    if (::lstat(at->path().c_str(), &what) == 0 && counted.insert(what.st_ino).second) {
       bytes += static_cast<double>(what.st_blocks) * 512;
     }
   }
