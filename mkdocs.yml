@@ -100,6 +100,7 @@ nav:
       - Flags: reference/flags.md
       - Metrics: reference/metrics.md
       - quorate ctl: reference/ctl.md
+      - reference/stability.md
       - reference/glossary.md
       - Formats:
           - reference/formats/wal.md
