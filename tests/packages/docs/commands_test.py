@@ -67,7 +67,9 @@ class CommandsTest(unittest.TestCase):
             (folder / name).write_text(text)
         environment = self.environment()
         failures = []
-        for number, text in blocks(page, "sh")[page == "README.md":]:  # docs_test.py runs the first block of README.md
+        for number, text in blocks(page, "sh"):
+            if page == "README.md" and "build/bin/counter" in text:
+                continue  # docs_test.py runs this block
             ports = dict(self.ports) if CLIENT.search(text) else {}
             text = re.sub(r"(?<=127\.0\.0\.1:)\d+", lambda found: str(ports.setdefault(int(found[0]), free_port())), text)
             for line in text.replace("\\\n", "").splitlines():

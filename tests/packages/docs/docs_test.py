@@ -94,7 +94,7 @@ class DocsTest(unittest.TestCase):
         self.survives_kill_9(cluster, again, folder, (5, 10), ("5", "15"))
 
     def test_readme(self):
-        counter = blocks("README.md", "sh")[0][1]
+        counter = blocks("README.md", "sh")[1][1]
         (self.home / "build").symlink_to(BUILD)
         cluster = counter.removeprefix("make build\n")
         self.survives_kill_9(cluster, cluster.splitlines()[0].replace("--new ", ""), self.home, (5, 1), ("5", "6"))
@@ -103,7 +103,7 @@ class DocsTest(unittest.TestCase):
         readme = (ROOT / "README.md").read_text()
         create, flag = (re.search(f"`({start} [^`]*)`", readme)[1] for start in ("quorate cert create", "--tls"))
         (self.home / "build").symlink_to(BUILD)
-        lines = blocks("README.md", "sh")[0][1].splitlines()[1:]
+        lines = blocks("README.md", "sh")[1][1].splitlines()[1:]
         for number in range(3):
             self.shell("build/" + create.replace("n1", f"n{number + 1}"), self.home)
             lines[number] += " " + flag.replace("n1", f"n{number + 1}")
