@@ -347,6 +347,7 @@ Instant DiskReader::inspect() {
     inspection_.left.pop_front();
     auto files = snapshots_.send(next.group, next.last);
     if (files) {
+      inspection_.remaining_files = files->manifest().files.size();
       inspection_.files = std::move(*files);
       inspection_.file = 0;
       inspection_.offset = 0;
@@ -373,7 +374,7 @@ void DiskReader::find_snapshots() {
 
 void DiskReader::verify_piece() {
   const wal::Manifest& manifest = inspection_.files->manifest();
-  if (inspection_.file == manifest.files.size()) {
+  if (inspection_.file == manifest.files.size() || inspection_.remaining_files == 0) {
     inspection_.files.reset();
     return;
   }
@@ -386,9 +387,26 @@ void DiskReader::verify_piece() {
   }
   inspection_.offset += read->size();
   if (inspection_.offset >= manifest.files[inspection_.file].size) {
-    ++inspection_.file;
-    inspection_.offset = 0;
+    continue_in_newest_snapshot();
   }
+}
+
+// Moves the verification to the next file, in the order of the names. A large snapshot takes an
+// hour, and cannot be deleted while it is open. So the verification changes to a newer one.
+void DiskReader::continue_in_newest_snapshot() {
+  const wal::Manifest& manifest = inspection_.files->manifest();
+  const std::string verified = manifest.files[inspection_.file].name;
+  const auto there = snapshots_.list(manifest.group);
+  if (there && !there->empty() && there->back() != manifest.meta.last) {
+    if (auto newest = snapshots_.send(manifest.group, there->back())) {
+      inspection_.files = std::move(*newest);
+    }
+  }
+  const auto& files = inspection_.files->manifest().files;
+  const auto next = std::ranges::upper_bound(files, verified, {}, &wal::ManifestFile::name);
+  inspection_.file = static_cast<std::size_t>(next - files.begin());
+  inspection_.offset = 0;
+  --inspection_.remaining_files;
 }
 
 // ---- Entries

@@ -66,6 +66,7 @@ class DiskReader {
     std::optional<wal::OutgoingSnapshot> files{};
     std::size_t file = 0;
     std::uint64_t offset = 0;
+    std::size_t remaining_files = 0;  // ends the verification even if new files keep appearing
     Instant next = kNever;
   };
 
@@ -75,6 +76,7 @@ class DiskReader {
   Instant restart_replicas();
   Instant inspect();
   void verify_piece();
+  void continue_in_newest_snapshot();
   void find_snapshots();
   Result<wal::OutgoingSnapshot> open(const SnapshotName& snapshot);
   void report_corrupt(const SnapshotName& snapshot, const Error& error);

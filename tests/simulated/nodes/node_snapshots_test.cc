@@ -309,6 +309,46 @@ TEST_F(NodeSnapshotsWithSharedFiles,
   EXPECT_THAT(shown_, ::testing::ElementsAre(false, true, false));
 }
 
+// Has so many files in its snapshots that their verification takes five seconds.
+class RegistersWithManyFiles : public simenv::Registers {
+ public:
+  RegistersWithManyFiles(env::Files& files, Persistence persistence)
+      : Registers(files, std::move(persistence)), files_(files) {}
+
+  Result<FinishSnapshot> snapshot(const std::string& folder) override {
+    for (int i = 0; i < 50; ++i) {
+      QUORATE_RETURN_IF_ERROR(env::write_all(files_, env::join(folder, std::to_string(i)), "x"));
+    }
+    return Registers::snapshot(folder);
+  }
+
+ private:
+  env::Files& files_;
+};
+
+class LargeSnapshots : public NodeSnapshots {
+ protected:
+  std::unique_ptr<simenv::Registers> make_registers(
+      env::Env& env, simenv::Registers::Persistence persistence) override {
+    return std::make_unique<RegistersWithManyFiles>(env.files(), std::move(persistence));
+  }
+};
+
+TEST_F(LargeSnapshots, TheVerificationContinuesInANewerSnapshotAndReleasesTheOlderOne) {
+  write_some('a');
+  const std::size_t follower = other_than(leader());
+  take_snapshot(follower);
+  machine(follower).crash(Survival::kNone);
+  start(follower);
+  put_until_done("k", "new");
+  EXPECT_EQ(get(follower, "k"), "new");
+  take_snapshot(follower);
+  world.run_for(500ms);
+  EXPECT_EQ(snapshot_files(follower).size(), 1U);
+  rot_snapshots(follower);
+  EXPECT_TRUE(world.run_until([&] { return noted("is corrupt; a new one is taken"); }, 10s));
+}
+
 class SnapshotsOfDurableStateMachines : public NodeSnapshots {
  protected:
   SnapshotsOfDurableStateMachines() : NodeSnapshots({"/registers", 1}) {}
