@@ -80,6 +80,7 @@ func (w *world) spawn(run func()) {
 }
 
 func (w *world) advance(duration time.Duration) {
+	w.running.Wait()
 	for end := w.now + duration; w.now < end && !w.t.Failed(); w.now += ms {
 		if w.concurrent {
 			w.now += 19 * ms
