@@ -306,7 +306,9 @@ function confirmedEntryLostInCrash(event: RunEvent, { confirmations }: History):
       `重启后 n${node} 的日志${endOfLog(log_end)}，但它曾在第 $1 步确认已保存条目 ${confirmation.index}，所以这个条目本应在第 $2 步的崩溃之后仍然存在。`,
     );
     return {
-      text,
+      text:
+        text +
+        (isForeign(event) ? say(" Persist the log before you reply.", "请在应答之前持久化日志。") : ""),
       event: restart,
       related: [confirmation.event, restart!.cause ?? restart!],
       index: confirmation.index,
@@ -427,13 +429,12 @@ function commitWithoutMajority(event: RunEvent, history: History): Finding {
         (lacksOwnCopy ? `n${event.node} 自己的副本在写入磁盘之前不能计入。` : "") +
         (isMisled ? `n${event.node} 依据的是 n${from} 的确认，但 n${from} 的磁盘上并没有这个条目。` : ""),
     );
-    const advice =
-      isForeign(event) && name === "append-accepted" && match < index
-        ? say(
-            ` This reply of n${from} confirms only the entries up to ${match}. Set matchIndex to prevLogIndex + len(entries) of the request.`,
-            `n${from} 的这个应答只确认到条目 ${match}。matchIndex 应设为请求里的 prevLogIndex + len(entries)。`,
-          )
-        : "";
+    const advice = isForeign(event)
+      ? say(
+          " Set matchIndex to prevLogIndex + len(entries) of the request that was accepted, because the log may have grown since. Also check that each election resets it, and how you count the majority.",
+          "matchIndex 应设为被接受的那个请求里的 prevLogIndex + len(entries)，因为日志此后可能已经变长。也请检查每次当选时是否重置了它，以及多数是怎样统计的。",
+        )
+      : "";
     return { text: text + advice, related: [], index };
   }
 }
