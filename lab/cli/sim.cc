@@ -192,7 +192,7 @@ Arguments print_shrunk(Arguments arguments, std::uint64_t seed) {
   }
   std::printf(" are enough:\n");
   for (const simenv::Faults::Event& fault : shrunk.faults) {
-    std::printf("  %s\n", fault.text.c_str());
+    std::printf("  %s\n", simenv::with_time(fault.at, fault.what).c_str());
   }
   std::printf("%s\nsee each event with: %s --trace\n", shrunk.wrong.c_str(),
               command_for(arguments, seed).c_str());

@@ -44,6 +44,7 @@ struct TypedMachineBase::Tables {
   Sessions sessions;
   // The numbers of skipped timers. The configuration stores them, so snapshots do not.
   std::set<std::uint64_t> skipped_timers;
+  std::vector<std::string>* recorded_timers = nullptr;
 };
 
 TypedMachineBase::TypedMachineBase(std::uint32_t version)
@@ -134,6 +135,9 @@ void TypedMachineBase::run_expired_timers() {
     if (tables_->skipped_timers.contains(timer.key().second)) {
       continue;
     }
+    if (tables_->recorded_timers != nullptr) {
+      tables_->recorded_timers->push_back(timer.mapped());
+    }
     running_timer_ = timer.key().second;
     try {
       run_or_reject(timer.mapped());
@@ -143,6 +147,10 @@ void TypedMachineBase::run_expired_timers() {
     }
     running_timer_ = 0;
   }
+}
+
+void TypedMachineBase::record_timers(std::vector<std::string>* commands) {
+  tables_->recorded_timers = commands;
 }
 
 void TypedMachineBase::skip_timer(std::uint64_t number) { tables_->skipped_timers.insert(number); }

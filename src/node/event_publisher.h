@@ -82,6 +82,8 @@ class EventPublisher final : public RuntimeObserver {
   // Sets the object that compares the hashes of the members. Requires: the node has not started
   // yet.
   void set_comparison(ConsistencyChecker* comparison) { comparison_ = comparison; }
+  // Sets the object that receives on_step(), or null. Requires: the node has not started yet.
+  void set_tracer(RuntimeObserver* tracer) { tracer_ = tracer; }
 
   void on_state_change(GroupId group, const BasicStatus& at, StateChange what) override;
   void on_runtime_event(const RuntimeEvent& event) override;
@@ -90,6 +92,11 @@ class EventPublisher final : public RuntimeObserver {
   void on_leader_change(GroupId group, NodeId leader, Term term) override;
   void on_leader_ready(GroupId group, Term term) override;
   void on_hash(GroupId group, Index applied, std::uint64_t hash) override;
+  [[nodiscard]] bool traces() const override { return tracer_ != nullptr; }
+  void on_step(GroupId group, Instant now, const BasicStatus& before, const BasicStatus& after,
+               const Event* event, const Output& output) override {
+    tracer_->on_step(group, now, before, after, event, output);
+  }
   void on_sync(Duration took, std::uint64_t /*written*/, const Bytes* /*first*/) override {
     const MutexLock lock{mutex_};
     syncs_.add(took);
@@ -107,6 +114,7 @@ class EventPublisher final : public RuntimeObserver {
   env::Env& env_;
   std::function<void(const NodeEvent&)> on_event_;
   ConsistencyChecker* comparison_ = nullptr;
+  RuntimeObserver* tracer_ = nullptr;
   std::array<std::array<Counter, kFates>, kRequestKinds> settled_{};
   std::array<Counter, kEvents> events_{};
   Counter elections_won_{0};

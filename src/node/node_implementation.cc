@@ -52,14 +52,14 @@ RequestConditions conditions_of(const RequestOptions& options, bool is_timed) {
           is_timed};
 }
 
-Result<std::shared_ptr<NodeImplementation>> NodeImplementation::open(std::shared_ptr<env::Env> env,
-                                                                     const NodeOptions& options,
-                                                                     Node::Machines machines) {
+Result<std::shared_ptr<NodeImplementation>> NodeImplementation::open(
+    std::shared_ptr<env::Env> env, const NodeOptions& options, Node::Machines machines,
+    const SimulationSettings& simulation) {
   if (!machines) {
     return invalid("machines: empty; give a function that creates a state machine for a group");
   }
   std::shared_ptr<NodeImplementation> node{new NodeImplementation{std::move(env), options}};
-  if (auto started = node->start(options, std::move(machines)); !started) {
+  if (auto started = node->start(options, std::move(machines), simulation); !started) {
     Error why = started.error();
     if (why.code == ErrorCode::kNotFound && options.start == Start::kAgain) {
       why.message +=
@@ -86,7 +86,8 @@ std::shared_ptr<NodeImplementation> NodeImplementation::make_closed(std::shared_
 
 // Starts the runtime, and waits until it listens on its port. An actor of the runtime opens the
 // port, so a callback reports the error.
-Result<void> NodeImplementation::start(const NodeOptions& options, Node::Machines machines) {
+Result<void> NodeImplementation::start(const NodeOptions& options, Node::Machines machines,
+                                       const SimulationSettings& simulation) {
   const auto log = [this](const std::string& text) { publisher_->note(text); };
   peer_tls_ = std::make_unique<NodeTls>(env_, log);
   client_tls_ = std::make_unique<NodeTls>(env_, log);
@@ -101,6 +102,9 @@ Result<void> NodeImplementation::start(const NodeOptions& options, Node::Machine
   if (!settings) {
     return settings.error();
   }
+  settings->core.compaction_tail =
+      simulation.compaction_tail.value_or(settings->core.compaction_tail);
+  publisher_->set_tracer(simulation.tracer);
   id_ = settings->id;
   cluster_ = settings->cluster;
   make_comparison();

@@ -2,7 +2,7 @@
 // runtime, and stops it when the node is closed.
 //
 // The node takes its threads, clock, disk and network from an Env, and waits only through it. So it
-// also runs on a simulated machine (tests/simulated/nodes/library_node_test.cc).
+// also runs on a simulated machine (testing/simulated_member.h).
 #pragma once
 
 #include <atomic>
@@ -38,13 +38,19 @@ namespace quorate {
 // Returns the conditions that the runtime checks for a request.
 RequestConditions conditions_of(const RequestOptions& options, bool is_timed = false);
 
+// The settings of a node that only the simulator changes.
+struct SimulationSettings {
+  RuntimeObserver* tracer = nullptr;                  // receives each step of the cores
+  std::optional<std::uint64_t> compaction_tail = {};  // see quorate/raft/options.h
+};
+
 class NodeImplementation : public std::enable_shared_from_this<NodeImplementation> {
  public:
   // Starts a node, and waits until it runs. The node keeps `env` after close(), because Group
   // objects may still refer to the node.
-  static Result<std::shared_ptr<NodeImplementation>> open(std::shared_ptr<env::Env> env,
-                                                          const NodeOptions& options,
-                                                          Node::Machines machines);
+  static Result<std::shared_ptr<NodeImplementation>> open(
+      std::shared_ptr<env::Env> env, const NodeOptions& options, Node::Machines machines,
+      const SimulationSettings& simulation = {});
   // Returns a node that was never open and refuses all requests.
   static std::shared_ptr<NodeImplementation> make_closed(std::shared_ptr<env::Env> env);
 
@@ -119,7 +125,8 @@ class NodeImplementation : public std::enable_shared_from_this<NodeImplementatio
   void make_comparison();
   void differs(GroupId group, NodeId other, const Difference& known);
 
-  Result<void> start(const NodeOptions& options, Node::Machines machines);
+  Result<void> start(const NodeOptions& options, Node::Machines machines,
+                     const SimulationSettings& simulation);
   Result<void> begin_groups(const NodeOptions& options);
   static Outcome closed();
   void continue_wait(const std::shared_ptr<Wait>& wait, Index next);

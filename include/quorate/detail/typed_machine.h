@@ -79,6 +79,9 @@ class QUORATE_API TypedMachineBase : public MemoryMachine {
   void check_timer_version(std::string_view name, std::uint32_t version) const;
   // Cancels a timer. Returns false if it has expired or was cancelled before.
   bool cancel_timer(const TimerId& timer);
+  // Lets each timer that expires append its command to `commands`, unless this is null. The
+  // simulator names these commands in its reports.
+  void record_timers(std::vector<std::string>* commands);
   // Executes a command whose apply() is const. Returns the encoded result.
   [[nodiscard]] virtual std::string query(std::string_view command) const = 0;
   // Returns the check for the commands of clients.

@@ -14,6 +14,12 @@ constexpr std::uint64_t kLongFaultEvery = 8;
 
 }  // namespace
 
+std::string with_time(Instant at, const std::string& what) {
+  char when[32];
+  std::snprintf(when, sizeof when, "at %.3f s: ", static_cast<double>(micros(at)) / 1'000'000);
+  return when + what;
+}
+
 Faults::Faults(World& world, Setup setup, Cluster cluster)
     : world_(world), setup_(std::move(setup)), cluster_(std::move(cluster)) {
   add_crashes();
@@ -143,18 +149,16 @@ void Faults::strike(Fault fault) {
     fault.length += setup_.extension;
   }
   const Kind& kind = draw_kind(fault.random);
-  const auto now = static_cast<double>(micros(world_.now())) / 1'000'000;
   const std::uint64_t earlier_link_faults = link_faults_;
   kind.strike(fault);
   if (!fault.happened) {
     return;
   }
   ++counts_[kind.name];
-  char when[32];
-  std::snprintf(when, sizeof when, "at %.3f s: ", now);
-  events_.push_back({fault.number, when + kind.name + " (" + fault.victim->name() + ")"});
+  events_.push_back({fault.number, world_.now(), kind.name + " (" + fault.victim->name() + ")"});
   if (setup_.trace && !setup_.traces_json) {
-    setup_.trace("fault " + std::to_string(fault.number) + " " + events_.back().text);
+    setup_.trace("fault " + std::to_string(fault.number) + " " +
+                 with_time(world_.now(), events_.back().what));
   } else if (setup_.trace && link_faults_ == earlier_link_faults) {
     TraceRecord record{world_.now(), "fault", kind.name};
     record.with("node", fault.victim->index() + 1).with("until", world_.now() + fault.length);

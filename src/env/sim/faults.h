@@ -21,6 +21,9 @@
 
 namespace quorate::simenv {
 
+// Returns a text such as `at 3.214 s: crash (n2)`.
+std::string with_time(Instant at, const std::string& what);
+
 class Faults {
  public:
   struct Setup {
@@ -51,7 +54,8 @@ class Faults {
   };
   struct Event {
     std::uint64_t number = 0;
-    std::string text;  // such as `at 3.214 s: crash of n2`
+    Instant at;
+    std::string what;  // such as `crash (n2)`
   };
 
   Faults(World& world, Setup setup, Cluster cluster);

@@ -54,6 +54,10 @@ class Machine::View final : public env::Env {
     count_call();
     return machine_.now();
   }
+  Timestamp wall_clock() override {
+    count_call();
+    return machine_.wall_clock();
+  }
   std::uint64_t random() override { return machine_.random_.next(); }
   std::unique_ptr<env::Actor> start_actor(const std::string& name, env::Actor::Work work) override {
     return simenv::start_actor(machine_, name, std::move(work), /*may_block=*/false);

@@ -98,6 +98,9 @@ class Machine final : public DiskHost {
   // Returns the last crash point that was reached.
   [[nodiscard]] const std::optional<PowerCut>& last_cut() const { return last_cut_; }
   [[nodiscard]] Instant now() const { return clock_.read(event_queue_.now()); }
+  // Returns or sets the date. It advances, jumps and drifts together with now().
+  [[nodiscard]] Timestamp wall_clock() const { return wall_origin_ + now().time_since_epoch(); }
+  void set_wall_clock(Timestamp date) { wall_origin_ = date - now().time_since_epoch(); }
   void jump_clock(Duration ahead);
   void drift_clock(std::int64_t ppm);
 
@@ -140,6 +143,7 @@ class Machine final : public DiskHost {
   Random random_;
   SimulatedDisk disk_;
   Clock clock_;
+  Timestamp wall_origin_;
   Survival survival_ = Survival::kAny;
   Factory factory_;
   State state_ = State::kDown;
