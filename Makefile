@@ -24,7 +24,7 @@ setup:
 
 build:
 	@scripts/setup build
-	@./dev build release quorate quorate-lab quorate_static quorate_shared examples
+	@./dev build release quorate quorate-lab quorate_libraries examples
 
 # PORT is the client port of the first server. `exec` makes the script a child of make, so that it stops when make is
 # killed.

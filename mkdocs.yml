@@ -68,7 +68,7 @@ nav:
   - Library:
       - From a first program to production:
           - library/tutorial.md
-          - library/conformance.md
+          - library/testing.md
           - library/typed.md
           - library/requests.md
           - library/authorization.md
@@ -80,6 +80,7 @@ nav:
           - library/slow.md
       - Other interfaces:
           - library/state-machines.md
+          - library/conformance.md
           - library/sessions.md
           - library/c-abi.md
           - library/core.md

@@ -2,6 +2,8 @@
 #
 #   quorate_static, quorate_shared   -> libquorate.a, libquorate.so
 #   quorate::quorate                 -> one of the two, depending on BUILD_SHARED_LIBS
+#   quorate::testing                 -> libquorate_testing.a: the simulator and the conformance suites
+#   quorate_conformance_module       -> libquorate_conformance.so, for languages that load the C interface at run time
 
 include(GNUInstallDirs)
 include(CMakePackageConfigHelpers)
@@ -50,11 +52,40 @@ function(quorate_library)
   endif()
 endfunction()
 
+# Combines these modules into quorate::testing. They call functions that libquorate.so does not export, so they need
+# the static library.
+function(quorate_testing_library)
+  list(TRANSFORM ARGN PREPEND quorate_ OUTPUT_VARIABLE modules)
+  list(TRANSFORM modules REPLACE ".+" "$<TARGET_OBJECTS:\\0>" OUTPUT_VARIABLE objects)
+  set_target_properties(${modules} PROPERTIES POSITION_INDEPENDENT_CODE ON
+    CXX_VISIBILITY_PRESET hidden VISIBILITY_INLINES_HIDDEN ON)
+  add_library(quorate_testing_static STATIC ${objects})
+  add_library(quorate::testing ALIAS quorate_testing_static)
+  target_link_libraries(quorate_testing_static PUBLIC quorate_static ${CMAKE_DL_LIBS})
+  set_target_properties(quorate_testing_static PROPERTIES OUTPUT_NAME quorate_testing EXPORT_NAME testing
+    LINKER_LANGUAGE CXX ARCHIVE_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
+
+  add_library(quorate_conformance_module MODULE
+    $<TARGET_OBJECTS:quorate_conformance> $<TARGET_OBJECTS:quorate_library_extras>)
+  target_link_libraries(quorate_conformance_module PRIVATE quorate_static)
+  set_target_properties(quorate_conformance_module PROPERTIES OUTPUT_NAME quorate_conformance
+    LINKER_LANGUAGE CXX LIBRARY_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
+
+  if(NOT PROJECT_IS_TOP_LEVEL AND NOT QUORATE_INSTALL)
+    set_target_properties(${modules} quorate_testing_static quorate_conformance_module PROPERTIES EXCLUDE_FROM_ALL ON)
+  endif()
+  # Builds everything that the component `library` installs.
+  add_custom_target(quorate_libraries)
+  add_dependencies(quorate_libraries quorate_static quorate_shared quorate_testing_static quorate_conformance_module)
+endfunction()
+
 # Defines the component `library` of `cmake --install`. The other components are `server` and `lab`.
 function(quorate_install)
   set(package "${CMAKE_INSTALL_LIBDIR}/cmake/quorate")
   install(DIRECTORY "${PROJECT_SOURCE_DIR}/include/quorate" COMPONENT library
     DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}" FILES_MATCHING PATTERN "*.h")
+  install(TARGETS quorate_testing_static EXPORT quorate_static COMPONENT library DESTINATION "${CMAKE_INSTALL_LIBDIR}")
+  install(TARGETS quorate_conformance_module COMPONENT library DESTINATION "${CMAKE_INSTALL_LIBDIR}/quorate")
   foreach(kind IN ITEMS static shared)
     install(TARGETS quorate_${kind} EXPORT quorate_${kind} COMPONENT library
       LIBRARY DESTINATION "${CMAKE_INSTALL_LIBDIR}" NAMELINK_COMPONENT library
@@ -68,11 +99,12 @@ function(quorate_install)
   write_basic_package_version_file("${PROJECT_BINARY_DIR}/quorateConfigVersion.cmake"
     COMPATIBILITY SameMinorVersion)
   file(RELATIVE_PATH up "/${CMAKE_INSTALL_LIBDIR}/pkgconfig" "/")
-  configure_file("${PROJECT_SOURCE_DIR}/cmake/quorate.pc.in" "${PROJECT_BINARY_DIR}/quorate.pc" @ONLY)
   install(FILES "${PROJECT_BINARY_DIR}/quorateConfig.cmake"
     "${PROJECT_BINARY_DIR}/quorateConfigVersion.cmake" DESTINATION "${package}" COMPONENT library)
-  install(FILES "${PROJECT_BINARY_DIR}/quorate.pc"
-    DESTINATION "${CMAKE_INSTALL_LIBDIR}/pkgconfig" COMPONENT library)
+  foreach(file IN ITEMS quorate.pc quorate-testing.pc)
+    configure_file("${PROJECT_SOURCE_DIR}/cmake/${file}.in" "${PROJECT_BINARY_DIR}/${file}" @ONLY)
+    install(FILES "${PROJECT_BINARY_DIR}/${file}" DESTINATION "${CMAKE_INSTALL_LIBDIR}/pkgconfig" COMPONENT library)
+  endforeach()
 endfunction()
 
 # Adds a program `quorate` with only the subcommands `cert`, `members` and `log`, which is installed with the library.
@@ -95,7 +127,7 @@ function(quorate_cli_without_server)
 endfunction()
 
 # Adds an executable build/bin/<name> for each folder examples/<name>. The target `examples` builds all of them.
-# An example is skipped if it needs a library that is not installed.
+# An example is skipped if it needs a library that is not installed. A file <name>_test.cc is a separate executable.
 function(quorate_examples)
   find_package(SQLite3 QUIET)
   find_package(RocksDB QUIET)
@@ -107,12 +139,17 @@ function(quorate_examples)
   set(needs_sqlite SQLite::SQLite3)
   set(needs_rocksdb RocksDB::rocksdb-shared)
   set(needs_redirect quorate_asio)
+  set(needs_core_with_parts quorate::testing)
 
   add_custom_target(examples)
   file(GLOB folders CONFIGURE_DEPENDS LIST_DIRECTORIES true "${PROJECT_SOURCE_DIR}/examples/*")
   foreach(folder IN LISTS folders)
     cmake_path(GET folder FILENAME name)
     file(GLOB sources CONFIGURE_DEPENDS "${folder}/*.cc" "${folder}/*.c")
+    if("${folder}/${name}_test.cc" IN_LIST sources)
+      list(REMOVE_ITEM sources "${folder}/${name}_test.cc")
+      quorate_example(${name}_test "${folder}/${name}_test.cc" quorate::testing)
+    endif()
     if(DEFINED needs_${name} AND NOT TARGET "${needs_${name}}")
       message(STATUS "examples/${name} is not built: its library is not installed (run scripts/setup build checks)")
     elseif(sources)
@@ -120,7 +157,7 @@ function(quorate_examples)
       # The tests of some examples need a second program, which includes the source of the example.
       set(check "${PROJECT_SOURCE_DIR}/tests/packages/examples/${name}_check.cc")
       if(QUORATE_TESTS AND EXISTS "${check}")
-        quorate_example(${name}_check "${check}" ${needs_${name}})
+        quorate_example(${name}_check "${check}" quorate::testing ${needs_${name}})
       endif()
     endif()
   endforeach()
@@ -129,8 +166,8 @@ endfunction()
 # Adds the executable build/bin/<name> to the target `examples`. Further arguments are libraries.
 function(quorate_example name sources)
   add_executable(example_${name} ${sources})
-  quorate_uses_the_library(example_${name})
   target_link_libraries(example_${name} PRIVATE ${ARGN})
+  quorate_uses_the_library(example_${name})
   set_target_properties(example_${name} PROPERTIES OUTPUT_NAME "${name}")
   add_dependencies(examples example_${name})
 endfunction()

@@ -22,7 +22,7 @@ quorate_module(library
   DEPS wire transport env_tls env_posix env base runtime raft)
 # The server does not need this part of the library.
 quorate_module(library_extras
-  FOLDERS c conformance
+  FOLDERS c
   THREADS
   DEPS library wire transport env_tls env_posix env base runtime raft)
 
@@ -37,6 +37,16 @@ set_source_files_properties(env/sim/fiber.cc PROPERTIES
   COMPILE_OPTIONS "-U_FORTIFY_SOURCE;-fcf-protection=none" SKIP_UNITY_BUILD_INCLUSION ON)
 quorate_module(diagnosis FOLDERS diagnosis DEPS base)
 quorate_embed(diagnosis timeline_page timeline.html)
+quorate_module(conformance FOLDERS conformance THREADS DEPS library_extras library env_posix env base)
+quorate_module(testing
+  FOLDERS testing
+  DEPS diagnosis sim_env library runtime raft wire env base
+  LINK ${CMAKE_DL_LIBS})
+# This file replaces functions of the C library. A program that uses only these must not link the whole simulator.
+set_source_files_properties(testing/false_clock.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+if(NOT QUORATE_FUZZ)
+  quorate_testing_library(sim_env diagnosis conformance testing)
+endif()
 
 if(QUORATE_INSTALL)
   quorate_install()

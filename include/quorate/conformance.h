@@ -1,5 +1,5 @@
 // Tests for the parts that a program implements itself, such as its state machine. Each suite
-// returns the checks that failed, so no test framework is needed.
+// returns the checks that failed, so no test framework is needed. Link with quorate::testing.
 //
 //     const auto failures = quorate::conformance::check_state_machine(
 //         {[](const std::string&) { return std::make_unique<Counter>(); },

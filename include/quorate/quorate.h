@@ -513,12 +513,12 @@ typedef struct quorate_machine {
 // happened.
 typedef void (*quorate_failure)(void* context, const char* check, const char* seen);
 
-// Tests a state machine without a node, as conformance::check_state_machine() does. `commands` are
-// at least four commands in an order that makes sense, and of every kind. Only their `bytes` and
-// `size` are used. The state machine is opened for the groups 1, 2 and so on, which must have no
-// data yet. To simulate a restart, it is closed and opened again. `scratch` is a folder for
-// temporary files. Returns QUORATE_INVALID if a check has failed. The error message then describes
-// the first failed check, and `failed`, which may be NULL, receives every failed check.
+// Tests a state machine, as conformance::check_state_machine() does. Link with quorate::testing.
+// `commands` are at least four commands of every kind, in an order that makes sense. Only their
+// `bytes` and `size` are used. The state machine is opened for the groups 1, 2 and so on, which
+// must have no data yet. To simulate a restart, it is closed and opened again. `scratch` is a
+// folder for temporary files. Returns QUORATE_INVALID if a check has failed. The error then
+// describes the first failed check, and `failed`, which may be NULL, receives each of them.
 QUORATE_C_API quorate_status quorate_check_machine(const quorate_machine* machine,
                                                    const quorate_command* commands, size_t count,
                                                    const char* scratch, quorate_failure failed,

@@ -12,7 +12,6 @@
 #include "c/abi_structs.h"
 #include "c/foreign_machine.h"
 #include "quorate/bytes.h"
-#include "quorate/conformance.h"
 #include "quorate/node.h"
 #include "quorate/quorate.h"
 #include "runtime/user_callback.h"
@@ -100,31 +99,6 @@ AbiOutcome open_node(const quorate_node_config& config, quorate_node& handle) {
   }
   handle = NodeHandles::instance().add(std::make_shared<Node>(std::move(*opened)));
   return {};
-}
-
-// Prepares a C state machine for the conformance suite. The suite gives each instance its own
-// folder, but the C functions receive a group id. So each folder gets its own group id.
-conformance::MachineUnderTest tested(const quorate_machine& functions, const char* scratch) {
-  conformance::MachineUnderTest tested;
-  tested.make = [functions, groups = std::map<std::string, GroupId>{}](
-                    const std::string& folder) mutable -> std::unique_ptr<StateMachine> {
-    const auto group = groups.emplace(folder, groups.size() + 1).first->second;
-    return std::make_unique<ForeignMachine>(functions, group);
-  };
-  tested.scratch = scratch;
-  return tested;
-}
-
-AbiOutcome try_machine(const conformance::MachineUnderTest& tested, quorate_failure failed,
-                       void* context) {
-  const auto failures = conformance::check_state_machine(tested);
-  for (const conformance::Failure& failure : failures) {
-    if (failed != nullptr) {
-      failed(context, failure.check.c_str(), failure.seen.c_str());
-    }
-  }
-  return failures.empty() ? AbiOutcome{}
-                          : refused(QUORATE_INVALID, "machine: " + describe(failures.front()));
 }
 
 // Passes the query to the state machine. All state machines of a node that was opened by the C ABI
@@ -218,33 +192,6 @@ quorate_status quorate_node_config_defaults(quorate_node_config* config, uint32_
     config->version = version;
     config->size = static_cast<uint32_t>(size);
     return {};
-  });
-}
-
-quorate_status quorate_check_machine(const quorate_machine* machine,
-                                     const quorate_command* commands, size_t count,
-                                     const char* scratch, quorate_failure failed, void* context,
-                                     quorate_error* error) {
-  return guarded(error, [&] {
-    if (AbiOutcome known = check_machine("machine", machine); !known.ok()) {
-      return known;
-    }
-    if (commands == nullptr || scratch == nullptr) {
-      return missing(commands == nullptr ? "commands" : "scratch");
-    }
-    if (auto right = check_list("commands", commands, count, sizeof(quorate_command)); !right) {
-      return refused(right.error());
-    }
-    auto suite = tested(*machine, scratch);
-    for (std::size_t i = 0; i < count; ++i) {
-      if (auto checked = check_bytes("commands[].bytes", commands[i].bytes, commands[i].size);
-          !checked) {
-        return refused(checked.error());
-      }
-      suite.commands.emplace_back(reinterpret_cast<const char*>(commands[i].bytes),
-                                  commands[i].size);
-    }
-    return try_machine(suite, failed, context);
   });
 }
 

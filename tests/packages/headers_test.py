@@ -17,9 +17,14 @@ class HeadersTest(unittest.TestCase):
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="quorate-headers-")))
 
     def test_the_first_error_names_the_mistake(self):
-        source = ROOT / "tests/packages/mistakes.cc"
+        self.check_mistakes(ROOT / "tests/packages/mistakes.cc", "client.h")
+
+    def test_the_first_error_names_the_mistake_in_a_test(self):
+        self.check_mistakes(ROOT / "tests/packages/testing_mistakes.cc", "testing.h")
+
+    def check_mistakes(self, source, included):
         header = self.folder / "precompiled.h"
-        header.write_text("#include <quorate/client.h>\n")
+        header.write_text(f"#include <quorate/{included}>\n")
         run(*COMPILER, "-x", "c++-header", header)
         command = (*COMPILER, "-fsyntax-only", "-Werror=invalid-pch", "-include", header, source)
         run(*command)

@@ -43,6 +43,9 @@ class PackagesTest(unittest.TestCase):
         said = run(binary, os.path.join(data, "node"), f"127.0.0.1:{free_port()}", env={**os.environ, **environment})
         self.assertEqual(said, f"kept hello with {VERSION}\n")
 
+    def simulates(self, binary):
+        self.assertEqual(run(binary, os.path.join(self.folder, "scratch")), "simulated hello\n")
+
     def works_in_c(self, binary, **environment):
         self.assertEqual(run(binary, env={**os.environ, **environment}), "applied hello with 1\n")
 
@@ -54,11 +57,11 @@ class PackagesTest(unittest.TestCase):
         return os.path.join(build, "consumer")
 
     def found(self, project, kind):
-        return self.built(project, f"-DCMAKE_PREFIX_PATH={self.prefix}", f"-DKIND={kind}")
+        return self.built(project, f"-DCMAKE_PREFIX_PATH={self.prefix}", f"-DKIND={kind}", target="all")
 
-    def pkg_config(self, *asked):
+    def pkg_config(self, *asked, package="quorate"):
         where = os.path.join(self.libraries, "pkgconfig")
-        return run("pkg-config", *asked, "quorate", env={**os.environ, "PKG_CONFIG_PATH": where}).split()
+        return run("pkg-config", *asked, package, env={**os.environ, "PKG_CONFIG_PATH": where}).split()
 
     def linked(self, compiler, source):
         """Builds a program with the flags of pkg-config. Returns it linked with the shared and with the static library."""
@@ -102,20 +105,27 @@ class PackagesTest(unittest.TestCase):
         binary = self.found("find_package", "static")
         self.assertNotIn("libquorate", run("ldd", binary))
         self.works(binary)
+        self.simulates(binary + "_test")
 
     def test_find_package_shared(self):
         binary = self.found("find_package", "shared")
         self.assertIn("libquorate.so.0.1 =>", run("ldd", binary))
         self.works(binary)
+        self.simulates(binary + "_test")
 
     def test_find_package_without_cxx(self):
         for kind in ("static", "shared"):
             self.works_in_c(self.found("from_c", kind))
 
-    def test_the_conformance_suites(self):
-        # This example tests its own storage and network with them.
-        for binary in self.linked(("c++", "-std=c++20"), "../../examples/core_with_parts/main.cc"):
-            run(binary, env={**os.environ, "LD_LIBRARY_PATH": self.libraries})
+    def test_pkg_config_for_tests(self):
+        binary = os.path.join(self.folder, "consumer_test")
+        flags = self.pkg_config("--cflags", "--libs", package="quorate-testing")
+        run("c++", "-std=c++20", os.path.join(HERE, "consumer_test.cc"), "-o", binary, *flags)
+        self.simulates(binary)
+
+    def test_the_library_contains_no_test_code(self):
+        names = run("nm", "-C", "--defined-only", os.path.join(self.libraries, "libquorate.a"))
+        self.assertEqual(re.findall(r"quorate::(?:testing|conformance|simenv)::| clock_gettime", names), [])
 
     def test_pkg_config(self):
         self.assertEqual(self.pkg_config("--modversion"), [VERSION])

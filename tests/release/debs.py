@@ -232,6 +232,8 @@ class OtherPackages(PackageTest):
         # With this PATH, CMake finds the package through the link /lib.
         run("cd /src; PATH=/bin cmake -S find_package -B build -DKIND=static; cmake --build build")
         self.assertIn("hello with", run("/src/build/consumer /src/data 127.0.0.1:7000"))
+        self.assertIn("simulated hello", run("/src/build/consumer_test /src/scratch"))
+        run("cd /src; g++ -std=c++20 consumer_test.cc $(pkg-config --cflags --libs quorate-testing); ./a.out scratch")
 
     def test_the_lab_simulates_and_serves_the_playground(self):
         run("apt-get install -y /dist/quorate-lab_*.deb; quorate-lab sim --seed 7; man quorate-lab-play")

@@ -24,6 +24,7 @@ from lib.ports import free_ports
 from processes import Process
 
 HERE = ROOT / "tests/packages/docs"
+LIBRARIES = (BUILD / "libquorate_testing.a", BUILD / "libquorate.a", "-lssl", "-lcrypto", "-pthread")
 INDENTED = re.compile(r"\n\n((?: {4}.*\n)+)")
 # A numbered step with its indented paragraphs, which are not code.
 STEP = re.compile(r"^\d+\. .*\n(?: {3}.*\n|\n)*", re.M)
@@ -83,7 +84,7 @@ class DocsTest(unittest.TestCase):
         self.assertEqual(first.add(0), sums[1])
 
     def test_the_tutorial(self):
-        install, alone, project, cmake, build, cluster, again = (
+        install, alone, project, cmake, build, cluster, again, test_cmake, test = (
             text for _, text in blocks("docs/library/tutorial.md", "sh", "cmake"))
         self.shell(install, ROOT)
         # The first line configures. The others compile the whole library again, so only the nightly run executes them.
@@ -92,6 +93,9 @@ class DocsTest(unittest.TestCase):
         (folder / "CMakeLists.txt").write_text(cmake)
         self.shell(build, folder)
         self.survives_kill_9(cluster, again, folder, (5, 10), ("5", "15"))
+        (folder / "CMakeLists.txt").write_text(cmake + test_cmake)
+        self.shell(f"({test}) > output", folder)
+        self.assertEqual((folder / "output").read_text().splitlines()[-1], "15")
 
     def test_readme(self):
         counter = blocks("README.md", "sh")[1][1]
@@ -120,7 +124,7 @@ class DocsTest(unittest.TestCase):
                     text = text.replace(f"10.0.0.{member}:5001", self.addresses[-member])  # client ports
                 (self.home / name).write_text(f'#line {line} "{page}"\n{text}')
         run("c++", "-std=c++20", "-Wall", "-Wextra", f"-I{ROOT}/include", f"-I{self.home}", HERE / "pages.cc",
-            "-o", self.home / "pages", BUILD / "libquorate.a", "-lssl", "-lcrypto", "-pthread")
+            "-o", self.home / "pages", *LIBRARIES)
         run(self.home / "pages", *self.addresses, cwd=self.home)
         run("sh", "-c", "promtool check metrics < metrics", cwd=self.home)
 
@@ -131,7 +135,7 @@ class DocsTest(unittest.TestCase):
             sources.append(self.home / f"{line}.c")
             sources[-1].write_text(f'#line {line} "{page}"\n{text}')
         run("cc", "-std=c11", "-Wall", "-Wextra", "-Wpedantic", f"-I{ROOT}/include", *sources,
-            "-o", self.home / "pages", BUILD / "libquorate.a", "-lssl", "-lcrypto", "-pthread", "-lstdc++", "-lm")
+            "-o", self.home / "pages", *LIBRARIES, "-lstdc++", "-lm")
         self.assertEqual(run(self.home / "pages", self.addresses[0], cwd=self.home), "sum 3, agreed 1\n")
 
     def test_building_from_c(self):

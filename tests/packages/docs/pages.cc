@@ -29,6 +29,7 @@
 #include "quorate/memory_machine.h"
 #include "quorate/node.h"
 #include "quorate/session.h"
+#include "quorate/testing.h"
 
 using namespace quorate;
 using namespace std::chrono_literals;
@@ -488,6 +489,21 @@ void run() {
 
 }  // namespace operate
 
+namespace simulated {
+
+namespace version_1 = typed;
+namespace version_2 = typed::version_2;
+
+#include "testing-1.inc"
+
+void run() {
+#include "testing-2.inc"
+#include "testing-3.inc"
+#include "testing-4.inc"
+}
+
+}  // namespace simulated
+
 }  // namespace
 
 int main(int count, char** words) {
@@ -500,4 +516,5 @@ int main(int count, char** words) {
   membership::move_one();
   sessions::run();
   operate::run();
+  simulated::run();
 }

@@ -122,7 +122,9 @@ class CounterInPythonTest(CounterInCTest):
     def test_the_state_machine_conforms(self):
         """Runs the conformance suite, because the other tests take no snapshots."""
         script = """if True:
+            import counter_python
             from counter_python import *
+            quorate = counter_python.quorate = ctypes.CDLL("libquorate_conformance.so")
             texts = [ctypes.create_string_buffer(text) for text in (b"1", b"20", b"-3", b"400")]
             commands = (Command * 4)(*(Command(0, 0, ctypes.addressof(text), len(text.value)) for text in texts))
             call(quorate.quorate_check_machine, byref(COUNTER), commands, c_size_t(4), sys.argv[1].encode(), None, None)

@@ -32,7 +32,8 @@ class JobQueueTest(ClusterTest):
         return self.enterContext(open(output))
 
     def test_it_has_at_most_100_lines(self):
-        self.assertLessEqual(len((EXAMPLES / "job_queue/job_queue.cc").read_text().splitlines()), 100)
+        text = "".join((EXAMPLES / "job_queue" / name).read_text() for name in ("job_queue.cc", "queue.h"))
+        self.assertLessEqual(len(text.splitlines()), 100)
 
     def test_the_state_machine_conforms(self):
         self.assert_conforms()
