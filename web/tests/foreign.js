@@ -60,7 +60,7 @@ const PROVEN = {
     2,
     /voted for a candidate whose log was older.*RequestVote, small_test.go:\d+.*§5.4.1/,
   ],
-  "vote-by-commit-index": [2, /voted for a candidate whose log was older/],
+  "vote-by-commit-index": [2, /voted for a candidate whose log was older.*not with commitIndex/],
   "late-votes-counted": [3, /without a majority.*belongs to the earlier election/],
   "stale-timer-acts-in-the-next-role": [2, /began an election while it was the leader.*onTimeout/],
   "commit-past-the-append": [8, /contradicts an earlier commit.*must not commit beyond/],
@@ -188,6 +188,83 @@ await test("a candidate may count the votes that arrive while it holds its mutex
     traceOf(...STARTS, ["state", 0, state("leader", 1, 0, { until })], ...election(0, 1, 1).slice(1, 6));
   await checkNoProof(page, wins(9000));
   assert.match(await drop(page, wins(3500)), /^n0 became the leader without a majority/);
+});
+
+const ELECTED = [...STARTS, ...election(0, 1, 1)];
+
+// Returns the lines of a successful request of the leader n0, after which n1 has the state `after`.
+const accepted = (id, request, after) => [
+  ["call", 0, { id, to: 1, term: 1, ...request }],
+  ["receive", 1, { id, term: 1, ...request }],
+  ["state", 1, state("follower", 1, 0, { id, ...after })],
+  ["reply", 1, { id, term: 1, success: true }],
+  ["return", 0, { id, term: 1, success: true }],
+];
+const replicated = (log, copy = log) => [
+  ...ELECTED,
+  ["state", 0, state("leader", 1, 0, { log })],
+  ...accepted(2, { rpc: "AppendEntries", entries: log.length }, { log: copy }),
+];
+
+await test("a candidate may ask for votes before its term is on its disk, but must not lead before", async () => {
+  const page = await open(PAGE);
+  const restart = [["crash", 0], STARTS[0], ...election(2, 0, 5)];
+  await checkNoProof(page, traceOf(...STARTS, ...election(0, 1, 1).slice(0, 5), ...restart));
+  assert.match(await drop(page, traceOf(...replicated([]), ...restart)), /^n0 went back/);
+});
+
+await test("a leader may step down and campaign at once, if it has a reason to step down", async () => {
+  const page = await open(PAGE);
+  const campaign = (term, time) => ["state", 0, state("candidate", term, 0, { time })];
+  await checkNoProof(page, traceOf(...ELECTED, campaign(2, 900_000)));
+  await checkNoProof(page, traceOf(...ELECTED, campaign(3, 20_000)));
+  assert.match(await drop(page, traceOf(...ELECTED, campaign(2, 20_000))), /^n0 began an election while/);
+});
+
+await test("a log may omit a command that another log has", async () => {
+  const page = await open(PAGE);
+  const log = (command) => [{ term: 1, command }];
+  await checkNoProof(page, traceOf(...replicated(log("x"), log())));
+  await checkNoProof(page, traceOf(...replicated(log(null), log("x"))));
+  assert.match(await drop(page, traceOf(...replicated(log("x"), log("y")))), /^n1 stored an entry/);
+});
+
+for (const [name, lines, expected] of [
+  [
+    "a restart without the log",
+    [...replicated([{ term: 1 }]), ["crash", 1], ["start", 1, state("follower", 1, 0)]],
+    /test.log:18: The field “log” is missing/,
+  ],
+  ["a repeated id", [...ELECTED, ...accepted(1, { rpc: "InstallSnapshot" })], /test.log:11\b.*“id” repeats/],
+  ["an election without return lines", ELECTED.filter(([kind]) => kind !== "return"), /no “return” line/],
+]) {
+  await test(`${name} is a defect of the trace, not of the program`, async () => {
+    const page = await open(PAGE);
+    await drop(page, traceOf(...lines));
+    assert.doesNotMatch(await textOf(page, ".heading"), /proves that/);
+    assert.match(await textOf(page, ".notice"), expected);
+  });
+}
+
+await test("a snapshot that erases the entries after it breaks the rule of InstallSnapshot", async () => {
+  const page = await open(PAGE);
+  const snapshot = { lastIncludedIndex: 1, commitIndex: 1 };
+  const lines = [
+    ...replicated([{ term: 1 }, { term: 1 }]),
+    ["state", 0, state("leader", 1, 0, snapshot)],
+    ...accepted(3, { rpc: "InstallSnapshot", lastIncludedIndex: 1 }, { ...snapshot, log: [] }),
+  ];
+  await drop(page, traceOf(...lines));
+  assert.match(await textOf(page, ".heading"), /keep the entries after it.*Figure 13, rule 6/);
+});
+
+await test("the page shows the texts of a trace literally", async () => {
+  const page = await open(PAGE);
+  const text = "<img src=x></script> pay $1";
+  const applies = (server, command) => ["apply", server, { index: 1, command, where: text }];
+  await drop(page, `${traceOf(...STARTS, applies(0, text), applies(1, "y"))}\npanic: ${text}`);
+  assert.equal(await page.locator("img").count(), 0);
+  assert.ok((await textOf(page, ".heading")).includes(`has applied “${text}” there (step 1)`));
 });
 
 await test("the page says for each term why it has brought no commit", async () => {

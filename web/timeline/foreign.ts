@@ -4,7 +4,7 @@
 // event of its own. These events exist only here: `state`, `send` and `end`.
 import { say } from "../common/page";
 import { Run, type TraceRecord } from "../run/run";
-import { isOlderLog } from "../run/words";
+import { isOlderLog, parsePosition } from "../run/words";
 import { type Line, type Report, keyOfRequest, parseLines } from "./foreign_lines";
 import type { Entry } from "./logs";
 import type { TextLine } from "./test_output";
@@ -132,6 +132,14 @@ class Translator {
   private start(line: Line) {
     const { role, currentTerm: term, commitIndex: commit } = line;
     const server = { role, term, commit, snapshot: 0, log: [], candidacies: new Map() };
+    const oldEnd = this.run.replica(line.server).events.at(-1)?.record.log_end ?? "0/0";
+    if (!line.log && parsePosition(oldEnd)[0] > (line.lastIncludedIndex ?? 0)) {
+      this.report(
+        line.source,
+        "The field “log” is missing. After a restart, print the whole log, even if it is unchanged or empty.",
+        "缺少字段“log”。重启之后请打印整份日志，即使它没有变化或者为空。",
+      );
+    }
     this.servers.set(line.server, server);
     this.update(server, line);
     this.addEvent(line, { kind: "note", name: "restarted" });
@@ -298,16 +306,13 @@ class Translator {
       );
     }
     const hasPeers = () => this.lines.some((other) => other.server !== line.server);
-    if (
-      line.role === "leader" &&
-      server.role !== "leader" &&
-      this.lastVoteRequests.size === 0 &&
-      hasPeers()
-    ) {
+    const hasVotes = () =>
+      this.lines.some(({ raft, request }) => raft === "return" && request?.rpc === "RequestVote");
+    if (line.role === "leader" && server.role !== "leader" && !hasVotes() && hasPeers()) {
       this.report(
         line.source,
-        "The field “role” is leader, but the trace contains no RequestVote. Trace all RPCs (Call and Handle in trace.go).",
-        "字段“role”是 leader，但记录中没有 RequestVote。请记录所有 RPC（trace.go 的 Call 和 Handle）。",
+        "The field “role” is leader, but the trace contains no “return” line of a RequestVote. Trace all RPCs (Call and Handle in trace.go).",
+        "字段“role”是 leader，但记录中没有 RequestVote 的“return”行。请记录所有 RPC（trace.go 的 Call 和 Handle）。",
       );
     }
   }
@@ -348,7 +353,9 @@ class Translator {
     for (let variant = 0; log.length < index; variant++) {
       const position = `${index}/${term}${variant > 0 ? `/${variant}` : ""}`;
       const entry = this.entries.get(position) ?? { position, index, term, command, previous, endBeforeTerm };
-      if (entry.previous === previous && entry.command === command) {
+      // An omitted command matches any command.
+      if (entry.previous === previous && (command == null || command === (entry.command ?? command))) {
+        entry.command ??= command;
         this.entries.set(position, entry);
         log.push(entry);
       }

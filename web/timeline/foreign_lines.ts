@@ -181,7 +181,18 @@ function ofRunningServers(all: Line[], report: Report) {
 }
 
 function linkRequests(lines: Line[], report: Report) {
-  const requests = new Map(lines.filter(({ rpc }) => rpc).map((line) => [line.id, line]));
+  const requests = new Map<string, Line>();
+  for (const line of lines.filter(({ rpc }) => rpc)) {
+    if (requests.has(line.id)) {
+      report(
+        line.source,
+        "The field “id” repeats an earlier one of this server. Number its “call” and “receive” lines with one counter, and do not copy the id of the sender.",
+        "字段“id”与本节点先前的重复。请用同一个计数器给本节点的“call”和“receive”行编号，不要沿用发送方的 id。",
+      );
+    } else {
+      requests.set(line.id, line);
+    }
+  }
   for (const line of lines.filter(({ id, rpc }) => id && !rpc)) {
     const request = requests.get(line.id);
     const expected = line.raft === "reply" ? "receive" : "call";

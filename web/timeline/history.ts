@@ -96,7 +96,8 @@ export class History {
   }
 
   private addDelivery({ from, term, record, author }: Message) {
-    const isVote = candidateOf(record) !== undefined;
+    // A candidate may ask for votes while it persists its own vote, which binds it only when it acts as the leader.
+    const isVote = record.name === "append" || (record.name === "vote-answer" && record.granted);
     if (isVote) {
       this.deliveredVotes.add(`${from} ${term}`);
     }

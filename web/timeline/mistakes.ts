@@ -13,7 +13,7 @@ export interface Mistake {
   rule: string; // equal for mistakes of the same kind
   event: RunEvent;
   title?: string; // a short sentence that names the node
-  text: string; // `$1` stands for the number of the first related event, and so on
+  text: string; // `step $1` and `第 $1` refer to the first related event, and so on
   related: RunEvent[];
   index?: number; // the entry that the mistake is about
   paper?: string; // where the Raft paper states the rule
@@ -30,6 +30,9 @@ export type Rule<Context> = [
   english: string,
   chinese: string,
 ];
+
+// The shortest election timeout that the paper recommends, in microseconds.
+export const SHORTEST_TIMEOUT = 150_000;
 
 // ---- Elections
 
@@ -56,7 +59,19 @@ function voteForOlderLog(event: RunEvent, { votes }: History): Finding {
             `请求里的 lastLogIndex 是 ${lastLogIndex}，lastLogTerm 是 ${lastLogTerm}。`,
           )
         : "";
-    return { text: text + claim, related: [], index: ownIndex, isSuspicion: event.record.log_changes };
+    const advice =
+      isForeign(event) && !claim
+        ? say(
+            " Compare the request with the last entry of the log, not with commitIndex: first the terms, and if they are equal, the indexes.",
+            "请拿请求与日志的最后一个条目比较，而不是与 commitIndex 比较：先比任期，任期相同再比索引。",
+          )
+        : "";
+    return {
+      text: text + claim + advice,
+      related: [],
+      index: ownIndex,
+      isSuspicion: event.record.log_changes,
+    };
   }
 }
 
@@ -141,14 +156,27 @@ function electionWithoutMajority(event: RunEvent, history: History): Finding {
   }
 }
 
-function leaderCampaigns(event: RunEvent, { leaders }: History): Finding {
+// Returns whether a leader may have learned of a newer term, or lost contact with the majority (CheckQuorum).
+function mayStepDown(event: RunEvent, voters: number[]): boolean {
+  const heard = new Set([event.node]);
+  for (let each = event.previous; each && event.time - each.time < SHORTEST_TIMEOUT; each = each.previous) {
+    if (each.record.kind === "received" && each.record.term === event.record.in_term) {
+      heard.add(each.record.from);
+    }
+  }
+  return stateAfter(event).in_term > event.record.in_term + 1 || 2 * heard.size <= voters.length;
+}
+
+function leaderCampaigns(event: RunEvent, { leaders, voters }: History): Finding {
   const { node, role, in_term } = event.record;
   if (role === "leader" && effectOf(event, "happened")?.name === "became candidate") {
     const text = say(
       `n${node} has been the leader of term ${in_term} since step $1, and only followers and candidates begin elections. The usual cause is an election timer from its earlier role. When the timer fires, check the role again while you hold the lock.`,
       `n${node} 从第 $1 步起就是任期 ${in_term} 的领导者，而只有跟随者和候选人才会发起选举。常见的原因是先前角色留下的选举定时器。定时器触发时，请在持有锁的情况下重新检查角色。`,
     );
-    return { text, related: [leaders.get(in_term) ?? event] };
+    // A program may step down and campaign in one critical section.
+    const isSuspicion = isForeign(event) && mayStepDown(event, voters!);
+    return { text, related: [leaders.get(in_term) ?? event], isSuspicion };
   }
 }
 
@@ -489,7 +517,15 @@ function deletionWithoutConflict(event: RunEvent, { logs, confirmations, leaderL
       `n${node} deletes all entries after index ${index}, including ${nameOfEntries(`${index + 1}/${deleted}`)}, which its leader n${from} has too. A message can be late, a duplicate, or contain only some entries, and n${node} may have acknowledged the others. It may delete entries only from the first conflict on.`,
       `n${node} 删除了索引 ${index} 之后的全部条目，包括领导者 n${from} 也有的${nameOfEntries(`${index + 1}/${deleted}`)}。消息可能迟到、重复或只带了一部分条目，而 n${node} 可能已经确认过其余的条目。只能从第一个冲突的条目开始删除。`,
     );
-    return { text, related: [confirmations.get(node)?.event ?? event], index: index + 1 };
+    const finding = { text, related: [confirmations.get(node)?.event ?? event], index: index + 1 };
+    if (name === "append") {
+      return finding;
+    }
+    const advice = say(
+      " If the log contains the last entry of a snapshot, keep the entries after it. Ignore a snapshot that is older than your own.",
+      "如果日志里有快照的最后一个条目，请保留它之后的条目。比自己的快照更旧的快照应当忽略。",
+    );
+    return { ...finding, text: text + advice, paper: "Figure 13, rule 6; §7" };
   }
 }
 

@@ -269,7 +269,7 @@ function describeEvents(
         (mistake) => mistake.event === event && mistake.related.every((related) => events.includes(related)),
       )
       .map(({ text, related }) =>
-        text.replace(/\$(\d)/g, (_, i) => String(events.indexOf(related[i - 1]) + 1)),
+        text.replace(/(?<=(?:step|第)\s)\$(\d)/g, (_, i) => String(events.indexOf(related[i - 1]) + 1)),
       );
     const text = repeated
       ? describeRepeatedFault(repeated)

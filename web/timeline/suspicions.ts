@@ -5,7 +5,7 @@
 import { say } from "../common/page";
 import { type Run, type RunEvent, effectOf, entryOf, isCrash, isRestart, stateAfter } from "../run/run";
 import { formatDuration, namesOf } from "../run/words";
-import { type Finding, type Mistake, type Rule, mistakeOf } from "./mistakes";
+import { type Finding, type Mistake, type Rule, SHORTEST_TIMEOUT, mistakeOf } from "./mistakes";
 
 // A node should react to a message within this many microseconds, even if it polls.
 const REACTION_TIME = 100_000;
@@ -13,8 +13,6 @@ const REACTION_TIME = 100_000;
 const BLOCKED_TIME = 1_000_000;
 // A timer that fires within this many microseconds of a message may have fired before the message.
 const RACE_TIME = 30_000;
-// The shortest election timeout that the paper recommends. A longer pause between heartbeats suggests lost messages.
-const SHORTEST_TIMEOUT = 150_000;
 // An election timer is overdue after this many typical timeouts.
 const OVERDUE_TIMEOUTS = 3;
 const REPEATED_SPLIT_VOTES = 4;
@@ -405,7 +403,7 @@ export function findSuspicions(run: Run): Mistake[] {
       name === "append" &&
       entries === 0 &&
       reset.record.name === "append" &&
-      wait < SHORTEST_TIMEOUT
+      wait < SHORTEST_TIMEOUT // A longer pause suggests lost messages.
     ) {
       heartbeats.push(wait);
     } else if (name === "applied" && !event.record.snapshot) {
