@@ -1,5 +1,6 @@
 #include "server/store/watch_history.h"
 
+#include <algorithm>
 #include <functional>
 #include <string>
 #include <utility>
@@ -64,11 +65,28 @@ class ChunkReader {
       QUORATE_RETURN_IF_ERROR(event);
       chunk_.events.push_back(std::move(*event));
     }
-    return request_.prev_kv ? read_previous(*view_.engine, view_.compacted, chunk_.events)
-                            : Result<void>{};
+    return request_.prev_kv ? add_previous() : Result<void>{};
   }
 
  private:
+  // Adds the previous values. If they are large, shortens the chunk to fewer whole revisions.
+  Result<void> add_previous() {
+    std::vector<ChangeEvent>& events = chunk_.events;
+    const auto complete = read_previous(*view_.engine, view_.compacted, events, kMaxPreviousBytes);
+    QUORATE_RETURN_IF_ERROR(complete);
+    if (*complete == events.size()) {
+      return {};
+    }
+    const Revision end{events[*complete - 1].revision.main + 1, 0};
+    if (std::erase_if(events, [end](const ChangeEvent& each) { return each.revision >= end; }) >
+        0) {
+      chunk_.next = end;
+      chunk_.done = false;
+    }
+    QUORATE_RETURN_IF_ERROR(read_previous(*view_.engine, view_.compacted, events, SIZE_MAX));
+    return {};
+  }
+
   [[nodiscard]] bool is_full() const {
     return examined_ > 0 && (bytes_ >= request_.max_bytes || examined_ >= request_.max_changes);
   }
@@ -113,24 +131,31 @@ Result<HistoryChunk> read_history(const StoreView& view, const HistoryRequest& r
   return finished ? Result<HistoryChunk>{std::move(chunk)} : finished.error();
 }
 
-Result<void> read_previous(const EngineReader& engine, std::int64_t compacted,
-                           std::span<ChangeEvent> events) {
-  std::vector<ChangeEvent*> replacing;
-  std::vector<Revision> revisions;
-  for (ChangeEvent& event : events) {
-    if (!event.previous && event.previous_revision.main != 0 && event.revision.main > compacted) {
-      replacing.push_back(&event);
-      revisions.push_back(event.previous_revision);
+Result<std::size_t> read_previous(const EngineReader& engine, std::int64_t compacted,
+                                  std::span<ChangeEvent> events, std::size_t max_bytes) {
+  constexpr std::size_t kRecordsPerRead = 32;
+  constexpr std::size_t kMinRecordBytes = 1024;  // smaller records take as long to read
+  std::size_t next = 0;
+  for (std::size_t bytes = 0; next < events.size() && bytes < max_bytes;) {
+    std::vector<ChangeEvent*> replacing;
+    std::vector<Revision> revisions;
+    for (; next < events.size() && revisions.size() < kRecordsPerRead; ++next) {
+      ChangeEvent& event = events[next];
+      if (!event.previous && event.previous_revision.main != 0 && event.revision.main > compacted) {
+        replacing.push_back(&event);
+        revisions.push_back(event.previous_revision);
+      }
+    }
+    const auto records = read_records(engine, revisions);
+    QUORATE_RETURN_IF_ERROR(records);
+    for (std::size_t i = 0; i < revisions.size(); ++i) {
+      auto previous = event_of(records.value()[i], revisions[i]);
+      QUORATE_RETURN_IF_ERROR(previous);
+      replacing[i]->previous = std::move(previous->kv);
+      bytes += std::max(records.value()[i].size(), kMinRecordBytes);
     }
   }
-  const auto records = read_records(engine, revisions);
-  QUORATE_RETURN_IF_ERROR(records);
-  for (std::size_t i = 0; i < revisions.size(); ++i) {
-    auto previous = event_of(records.value()[i], revisions[i]);
-    QUORATE_RETURN_IF_ERROR(previous);
-    replacing[i]->previous = std::move(previous->kv);
-  }
-  return {};
+  return next;
 }
 
 }  // namespace quorate::kv

@@ -49,9 +49,13 @@ struct HistoryChunk {
 
 Result<HistoryChunk> read_history(const StoreView& view, const HistoryRequest& request);
 
-// Sets `previous` of each event to the key-value pair before it, unless it is set already or
-// that pair is compacted. `compacted` is the compacted revision of the store.
-Result<void> read_previous(const EngineReader& engine, std::int64_t compacted,
-                           std::span<ChangeEvent> events);
+// A small deletion can replace a large value, so the previous values need a limit of their own.
+inline constexpr std::size_t kMaxPreviousBytes = std::size_t{16} << 20U;
+
+// Sets `previous` of each event to the key-value pair before it, unless it is set already or that
+// pair is compacted. `compacted` is the compacted revision of the store. Stops soon after it has
+// read `max_bytes`, and returns the number of events that are complete.
+Result<std::size_t> read_previous(const EngineReader& engine, std::int64_t compacted,
+                                  std::span<ChangeEvent> events, std::size_t max_bytes);
 
 }  // namespace quorate::kv

@@ -96,6 +96,24 @@ TEST_F(HistoryTest, EventsContainThePreviousPairUnlessItIsCompacted) {
               ElementsAre("5.0 delete a=", "5.1 delete b=", "5.2 delete c="));
 }
 
+TEST_F(HistoryTest, LargePreviousValuesEndAChunkAfterAWholeRevision) {
+  const std::string large(kMaxPreviousBytes / 32, 'v');
+  for (int i = 0; i < 35; ++i) {
+    fixture_.put("k" + std::to_string(i), large);
+  }
+  fixture_.put("x", "1");
+  fixture_.erase("k", "l");
+  fixture_.erase("x", "y");
+  HistoryRequest request = all_from(42);
+  request.prev_kv = true;
+  const HistoryChunk chunk = read(request);
+  ASSERT_EQ(chunk.events.size(), 35U);
+  EXPECT_TRUE(chunk.events.back().previous.has_value());
+  EXPECT_FALSE(chunk.done);
+  request.from = chunk.next;
+  EXPECT_THAT(lines_of(read(request).events), ElementsAre("43.0 delete x= was 1"));
+}
+
 TEST_F(HistoryTest, ACompactedStartRevisionIsReported) {
   fixture_.apply(CompactRequest{4});
   EXPECT_TRUE(read(all_from(3)).compacted);

@@ -89,8 +89,10 @@ void WatchHub::applied(kv::AppliedBatch& applied) {
   }
   if (wants_previous) {
     recent_values_.exchange(applied.events, applied.compacted, env_.now());
-    batch.with_previous =
-        kv::read_previous(store_->engine(), applied.compacted, applied.events).has_value();
+    // If the values are too large for the applier, the watches that want them read the history.
+    const auto complete = kv::read_previous(store_->engine(), applied.compacted, applied.events,
+                                            kv::kMaxPreviousBytes);
+    batch.with_previous = complete && *complete == applied.events.size();
   }
   for (const kv::ChangeEvent& event : applied.events) {
     batch.bytes += size_of(event);
