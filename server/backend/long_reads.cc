@@ -38,51 +38,66 @@ void LongReads::turn() {
   std::vector<LongRead> incoming;
   mailbox_.take(incoming);
   std::ranges::move(incoming, std::back_inserter(new_reads_));
+  free_sent_responses();
   if (!new_reads_.empty()) {
-    find_keys(std::move(new_reads_.front()));
+    begin(std::move(new_reads_.front()));
     new_reads_.pop_front();
     actor_->wake();
   }
-  free_sent_responses();
-  std::erase_if(waiting_, [](const LongRead& read) { return !client_is_ready(read); });
-  if (!waiting_.empty() && has_memory_for(waiting_.front())) {
-    respond(waiting_.front());
+  std::erase_if(waiting_, [](const WaitingRead& each) { return !client_is_ready(each.read); });
+  if (!waiting_.empty() && has_memory_for(waiting_.front().response_bytes)) {
+    if (find_keys(waiting_.front().read)) {
+      respond(waiting_.front().read);
+    }
     waiting_.pop_front();
     actor_->wake();
   }
   actor_->alarm(sent_.empty() ? kNever : env_.now() + kSentCheckInterval);
 }
 
-// Finds the keys of all ranges, and then answers the call or lets it wait.
-void LongReads::find_keys(LongRead read) {
-  if (!client_is_ready(read)) {
+// Answers the call, or lets it wait. A waiting read forgets the keys that it has found, because the
+// lists of many reads would exhaust the memory, too.
+void LongReads::begin(LongRead read) {
+  std::vector<std::pair<kv::RangeReader*, kv::RangeReader>> initial_states;
+  for (kv::RangeReader* reader : kv::unread_ranges(read.outcome.response)) {
+    initial_states.emplace_back(reader, *reader);
+  }
+  if (!client_is_ready(read) || !find_keys(read)) {
     return;
   }
+  const std::size_t bytes = max_encoded_size(read.outcome.response);
+  if (bytes <= limits_.small_response || (waiting_.empty() && has_memory_for(bytes))) {
+    respond(read);
+  } else if (read.repeat && waiting_.size() >= limits_.waiting_reads) {
+    read.reply.finish(status_of(fault::kTooManyRequests));
+  } else {
+    for (auto& [reader, initial] : initial_states) {
+      *reader = std::move(initial);
+    }
+    waiting_.push_back({std::move(read), bytes});
+  }
+}
+
+// Finds the keys of all ranges. Returns false if the call has ended.
+bool LongReads::find_keys(const LongRead& read) const {
   std::size_t bytes = 0;
   for (kv::RangeReader* reader : kv::unread_ranges(read.outcome.response)) {
     while (!reader->has_found_all()) {
       if (read.reply.over()) {
-        return;
+        return false;
       }
       reader->find();
     }
     bytes += reader->unread_bytes();
     if (bytes > context_.limits.max_answer_bytes) {
       read.reply.finish(rpc::answer_too_large());
-      return;
+      return false;
     }
   }
-  if (max_encoded_size(read.outcome.response) <= limits_.small_response) {
-    respond(read);
-  } else if (read.repeat && waiting_.size() >= limits_.waiting_reads) {
-    read.reply.finish(status_of(fault::kTooManyRequests));
-  } else {
-    waiting_.push_back(std::move(read));
-  }
+  return true;
 }
 
-bool LongReads::has_memory_for(const LongRead& read) const {
-  std::size_t bytes = max_encoded_size(read.outcome.response);
+bool LongReads::has_memory_for(std::size_t bytes) const {
   for (const SentResponse& each : sent_) {
     bytes += each.capacity;
   }

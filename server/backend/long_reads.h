@@ -55,9 +55,16 @@ class LongReads {
     Instant deadline;
   };
 
+  // A read that waits for memory.
+  struct WaitingRead {
+    LongRead read;
+    std::size_t response_bytes = 0;
+  };
+
   void turn();
-  void find_keys(LongRead read);
-  [[nodiscard]] bool has_memory_for(const LongRead& read) const;
+  void begin(LongRead read);
+  [[nodiscard]] bool find_keys(const LongRead& read) const;
+  [[nodiscard]] bool has_memory_for(std::size_t bytes) const;
   void respond(const LongRead& read);
   void free_sent_responses();
 
@@ -66,7 +73,7 @@ class LongReads {
   const LongReadLimits limits_;
   env::Mailbox<LongRead> mailbox_;
   std::deque<LongRead> new_reads_;
-  std::deque<LongRead> waiting_;  // for memory
+  std::deque<WaitingRead> waiting_;
   std::vector<SentResponse> sent_;
   std::unique_ptr<env::Actor> actor_;
 };
