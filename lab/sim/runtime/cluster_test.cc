@@ -221,11 +221,11 @@ TEST(Cluster, StaleReadsAreFound) {
   EXPECT_TRUE(wrong.starts_with("not linearizable")) << wrong;
 }
 
-TEST(Cluster, ALeaderThatStaysWhileItsDiskHangsIsFound) {
+TEST(Cluster, ALeaderThatStaysAlthoughItHearsNoMajorityIsFound) {
   std::string wrong;
-  for (std::uint64_t seed = 1; seed <= 20 && wrong.empty(); ++seed) {
+  for (std::uint64_t seed = 1; seed <= 100 && wrong.empty(); ++seed) {
     ClusterSetup setup = setup_with_long_faults(seed);
-    setup.core.persist_timeout = std::chrono::hours{1};
+    setup.core.check_quorum = false;
     wrong = run_cluster(setup).wrong;
   }
   EXPECT_NE(wrong.find("although a majority is healthy"), std::string::npos) << wrong;
