@@ -1,5 +1,7 @@
 #include "testing/machine_checker.h"
 
+#include <algorithm>
+
 #include "base/text.h"
 #include "runtime/user_callback.h"
 #include "testing/divergence.h"
@@ -32,6 +34,7 @@ Effect MachineChecker::execute(NodeId member, Instance& instance, const Input& i
 }
 
 void MachineChecker::check_new_entry(const AppliedEntry& entry, const Instance& instance) {
+  check_rejection(entry);
   check_copy(entry);
   check_invariants(entry, node_label(entry.member), instance);
   if (has_failed()) {
@@ -48,6 +51,30 @@ void MachineChecker::check_new_entry(const AppliedEntry& entry, const Instance& 
                          excerpt(tested_.print_state(copy_.machine())));
   }
   check_invariants(entry, "a copy that was restored from a snapshot", copy_);
+}
+
+// Checks that a rejected command leaves the state as it was. Compares the printed states, because a
+// hash also covers the time. Requires: the copy has not executed the entry yet.
+void MachineChecker::check_rejection(const AppliedEntry& entry) {
+  if (entry.effect.result || !entry.effect.timers.empty()) {
+    return;  // timers may change the state before the command runs
+  }
+  Instance trial{tested_, Instance::Clock::kFalse};
+  if (!trial.restore_from(copy_)) {
+    return;
+  }
+  const std::string before = tested_.print_state(trial.machine());
+  if (!agree(trial.execute(entry.input), entry.effect)) {
+    return;  // check_copy() finds the cause
+  }
+  if (const std::string after = tested_.print_state(trial.machine()); after != before) {
+    const auto at =
+        static_cast<std::size_t>(std::ranges::mismatch(before, after).in1 - before.begin());
+    fail("rejection",
+         "A rejected command changes the state, first at " + name_of(entry) +
+             "\n  before: " + excerpt(before, at) + "\n  after:  " + excerpt(after, at) +
+             "\nReject it before the first change. Note that map[key] adds an element.");
+  }
 }
 
 // Executes the input on the copy, too. Both instances must agree, and must not fail.

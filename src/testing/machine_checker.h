@@ -48,6 +48,7 @@ class MachineChecker {
 
  private:
   void check_new_entry(const AppliedEntry& entry, const Instance& instance);
+  void check_rejection(const AppliedEntry& entry);
   void check_copy(const AppliedEntry& entry);
   void compare(const AppliedEntry& first, const std::string& other, const Effect& effect);
   void check_invariants(const AppliedEntry& entry, const std::string& owner,

@@ -103,6 +103,18 @@ struct ChecksDeadline {
   }
 };
 
+// Checks its limit only after it has changed the total.
+struct RejectsLate {
+  using Commands = quorate::Commands<Add>;
+  int total = 0;
+  void apply(Add add) {
+    total += add.amount;
+    if (add.amount == 0 || total > 10) {
+      throw Rejected{"out of range"};
+    }
+  }
+};
+
 constexpr NodeId kOne{1};
 constexpr NodeId kTwo{2};
 constexpr NodeId kThree{3};
@@ -210,6 +222,15 @@ TEST(ScriptedCluster, TheRealClockIsAMistakeOnlyIfItHasAnEffect) {
   EXPECT_TRUE(cluster.propose(Add{1}));
   EXPECT_THAT([&] { cluster.propose(Add{101}); },
               ThrowsMessage<Failure>(HasSubstr("real clock, first at Add{101}")));
+}
+
+TEST(ScriptedCluster, FindsARejectedCommandThatChangesTheState) {
+  Cluster<RejectsLate> cluster{{.timeline = ""}};
+  cluster.propose(Add{9});
+  EXPECT_EQ(cluster.propose(Add{0}).outcome.why, Refusal::kRejected);
+  EXPECT_THAT(
+      [&] { cluster.propose(Add{2}); },
+      ThrowsMessage<Failure>(HasSubstr("rejected command changes the state, first at Add{2}")));
 }
 
 TEST(ScriptedCluster, FindsALoadThatLosesData) {
