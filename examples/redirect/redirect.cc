@@ -5,7 +5,7 @@
 //   2. A member that does not lead redirects the client to the leader's RPC address.
 //   3. Future::on() moves each completion from Quorate's threads to the thread of the RPC server.
 //
-//     redirect DIRECTORY ADDRESS [--new] MEMBER=RPC_ADDRESS...
+//     redirect DIRECTORY ADDRESS [--new] MEMBER,RPC_ADDRESS...
 //
 // A client sends a line with an amount. The answer is `ok TOTAL`, `redirect RPC_ADDRESS`, or the
 // outcome. After `refused` or `failed`, the client can safely send the request again.
@@ -86,13 +86,13 @@ class Server {
   quorate::Replicated<Counter> counter_;
 };
 
-// Splits each `MEMBER=RPC_ADDRESS`. Returns the RPC address of this node.
+// Splits each `MEMBER,RPC_ADDRESS`. Returns the RPC address of this node.
 std::string split_addresses(quorate::NodeOptions& options) {
   std::string own;
   for (quorate::Member& member : options.members) {
-    const std::size_t equals = member.address.find('=');
-    member.data = member.address.substr(equals + 1);
-    member.address = member.address.substr(0, equals);
+    const std::size_t comma = member.address.find(',');
+    member.data = member.address.substr(comma + 1);
+    member.address = member.address.substr(0, comma);
     own = member.address == options.address ? member.data : own;
   }
   return own;
@@ -101,7 +101,7 @@ std::string split_addresses(quorate::NodeOptions& options) {
 int main(int argc, char** argv) try {
   auto options = quorate::options_from_arguments(argc, argv);
   if (!options) {
-    throw std::runtime_error{"usage: redirect DIRECTORY ADDRESS [--new] MEMBER=RPC_ADDRESS..."};
+    throw std::runtime_error{"usage: redirect DIRECTORY ADDRESS [--new] MEMBER,RPC_ADDRESS..."};
   }
   options->forward = false;  // a follower refuses commands, and names the leader
   const std::string own = split_addresses(options.value());

@@ -12,7 +12,7 @@ class RedirectTest(ClusterTest):
     GREETS = True
 
     def arguments(self, number):
-        members = [f"{self.addresses[each]}={self.client_addresses[each]}" for each in self.addresses]
+        members = [f"{self.addresses[each]},{self.client_addresses[each]}" for each in self.addresses]
         return [os.path.join(self.folder, str(number)), self.addresses[number], *members]
 
     def call(self, number, amount):
