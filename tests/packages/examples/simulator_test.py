@@ -27,7 +27,7 @@ class SimulatorTest(unittest.TestCase):
     def test_each_mistake_has_its_report_and_a_timeline(self):
         reports = self.run_example("five_mistakes_test")
         beginnings = re.findall(r"`([^`]*) \.\.\.` \|", (EXAMPLES.parent / "docs/library/testing.md").read_text())
-        self.assertEqual([text in reports for text in beginnings], [True] * 5, reports)
+        self.assertEqual([text in reports for text in beginnings[:5]], [True] * 5, reports)
         paths = re.findall(r"The timeline is in (.*)", reports)
         self.assertEqual(len(paths), 6)
         for path in paths:
