@@ -108,7 +108,8 @@ struct PeerResponseTask {
   NodeId to;
   std::uint64_t number = 0;
   Outcome outcome;
-  Instant deadline;  // the response is dropped if it cannot be sent by then
+  Instant deadline;                     // the response is dropped if it cannot be sent by then
+  std::uint64_t kind = kAppendCommand;  // the kind of the request
 };
 // Calls a function in the driver's next turn.
 struct CallFunction {

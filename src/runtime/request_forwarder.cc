@@ -13,6 +13,19 @@ bool is_command(const PeerRequest& request) {
 
 }  // namespace
 
+// The peer may not notice that a response is lost, and would then wait until its deadline. For
+// example, after a power failure of its host, it sends requests on a new connection, while this
+// node still responds on the old one. The peer ignores a second response to the same request.
+void RequestForwarder::on_connection_lost(NodeId peer) {
+  sent_.on_connection_lost(peer);
+  for (auto& [kind, response] : last_responses_[peer]) {
+    if (context_.env.now() < response.deadline) {
+      retries_.add(std::move(response));
+    }
+  }
+  last_responses_.erase(peer);
+}
+
 // ---- Requests of this node
 
 void RequestForwarder::on_request_task(PeerRequestTask& task) {
@@ -73,9 +86,9 @@ void RequestForwarder::handle_kind(std::uint64_t kind, PeerRequests::RequestHand
 }
 
 void RequestForwarder::on_peer_request(NodeId from, PeerRequest& request) {
-  const auto respond = [this, from, number = request.number](Outcome outcome) {
-    context_.inbox.post(
-        PeerResponseTask{from, number, std::move(outcome), context_.env.now() + kResponseLifetime});
+  const auto respond = [this, from, number = request.number, kind = request.kind](Outcome outcome) {
+    context_.inbox.post(PeerResponseTask{from, number, std::move(outcome),
+                                         context_.env.now() + kResponseLifetime, kind});
   };
   if (is_command(request)) {
     // A leader with a full disk appends the command, too, because the other members can commit it.
@@ -100,9 +113,10 @@ void RequestForwarder::on_peer_request(NodeId from, PeerRequest& request) {
 }
 
 void RequestForwarder::on_response_task(PeerResponseTask& response) {
-  const bool is_sent =
-      respond_on(Channel::kControl, response) || respond_on(Channel::kLog, response);
-  if (!is_sent && !state_.is_stopping() && turn_.now < response.deadline) {
+  if (respond_on(Channel::kControl, response) || respond_on(Channel::kLog, response)) {
+    PeerResponseTask& last = last_responses_[response.to][response.kind];
+    last = std::move(response);
+  } else if (!state_.is_stopping() && turn_.now < response.deadline) {
     retries_.add(std::move(response));
   }
 }

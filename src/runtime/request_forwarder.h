@@ -40,6 +40,9 @@ class RequestForwarder {
         retries_(retries),
         sent_(first_request_number) {}
 
+  // Ends the repeatable requests to `peer`, and sends the last responses to it again.
+  void on_connection_lost(NodeId peer);
+
   // ---- Requests of this node
 
   void on_request_task(PeerRequestTask& task);
@@ -47,7 +50,6 @@ class RequestForwarder {
   void send_request(NodeId to, PeerRequest request, Instant deadline, bool repeatable, Done done);
   void on_peer_response(NodeId from, PeerResponse& response);
   // SentRequests describes these functions.
-  void on_connection_lost(NodeId peer) { sent_.on_connection_lost(peer); }
   void on_leader_change(GroupId group, NodeId leader) { sent_.on_leader_change(group, leader); }
   void expire(Instant now) { sent_.expire(now); }
   [[nodiscard]] Instant deadline() const { return sent_.deadline(); }
@@ -74,6 +76,8 @@ class RequestForwarder {
 
   SentRequests sent_;
   std::map<std::uint64_t, PeerRequests::RequestHandler> handlers_;  // by the kind of the request
+  // The last response of each kind that was sent to each member.
+  std::map<NodeId, std::map<std::uint64_t, PeerResponseTask>> last_responses_;
 };
 
 }  // namespace quorate

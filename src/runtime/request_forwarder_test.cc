@@ -59,5 +59,22 @@ TEST_F(RequestForwarderTest, AResponseWaitsForAConnectionUntilItsDeadline) {
   EXPECT_THAT(retries_.take_batch(), IsEmpty());
 }
 
+TEST_F(RequestForwarderTest, TheLastResponseOfEachKindIsRepeatedAfterALostConnection) {
+  for (const PeerRequestKind kind : {kKeyHashRequest, kLeaseRequest, kLeaseRequest}) {
+    PeerRequest request{network_.sent.size() + 1, kind, {}, {}};
+    forwarder_.on_peer_request(kOther, request);
+    auto response = take_posted<PeerResponseTask>();
+    forwarder_.on_response_task(response);
+  }
+  forwarder_.on_connection_lost(kAnother);
+  EXPECT_THAT(retries_.take_batch(), IsEmpty());
+  forwarder_.on_connection_lost(kOther);
+  std::vector<std::uint64_t> repeated;
+  for (const DriverTask& task : retries_.take_batch()) {
+    repeated.push_back(std::get<PeerResponseTask>(task).number);
+  }
+  EXPECT_THAT(repeated, ::testing::UnorderedElementsAre(1, 3));
+}
+
 }  // namespace
 }  // namespace quorate::driver_test
