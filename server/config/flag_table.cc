@@ -339,7 +339,7 @@ const ServeFlag kFlags[] = {
     {"bcrypt-cost", kSupported, kValue, "cost of hashing a password, from 4 to 31",
      reader::number<&O::bcrypt_cost, 4, 31>},
     {"experimental-initial-corrupt-check", kSupported, kSwitch,
-     "compare this member's keys with the leader's before the start",
+     "compare this member's keys with those of the others before the start",
      reader::truth<&O::initial_corrupt_check>},
     {"corrupt-check-time", kSupported, kDuration,
      "interval at which the members' keys are compared; 0s: never",
