@@ -54,7 +54,8 @@ void EventLog::starting(const ServeOptions& options, const ServerConfig& config)
   }
 }
 
-// Tools that start etcd wait for these messages.
+// Tools that start etcd wait for these messages, or only for the word "published". So no earlier
+// message may contain this word.
 void EventLog::ready(const ServeOptions& options, const ServerConfig& config) {
   log_.info(
       "published local member to cluster through raft",

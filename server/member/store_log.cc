@@ -15,7 +15,7 @@ void StoreLog::update(const kv::Store& store) {
       const std::string name = attributes_of(settings, member).name;
       if (std::exchange(names_[member], name) != name) {
         log_.set_member_name(member, name);
-        log_.info("a member has published its name", {{"member", member}});
+        log_.info("a member has announced its name", {{"member", member}});
       }
     }
   }
