@@ -60,7 +60,8 @@ std::optional<std::vector<std::uint64_t>> all_or(const std::vector<std::uint64_t
 }
 
 void check_success_rate(simenv::RunReport& report) {
-  if (report.begun >= kEnoughRequests && report.done * 10 < report.begun * 3) {
+  const bool is_attainable = report.without_majority * 10 <= report.simulated * 7;
+  if (is_attainable && report.begun >= kEnoughRequests && report.done * 10 < report.begun * 3) {
     report.note("fewer than 30 % of the requests succeeded");
   }
 }

@@ -19,6 +19,23 @@ bool is_majority_of(const std::vector<NodeId>& nodes, const std::vector<NodeId>&
                                 quorum::majority(voters.size()));
 }
 
+// Returns the first subset of the machines that meets the condition, or no machines.
+std::vector<Machine*> find_subset(const std::vector<Machine*>& machines, auto condition) {
+  std::vector<Machine*> subset;
+  for (std::size_t bits = 1; bits < std::size_t{1} << machines.size(); ++bits) {
+    subset.clear();
+    for (std::size_t i = 0; i < machines.size(); ++i) {
+      if ((bits >> i & 1U) != 0) {
+        subset.push_back(machines[i]);
+      }
+    }
+    if (condition(subset)) {
+      return subset;
+    }
+  }
+  return {};
+}
+
 }  // namespace
 
 Duration time_to_elect(const raft::Options& options, const Delays& delays) {
@@ -53,6 +70,10 @@ void LivenessCheck::tick() {
   }
   const std::vector<Machine*> machines = cluster_.machines();
   record_faults(machines);
+  const auto is_healthy_now = [this](const auto& some) { return is_healthy_majority(some, kTick); };
+  if (find_subset(machines, is_healthy_now).empty()) {
+    report_.without_majority += kTick;
+  }
   if (cluster_.witness) {
     compare_logs(nodes_.at(machines[*cluster_.witness]));
   }
@@ -127,15 +148,16 @@ bool LivenessCheck::has_candidate(const std::vector<Machine*>& machines) const {
   return std::ranges::none_of(machines, is_witness) || std::ranges::any_of(machines, is_candidate);
 }
 
-// Returns whether the machines have been healthy for the whole time limit, and are a majority in
+// Returns whether the machines have been healthy for the last `period`, and are a majority in
 // the configuration of each of them.
-bool LivenessCheck::is_healthy_majority(const std::vector<Machine*>& machines) const {
+bool LivenessCheck::is_healthy_majority(const std::vector<Machine*>& machines,
+                                        Duration period) const {
   std::vector<NodeId> ids;
   for (const Machine* from : machines) {
     ids.push_back(nodes_.at(from).id);
     for (const Machine* to : machines) {
       const auto found = disturbed_at_.find({from, to});
-      if (found != disturbed_at_.end() && found->second + limit_ > world_.now()) {
+      if (found != disturbed_at_.end() && found->second + period > world_.now()) {
         return false;
       }
     }
@@ -149,22 +171,19 @@ bool LivenessCheck::is_healthy_majority(const std::vector<Machine*>& machines) c
 
 // Records a violation if any subset of the machines is a healthy majority.
 void LivenessCheck::check(const std::vector<Machine*>& machines) {
-  for (std::size_t bits = 1; bits < std::size_t{1} << machines.size(); ++bits) {
-    std::vector<Machine*> subset;
-    std::string names;
-    for (std::size_t i = 0; i < machines.size(); ++i) {
-      if ((bits >> i & 1U) != 0) {
-        subset.push_back(machines[i]);
-        names += (names.empty() ? "" : ", ") + machines[i]->name();
-      }
-    }
-    if (is_healthy_majority(subset) && has_candidate(subset)) {
-      report_.note("no write succeeds in the " + sim::to_text(limit_) + " before " +
-                   sim::to_text(world_.now() - Instant{}) +
-                   ", although a majority is healthy: " + names);
-      return;
-    }
+  const std::vector<Machine*> majority = find_subset(machines, [this](const auto& some) {
+    return is_healthy_majority(some, limit_) && has_candidate(some);
+  });
+  if (majority.empty()) {
+    return;
   }
+  std::string names;
+  for (const Machine* machine : majority) {
+    names += (names.empty() ? "" : ", ") + machine->name();
+  }
+  report_.note("no write succeeds in the " + sim::to_text(limit_) + " before " +
+               sim::to_text(world_.now() - Instant{}) +
+               ", although a majority is healthy: " + names);
 }
 
 }  // namespace quorate::simenv

@@ -84,7 +84,8 @@ class LivenessCheck {
   void compare_logs(const Node& witness);
   void probe(Machine& machine);
   [[nodiscard]] bool has_candidate(const std::vector<Machine*>& machines) const;
-  [[nodiscard]] bool is_healthy_majority(const std::vector<Machine*>& machines) const;
+  [[nodiscard]] bool is_healthy_majority(const std::vector<Machine*>& machines,
+                                         Duration period) const;
   void check(const std::vector<Machine*>& machines);
 
   World& world_;

@@ -119,8 +119,9 @@ struct RunReport {
   std::string wrong;  // empty if the run passed
   std::uint64_t hash = 0;
   Duration simulated{0};
-  std::size_t begun = 0;  // accepted requests of clients
-  std::size_t done = 0;   // the accepted requests that succeeded
+  Duration without_majority{0};  // the time in which no majority was healthy
+  std::size_t begun = 0;         // accepted requests of clients
+  std::size_t done = 0;          // the accepted requests that succeeded
   // How often each fault and each rare event happened. If one of them never happened, the runs have
   // not tested it.
   std::map<std::string, std::size_t> counts;
