@@ -220,7 +220,7 @@ void add_lab_command(CLI::App& app, int& exit_code) {
       ->check(CLI::Range(std::size_t{1}, std::size_t{1024}))
       ->capture_default_str();
   command->add_flag("--pre-vote", arguments->settings.pre_vote,
-                    "Enable PreVote, which the course does not have");
+                    "Enable PreVote, which the course does not have; processes always use it");
   command->add_flag("--empty-entry", arguments->settings.empty_entry,
                     "New leaders append an empty entry, which the course does not allow");
   command->add_flag("--trace", arguments->trace,
@@ -241,7 +241,6 @@ void add_lab_member_command(CLI::App& app, int& exit_code) {
   command->add_option("--dir", setup->directory)->required();
   command->add_option("--seed", setup->seed);
   command->add_flag("--snapshots", setup->snapshots);
-  command->add_flag("--pre-vote", setup->settings.pre_vote);
   command->add_flag("--empty-entry", setup->settings.empty_entry);
   command->callback([setup, &exit_code] { exit_code = run_lab_member(*setup); });
 }

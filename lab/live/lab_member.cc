@@ -80,6 +80,7 @@ RuntimeOptions options_of(const LabMember::Setup& setup) {
   options.id = node_of(setup.self);
   options.directory = setup.directory;
   options.create = true;
+  // NOLINTNEXTLINE(cppcoreguidelines-slicing): a real node always uses PreVote
   options.core = setup.settings.options();
   // The segments are small, because each process reads all of them at its start.
   options.log.segment_bytes = 1U << 18U;

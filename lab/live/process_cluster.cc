@@ -125,9 +125,6 @@ void ProcessCluster::restart(Peer peer) {
   if (shape_.snapshots) {
     arguments.emplace_back("--snapshots");
   }
-  if (settings_.pre_vote) {
-    arguments.emplace_back("--pre-vote");
-  }
   if (settings_.empty_entry) {
     arguments.emplace_back("--empty-entry");
   }
