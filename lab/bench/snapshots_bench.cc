@@ -24,7 +24,7 @@ constexpr Duration kBetweenSnapshots = std::chrono::seconds{3};  // leaves time 
 
 // Selects whether the node takes snapshots and computes hashes during one measurement.
 struct Background {
-  const char* name;
+  const char* name = "";
   std::uint64_t compare_every = 0;  // NodeOptions::compare_every
   bool takes_snapshots = false;     // with kBetweenSnapshots between them
 };

@@ -3,7 +3,7 @@
 namespace quorate::cli {
 
 const Program& lab_program() {
-  static const Program program{
+  static const Program kProgram{
       .name = "quorate-lab",
       .about = "Simulates, tests and measures Quorate.",
       .examples =
@@ -27,7 +27,7 @@ const Program& lab_program() {
               add_bench_member_command,
           },
   };
-  return program;
+  return kProgram;
 }
 
 }  // namespace quorate::cli

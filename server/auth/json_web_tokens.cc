@@ -67,7 +67,7 @@ Result<File> open(const std::string& path) {
 }
 
 Result<std::string> read_secret(const std::string& path) {
-  auto file = open(path);
+  auto file = open(path);  // NOLINT(clang-analyzer-unix.Stream): the destructor of File closes it
   if (!file) {
     return file.error();
   }

@@ -72,7 +72,7 @@ std::string json_value(const Message& message, const FieldDescriptor& field, int
 
 std::string json_member(const Message& message, const FieldDescriptor& field) {
   const Reflection& read = *message.GetReflection();
-  const std::string name{field.name()};
+  const std::string_view name = field.name();
   if (!field.is_repeated()) {
     const std::string value = json_value(message, field, -1);
     if (field.real_containing_oneof() != nullptr) {

@@ -52,7 +52,7 @@ std::uint64_t bytes_in(env::Files& files, const std::string& folder) {
 // Returns the folder in /proc of a process that has opened the file.
 std::optional<std::string> process_with(env::Files& files, const std::string& path) {
   for (const env::DirectoryEntry& process : entries_in(files, "/proc")) {
-    const std::string folder = env::join("/proc", process.name);
+    std::string folder = env::join("/proc", process.name);
     for (const env::DirectoryEntry& descriptor : entries_in(files, folder + "/fd")) {
       std::error_code error;
       if (std::filesystem::equivalent(folder + "/fd/" + descriptor.name, path, error)) {

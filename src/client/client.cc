@@ -56,8 +56,8 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
     bool may_have_effect = false;  // an earlier copy of the command may be in the log
   };
 
-  Connector(const std::vector<std::string>& addresses, const ClientSettings& settings)
-      : settings_(settings), usable_(configure(addresses)) {}
+  Connector(const std::vector<std::string>& addresses, ClientSettings settings)
+      : settings_(std::move(settings)), usable_(configure(addresses)) {}
   ~Connector() override {
     if (usable_) {
       auto closed = Future<Outcome>::of([this](auto done) {
@@ -303,7 +303,7 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
   }
 
   void on_result(Calls::iterator at, Outcome outcome) {
-    RemoteCall& call = at->second;
+    const RemoteCall& call = at->second;
     if (!outcome.done()) {  // another node may have accepted an earlier copy
       finish(at, call.may_have_effect ? unknown(outcome.detail) : std::move(outcome));
       return;

@@ -20,7 +20,7 @@ namespace {
 const std::shared_ptr<NodeImplementation>& node_or_closed(
     const std::shared_ptr<NodeImplementation>& node) {
   if (node != nullptr) {
-    return node;
+    return node;  // NOLINT(bugprone-return-const-ref-from-parameter): it is a field of the Node
   }
   // This node is never destroyed, because a thread may still use it when main() ends.
   static const auto& closed = *new std::shared_ptr<NodeImplementation>{

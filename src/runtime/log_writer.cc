@@ -188,9 +188,9 @@ void LogWriter::run_repairs() {
     stop_writing(done.error());
     return;
   }
-  for (std::size_t i = 0; i < results.size(); ++i) {
-    results[i].done = results[i].done && done.has_value();
-    driver_.post(results[i]);
+  for (auto& result : results) {
+    result.done = result.done && done.has_value();
+    driver_.post(result);
   }
 }
 

@@ -428,6 +428,7 @@ Instant Replica::next_leader_duty() const {
     return kNever;
   }
   return std::min({has_learners_to_promote_ && may_promote() ? next_promotion_ : kNever,
+                   // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): it misses this check
                    handover_ != nullptr ? handover_->next : kNever,
                    command_timer_ != nullptr ? command_timer_->wake_at() : kNever});
 }

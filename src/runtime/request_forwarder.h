@@ -76,7 +76,7 @@ class RequestForwarder {
 
   SentRequests sent_;
   std::map<std::uint64_t, PeerRequests::RequestHandler> handlers_;  // by the kind of the request
-  // The last response of each kind that was sent to each member.
+  // The last response of each kind that on_response_task() has sent to each member.
   std::map<NodeId, std::map<std::uint64_t, PeerResponseTask>> last_responses_;
 };
 

@@ -12,6 +12,7 @@ ClusterSetup draw_cluster(std::uint64_t seed, bool needs_disk_faults) {
   setup.seed = seed;
   setup.nodes = random.one_in(3) ? 5 : 3;
   if (random.one_in(2)) {
+    // NOLINTNEXTLINE(cppcoreguidelines-slicing): a whole node always uses PreVote
     setup.core = sim::draw_options(random);
     setup.core.snapshot_timeout = core_options().snapshot_timeout;
     setup.core.check_quorum = true;  // only users of the bare core can disable it

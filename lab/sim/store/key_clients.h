@@ -39,8 +39,8 @@ class KeyClients {
     std::size_t compactions = 0;
   };
 
-  KeyClients(ClientEnvironment& environment, const Setup& setup)
-      : environment_(environment), setup_(setup) {}
+  KeyClients(ClientEnvironment& environment, Setup setup)
+      : environment_(environment), setup_(std::move(setup)) {}
   void begin();
   // Ends the run, and calls write_last_value().
   void wind_down();

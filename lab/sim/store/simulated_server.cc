@@ -129,9 +129,9 @@ void Recorder::note_hash(const kv::AppliedBatch& applied) {
 
 // ---- The process
 
-SimulatedServer::SimulatedServer(env::Env& env, simenv::World& world, const MemberSetup& setup,
+SimulatedServer::SimulatedServer(env::Env& env, simenv::World& world, MemberSetup setup,
                                  Shared& shared)
-    : env_(env), world_(world), setup_(setup), shared_(shared) {
+    : env_(env), world_(world), setup_(std::move(setup)), shared_(shared) {
   if (machine_.life() > 1) {
     trace_note("restarted");
   }

@@ -104,7 +104,7 @@ class SimulatedServer final : public simenv::Program,
   static std::unique_ptr<simenv::Program> start(env::Env& env, simenv::World& world,
                                                 const MemberSetup& setup, Shared& shared);
 
-  SimulatedServer(env::Env& env, simenv::World& world, const MemberSetup& setup, Shared& shared);
+  SimulatedServer(env::Env& env, simenv::World& world, MemberSetup setup, Shared& shared);
   ~SimulatedServer() override;
 
   // Stops the member as SIGTERM does. The process starts again `downtime` after its end.

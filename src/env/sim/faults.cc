@@ -273,10 +273,10 @@ void Faults::take_out(Machine& machine, std::uint64_t choice) {
   std::vector<Link> links;
   for (Machine* other : cluster_.machines()) {
     if (other != &machine && cuts_outgoing) {
-      links.push_back({&machine, other});
+      links.emplace_back(&machine, other);
     }
     if (other != &machine && cuts_incoming) {
-      links.push_back({other, &machine});
+      links.emplace_back(other, &machine);
     }
   }
   for (const auto& [from, to] : links) {
