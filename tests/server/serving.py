@@ -109,8 +109,8 @@ class Trial:
             self.failed += 1
             print("failed: " + what + details)
 
-    def ctl(self, *words, at=None, check=True):
-        done = subprocess.run(**self._command(words, at), capture_output=True, timeout=PATIENCE, check=False)
+    def ctl(self, *words, at=None, check=True, stdin=None):
+        done = subprocess.run(**self._command(words, at), input=stdin, capture_output=True, timeout=PATIENCE, check=False)
         if check and done.returncode != 0:
             print(" ".join(words) + ": " + done.stderr)
         return done.stdout.strip()

@@ -10,6 +10,7 @@ this version has answered to some requests. The last line is `N passed, M failed
 import contextlib
 import json
 import pathlib
+import shutil
 import sys
 import tarfile
 import tempfile
@@ -18,7 +19,22 @@ from serving import Trial, kill, members_of, until
 
 STORED = pathlib.Path(__file__).with_name("stored")
 ROOT = "--user=root:secret"
-READS = ["get / --prefix", "get / --prefix --rev=4", "lease list", "user get ann", "role get reader"]
+READS = ["get / --prefix", "get / --prefix --rev=4", "lease list", "user list", "user get ann", "role list",
+         "role get reader", "member list"]
+IN_THE_SNAPSHOT = ["put /a compacted", "put /a old", "put /deleted x", "del /deleted", "put /a new",
+                   "put /leased x --lease={lease}", "compact 2", "user add root:secret", "role add root",
+                   "user grant-role root root", "user add ann:old", "role add reader",
+                   "role grant-permission reader read /a", "user grant-role ann reader"]
+# The first line is a command, and further lines are its input.
+IN_THE_LOG = ["put /in-the-log x", "put /range/1 x", "put /range/2 x", "del /range/ --prefix", "compact 3",
+              'txn\nvalue("/a") = "new"\nmod("/a") > "5"\n\nput /true x\nget /a\n\nput /wrong x\n\n',
+              'txn\nversion("/a") = "1"\n\nput /wrong x\n\nput /false x\ndel /in-the-log\n\n',
+              "put /revoked x --lease={lease}", "lease revoke {lease}", "lease grant 200000",
+              "user passwd ann --interactive=false\npassword\n", "user add bob:x", "user add eve:x", "user delete eve",
+              "role add writer", "user grant-role ann writer", "user grant-role ann root", "user revoke-role ann root",
+              "role add unused", "role delete unused", "role grant-permission reader write /b /c",
+              "role grant-permission reader write /d", "role revoke-permission reader /d",
+              "auth enable", f"{ROOT} auth disable", "auth enable"]
 
 
 @contextlib.contextmanager
@@ -35,36 +51,44 @@ def running(trial, server, folder):
 def answer_to(trial, command):
     answer = json.loads(trial.ctl(ROOT, "-w=json", *command.split()))
     answer.get("header", answer).pop("raft_term")  # each start begins a new term
+    for member in answer.get("members", []):
+        del member["clientURLs"]  # each start has another port
     return answer
+
+
+def write(trial, commands):
+    lease = trial.ctl("lease", "grant", "100000").split()[1]
+    for command in commands:
+        words, _, stdin = command.format(lease=lease).partition("\n")
+        assert trial.ctl(*words.split(), stdin=stdin), command
 
 
 def save(trial, server, folder, version):
     with running(trial, server, folder):
-        lease = trial.ctl("lease", "grant", "100000").split()[1]
-        for command in ("put /a compacted", "put /a old", "put /deleted x", "del /deleted", "put /a new",
-                        f"put /leased x --lease={lease}", "compact 3", "user add root:secret", "role add root",
-                        "user grant-role root root", "user add ann:password", "role add reader",
-                        "role grant-permission reader read /a", "user grant-role ann reader",
-                        "defrag",  # writes the tables of the store, and takes a snapshot
-                        "put /in-the-log x", "auth enable"):
-            assert trial.ctl(*command.split()), command
+        write(trial, IN_THE_SNAPSHOT)
+        assert trial.ctl("defrag")  # writes the tables of the store, and takes a snapshot
+        write(trial, IN_THE_LOG)
         (folder / "answers.json").write_text(json.dumps({command: answer_to(trial, command) for command in READS}))
     with tarfile.open(STORED / f"{version}.tar.xz", "x:xz") as archive:
         for name in "member", "answers.json":
             archive.add(folder / name, name)
 
 
-def check(trial, server, folder, path):
+def check(trial, server, folder, path, without):
     with tarfile.open(path) as archive:
         archive.extractall(folder)
+    name = path.name
+    if without:
+        shutil.rmtree(folder / "member" / without)
+        name += f" without {without}"
     with running(trial, server, folder):
         for command, expected in json.loads((folder / "answers.json").read_text()).items():
             answer = answer_to(trial, command)
-            trial.check(f"{path.name}: {command}", answer == expected, f" returns {answer} instead of {expected}")
-        trial.check(f"{path.name}: a user logs in", trial.ctl("--user=ann:password", "get", "/a") == "/a\nnew")
-        trial.check(f"{path.name}: authentication is enabled", trial.ctl("get", "/a", check=False) == "")
-        trial.check(f"{path.name}: the history is compacted", trial.ctl(ROOT, "get", "/a", "--rev=2", check=False) == "")
-        trial.check(f"{path.name}: a put succeeds", trial.ctl(ROOT, "put", "/b", "x") == "OK")
+            trial.check(f"{name}: {command}", answer == expected, f" returns {answer} instead of {expected}")
+        trial.check(f"{name}: a user logs in", trial.ctl("--user=ann:password", "get", "/a") == "/a\nnew")
+        trial.check(f"{name}: authentication is enabled", trial.ctl("get", "/a", check=False) == "")
+        trial.check(f"{name}: the history is compacted", trial.ctl(ROOT, "get", "/a", "--rev=2", check=False) == "")
+        trial.check(f"{name}: a put succeeds", trial.ctl(ROOT, "put", "/b", "x") == "OK")
 
 
 def main(server, version=None):
@@ -74,8 +98,10 @@ def main(server, version=None):
             save(trial, server, pathlib.Path(folder), version)
     trial.check("the directory of the first release exists", (STORED / "0.1.0.tar.xz").exists())
     for path in sorted(STORED.glob("*.tar.xz")):
-        with tempfile.TemporaryDirectory() as folder:
-            check(trial, server, pathlib.Path(folder), path)
+        # The store and the snapshot can replace each other, which would hide that one of them is unreadable.
+        for without in None, "store", "node/snapshots/1":
+            with tempfile.TemporaryDirectory() as folder:
+                check(trial, server, pathlib.Path(folder), path, without)
     return trial.close()
 
 
