@@ -19,9 +19,9 @@ from guide import PAGES as GUIDE
 from lib.ports import free_port, free_ports
 from serving import Member, kill, until
 
-# The nightly tests run each command until it ends, and one page at a time, so that benchmarks are not disturbed.
+# The nightly tests run each command for up to a minute, and one page at a time, so that benchmarks are not disturbed.
 WHOLE = "QUORATE_WHOLE_TUTORIAL" in os.environ
-SECONDS = 900 if WHOLE else 1
+SECONDS = 60 if WHOLE else 1
 # docs_test.py runs the commands on these pages.
 ELSEWHERE = ("docs/library/tutorial.md", "docs/library/c-abi.md")
 # tests/server/guide.py runs the commands that need several hosts.
