@@ -105,11 +105,11 @@ class DocsTest(unittest.TestCase):
 
     def test_readme_with_tls(self):
         readme = (ROOT / "README.md").read_text()
-        create, flag = (re.search(f"`({start} [^`]*)`", readme)[1] for start in ("quorate cert create", "--tls"))
+        create, flag = (re.search(f"`({start} [^`]*)`", readme)[1] for start in ("build/quorate cert create", "--tls"))
         (self.home / "build").symlink_to(BUILD)
         lines = blocks("README.md", "sh")[1][1].splitlines()[1:]
         for number in range(3):
-            self.shell("build/" + create.replace("n1", f"n{number + 1}"), self.home)
+            self.shell(create.replace("n1", f"n{number + 1}"), self.home)
             lines[number] += " " + flag.replace("n1", f"n{number + 1}")
         self.assertEqual(self.terminals("\n".join(lines), self.home)[0].add(5), "5")
 
