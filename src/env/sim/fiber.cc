@@ -33,6 +33,14 @@
 #include <sanitizer/tsan_interface.h>
 #endif
 
+#ifdef _LIBCPPABI_VERSION
+// libc++abi exports this function of the Itanium C++ ABI, but its header does not declare it.
+namespace __cxxabiv1 {
+struct __cxa_eh_globals;
+extern "C" __cxa_eh_globals* __cxa_get_globals();
+}  // namespace __cxxabiv1
+#endif
+
 namespace quorate::simenv {
 
 namespace {
