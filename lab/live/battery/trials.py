@@ -198,7 +198,7 @@ def strace(call, what, *target):
 
 # The minimum number of calls that one thread makes while a member starts and serves clients for a moment.
 CALLS = {"fdatasync": 90, "pwrite64,pwritev,pwritev2,writev": 100, "rename,renameat,renameat2": 2, "unlink,unlinkat": 1,
-         "openat": 90}
+         "openat": 24}
 
 
 def killed_at_a_system_call(directory, seed):
@@ -208,7 +208,10 @@ def killed_at_a_system_call(directory, seed):
             victim = chance.choice(cluster.numbers)
             member, when = cluster.members[victim], chance.randint(1, made)
             member.end()
-            member.start(cluster.numbers, wrapper=strace(call, f"signal=KILL:when={when}"))
+            wrapper = strace(call, f"signal=KILL:when={when}")
+            if call == "openat":  # without this filter, the member would be killed while it loads its shared libraries
+                wrapper += [f"--trace-path={path}" for path in member.data.rglob("*")]
+            member.start(cluster.numbers, wrapper=wrapper)
             until(lambda: member.process.poll() is not None, f"n{victim} makes call {when} of {call}")
             assert member.process.returncode == -signal.SIGKILL, f"n{victim} ended by itself"
             cluster.start(victim)
