@@ -29,11 +29,6 @@ def show(unit, name):
     return run(f"systemctl show --value --property {name} {unit}")
 
 
-def log_of(unit):
-    """Returns the output of the last run of a unit."""
-    return run(f"journalctl --sync; journalctl --output cat _SYSTEMD_INVOCATION_ID={show(unit, 'InvocationID')}")
-
-
 def follow_guide(heading):
     """Runs the commands of a section of the guide."""
     section = (ROOT / "docs/server/debian.md").read_text().split(f"## {heading}\n")[1].split("\n## ")[0]
@@ -62,8 +57,10 @@ class PackageTest(unittest.TestCase):
         follow_guide("Start a new member")
 
     def assert_start_fails(self, unit, message):
-        run(f"systemctl reset-failed; ! systemctl start {unit}")
-        self.assertIn(message, log_of(unit))
+        # A filter for the unit could miss its last lines, which journald may read after the process has ended.
+        new_lines = "journalctl --sync; journalctl --output cat --cursor-file /run/test.cursor"
+        run(f"{new_lines}; systemctl reset-failed; ! systemctl start {unit}")
+        self.assertIn(message, run(new_lines))
 
 
 class Server(PackageTest):
