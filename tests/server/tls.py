@@ -516,6 +516,8 @@ def check_key_types(trial, setup):
 
 def check_openssl_configuration(trial, setup):
     """If openssl.cnf activates other providers than the default one, the server uses them."""
+    if "libcrypto" not in run("ldd", setup.server):
+        return  # the static program ignores openssl.cnf, which tests/release/programs.py checks
 
     def configuration(*providers):
         file = setup.folder / f"{'-'.join(providers)}.cnf"
