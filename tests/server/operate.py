@@ -596,8 +596,8 @@ class FullDisks(Folder):
             _, answer = put(port, "large", secrets.token_urlsafe(750_000))  # the store cannot compress it
         return answer["error"]
 
-    def member_with_spare_segments(self):
-        self.small_disk(self.folder / "a", "5g")  # on a smaller disk, the log would use small segments
+    def member_with_spare_segments(self, first_disk_size="5g"):
+        self.small_disk(self.folder / "a", first_disk_size)  # on a smaller disk, the log uses smaller segments
         member = self.alone("--quota-backend-bytes=-1")
         subprocess.run(["mount", "-o", "remount,size=220m", self.folder / "a"], check=True)
         self.assertTrue(until(lambda: list((self.folder / "a" / "node" / "log").glob("spare-*"))))
@@ -609,7 +609,12 @@ class FullDisks(Folder):
             os.posix_fallocate(ballast.fileno(), 0, room.f_bavail * room.f_bsize)
 
     def test_unused_files_of_the_log_make_room_for_a_start(self):
-        member = self.member_with_spare_segments()
+        self.assert_restarts_on_a_full_disk(self.member_with_spare_segments())
+
+    def test_unused_files_of_the_log_make_room_for_a_start_on_a_small_disk(self):
+        self.assert_restarts_on_a_full_disk(self.member_with_spare_segments("220m"))
+
+    def assert_restarts_on_a_full_disk(self, member):
         self.assertEqual(put(member.client, "k", "v")[0], 200)
         member.end(signal.SIGKILL)
         self.fill_disk()
