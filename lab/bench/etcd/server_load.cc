@@ -1,6 +1,7 @@
 #include "lab/bench/etcd/server_load.h"
 
 #include <algorithm>
+#include <cstring>
 #include <memory>
 #include <string>
 #include <vector>
@@ -20,6 +21,17 @@ constexpr Duration kSlice = std::chrono::milliseconds{100};
 constexpr std::uint64_t kSeed = 42;
 constexpr std::size_t kKeyBytes = 16;
 constexpr std::size_t kKeyAt = 2;  // the offset of the key in an encoded request
+
+// Returns random bytes. Values that compress well would favor Quorate, because etcd does not
+// compress its store.
+std::string random_value(Random& random) {
+  std::string value(kValueBytes, '\0');
+  for (std::size_t at = 0; at < kValueBytes; at += sizeof(std::uint64_t)) {
+    const std::uint64_t word = random.next();
+    std::memcpy(&value[at], &word, sizeof word);
+  }
+  return value;
+}
 
 class Loader;
 
@@ -126,6 +138,9 @@ class Loader {
     const bool puts = random_.below(100) < load_.puts_of_a_hundred;
     std::string& request = puts ? put_ : read_;
     request.replace(kKeyAt, kKeyBytes, key_of(random_.below(load_.keys)));
+    if (puts) {  // the value is the last field of the request
+      request.replace(request.size() - kValueBytes, kValueBytes, random_value(random_));
+    }
     caller.begin(due, puts, request);
   }
 
@@ -201,11 +216,10 @@ class Filler final : public client::CallListener {
       return;
     }
     etcdserverpb::TxnRequest request;
-    const std::string value(kValueBytes, 'v');
     for (std::uint64_t i = 0; i < kInOne && next_ < keys_; ++i, ++next_) {
       auto& put = *request.add_success()->mutable_request_put();
       put.set_key(key_of(next_));
-      put.set_value(value);
+      put.set_value(random_value(random_));
     }
     ++outstanding_;
     connection_.begin("/etcdserverpb.KV/Txn", request.SerializeAsString(), false, *this);
@@ -227,6 +241,7 @@ class Filler final : public client::CallListener {
  private:
   GrpcConnection& connection_;
   std::uint64_t keys_;
+  Random random_{kSeed};
   std::uint64_t next_ = 0;
   std::uint64_t outstanding_ = 0;
   std::uint64_t done_ = 0;
