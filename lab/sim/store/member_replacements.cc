@@ -1,5 +1,6 @@
 #include "lab/sim/store/member_replacements.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "lab/sim/store/etcd_messages.h"
@@ -49,7 +50,11 @@ void MemberReplacements::add() {
   }
   busy_ = true;
   const std::string machine = "n" + std::to_string(machines_ + 1);
-  learns_ = environment_.random().one_in(2);
+  // Without the promotion of a learner, the old member can leave before the new one votes. If two
+  // voters remain, and one of them loses data, they cannot elect the leader that its repair needs.
+  const bool needs_all_voters =
+      places_.size() <= 3 && std::ranges::any_of(places_, machine_control_.may_lose_data);
+  learns_ = environment_.random().one_in(2) || needs_all_voters;
   pb::MemberAddRequest request;
   request.add_peerurls(peer_url(machine, machine_control_.uses_tls));
   request.set_islearner(learns_);
