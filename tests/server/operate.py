@@ -407,6 +407,10 @@ client-transport-security:
         self.run_until_end(old.process)
         self.assertTrue(until(lambda: "its directory is an older copy" in old.log.read_text()), old.log.read_text())
         self.assertNotEqual(put(old.client, "k", "w")[0], 200)
+        # Each attempt to publish the member begins with a read. When the second read fails, the first attempt has ended.
+        failed_reads = "etcd_server_read_indexes_failed_total"
+        before = metric(old.client, failed_reads)
+        self.assertTrue(until(lambda: metric(old.client, failed_reads) >= before + 2))
         old.end()
         self.assertNotIn("cannot publish", old.log.read_text())
 
