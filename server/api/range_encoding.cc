@@ -16,8 +16,6 @@ namespace {
 // The maximum size in bytes of an encoded pair without its key and value. It is also the maximum
 // size of an encoded response without its pairs.
 constexpr std::size_t kMaxEncodingOverhead = 64;
-// The values of one piece stay in the processor's cache until they are encoded.
-constexpr std::size_t kBytesPerPiece = std::size_t{512} << 10U;
 
 std::size_t max_size_of_pairs(std::span<const kv::KeyValue> pairs) {
   std::size_t size = 0;
@@ -51,7 +49,8 @@ std::size_t max_size_of_response(const Variant& response) {
 // merge them into one.
 class ResponseWriter {
  public:
-  ResponseWriter(const kv::EngineReader* view, BytesBuilder& out) : view_(view), out_(out) {}
+  ResponseWriter(const kv::EngineReader* view, std::size_t piece_bytes, BytesBuilder& out)
+      : view_(view), piece_bytes_(piece_bytes), out_(out) {}
 
   Result<void> write_range(const pb::ResponseHeader& header, const kv::RangeResponse& range) {
     pb::RangeResponse part;
@@ -65,7 +64,7 @@ class ResponseWriter {
     part.clear_header();
     mvccpb::KeyValue& message = *part.add_kvs();
     while (range.unread->unread_pairs() > 0) {
-      auto pairs = range.unread->read(*view_, kBytesPerPiece);
+      auto pairs = range.unread->read(*view_, piece_bytes_);
       if (!pairs) {
         return pairs.error();
       }
@@ -135,6 +134,7 @@ class ResponseWriter {
   }
 
   const kv::EngineReader* view_;
+  std::size_t piece_bytes_;
   BytesBuilder& out_;
 };
 
@@ -145,8 +145,8 @@ std::size_t max_encoded_size(const kv::Response& response) {
 }
 
 Result<void> encode_read(const pb::ResponseHeader& header, const kv::StoreOutcome& outcome,
-                         BytesBuilder& out) {
-  ResponseWriter writer{outcome.view.get(), out};
+                         std::size_t piece_bytes, BytesBuilder& out) {
+  ResponseWriter writer{outcome.view.get(), piece_bytes, out};
   if (const auto* range = std::get_if<kv::RangeResponse>(&outcome.response)) {
     return writer.write_range(header, *range);
   }

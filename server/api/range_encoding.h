@@ -15,9 +15,10 @@ namespace quorate::server {
 // range or a transaction, and its readers have found all their keys.
 std::size_t max_encoded_size(const kv::Response& response);
 
-// Appends the etcdserverpb::RangeResponse or TxnResponse to `out`. Fails if the storage engine
-// fails. Requires: `out` has room for max_encoded_size().
+// Appends the etcdserverpb::RangeResponse or TxnResponse to `out`, and reads `piece_bytes` at a
+// time. Fails if the storage engine fails. Requires: `out` has room for max_encoded_size().
 Result<void> encode_read(const etcdserverpb::ResponseHeader& header,
-                         const kv::StoreOutcome& outcome, BytesBuilder& out);
+                         const kv::StoreOutcome& outcome, std::size_t piece_bytes,
+                         BytesBuilder& out);
 
 }  // namespace quorate::server

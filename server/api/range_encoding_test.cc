@@ -20,7 +20,7 @@ Message encode_and_decode(const pb::ResponseHeader& header, const kv::StoreOutco
     }
   }
   BytesBuilder out{max_encoded_size(outcome.response)};
-  EXPECT_TRUE(encode_read(header, outcome, out).has_value());
+  EXPECT_TRUE(encode_read(header, outcome, /*piece_bytes=*/1000, out).has_value());
   Message message;
   EXPECT_TRUE(rpc::decode(out.text(), message));
   return message;

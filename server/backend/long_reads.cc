@@ -28,11 +28,8 @@ bool client_is_ready(const LongRead& read) {
 
 }  // namespace
 
-LongReads::LongReads(env::Env& env, ServiceContext& context, LongReadLimits limits)
-    : env_(env),
-      context_(context),
-      limits_(limits),
-      actor_(env.start_long_actor("reads", [this] { turn(); })) {}
+LongReads::LongReads(env::Env& env, ServiceContext& context)
+    : env_(env), context_(context), actor_(env.start_long_actor("reads", [this] { turn(); })) {}
 
 void LongReads::turn() {
   std::vector<LongRead> incoming;
@@ -109,7 +106,8 @@ void LongReads::respond(const LongRead& read) {
   context_.fill(header, read.outcome.revision);
   const std::size_t capacity = max_encoded_size(read.outcome.response);
   BytesBuilder buffer{capacity};
-  if (const auto encoded = encode_read(header, read.outcome, buffer); !encoded) {
+  if (const auto encoded = encode_read(header, read.outcome, limits_.piece_bytes, buffer);
+      !encoded) {
     read.reply.finish(context_.backend.report_store_failure(encoded.error()));
     return;
   }

@@ -26,19 +26,9 @@ struct LongRead {
   std::function<void()> on_read = [] {};
 };
 
-struct LongReadLimits {
-  std::size_t small_response = std::size_t{4} << 20U;
-  // The memory of all larger responses. A single response may exceed it.
-  std::size_t memory = std::size_t{512} << 20U;
-  std::size_t waiting_reads = 32;  // further reads are refused
-  // After this time, a response no longer delays others. If its memory is needed, the client port
-  // closes the connection of its slow client.
-  Duration time_to_send = std::chrono::seconds{30};
-};
-
 class LongReads {
  public:
-  LongReads(env::Env& env, ServiceContext& context, LongReadLimits limits = {});
+  LongReads(env::Env& env, ServiceContext& context);
   ~LongReads() { end_actor(); }
   LongReads(const LongReads&) = delete;
   LongReads& operator=(const LongReads&) = delete;
@@ -70,7 +60,7 @@ class LongReads {
 
   env::Env& env_;
   ServiceContext& context_;
-  const LongReadLimits limits_;
+  const LongReadLimits& limits_ = context_.limits.long_reads;
   env::Mailbox<LongRead> mailbox_;
   std::deque<LongRead> new_reads_;
   std::deque<WaitingRead> waiting_;

@@ -16,6 +16,7 @@
 #include "server/api/client_errors.h"
 #include "server/auth/credentials.h"
 #include "server/backend/backend.h"
+#include "server/backend/service_limits.h"
 #include "server/grpc/call.h"
 #include "server/grpc/router.h"
 #include "server/grpc/typed_handlers.h"
@@ -25,15 +26,6 @@
 namespace quorate::server {
 
 namespace pb = etcdserverpb;
-
-struct ServiceLimits {
-  std::size_t max_request_bytes = std::size_t{1536} << 10U;  // of one request
-  std::size_t max_txn_operations = 128;
-  unsigned bcrypt_cost = 10;
-  std::int64_t shortest_lease = 2;  // in seconds; shorter leases are granted with this TTL
-  std::size_t max_answer_bytes = rpc::kMaxMessage;
-  std::size_t max_learners = 1;
-};
 
 // Some clients, such as Patroni 3.0, call MemberList and LeaseKeepAlive without a valid token.
 struct AnonymousCalls {

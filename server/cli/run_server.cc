@@ -215,7 +215,7 @@ class ServerProcess final : private MemberHost {
     rocks.max_open_files = store_files();
     return std::make_unique<kv::Store>(
         std::make_unique<kv::RocksEngine>(settings.directory, rocks, settings.ending),
-        settings.listener);
+        settings.listener, kv::kCommandVersion, settings.limits);
   }
 
   Result<std::unique_ptr<ClientPort>> open_port(const ServerConfig& config,

@@ -646,7 +646,7 @@ Services::ServicesSettings service_settings_of(const ServeOptions& options) {
   served.token_lifetime = std::chrono::seconds{options.auth_token_ttl_seconds};
   served.leader_timeout = 3 * Duration{options.election_timeout};
   served.retention = {options.auto_compaction.period, options.auto_compaction.revisions};
-  served.lease_checkpoint_interval =
+  served.limits.leases.checkpoint_interval =
       options.lease_checkpoints ? kLeaseCheckpointInterval : Duration{0};
   served.limits.max_learners = options.max_learners;
   served.inspection.every = options.corrupt_check_time;
@@ -655,7 +655,8 @@ Services::ServicesSettings service_settings_of(const ServeOptions& options) {
        options.compact_hash_check_time < options.corrupt_check_time)) {
     served.inspection.every = options.compact_hash_check_time;
   }
-  served.watches = {options.max_watches, options.watch_notices};
+  served.limits.watches.max_watches = options.max_watches;
+  served.limits.watches.between_notices = options.watch_notices;
   served.space.fixed_quota = options.quota_bytes;
   served.measures_calls = options.extensive_metrics;
   return served;

@@ -122,10 +122,10 @@ TEST(ServeSettings, TheServicesReceiveTheirFlags) {
   EXPECT_EQ(served.token_lifetime, seconds{5});
   EXPECT_EQ(served.leader_timeout, seconds{6});
   EXPECT_EQ(served.retention.period, seconds{6});
-  EXPECT_GT(served.lease_checkpoint_interval, Duration{0});
+  EXPECT_GT(served.limits.leases.checkpoint_interval, Duration{0});
   EXPECT_EQ(served.inspection.every, seconds{7});
-  EXPECT_EQ(served.watches.max_watches, 8U);
-  EXPECT_EQ(served.watches.between_notices, seconds{9});
+  EXPECT_EQ(served.limits.watches.max_watches, 8U);
+  EXPECT_EQ(served.limits.watches.between_notices, seconds{9});
   EXPECT_TRUE(served.measures_calls);
   EXPECT_EQ(served.version, "3.4.33");
   EXPECT_EQ(service_settings_of(

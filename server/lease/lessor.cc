@@ -20,8 +20,7 @@ constexpr Duration kMinRemovalStep = std::chrono::milliseconds{10};
 constexpr Duration kMaxRemovalStep = std::chrono::milliseconds{200};
 // Time after which a failed revocation is repeated.
 constexpr Duration kRevocationRetry = std::chrono::seconds{3};
-// The most leases in one step of a scan, and the pause after a step. Checkpoints prolong the pause.
-constexpr std::size_t kScannedAtOnce = 500;
+// The pause after a step of a scan. Checkpoints prolong it.
 constexpr Duration kScanPause = std::chrono::milliseconds{1};
 constexpr Duration kTimePerCheckpoint{100};
 
@@ -42,10 +41,10 @@ std::int64_t seconds_of(Duration time) {
 
 }  // namespace
 
-Lessor::Lessor(env::Executor& loop, Backend& backend, Duration checkpoint_interval)
+Lessor::Lessor(env::Executor& loop, Backend& backend, const LeaseLimits& limits)
     : loop_(loop),
       backend_(backend),
-      checkpoint_interval_(checkpoint_interval),
+      limits_(limits),
       retry_start_([this](Instant) { resume(); }),
       next_end_([this](Instant now) { end_due(now); }),
       next_scan_([this](Instant now) { scan_some(now); }) {}
@@ -241,14 +240,14 @@ void Lessor::scan_some(Instant now) {
     return;
   }
   kv::LeaseCheckpointRequest notes;
-  const bool writes_checkpoints = checkpoint_interval_ > Duration{0};
+  const bool writes_checkpoints = limits_.checkpoint_interval > Duration{0};
   auto next = leases_.lower_bound(next_to_scan_);
-  for (std::size_t i = 0; i < kScannedAtOnce && next != leases_.end(); ++i, ++next) {
+  for (std::size_t i = 0; i < limits_.scan_step && next != leases_.end(); ++i, ++next) {
     auto& [id, lease] = *next;
     extend_if_outdated(id, lease, now);
     const Duration left = lease.ends - now;
-    if (writes_checkpoints && !lease.revoking && left > checkpoint_interval_ &&
-        lease.known + checkpoint_interval_ <= now) {
+    if (writes_checkpoints && !lease.revoking && left > limits_.checkpoint_interval &&
+        lease.known + limits_.checkpoint_interval <= now) {
       lease.remaining = seconds_of(left + std::chrono::seconds{1} - Duration{1});
       lease.known = now;
       notes.leases.push_back({id, lease.remaining});
@@ -262,7 +261,7 @@ void Lessor::scan_some(Instant now) {
     has_extended_all_ = true;
     schedule_check(now);
     loop_.set(next_scan_, writes_checkpoints
-                              ? now + std::max(checkpoint_interval_ / 10, kCheckInterval)
+                              ? now + std::max(limits_.checkpoint_interval / 10, kCheckInterval)
                               : kNever);
   }
   if (!notes.leases.empty()) {

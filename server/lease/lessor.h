@@ -22,6 +22,7 @@
 #include <absl/container/btree_set.h>
 #include "env/executor.h"
 #include "server/backend/backend.h"
+#include "server/backend/service_limits.h"
 #include "server/store/apply_listener.h"
 #include "server/store/leases.h"
 #include "wire/encoder.h"
@@ -56,10 +57,8 @@ inline void layout(auto& io, Is<LeaseRequest> auto& v) {
 
 class Lessor {
  public:
-  // If a lease lasts longer than `checkpoint_interval`, a command stores its remaining TTL at this
-  // interval, so that a new leader continues with it. 0 disables these checkpoints. Requires:
-  // `loop` and `backend` outlive this object.
-  Lessor(env::Executor& loop, Backend& backend, Duration checkpoint_interval = Duration{0});
+  // Requires: `loop` and `backend` outlive this object.
+  Lessor(env::Executor& loop, Backend& backend, const LeaseLimits& limits = {});
 
   // Handles the changes that an applied batch has made to leases.
   void applied(const kv::AppliedBatch& applied);
@@ -111,7 +110,7 @@ class Lessor {
 
   env::Executor& loop_;
   Backend& backend_;
-  const Duration checkpoint_interval_;
+  const LeaseLimits limits_;
   bool leading_ = false;
   bool measuring_ = false;   // this member is the leader and has applied an entry of its term
   std::uint64_t epoch_ = 0;  // grows whenever all leases must be extended

@@ -23,7 +23,7 @@ class LessorTest : public testing::Test {
  protected:
   struct Member {
     Member(Backend& backend, Duration checkpoint_interval)
-        : lessor(loop, backend, checkpoint_interval) {}
+        : lessor(loop, backend, {.checkpoint_interval = checkpoint_interval}) {}
     SteppedEnv env;
     env::Executor loop{env, "loop"};
     Lessor lessor;

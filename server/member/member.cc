@@ -156,6 +156,7 @@ void Member::make_backend(Duration request_deadline, const MemberHost::TraceWrit
 
 void Member::make_services(const MemberHost::TraceWriter& trace) {
   Services::ServicesSettings settings = service_settings_of(options_);
+  host_.adjust_limits(settings.limits);
   settings.date = [this] { return env_.wall_clock().time_since_epoch() / std::chrono::seconds{1}; };
   settings.peers_use_tls = config_.peer_tls != nullptr;
   settings.strict_reconfig_check = options_.strict_reconfig_check;
@@ -202,7 +203,7 @@ Result<void> Member::open_runtime(RuntimeOptions options) {
     }
   };
   const MemberHost::StoreSettings store{config_.store_directory, services_.get(), on_disk_full,
-                                        ending_.get_token()};
+                                        ending_.get_token(), services_->limits().store};
   const auto make_store = [this, store](GroupId) { return host_.make_store(store); };
   auto runtime = Runtime::open(env_, options, make_store, backend_.get());
   QUORATE_RETURN_IF_ERROR(runtime);

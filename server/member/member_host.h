@@ -35,6 +35,7 @@ class MemberHost {
     // Must be called when the disk of the store becomes full, and when it has room again.
     std::function<void(bool)> on_disk_full;
     std::stop_token ending;  // ends the store's wait for room on its disk
+    kv::StoreLimits limits;
   };
   using TraceWriter = std::function<void(const std::vector<std::string>&)>;
 
@@ -52,6 +53,7 @@ class MemberHost {
   virtual Result<TraceWriter> open_trace(NodeId /*self*/) { return TraceWriter{}; }
   // Changes options for which there is no flag. The simulator makes rare events frequent with them.
   virtual void adjust(RuntimeOptions& /*options*/) {}
+  virtual void adjust_limits(ServiceLimits& /*limits*/) {}
   // Returns an observer for the events, state changes and steps of the runtime, or null.
   virtual RuntimeObserver* observer() { return nullptr; }
 

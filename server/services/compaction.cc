@@ -18,15 +18,8 @@ constexpr Duration kMaxInterval = std::chrono::hours{1};
 constexpr Duration kRevisionCheckInterval = std::chrono::minutes{5};
 constexpr int kChecksPerInterval = 10;
 
-// How often the CompactionCleaner looks for data that compactions have left behind.
-constexpr Duration kSweepInterval = std::chrono::seconds{10};
-// The number of changes that the CompactionCleaner examines in one step. A step takes less than a
-// millisecond. During the pause after it, the store does other work.
-constexpr std::size_t kStep = 250;
+// The store does other work during this pause between two steps of the CompactionCleaner.
 constexpr Duration kPause = std::chrono::milliseconds{5};
-
-// The number of changes that a defragmentation examines between two batches. This takes a few ms.
-constexpr std::size_t kDefragmentBudget = 4096;
 
 }  // namespace
 
@@ -107,18 +100,22 @@ void AutoCompactor::add_revision(std::int64_t revision) {
       });
 }
 
-CompactionCleaner::CompactionCleaner(env::Executor& loop, Backend& backend)
-    : loop_(loop), backend_(backend), next_([this](Instant now) { clean_step(now); }) {
-  loop_.post([this] { loop_.set(next_, loop_.now() + kSweepInterval); });
+CompactionCleaner::CompactionCleaner(env::Executor& loop, Backend& backend,
+                                     const CleanupLimits& limits)
+    : loop_(loop),
+      backend_(backend),
+      limits_(limits),
+      next_([this](Instant now) { clean_step(now); }) {
+  loop_.post([this] { loop_.set(next_, loop_.now() + limits_.sweep_interval); });
 }
 
 // Removes some of the compacted data. This is also correct while commands are applied again after a
 // restart, because their outcomes do not depend on this data.
 void CompactionCleaner::clean_step(Instant now) {
-  loop_.set(next_, now + kSweepInterval);
+  loop_.set(next_, now + limits_.sweep_interval);
   backend_.read_and_continue(
       Freshness::kImmediate, [this](const rpc::Status& status, kv::Store* store) {
-        const auto more = status.ok() ? store->clean(kStep) : Result<bool>{false};
+        const auto more = status.ok() ? store->clean(limits_.sweep_step) : Result<bool>{false};
         if (!more) {
           backend_.report_store_failure(more.error());
         }
@@ -146,7 +143,7 @@ void Defragmenter::clean(StatusCallback done) {
       done(status);
       return;
     }
-    const auto more = store->clean(kDefragmentBudget);
+    const auto more = store->clean(limits_.defragment_step);
     if (!more) {
       done(backend_.report_store_failure(more.error()));
       return;

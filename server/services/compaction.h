@@ -13,6 +13,7 @@
 #include "env/executor.h"
 #include "env/worker.h"
 #include "server/backend/backend.h"
+#include "server/backend/service_limits.h"
 
 namespace quorate::server {
 
@@ -76,13 +77,14 @@ class AutoCompactor {
 class CompactionCleaner {
  public:
   // Requires: `loop` and `backend` outlive this object.
-  CompactionCleaner(env::Executor& loop, Backend& backend);
+  CompactionCleaner(env::Executor& loop, Backend& backend, const CleanupLimits& limits = {});
 
  private:
   void clean_step(Instant now);
 
   env::Executor& loop_;
   Backend& backend_;
+  const CleanupLimits limits_;
   env::CallbackTimer next_;
 };
 
@@ -94,7 +96,8 @@ class Defragmenter {
   using StatusCallback = std::function<void(const rpc::Status& status)>;
 
   // Requires: `env` and `backend` outlive this object.
-  Defragmenter(env::Env& env, Backend& backend) : backend_(backend), worker_(env) {}
+  Defragmenter(env::Env& env, Backend& backend, const CleanupLimits& limits = {})
+      : backend_(backend), limits_(limits), worker_(env) {}
 
   // Runs a defragmentation, and then calls `done`. Thread-safe.
   void run(StatusCallback done);
@@ -110,6 +113,7 @@ class Defragmenter {
   void clean(StatusCallback done);
 
   Backend& backend_;
+  const CleanupLimits limits_;
   std::atomic<int> running_{0};
   std::atomic<bool> cancelled_{false};
   env::Worker worker_;

@@ -18,12 +18,6 @@ using quoratepb::KeyHistoryResponse;
 using quoratepb::ListKeysRequest;
 using quoratepb::ListKeysResponse;
 
-// A call ends when it has reached one of these limits. So it occupies the applier for a few
-// milliseconds at most.
-constexpr std::size_t kMaxExaminedKeys = 10'000;
-constexpr std::size_t kMaxExaminedBytes = std::size_t{1} << 20U;
-constexpr int kMaxListedEntries = 200;
-
 // Returns whether the key passes all filters of the request. Requires: `leases` is sorted.
 bool passes_filters(const kv::IndexedKey& key, const ListKeysRequest& request) {
   const std::string_view name = key.key();
@@ -62,13 +56,13 @@ void add_listed_key(ListKeysResponse& response, const kv::IndexedKey& key,
   }
 }
 
-void fill_listing(ListKeysResponse& response, const kv::Keyspace& keys,
+void fill_listing(ListKeysResponse& response, const kv::Keyspace& keys, const ListingLimits& limits,
                   const ListKeysRequest& request) {
   std::size_t examined_keys = 0;
   std::size_t examined_bytes = 0;
   keys.index().scan({request.key(), request.range_end()}, [&](const kv::IndexedKey& key) {
-    if (examined_keys == kMaxExaminedKeys || examined_bytes >= kMaxExaminedBytes ||
-        response.entries_size() == kMaxListedEntries) {
+    if (examined_keys == limits.examined_keys || examined_bytes >= limits.examined_bytes ||
+        response.entries_size() == limits.entries) {
       response.set_next(std::string{key.key()});
       return false;
     }
@@ -84,7 +78,7 @@ void fill_listing(ListKeysResponse& response, const kv::Keyspace& keys,
 // Lists only changes that clients can read. So the result does not depend on how many compacted
 // changes this member has already removed.
 void fill_key_history(KeyHistoryResponse& response, const kv::Keyspace& keys,
-                      const KeyHistoryRequest& request) {
+                      const ListingLimits& limits, const KeyHistoryRequest& request) {
   response.set_compacted(std::max<std::int64_t>(keys.compacted(), 0));
   const kv::IndexedKey* key = keys.index().find(request.key());
   std::int64_t until = request.before() > 0 ? request.before() - 1 : keys.revision();
@@ -93,7 +87,7 @@ void fill_key_history(KeyHistoryResponse& response, const kv::Keyspace& keys,
     if (change == nullptr || (change->is_tombstone() && change->main <= keys.compacted())) {
       return;
     }
-    if (response.changes_size() == kMaxListedEntries) {
+    if (response.changes_size() == limits.entries) {
       response.set_more(true);
       return;
     }
@@ -108,14 +102,15 @@ void fill_key_history(KeyHistoryResponse& response, const kv::Keyspace& keys,
 template <class Response, class Request>
 void respond_to_reader(ServiceContext& context, rpc::Call& call, const Request& request,
                        const std::string& range_end, const rpc::TypedReply<Response>& answer,
-                       void (*fill)(Response&, const kv::Keyspace&, const Request&)) {
+                       void (*fill)(Response&, const kv::Keyspace&, const ListingLimits&,
+                                    const Request&)) {
   const auto identity = identify(context, call, answer);
   if (!identity) {
     return;
   }
   read_store_as(context, Freshness::kLocal, identity,
-                [request, range_end, answer, fill](const rpc::Status& read,
-                                                   const ClientIdentity& now, kv::Store* store) {
+                [&context, request, range_end, answer, fill](
+                    const rpc::Status& read, const ClientIdentity& now, kv::Store* store) {
                   if (!read.ok()) {
                     answer(read);
                     return;
@@ -127,7 +122,7 @@ void respond_to_reader(ServiceContext& context, rpc::Call& call, const Request& 
                     return;
                   }
                   Response response;
-                  fill(response, store->keys(), request);
+                  fill(response, store->keys(), context.limits.listings, request);
                   answer(response);
                 });
 }

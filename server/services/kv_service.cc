@@ -89,7 +89,7 @@ class ReadCall : public std::enable_shared_from_this<ReadCall<Request>> {
 
   Result<kv::StoreOutcome> read(const kv::Caller& caller, kv::Store& store) const {
     if constexpr (kIsRange) {
-      return store.range(caller, to_request(message_), kv::ReadBudget{});
+      return store.range(caller, to_request(message_), store.keys().limits().read_budget);
     } else {
       return store.read(caller, to_request(message_));
     }
@@ -213,14 +213,13 @@ void txn(ServiceContext& context, LongReads* long_reads, rpc::Call& call,
 // Deletes the data that the compaction has made unnecessary, in small steps, and then answers.
 void clean_up(ServiceContext& context, const pb::CompactionResponse& response,
               const rpc::TypedReply<pb::CompactionResponse>& answer) {
-  constexpr std::size_t kChangesPerStep = 1000;
   context.backend.read_store(
       Freshness::kLocal, [&context, response, answer](const rpc::Status& status, kv::Store* store) {
         if (!status.ok()) {
           answer(status);
           return;
         }
-        const auto more = store->clean(kChangesPerStep);
+        const auto more = store->clean(context.limits.cleanup.physical_step);
         if (!more) {
           answer(context.backend.report_store_failure(more.error()));
           return;

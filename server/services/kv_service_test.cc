@@ -330,6 +330,8 @@ TEST_F(KvServiceTest, TheWorkerCountsALongRange) {
 class LargeResponses : public KvServiceTest {
  protected:
   LargeResponses() {
+    context.limits.long_reads = {
+        .small_response = 400'000, .memory = 1'000'000, .waiting_reads = 1};
     add_kv_service(limited, context, worker);
     put("large", std::string(600'000, 'v'));
     put("small", std::string(300'000, 'v'));
@@ -351,8 +353,7 @@ class LargeResponses : public KvServiceTest {
   }
 
   SteppedEnv env;
-  LongReads worker{
-      env, context, {.small_response = 400'000, .memory = 1'000'000, .waiting_reads = 1}};
+  LongReads worker{env, context};
   rpc::Router limited;
 };
 

@@ -18,16 +18,18 @@ using quoratepb::PrefixUsage;
 using quoratepb::UsageRequest;
 using quoratepb::UsageResponse;
 
-constexpr std::size_t kMaxCandidates = 8192;
 constexpr std::size_t kMaxGroupBytes = 256;  // after the prefix of the request
 constexpr std::size_t kMaxUsageEntries = 100;
 constexpr int kMaxUsageCalls = 4;  // each waiting call holds a view
 
 class UsageScan {
  public:
-  UsageScan(const kv::StoreView& view, const UsageRequest& request,
+  UsageScan(const kv::StoreView& view, const UsageRequest& request, std::size_t max_candidates,
             std::function<bool()> is_cancelled)
-      : view_(view), request_(request), is_cancelled_(std::move(is_cancelled)) {}
+      : view_(view),
+        request_(request),
+        max_candidates_(max_candidates),
+        is_cancelled_(std::move(is_cancelled)) {}
 
   // Returns an incomplete result if the scan was cancelled.
   Result<UsageResponse> run() {
@@ -87,17 +89,17 @@ class UsageScan {
   }
 
   // Finds the large groups with the algorithm of Misra and Gries: a full table subtracts its median
-  // from all weights. A group with more than 2 / kMaxCandidates of all bytes always remains.
+  // from all weights. A group with more than 2 / max_candidates_ of all bytes always remains.
   Result<void> add_candidate(const kv::StoredChange& stored, std::uint64_t size) {
     groups_[std::string{group_of(stored.change.key)}].weight += size;
-    if (groups_.size() < kMaxCandidates) {
+    if (groups_.size() < max_candidates_) {
       return {};
     }
     std::vector<std::uint64_t> weights;
     for (const auto& [name, group] : groups_) {
       weights.push_back(group.weight);
     }
-    const auto median = weights.begin() + kMaxCandidates / 2;
+    const auto median = weights.begin() + std::ssize(weights) / 2;
     std::ranges::nth_element(weights, median);
     std::erase_if(groups_, [&](const auto& each) { return each.second.weight <= *median; });
     for (auto& [name, group] : groups_) {
@@ -149,6 +151,7 @@ class UsageScan {
 
   const kv::StoreView& view_;
   const UsageRequest& request_;
+  const std::size_t max_candidates_;
   const std::function<bool()> is_cancelled_;
   std::map<std::string, KeyGroup, std::less<>> groups_;
   PrefixUsage total_;
@@ -179,7 +182,8 @@ struct UsageCall {
 
 void answer_usage(const UsageCall& call, const kv::StoreView& view) {
   const auto is_cancelled = [&] { return call.answer.over() || call.worker.ending().load(); };
-  const auto response = UsageScan{view, call.request, is_cancelled}.run();
+  const auto response =
+      UsageScan{view, call.request, call.context.limits.usage_candidates, is_cancelled}.run();
   if (is_cancelled()) {
     call.answer(status_of(fault::kStopped));
   } else if (response) {

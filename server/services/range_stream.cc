@@ -17,16 +17,8 @@
 namespace quorate::server {
 namespace {
 
-// A part ends soon after it has reached one of these limits.
-constexpr std::size_t kKeysPerPart = 1000;
-constexpr std::size_t kBytesPerPart = std::size_t{1} << 20U;
-// A stream with more unsent bytes pauses, which leaves room for the other calls of its connection.
-constexpr std::size_t kMaxUnsentOfRange = std::size_t{2} << 20U;
+// How often a stream with too many unsent bytes checks its client.
 constexpr Duration kRangePause = std::chrono::milliseconds{5};
-// A stream ends if its client accepts no part for this time.
-constexpr Duration kMaxRangeStall = std::chrono::minutes{1};
-// A stream whose revision is compacted ends when it has reached this age.
-constexpr Duration kMaxAgeIfCompacted = std::chrono::minutes{10};
 
 rpc::Status check_streamed_range(const kv::RangeRequest& request) {
   if (const auto refusal = kv::check(request); refusal != kv::StoreRefusal::kNone) {
@@ -99,7 +91,8 @@ class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
   [[nodiscard]] rpc::Status check_again(const ClientIdentity& identity,
                                         const kv::Store& store) const {
     auto refusal = store.check_access(identity.caller(), to_request(request_));
-    if (refusal == kv::StoreRefusal::kNone && context_.now() - opened_ >= kMaxAgeIfCompacted) {
+    if (refusal == kv::StoreRefusal::kNone &&
+        context_.now() - opened_ >= limits_.age_if_compacted) {
       refusal = store.keys().check_readable(revision_);
     }
     return refusal == kv::StoreRefusal::kNone ? rpc::Status{} : status_of(refusal);
@@ -107,14 +100,15 @@ class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
 
   // Reads as many pairs as fit into a part, and sends them. Runs on the worker.
   void read_part() {
-    while (!reader_->has_found_all() && reader_->unread_pairs() < kKeysPerPart && !reply_.over()) {
+    while (!reader_->has_found_all() && reader_->unread_pairs() < limits_.part_keys &&
+           !reply_.over()) {
       reader_->find();
     }
     if (reply_.over() || !reply_.has_room()) {  // other calls may have used the room meanwhile
       on_idle_();
       return;
     }
-    const auto pairs = reader_->read(*view_, kBytesPerPart);
+    const auto pairs = reader_->read(*view_, limits_.part_bytes);
     if (!pairs) {
       reply_.finish(context_.backend.report_store_failure(pairs.error()));
       return;
@@ -137,6 +131,7 @@ class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
   }
 
   ServiceContext& context_;
+  const RangeStreamLimits& limits_ = context_.limits.range_streams;
   env::Worker& worker_;
   const rpc::Reply reply_;
   const std::shared_ptr<const ClientIdentity> identity_;
@@ -186,10 +181,10 @@ class RangeStream final : public rpc::StreamHandler<pb::RangeRequest, pb::RangeS
     }
     if (!reply.has_room()) {
       reply.when_room([this] { advance(); });
-    } else if (reply.unsent_bytes() > kMaxUnsentOfRange) {
+    } else if (reply.unsent_bytes() > limits_.unsent_bytes) {
       loop_.set(pause_, loop_.now() + kRangePause);
     } else {
-      loop_.set(stall_, loop_.now() + kMaxRangeStall);
+      loop_.set(stall_, loop_.now() + limits_.stall);
       cursor_->send_next_part();
     }
   }
@@ -202,6 +197,7 @@ class RangeStream final : public rpc::StreamHandler<pb::RangeRequest, pb::RangeS
   }
 
   ServiceContext& context_;
+  const RangeStreamLimits& limits_ = context_.limits.range_streams;
   env::Executor& loop_;
   env::Worker& worker_;
   std::shared_ptr<RangeCursor> cursor_;

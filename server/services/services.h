@@ -93,10 +93,6 @@ class Services final : public kv::ApplyListener {
     Retention retention;
     SpaceMonitor::SpaceSettings space;
     AnonymousCalls anonymous_calls;
-    // How often checkpoints store the remaining TTL of long leases in the log (lessor.h). 0
-    // disables them.
-    Duration lease_checkpoint_interval{0};
-    WatchHub::Settings watches;
     CorruptionChecker::CorruptionCheckSettings inspection;
     // When this member has known no leader for this time, streams that require a leader end.
     Duration leader_timeout = std::chrono::milliseconds{750};
@@ -113,6 +109,7 @@ class Services final : public kv::ApplyListener {
   // `env`, `loop` and `backend` must outlive this object.
   Services(env::Env& env, env::Executor& loop, Backend& backend, const ServicesSettings& settings);
 
+  [[nodiscard]] const ServiceLimits& limits() const { return context_.limits; }
   // Adds all services. The router must not outlive this object.
   void add_to(rpc::Router& router);
   // Adds /version and /members to the layer of the peer port (peer_pages.h).

@@ -10,15 +10,10 @@
 namespace quorate::server {
 namespace {
 
-// The size of the data in one message, as in etcd.
-constexpr std::size_t kPieceBytes = std::size_t{32} << 10U;
-// The highest number of unsent bytes for one client.
-constexpr std::size_t kMaxUnsentBytes = std::size_t{1} << 20U;
 // The time until a slow client is checked again. It doubles while no client reads. The first pause
 // is shorter than the time in which a fast client reads the unsent bytes.
 constexpr Duration kFirstClientPause = std::chrono::microseconds{500};
 constexpr Duration kLongestClientPause = std::chrono::milliseconds{8};
-constexpr Duration kMaxBackupStall = std::chrono::minutes{1};
 
 class SnapshotCall final : public rpc::StreamHandler<pb::SnapshotRequest, pb::SnapshotResponse> {
  public:
@@ -89,8 +84,8 @@ SnapshotStreams::StreamProgress SnapshotStreams::turn(SnapshotStream& stream) {
   if (stream.reply.over()) {
     return StreamProgress::kOver;
   }
-  if (stream.reply.unsent_bytes() > kMaxUnsentBytes || !stream.reply.has_room()) {
-    stream.deadline = std::min(stream.deadline, env_.now() + kMaxBackupStall);
+  if (stream.reply.unsent_bytes() > limits_.unsent_bytes || !stream.reply.has_room()) {
+    stream.deadline = std::min(stream.deadline, env_.now() + limits_.stall);
     if (env_.now() < stream.deadline) {
       return StreamProgress::kSlow;
     }
@@ -123,7 +118,7 @@ SnapshotStreams::StreamProgress SnapshotStreams::fail(const SnapshotStream& stre
 
 void SnapshotStreams::send(SnapshotStream& stream) {
   pb::SnapshotResponse response;
-  response.mutable_blob()->assign(stream.unsent.substr(0, kPieceBytes));
+  response.mutable_blob()->assign(stream.unsent.substr(0, limits_.message_bytes));
   stream.unsent.remove_prefix(response.blob().size());
   stream.sent_bytes += response.blob().size();
   // As with etcd, the remaining bytes do not include the SHA-256, which has its own message.

@@ -76,7 +76,7 @@ class WatchHubTest : public ServiceTest {
   SteppedEnv env;
   ImmediateEnv at_once;
   env::Worker reader{at_once};
-  WatchHub hub{env, context, reader, {}};
+  WatchHub hub{env, context, reader};
 };
 
 TEST_F(WatchHubTest, AWatchThatIsCanceledAtOnceIsReportedAsCreatedFirst) {
@@ -434,7 +434,8 @@ TEST_F(WatchHubTest, TheWatchesOfAClosedStreamAreRemovedOverSeveralTurns) {
 
 TEST_F(WatchHubTest, LongKeysReduceThePermittedNumberOfWatches) {
   SteppedEnv own_env;
-  WatchHub small{own_env, context, reader, {.max_watches = 10}};
+  context.limits.watches.max_watches = 10;
+  WatchHub small{own_env, context, reader};
   TestCall call{""};
   const auto stream = small.open({call.reply(), {}});
   pb::WatchRequest request;

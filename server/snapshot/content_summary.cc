@@ -113,7 +113,7 @@ Result<ContentSummary> summarize(const kv::StoreView& view) {
 Result<std::uint32_t> etcd_hash_kv(const kv::StoreView& view, std::int64_t revision,
                                    const std::atomic<bool>& cancelled) {
   QUORATE_ASSERT(revision >= view.compacted && revision <= view.revision);
-  kv::ChangeScanner changes{{view.engine, revision, view.compacted}};
+  kv::ChangeScanner changes{{view.engine, revision, view.compacted, view.step_bytes}};
   const auto scan = [&](kv::Values values, kv::ChangeScanner::Visit visit) -> Result<void> {
     while (!cancelled.load()) {
       const auto more = changes.step(values, visit);

@@ -50,7 +50,7 @@ class OperationExecutor {
   std::vector<ChangeEvent>* events_;
   std::int64_t begun_at_;
   std::uint32_t changes_ = 0;
-  ReadBudget budget_;
+  ReadBudget budget_ = keys_.limits().read_budget;
 };
 
 // The parts of the store that a command reads and changes.

@@ -94,7 +94,7 @@ Result<void> Keyspace::load(Leases& leases) {
   compacted_ = *compacted;
   pins_ = {std::make_shared<IndexPin>(IndexPin{index_, compacted_})};
   cleaned_ = {*cleaned, 0};
-  pages_ = {};
+  pages_ = SummaryPages{limits_.pages};
   const auto key_count = read_number(engine_, kKeyCountKey, 0);
   QUORATE_RETURN_IF_ERROR(key_count);
   KeyIndexBuilder builder{index(), static_cast<std::size_t>(*key_count)};

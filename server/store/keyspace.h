@@ -20,6 +20,7 @@
 #include "server/store/record_format.h"
 #include "server/store/refusal.h"
 #include "server/store/storage_engine.h"
+#include "server/store/store_limits.h"
 #include "server/store/summary_pages.h"
 
 namespace quorate::kv {
@@ -80,7 +81,8 @@ struct IndexPin {
 
 class Keyspace {
  public:
-  Keyspace(StorageEngine& engine, BatchChanges& pending) : engine_(engine), pending_(pending) {}
+  Keyspace(StorageEngine& engine, BatchChanges& pending, const StoreLimits& limits)
+      : engine_(engine), pending_(pending), limits_(limits) {}
 
   // Builds the index from the summaries, and attaches keys to leases. Requires: the leases are
   // loaded.
@@ -106,6 +108,7 @@ class Keyspace {
   // Returns a pin, with which another thread can read the revisions that are readable now.
   [[nodiscard]] std::shared_ptr<const IndexPin> pin() const { return pins_.back(); }
   [[nodiscard]] const Tally& tally() const { return tally_; }
+  [[nodiscard]] const StoreLimits& limits() const { return limits_; }
 
   // Returns kCompacted or kFutureRevision if the revision cannot be read. 0 or less means the
   // current revision.
@@ -140,6 +143,7 @@ class Keyspace {
 
   StorageEngine& engine_;
   BatchChanges& pending_;
+  const StoreLimits limits_;
   std::shared_ptr<KeyIndex> index_ = std::make_shared<KeyIndex>();
   // One pin for each compaction from cleanable() on.
   std::deque<std::shared_ptr<const IndexPin>> pins_{std::make_shared<IndexPin>()};

@@ -11,9 +11,6 @@
 namespace quorate::kv {
 namespace {
 
-// read() locks the index, and asks the storage engine, once for this number of pairs.
-constexpr std::size_t kPairsPerSlice = 256;
-
 bool passes(const RangeRequest& request, const ChangeInfo& info) {
   const auto within = [](std::int64_t value, std::int64_t low, std::int64_t high) {
     return (low == 0 || value >= low) && (high == 0 || value <= high);
@@ -112,6 +109,7 @@ void collect_readers(const auto& response, std::vector<RangeReader*>& readers) {
 
 RangeReader::RangeReader(const Keyspace& keys, const RangeRequest& request, Revision next_change)
     : index_(&keys.index()),
+      slice_(keys.limits().read_slice),
       request_(request),
       from_(std::exchange(request_.key, {})),
       end_(std::exchange(request_.range_end, {})),
@@ -285,7 +283,7 @@ Result<void> RangeReader::read_slice(ReadRecords read_records, std::size_t& max_
   absl::InlinedVector<std::size_t, 4> positions;  // in `pairs`, for each of the revisions
   {
     const auto lock = lock_index();
-    for (std::size_t i = 0; i < kPairsPerSlice && unread_pairs() > 0 && max_bytes > 0; ++i) {
+    for (std::size_t i = 0; i < slice_.pairs && unread_pairs() > 0 && max_bytes > 0; ++i) {
       const FoundKey& found = found_[next_++];
       const ChangeInfo* info = found.key->before(next_change_);
       QUORATE_ASSERT(info != nullptr, "the cleaner has removed a change that a reader needs");
@@ -343,7 +341,7 @@ std::optional<std::int64_t> RangeCountCache::take(KeyRange range, std::int64_t r
 
 void RangeCountCache::add(KeyRange range, std::int64_t revision, std::int64_t count) {
   const MutexLock lock{mutex_};
-  if (entries_.size() == kMaxLists) {
+  if (entries_.size() == capacity_) {
     entries_.erase(entries_.begin());
   }
   entries_.push_back({std::string{range.first}, std::string{range.end}, revision, count});

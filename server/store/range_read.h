@@ -23,17 +23,9 @@
 #include "server/store/key_value.h"
 #include "server/store/keyspace.h"
 #include "server/store/response.h"
+#include "server/store/store_limits.h"
 
 namespace quorate::kv {
-
-// How much the applier may read for one request, while other commands wait.
-struct ReadBudget {
-  std::size_t keys = 1000;  // examined in the index
-  std::size_t values = 64;
-  std::size_t bytes = std::size_t{256} << 10U;
-};
-inline constexpr ReadBudget kNoBudget{0, 0, 0};
-inline constexpr ReadBudget kUnlimitedBudget{SIZE_MAX, SIZE_MAX, SIZE_MAX};
 
 // RangeCountCache: a cache of key counts, for clients that read a long list page by page.
 //
@@ -41,6 +33,8 @@ inline constexpr ReadBudget kUnlimitedBudget{SIZE_MAX, SIZE_MAX, SIZE_MAX};
 // the cache, the store would count all remaining keys again for each page. Thread-safe.
 class RangeCountCache {
  public:
+  explicit RangeCountCache(std::size_t capacity) : capacity_(capacity) {}
+
   // Returns the number of keys in the range, and removes it from the cache. So a long list occupies
   // only one entry.
   std::optional<std::int64_t> take(KeyRange range, std::int64_t revision);
@@ -54,8 +48,8 @@ class RangeCountCache {
     std::int64_t revision = 0;
     std::int64_t count = 0;
   };
-  static constexpr std::size_t kMaxLists = 32;
 
+  const std::size_t capacity_;
   Mutex mutex_;
   std::vector<CachedCount> entries_ QUORATE_GUARDED_BY(mutex_);  // oldest first
 };
@@ -72,7 +66,8 @@ class RangeReader {
                                      const std::shared_ptr<RangeCountCache>& counts = nullptr);
 
   // Examines the next keys of the range. The applier cannot execute commands during this call.
-  void find(std::size_t max_keys = 512);
+  void find(std::size_t max_keys);
+  void find() { find(slice_.keys); }
   [[nodiscard]] bool has_found_all() const { return has_found_all_; }
 
   // Returns the next pairs of the response, up to the one that reaches `max_bytes`. A response that
@@ -107,6 +102,7 @@ class RangeReader {
   [[nodiscard]] bool needs_values() const;
 
   const KeyIndex* index_;
+  ReadSlice slice_;
   std::shared_ptr<const IndexPin> pin_;  // null while the applier reads
   std::shared_ptr<RangeCountCache> counts_;
   RangeRequest request_;  // without its strings

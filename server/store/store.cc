@@ -19,16 +19,15 @@ namespace {
 
 // The cleaner examines this many old changes for each new change, so it keeps up with all writes.
 constexpr std::size_t kCleanupPerChange = 2;
-// The smallest step of the cleaner after a batch. Each step reads at least a page of summaries.
-constexpr std::size_t kMinCleanupStep = 128;
 
 }  // namespace
 
-Store::Store(std::unique_ptr<StorageEngine> engine, ApplyListener* listener, std::uint8_t version)
+Store::Store(std::unique_ptr<StorageEngine> engine, ApplyListener* listener, std::uint8_t version,
+             const StoreLimits& limits)
     : engine_(std::move(engine)),
       listener_(listener),
       version_(version),
-      keys_(*engine_, pending_),
+      keys_(*engine_, pending_, limits),
       leases_(pending_),
       auth_(pending_),
       settings_(pending_) {}
@@ -65,7 +64,7 @@ Result<void> Store::load() {
   if (!format.value()) {
     pending_.put(std::string{kFormatKey}, kStoreFormat);
   }
-  count_cache_ = std::make_shared<RangeCountCache>();
+  count_cache_ = std::make_shared<RangeCountCache>(keys_.limits().cached_counts);
   // Keys refer to their leases, so the leases must be loaded first.
   auto loaded = leases_.load(*engine_);
   loaded = loaded ? keys_.load(leases_) : loaded;
@@ -86,7 +85,7 @@ Result<void> Store::apply(std::span<const Command> batch, std::string_view posit
   // storage engine is not the fault of a command, so all results are added before the batch runs.
   results.resize(results.size() + batch.size(), std::string{});
   QUORATE_RETURN_IF_ERROR(execute_batch(commands_, position, outcomes_));
-  if (kCleanupPerChange * changes_ < kMinCleanupStep) {
+  if (kCleanupPerChange * changes_ < keys_.limits().min_cleanup_step) {
     return {};
   }
   const auto cleaned = clean(kCleanupPerChange * std::exchange(changes_, 0));
@@ -231,7 +230,8 @@ Result<StoreView> Store::view() {
   if (!view) {
     return fail(view.error());
   }
-  return StoreView{std::move(*view), keys_.revision(), keys_.compacted()};
+  return StoreView{std::move(*view), keys_.revision(), keys_.compacted(),
+                   keys_.limits().transfer_step_bytes};
 }
 
 Result<bool> Store::clean(std::size_t budget) {

@@ -41,7 +41,7 @@ class Store final : public StateMachine {
   // `listener` must outlive the store, and can be null. `version` is the newest version of commands
   // that the store supports. Only tests of rolling upgrades change it.
   explicit Store(std::unique_ptr<StorageEngine> engine, ApplyListener* listener = nullptr,
-                 std::uint8_t version = kCommandVersion);
+                 std::uint8_t version = kCommandVersion, const StoreLimits& limits = {});
 
   // ---- StateMachine
 

@@ -8,11 +8,6 @@
 #include "wire/encoder.h"
 
 namespace quorate::kv {
-namespace {
-
-constexpr std::size_t kTransferStepBytes = std::size_t{1} << 20U;
-
-}  // namespace
 
 Result<StoreMetadata> read_metadata(const StoreView& view) {
   BatchChanges unused;
@@ -86,7 +81,7 @@ Result<bool> ChangeScanner::read(std::int64_t last,
       more = stored.error();
       return false;
     }
-    if (bytes >= kTransferStepBytes) {
+    if (bytes >= view_.step_bytes) {
       next_ = stored->revision;
       more = true;
       return false;
@@ -150,7 +145,7 @@ Result<void> StoreImporter::add(const KeyChange& change) {
   }
   pending_bytes_ += cost_of(record.size());
   pending_.add_change(change.revision, std::move(record));
-  return pending_bytes_ >= kTransferStepBytes ? write() : Result<void>{};
+  return pending_bytes_ >= StoreLimits{}.transfer_step_bytes ? write() : Result<void>{};
 }
 
 Result<ImportedStore> StoreImporter::finish(const StoreMetadata& metadata) {

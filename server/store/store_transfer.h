@@ -58,7 +58,7 @@ class ChangeScanner {
 
   explicit ChangeScanner(StoreView view) : view_(std::move(view)) {}
 
-  // Reads about 1 MiB, and visits the changes in it. Returns false at the end of the view. The next
+  // Visits about `step_bytes` of the view's changes. Returns false at the end of the view. The next
   // call then begins again at the first change.
   Result<bool> step(Values values, Visit visit);
 

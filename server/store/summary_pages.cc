@@ -12,10 +12,6 @@
 namespace quorate::kv {
 namespace {
 
-// A page is full if its summaries or their records have this size. The second limit bounds the
-// values that a reader of the newest summaries must read.
-constexpr std::size_t kSummaryPageBytes = std::size_t{8} << 10U;
-constexpr std::size_t kRecordBytesPerPage = std::size_t{1} << 20U;
 // The pages are pruned if one of this many summaries is stale.
 constexpr std::size_t kSummariesPerStale = 4;
 
@@ -158,7 +154,7 @@ bool SummaryPages::add(const Summary& summary, EngineBatch& batch) {
   open_.record_bytes += summary.info.record_size;
   append_summary(open_.bytes, summary);
   ++count_;
-  if (open_.bytes.size() >= kSummaryPageBytes || open_.record_bytes >= kRecordBytesPerPage) {
+  if (open_.bytes.size() >= limits_.summary_bytes || open_.record_bytes >= limits_.record_bytes) {
     close_page(batch);
   }
   return open_.bytes.empty();
@@ -209,7 +205,7 @@ Result<void> SummaryPages::prune(const KeyIndex& index, StorageEngine& engine, s
   };
   const auto prune_page = [&](std::string_view key, std::string_view page) -> Result<bool> {
     QUORATE_RETURN_IF_ERROR(visit_page(page, examine));
-    const bool is_large = kept.size() >= kSummaryPageBytes / 2;
+    const bool is_large = kept.size() >= limits_.summary_bytes / 2;
     if (is_large && kept == page) {
       kept.clear();
     } else {

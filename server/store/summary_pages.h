@@ -22,6 +22,7 @@
 #include "server/store/key_index.h"
 #include "server/store/record_format.h"
 #include "server/store/storage_engine.h"
+#include "server/store/store_limits.h"
 
 namespace quorate::kv {
 
@@ -42,6 +43,8 @@ Result<void> scan_summaries(const EngineReader& engine, Revision from, VisitSumm
 // SummaryPages: writes and prunes the pages.
 class SummaryPages {
  public:
+  explicit SummaryPages(PageLimits limits = {}) : limits_(limits) {}
+
   // Visits all summaries in order, a page at a time. Writes pages for the records that have none.
   // Requires: this is the first call.
   Result<void> load(StorageEngine& engine, absl::FunctionRef<void(std::span<const Summary>)> visit);
@@ -76,6 +79,7 @@ class SummaryPages {
   };
   void close_page(EngineBatch& batch);
 
+  PageLimits limits_;
   OpenPage open_;
   std::size_t count_ = 0;  // of all summaries
   std::size_t stale_ = 0;  // of those that have become stale since the last pruning began

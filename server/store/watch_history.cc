@@ -72,7 +72,7 @@ class ChunkReader {
   // Adds the previous values. If they are large, shortens the chunk to fewer whole revisions.
   Result<void> add_previous() {
     std::vector<ChangeEvent>& events = chunk_.events;
-    const auto complete = read_previous(*view_.engine, view_.compacted, events, kMaxPreviousBytes);
+    const auto complete = read_previous(*view_.engine, view_.compacted, events, request_.previous);
     QUORATE_RETURN_IF_ERROR(complete);
     if (*complete == events.size()) {
       return {};
@@ -83,7 +83,8 @@ class ChunkReader {
       chunk_.next = end;
       chunk_.done = false;
     }
-    QUORATE_RETURN_IF_ERROR(read_previous(*view_.engine, view_.compacted, events, SIZE_MAX));
+    QUORATE_RETURN_IF_ERROR(
+        read_previous(*view_.engine, view_.compacted, events, {.bytes = SIZE_MAX}));
     return {};
   }
 
@@ -132,14 +133,13 @@ Result<HistoryChunk> read_history(const StoreView& view, const HistoryRequest& r
 }
 
 Result<std::size_t> read_previous(const EngineReader& engine, std::int64_t compacted,
-                                  std::span<ChangeEvent> events, std::size_t max_bytes) {
-  constexpr std::size_t kRecordsPerRead = 32;
+                                  std::span<ChangeEvent> events, PreviousBudget budget) {
   constexpr std::size_t kMinRecordBytes = 1024;  // smaller records take as long to read
   std::size_t next = 0;
-  for (std::size_t bytes = 0; next < events.size() && bytes < max_bytes;) {
+  for (std::size_t bytes = 0; next < events.size() && bytes < budget.bytes;) {
     std::vector<ChangeEvent*> replacing;
     std::vector<Revision> revisions;
-    for (; next < events.size() && revisions.size() < kRecordsPerRead; ++next) {
+    for (; next < events.size() && revisions.size() < budget.records_per_read; ++next) {
       ChangeEvent& event = events[next];
       if (!event.previous && event.previous_revision.main != 0 && event.revision.main > compacted) {
         replacing.push_back(&event);

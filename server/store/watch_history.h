@@ -16,6 +16,7 @@
 #include "base/result.h"
 #include "server/store/key_value.h"
 #include "server/store/storage_engine.h"
+#include "server/store/store_limits.h"
 
 namespace quorate::kv {
 
@@ -25,6 +26,7 @@ struct StoreView {
   std::shared_ptr<const EngineReader> engine;
   std::int64_t revision = 0;
   std::int64_t compacted = kNeverCompacted;
+  std::size_t step_bytes = StoreLimits{}.transfer_step_bytes;  // for scans of the whole view
 };
 
 struct HistoryRequest {
@@ -38,6 +40,7 @@ struct HistoryRequest {
   // count only for `max_changes`, because their values are not read.
   std::size_t max_bytes = std::size_t{1} << 20U;
   std::size_t max_changes = 10'000;
+  PreviousBudget previous = {};
 };
 
 struct HistoryChunk {
@@ -49,13 +52,10 @@ struct HistoryChunk {
 
 Result<HistoryChunk> read_history(const StoreView& view, const HistoryRequest& request);
 
-// A small deletion can replace a large value, so the previous values need a limit of their own.
-inline constexpr std::size_t kMaxPreviousBytes = std::size_t{16} << 20U;
-
 // Sets `previous` of each event to the key-value pair before it, unless it is set already or that
 // pair is compacted. `compacted` is the compacted revision of the store. Stops soon after it has
-// read `max_bytes`, and returns the number of events that are complete.
+// spent the budget, and returns the number of events that are complete.
 Result<std::size_t> read_previous(const EngineReader& engine, std::int64_t compacted,
-                                  std::span<ChangeEvent> events, std::size_t max_bytes);
+                                  std::span<ChangeEvent> events, PreviousBudget budget);
 
 }  // namespace quorate::kv

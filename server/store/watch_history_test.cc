@@ -97,7 +97,7 @@ TEST_F(HistoryTest, EventsContainThePreviousPairUnlessItIsCompacted) {
 }
 
 TEST_F(HistoryTest, LargePreviousValuesEndAChunkAfterAWholeRevision) {
-  const std::string large(kMaxPreviousBytes / 32, 'v');
+  const std::string large(PreviousBudget{}.bytes / 32, 'v');
   for (int i = 0; i < 35; ++i) {
     fixture_.put("k" + std::to_string(i), large);
   }

@@ -17,13 +17,13 @@ void RecentValues::exchange(std::span<kv::ChangeEvent> events, std::int64_t comp
         event.revision.main > compacted) {
       event.previous = take(*replaced);
     }
-    if (event.kind == kv::EventKind::kPut && event.kv.value.size() <= kMaxValueBytes) {
+    if (event.kind == kv::EventKind::kPut && event.kv.value.size() <= limits_.value_bytes) {
       puts_.push_back({event.revision, now, event.kv});
       pair_bytes_ += event.kv.key.size() + event.kv.value.size();
     }
   }
-  while (!puts_.empty() &&
-         (!puts_.front().pair || puts_.front().time + kMaxAge < now || bytes() > kMaxBytes)) {
+  while (!puts_.empty() && (!puts_.front().pair || puts_.front().time + limits_.age < now ||
+                            bytes() > limits_.bytes)) {
     take(puts_.front());
     puts_.pop_front();
   }

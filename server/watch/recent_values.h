@@ -5,7 +5,6 @@
 // replaced, so the memory depends on the number of busy keys, and not on the size of the store.
 #pragma once
 
-#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -13,16 +12,14 @@
 #include <span>
 
 #include "quorate/time.h"
+#include "server/backend/service_limits.h"
 #include "server/store/key_value.h"
 
 namespace quorate::server {
 
 class RecentValues {
  public:
-  static constexpr Duration kMaxAge = std::chrono::seconds{12};
-  static constexpr std::size_t kMaxBytes = std::size_t{128} << 20U;
-  // Larger objects, such as pods, seldom change again so soon.
-  static constexpr std::size_t kMaxValueBytes = 2048;
+  explicit RecentValues(const RecentValueLimits& limits = {}) : limits_(limits) {}
 
   // Sets `previous` of the events that replace a recent pair, and keeps the new pairs. `compacted`
   // is the compacted revision. Requires: the events are newer than those of earlier calls.
@@ -38,6 +35,7 @@ class RecentValues {
   };
   std::optional<kv::KeyValue> take(RecentPut& put);
 
+  const RecentValueLimits limits_;
   std::deque<RecentPut> puts_;  // sorted by revision
   std::size_t pair_bytes_ = 0;
 };

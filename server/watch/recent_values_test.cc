@@ -30,7 +30,7 @@ class RecentValuesTest : public ::testing::Test {
 
 TEST_F(RecentValuesTest, AnEventGetsOnlyTheValueThatItReplaces) {
   EXPECT_EQ(put("a1", 0), "unknown");
-  put(std::string(RecentValues::kMaxValueBytes + 1, 'b'), 0);
+  put(std::string(RecentValueLimits{}.value_bytes + 1, 'b'), 0);
   EXPECT_EQ(put("c3", 0), "unknown");
   EXPECT_EQ(put("b4", 2), "unknown");
   EXPECT_EQ(put("c5", 3), "c3");
@@ -48,18 +48,18 @@ TEST_F(RecentValuesTest, ReplacedAndOldValuesAreDropped) {
   const std::size_t one = recent_.bytes();
   put("a2", 1);
   EXPECT_EQ(recent_.bytes(), one);
-  now_ += 2 * RecentValues::kMaxAge;
+  now_ += 2 * RecentValueLimits{}.age;
   put("b3", 0);
   EXPECT_EQ(recent_.bytes(), one);
 }
 
 TEST_F(RecentValuesTest, TheMemoryIsLimited) {
-  const std::string text(RecentValues::kMaxValueBytes, 'v');
+  const std::string text(RecentValueLimits{}.value_bytes, 'v');
   const Bytes value = Bytes::copy_of(std::string_view{text});
-  for (std::size_t bytes = 0; bytes <= RecentValues::kMaxBytes; bytes += text.size()) {
+  for (std::size_t bytes = 0; bytes <= RecentValueLimits{}.bytes; bytes += text.size()) {
     put(value, 0);
   }
-  EXPECT_LE(recent_.bytes(), RecentValues::kMaxBytes);
+  EXPECT_LE(recent_.bytes(), RecentValueLimits{}.bytes);
   EXPECT_EQ(put("new", revision_), text);
 }
 

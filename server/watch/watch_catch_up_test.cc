@@ -16,6 +16,7 @@ namespace {
 class WatchWakesTest : public ServiceTest {
  protected:
   WatchWakesTest() {
+    context.limits.watches.max_pending_bytes = 1'000;
     backend.tell([this](kv::AppliedBatch& applied) { hub.applied(applied); });
     hub.begin(backend.store());
   }
@@ -54,7 +55,7 @@ class WatchWakesTest : public ServiceTest {
   SteppedEnv env;
   ImmediateEnv at_once;
   env::Worker reader{at_once};
-  WatchHub hub{env, context, reader, {.max_pending_bytes = 1'000}};
+  WatchHub hub{env, context, reader};
 };
 
 TEST_F(WatchWakesTest, ChangesDoNotWakeTheHubWhileNoStreamIsOpen) {

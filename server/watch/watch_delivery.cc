@@ -6,18 +6,6 @@
 #include "server/watch/watch_hub.h"
 
 namespace quorate::server {
-namespace {
-
-// The maximum size of the recent batches that the hub keeps.
-constexpr std::size_t kKeptBytes = std::size_t{8} << 20U;
-// When a response exceeds this size, the next revision begins a new response.
-constexpr std::size_t kResponseBytes = std::size_t{1} << 20U;
-constexpr std::size_t kFragmentBytes = std::size_t{1536} << 10U;
-// The most work for a batch in one turn: comparisons of events with watches, and encoded bytes.
-constexpr std::size_t kMaxComparisons = 100'000;
-constexpr std::size_t kMaxEncodedBytes = std::size_t{1} << 20U;
-
-}  // namespace
 
 std::size_t WatchHub::size_of(const kv::ChangeEvent& event) {
   const std::size_t before = event.previous ? event.previous->value.size() : 0;
@@ -74,7 +62,7 @@ std::optional<std::map<WatchHub::WatchKey, WatchHub::Events>> WatchHub::wanted_o
   std::size_t comparisons = 0;
   for (const kv::ChangeEvent& event : batch.events) {
     const std::size_t examined = table_.find(event.kv.key.text(), [&](WatchKey key) {
-      if (++comparisons > kMaxComparisons) {
+      if (++comparisons > limits_.comparisons_per_turn) {
         return;
       }
       const Watch& watch = watches_.at(key);
@@ -83,7 +71,7 @@ std::optional<std::map<WatchHub::WatchKey, WatchHub::Events>> WatchHub::wanted_o
       }
     });
     comparisons += examined;
-    if (comparisons > kMaxComparisons) {
+    if (comparisons > limits_.comparisons_per_turn) {
       return std::nullopt;
     }
   }
@@ -98,7 +86,7 @@ void WatchHub::pause_watches_of(const Batch& batch) {
     std::vector<WatchKey> found;
     comparisons += table_.find(event.kv.key.text(), [&](WatchKey key) { found.push_back(key); });
     comparisons += found.size();
-    if (comparisons > kMaxComparisons) {
+    if (comparisons > limits_.comparisons_per_turn) {
       pause_live_watches(batch.before);
       return;
     }
@@ -133,7 +121,7 @@ void WatchHub::deliver(const Batch& batch) {
       continue;
     }
     if (before == nullptr || !have_same_responses(*before, watch) || *had != events) {
-      if (encoded_bytes > kMaxEncodedBytes) {
+      if (encoded_bytes > limits_.encoded_bytes_per_turn) {
         watch.may_join = true;
         fall_behind(key, watch, batch.before);
         continue;
@@ -166,7 +154,7 @@ void WatchHub::remember(Batch batch) {
   }
   recent_bytes_ += batch.bytes;
   recent_.push_back(std::move(batch));
-  while (recent_bytes_ > kKeptBytes) {
+  while (recent_bytes_ > limits_.recent_batch_bytes) {
     recent_bytes_ -= recent_.front().bytes;
     recent_.pop_front();
   }
@@ -193,7 +181,7 @@ std::vector<Bytes> WatchHub::answers_of(const Watch& watch, const Events& events
     bytes += size_of(*events[i]);
     const bool last = i + 1 == events.size();
     const bool whole = last || events[i + 1]->revision.main != events[i]->revision.main;
-    if (last || (whole && bytes > kResponseBytes)) {
+    if (last || (whole && bytes > limits_.response_bytes)) {
       add_part(watch, std::span{events}.subspan(from, i + 1 - from), answers);
       from = i + 1;
       bytes = 0;
@@ -208,7 +196,8 @@ void WatchHub::add_part(const Watch& watch, std::span<const kv::ChangeEvent* con
   pb::WatchResponse response = response_of(watch.id);
   std::size_t bytes = 0;
   for (const kv::ChangeEvent* event : events) {
-    if (watch.fragment && response.events_size() > 0 && bytes + size_of(*event) > kFragmentBytes) {
+    if (watch.fragment && response.events_size() > 0 &&
+        bytes + size_of(*event) > limits_.fragment_bytes) {
       response.set_fragment(true);
       answers.push_back(rpc::encode(response));
       response = response_of(watch.id);
@@ -271,10 +260,10 @@ void WatchHub::notify_idle(Instant now) {
   if (now < next_notice_) {
     return;
   }
-  next_notice_ = now + settings_.between_notices / 10;
+  next_notice_ = now + limits_.between_notices / 10;
   for (auto& [key, watch] : watches_) {
     if (watch.notify && may_report_progress(watch) &&
-        watch.last_sent + settings_.between_notices <= now) {
+        watch.last_sent + limits_.between_notices <= now) {
       streams_.at(watch.stream).stream.reply.send(rpc::encode(response_of(watch.id)));
       watch.last_sent = now;
     }

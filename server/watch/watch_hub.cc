@@ -9,28 +9,19 @@
 namespace quorate::server {
 namespace {
 
-constexpr std::size_t kChunkBytes = std::size_t{1} << 20U;  // size of a chunk of history
-// A client with more unsent bytes than this counts as slow.
-constexpr std::size_t kSlowBytes = std::size_t{1} << 20U;
 // How often the hub tries again to send to slow clients, and to read from a busy store.
 constexpr Duration kRetryInterval = std::chrono::milliseconds{10};
 constexpr Duration kMaxSlowCheckInterval = std::chrono::seconds{1};
-// The longest time per turn that the hub spends on watches that have fallen behind.
-constexpr Duration kCatchUpSlice = std::chrono::milliseconds{1};
-// The most requests or watches that are handled in one turn. Other work can run between two turns.
-constexpr std::size_t kWatchesAtOnce = 1'000;
 // If the keys of the watches are longer than this on average, fewer watches are permitted.
 constexpr std::size_t kKeyBytesPerWatch = 256;
-constexpr std::size_t kMaxEarlyRequests =
-    1'000'000;  // requests that wait for the store after a restart
 
 bool is_empty_range(std::string_view key, std::string_view range_end) {
   const kv::KeyRange range{key, range_end};
   return !range.is_single() && !range.is_unbounded() && range_end <= key;
 }
 
-bool has_slow_client(const rpc::Reply& reply) {
-  return reply.unsent_bytes() > kSlowBytes || !reply.has_room();
+bool has_slow_client(const rpc::Reply& reply, const WatchLimits& limits) {
+  return reply.unsent_bytes() > limits.unsent_bytes || !reply.has_room();
 }
 
 // Returns whether the member was too busy for a request. The hub then repeats the request later.
@@ -44,17 +35,19 @@ bool is_unchanged(const kv::Keyspace& keys, const std::string& key, const kv::Re
   return since.main >= keys.compacted() && (known == nullptr || known->newest().revision() < since);
 }
 
-kv::HistoryRequest history_from(const kv::Revision& next) {
+kv::HistoryRequest history_from(const kv::Revision& next, const WatchLimits& limits) {
   kv::HistoryRequest request;
   request.from = next;
-  request.max_bytes = kChunkBytes;
+  request.max_bytes = limits.chunk_bytes;
+  request.max_changes = limits.chunk_changes;
+  request.previous = limits.previous;
   return request;
 }
 
 }  // namespace
 
-WatchHub::WatchHub(env::Env& env, ServiceContext& context, env::Worker& reader, Settings settings)
-    : env_(env), context_(context), reader_(reader), settings_(settings) {
+WatchHub::WatchHub(env::Env& env, ServiceContext& context, env::Worker& reader)
+    : env_(env), context_(context), reader_(reader) {
   actor_ = env_.start_actor("watches", [this] { work(); });
 }
 
@@ -82,7 +75,7 @@ void WatchHub::applied(kv::AppliedBatch& applied) {
   if (is_empty || !is_open_.load() || skips_batches_.load()) {
     return;
   }
-  if (pending_bytes_.load() > settings_.max_pending_bytes) {
+  if (pending_bytes_.load() > limits_.max_pending_bytes) {
     skips_batches_.store(true);
     post([this] { on_batches_skipped(); });
     return;
@@ -90,8 +83,8 @@ void WatchHub::applied(kv::AppliedBatch& applied) {
   if (wants_previous) {
     recent_values_.exchange(applied.events, applied.compacted, env_.now());
     // If the values are too large for the applier, the watches that want them read the history.
-    const auto complete = kv::read_previous(store_->engine(), applied.compacted, applied.events,
-                                            kv::kMaxPreviousBytes);
+    const auto complete =
+        kv::read_previous(store_->engine(), applied.compacted, applied.events, limits_.previous);
     batch.with_previous = complete && *complete == applied.events.size();
   }
   for (const kv::ChangeEvent& event : applied.events) {
@@ -184,7 +177,7 @@ void WatchHub::enqueue(EarlyRequest early) {
     answer(early, at->second);
     return;
   }
-  if (early_requests_.size() >= kMaxEarlyRequests) {
+  if (early_requests_.size() >= limits_.early_requests) {
     at->second.stream.reply.finish(status_of(fault::kTooManyWatches));
     return;
   }
@@ -201,7 +194,8 @@ void WatchHub::work() {
     task();
   }
   tasks_.clear();
-  if (!closed_streams_.empty() && remove_stream(closed_streams_.front(), kWatchesAtOnce)) {
+  if (!closed_streams_.empty() &&
+      remove_stream(closed_streams_.front(), limits_.watches_per_turn)) {
     closed_streams_.pop_front();
   }
   const Instant now = env_.now();
@@ -233,13 +227,13 @@ void WatchHub::check_changed_streams() {
 void WatchHub::check_slow_streams(Instant now) {
   std::multimap<Instant, StreamId> still_slow;
   while (!slow_streams_.empty() && slow_streams_.begin()->first <= now &&
-         still_slow.size() < kWatchesAtOnce) {
+         still_slow.size() < limits_.watches_per_turn) {
     const auto at = streams_.find(slow_streams_.extract(slow_streams_.begin()).mapped());
     if (at == streams_.end()) {
       continue;
     }
     OpenStream& open = at->second;
-    if (has_slow_client(open.stream.reply)) {
+    if (has_slow_client(open.stream.reply, limits_)) {
       still_slow.emplace(now + std::min((now - open.slow_since) / 4, kMaxSlowCheckInterval),
                          at->first);
       continue;
@@ -268,7 +262,7 @@ bool WatchHub::catch_up_some() {
   if (rules_changed_ || rules_unknown_ > 0) {
     return false;
   }
-  const Instant until = env_.now() + kCatchUpSlice;
+  const Instant until = env_.now() + limits_.catch_up_per_turn;
   std::size_t left = behind_.size();
   for (bool first = true; left > 0 && (first || env_.now() < until); --left, first = false) {
     const WatchKey key = behind_.front();
@@ -324,7 +318,7 @@ void WatchHub::on_store_ready(const rpc::Status& status) {
     }
     return;
   }
-  for (std::size_t i = 0; i < kWatchesAtOnce && !early_requests_.empty(); ++i) {
+  for (std::size_t i = 0; i < limits_.watches_per_turn && !early_requests_.empty(); ++i) {
     EarlyRequest early = std::move(early_requests_.front());
     early_requests_.pop_front();
     if (const auto open = streams_.find(early.id); open != streams_.end()) {
@@ -352,7 +346,7 @@ void WatchHub::create(StreamId stream, OpenStream& open, const pb::WatchCreateRe
     return;
   }
   std::int64_t id = request.watch_id();
-  if (std::max(watches_.size(), key_bytes_ / kKeyBytesPerWatch) >= settings_.max_watches) {
+  if (std::max(watches_.size(), key_bytes_ / kKeyBytesPerWatch) >= limits_.max_watches) {
     refuse_in_turn(stream, reason_of(status_of(fault::kTooManyWatches)));
     return;
   }
@@ -461,7 +455,7 @@ void WatchHub::read_store_for_waiting() {
     return;
   }
   is_reading_store_ = true;
-  std::vector<WaitingWatch> waiters(std::min(waiting_.size(), kWatchesAtOnce));
+  std::vector<WaitingWatch> waiters(std::min(waiting_.size(), limits_.watches_per_turn));
   for (std::size_t i = 0; i < waiters.size(); ++i) {
     if (const auto at = watches_.find(waiting_[i].watch); at != watches_.end()) {
       const Watch& watch = at->second;
@@ -580,7 +574,7 @@ void WatchHub::remove_from_table(WatchKey key, Watch& watch) {
 }
 
 bool WatchHub::is_slow(const Watch& watch) const {
-  return has_slow_client(streams_.at(watch.stream).stream.reply);
+  return has_slow_client(streams_.at(watch.stream).stream.reply, limits_);
 }
 
 // Sets a watch aside, so that it causes no work until its client has read more.
@@ -610,7 +604,7 @@ void WatchHub::catch_up(WatchKey key, Watch& watch) {
 
 void WatchHub::read_history(WatchKey key, Watch& watch) {
   ++reads_;
-  kv::HistoryRequest request = history_from(watch.next);
+  kv::HistoryRequest request = history_from(watch.next, limits_);
   request.no_put = watch.no_put;
   request.no_delete = watch.no_delete;
   request.prev_kv = watch.prev_kv;

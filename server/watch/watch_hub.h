@@ -59,17 +59,8 @@ class WatchHub {
   };
   using StreamId = std::uint64_t;
 
-  struct Settings {
-    std::size_t max_watches = 1'000'000;  // further watches are refused
-    // Interval of the progress notifications for idle watches that requested them.
-    Duration between_notices = std::chrono::minutes{10};
-    // If the events in the hub's mailbox exceed this size, the store sends no more events, and all
-    // watches read history.
-    std::size_t max_pending_bytes = std::size_t{512} << 20U;
-  };
-
   // Reads history on `reader`. Requires: `context` and `reader` outlive this object.
-  WatchHub(env::Env& env, ServiceContext& context, env::Worker& reader, Settings settings);
+  WatchHub(env::Env& env, ServiceContext& context, env::Worker& reader);
   ~WatchHub();
   WatchHub(const WatchHub&) = delete;
   WatchHub& operator=(const WatchHub&) = delete;
@@ -277,9 +268,9 @@ class WatchHub {
   env::Env& env_;
   ServiceContext& context_;
   env::Worker& reader_;
-  const Settings settings_;
-  kv::Store* store_ = nullptr;  // used only by the applier
-  RecentValues recent_values_;  // used only by the applier
+  const WatchLimits& limits_ = context_.limits.watches;
+  kv::Store* store_ = nullptr;                         // used only by the applier
+  RecentValues recent_values_{limits_.recent_values};  // used only by the applier
   std::atomic<std::int64_t> previous_wanted_{0};
   std::atomic<std::int64_t> reported_revision_{0};  // the last revision that the store has reported
   std::atomic<std::uint64_t> events_pending_{0};

@@ -1,0 +1,132 @@
+// ServiceLimits: the one value that holds the budgets and thresholds of a member and its store.
+//
+// A number belongs here if the server takes another path when it is reached. The simulator draws
+// small values (lab/sim/store/draw_limits.cc), so that its few keys reach these paths.
+//
+// All these limits are local, and members may differ in them. A limit that changes the effect of a
+// command must be a constant instead, or be replicated.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+
+#include "quorate/time.h"
+#include "server/grpc/status.h"
+#include "server/store/store_limits.h"
+
+namespace quorate::server {
+
+// For ranges and transactions that exceed the read budget (long_reads.h).
+struct LongReadLimits {
+  std::size_t small_response = std::size_t{4} << 20U;
+  // The memory of all larger responses. A single response may exceed it.
+  std::size_t memory = std::size_t{512} << 20U;
+  std::size_t waiting_reads = 32;  // further reads are refused
+  // After this time, a response no longer delays others. If its memory is needed, the client port
+  // closes the connection of its slow client.
+  Duration time_to_send = std::chrono::seconds{30};
+  // The values of one piece stay in the processor's cache until they are encoded.
+  std::size_t piece_bytes = std::size_t{512} << 10U;
+};
+
+// For KV.RangeStream.
+struct RangeStreamLimits {
+  // A part ends soon after it has reached one of these two limits.
+  std::size_t part_keys = 1000;
+  std::size_t part_bytes = std::size_t{1} << 20U;
+  // A stream with more unsent bytes pauses, which leaves room for other calls of its connection.
+  std::size_t unsent_bytes = std::size_t{2} << 20U;
+  // A stream ends if its client accepts no part for this time.
+  Duration stall = std::chrono::minutes{1};
+  // A stream whose revision is compacted ends when it has reached this age.
+  Duration age_if_compacted = std::chrono::minutes{10};
+};
+
+// For Maintenance.Snapshot.
+struct BackupLimits {
+  std::size_t message_bytes = std::size_t{32} << 10U;  // as in etcd
+  std::size_t unsent_bytes = std::size_t{1} << 20U;    // a stream with more pauses
+  Duration stall = std::chrono::minutes{1};            // a longer pause ends the stream
+};
+
+// For the cache of previous values (server/watch/recent_values.h).
+struct RecentValueLimits {
+  Duration age = std::chrono::seconds{12};
+  std::size_t bytes = std::size_t{128} << 20U;
+  // Larger objects, such as pods, seldom change again so soon.
+  std::size_t value_bytes = 2048;
+};
+
+struct WatchLimits {
+  std::size_t max_watches = 1'000'000;  // further watches are refused
+  // Interval of the progress notifications for idle watches that requested them.
+  Duration between_notices = std::chrono::minutes{10};
+  // If the events in the hub's mailbox exceed this size, the store sends no more events, and all
+  // watches read history.
+  std::size_t max_pending_bytes = std::size_t{512} << 20U;
+  // The most requests that wait for the store after a restart.
+  std::size_t early_requests = 1'000'000;
+  // A client with more unsent bytes counts as slow.
+  std::size_t unsent_bytes = std::size_t{1} << 20U;
+  // The size of a chunk of history (HistoryRequest).
+  std::size_t chunk_bytes = std::size_t{1} << 20U;
+  std::size_t chunk_changes = 10'000;
+  kv::PreviousBudget previous = {};
+  RecentValueLimits recent_values = {};
+  // The size of the recent batches that the hub keeps.
+  std::size_t recent_batch_bytes = std::size_t{8} << 20U;
+  // When a response exceeds this size, the next revision begins a new response.
+  std::size_t response_bytes = std::size_t{1} << 20U;
+  std::size_t fragment_bytes = std::size_t{1536} << 10U;
+
+  // ---- The most work in one turn of the hub. Other work can run between two turns.
+  std::size_t watches_per_turn = 1'000;        // or requests
+  std::size_t comparisons_per_turn = 100'000;  // of a batch's events with watches
+  std::size_t encoded_bytes_per_turn = std::size_t{1} << 20U;
+  Duration catch_up_per_turn = std::chrono::milliseconds{1};  // for watches that are behind
+};
+
+// For the removal of compacted changes. A step examines this number of changes between two batches.
+struct CleanupLimits {
+  Duration sweep_interval = std::chrono::seconds{10};  // of the CompactionCleaner
+  std::size_t sweep_step = 250;                        // takes less than a millisecond
+  std::size_t physical_step = 1000;                    // of a compaction whose client waits
+  std::size_t defragment_step = 4096;                  // takes a few milliseconds
+};
+
+// For the console's lists of keys and changes. A call ends when it has reached one of these limits.
+// So it occupies the applier for a few milliseconds at most.
+struct ListingLimits {
+  std::size_t examined_keys = 10'000;
+  std::size_t examined_bytes = std::size_t{1} << 20U;
+  int entries = 200;
+};
+
+struct LeaseLimits {
+  // If a lease lasts longer, a command stores its remaining TTL at this interval, so that a new
+  // leader continues with it. 0 disables these checkpoints.
+  Duration checkpoint_interval{0};
+  std::size_t scan_step = 500;  // the most leases that are extended or checkpointed at once
+};
+
+struct ServiceLimits {
+  std::size_t max_request_bytes = std::size_t{1536} << 10U;  // of one request
+  std::size_t max_txn_operations = 128;
+  unsigned bcrypt_cost = 10;
+  std::int64_t shortest_lease = 2;  // in seconds; shorter leases are granted with this TTL
+  std::size_t max_answer_bytes = rpc::kMaxMessage;
+  std::size_t max_learners = 1;
+  std::size_t usage_candidates = 8192;  // the most prefixes that Console.Usage counts at once
+
+  kv::StoreLimits store = {};
+  LongReadLimits long_reads = {};
+  RangeStreamLimits range_streams = {};
+  BackupLimits backups = {};
+  WatchLimits watches = {};
+  CleanupLimits cleanup = {};
+  ListingLimits listings = {};
+  LeaseLimits leases = {};
+};
+
+}  // namespace quorate::server

@@ -1,0 +1,50 @@
+// StoreLimits: the budgets and thresholds of the store. They are a part of ServiceLimits
+// (server/backend/service_limits.h), and no limit here may change the effect of a command.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+namespace quorate::kv {
+
+// How much the applier may read for one request, while other commands wait.
+struct ReadBudget {
+  std::size_t keys = 1000;  // examined in the index
+  std::size_t values = 64;
+  std::size_t bytes = std::size_t{256} << 10U;
+};
+inline constexpr ReadBudget kNoBudget{0, 0, 0};
+inline constexpr ReadBudget kUnlimitedBudget{SIZE_MAX, SIZE_MAX, SIZE_MAX};
+
+// How much another thread reads while it has locked the index once.
+struct ReadSlice {
+  std::size_t keys = 512;  // examined in the index
+  std::size_t pairs = 256;
+};
+
+// How many previous values are read for the events of a watch. A small deletion can replace a large
+// value, so these values need a limit of their own.
+struct PreviousBudget {
+  std::size_t bytes = std::size_t{16} << 20U;
+  std::size_t records_per_read = 32;  // `bytes` is checked between two reads
+};
+
+// A page of summaries is full if its summaries or their records have this size. The second limit
+// bounds the values that a reader of the newest summaries must read.
+struct PageLimits {
+  std::size_t summary_bytes = std::size_t{8} << 10U;
+  std::size_t record_bytes = std::size_t{1} << 20U;
+};
+
+struct StoreLimits {
+  ReadBudget read_budget = {};
+  ReadSlice read_slice = {};
+  std::size_t cached_counts = 32;  // the number of lists in the RangeCountCache
+  PageLimits pages = {};
+  // The smallest step of the cleaner after a batch. Each step reads at least a page of summaries.
+  std::size_t min_cleanup_step = 128;
+  // A backup, a restore or a hash processes this many bytes in one step.
+  std::size_t transfer_step_bytes = std::size_t{1} << 20U;
+};
+
+}  // namespace quorate::kv
