@@ -53,6 +53,7 @@ void LockWaiter::queue() {
   put.lease = options_.lease;
   kv::RangeRequest get;
   get.key = key_;
+  get.keys_only = true;  // the store would leave a large value unread
   kv::TxnRequest request = if_created_at(key_, 0, {put});
   request.failure.push_back({get});
   propose_as(

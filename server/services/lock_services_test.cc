@@ -503,5 +503,11 @@ TEST_F(LockServicesTest, AWaiterCountsAsAPendingRequestOnlyUntilItsKeyIsWritten)
   EXPECT_FALSE(waiter.counts_as_pending());
 }
 
+TEST_F(LockServicesTest, ACampaignWithAValueAboveTheReadBudgetCanBeRepeated) {
+  const std::string large(kv::ReadBudget{}.bytes + 1, 'v');
+  const std::int64_t created = leader_of(campaign(1, large)).rev();
+  EXPECT_EQ(leader_of(campaign(1, large)).rev(), created);
+}
+
 }  // namespace
 }  // namespace quorate::server

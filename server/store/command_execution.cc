@@ -93,7 +93,11 @@ Result<DeleteRangeResponse> OperationExecutor::delete_range(const DeleteRangeReq
 
 Result<RangeResponse> OperationExecutor::range(const RangeRequest& request) {
   ++keys_.tally().ranges;
-  return RangeReader::begin(keys_, request, {begun_at_ + 1, changes_}, budget_);
+  const bool is_lookup = request.range_end.empty() && request.keys_only && request.revision <= 0 &&
+                         request.sort_target != SortTarget::kValue;
+  ReadBudget unlimited = kUnlimitedBudget;
+  return RangeReader::begin(keys_, request, {begun_at_ + 1, changes_},
+                            is_lookup ? unlimited : budget_);
 }
 
 Result<TxnResponse> OperationExecutor::txn(const TxnRequest& request, const TxnPath& path) {

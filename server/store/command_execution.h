@@ -31,7 +31,8 @@ class OperationExecutor {
 
   Result<PutResponse> put(const PutRequest& request);
   Result<DeleteRangeResponse> delete_range(const DeleteRangeRequest& request);
-  // If the range is large, leaves the read to another thread (range_read.h).
+  // If the range is large, leaves the read to another thread (range_read.h). A read of one current
+  // key without its value needs only the index, and is always complete.
   Result<RangeResponse> range(const RangeRequest& request);
   // Executes the branches that choose_path() selected (request_check.h).
   Result<TxnResponse> txn(const TxnRequest& request, const TxnPath& path);
