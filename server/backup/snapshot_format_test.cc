@@ -116,6 +116,19 @@ TEST_F(SnapshotFormat, DoesNotDependOnTheProgressOfTheCleaner) {
   }
 }
 
+TEST_F(SnapshotFormat, OmitsACompactedKeyThatOneTransactionHasPutAndDeleted) {
+  kv::TxnRequest put_and_delete;
+  put_and_delete.success = {{kv::PutRequest{.key = "z", .value = "v"}},
+                            {kv::DeleteRangeRequest{"y", std::string_view{"\0", 1}}}};
+  ASSERT_TRUE(source.apply(put_and_delete).ok());
+  source.put("a", "1");
+  source.apply(kv::CompactRequest{source.revision()});
+  const std::string file = snapshot_of(*source.store().view());
+  EXPECT_EQ(store_from(*open(file)).value()->keys().live_keys(), 1U);
+  EXPECT_FALSE(source.store().clean(10).value());
+  EXPECT_TRUE(snapshot_of(*source.store().view()) == file);
+}
+
 TEST_F(SnapshotFormat, ACompactionThatEtcdHasNotFinishedIsCompleted) {
   kv::StoreMetadata metadata;
   metadata.compacted = 4;

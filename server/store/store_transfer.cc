@@ -101,16 +101,13 @@ void ChangeScanner::note_obsolete(const StoredChange& stored) {
   if (change.previous.main != 0) {
     replaced_.emplace(change.previous.main, change.previous.sub);
   }
-  if (revision.main != view_.compacted) {
-    return;
+  // A transaction can both put and delete a key. The second change does not refer to the first.
+  if (std::exchange(noted_main_, revision.main) != revision.main) {
+    noted_subs_.clear();
   }
-  // A transaction can delete a key and put it again. This put does not refer to the deletion.
-  const KeyDigest key = digest_of_key(change.key);
-  if (const auto deleted = deleted_at_compacted_.extract(key)) {
-    replaced_.emplace(deleted.mapped().main, deleted.mapped().sub);
-  }
-  if (change.tombstone) {
-    deleted_at_compacted_[key] = revision;
+  const auto [last, is_first] = noted_subs_.try_emplace(digest_of_key(change.key), revision.sub);
+  if (!is_first) {
+    replaced_.emplace(revision.main, std::exchange(last->second, revision.sub));
   }
 }
 

@@ -76,7 +76,9 @@ class ChangeScanner {
   bool visited_bump_mark_ = false;
   // The obsolete changes that the cleaner may not have removed yet.
   absl::flat_hash_set<std::pair<std::int64_t, std::uint32_t>> replaced_;
-  absl::flat_hash_map<KeyDigest, Revision> deleted_at_compacted_;
+  // The revision that note_obsolete() has reached, and the last change of each key in it.
+  std::int64_t noted_main_ = 0;
+  absl::flat_hash_map<KeyDigest, std::uint32_t> noted_subs_;
 };
 
 struct ImportedStore {
