@@ -93,6 +93,8 @@ struct CleanupLimits {
   std::size_t sweep_step = 250;                        // takes less than a millisecond
   std::size_t physical_step = 1000;                    // of a compaction whose client waits
   std::size_t defragment_step = 4096;                  // takes a few milliseconds
+  // A member rewrites its files by itself only if this frees at least so many bytes.
+  std::uint64_t rewrite_bytes = std::uint64_t{8} << 20U;
 };
 
 // For the console's lists of keys and changes. A call ends when it has reached one of these limits.

@@ -103,6 +103,7 @@ class Defragmenter {
   void run(StatusCallback done);
   // Returns the number of running defragmentations.
   [[nodiscard]] int running() const { return running_.load(std::memory_order_relaxed); }
+  [[nodiscard]] const CleanupLimits& limits() const { return limits_; }
   // Cancels the running defragmentations.
   void end_actor() {
     cancelled_.store(true);

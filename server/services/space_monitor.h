@@ -73,7 +73,7 @@ class SpaceMonitor {
   const SpaceSettings settings_;
   std::optional<SpaceLimit> own_limit_;
   std::map<NodeId, ReportedLimit> reports_;
-  ReclaimSchedule schedule_;
+  ReclaimSchedule schedule_{defragmenter_.limits()};
   Reclaim reclaim_ = Reclaim::kIdle;
   bool is_rewrite_due_ = false;
   std::uint64_t snapshot_files_ = 0;  // StoreSizes::files when reclaim() last tried to make room

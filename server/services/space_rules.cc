@@ -60,7 +60,7 @@ bool ReclaimSchedule::begin_if_due(Instant now, const StoreSizes& sizes, const D
     return false;
   }
   // A rewrite copies all remaining data, so it must free a fair part of this size.
-  const std::uint64_t worthwhile = std::max(sizes.used / 4, 8 * kMebibyte);
+  const std::uint64_t worthwhile = std::max(sizes.used / 4, rewrite_bytes_);
   const bool is_urgent = is_nearly_full(disk_limit(disk, sizes.used), sizes.used);
   // While writes continue, RocksDB returns the space by itself, and copies much less for this.
   if (is_busy_ && sizes.used >= kLargeStoreBytes && !is_urgent) {

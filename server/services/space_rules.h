@@ -5,6 +5,7 @@
 #include <cstdint>
 
 #include "quorate/time.h"
+#include "server/backend/service_limits.h"
 
 namespace quorate::server {
 
@@ -38,6 +39,9 @@ struct StoreSizes {
 // Decides when a member rewrites its files to return the space of compacted revisions.
 class ReclaimSchedule {
  public:
+  explicit ReclaimSchedule(const CleanupLimits& limits = {})
+      : rewrite_bytes_(limits.rewrite_bytes) {}
+
   // Returns true if a rewrite is due, and then assumes that the caller begins it.
   bool begin_if_due(Instant now, const StoreSizes& sizes, const DiskSpace& disk);
 
@@ -47,6 +51,7 @@ class ReclaimSchedule {
   Instant measured_at_ = Instant::min();
   std::uint64_t written_ = 0;  // the used and the freed bytes at `measured_at_`
   bool is_busy_ = true;
+  std::uint64_t rewrite_bytes_;
   std::uint64_t reclaimed_ = 0;  // StoreSizes::freed at the last rewrite
   Instant last_ = Instant::min();
   int repetitions_ = 0;  // the rewrites since the last one that a compaction has caused

@@ -23,7 +23,7 @@ struct ImageFiles {
   std::function<Result<std::string>(const std::string& path)> read;
 };
 
-class MemoryEngine final : public StorageEngine {
+class MemoryEngine : public StorageEngine {
  public:
   // `image` is the path of the file that flush() writes.
   MemoryEngine(ImageFiles files, std::string image)
