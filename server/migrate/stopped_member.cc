@@ -165,17 +165,17 @@ Result<void> StoppedMember::apply_log(kv::Store& store, Index after) {
     if (read->lost) {
       return damaged_log(paths_);
     }
-    std::vector<std::string_view> commands;
     for (const Entry& entry : read->entries) {
       if (entry.kind == EntryKind::kCommand) {
-        commands.push_back(entry.payload.text());
+        // A batch of many commands could have changes that do not fit into memory.
+        const std::string_view command = entry.payload.text();
+        std::vector<kv::StoreOutcome> outcomes;
+        QUORATE_RETURN_IF_ERROR(store.execute_batch({&command, 1}, "", outcomes));
       } else if (entry.kind == EntryKind::kConfiguration) {
         configuration_ = Configuration::decode(entry.payload).value();
       }
       after = entry.index;
     }
-    std::vector<kv::StoreOutcome> outcomes;
-    QUORATE_RETURN_IF_ERROR(store.execute_batch(commands, "", outcomes));
   }
   return {};
 }

@@ -96,8 +96,15 @@ Result<RangeResponse> OperationExecutor::range(const RangeRequest& request) {
   const bool is_lookup = request.range_end.empty() && request.keys_only && request.revision <= 0 &&
                          request.sort_target != SortTarget::kValue;
   ReadBudget unlimited = kUnlimitedBudget;
-  return RangeReader::begin(keys_, request, {begun_at_ + 1, changes_},
-                            is_lookup ? unlimited : budget_);
+  return read(request, is_lookup ? unlimited : budget_);
+}
+
+Result<RangeResponse> OperationExecutor::read(const RangeRequest& request, ReadBudget& budget) {
+  const ReadBudget before = budget;
+  auto response = RangeReader::begin(keys_, request, {begun_at_ + 1, changes_}, budget);
+  keys_.tally().batch_memory += sizeof(RangeReader) + (before.bytes - budget.bytes) +
+                                (before.keys - budget.keys) * sizeof(KeyValue);
+  return response;
 }
 
 Result<TxnResponse> OperationExecutor::txn(const TxnRequest& request, const TxnPath& path) {

@@ -42,6 +42,8 @@ class OperationExecutor {
 
  private:
   Result<TxnResponse> txn(const TxnRequest& request, TxnPath::const_iterator& step);
+  // Reads the range as it is now, or leaves it to another thread if the budget does not suffice.
+  Result<RangeResponse> read(const RangeRequest& request, ReadBudget& budget);
   Revision next();
   // Appends an event for the change if the caller wants events.
   void add_event(const Change& change, Revision revision, const Bytes& record);

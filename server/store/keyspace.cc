@@ -212,6 +212,8 @@ IndexedKey& Keyspace::change(IndexedKey* known, Revision revision, const Change&
   }
   count(info, known != nullptr ? &known->newest() : nullptr);
   IndexedKey& key = index_->add(known, change.key, info);
+  constexpr std::size_t kChangeOverhead = 400;  // its event, and its entries in the batch
+  tally_.batch_memory += kChangeOverhead + record.size();
   pending_.add_change(revision, std::move(record));
   return key;
 }

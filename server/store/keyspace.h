@@ -70,6 +70,8 @@ struct Tally {
   std::uint64_t deletes = 0;  // delete requests, not deleted keys
   std::uint64_t txns = 0;
   std::uint64_t cleaned = 0;  // obsolete changes that the cleaner removed
+  // An estimate of the bytes that changes and responses have occupied until the end of their batch.
+  std::uint64_t batch_memory = 0;
 };
 
 // While a pin exists, its index exists, and the cleaner keeps all changes that readers can see at

@@ -74,6 +74,20 @@ Result<void> Store::load() {
 
 Result<void> Store::apply(std::span<const Command> batch, std::string_view position,
                           std::vector<Result<std::string>>& results) {
+  return apply_until(
+      SIZE_MAX, batch, [position](std::size_t) { return std::string{position}; }, results);
+}
+
+Result<std::size_t> Store::apply_prefix(std::span<const Command> batch,
+                                        const PositionAfter& position_after,
+                                        std::vector<Result<std::string>>& results) {
+  QUORATE_RETURN_IF_ERROR(apply_until(keys_.limits().batch_bytes, batch, position_after, results));
+  return outcomes_.size();
+}
+
+Result<void> Store::apply_until(std::size_t max_bytes, std::span<const Command> batch,
+                                const PositionAfter& position_after,
+                                std::vector<Result<std::string>>& results) {
   indexes_.clear();
   commands_.clear();
   outcomes_.clear();
@@ -83,13 +97,15 @@ Result<void> Store::apply(std::span<const Command> batch, std::string_view posit
   }
   // If the batch fails, the node blames the first command without a result. A failure of the
   // storage engine is not the fault of a command, so all results are added before the batch runs.
-  results.resize(results.size() + batch.size(), std::string{});
-  QUORATE_RETURN_IF_ERROR(execute_batch(commands_, position, outcomes_));
-  if (kCleanupPerChange * changes_ < keys_.limits().min_cleanup_step) {
-    return {};
+  const std::size_t earlier_results = results.size();
+  results.resize(earlier_results + batch.size(), std::string{});
+  QUORATE_RETURN_IF_ERROR(execute_until(max_bytes, commands_, position_after, outcomes_));
+  if (kCleanupPerChange * changes_ >= keys_.limits().min_cleanup_step) {
+    QUORATE_RETURN_IF_ERROR(clean(kCleanupPerChange * std::exchange(changes_, 0)));
   }
-  const auto cleaned = clean(kCleanupPerChange * std::exchange(changes_, 0));
-  return cleaned ? Result<void>{} : cleaned.error();
+  indexes_.resize(outcomes_.size());
+  results.resize(earlier_results + outcomes_.size(), std::string{});
+  return {};
 }
 
 StoreOutcome Store::take_outcome(Index index) {
@@ -100,9 +116,18 @@ StoreOutcome Store::take_outcome(Index index) {
 
 Result<void> Store::execute_batch(std::span<const std::string_view> commands,
                                   std::string_view position, std::vector<StoreOutcome>& outcomes) {
+  return execute_until(
+      SIZE_MAX, commands, [position](std::size_t) { return std::string{position}; }, outcomes);
+}
+
+Result<void> Store::execute_until(std::size_t max_bytes, std::span<const std::string_view> commands,
+                                  const PositionAfter& position_after,
+                                  std::vector<StoreOutcome>& outcomes) {
   if (failed_) {
     return *failed_;
   }
+  const std::uint64_t memory_before = keys_.tally().batch_memory;
+  std::size_t executed = 0;
   auto lock = keys_.index().lock();
   for (const std::string_view command : commands) {
     if (listener_ != nullptr) {
@@ -113,10 +138,14 @@ Result<void> Store::execute_batch(std::span<const std::string_view> commands,
       return fail(outcome.error());
     }
     outcomes.push_back(std::move(*outcome));
+    ++executed;
+    if (keys_.tally().batch_memory - memory_before >= max_bytes) {
+      break;
+    }
   }
   lock.reset();
-  auto committed = commit(position);
-  return committed ? add_view(std::span{outcomes}.last(commands.size())) : committed;
+  auto committed = commit(position_after(executed));
+  return committed ? add_view(std::span{outcomes}.last(executed)) : committed;
 }
 
 // Adds a view of the current content to the outcomes whose ranges must still be read.

@@ -52,6 +52,11 @@ class Store final : public StateMachine {
   // results are empty strings, because take_outcome() returns the outcomes.
   Result<void> apply(std::span<const Command> batch, std::string_view position,
                      std::vector<Result<std::string>>& results) override;
+  // Does the same, but stops at StoreLimits::batch_bytes. The size of the commands is no sufficient
+  // limit, because a small command can copy or return a large value.
+  Result<std::size_t> apply_prefix(std::span<const Command> batch,
+                                   const PositionAfter& position_after,
+                                   std::vector<Result<std::string>>& results) override;
   // Returns the position that the store would have after a crash of the machine. Empty if nothing
   // is durable.
   Result<std::string> persisted() override;
@@ -109,6 +114,13 @@ class Store final : public StateMachine {
   StorageEngine::Shrink shrink() { return engine_->shrink(); }
 
  private:
+  // These two functions stop when the batch needs `max_bytes` of memory.
+  Result<void> apply_until(std::size_t max_bytes, std::span<const Command> batch,
+                           const PositionAfter& position_after,
+                           std::vector<Result<std::string>>& results);
+  Result<void> execute_until(std::size_t max_bytes, std::span<const std::string_view> commands,
+                             const PositionAfter& position_after,
+                             std::vector<StoreOutcome>& outcomes);
   Result<StoreOutcome> execute(std::string_view bytes);
   Result<void> load();
   void notify_listener(bool replaced);

@@ -117,5 +117,28 @@ TEST(StoreStateMachine, CleaningKeepsPaceWithLargeTransactions) {
   EXPECT_EQ(one.machine.keys().cleaned().main, compacted);
 }
 
+TEST(StoreStateMachine, ABatchEndsWhenItsChangesOrResponsesAreLarge) {
+  const std::string value(200'000, 'v');
+  const TxnRequest reading{{}, {{RangeRequest{.key = "k", .range_end = {}}}}, {}};
+  const PutRequest copying{.key = "k", .value = {}, .ignore_value = true};
+  for (const Request& request : {Request{reading}, Request{copying}}) {
+    Files files;
+    Machine one{files};
+    one.apply({PutRequest{.key = "k", .value = value}}, "at 1");
+    const std::string command = encode(StoreCommand{{}, request});
+    const std::vector<Command> batch(100, {Index{2}, Term{1}, command});
+    std::vector<Result<std::string>> results;
+    const auto executed = one.machine.apply_prefix(
+        batch, [](std::size_t count) { return "after " + std::to_string(count); }, results);
+    EXPECT_EQ(executed.value(), 21U);
+    EXPECT_EQ(results.size(), 21U);
+    EXPECT_TRUE(one.machine.flush().has_value());
+    const Machine again{files};
+    EXPECT_EQ(again.opened_at, "after 21");
+    EXPECT_EQ(again.machine.keys().revision(),
+              std::holds_alternative<PutRequest>(request) ? 23 : 2);
+  }
+}
+
 }  // namespace
 }  // namespace quorate::kv

@@ -202,6 +202,11 @@ void Applier::apply(GroupId group, GroupState& state, const ApplyBatch& batch, D
   bool applied = false;
   for (const Entry& entry : batch.entries) {
     QUORATE_ASSERT(entry.index == at.last.index.next());
+    // The position after each command of a call must contain the same configuration.
+    if (entry.kind == EntryKind::kConfiguration && !commands_.empty() &&
+        !apply_commands(group, state, due)) {
+      return;
+    }
     applied = false;
     at.last = entry.position();
     if (entry.kind == EntryKind::kCommand && !contains(state.skipped, {entry.position()})) {
@@ -230,23 +235,46 @@ void Applier::apply(GroupId group, GroupState& state, const ApplyBatch& batch, D
   }
 }
 
-// Passes the collected commands to the state machine. Returns false if the state machine has
-// failed.
+// Passes the collected commands to the state machine, in as many calls as it needs. Returns false
+// if the state machine has failed.
 bool Applier::apply_commands(GroupId group, GroupState& state, DueProposals& due) {
   const SnapshotMeta& at = state.open_machine.at;
-  results_.clear();
-  const Instant since = env_.now();
-  const Result<void> applied = call_user_code("apply()", [&] {
-    return state.open_machine.machine->apply(commands_, encode_applied_state(at), results_);
-  });
-  report_work(MachineWork::kApply, since);
-  if (applied && results_.size() == commands_.size()) {
-    complete_proposals(state, due);
-    commands_.clear();
-    return true;
-  }
-  if (!applied && results_.size() < commands_.size()) {
-    const Command& command = commands_[results_.size()];
+  std::span<const Command> rest{commands_};
+  const StateMachine::PositionAfter position_after = [&at, &rest](std::size_t count) {
+    if (count == rest.size()) {
+      return encode_applied_state(at);
+    }
+    QUORATE_ASSERT(count > 0 && count < rest.size());
+    SnapshotMeta within = at;
+    within.last = {rest[count - 1].index, rest[count - 1].term};
+    return encode_applied_state(within);
+  };
+  do {
+    results_.clear();
+    const Instant since = env_.now();
+    const Result<std::size_t> count = call_user_code("apply()", [&] {
+      return state.open_machine.machine->apply_prefix(rest, position_after, results_);
+    });
+    report_work(MachineWork::kApply, since);
+    if (!count || *count != results_.size()) {
+      report_failed_apply(group, state, rest, count);
+      return false;
+    }
+    QUORATE_ASSERT(*count <= rest.size() && (*count > 0 || rest.empty()));
+    const auto executed = rest.first(*count);
+    rest = rest.subspan(*count);
+    complete_proposals(state, executed, rest.empty() ? at.last.index : executed.back().index, due);
+  } while (!rest.empty());
+  commands_.clear();
+  return true;
+}
+
+void Applier::report_failed_apply(GroupId group, GroupState& state,
+                                  std::span<const Command> commands,
+                                  const Result<std::size_t>& applied) {
+  const SnapshotMeta& at = state.open_machine.at;
+  if (!applied && results_.size() < commands.size()) {
+    const Command& command = commands[results_.size()];
     const LogPosition position{command.index, command.term};
     const std::uint64_t timer = state.open_machine.machine->failed_timer();
     fail(group, state,
@@ -258,15 +286,13 @@ bool Applier::apply_commands(GroupId group, GroupState& state, DueProposals& due
              "`, or call Group::skip_failed_command() (in C: quorate_node_skip_failed_command)" +
              (timer != 0 ? ". This skips only the timer, and keeps the entry" : ""),
          {position, timer});
-    return false;
+    return;
   }
   fail(group, state,
        "applying the entries up to " + describe(at.last) + ": " +
-           (applied
-                ? std::to_string(results_.size()) + " results for " +
-                      std::to_string(commands_.size()) + " commands; apply() must add one for each"
-                : applied.error().message));
-  return false;
+           (applied ? std::to_string(results_.size()) + " results for " + std::to_string(*applied) +
+                          " commands; apply() must add one for each"
+                    : applied.error().message));
 }
 
 // Computes the hash of the state machine. All members do this after the same entries, so that they
@@ -328,18 +354,18 @@ void Applier::report_hash(GroupId group, GroupState& state, const HashEnded& end
   }
 }
 
-// Completes the proposals whose commands the state machine has just applied.
-void Applier::complete_proposals(const GroupState& state, DueProposals& due) {
+// Completes the proposals up to the entry `last`. The state machine has just applied `commands`.
+void Applier::complete_proposals(const GroupState& state, std::span<const Command> commands,
+                                 Index last, DueProposals& due) {
   std::size_t command = 0;
-  for (; !due.empty() && due.front().position.index <= state.open_machine.at.last.index;
-       due = due.subspan(1)) {
+  for (; !due.empty() && due.front().position.index <= last; due = due.subspan(1)) {
     const LogPosition position = due.front().position;
-    while (command < commands_.size() && commands_[command].index < position.index) {
+    while (command < commands.size() && commands[command].index < position.index) {
       ++command;
     }
     if (contains(state.skipped, {position})) {
       due.front().callback(failed_at(position, "an operator has skipped the command"), nullptr);
-    } else if (command == commands_.size() || commands_[command].index != position.index) {
+    } else if (command == commands.size() || commands[command].index != position.index) {
       due.front().callback(done_at(position), state.open_machine.machine.get());
     } else if (Result<std::string>& result = results_[command]; result) {
       due.front().callback(done_at(position, std::move(*result)), state.open_machine.machine.get());

@@ -113,9 +113,12 @@ class Applier {
   using DueProposals = std::span<const PendingProposals::AppliedProposal>;
   void apply(GroupId group, GroupState& state, const ApplyBatch& batch, DueProposals& due);
   bool apply_commands(GroupId group, GroupState& state, DueProposals& due);
+  void report_failed_apply(GroupId group, GroupState& state, std::span<const Command> commands,
+                           const Result<std::size_t>& applied);
   void begin_hash(GroupId group, GroupState& state);
   void report_hash(GroupId group, GroupState& state, const HashEnded& ended);
-  void complete_proposals(const GroupState& state, DueProposals& due);
+  void complete_proposals(const GroupState& state, std::span<const Command> commands, Index last,
+                          DueProposals& due);
   void set_snapshot_interval(GroupState& state, std::uint64_t bytes);
   void snapshot_if_due(GroupId group, GroupState& state);
   void flush_if_due(GroupId group, GroupState& state);
