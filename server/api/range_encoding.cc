@@ -31,7 +31,7 @@ std::size_t max_size_of_response(const Variant& response) {
   if (const auto* range = std::get_if<kv::RangeResponse>(&response)) {
     size += max_size_of_pairs(range->kvs);
     if (range->unread) {
-      size += range->unread->unread_bytes() + range->unread->unread_pairs() * kMaxEncodingOverhead;
+      size += max_encoded_size(*range->unread);
     }
   } else if (const auto* txn = std::get_if<kv::TxnResponse>(&response)) {
     for (const kv::ResponseOp& each : txn->responses) {
@@ -142,6 +142,10 @@ class ResponseWriter {
 
 std::size_t max_encoded_size(const kv::Response& response) {
   return max_size_of_response(response);
+}
+
+std::size_t max_encoded_size(const kv::RangeReader& reader) {
+  return reader.unread_bytes() + reader.unread_pairs() * kMaxEncodingOverhead;
 }
 
 Result<void> encode_read(const pb::ResponseHeader& header, const kv::StoreOutcome& outcome,

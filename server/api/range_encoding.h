@@ -14,6 +14,8 @@ namespace quorate::server {
 // Returns an upper bound for the size of the encoded response. Requires: the response is that of a
 // range or a transaction, and its readers have found all their keys.
 std::size_t max_encoded_size(const kv::Response& response);
+// Does the same for the pairs that one reader has found.
+std::size_t max_encoded_size(const kv::RangeReader& reader);
 
 // Appends the etcdserverpb::RangeResponse or TxnResponse to `out`, and reads `piece_bytes` at a
 // time. Fails if the storage engine fails. Requires: `out` has room for max_encoded_size().

@@ -85,9 +85,9 @@ bool LongReads::find_keys(const LongRead& read) const {
       }
       reader->find();
     }
-    bytes += reader->unread_bytes();
-    if (bytes > context_.limits.max_answer_bytes) {
-      read.reply.finish(rpc::answer_too_large());
+    bytes += max_encoded_size(*reader);
+    if (bytes > read.reply.max_message_bytes()) {
+      read.reply.finish(rpc::answer_too_large(read.reply.max_message_bytes()));
       return false;
     }
   }

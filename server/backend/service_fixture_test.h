@@ -280,6 +280,7 @@ class TestCall final : public rpc::Call, private rpc::ReplyReceiver {
   void on_end(std::function<void(rpc::Code)> callback) override { on_end_ = std::move(callback); }
 
   [[nodiscard]] const std::vector<Bytes>& sent() const { return sent_; }
+  void limit_messages(std::size_t bytes) { channel_->max_message_bytes = bytes; }
   void wants_leader(bool wanted) { metadata_.needs_leader = wanted; }
   void set_client_version(std::string version) { metadata_.client_version = std::move(version); }
   // From now on, sent messages count as unsent until read_all().

@@ -12,7 +12,6 @@
 #include <cstdint>
 
 #include "quorate/time.h"
-#include "server/grpc/status.h"
 #include "server/store/store_limits.h"
 
 namespace quorate::server {
@@ -117,7 +116,6 @@ struct ServiceLimits {
   std::size_t max_txn_operations = 128;
   unsigned bcrypt_cost = 10;
   std::int64_t shortest_lease = 2;  // in seconds; shorter leases are granted with this TTL
-  std::size_t max_answer_bytes = rpc::kMaxMessage;
   std::size_t max_learners = 1;
   std::size_t usage_candidates = 8192;  // the most prefixes that Console.Usage counts at once
 

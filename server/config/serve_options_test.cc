@@ -163,7 +163,7 @@ TEST(ServeFlags, TheErrorForAnInvalidLimitNamesItsFlag) {
   for (const char* flag :
        {"max-request-bytes", "max-txn-ops", "max-connections", "max-concurrent-streams",
         "max-stream-resets", "max-watches", "max-waiting-bytes", "max-client-waiting-bytes",
-        "header-timeout", "idle-timeout"}) {
+        "max-response-bytes", "max-json-response-bytes", "header-timeout", "idle-timeout"}) {
     const std::string name = "--" + std::string{flag};
     EXPECT_TRUE(parse({}).has_value()) << "the defaults are possible";
     EXPECT_THAT(parse({name, "0"}).error().message, HasSubstr(name));

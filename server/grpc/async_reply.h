@@ -116,6 +116,7 @@ struct ReplyChannel {
   std::atomic<std::size_t> in_mailbox{0};  // bytes of messages in the mailbox
   std::atomic<std::size_t> unsent{0};      // bytes for which the client's window has no room yet
   std::shared_ptr<SendBacklog> backlog;    // null if the connection serves one call at a time
+  std::size_t max_message_bytes = kMaxMessage;  // set before the first reply exists
 
   // These functions update `in_mailbox` of the call and of its connection.
   void add_waiting(std::size_t bytes);
@@ -192,6 +193,8 @@ class Reply {
     }
   }
 
+  // Returns the size of the largest message that the call accepts. A larger one ends the call.
+  [[nodiscard]] std::size_t max_message_bytes() const { return channel_->max_message_bytes; }
   // Returns whether the call is over, so that an answer is useless. It can become true at any time.
   [[nodiscard]] bool over() const { return channel_->over.load(std::memory_order_relaxed); }
   // Returns the size of the messages that were passed to send() and not yet sent to the client.

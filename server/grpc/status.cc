@@ -17,9 +17,13 @@ constexpr std::array<std::string_view, kCodes> kCodeNames{
 
 }  // namespace
 
-Status answer_too_large() {
-  return {Code::kResourceExhausted,
-          "the response is larger than 2 GiB; request less data at a time"};
+Status answer_too_large(std::size_t limit) {
+  return {
+      Code::kResourceExhausted,
+      fmt::format("the response is larger than the limit of {} bytes; request less data at a "
+                  "time, or raise --max-response-bytes (for JSON also "
+                  "--max-json-response-bytes). If the request contains writes, they were executed",
+                  limit)};
 }
 
 std::string_view name_of(Code code) {

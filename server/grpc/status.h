@@ -40,8 +40,8 @@ struct Status {
 
 // The largest message that gRPC's client libraries accept and that can be converted to JSON.
 inline constexpr std::size_t kMaxMessage = 0x7fffffff;
-// Returns the error for a call whose response would exceed kMaxMessage.
-Status answer_too_large();
+// Returns the error for a call whose response would have more bytes than `limit`.
+Status answer_too_large(std::size_t limit);
 
 // Returns the code as clients print it, such as `PermissionDenied`.
 std::string_view name_of(Code code);

@@ -88,6 +88,7 @@ TEST(GrpcCall, AMessageThatIsTooLargeIsRefused) {
 TEST(GrpcCall, AResponseThatIsTooLargeIsAnError) {
   HttpOptions options;
   options.max_answer_bytes = 2;
+  options.max_json_answer_bytes = 1;
   World world{options};
   Http2Client client{world};
   const auto fits = client.call(kRange, {range_of(std::string(127, 'x'))});

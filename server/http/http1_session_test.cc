@@ -244,7 +244,7 @@ TEST(Http1Session, ABodyThatIsTooLargeIsRefused) {
 
 TEST(Http1Session, AResponseThatIsTooLargeIsAnError) {
   HttpOptions options;
-  options.max_answer_bytes = 1;
+  options.max_json_answer_bytes = 1;
   World world{options};
   Client<Http1Session> client{world};
   client.give(post("/v3/kv/range", R"({"key":"Zm91cg=="})"));

@@ -65,9 +65,11 @@ std::size_t message_size(const rpc::ReplyPart& part) {
 }
 
 Bytes json_of(const Bytes& message, const google::protobuf::Message& form) {
-  const std::unique_ptr<google::protobuf::Message> parsed{form.New()};
+  std::unique_ptr<google::protobuf::Message> parsed{form.New()};
   std::ignore = parsed->ParseFromArray(message.text().data(), static_cast<int>(message.size()));
-  return Bytes::copy_of(print_json(*parsed));
+  const std::string text = print_json(*parsed);
+  parsed.reset();  // the copy can reuse this memory
+  return Bytes::copy_of(text);
 }
 
 }  // namespace
@@ -195,6 +197,8 @@ GatewayCall::GatewayCall(const CallContext& call_context, Exchange& exchange, co
                  parse_gateway_timeout(exchange.request().get("grpc-timeout"))),
       route_(route),
       splitter_(text_limit(method_, call_context.options)) {
+  channel().max_message_bytes =
+      std::min(channel().max_message_bytes, call_context.options.max_json_answer_bytes);
   begin();
   expect_more(lacks_message());
 }
@@ -280,6 +284,9 @@ Headers GatewayCall::head() const {
 }
 
 void GatewayCall::on_reply(rpc::ReplyPart part) {
+  if (message_size(part) > channel().max_message_bytes) {
+    part = rpc::answer_too_large(channel().max_message_bytes);
+  }
   if (!conversions_ && message_size(part) >= kLong && call_context_.run_in_background) {
     conversions_ = std::make_unique<ConversionQueue>(*this);
   }

@@ -69,6 +69,9 @@ struct HttpOptions {
 
   // The largest response message. A call with a larger response fails.
   std::size_t max_answer_bytes = rpc::kMaxMessage;
+  // The same for a call as JSON, measured before the conversion, which needs several times as much
+  // memory.
+  std::size_t max_json_answer_bytes = std::size_t{64} << 20U;
 
   // ---- Slow clients
   //

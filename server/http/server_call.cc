@@ -35,6 +35,7 @@ ServerCall::ServerCall(const CallContext& call_context, Exchange& exchange,
       }) {
   channel_->receiver = this;
   channel_->backlog = exchange.backlog();
+  channel_->max_message_bytes = call_context.options.max_answer_bytes;
   call_context_.wheel.set(deadline_alarm_, timeout ? call_context.now() + *timeout : kNever);
   rpc::MethodCounts::add(method.counts->started, 1);
   if (!method.counts->observers.empty()) {
@@ -166,8 +167,8 @@ void ServerCall::send_unchecked(const Bytes& message) {
   if (has_ended_) {
     return;
   }
-  if (message.size() > call_context_.options.max_answer_bytes) {
-    fail(rpc::answer_too_large());
+  if (message.size() > channel_->max_message_bytes) {
+    fail(rpc::answer_too_large(channel_->max_message_bytes));
     return;
   }
   ++sent_;

@@ -190,10 +190,16 @@ TEST_F(KvServiceTest, APhysicalCompactionDeletesAllObsoleteData) {
 
 TEST_F(KvServiceTest, ARangeAboveTheMessageLimitIsRefused) {
   ASSERT_TRUE(put("a", std::string(300'000, 'a')).status.ok());
-  context.limits.max_answer_bytes = rpc::encode(get("a").response).size();
-  EXPECT_TRUE(get("a").status.ok());
-  context.limits.max_answer_bytes = 300'000;
-  EXPECT_EQ(get("a").status, rpc::answer_too_large());
+  const auto status_with_limit = [this](std::size_t limit) {
+    pb::RangeRequest request;
+    request.set_key("a");
+    TestCall call{""};
+    call.limit_messages(limit);
+    router.find("/etcdserverpb.KV/Range")->begin(call)->on_message(rpc::encode(request).text());
+    return call.answered<pb::RangeResponse>().status;
+  };
+  EXPECT_TRUE(status_with_limit(300'100).ok());
+  EXPECT_EQ(status_with_limit(300'000), rpc::answer_too_large(300'000));
 }
 
 TEST_F(KvServiceTest, TheWorkerReadsALongRangeFromAView) {
