@@ -173,12 +173,14 @@ void fill(pb::RangeResponse& message, const kv::RangeResponse& response) {
 }
 
 void fill(pb::PutResponse& message, const kv::PutResponse& response) {
+  QUORATE_ASSERT(response.unread == nullptr);
   if (response.previous) {
     fill(*message.mutable_prev_kv(), *response.previous);
   }
 }
 
 void fill(pb::DeleteRangeResponse& message, const kv::DeleteRangeResponse& response) {
+  QUORATE_ASSERT(response.unread == nullptr);
   message.set_deleted(response.deleted);
   for (const kv::KeyValue& each : response.previous) {
     fill(*message.add_prev_kvs(), each);

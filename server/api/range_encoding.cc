@@ -1,5 +1,6 @@
 #include "server/api/range_encoding.h"
 
+#include <array>
 #include <cstdint>
 #include <span>
 #include <tuple>
@@ -25,14 +26,12 @@ std::size_t max_size_of_pairs(std::span<const kv::KeyValue> pairs) {
   return size;
 }
 
+// Omits the unread pairs.
 template <class Variant>
 std::size_t max_size_of_response(const Variant& response) {
   std::size_t size = kMaxEncodingOverhead;
   if (const auto* range = std::get_if<kv::RangeResponse>(&response)) {
     size += max_size_of_pairs(range->kvs);
-    if (range->unread) {
-      size += max_encoded_size(*range->unread);
-    }
   } else if (const auto* txn = std::get_if<kv::TxnResponse>(&response)) {
     for (const kv::ResponseOp& each : txn->responses) {
       size += max_size_of_response(each.response);
@@ -52,31 +51,53 @@ class ResponseWriter {
   ResponseWriter(const kv::EngineReader* view, std::size_t piece_bytes, BytesBuilder& out)
       : view_(view), piece_bytes_(piece_bytes), out_(out) {}
 
-  Result<void> write_range(const pb::ResponseHeader& header, const kv::RangeResponse& range) {
-    pb::RangeResponse part;
-    *part.mutable_header() = header;
-    if (!range.unread) {
-      fill(part, range);
-      append(part);
-      return {};
+  template <class Variant>
+  Result<void> write_response(const pb::ResponseHeader& header, const Variant& response) {
+    if (const auto* range = std::get_if<kv::RangeResponse>(&response)) {
+      return write_range(header, *range);
     }
-    append(part);
-    part.clear_header();
-    mvccpb::KeyValue& message = *part.add_kvs();
-    while (range.unread->unread_pairs() > 0) {
-      auto pairs = range.unread->read(*view_, piece_bytes_);
-      if (!pairs) {
-        return pairs.error();
-      }
+    if (const auto* put = std::get_if<kv::PutResponse>(&response)) {
+      pb::PutResponse part;
+      return write_with_pairs(header, *put, part, *part.mutable_prev_kv());
+    }
+    if (const auto* deletion = std::get_if<kv::DeleteRangeResponse>(&response)) {
+      pb::DeleteRangeResponse part;
+      return write_with_pairs(header, *deletion, part, *part.add_prev_kvs());
+    }
+    return write_txn(header, std::get<kv::TxnResponse>(response));
+  }
+
+ private:
+  // Writes what the applier has put into the response, and then `part` once for each unread pair.
+  // `slot` is the field of `part` for this pair.
+  template <class Response, class Message>
+  Result<void> write_with_pairs(const pb::ResponseHeader& header, Response response,
+                                const Message& part, mvccpb::KeyValue& slot) {
+    const auto reader = std::exchange(response.unread, nullptr);
+    Message first;
+    *first.mutable_header() = header;
+    fill(first, response);
+    append(first);
+    while (reader && reader->unread_pairs() > 0) {
+      auto pairs = reader->read(*view_, piece_bytes_);
+      QUORATE_RETURN_IF_ERROR(pairs);
       for (kv::KeyValue& pair : *pairs) {
-        fill(message, std::exchange(pair, {}));
+        fill(slot, std::exchange(pair, {}));
         append(part);
       }
     }
-    part.clear_kvs();
-    part.set_more(range.unread->more());
-    part.set_count(range.unread->count());
-    append(part);
+    return {};
+  }
+
+  Result<void> write_range(const pb::ResponseHeader& header, const kv::RangeResponse& range) {
+    pb::RangeResponse part;
+    QUORATE_RETURN_IF_ERROR(write_with_pairs(header, range, part, *part.add_kvs()));
+    if (range.unread) {
+      part.clear_kvs();
+      part.set_more(range.unread->more());
+      part.set_count(range.unread->count());
+      append(part);
+    }
     return {};
   }
 
@@ -92,23 +113,16 @@ class ResponseWriter {
     return {};
   }
 
- private:
   Result<void> write_operation(const kv::ResponseOp& operation) {
+    // The fields are in the order of the alternatives of kv::ResponseOp.
+    constexpr std::array kFields{
+        pb::ResponseOp::kResponseRangeFieldNumber, pb::ResponseOp::kResponsePutFieldNumber,
+        pb::ResponseOp::kResponseDeleteRangeFieldNumber, pb::ResponseOp::kResponseTxnFieldNumber};
     pb::ResponseHeader header;
-    if (const auto* range = std::get_if<kv::RangeResponse>(&operation.response)) {
-      header.set_revision(range->revision);
-      return write_field(pb::ResponseOp::kResponseRangeFieldNumber,
-                         [&] { return write_range(header, *range); });
-    }
-    if (const auto* txn = std::get_if<kv::TxnResponse>(&operation.response)) {
-      header.set_revision(txn->revision);
-      return write_field(pb::ResponseOp::kResponseTxnFieldNumber,
-                         [&] { return write_txn(header, *txn); });
-    }
-    pb::ResponseOp message;
-    fill(message, operation);
-    append(message);
-    return {};
+    header.set_revision(
+        std::visit([](const auto& each) { return each.revision; }, operation.response));
+    return write_field(kFields.at(operation.response.index()),
+                       [&] { return write_response(header, operation.response); });
   }
 
   // Writes a field that contains a message. Its length comes first but is known last, so the
@@ -141,7 +155,11 @@ class ResponseWriter {
 }  // namespace
 
 std::size_t max_encoded_size(const kv::Response& response) {
-  return max_size_of_response(response);
+  std::size_t size = max_size_of_response(response);
+  for (const kv::RangeReader* reader : kv::unread_ranges(response)) {
+    size += max_encoded_size(*reader);
+  }
+  return size;
 }
 
 std::size_t max_encoded_size(const kv::RangeReader& reader) {
@@ -150,11 +168,8 @@ std::size_t max_encoded_size(const kv::RangeReader& reader) {
 
 Result<void> encode_read(const pb::ResponseHeader& header, const kv::StoreOutcome& outcome,
                          std::size_t piece_bytes, BytesBuilder& out) {
-  ResponseWriter writer{outcome.view.get(), piece_bytes, out};
-  if (const auto* range = std::get_if<kv::RangeResponse>(&outcome.response)) {
-    return writer.write_range(header, *range);
-  }
-  return writer.write_txn(header, std::get<kv::TxnResponse>(outcome.response));
+  return ResponseWriter{outcome.view.get(), piece_bytes, out}.write_response(header,
+                                                                             outcome.response);
 }
 
 }  // namespace quorate::server

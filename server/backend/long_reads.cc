@@ -13,19 +13,6 @@ namespace {
 // How often the actor looks for large responses that their clients have received.
 constexpr Duration kSentCheckInterval = std::chrono::milliseconds{10};
 
-// Returns false if the client has left, or must first receive its earlier responses. In the second
-// case, the request is executed again later, so that it holds no view in the meantime.
-bool client_is_ready(const LongRead& read) {
-  if (read.reply.over()) {
-    return false;
-  }
-  if (read.repeat && !read.reply.has_room()) {
-    read.reply.when_room(read.repeat);
-    return false;
-  }
-  return true;
-}
-
 }  // namespace
 
 LongReads::LongReads(env::Env& env, ServiceContext& context)
@@ -36,12 +23,13 @@ void LongReads::turn() {
   mailbox_.take(incoming);
   std::ranges::move(incoming, std::back_inserter(new_reads_));
   free_sent_responses();
+  check_stalled();
   if (!new_reads_.empty()) {
     begin(std::move(new_reads_.front()));
     new_reads_.pop_front();
     actor_->wake();
   }
-  std::erase_if(waiting_, [](const WaitingRead& each) { return !client_is_ready(each.read); });
+  std::erase_if(waiting_, [this](const WaitingRead& each) { return !client_is_ready(each.read); });
   if (!waiting_.empty() && has_memory_for(waiting_.front().response_bytes)) {
     if (find_keys(waiting_.front().read)) {
       respond(waiting_.front().read);
@@ -49,7 +37,44 @@ void LongReads::turn() {
     waiting_.pop_front();
     actor_->wake();
   }
-  actor_->alarm(sent_.empty() ? kNever : env_.now() + kSentCheckInterval);
+  actor_->alarm(sent_.empty() && stalled_.empty() ? kNever : env_.now() + kSentCheckInterval);
+}
+
+// Returns false if the client has left, or must first receive its earlier responses. In the second
+// case, a read is executed again later, so that it holds no view in the meantime. A write cannot be
+// executed again, so it waits with its view.
+bool LongReads::client_is_ready(const LongRead& read) {
+  if (read.reply.over()) {
+    return false;
+  }
+  if (read.reply.has_room()) {
+    return true;
+  }
+  if (read.repeat) {
+    read.reply.when_room(read.repeat);
+  } else {
+    stalled_.push_back({read, env_.now() + limits_.stall});
+  }
+  return false;
+}
+
+// Continues the stalled responses. They have a deadline, because their views keep compacted changes
+// on the disk. After a timeout, clients know that their write may have been executed.
+void LongReads::check_stalled() {
+  const Instant now = env_.now();
+  if (now < next_stall_check_) {
+    return;
+  }
+  for (StalledRead& each : std::exchange(stalled_, {})) {
+    if (each.read.reply.over() || each.read.reply.has_room()) {
+      begin(std::move(each.read));
+    } else if (now >= each.deadline) {
+      each.read.reply.finish(status_of(fault::kTimedOut));
+    } else {
+      stalled_.push_back(std::move(each));
+    }
+  }
+  next_stall_check_ = env_.now() + kSentCheckInterval;
 }
 
 // Answers the call, or lets it wait. A waiting read forgets the keys that it has found, because the

@@ -1,4 +1,4 @@
-// LongReads: an actor that finishes the ranges and transactions that are too large for the applier.
+// LongReads: an actor that finishes the responses that are too large for the applier.
 //
 // The index shows the size of a response before any value is read. If the large responses that
 // clients are still receiving leave no room for it, the read waits. Small responses, such as counts
@@ -51,7 +51,15 @@ class LongReads {
     std::size_t response_bytes = 0;
   };
 
+  // The response to a write whose client has no room for it yet.
+  struct StalledRead {
+    LongRead read;
+    Instant deadline;
+  };
+
   void turn();
+  [[nodiscard]] bool client_is_ready(const LongRead& read);
+  void check_stalled();
   void begin(LongRead read);
   [[nodiscard]] bool find_keys(const LongRead& read) const;
   [[nodiscard]] bool has_memory_for(std::size_t bytes) const;
@@ -64,6 +72,8 @@ class LongReads {
   env::Mailbox<LongRead> mailbox_;
   std::deque<LongRead> new_reads_;
   std::deque<WaitingRead> waiting_;
+  std::vector<StalledRead> stalled_;
+  Instant next_stall_check_ = Instant::min();
   std::vector<SentResponse> sent_;
   std::unique_ptr<env::Actor> actor_;
 };

@@ -25,6 +25,8 @@ struct LongReadLimits {
   // After this time, a response no longer delays others. If its memory is needed, the client port
   // closes the connection of its slow client.
   Duration time_to_send = std::chrono::seconds{30};
+  // The response to a write waits so long for a client that has not received its earlier responses.
+  Duration stall = std::chrono::minutes{1};
   // The values of one piece stay in the processor's cache until they are encoded.
   std::size_t piece_bytes = std::size_t{512} << 10U;
 };

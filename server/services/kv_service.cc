@@ -18,7 +18,7 @@ namespace {
 using AnswerRange = rpc::TypedReply<pb::RangeResponse>;
 using AnswerTxn = rpc::TypedReply<pb::TxnResponse>;
 
-// Sends the complete response to a range or a transaction.
+// Sends the complete response to a request on keys.
 void send_outcome(ServiceContext& context, const rpc::Reply& reply,
                   const kv::StoreOutcome& outcome) {
   const auto send = [&](auto message, const auto& response) {
@@ -29,6 +29,10 @@ void send_outcome(ServiceContext& context, const rpc::Reply& reply,
   };
   if (const auto* range = std::get_if<kv::RangeResponse>(&outcome.response)) {
     send(pb::RangeResponse{}, *range);
+  } else if (const auto* put = std::get_if<kv::PutResponse>(&outcome.response)) {
+    send(pb::PutResponse{}, *put);
+  } else if (const auto* deletion = std::get_if<kv::DeleteRangeResponse>(&outcome.response)) {
+    send(pb::DeleteRangeResponse{}, *deletion);
   } else {
     send(pb::TxnResponse{}, std::get<kv::TxnResponse>(outcome.response));
   }
@@ -127,22 +131,39 @@ void range(ServiceContext& context, LongReads* long_reads, rpc::Call& call,
   }
 }
 
-void put(ServiceContext& context, rpc::Call& call, const pb::PutRequest& message,
-         const rpc::TypedReply<pb::PutResponse>& answer) {
+// Proposes a put, a deletion or a transaction, and answers its call.
+void propose_write(ServiceContext& context, LongReads& long_reads,
+                   const std::shared_ptr<const ClientIdentity>& identity,
+                   const kv::Request& request, const rpc::Reply& reply) {
+  propose_as(context, identity, request,
+             [&context, &long_reads, reply](const rpc::Status& status, kv::StoreOutcome outcome) {
+               if (outcome.refusal == kv::StoreRefusal::kNoSpace) {
+                 raise_no_space_alarm(context);
+               }
+               if (!status.ok()) {
+                 reply.finish(status);
+               } else if (outcome.view) {
+                 long_reads.add({std::move(outcome), reply});
+               } else {
+                 send_outcome(context, reply, outcome);
+               }
+             });
+}
+
+void put(ServiceContext& context, LongReads* long_reads, rpc::Call& call,
+         const pb::PutRequest& message, const rpc::TypedReply<pb::PutResponse>& answer) {
   const kv::PutRequest request = to_request(message);
   if (const auto refusal = kv::check(request); refusal != kv::StoreRefusal::kNone) {
     answer(status_of(refusal));
     return;
   }
   if (const auto identity = identify(context, call, answer)) {
-    propose(context, identity, request, answer,
-            [](pb::PutResponse& response, const kv::StoreOutcome& outcome) {
-              fill(response, std::get<kv::PutResponse>(outcome.response));
-            });
+    propose_write(context, *long_reads, identity, request, answer.untyped());
   }
 }
 
-void delete_range(ServiceContext& context, rpc::Call& call, const pb::DeleteRangeRequest& message,
+void delete_range(ServiceContext& context, LongReads* long_reads, rpc::Call& call,
+                  const pb::DeleteRangeRequest& message,
                   const rpc::TypedReply<pb::DeleteRangeResponse>& answer) {
   const kv::DeleteRangeRequest request = to_request(message);
   if (const auto refusal = kv::check(request); refusal != kv::StoreRefusal::kNone) {
@@ -150,10 +171,7 @@ void delete_range(ServiceContext& context, rpc::Call& call, const pb::DeleteRang
     return;
   }
   if (const auto identity = identify(context, call, answer)) {
-    propose(context, identity, request, answer,
-            [](pb::DeleteRangeResponse& response, const kv::StoreOutcome& outcome) {
-              fill(response, std::get<kv::DeleteRangeResponse>(outcome.response));
-            });
+    propose_write(context, *long_reads, identity, request, answer.untyped());
   }
 }
 
@@ -193,21 +211,7 @@ void txn(ServiceContext& context, LongReads* long_reads, rpc::Call& call,
         ->start();
     return;
   }
-  propose_as(context, identity, request,
-             [&context, long_reads, answer](const rpc::Status& status, kv::StoreOutcome outcome) {
-               if (outcome.refusal == kv::StoreRefusal::kNoSpace) {
-                 raise_no_space_alarm(context);
-               }
-               if (!status.ok()) {
-                 answer(status);
-                 return;
-               }
-               if (outcome.view) {
-                 long_reads->add({std::move(outcome), answer.untyped()});
-               } else {
-                 send_outcome(context, answer.untyped(), outcome);
-               }
-             });
+  propose_write(context, *long_reads, identity, request, answer.untyped());
 }
 
 // Deletes the data that the compaction has made unnecessary, in small steps, and then answers.
@@ -260,8 +264,8 @@ void compact(ServiceContext& context, rpc::Call& call, const pb::CompactionReque
 
 void add_kv_service(rpc::Router& router, ServiceContext& context, LongReads& long_reads) {
   add_unary(router, context, "/etcdserverpb.KV/Range", range, &long_reads);
-  add_unary(router, context, "/etcdserverpb.KV/Put", put);
-  add_unary(router, context, "/etcdserverpb.KV/DeleteRange", delete_range);
+  add_unary(router, context, "/etcdserverpb.KV/Put", put, &long_reads);
+  add_unary(router, context, "/etcdserverpb.KV/DeleteRange", delete_range, &long_reads);
   add_unary(router, context, "/etcdserverpb.KV/Txn", txn, &long_reads);
   add_unary(router, context, "/etcdserverpb.KV/Compact", compact);
 }

@@ -394,5 +394,48 @@ TEST_F(LargeResponses, AreRefusedIfManyWaitUnlessTheyReportAWrite) {
   EXPECT_TRUE(end_of(write).ok());
 }
 
+TEST_F(LargeResponses, ToAWriteWaitForTheirClientButNotForever) {
+  pb::PutRequest request;
+  request.set_key("small");
+  request.set_ignore_value(true);
+  request.set_prev_kv(true);
+  TestCall slow{""};
+  TestCall stalled{""};
+  for (TestCall* call : {&slow, &stalled}) {
+    call->crowd();
+    limited.find("/etcdserverpb.KV/Put")->begin(*call)->on_message(rpc::encode(request).text());
+    env.turn();
+    EXPECT_FALSE(call->is_finished());
+  }
+  EXPECT_NE(env.alarm(), kNever);
+  slow.leave_room();
+  env.pass(LongReadLimits{}.stall);
+  env.turn();
+  const auto previous = slow.answered<pb::PutResponse>().response.prev_kv();
+  EXPECT_EQ(previous.value().size(), 300'000U);
+  EXPECT_EQ(previous.version(), 1);
+  EXPECT_EQ(stalled.answered<pb::PutResponse>().status, status_of(fault::kTimedOut));
+}
+
+TEST_F(LargeResponses, ToADeletionAreReadByTheWorkerEvenAfterACompaction) {
+  pb::DeleteRangeRequest request;
+  request.set_key("a");
+  request.set_range_end("z");
+  request.set_prev_kv(true);
+  TestCall call{""};
+  limited.find("/etcdserverpb.KV/DeleteRange")
+      ->begin(call)
+      ->on_message(rpc::encode(request).text());
+  EXPECT_FALSE(call.is_finished()) << "the applier has read the values";
+  propose(kv::CompactRequest{put("large", "new").response.header().revision()});
+  EXPECT_FALSE(backend.store().clean(100).value());
+  env.turn();
+  const auto response = call.answered<pb::DeleteRangeResponse>().response;
+  EXPECT_EQ(response.deleted(), 2);
+  ASSERT_EQ(response.prev_kvs_size(), 2);
+  EXPECT_EQ(response.prev_kvs(0).value().size(), 600'000U);
+  EXPECT_EQ(response.prev_kvs(1).key(), "small");
+}
+
 }  // namespace
 }  // namespace quorate::server

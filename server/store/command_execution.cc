@@ -31,13 +31,19 @@ Result<PutResponse> OperationExecutor::put(const PutRequest& request) {
   const bool exists = known != nullptr && known->is_live();
   QUORATE_ASSERT(exists || (!request.ignore_value && !request.ignore_lease));
   PutResponse response;
-  KeyValue old;
-  if (exists && (request.prev_kv || request.ignore_value)) {
-    auto read = keys_.pair(known->newest().revision());
-    if (!read) {
-      return read.error();
+  if (exists && request.prev_kv) {
+    auto previous = read({.key = request.key, .range_end = {}}, budget_);
+    QUORATE_RETURN_IF_ERROR(previous);
+    response.unread = std::move(previous->unread);
+    if (!response.unread) {
+      response.previous = std::move(previous->kvs.at(0));
     }
-    old = std::move(*read);
+  }
+  KeyValue old;
+  if (request.ignore_value) {
+    auto current = keys_.pair(known->newest().revision());
+    QUORATE_RETURN_IF_ERROR(current);
+    old = std::move(*current);
   }
   const ChangeInfo* before = known != nullptr ? known->at(begun_at_) : nullptr;
   const Change change{.previous = before != nullptr ? before->revision() : Revision{},
@@ -51,9 +57,6 @@ Result<PutResponse> OperationExecutor::put(const PutRequest& request) {
   add_event(change, revision, record);
   leases_.attach(keys_.change(known, revision, change, std::move(record)), change.lease);
   response.revision = revision.main;
-  if (exists && request.prev_kv) {
-    response.previous = std::move(old);
-  }
   return response;
 }
 
@@ -67,14 +70,13 @@ Result<DeleteRangeResponse> OperationExecutor::delete_range(const DeleteRangeReq
     return true;
   });
   DeleteRangeResponse response;
+  if (request.prev_kv && !to_delete.empty()) {
+    auto previous = read({.key = request.key, .range_end = request.range_end}, budget_);
+    QUORATE_RETURN_IF_ERROR(previous);
+    response.previous = std::move(previous->kvs);
+    response.unread = std::move(previous->unread);
+  }
   for (IndexedKey* key : to_delete) {
-    if (request.prev_kv) {
-      auto old = keys_.pair(key->newest().revision());
-      if (!old) {
-        return old.error();
-      }
-      response.previous.push_back(std::move(*old));
-    }
     const ChangeInfo* before = key->at(begun_at_);
     const Change change{.tombstone = true,
                         .previous = before != nullptr ? before->revision() : Revision{},

@@ -29,6 +29,8 @@ class OperationExecutor {
   OperationExecutor(Keyspace& keys, Leases& leases, std::vector<ChangeEvent>* events)
       : keys_(keys), leases_(leases), events_(events), begun_at_(keys.revision()) {}
 
+  // These two functions treat the previous pairs like a range. So large ones are read only by the
+  // member that answers the client, and never during a replay of the log.
   Result<PutResponse> put(const PutRequest& request);
   Result<DeleteRangeResponse> delete_range(const DeleteRangeRequest& request);
   // If the range is large, leaves the read to another thread (range_read.h). A read of one current

@@ -95,9 +95,14 @@ Result<std::vector<Bytes>> current_records(const Keyspace& keys,
 }
 
 void collect_readers(const auto& response, std::vector<RangeReader*>& readers) {
-  if (const auto* range = std::get_if<RangeResponse>(&response); range && range->unread) {
-    readers.push_back(range->unread.get());
-  }
+  const auto collect = [&readers](const auto* operation) {
+    if (operation != nullptr && operation->unread) {
+      readers.push_back(operation->unread.get());
+    }
+  };
+  collect(std::get_if<RangeResponse>(&response));
+  collect(std::get_if<PutResponse>(&response));
+  collect(std::get_if<DeleteRangeResponse>(&response));
   if (const auto* txn = std::get_if<TxnResponse>(&response)) {
     for (const ResponseOp& each : txn->responses) {
       collect_readers(each.response, readers);

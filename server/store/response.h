@@ -14,20 +14,23 @@
 
 namespace quorate::kv {
 
+class RangeReader;
+
 // `revision` is the revision in the response header. For an operation in a transaction, it is the
 // revision after this operation.
 struct PutResponse {
   std::int64_t revision = 0;
-  std::optional<KeyValue> previous;  // if requested, and if the key existed
+  std::optional<KeyValue> previous;               // if requested, and if the key existed
+  std::shared_ptr<RangeReader> unread = nullptr;  // replaces `previous`, as in RangeResponse
   friend bool operator==(const PutResponse&, const PutResponse&) = default;
 };
 struct DeleteRangeResponse {
   std::int64_t revision = 0;
   std::int64_t deleted = 0;
-  std::vector<KeyValue> previous;  // if requested
+  std::vector<KeyValue> previous;                 // if requested
+  std::shared_ptr<RangeReader> unread = nullptr;  // replaces `previous`, as in RangeResponse
   friend bool operator==(const DeleteRangeResponse&, const DeleteRangeResponse&) = default;
 };
-class RangeReader;
 struct RangeResponse {
   std::int64_t revision = 0;
   std::vector<KeyValue> kvs;
