@@ -26,6 +26,11 @@ Fault fault_of(kv::StoreRefusal refusal) {  // lint: dispatch table
       return {Code::kInvalidArgument, "etcdserver: duplicate key given in txn request"};
     case StoreRefusal::kTooManyOperations:
       return {Code::kInvalidArgument, "etcdserver: too many operations in txn request"};
+    case StoreRefusal::kTooCostly:
+      return {Code::kInvalidArgument,
+              "the transaction is too costly: its comparisons, puts with ignore_value and "
+              "overlapping deletions may examine 1000000 keys, 10000 values and 32 MiB; use "
+              "smaller ranges, or split it"};
     case StoreRefusal::kCompacted:
       return {Code::kOutOfRange, "etcdserver: mvcc: required revision has been compacted"};
     case StoreRefusal::kFutureRevision:

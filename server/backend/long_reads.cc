@@ -1,11 +1,11 @@
 #include "server/backend/long_reads.h"
 
 #include <algorithm>
-#include <iterator>
 #include <utility>
 
 #include "server/api/range_encoding.h"
 #include "server/store/range_read.h"
+#include "server/store/txn_read.h"
 
 namespace quorate::server {
 namespace {
@@ -21,7 +21,14 @@ LongReads::LongReads(env::Env& env, ServiceContext& context)
 void LongReads::turn() {
   std::vector<LongRead> incoming;
   mailbox_.take(incoming);
-  std::ranges::move(incoming, std::back_inserter(new_reads_));
+  for (LongRead& read : incoming) {
+    auto& queue = read.outcome.undecided ? undecided_ : new_reads_;
+    queue.push_back(std::move(read));
+  }
+  if (!undecided_.empty()) {
+    compare_some();
+    actor_->wake();
+  }
   free_sent_responses();
   check_stalled();
   if (!new_reads_.empty()) {
@@ -38,6 +45,30 @@ void LongReads::turn() {
     actor_->wake();
   }
   actor_->alarm(sent_.empty() && stalled_.empty() ? kNever : env_.now() + kSentCheckInterval);
+}
+
+// Does one step of one transaction. So costly comparisons hardly delay cheaper ones, or ranges.
+void LongReads::compare_some() {
+  LongRead read = std::move(undecided_.front());
+  undecided_.pop_front();
+  if (read.reply.over()) {
+    return;
+  }
+  kv::TxnReader& reader = *read.outcome.undecided;
+  if (const auto compared = reader.step(*read.outcome.view, limits_.piece_bytes); !compared) {
+    read.reply.finish(context_.backend.report_store_failure(compared.error()));
+    return;
+  }
+  if (!reader.is_decided()) {
+    undecided_.push_back(std::move(read));
+    return;
+  }
+  read.outcome = reader.outcome(read.outcome.view);
+  if (read.outcome.ok()) {
+    new_reads_.push_back(std::move(read));
+  } else {
+    read.reply.finish(status_of(read.outcome.refusal));
+  }
 }
 
 // Returns false if the client has left, or must first receive its earlier responses. In the second

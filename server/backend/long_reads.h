@@ -19,7 +19,7 @@
 namespace quorate::server {
 
 struct LongRead {
-  kv::StoreOutcome outcome;  // with unread ranges
+  kv::StoreOutcome outcome;  // with unread ranges, or undecided
   rpc::Reply reply;
   // Executes the request again. Null if it has changed the store, so that it must be answered.
   std::function<void()> repeat = nullptr;
@@ -60,6 +60,7 @@ class LongReads {
   void turn();
   [[nodiscard]] bool client_is_ready(const LongRead& read);
   void check_stalled();
+  void compare_some();
   void begin(LongRead read);
   [[nodiscard]] bool find_keys(const LongRead& read) const;
   [[nodiscard]] bool has_memory_for(std::size_t bytes) const;
@@ -71,6 +72,7 @@ class LongReads {
   const LongReadLimits& limits_ = context_.limits.long_reads;
   env::Mailbox<LongRead> mailbox_;
   std::deque<LongRead> new_reads_;
+  std::deque<LongRead> undecided_;
   std::deque<WaitingRead> waiting_;
   std::vector<StalledRead> stalled_;
   Instant next_stall_check_ = Instant::min();

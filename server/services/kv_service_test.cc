@@ -437,5 +437,29 @@ TEST_F(LargeResponses, ToADeletionAreReadByTheWorkerEvenAfterACompaction) {
   EXPECT_EQ(response.prev_kvs(1).key(), "small");
 }
 
+TEST_F(LargeResponses, TheWorkerComparesLargeValuesAsTheyWereAndServesRangesMeanwhile) {
+  pb::TxnRequest request;
+  for (int i = 0; i < 100; ++i) {  // more than a writing transaction may compare
+    pb::Compare& compare = *request.add_compare();
+    compare.set_key("a");
+    compare.set_range_end("z");
+    compare.set_target(pb::Compare::VALUE);
+    compare.set_result(pb::Compare::GREATER);
+    compare.set_value("u");
+  }
+  request.add_success()->mutable_request_range()->set_key("large");
+  TestCall call{""};
+  limited.find("/etcdserverpb.KV/Txn")->begin(call)->on_message(rpc::encode(request).text());
+  put("large", "a");
+  EXPECT_TRUE(end_of(read("small")).ok());
+  EXPECT_FALSE(call.is_finished());
+  for (int i = 0; i < 200; ++i) {
+    env.turn();
+  }
+  const auto response = call.answered<pb::TxnResponse>().response;
+  ASSERT_TRUE(response.succeeded());
+  EXPECT_EQ(response.responses(0).response_range().kvs(0).value().size(), 600'000U);
+}
+
 }  // namespace
 }  // namespace quorate::server

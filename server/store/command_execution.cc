@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "server/store/execution_check.h"
 #include "server/store/request_check.h"
+#include "server/store/txn_read.h"
 
 namespace quorate::kv {
 namespace {
@@ -182,13 +183,15 @@ Result<StoreOutcome> answered(Result<T> done) {
   return StoreOutcome{.refusal = StoreRefusal::kNone, .revision = 0, .response = std::move(*done)};
 }
 
-Result<StoreOutcome> run(StoreState& state, const TxnRequest& request,
+Result<StoreOutcome> run(StoreState& state, const TxnRequest& request, ReadBudget budget,
                          std::vector<ChangeEvent>* events) {
-  const auto path = choose_path(state.keys, request);
+  const auto chosen = choose_path(state.keys, request, budget);
+  QUORATE_RETURN_IF_ERROR(chosen);
+  const std::optional<TxnPath>& path = *chosen;
   if (!path) {
-    return path.error();
+    return refused(StoreRefusal::kTooCostly);
   }
-  const StoreRefusal refusal = check_path(state.keys, state.leases, request, *path);
+  const StoreRefusal refusal = check_path(state.keys, state.leases, request, *path, budget);
   if (refusal != StoreRefusal::kNone) {
     return refused(refusal);
   }
@@ -219,8 +222,10 @@ class CommandExecutor {
   }
   Result<StoreOutcome> operator()(const TxnRequest& request) {
     const StoreRefusal refusal = check(request, kAnySize);
+    // The server must be able to remove a client from the queue of a lock, however long it is.
+    const ReadBudget limit = by_server_ ? kUnlimitedBudget : kTxnWorkLimit;
     return refusal != StoreRefusal::kNone ? Result<StoreOutcome>{refused(refusal)}
-                                          : run(state_, request, events());
+                                          : run(state_, request, limit, events());
   }
   Result<StoreOutcome> operator()(const CompactRequest& request) {
     return refused(state_.keys.compact(request.revision));
@@ -346,8 +351,14 @@ Result<StoreOutcome> execute_read(StoreState& state, const Caller& caller,
   if (refusal == StoreRefusal::kNone) {
     refusal = check(request, kAnySize);
   }
-  auto outcome = refusal != StoreRefusal::kNone ? Result<StoreOutcome>{refused(refusal)}
-                                                : run(state, request, nullptr);
+  auto outcome = refusal != StoreRefusal::kNone
+                     ? Result<StoreOutcome>{refused(refusal)}
+                     : run(state, request, state.keys.limits().read_budget, nullptr);
+  if (outcome && outcome->refusal == StoreRefusal::kTooCostly) {
+    outcome->refusal = StoreRefusal::kNone;
+    outcome->undecided = std::make_shared<TxnReader>(state.keys, request);
+    ++state.keys.tally().txns;
+  }
   if (outcome) {
     outcome->revision = state.keys.revision();
   }

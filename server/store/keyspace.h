@@ -148,7 +148,7 @@ class Keyspace {
   const StoreLimits limits_;
   std::shared_ptr<KeyIndex> index_ = std::make_shared<KeyIndex>();
   // One pin for each compaction from cleanable() on.
-  std::deque<std::shared_ptr<const IndexPin>> pins_{std::make_shared<IndexPin>()};
+  std::deque<std::shared_ptr<const IndexPin>> pins_{std::make_shared<IndexPin>(IndexPin{index_})};
   QuotaUsage usage_;
   std::size_t live_keys_ = 0;
   Tally tally_;

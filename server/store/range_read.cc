@@ -112,9 +112,10 @@ void collect_readers(const auto& response, std::vector<RangeReader*>& readers) {
 
 }  // namespace
 
-RangeReader::RangeReader(const Keyspace& keys, const RangeRequest& request, Revision next_change)
-    : index_(&keys.index()),
-      slice_(keys.limits().read_slice),
+RangeReader::RangeReader(const KeyIndex& index, ReadSlice slice, const RangeRequest& request,
+                         Revision next_change)
+    : index_(&index),
+      slice_(slice),
       request_(request),
       from_(std::exchange(request_.key, {})),
       end_(std::exchange(request_.range_end, {})),
@@ -124,7 +125,7 @@ RangeReader::RangeReader(const Keyspace& keys, const RangeRequest& request, Revi
 Result<RangeResponse> RangeReader::begin(const Keyspace& keys, const RangeRequest& request,
                                          Revision next_change, ReadBudget& budget,
                                          const std::shared_ptr<RangeCountCache>& counts) {
-  RangeReader reader{keys, request, next_change};
+  RangeReader reader{keys.index(), keys.limits().read_slice, request, next_change};
   if (counts && request.limit > 0 && is_in_key_order(request) && !filters(request)) {
     QUORATE_ASSERT(reader.next_change_.sub == 0);
     reader.counts_ = counts;
@@ -152,6 +153,14 @@ Result<RangeResponse> RangeReader::begin(const Keyspace& keys, const RangeReques
   response.more = reader.more();
   response.count = reader.count();
   return response;
+}
+
+std::shared_ptr<RangeReader> RangeReader::pinned(std::shared_ptr<const IndexPin> pin,
+                                                 ReadSlice slice, const RangeRequest& request,
+                                                 Revision next_change) {
+  RangeReader reader{*pin->index, slice, request, next_change};
+  reader.pin_ = std::move(pin);
+  return std::make_shared<RangeReader>(std::move(reader));
 }
 
 // Subtracts the cost of reading the found keys from the budget, or returns false if it is too high.

@@ -65,6 +65,11 @@ class RangeReader {
                                      Revision next_change, ReadBudget& budget,
                                      const std::shared_ptr<RangeCountCache>& counts = nullptr);
 
+  // Returns a reader that has read nothing yet. Any thread may call this function. Requires: the
+  // request's revision and `next_change` were readable when the pin was taken.
+  static std::shared_ptr<RangeReader> pinned(std::shared_ptr<const IndexPin> pin, ReadSlice slice,
+                                             const RangeRequest& request, Revision next_change);
+
   // Examines the next keys of the range. The applier cannot execute commands during this call.
   void find(std::size_t max_keys);
   void find() { find(slice_.keys); }
@@ -91,7 +96,8 @@ class RangeReader {
   };
   using ReadRecords = absl::FunctionRef<Result<std::vector<Bytes>>(std::span<const Revision>)>;
 
-  RangeReader(const Keyspace& keys, const RangeRequest& request, Revision next_change);
+  RangeReader(const KeyIndex& index, ReadSlice slice, const RangeRequest& request,
+              Revision next_change);
   [[nodiscard]] IndexLock lock_index() const;
   bool charge(ReadBudget& budget) const;
   void examine(const IndexedKey& key);

@@ -24,6 +24,7 @@ enum class StoreRefusal : std::uint8_t {
   kNoSpace = 9,            // the request would exceed the quota
   kCorrupt = 10,           // the CORRUPT alarm is active
   kNoSpaceAlarm = 11,      // the NOSPACE alarm is active
+  kTooCostly = 12,         // a writing transaction exceeds kTxnWorkLimit
 
   // Leases
   kLeaseNotFound = 20,

@@ -192,47 +192,72 @@ bool compares(CompareResult result, const T& actual, const T& given) {
   return false;
 }
 
-std::int64_t number_of(CompareTarget target, const ChangeInfo& info, std::int64_t lease) {
+std::int64_t number_of(CompareTarget target, const KeyValue& pair) {
   switch (target) {
     case CompareTarget::kVersion:
-      return info.version;
+      return pair.version;
     case CompareTarget::kCreate:
-      return info.create_revision;
+      return pair.create_revision;
     case CompareTarget::kMod:
-      return info.main;
+      return pair.mod_revision;
     default:
-      return lease;
+      return pair.lease;
   }
 }
 
-Result<bool> is_true(const Keyspace& keys, const Compare& compare) {
+// WorkMeter: subtracts the work of a transaction from a budget.
+class WorkMeter {
+ public:
+  WorkMeter(const Keyspace& keys, ReadBudget& budget) : keys_(keys), budget_(budget) {}
+
+  [[nodiscard]] bool is_exceeded() const { return is_exceeded_; }
+  // Counts a key of the index, and returns false if the budget is exceeded. A key whose deletion is
+  // compacted does not count, because the cleaners of some members have removed it already.
+  bool count_key(const IndexedKey& key) {
+    return spend(budget_.keys, key.is_live() || key.newest().main > keys_.compacted() ? 1 : 0);
+  }
+  // Does the same for the current value of a key.
+  bool count_value(const IndexedKey& key) {
+    return spend(budget_.values, 1) && spend(budget_.bytes, key.newest().record_size);
+  }
+
+ private:
+  bool spend(std::size_t& left, std::size_t amount) {
+    is_exceeded_ = is_exceeded_ || amount > left;
+    left -= std::min(left, amount);
+    return !is_exceeded_;
+  }
+
+  const Keyspace& keys_;
+  ReadBudget& budget_;
+  bool is_exceeded_ = false;
+};
+
+// The result has no meaning if the work exceeds the budget.
+Result<bool> is_true(const Keyspace& keys, const Compare& compare, WorkMeter& work) {
   bool any = false;
   Result<bool> held = true;
   keys.index().scan({compare.key, compare.range_end}, [&](const IndexedKey& key) {
-    if (!key.is_live()) {
-      return true;
+    if (!work.count_key(key) || !key.is_live()) {
+      return !work.is_exceeded();
     }
     any = true;
-    if (compare.target == CompareTarget::kValue) {
-      const auto pair = keys.pair(key.newest().revision());
-      held = pair ? Result<bool>{compares(compare.result, pair->value.text(), compare.value)}
-                  : pair.error();
-    } else {
-      held = compares(compare.result, number_of(compare.target, key.newest(), key.lease()),
-                      compare.number);
+    const ChangeInfo& info = key.newest();
+    if (compare.target != CompareTarget::kValue) {
+      held =
+          holds_for(compare, {{}, info.create_revision, info.main, info.version, {}, key.lease()});
+    } else if (work.count_value(key)) {
+      const auto pair = keys.pair(info.revision());
+      held = pair ? Result<bool>{holds_for(compare, *pair)} : pair.error();
     }
     return held.has_value() && held.value();
   });
-  if (!any) {
-    return compare.target != CompareTarget::kValue &&
-           compares(compare.result, std::int64_t{0}, compare.number);
-  }
-  return held;
+  return any ? held : holds_without_keys(compare);
 }
 
-Result<bool> are_true(const Keyspace& keys, const std::vector<Compare>& compares) {
+Result<bool> are_true(const Keyspace& keys, const std::vector<Compare>& compares, WorkMeter& work) {
   for (const Compare& each : compares) {
-    auto held = is_true(keys, each);
+    auto held = is_true(keys, each, work);
     if (!held || !held.value()) {
       return held;
     }
@@ -240,15 +265,16 @@ Result<bool> are_true(const Keyspace& keys, const std::vector<Compare>& compares
   return true;
 }
 
-Result<void> choose(const Keyspace& keys, const TxnRequest& request, TxnPath& path) {
-  const auto held = are_true(keys, request.compare);
+Result<void> choose(const Keyspace& keys, const TxnRequest& request, TxnPath& path,
+                    WorkMeter& work) {
+  const auto held = are_true(keys, request.compare, work);
   if (!held) {
     return held.error();
   }
   path.push_back(*held);
   for (const RequestOp& each : held.value() ? request.success : request.failure) {
     if (const auto* nested = std::get_if<TxnRequest>(&each.request)) {
-      QUORATE_RETURN_IF_ERROR(choose(keys, *nested, path));
+      QUORATE_RETURN_IF_ERROR(choose(keys, *nested, path, work));
     }
   }
   return {};
@@ -270,36 +296,50 @@ StoreRefusal check_each(const TxnRequest& request, TxnPath::const_iterator& step
   return StoreRefusal::kNone;
 }
 
-struct CheckPut {
+struct CheckWrite {
   const Keyspace& keys;
   const Leases& leases;
+  WorkMeter work;
   // Ranges that earlier operations delete. A later put in them has no value or lease to keep.
   KeySet deleted;
 
-  StoreRefusal operator()(const PutRequest& request) const {
+  StoreRefusal operator()(const PutRequest& request) {
     if ((request.ignore_value || request.ignore_lease) &&
         (!key_exists(keys, request.key) || deleted.covers({request.key, {}}))) {
       return StoreRefusal::kKeyNotFound;
+    }
+    if (request.ignore_value && !work.count_value(*keys.index().find(request.key))) {
+      return StoreRefusal::kTooCostly;
     }
     return request.lease != 0 && leases.find(request.lease) == nullptr
                ? StoreRefusal::kLeaseNotFound
                : StoreRefusal::kNone;
   }
   StoreRefusal operator()(const DeleteRangeRequest& request) {
-    deleted.add({request.key, request.range_end});
-    return StoreRefusal::kNone;
+    const KeyRange range{request.key, request.range_end};
+    KeySet deleting;
+    deleting.add(range);
+    if (deleted.intersects(deleting)) {  // only a repeated walk over the same keys counts
+      keys.index().scan(range, [this](const IndexedKey& key) { return work.count_key(key); });
+    }
+    deleted.merge(std::move(deleting));
+    return work.is_exceeded() ? StoreRefusal::kTooCostly : StoreRefusal::kNone;
   }
   StoreRefusal operator()(const auto& /*request*/) const { return StoreRefusal::kNone; }
 };
 
 struct CheckRange {
-  const Keyspace& keys;
+  std::int64_t current;
+  std::int64_t compacted;
 
   // As in etcd, a transaction refuses negative revisions below the compacted revision, which is -1
   // before the first compaction. Other negative revisions mean the current one.
   StoreRefusal operator()(const RangeRequest& request) const {
-    const bool compacted = request.revision < 0 && request.revision < keys.compacted();
-    return compacted ? StoreRefusal::kCompacted : keys.check_readable(request.revision);
+    if (request.revision > current) {
+      return StoreRefusal::kFutureRevision;
+    }
+    return request.revision != 0 && request.revision < compacted ? StoreRefusal::kCompacted
+                                                                 : StoreRefusal::kNone;
   }
   StoreRefusal operator()(const auto& /*request*/) const { return StoreRefusal::kNone; }
 };
@@ -311,21 +351,41 @@ bool key_exists(const Keyspace& keys, std::string_view key) {
   return known != nullptr && known->is_live();
 }
 
-Result<TxnPath> choose_path(const Keyspace& keys, const TxnRequest& request) {
+bool holds_for(const Compare& compare, const KeyValue& pair) {
+  return compare.target == CompareTarget::kValue
+             ? compares(compare.result, pair.value.text(), compare.value)
+             : compares(compare.result, number_of(compare.target, pair), compare.number);
+}
+
+bool holds_without_keys(const Compare& compare) {
+  return compare.target != CompareTarget::kValue &&
+         compares(compare.result, std::int64_t{0}, compare.number);
+}
+
+Result<std::optional<TxnPath>> choose_path(const Keyspace& keys, const TxnRequest& request,
+                                           ReadBudget& budget) {
   TxnPath path;
-  const auto chosen = choose(keys, request, path);
-  return chosen ? Result<TxnPath>{std::move(path)} : chosen.error();
+  WorkMeter work{keys, budget};
+  QUORATE_RETURN_IF_ERROR(choose(keys, request, path, work));
+  return work.is_exceeded() ? std::nullopt : std::optional{std::move(path)};
 }
 
 StoreRefusal check_path(const Keyspace& keys, const Leases& leases, const TxnRequest& request,
-                        const TxnPath& path) {
+                        const TxnPath& path, ReadBudget budget) {
   // Checks all puts before the first range, to return the same error as etcd.
-  CheckPut check_put{keys, leases, {}};
+  CheckWrite check_write{keys, leases, {keys, budget}, {}};
   auto step = path.begin();
-  const StoreRefusal refusal = check_each(request, step, check_put);
-  CheckRange check_range{keys};
-  step = path.begin();
-  return refusal != StoreRefusal::kNone ? refusal : check_each(request, step, check_range);
+  const StoreRefusal refusal = check_each(request, step, check_write);
+  return refusal != StoreRefusal::kNone
+             ? refusal
+             : check_revisions(request, path, keys.revision(), keys.compacted());
+}
+
+StoreRefusal check_revisions(const TxnRequest& request, const TxnPath& path, std::int64_t current,
+                             std::int64_t compacted) {
+  CheckRange check_range{current, compacted};
+  auto step = path.begin();
+  return check_each(request, step, check_range);
 }
 
 }  // namespace quorate::kv

@@ -3,6 +3,8 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -34,11 +36,28 @@ bool only_reads(const TxnRequest& request);
 // of execution.
 using TxnPath = std::vector<bool>;
 
+// The most work for the comparisons of a writing transaction, for the values that its puts keep,
+// and for deletions of ranges that overlap its earlier deletions. Other commands wait for this work
+// on every member. The limit decides whether a command has an effect, so a change of it needs a new
+// version of commands.
+inline constexpr ReadBudget kTxnWorkLimit{
+    .keys = 1'000'000, .values = 10'000, .bytes = std::size_t{32} << 20U};
+
 bool key_exists(const Keyspace& keys, std::string_view key);
-Result<TxnPath> choose_path(const Keyspace& keys, const TxnRequest& request);
+// Returns whether a comparison is true for one pair of its range, or for a range without keys.
+bool holds_for(const Compare& compare, const KeyValue& pair);
+bool holds_without_keys(const Compare& compare);
+// Evaluates the comparisons, and subtracts their work from the budget. Returns nullopt if it does
+// not suffice. All members count the same work.
+Result<std::optional<TxnPath>> choose_path(const Keyspace& keys, const TxnRequest& request,
+                                           ReadBudget& budget);
 // Returns kNone if all operations on the path can be executed. Checks that the keys for
-// `ignore_value` and `ignore_lease` exist, that leases exist, and that revisions can be read.
+// `ignore_value` and `ignore_lease` exist, that leases exist, that revisions can be read, and that
+// the budget suffices for the writes.
 StoreRefusal check_path(const Keyspace& keys, const Leases& leases, const TxnRequest& request,
-                        const TxnPath& path);
+                        const TxnPath& path, ReadBudget budget);
+// Checks only the revisions, for a store with this current and this compacted revision.
+StoreRefusal check_revisions(const TxnRequest& request, const TxnPath& path, std::int64_t current,
+                             std::int64_t compacted);
 
 }  // namespace quorate::kv

@@ -15,6 +15,7 @@
 namespace quorate::kv {
 
 class RangeReader;
+class TxnReader;
 
 // `revision` is the revision in the response header. For an operation in a transaction, it is the
 // revision after this operation.
@@ -79,6 +80,9 @@ struct StoreOutcome {
   Response response;
   // The view for the readers of unread ranges. Null if the response is complete.
   std::shared_ptr<const EngineReader> view = nullptr;
+  // Set if another thread must evaluate the comparisons of a transaction that only reads
+  // (txn_read.h). `response` is empty until then.
+  std::shared_ptr<TxnReader> undecided = nullptr;
   friend bool operator==(const StoreOutcome&, const StoreOutcome&) = default;
 
   [[nodiscard]] bool ok() const { return refusal == StoreRefusal::kNone; }

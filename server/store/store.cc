@@ -151,7 +151,7 @@ Result<void> Store::execute_until(std::size_t max_bytes, std::span<const std::st
 // Adds a view of the current content to the outcomes whose ranges must still be read.
 Result<void> Store::add_view(std::span<StoreOutcome> outcomes) {
   for (StoreOutcome& each : outcomes) {
-    if (unread_ranges(each.response).empty()) {
+    if (!each.undecided && unread_ranges(each.response).empty()) {
       continue;
     }
     auto view = engine_->view();

@@ -89,7 +89,8 @@ class Store final : public StateMachine {
   // Checks the permission and the alarms for a read that has already begun.
   [[nodiscard]] StoreRefusal check_access(const Caller& caller, const RangeRequest& request) const;
   // Executes a transaction that only reads, without writing it to the log. It leaves large ranges
-  // to another thread.
+  // and costly comparisons to another thread. Requires: the strings of the request outlive the
+  // outcome.
   Result<StoreOutcome> read(const Caller& caller, const TxnRequest& request);
   // Returns a view of the current state. While it exists, the storage engine cannot free the space
   // of removed changes.

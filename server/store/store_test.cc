@@ -468,5 +468,66 @@ TEST(Leases, TheRemainingTtlAndTheKeysSurviveARestart) {
   EXPECT_THAT(fixture.store().leases().keys(7), ElementsAre("a"));
 }
 
+Compare true_for_all(CompareTarget target) {
+  return {"k", "l", CompareResult::kNotEqual, target, -1, "other"};
+}
+
+void put_keys(StoreFixture& fixture, int count) {
+  for (int i = 0; i < count; ++i) {
+    fixture.put("k" + std::to_string(i), "v");
+  }
+}
+
+TEST(TxnWorkLimit, RefusesTooManyComparedValuesAndChangesNothing) {
+  StoreFixture fixture;
+  put_keys(fixture, 100);
+  const TxnRequest request{{100, true_for_all(CompareTarget::kValue)}, {put_of("k", "v")}, {}};
+  EXPECT_TRUE(response_of<TxnResponse>(fixture.apply(request)).succeeded);
+  const std::uint64_t hash = fixture.hash();
+  EXPECT_EQ(fixture.apply(request).refusal, StoreRefusal::kTooCostly);  // one more key exists
+  EXPECT_EQ(fixture.hash(), hash);
+  EXPECT_TRUE(fixture.apply(request, {.server = true, .user = {}}).ok());
+}
+
+TEST(TxnWorkLimit, RefusesTooManyCopiedBytes) {
+  StoreFixture fixture;
+  TxnRequest request;
+  for (const char* key : {"a", "b", "c"}) {
+    fixture.put(key, std::string(kTxnWorkLimit.bytes / 3, 'v'));
+    request.success.push_back({PutRequest{.key = key, .value = {}, .ignore_value = true}});
+  }
+  EXPECT_EQ(fixture.apply(request).refusal, StoreRefusal::kTooCostly);
+  request.success.pop_back();
+  EXPECT_EQ(fixture.apply(request).revision, 5);
+}
+
+TEST(TxnWorkLimit, CountsOnlyDeletionsThatOverlap) {
+  StoreFixture fixture;
+  put_keys(fixture, 10);
+  const auto check_with_first = [&store = fixture.store()](const RequestOp& first) {
+    return check_path(store.keys(), store.leases(), txn_of({first, erase_of("k5", "l")}), {true},
+                      kNoBudget);
+  };
+  EXPECT_EQ(check_with_first(erase_of("k", "k5")), StoreRefusal::kNone);
+  EXPECT_EQ(check_with_first(erase_of("k", "k6")), StoreRefusal::kTooCostly);
+}
+
+TEST(TxnWorkLimit, DoesNotDependOnTheProgressOfTheCleaner) {
+  StoreFixture fixture;
+  put_keys(fixture, 10);
+  const auto counted_keys = [&] {
+    ReadBudget budget = kTxnWorkLimit;
+    const TxnRequest request{{true_for_all(CompareTarget::kMod)}, {}, {}};
+    EXPECT_TRUE(choose_path(fixture.store().keys(), request, budget).value().has_value());
+    return kTxnWorkLimit.keys - budget.keys;
+  };
+  fixture.erase("k0", "k4");
+  EXPECT_EQ(counted_keys(), 10U);
+  fixture.apply(CompactRequest{fixture.erase("k4").revision});
+  EXPECT_EQ(counted_keys(), 5U);
+  EXPECT_FALSE(fixture.store().clean(100).value());
+  EXPECT_EQ(counted_keys(), 5U);
+}
+
 }  // namespace
 }  // namespace quorate::kv
