@@ -28,7 +28,7 @@ void publish_quota(Backend& backend, const ServeOptions& options, std::optional<
   backend.read_store(Freshness::kLocal, [&, disk, done](const rpc::Status& read, kv::Store* store) {
     std::optional<std::uint64_t> quota = options.quota_bytes;
     if (read.ok() && !quota && disk && store->settings().quota() == 0) {
-      quota = disk_limit(*disk, store->keys().bytes());
+      quota = disk_limit(*disk, store->bytes());
     }
     if (!quota) {
       done(read);

@@ -106,13 +106,13 @@ void describe_store(OverviewResponse& overview, const kv::Store& store) {
   overview.set_revision(store.keys().revision());
   overview.set_compacted(std::max<std::int64_t>(store.keys().compacted(), 0));
   overview.set_keys(store.keys().live_keys());
-  overview.set_store_bytes(store.keys().bytes());
+  overview.set_store_bytes(store.bytes());
   overview.set_quota(settings.quota());
   for (const kv::Alarm& alarm : settings.alarms()) {
     const bool is_corrupt = alarm.kind == kv::AlarmKind::kCorrupt;
     add_problem(overview, is_corrupt ? Problem::CORRUPT : Problem::NOSPACE, alarm.member);
   }
-  if (settings.quota() > 0 && is_nearly_full(settings.quota(), store.keys().bytes()) &&
+  if (settings.quota() > 0 && is_nearly_full(settings.quota(), store.bytes()) &&
       !settings.is_active(kv::AlarmKind::kNoSpace)) {
     add_problem(overview, Problem::QUOTA_NEARLY_USED);
   }
@@ -257,7 +257,7 @@ void Console::begin_sample(Instant now) {
     context_.backend.read_store(Freshness::kImmediate,
                                 [this, sample](const rpc::Status& read, kv::Store* store) {
                                   if (read.ok()) {
-                                    finish_sample(sample, store->keys().bytes());
+                                    finish_sample(sample, store->bytes());
                                   }
                                 });
   });

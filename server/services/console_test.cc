@@ -109,7 +109,7 @@ TEST_F(ConsoleTest, TheOverviewListsTheMostUrgentProblemFirst) {
   using quoratepb::Problem;
   EXPECT_THAT(problems(), testing::IsEmpty());
   propose(kv::PutRequest{"key", std::string(1000, 'v')});
-  propose(kv::QuotaRequest{backend.store().keys().bytes() + 100});
+  propose(kv::QuotaRequest{backend.store().bytes() + 100});
   EXPECT_THAT(problems(), testing::ElementsAre(Problem::QUOTA_NEARLY_USED));
   backend.stats().log_full(true);
   kv::AlarmRequest alarm;

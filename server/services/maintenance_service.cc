@@ -41,7 +41,7 @@ rpc::Status fill_status(const ServiceContext& context, const Status& raft_status
   response.set_dbsizequota(settings.quota() == 0 ? -1
                                                  : static_cast<std::int64_t>(settings.quota()));
   // An empty store reports one byte, because JSON omits a 0, and tools divide by the size.
-  const auto bytes = std::max<std::int64_t>(static_cast<std::int64_t>(store.keys().bytes()), 1);
+  const auto bytes = std::max<std::int64_t>(static_cast<std::int64_t>(store.bytes()), 1);
   response.set_dbsize(bytes);
   response.set_dbsizeinuse(bytes);
   response.set_leader(at.leader.value());

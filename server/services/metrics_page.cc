@@ -179,7 +179,7 @@ StoreValues store_values_of(const kv::Store& store) {
   const kv::ClusterSettings& settings = store.settings();
   return {settings.cluster_version(),
           settings.quota(),
-          keys.bytes(),
+          store.bytes(),
           keys.live_keys(),
           keys.revision(),
           keys.compacted(),

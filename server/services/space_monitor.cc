@@ -56,7 +56,7 @@ SpaceMonitor::StoredSpace SpaceMonitor::read_space(const kv::Store& store) {
   std::erase_if(alarms, [&](const kv::Alarm& alarm) {
     return alarm.kind != kv::AlarmKind::kNoSpace || !settings.is_automatic(alarm);
   });
-  return {{store.keys().bytes(), store.keys().freed_bytes(), store.engine().file_bytes()},
+  return {{store.bytes(), store.keys().freed_bytes(), store.engine().file_bytes()},
           settings.quota(),
           settings.is_active(kv::AlarmKind::kNoSpace),
           std::move(alarms),

@@ -42,7 +42,7 @@ class SpaceTest : public ServiceTest {
     return is_ok;
   }
   void compact() { propose(kv::CompactRequest{backend.store().keys().revision()}); }
-  std::uint64_t used() { return backend.store().keys().bytes(); }
+  std::uint64_t used() { return backend.store().bytes(); }
   bool has_alarm() { return backend.store().settings().is_active(kv::AlarmKind::kNoSpace); }
   quoratepb::UsageResponse usage(const std::string& prefix) {
     quoratepb::UsageRequest request;

@@ -316,14 +316,14 @@ class CommandExecutor {
 };
 
 StoreRefusal check_admission(const StoreState& state, const StoreCommand& command) {
-  StoreRefusal refusal = check_alarms(state.settings, command.request);
+  const std::uint64_t cost = cost_of(state.keys.index(), command.request);
+  StoreRefusal refusal = check_alarms(state.settings, command.request, cost);
   if (refusal == StoreRefusal::kNone && state.auth.enabled()) {
     refusal = check_permission(state.auth, state.leases, command.caller, command.request);
   }
-  const std::uint64_t cost = cost_of(command.request);
   const std::uint64_t quota = state.settings.quota();
   if (refusal == StoreRefusal::kNone && cost > 0 && quota > 0 &&
-      state.keys.bytes() + cost > quota) {
+      state.keys.bytes() + state.leases.bytes() + cost > quota) {
     refusal = StoreRefusal::kNoSpace;
   }
   return refusal;

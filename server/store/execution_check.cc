@@ -8,9 +8,6 @@
 namespace quorate::kv {
 namespace {
 
-// Size of a lease in bytes, as etcd estimates it.
-constexpr std::uint64_t kLeaseCost = 64;
-
 class PermissionCheck {
  public:
   PermissionCheck(const Auth& auth, const Leases& leases, const Caller& caller)
@@ -102,7 +99,13 @@ bool announces_compaction(const PutRequest& request) {
 }
 
 struct Cost {
+  const KeyIndex& index;
+
   std::uint64_t operator()(const PutRequest& request) const {
+    if (const IndexedKey* copied = request.ignore_value ? index.find(request.key) : nullptr;
+        copied != nullptr && copied->is_live()) {
+      return copied->newest().record_size;
+    }
     return announces_compaction(request) ? 0 : request.key.size() + request.value.size();
   }
   std::uint64_t operator()(const TxnRequest& request) const {
@@ -148,15 +151,17 @@ StoreRefusal check_permission(const Auth& auth, const Leases& leases, const Call
   return PermissionCheck{auth, leases, caller}(request);
 }
 
-StoreRefusal check_alarms(const ClusterSettings& settings, const Request& request) {
+StoreRefusal check_alarms(const ClusterSettings& settings, const Request& request,
+                          std::uint64_t cost) {
   if (settings.is_active(AlarmKind::kCorrupt) && std::visit(TouchesData{}, request)) {
     return StoreRefusal::kCorrupt;
   }
-  return settings.is_active(AlarmKind::kNoSpace) && cost_of(request) > 0
-             ? StoreRefusal::kNoSpaceAlarm
-             : StoreRefusal::kNone;
+  return settings.is_active(AlarmKind::kNoSpace) && cost > 0 ? StoreRefusal::kNoSpaceAlarm
+                                                             : StoreRefusal::kNone;
 }
 
-std::uint64_t cost_of(const Request& request) { return std::visit(Cost{}, request); }
+std::uint64_t cost_of(const KeyIndex& index, const Request& request) {
+  return std::visit(Cost{index}, request);
+}
 
 }  // namespace quorate::kv

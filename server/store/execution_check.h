@@ -21,11 +21,13 @@ StoreRefusal check_permission(const Auth& auth, const Caller& caller, const Rang
 StoreRefusal check_permission(const Auth& auth, const Leases& leases, const Caller& caller,
                               const TxnRequest& request);
 
-// Returns the refusal if an active alarm forbids the request, or kNone.
-StoreRefusal check_alarms(const ClusterSettings& settings, const Request& request);
+// Returns the refusal if an active alarm forbids the request, or kNone. `cost` is its cost_of().
+StoreRefusal check_alarms(const ClusterSettings& settings, const Request& request,
+                          std::uint64_t cost);
 
 // Returns how many bytes the request may add to the store, as etcd estimates them. Only the larger
 // branch of a transaction counts. The quota never refuses a request that adds 0 bytes.
-std::uint64_t cost_of(const Request& request);
+// Unlike in etcd, the value that a put with `ignore_value` copies counts, too.
+std::uint64_t cost_of(const KeyIndex& index, const Request& request);
 
 }  // namespace quorate::kv

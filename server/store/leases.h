@@ -20,6 +20,9 @@ namespace quorate::kv {
 // The maximum TTL in seconds.
 inline constexpr std::int64_t kMaxTtl = 9'000'000'000;
 
+// The bytes for which a lease counts in the quota, as etcd estimates them.
+inline constexpr std::uint64_t kLeaseCost = 64;
+
 // Times are in seconds.
 struct LeaseTerms {
   std::int64_t granted_ttl = 0;
@@ -43,6 +46,8 @@ class Leases {
   // Returns null if the lease does not exist.
   [[nodiscard]] const LeaseTerms* find(std::int64_t id) const;
   [[nodiscard]] std::vector<std::int64_t> all() const;
+  // Returns the bytes for which all leases count in the quota.
+  [[nodiscard]] std::uint64_t bytes() const { return leases_.size() * kLeaseCost; }
   // Returns the keys of the lease in order. The result is empty if the lease does not exist.
   [[nodiscard]] std::vector<std::string> keys(std::int64_t id) const;
 

@@ -101,6 +101,8 @@ class Store final : public StateMachine {
     return keys_.check_readable(revision);
   }
 
+  // Returns the logical bytes of keys and leases, which the quota limits.
+  [[nodiscard]] std::uint64_t bytes() const { return keys_.bytes() + leases_.bytes(); }
   [[nodiscard]] const Keyspace& keys() const { return keys_; }
   [[nodiscard]] const Leases& leases() const { return leases_; }
   [[nodiscard]] const Auth& auth() const { return auth_; }

@@ -529,5 +529,24 @@ TEST(TxnWorkLimit, DoesNotDependOnTheProgressOfTheCleaner) {
   EXPECT_EQ(counted_keys(), 5U);
 }
 
+TEST(Quota, CountsLeasesUntilTheyAreRevoked) {
+  StoreFixture fixture;
+  fixture.apply(QuotaRequest{2 * kLeaseCost});
+  EXPECT_TRUE(fixture.apply(LeaseGrantRequest{1, 60}).ok());
+  EXPECT_TRUE(fixture.apply(LeaseGrantRequest{2, 60}).ok());
+  EXPECT_EQ(fixture.store().bytes(), 2 * kLeaseCost);
+  EXPECT_EQ(fixture.apply(LeaseGrantRequest{3, 60}).refusal, StoreRefusal::kNoSpace);
+  EXPECT_TRUE(fixture.apply(LeaseRevokeRequest{1}).ok());
+  EXPECT_TRUE(fixture.apply(LeaseGrantRequest{3, 60}).ok());
+}
+
+TEST(Quota, CountsTheValueThatAPutCopies) {
+  StoreFixture fixture;
+  fixture.apply(QuotaRequest{1500});
+  EXPECT_TRUE(fixture.put("k", std::string(1000, 'v')).ok());
+  EXPECT_EQ(fixture.apply(PutRequest{.key = "k", .value = {}, .ignore_value = true}).refusal,
+            StoreRefusal::kNoSpace);
+}
+
 }  // namespace
 }  // namespace quorate::kv
