@@ -81,6 +81,8 @@ class Tokens {
   // or the token may have expired.
   [[nodiscard]] ClientIdentity identify(const rpc::Metadata& proof);
   [[nodiscard]] bool enabled() const { return enabled_; }
+  // Returns the revision of the auth rules.
+  [[nodiscard]] std::int64_t auth_revision() const { return revision_; }
   [[nodiscard]] bool are_signed() const { return signed_.keys != nullptr; }
   // Returns a new token, or nullopt if this member cannot sign tokens. If tokens are not signed,
   // the token begins with `random`. Thread-safe.

@@ -81,6 +81,9 @@ class MemoryBackend final : public Backend {
     }
   }
   void read_store(Freshness freshness, StoreReader reader) override {
+    if (drops_reads_) {
+      return;
+    }
     if (before_looking_) {
       std::exchange(before_looking_, nullptr)();
     }
@@ -176,6 +179,8 @@ class MemoryBackend final : public Backend {
     auto [late, callback] = std::exchange(parked_, {});
     propose(kv::decode_command(late).value(), std::move(callback));
   }
+  // From now on, reads never reach the store, as if the applier were occupied.
+  void occupy_applier() { drops_reads_ = true; }
   void be_learner() { is_learner_ = true; }
   // From now on, transfers of leadership time out.
   void hang_next_leader() { next_leader_hangs_ = true; }
@@ -190,6 +195,7 @@ class MemoryBackend final : public Backend {
   bool is_learner_ = false;
   bool next_leader_hangs_ = false;
   bool holds_ = false;
+  bool drops_reads_ = false;
   int parks_in_ = 0;
   std::pair<std::string, CommandCallback> parked_;
   std::vector<std::pair<kv::StoreCommand, CommandCallback>> held_;

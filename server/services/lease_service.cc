@@ -7,7 +7,9 @@
 #include <optional>
 #include <utility>
 
+#include <absl/container/flat_hash_set.h>
 #include <google/protobuf/io/coded_stream.h>
+#include "env/mutex.h"
 #include "server/proto/lease.pb.h"
 
 namespace quorate::server {
@@ -32,12 +34,9 @@ kv::StoreRefusal check_lease_keys(const kv::Store& store, const ClientIdentity& 
   if (refusal != kv::StoreRefusal::kPermissionDenied) {
     return refusal;
   }
-  for (const std::string& key : store.leases().keys(id)) {
-    if (!store.auth().has_access(identity.user, {key, {}}, kind)) {
-      return kv::StoreRefusal::kPermissionDenied;
-    }
-  }
-  return kv::StoreRefusal::kNone;
+  return store.leases().check_keys(id, [&](kv::KeyRange keys) {
+    return store.auth().has_access(identity.user, keys, kind) ? kv::StoreRefusal::kNone : refusal;
+  });
 }
 
 // ---- Calls
@@ -166,6 +165,28 @@ void time_to_live(ServiceContext& context, rpc::Call& call,
              });
 }
 
+// PermittedLeases: the leases that a stream was permitted to renew at its last check. Thread-safe.
+class PermittedLeases {
+ public:
+  void add(std::int64_t id, std::int64_t auth_revision) {
+    constexpr std::size_t kMaxLeases = 1000;
+    const MutexLock lock{mutex_};
+    if (std::exchange(auth_revision_, auth_revision) != auth_revision || ids_.size() > kMaxLeases) {
+      ids_.clear();
+    }
+    ids_.insert(id);
+  }
+  [[nodiscard]] bool contains(std::int64_t id, std::int64_t auth_revision) {
+    const MutexLock lock{mutex_};
+    return auth_revision == auth_revision_ && ids_.contains(id);
+  }
+
+ private:
+  Mutex mutex_;
+  std::int64_t auth_revision_ QUORATE_GUARDED_BY(mutex_) = 0;
+  absl::flat_hash_set<std::int64_t> ids_ QUORATE_GUARDED_BY(mutex_);
+};
+
 // Answers each request of the stream. The stream ends when the client has closed its sending side
 // and all requests are answered.
 class KeepAlive final
@@ -194,9 +215,13 @@ class KeepAlive final
       reply.finish(identity_->status);
       return;
     }
+    // The lease must not expire while the check waits for a busy applier. So the previous check
+    // permits the renewal, and a failure of this one ends the stream before its response.
+    const bool renews_now = permitted_->contains(request.id(), context_.tokens.auth_revision());
     context_.backend.read_store(
-        Freshness::kLocal, [&context = context_, identity = identity_, id = request.id(),
-                            open = open_, reply](const rpc::Status& status, kv::Store* store) {
+        Freshness::kLocal,
+        [&context = context_, identity = identity_, id = request.id(), open = open_,
+         permitted = permitted_, renews_now, reply](const rpc::Status& status, kv::Store* store) {
           if (!status.ok()) {
             reply.finish(status);
             return;
@@ -209,8 +234,14 @@ class KeepAlive final
             reply.finish(status_of(refusal));
             return;
           }
-          renew(context, id, open, reply);
+          permitted->add(id, store->auth().revision());
+          if (!renews_now) {
+            renew(context, id, open, reply);
+          }
         });
+    if (renews_now) {
+      renew(context_, request.id(), open_, reply);
+    }
   }
 
   // Ends the stream through the mailbox, so that the responses in the mailbox are sent first.
@@ -263,6 +294,7 @@ class KeepAlive final
 
   ServiceContext& context_;
   std::shared_ptr<OpenRequests> open_;
+  std::shared_ptr<PermittedLeases> permitted_ = std::make_shared<PermittedLeases>();
   std::shared_ptr<const ClientIdentity> identity_ = identify_client();
 };
 

@@ -105,6 +105,7 @@ TEST_F(LeaseServiceTest, KeepalivesContinueAfterTheTokenHasExpiredUntilTheUserIs
   EXPECT_EQ(call.sent().size(), 2U);
   EXPECT_FALSE(call.is_finished());
   propose(kv::UserDeleteRequest{"ann"});
+  let_in("ann", "");
   stream->on_message(request.SerializeAsString());
   EXPECT_EQ(call.sent().size(), 2U);
   EXPECT_EQ(call.answered<pb::LeaseKeepAliveResponse>().status,
@@ -180,6 +181,29 @@ TEST_F(LeaseServiceTest, TheListContainsIdsOfEveryLength) {
       call<pb::LeaseLeasesResponse>("/etcdserverpb.Lease/LeaseLeases", pb::LeaseLeasesRequest{});
   EXPECT_EQ(answer.response.header().revision(), 1);
   EXPECT_TRUE(std::ranges::equal(answer.response.leases(), ids, {}, &pb::LeaseStatus::id));
+}
+
+TEST_F(LeaseServiceTest, APermittedStreamRenewsWithoutTheApplierUntilTheRulesChange) {
+  attach_key_and_log_in();
+  permit(kv::PermissionKind::kWrite);
+  int renewals = 0;
+  backend.peers().handle<LeaseRequest>(
+      [&](NodeId, const LeaseRequest&, const auto&) { ++renewals; });
+  TestCall call{"t"};
+  const auto stream = router.find("/etcdserverpb.Lease/LeaseKeepAlive")->begin(call);
+  const auto renewals_after = [&](std::int64_t id) {
+    pb::LeaseKeepAliveRequest request;
+    request.set_id(id);
+    stream->on_message(request.SerializeAsString());
+    return renewals;
+  };
+  EXPECT_EQ(renewals_after(7), 1);
+  EXPECT_EQ(renewals_after(7), 2);
+  backend.occupy_applier();
+  EXPECT_EQ(renewals_after(7), 3);
+  EXPECT_EQ(renewals_after(8), 3);
+  change_rules();
+  EXPECT_EQ(renewals_after(7), 3);
 }
 
 }  // namespace

@@ -74,14 +74,12 @@ class PermissionCheck {
     if (lease == 0 || permitted_leases_.contains(lease)) {
       return StoreRefusal::kNone;
     }
-    for (const std::string& key : leases_.keys(lease)) {
-      const StoreRefusal refusal = may({key, {}}, PermissionKind::kWrite);
-      if (refusal != StoreRefusal::kNone) {
-        return refusal;
-      }
+    const StoreRefusal refusal = leases_.check_keys(
+        lease, [this](KeyRange keys) { return may(keys, PermissionKind::kWrite); });
+    if (refusal == StoreRefusal::kNone) {
+      permitted_leases_.insert(lease);
     }
-    permitted_leases_.insert(lease);
-    return StoreRefusal::kNone;
+    return refusal;
   }
 
   const Auth& auth_;

@@ -100,6 +100,25 @@ std::vector<std::string> Leases::keys(std::int64_t id) const {
   return keys;
 }
 
+StoreRefusal Leases::check_keys(std::int64_t id,
+                                absl::FunctionRef<StoreRefusal(KeyRange)> check) const {
+  const auto at = leases_.find(id);
+  if (at == leases_.end() || at->second.keys.empty()) {
+    return StoreRefusal::kNone;
+  }
+  const auto& keys = at->second.keys;
+  const std::string end = std::string{(*keys.rbegin())->key()} + '\0';
+  if (check({(*keys.begin())->key(), end}) == StoreRefusal::kNone) {
+    return StoreRefusal::kNone;
+  }
+  for (const IndexedKey* key : keys) {
+    if (const StoreRefusal refusal = check({key->key(), {}}); refusal != StoreRefusal::kNone) {
+      return refusal;
+    }
+  }
+  return StoreRefusal::kNone;
+}
+
 void Leases::attach(IndexedKey& key, std::int64_t id) {
   if (key.lease() == id) {
     return;

@@ -51,6 +51,11 @@ class Leases {
   // Returns the keys of the lease in order. The result is empty if the lease does not exist.
   [[nodiscard]] std::vector<std::string> keys(std::int64_t id) const;
 
+  // Returns the first refusal of `check` for a key of the lease, or kNone. If `check` accepts the
+  // range from the first key to the last one, the time does not depend on the number of keys.
+  [[nodiscard]] StoreRefusal check_keys(std::int64_t id,
+                                        absl::FunctionRef<StoreRefusal(KeyRange)> check) const;
+
   // Moves the key from its current lease to the lease `id`. 0 means no lease.
   void attach(IndexedKey& key, std::int64_t id);
   void clear() { leases_.clear(); }

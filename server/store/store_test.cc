@@ -548,5 +548,25 @@ TEST(Quota, CountsTheValueThatAPutCopies) {
             StoreRefusal::kNoSpace);
 }
 
+TEST(LeaseKeys, AreCheckedOneByOneOnlyIfTheirRangeIsRefused) {
+  StoreFixture fixture;
+  fixture.apply(LeaseGrantRequest{7, 60});
+  for (const char* key : {"a", "c", "e"}) {
+    fixture.put(key, "v", 7);
+  }
+  int checks = 0;
+  const auto is_permitted_without = [&](std::string_view forbidden) {
+    const auto check = [&](KeyRange keys) {
+      ++checks;
+      return keys.contains(forbidden) ? StoreRefusal::kPermissionDenied : StoreRefusal::kNone;
+    };
+    return fixture.store().leases().check_keys(7, check) == StoreRefusal::kNone;
+  };
+  EXPECT_TRUE(is_permitted_without("f"));
+  EXPECT_EQ(checks, 1);
+  EXPECT_TRUE(is_permitted_without("b"));
+  EXPECT_FALSE(is_permitted_without("a") || is_permitted_without("c") || is_permitted_without("e"));
+}
+
 }  // namespace
 }  // namespace quorate::kv
