@@ -3,11 +3,11 @@
 #include <array>
 #include <cstdint>
 #include <span>
-#include <tuple>
 #include <utility>
 #include <variant>
 
 #include "server/api/etcd_conversion.h"
+#include "server/grpc/typed_handlers.h"
 #include "server/proto/kv.pb.h"
 #include "server/store/range_read.h"
 
@@ -142,10 +142,7 @@ class ResponseWriter {
     return {};
   }
 
-  void append(const google::protobuf::MessageLite& part) {
-    auto* at = reinterpret_cast<std::uint8_t*>(out_.extend(part.ByteSizeLong()).data());
-    std::ignore = part.SerializeWithCachedSizesToArray(at);
-  }
+  void append(const google::protobuf::MessageLite& part) { rpc::append_encoded(part, out_); }
 
   const kv::EngineReader* view_;
   std::size_t piece_bytes_;

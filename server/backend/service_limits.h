@@ -65,7 +65,7 @@ struct WatchLimits {
   Duration between_notices = std::chrono::minutes{10};
   // If the events in the hub's mailbox exceed this size, the store sends no more events, and all
   // watches read history.
-  std::size_t max_pending_bytes = std::size_t{512} << 20U;
+  std::size_t max_pending_bytes = std::size_t{128} << 20U;
   // The most requests that wait for the store after a restart.
   std::size_t early_requests = 1'000'000;
   // A client with more unsent bytes counts as slow.
@@ -73,9 +73,14 @@ struct WatchLimits {
   // The size of a chunk of history (HistoryRequest).
   std::size_t chunk_bytes = std::size_t{1} << 20U;
   std::size_t chunk_changes = 10'000;
+  // The worker reads chunks for this number of watches, or until their messages have this size.
+  // Then it waits until the hub has sent them.
+  std::size_t round_watches = 64;
+  std::size_t round_bytes = std::size_t{4} << 20U;
   kv::PreviousBudget previous = {};
   RecentValueLimits recent_values = {};
-  // The size of the recent batches that the hub keeps.
+  // The size of the recent batches that the hub keeps. Watches read a larger batch as history, so
+  // that the event loop does not encode it.
   std::size_t recent_batch_bytes = std::size_t{8} << 20U;
   // When a response exceeds this size, the next revision begins a new response.
   std::size_t response_bytes = std::size_t{1} << 20U;

@@ -34,6 +34,12 @@ inline Bytes encode(const google::protobuf::MessageLite& message) {
   return out.finish();
 }
 
+// Appends a message to `out`. Requires: `out` has room for it.
+inline void append_encoded(const google::protobuf::MessageLite& message, BytesBuilder& out) {
+  std::ignore = message.SerializeWithCachedSizesToArray(
+      reinterpret_cast<std::uint8_t*>(out.extend(message.ByteSizeLong()).data()));
+}
+
 inline bool decode(std::string_view bytes, google::protobuf::MessageLite& into) {
   return into.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
 }

@@ -344,6 +344,7 @@ class DifferentialTest final : public ApplyListener {
     request.prev_kv = requests_.random.one_in(2);
     request.max_bytes = requests_.random.below(100);
     request.max_changes = 1 + requests_.random.below(20);
+    request.previous = {1 + requests_.random.below(8000), 1 + requests_.random.below(3)};
     const auto snapshot = store_->view();
     const std::vector<ChangeEvent> expected = reference_.events(request);
     std::vector<ChangeEvent> reported;
@@ -354,7 +355,11 @@ class DifferentialTest final : public ApplyListener {
       if (chunk.value().compacted) {
         return;
       }
-      reported.insert(reported.end(), chunk.value().events.begin(), chunk.value().events.end());
+      const auto visited = visit_events(*snapshot, request, *chunk, [&](const ChangeEvent& event) {
+        reported.push_back(event);
+        return true;
+      });
+      ASSERT_TRUE(visited.has_value());
       ASSERT_EQ(chunk.value().next.sub, 0U);
       request.from = chunk.value().next;
       done = chunk.value().done;

@@ -23,7 +23,8 @@ struct ReadSlice {
 };
 
 // How many previous values are read for the events of a watch. A small deletion can replace a large
-// value, so these values need a limit of their own.
+// value, so these values need a limit of their own. It also limits the events of one large revision
+// that are in memory together.
 struct PreviousBudget {
   std::size_t bytes = std::size_t{16} << 20U;
   std::size_t records_per_read = 32;  // `bytes` is checked between two reads

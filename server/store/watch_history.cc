@@ -15,6 +15,8 @@
 namespace quorate::kv {
 namespace {
 
+constexpr std::size_t kMinRecordBytes = 1024;  // smaller records take as long to read
+
 Result<ChangeEvent> event_of(const Bytes& record, Revision revision) {
   const auto change = decode_change(record.text());
   QUORATE_RETURN_IF_ERROR(change);
@@ -23,6 +25,20 @@ Result<ChangeEvent> event_of(const Bytes& record, Revision revision) {
                      .kv = key_value_of(record, *change, revision),
                      .previous_revision = change->previous,
                      .previous = {}};
+}
+
+Result<std::vector<ChangeEvent>> read_events(const EngineReader& engine,
+                                             std::span<const Revision> revisions) {
+  const auto records = read_records(engine, revisions);
+  QUORATE_RETURN_IF_ERROR(records);
+  std::vector<ChangeEvent> events;
+  events.reserve(revisions.size());
+  for (const Bytes& record : *records) {
+    auto event = event_of(record, revisions[events.size()]);
+    QUORATE_RETURN_IF_ERROR(event);
+    events.push_back(std::move(*event));
+  }
+  return events;
 }
 
 class ChunkReader {
@@ -49,6 +65,9 @@ class ChunkReader {
     if (!(change.info.is_tombstone() ? request_.no_delete : request_.no_put)) {
       wanted_.push_back(revision);
       bytes_ += change.info.record_size;
+      if (bytes_ + wanted_.size() * kMinRecordBytes <= request_.previous.bytes) {
+        affordable_ = wanted_.size();
+      }
     }
     return true;
   }
@@ -58,34 +77,32 @@ class ChunkReader {
       chunk_.done = true;
       chunk_.next = {view_.revision + 1, 0};
     }
-    const auto records = read_records(*view_.engine, wanted_);
-    QUORATE_RETURN_IF_ERROR(records);
-    for (std::size_t i = 0; i < wanted_.size(); ++i) {
-      auto event = event_of(records.value()[i], wanted_[i]);
-      QUORATE_RETURN_IF_ERROR(event);
-      chunk_.events.push_back(std::move(*event));
+    auto events =
+        read_events(*view_.engine, std::span{wanted_}.first(std::min(affordable_, wanted_.size())));
+    QUORATE_RETURN_IF_ERROR(events);
+    chunk_.events = std::move(*events);
+    if (request_.prev_kv) {
+      const auto complete =
+          read_previous(*view_.engine, view_.compacted, chunk_.events, request_.previous);
+      QUORATE_RETURN_IF_ERROR(complete);
+      chunk_.events.resize(*complete);
     }
-    return request_.prev_kv ? add_previous() : Result<void>{};
+    if (chunk_.events.size() < wanted_.size()) {
+      shorten();
+    }
+    return {};
   }
 
  private:
-  // Adds the previous values. If they are large, shortens the chunk to fewer whole revisions.
-  Result<void> add_previous() {
-    std::vector<ChangeEvent>& events = chunk_.events;
-    const auto complete = read_previous(*view_.engine, view_.compacted, events, request_.previous);
-    QUORATE_RETURN_IF_ERROR(complete);
-    if (*complete == events.size()) {
-      return {};
-    }
-    const Revision end{events[*complete - 1].revision.main + 1, 0};
-    if (std::erase_if(events, [end](const ChangeEvent& each) { return each.revision >= end; }) >
-        0) {
+  // Ends the chunk with the revision of its last event, and leaves the rest of it unread.
+  void shorten() {
+    const Revision end{chunk_.events.back().revision.main + 1, 0};
+    const auto later = std::ranges::lower_bound(wanted_, end);
+    chunk_.unread.assign(wanted_.begin() + std::ssize(chunk_.events), later);
+    if (later != wanted_.end()) {
       chunk_.next = end;
       chunk_.done = false;
     }
-    QUORATE_RETURN_IF_ERROR(
-        read_previous(*view_.engine, view_.compacted, events, {.bytes = SIZE_MAX}));
-    return {};
   }
 
   [[nodiscard]] bool is_full() const {
@@ -107,6 +124,7 @@ class ChunkReader {
   const HistoryRequest& request_;
   HistoryChunk& chunk_;
   std::vector<Revision> wanted_;  // the changes that become events
+  std::size_t affordable_ = 1;    // how many of them may be in memory together
   absl::btree_map<std::string, Revision, std::less<>> changed_at_compacted_;
   std::int64_t last_main_ = 0;
   std::size_t examined_ = 0;
@@ -132,9 +150,26 @@ Result<HistoryChunk> read_history(const StoreView& view, const HistoryRequest& r
   return finished ? Result<HistoryChunk>{std::move(chunk)} : finished.error();
 }
 
+Result<void> visit_events(const StoreView& view, const HistoryRequest& request,
+                          const HistoryChunk& chunk,
+                          absl::FunctionRef<bool(const ChangeEvent&)> visit) {
+  bool continues = std::ranges::all_of(chunk.events, visit);
+  for (std::span rest{chunk.unread}; continues && !rest.empty();) {
+    auto events = read_events(*view.engine,
+                              rest.first(std::min(rest.size(), request.previous.records_per_read)));
+    QUORATE_RETURN_IF_ERROR(events);
+    if (request.prev_kv) {
+      QUORATE_RETURN_IF_ERROR(
+          read_previous(*view.engine, view.compacted, *events, {.bytes = SIZE_MAX}));
+    }
+    continues = std::ranges::all_of(*events, visit);
+    rest = rest.subspan(events->size());
+  }
+  return {};
+}
+
 Result<std::size_t> read_previous(const EngineReader& engine, std::int64_t compacted,
                                   std::span<ChangeEvent> events, PreviousBudget budget) {
-  constexpr std::size_t kMinRecordBytes = 1024;  // smaller records take as long to read
   std::size_t next = 0;
   for (std::size_t bytes = 0; next < events.size() && bytes < budget.bytes;) {
     std::vector<ChangeEvent*> replacing;

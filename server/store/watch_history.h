@@ -46,11 +46,18 @@ struct HistoryRequest {
 struct HistoryChunk {
   bool compacted = false;  // `from` is compacted, so there are no events
   std::vector<ChangeEvent> events;
+  // The changes after `events`. One revision can be too large to hold all its events in memory.
+  std::vector<Revision> unread;
   Revision next;      // `from` of the next chunk
   bool done = false;  // the whole view was read; `next` is the revision after it
 };
 
 Result<HistoryChunk> read_history(const StoreView& view, const HistoryRequest& request);
+// Visits all events of a chunk in order, until `visit` returns false. Reads the unread ones, a few
+// at a time.
+Result<void> visit_events(const StoreView& view, const HistoryRequest& request,
+                          const HistoryChunk& chunk,
+                          absl::FunctionRef<bool(const ChangeEvent&)> visit);
 
 // Sets `previous` of each event to the key-value pair before it, unless it is set already or that
 // pair is compacted. `compacted` is the compacted revision of the store. Stops soon after it has

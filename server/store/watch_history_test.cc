@@ -107,7 +107,8 @@ TEST_F(HistoryTest, LargePreviousValuesEndAChunkAfterAWholeRevision) {
   HistoryRequest request = all_from(42);
   request.prev_kv = true;
   const HistoryChunk chunk = read(request);
-  ASSERT_EQ(chunk.events.size(), 35U);
+  ASSERT_EQ(chunk.events.size(), 32U);
+  EXPECT_THAT(chunk.unread, ElementsAre(Revision{42, 32}, Revision{42, 33}, Revision{42, 34}));
   EXPECT_TRUE(chunk.events.back().previous.has_value());
   EXPECT_FALSE(chunk.done);
   request.from = chunk.next;

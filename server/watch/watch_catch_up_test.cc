@@ -261,5 +261,69 @@ TEST_F(WatchWakesTest, ABatchWithTooManyEventsPausesOnlyTheWatchesOfItsKeys) {
   EXPECT_EQ(hub.sizes().events, kCount * kCount);
 }
 
+TEST_F(WatchWakesTest, ManyWatchesThatCatchUpSendOnlyWhatTheirClientReads) {
+  context.limits.watches.round_bytes = context.limits.watches.unsent_bytes = 25'000;
+  propose(kv::PutRequest{"a", std::string(10'000, 'v')});
+  TestCall call{""};
+  call.read_slowly();
+  const auto stream = hub.open({call.reply(), {}});
+  pb::WatchRequest request;
+  request.mutable_create_request()->set_key("a");
+  request.mutable_create_request()->set_start_revision(1);
+  for (int i = 0; i < 30; ++i) {
+    hub.handle_request(stream, {}, request);
+  }
+  for (std::uint64_t round = 1; round <= 10; ++round) {
+    for (int i = 0; i < 9; ++i) {
+      env.turn();
+    }
+    EXPECT_EQ(hub.sizes().events, 3 * round);
+    call.read_all();
+  }
+}
+
+// Deletes ten values of 1,000 bytes under a watch with `prev_kv`.
+class LargeRevisionTest : public WatchWakesTest {
+ protected:
+  void delete_under_watch() {
+    for (int i = 0; i < 10; ++i) {
+      propose(kv::PutRequest{"a" + std::to_string(i), std::string(1000, 'v')});
+    }
+    pb::WatchRequest request;
+    request.mutable_create_request()->set_key("a");
+    request.mutable_create_request()->set_range_end("b");
+    request.mutable_create_request()->set_prev_kv(true);
+    hub.handle_request(watch(client, "other"), {}, request);
+    env.turn();
+    env.turn();
+    propose(kv::DeleteRangeRequest{.key = "a", .range_end = "b"});
+    env.turn();
+    EXPECT_EQ(hub.sizes().events, 0U) << "the event loop has encoded the events";
+    env.turn();
+    env.turn();
+  }
+
+  TestCall client{""};
+};
+
+TEST_F(LargeRevisionTest, IsReadInPiecesAndSentInOneResponse) {
+  context.limits.watches.previous = {.bytes = 3000, .records_per_read = 3};
+  delete_under_watch();
+  const pb::WatchResponse response = last_of(client);
+  ASSERT_EQ(response.events_size(), 10);
+  for (int i = 0; i < 10; ++i) {
+    EXPECT_EQ(response.events(i).prev_kv().key(), "a" + std::to_string(i));
+  }
+}
+
+TEST_F(LargeRevisionTest, CancelsOnlyItsWatchIfItExceedsTheLargestResponse) {
+  context.limits.watches.recent_batch_bytes = 5000;
+  client.limit_messages(9000);
+  delete_under_watch();
+  EXPECT_TRUE(last_of(client).canceled());
+  EXPECT_EQ(hub.sizes().events, 0U);
+  EXPECT_EQ(hub.sizes().watches, 1U);
+}
+
 }  // namespace
 }  // namespace quorate::server

@@ -2,14 +2,13 @@
 #include <algorithm>
 #include <utility>
 
-#include "server/api/etcd_conversion.h"
 #include "server/watch/watch_hub.h"
 
 namespace quorate::server {
 
 std::size_t WatchHub::size_of(const kv::ChangeEvent& event) {
   const std::size_t before = event.previous ? event.previous->value.size() : 0;
-  return 64 + event.kv.key.size() + event.kv.value.size() + before;
+  return sizeof(event) + event.kv.key.size() + event.kv.value.size() + before;
 }
 
 // ---- Live watches
@@ -116,7 +115,7 @@ void WatchHub::deliver(const Batch& batch) {
   for (const auto& [key, events] : *wanted) {
     Watch& watch = watches_.at(key);
     const bool lacks_previous = watch.prev_kv && !batch.with_previous;
-    if (lacks_previous || is_slow(watch)) {
+    if (lacks_previous || batch.bytes > limits_.recent_batch_bytes || is_slow(watch)) {
       fall_behind(key, watch, batch.before);
       continue;
     }
@@ -126,7 +125,7 @@ void WatchHub::deliver(const Batch& batch) {
         fall_behind(key, watch, batch.before);
         continue;
       }
-      answers = answers_of(watch, events);
+      answers = encode_events(format_of(watch), limits_, events);
       for (const Bytes& answer : answers) {
         encoded_bytes += answer.size();
       }
@@ -172,45 +171,8 @@ void WatchHub::send(Watch& watch, const std::vector<Bytes>& answers, std::size_t
   watch.last_sent = env_.now();
 }
 
-// Encodes events into responses of limited size. The events of one revision stay together.
-std::vector<Bytes> WatchHub::answers_of(const Watch& watch, const Events& events) const {
-  std::vector<Bytes> answers;
-  std::size_t from = 0;
-  std::size_t bytes = 0;
-  for (std::size_t i = 0; i < events.size(); ++i) {
-    bytes += size_of(*events[i]);
-    const bool last = i + 1 == events.size();
-    const bool whole = last || events[i + 1]->revision.main != events[i]->revision.main;
-    if (last || (whole && bytes > limits_.response_bytes)) {
-      add_part(watch, std::span{events}.subspan(from, i + 1 - from), answers);
-      from = i + 1;
-      bytes = 0;
-    }
-  }
-  return answers;
-}
-
-// Encodes events into one response, or into several fragments if the client supports them.
-void WatchHub::add_part(const Watch& watch, std::span<const kv::ChangeEvent* const> events,
-                        std::vector<Bytes>& answers) const {
-  pb::WatchResponse response = response_of(watch.id);
-  std::size_t bytes = 0;
-  for (const kv::ChangeEvent* event : events) {
-    if (watch.fragment && response.events_size() > 0 &&
-        bytes + size_of(*event) > limits_.fragment_bytes) {
-      response.set_fragment(true);
-      answers.push_back(rpc::encode(response));
-      response = response_of(watch.id);
-      bytes = 0;
-    }
-    bytes += size_of(*event);
-    mvccpb::Event& message = *response.add_events();
-    fill(message, *event);
-    if (!watch.prev_kv) {
-      message.clear_prev_kv();
-    }
-  }
-  answers.push_back(rpc::encode(response));
+WatchFormat WatchHub::format_of(const Watch& watch) const {
+  return {response_of(watch.id), watch.prev_kv, watch.fragment};
 }
 
 // ---- Progress

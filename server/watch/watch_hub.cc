@@ -35,15 +35,6 @@ bool is_unchanged(const kv::Keyspace& keys, const std::string& key, const kv::Re
   return since.main >= keys.compacted() && (known == nullptr || known->newest().revision() < since);
 }
 
-kv::HistoryRequest history_from(const kv::Revision& next, const WatchLimits& limits) {
-  kv::HistoryRequest request;
-  request.from = next;
-  request.max_bytes = limits.chunk_bytes;
-  request.max_changes = limits.chunk_changes;
-  request.previous = limits.previous;
-  return request;
-}
-
 }  // namespace
 
 WatchHub::WatchHub(env::Env& env, ServiceContext& context, env::Worker& reader)
@@ -75,7 +66,8 @@ void WatchHub::applied(kv::AppliedBatch& applied) {
   if (is_empty || !is_open_.load() || skips_batches_.load()) {
     return;
   }
-  if (pending_bytes_.load() > limits_.max_pending_bytes) {
+  if (pending_bytes_.load() > limits_.max_pending_bytes ||
+      applied.events.size() > limits_.comparisons_per_turn) {
     skips_batches_.store(true);
     post([this] { on_batches_skipped(); });
     return;
@@ -201,6 +193,7 @@ void WatchHub::work() {
   const Instant now = env_.now();
   check_slow_streams(now);
   const bool more = catch_up_some() || !closed_streams_.empty();
+  read_history();
   send_store_requests();
   check_changed_streams();
   notify_idle(now);
@@ -595,44 +588,92 @@ void WatchHub::catch_up(WatchKey key, Watch& watch) {
     block(key, watch);
   } else if (!std::exchange(watch.may_join, false) || !join(key, watch)) {
     if (watch.view) {
-      read_history(key, watch);
+      reading_.push_back(key);
     } else {
       request_snapshot(key, watch);
     }
   }
 }
 
-void WatchHub::read_history(WatchKey key, Watch& watch) {
-  ++reads_;
-  kv::HistoryRequest request = history_from(watch.next, limits_);
-  request.no_put = watch.no_put;
-  request.no_delete = watch.no_delete;
-  request.prev_kv = watch.prev_kv;
-  reader_.run(
-      [this, key, request, first = watch.key, end = watch.range_end, view = *watch.view]() mutable {
-        request.key = first;
-        request.range_end = end;
-        post([this, read = HistoryResult{key, kv::read_history(view, request)}] {
-          on_history_read(read);
-        });
-      });
+// Passes the first watches of `reading_` to the worker, unless it is busy. Their clients may have
+// become slow while they waited.
+void WatchHub::read_history() {
+  if (is_reading_history_) {
+    return;
+  }
+  std::vector<HistoryRead> reads;
+  std::size_t key_bytes = 0;
+  for (std::size_t i = 0; i < limits_.watches_per_turn && key_bytes < limits_.round_bytes &&
+                          reads.size() < std::min(reading_.size(), limits_.round_watches);
+       ++i) {
+    const auto next = reading_.begin() + std::ssize(reads);
+    const auto at = watches_.find(*next);
+    if (at == watches_.end() || is_slow(at->second)) {
+      behind_.push_back(*next);
+      reading_.erase(next);
+      actor_->wake();
+    } else {
+      reads.push_back(next_read_of(at->second));
+      key_bytes += at->second.key.size() + at->second.range_end.size();
+    }
+  }
+  if (!reads.empty()) {
+    is_reading_history_ = true;
+    reader_.run([this, reads = std::move(reads)] {
+      post([this, chunks = read_chunks(reads)] { on_history_read(chunks); });
+    });
+  }
+}
+
+WatchHub::HistoryRead WatchHub::next_read_of(const Watch& watch) const {
+  return {format_of(watch),
+          *watch.view,
+          {.key = watch.key,
+           .range_end = watch.range_end,
+           .from = watch.next,
+           .no_put = watch.no_put,
+           .no_delete = watch.no_delete,
+           .prev_kv = watch.prev_kv,
+           .max_bytes = limits_.chunk_bytes,
+           .max_changes = limits_.chunk_changes,
+           .previous = limits_.previous},
+          streams_.at(watch.stream).stream.reply.max_message_bytes()};
+}
+
+// Runs on the worker.
+WatchHub::HistoryResults WatchHub::read_chunks(std::span<const HistoryRead> reads) const {
+  HistoryResults chunks;
+  for (std::size_t bytes = 0; chunks.size() < reads.size() && bytes < limits_.round_bytes;) {
+    const HistoryRead& read = reads[chunks.size()];
+    chunks.push_back(
+        encode_history(read.format, limits_, read.view, read.request, read.max_response_bytes));
+    if (!chunks.back() || chunks.back()->is_too_large) {
+      break;
+    }
+    for (const Bytes& message : chunks.back()->messages) {
+      bytes += message.size();
+    }
+  }
+  return chunks;
+}
+
+void WatchHub::on_history_read(const HistoryResults& chunks) {
+  is_reading_history_ = false;
+  for (const Result<EncodedChunk>& chunk : chunks) {
+    if (const auto at = watches_.find(reading_.front()); at != watches_.end()) {
+      send_chunk(at->first, at->second, chunk);
+    }
+    reading_.pop_front();
+  }
 }
 
 // Sends a chunk of history to the client. If the auth rules have changed meanwhile, discards the
 // chunk and reads it again, because the client may no longer be allowed to see it.
-void WatchHub::on_history_read(const HistoryResult& read) {
-  --reads_;
-  const WatchKey key = read.key;
-  const auto at = watches_.find(key);
-  if (at == watches_.end()) {
-    return;
-  }
-  Watch& watch = at->second;
+void WatchHub::send_chunk(WatchKey key, Watch& watch, const Result<EncodedChunk>& chunk) {
   if (rules_changed_ || rules_unknown_ > 0) {
     behind_.push_back(key);
     return;
   }
-  const auto& chunk = read.chunk;
   if (!chunk) {
     end_all(context_.backend.report_store_failure(chunk.error()));
     return;
@@ -641,11 +682,13 @@ void WatchHub::on_history_read(const HistoryResult& read) {
     cancel(key, watch.view->compacted, {});
     return;
   }
-  Events events;
-  for (const kv::ChangeEvent& event : chunk->events) {
-    events.push_back(&event);
+  if (chunk->is_too_large) {
+    cancel(key, 0,
+           "the events of one revision exceed --max-response-bytes or --max-json-response-bytes; "
+           "watch fewer keys, or omit prev_kv");
+    return;
   }
-  send(watch, answers_of(watch, events), events.size());
+  send(watch, chunk->messages, chunk->events);
   watch.next = std::max(watch.next, chunk->next);
   if (chunk->done) {
     watch.view.reset();
@@ -674,7 +717,7 @@ bool WatchHub::join(WatchKey key, Watch& watch) {
         }
       }
     }
-    send(watch, answers_of(watch, events), events.size());
+    send(watch, encode_events(format_of(watch), limits_, events), events.size());
     watch.next = {revision_ + 1, 0};
   }
   make_live(key, watch);

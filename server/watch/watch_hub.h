@@ -8,7 +8,8 @@
 //
 // A new watch first reads history from a snapshot of the store, in chunks of limited size. Then it
 // needs the changes since the snapshot. The hub keeps recent batches for a short time, and sends
-// them to the watch. If they are not sufficient, the watch reads another snapshot.
+// them to the watch. If they are not sufficient, the watch reads another snapshot. The worker
+// reads and encodes only a few chunks before the hub sends them, however many watches are behind.
 //
 // If a client reads too slowly, its watch falls behind. The hub then keeps no events for it, but
 // only the revision at which the watch continues later. If the hub cannot keep up with the store,
@@ -46,6 +47,7 @@
 #include "server/store/apply_listener.h"
 #include "server/store/watch_history.h"
 #include "server/watch/recent_values.h"
+#include "server/watch/watch_encoding.h"
 #include "server/watch/watch_table.h"
 
 namespace quorate::server {
@@ -99,8 +101,9 @@ class WatchHub {
   };
   [[nodiscard]] Sizes sizes() const {
     QUORATE_ASSERT(env_.is_on_loop());
-    return {streams_.size(), watches_.size(), behind_.size() + waiting_.size() + reads_ + blocked_,
-            events_sent_, events_pending_.load()};
+    return {streams_.size(), watches_.size(),
+            behind_.size() + waiting_.size() + reading_.size() + blocked_, events_sent_,
+            events_pending_.load()};
   }
 
  private:
@@ -188,11 +191,15 @@ class WatchHub {
     rpc::Status status;
     std::vector<WatchKey> denied;
   };
-  // The result of a read of history for a watch.
-  struct HistoryResult {
-    WatchKey key{};
-    Result<kv::HistoryChunk> chunk;
+  // A read of history for a watch.
+  struct HistoryRead {
+    WatchFormat format;
+    kv::StoreView view;
+    kv::HistoryRequest request;
+    std::size_t max_response_bytes = 0;
   };
+  // The chunks for the first watches of `reading_`, in order.
+  using HistoryResults = std::vector<Result<EncodedChunk>>;
 
   // Runs a task on the event loop, after those that were posted before. Thread-safe.
   using Task = std::function<void()>;
@@ -208,7 +215,8 @@ class WatchHub {
   void on_store_ready(const rpc::Status& status);
   void on_snapshot(const SnapshotResult& result);
   void on_permissions_checked(const PermissionResult& checked);
-  void on_history_read(const HistoryResult& read);
+  void on_history_read(const HistoryResults& chunks);
+  void send_chunk(WatchKey key, Watch& watch, const Result<EncodedChunk>& chunk);
   void on_batch(Batch& batch);
   // Called when the hub was so far behind that the store has stopped sending batches.
   void on_batches_skipped();
@@ -238,7 +246,9 @@ class WatchHub {
   void block(WatchKey key, Watch& watch);
   void check_permissions();
   void catch_up(WatchKey key, Watch& watch);
-  void read_history(WatchKey key, Watch& watch);
+  void read_history();
+  [[nodiscard]] HistoryRead next_read_of(const Watch& watch) const;
+  [[nodiscard]] HistoryResults read_chunks(std::span<const HistoryRead> reads) const;
   bool join(WatchKey key, Watch& watch);
   // Returns the approximate size of an event in memory.
   static std::size_t size_of(const kv::ChangeEvent& event);
@@ -247,9 +257,7 @@ class WatchHub {
   [[nodiscard]] std::optional<std::map<WatchKey, Events>> wanted_of(const Batch& batch) const;
   void deliver(const Batch& batch);
   void send(Watch& watch, const std::vector<Bytes>& answers, std::size_t events);
-  [[nodiscard]] std::vector<Bytes> answers_of(const Watch& watch, const Events& events) const;
-  void add_part(const Watch& watch, std::span<const kv::ChangeEvent* const> events,
-                std::vector<Bytes>& answers) const;
+  [[nodiscard]] WatchFormat format_of(const Watch& watch) const;
   // Returns whether two watches receive the same bytes for the same events.
   static bool have_same_responses(const Watch& one, const Watch& other);
   // Makes all live watches read history, because the hub has not received the next changes.
@@ -299,7 +307,8 @@ class WatchHub {
   std::size_t key_bytes_ = 0;            // of all watches
   WatchTable table_;                     // all live watches, and some that were live
   std::deque<WatchKey> behind_;          // watches that can read history now
-  std::size_t reads_ = 0;                // watches that are reading history
+  std::deque<WatchKey> reading_;         // watches that wait for a chunk of history
+  bool is_reading_history_ = false;      // the worker reads chunks for the first of them
   std::deque<PendingResponse> waiting_;  // requests that wait for a read of the store
   bool is_reading_store_ = false;        // a read of the store for `waiting_` is running
   // The earliest time of the next read of the store. Set when the member was too busy.
