@@ -1,12 +1,15 @@
 #!/usr/bin/env python3
-"""Searches for single requests that occupy a member for long.
+"""Searches for requests that occupy a member for long, or exhaust its memory.
 
 usage: costly_requests.py SERVER [--seconds N] [--seed N]
 
 First sends the known costly requests. With --seconds, then mutates requests to all methods, as gRPC and as JSON, with and
 without a login, and keeps the mutations that cost the most. Prints the costliest requests, and `N passed, M failed`.
 
-A request fails if the member crashes, or needs more than MAX_CPU for it. All times are CPU times of the member.
+The member has large values, many keys, history and watches. A request is sent once, or as a burst of many calls whose
+client may not read the responses. After a burst of writes, the member is killed and replays its log.
+
+A request fails if the member crashes or exceeds one of the limits below. All times are CPU times of the member.
 """
 
 import argparse
@@ -19,20 +22,30 @@ import pathlib
 import random
 import re
 import shutil
+import socket
+import struct
 import sys
 import tempfile
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor, wait
 from typing import NamedTuple
 
 import grpc
 
+from abuse import DATA, END_HEADERS, END_STREAM, HEADERS, PREFACE, SETTINGS, WINDOW_UPDATE, frame, head
 from rpcs.definitions import SOURCES, methods
-from serving import PATIENCE, Trial, kill, members_of, until
+from serving import PATIENCE, Trial, encoded, kill, members_of, until
 
-MAX_CPU = 2  # seconds; a quadratic algorithm needs minutes for a large request
+MAX_CPU = 2  # seconds for a single request without a range; a quadratic algorithm needs minutes for a large request
+MAX_DELAY = 1  # seconds for which any request lets another client wait
+MAX_MEMORY = 512 << 20
+# These two limits are larger than MAX_MEMORY by default.
+MEMORY_FLAGS = [f"--max-response-bytes={128 << 20}", f"--max-connection-memory={128 << 20}"]
+OBSERVED_CPU = 3  # seconds after which the measurement of a burst or a long read ends
 MAX_BYTES = {"grpc": 2 << 20, "json": 3 << 20}
 METHODS = methods()
+ROOT = {"name": "root", "password": "root"}
 JSON_PATHS = {name: "/v3/" + path for path, name in
               re.findall(r'\{"([\w/-]+)", "\w+\.(\w+\.\w+)"\}', (SOURCES / "server/http/json_gateway_routes.cc").read_text())}
 # In these patterns of strings, each `#` becomes a new number.
@@ -54,6 +67,8 @@ class Request(NamedTuple):
     logs_in: bool = True
     messages: int = 1
     garbage: tuple = (0, b"", 0)  # the relative position in the encoded message, inserted bytes, and their repetitions
+    calls: int = 1  # more than one: a burst, always as gRPC
+    reads: bool = True  # whether the client of a burst reads its responses
 
 
 # ---- Encoding
@@ -67,7 +82,7 @@ class Encoder:
     """Encodes a request without protobuf's library, which would not repeat fields. Stops near the largest size."""
 
     def __init__(self, request):
-        self.request, self.is_json = request, request.encoding == "json"
+        self.request, self.is_json = request, request.encoding == "json" and request.calls == 1
         self.room, self.numbers = MAX_BYTES[request.encoding], itertools.count(1)
 
     def messages(self):
@@ -151,10 +166,31 @@ def mutated(request):
         return request._replace(messages=random_size(20_000))
     if choice < 0.3 and request.method == "KV.Txn" and repr(request).count("request_txn") < 60:
         return request._replace(fields=nested(request.fields, random_size(8)))
+    if choice > 0.9:
+        return request._replace(calls=random.choice([1, random_size(9000), 9000]), reads=random.random() < 0.5)
     return request._replace(fields=mutated_fields(method.request.DESCRIPTOR, request.fields))
 
 
 # ---- Known requests
+
+ALL_KEYS = [Field("key", (b"\0", 1)), Field("range_end", (b"\0", 1))]
+SMALL_KEYS = [Field("key", (b"s", 1)), Field("range_end", (b"t", 1))]
+LARGE_KEY = Field("key", (b"a", 1))
+PREVIOUS, IGNORE_VALUE = Field("prev_kv", 1), Field("ignore_value", 1)
+
+
+def operations(name, count, *fields):
+    return [Field("success", [Field(name, list(fields))], count)]
+
+
+def comparisons(count, target, *fields):
+    """Returns comparisons with NOT_EQUAL, which are true for all keys of the store."""
+    return [Field("compare", [Field("result", 3), Field("target", target), *fields], count)]
+
+
+def watches(count, *fields):
+    return Request("Watch.Watch", "grpc", [Field("create_request", list(fields))], messages=count)
+
 
 def nested(fields, *counts):
     """Returns a transaction that contains the fields in nested transactions, with one count for each level."""
@@ -165,10 +201,7 @@ def nested(fields, *counts):
 
 def known_requests():
     """Yields requests, each with a part of the expected answer."""
-    def operations(name, count, *fields):
-        return [Field("success", [Field(name, list(fields))], count)]
-
-    key, all_keys = Field("key", (b"#", 1)), [Field("key", (b"\0", 1)), Field("range_end", (b"\0", 1))]
+    key = Field("key", (b"#", 1))
     puts, deletions = operations("request_put", 21, key), operations("request_delete_range", 21, key)
     for encoding in MAX_BYTES:
         both = nested(deletions, 21, 21) + nested(puts, 21, 21)
@@ -177,41 +210,139 @@ def known_requests():
         yield Request("KV.Txn", encoding, nested(both, *[1] * 16)), "OK"
         yield Request("KV.Txn", encoding, nested(deletions, 30, 30) + nested(puts, 30, 30)), "more than 65536"
         yield Request("KV.Txn", encoding, [Field("compare", [], 100_000)]), "more than 65536"
-        yield Request("KV.Txn", encoding, nested(puts + operations("request_range", 21, *all_keys), 20)), "too many operations"
+        yield Request("KV.Txn", encoding, nested(puts + operations("request_range", 21, *ALL_KEYS), 20)), "too many operations"
         yield Request("KV.Put", encoding, [key, Field("value", (b"a", 1_500_000))]), "OK"
         yield Request("Cluster.MemberAdd", encoding, [Field("peerURLs", (b"http://127.0.0.1:#", 1), 50_000)]), "URLs are invalid"
     hidden_lists = b'''"a":',"b":"',compare:''' + b"[" * 20_000 + b"1," * 20_000 + b'"'
     yield Request("KV.Txn", "json", [], logs_in=False, garbage=(0.5, hidden_lists, 1)), "JSON text is invalid"
     yield Request("Auth.Authenticate", "grpc", [Field("name", (b"\xff", 1))], logs_in=False), "not a valid request"
+    yield Request("KV.Txn", "grpc", comparisons(128, 3, *SMALL_KEYS) + puts), "too costly"
+    yield Request("KV.Txn", "grpc", operations("request_delete_range", 128, *SMALL_KEYS)), "too costly"
+    yield Request("KV.Txn", "grpc", operations("request_put", 48, Field("key", (b"a/#", 1)), IGNORE_VALUE)), "too costly"
+    yield Request("KV.Txn", "json", operations("request_range", 80, LARGE_KEY)), "larger than the limit"
+    yield Request("KV.DeleteRange", "grpc", [*ALL_KEYS, PREVIOUS]), "OK"
+    yield Request("KV.Put", "grpc", [LARGE_KEY, IGNORE_VALUE, PREVIOUS], calls=500, reads=False), ""
+    yield watches(1000, LARGE_KEY, Field("start_revision", 1))._replace(calls=2, reads=False), ""
+
+
+def slow_requests():
+    """Yields further requests with which the search begins. They take too long for CI."""
+    name, medium_key = Field("name", (b"a", 1)), Field("key", (b"z", 1))
+    write = operations("request_put", 1, Field("key", (b"#", 1)))
+    for method, fields in (
+            ("KV.Put", [medium_key, IGNORE_VALUE, PREVIOUS]),
+            ("KV.Txn", comparisons(128, 3, *SMALL_KEYS)),
+            ("KV.Txn", comparisons(16, 0, *ALL_KEYS) + write),
+            ("KV.Txn", operations("request_range", 1, medium_key) + write),
+            ("KV.Txn", operations("request_range", 127, *SMALL_KEYS, Field("keys_only", 1)) + write),
+            ("KV.Range", SMALL_KEYS),
+            ("KV.Range", [*ALL_KEYS, Field("sort_target", 4), Field("sort_order", 1)]),
+            ("KV.RangeStream", ALL_KEYS),
+            ("Lease.LeaseTimeToLive", [Field("ID", 1), Field("keys", 1)]),
+            ("Lease.LeaseRevoke", [Field("ID", 1)]),
+            ("Election.Leader", [name]),
+            ("Election.Observe", [name]),
+            ("Maintenance.Snapshot", []),
+            ("Watch.Watch", [Field("create_request", [*ALL_KEYS, PREVIOUS, Field("start_revision", 1)])])):
+        yield Request(method, "grpc", fields)
+        for reads in (True, False):
+            yield Request(method, "grpc", fields, calls=9000, reads=reads)
+    yield Request("KV.Txn", "json", operations("request_range", 45, LARGE_KEY))
+    yield Request("KV.Txn", "json", operations("request_range", 15, *SMALL_KEYS))
 
 
 # ---- Measurement
 
 class Cost(NamedTuple):
-    loop: float  # the most CPU time that the event loop has used while a request of another client waited
+    delay: float  # the most CPU time that one thread has used while a request of another client waited
     total: float
+    memory: int  # the peak since the start of the member
     answer: str
 
 
+class Burst:
+    """An HTTP/2 connection that sends all calls of a request at once. A gRPC library would read the responses."""
+
+    def __init__(self, port, token, request, source="127.0.0.1"):
+        self.socket = socket.create_connection(("127.0.0.1", port), source_address=(source, 0))
+        window, initial_window_size = struct.pack(">I", 2**31 - 2**17), b"\0\4"
+        frames = [frame(SETTINGS, 0, 0, initial_window_size + window), frame(WINDOW_UPDATE, 0, 0, window)] if request.reads else []
+        headers = head("POST", METHODS[request.method].path, ("content-type", "application/grpc"), ("token", token))
+        body = b"".join(struct.pack(">BI", 0, len(each)) + each for each in Encoder(request).messages())
+        for stream in range(1, 2 * min(request.calls, (15 << 20) // len(body)), 2):  # fits into the connection's window
+            frames.append(frame(HEADERS, END_HEADERS, stream, headers))
+            frames += [frame(DATA, END_STREAM * (at + 2**14 >= len(body)), stream, body[at:at + 2**14])
+                       for at in range(0, len(body), 2**14)]
+        self.socket.sendall(PREFACE)
+        self.socket.recv(1)  # the member has sent its settings, which the next frame acknowledges
+        threading.Thread(target=self.send, args=[frame(SETTINGS, 1, 0) + b"".join(frames)], daemon=True).start()
+        threading.Thread(target=self.receive, daemon=True).start()
+
+    def send(self, data):
+        with contextlib.suppress(OSError):  # the member may close the connection
+            self.socket.sendall(data)
+
+    def receive(self):
+        with contextlib.suppress(OSError):
+            while self.socket.recv(1 << 20):
+                pass
+
+    def close(self):
+        with contextlib.suppress(OSError):
+            self.socket.shutdown(socket.SHUT_RDWR)
+
+
 class Target:
-    """A member with authentication, an empty store and the lease 1."""
+    """A member with authentication, the store that fill() describes, and the watches of another client."""
 
     def __init__(self, server, folder):
         self.member, = members_of(server, folder, ["member"])
-        self.member.command += ["--bcrypt-cost=4", "--election-timeout=100", "--heartbeat-interval=10"]
+        self.member.command += ["--bcrypt-cost=4", "--election-timeout=100", "--heartbeat-interval=10", *MEMORY_FLAGS]
+        self.data, self.filled_data = folder / "member", folder / "filled"
         self.sender = ThreadPoolExecutor(1)
-        self.token = ""
+        self.token, self.peak_memory = "", 0
+
+    def fill(self):
+        """Stores 1.4 MB in `a`, 1 MB in each of `a/1` to `a/48`, and 50,000 small keys `s...` with the lease 1.
+        The key `z` has 200 old values, and then 200 KB."""
+        def put(key, size, lease=0):
+            return {"key": encoded(key), "value": encoded("v" * size), "lease": lease}
+
+        assert until(self.member.start()), self.member.log.read_text()
+        puts = [put("a", 1_400_000), *(put(f"a/{i}", 10**6) for i in range(1, 49)), *[put("z", 10_000)] * 200, put("z", 200_000)]
+        for path, body in (
+                ("lease/grant", {"ID": 1, "TTL": 9999}), *(("kv/put", each) for each in puts),
+                *(("kv/txn", {"success": [{"request_put": put(f"s{i}/{k}", 1, 1)} for k in range(125)]}) for i in range(400)),
+                ("auth/user/add", ROOT), ("auth/user/grant", {"user": "root", "role": "root"}), ("auth/enable", {})):
+            assert b'"error"' not in self.post("/v3/" + path, json.dumps(body)), path
+        self.member.end()
+        self.data.rename(self.filled_data)
 
     def restart(self):
+        """Undoes all changes since fill()."""
         kill([self.member])
-        shutil.rmtree(self.member.log.with_suffix(""), ignore_errors=True)
-        self.member.log.write_text("")
-        assert until(self.member.start()), self.member.log.read_text()
-        root = {"name": "root", "password": "root"}
-        for path, body in (("lease/grant", {"ID": 1, "TTL": 9999}), ("auth/user/add", root),
-                           ("auth/user/grant", {"user": "root", "role": "root"}), ("auth/enable", {}), ("auth/authenticate", root)):
-            answer = self.post("/v3/" + path, json.dumps(body))
-        self.token = json.loads(answer)["token"]
+        shutil.rmtree(self.data, ignore_errors=True)
+        shutil.copytree(self.filled_data, self.data)
+        self.peak_memory = 0
+        assert until(self.start()), self.member.log.read_text()
+        self.token = json.loads(self.post("/v3/auth/authenticate", json.dumps(ROOT)))["token"]
+        for request in (watches(1, *ALL_KEYS, PREVIOUS), watches(1000, Field("key", (b"s1/1", 1)))):
+            Burst(self.member.client, self.token, request, "127.0.0.3")
+
+    def start(self):
+        is_ready = self.member.start()
+        threading.Thread(target=self.watch_memory, args=[self.member.process], daemon=True).start()
+        return is_ready
+
+    def watch_memory(self, process):
+        """Records the peak of the memory. Kills a member that could exhaust this machine."""
+        with contextlib.suppress(OSError, IndexError):  # the process has ended
+            while process.returncode is None:
+                memory = int(pathlib.Path(f"/proc/{process.pid}/status").read_text().split("RssAnon:")[1].split()[0]) << 10
+                self.peak_memory = max(self.peak_memory, memory)
+                if memory > 3 * MAX_MEMORY:
+                    process.kill()
+                time.sleep(0.01)
 
     def connect(self, source, timeout=PATIENCE):
         return contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.member.client, timeout, (source, 0)))
@@ -237,31 +368,65 @@ class Target:
         except (OSError, http.client.HTTPException) as error:
             return repr(error)
 
+    def send_burst(self, request):
+        with contextlib.closing(Burst(self.member.client, self.token if request.logs_in else "", request)):
+            self.wait_until_idle()
+        return "burst"
+
+    def wait_until_idle(self):
+        began = before = self.process_time()
+        while before < began + OBSERVED_CPU:
+            time.sleep(0.5)
+            used = self.process_time() - before
+            if used < 0.05:
+                return
+            before += used
+
     def thread_times(self):
-        """Returns the CPU time of each thread by its id and name."""
+        """Returns the CPU time of each thread by its id."""
         times = {}
         for task in pathlib.Path(f"/proc/{self.member.process.pid}/task").iterdir():
             with contextlib.suppress(OSError):  # the thread has ended
-                times[task.name, (task / "comm").read_text().strip()] = int((task / "schedstat").read_text().split()[0]) / 1e9
+                times[task.name] = int((task / "schedstat").read_text().split()[0]) / 1e9
         return times
 
     def process_time(self):
         return time.clock_gettime(~self.member.process.pid << 3 | 2)  # Linux's id for the CPU clock of a process
 
+    def log_index(self):
+        """Returns the index of the last committed entry, or None if the member is too busy to tell."""
+        with contextlib.suppress(TimeoutError):
+            return json.loads(self.post("/v3/maintenance/status", "{}", self.token, timeout=1)).get("raftIndex")
+
     def measure(self, request):
-        messages, longest = Encoder(request).messages(), 0
+        """Sends the request, and lets another client probe the member meanwhile. The event loop answers OPTIONS by itself.
+        A range also waits for the applier, and so for all calls of a burst."""
+        is_burst, index, delay = request.calls > 1, self.log_index(), 0
+        send = (self.send_burst, request) if is_burst else (self.send, request, Encoder(request).messages())
+        question = ("OPTIONS", "/") if is_burst else ("POST", "/v3/kv/range", '{"key":"cA==","serializable":true}')
         with self.connect("127.0.0.2") as probe:
-            began, before = self.process_time(), self.thread_times()
-            answer, is_over = self.sender.submit(self.send, request, messages), False
+            began, answer, is_over = self.process_time(), self.sender.submit(*send), False
             while not is_over:
-                is_over = bool(wait([answer], timeout=0.005).done)
-                probe.request("OPTIONS", "/")  # the event loop answers this by itself
+                is_over = bool(wait([answer], timeout=0.01).done) or self.process_time() > began + OBSERVED_CPU
+                before = self.thread_times()
+                probe.request(*question, headers={"Authorization": self.token})
                 probe.getresponse().read()
                 after = self.thread_times()
-                longest = max([longest, *(after[each] - before[each] for each in after.keys() & before if each[1] == "loop")])
-                before = after
-        cost = Cost(longest, self.process_time() - began, answer.result())
-        self.post("/v3/kv/deleterange", '{"key":"AA==","range_end":"AA=="}', self.token)
+                delay = max(delay, *(after[each] - before[each] for each in after.keys() & before))
+        total, text = self.process_time() - began, answer.result() if answer.done() else "unfinished"
+        has_written = self.log_index() != index
+        if has_written:
+            self.wait_until_idle()  # the watches receive the changes
+        if has_written and is_burst:
+            kill([self.member])
+            self.start()
+            self.wait_until_idle()
+        if self.member.process.poll() is not None:
+            raise ConnectionError("the member has ended")
+        cost = Cost(delay, total, self.peak_memory, text)
+        if has_written or is_burst or total > MAX_CPU or cost.memory > MAX_MEMORY / 4:
+            self.restart()
+        wait([answer])
         return cost
 
 
@@ -270,11 +435,19 @@ def check(trial, target, request):
     try:
         cost = target.measure(request)
     except (OSError, http.client.HTTPException) as error:
-        trial.check(f"the member survives {request}"[:2000], False, f": {error!r}\n{target.member.log.read_text()[-2000:]}")
+        trial.check(f"the member survives {request}"[:2000], False,
+                    f": {error!r} at {target.peak_memory >> 20} MiB\n{target.member.log.read_text()[-2000:]}")
         target.restart()
-        return Cost(0, 0, "")
-    trial.check(f"the CPU time is bounded for {request}"[:2000], cost.total < MAX_CPU, f": {cost}")
+        return Cost(0, 0, 0, "")
+    may_take_long = request.calls > 1 or "range_end" in repr(request)
+    trial.check(f"the CPU time is bounded for {request}"[:2000], may_take_long or cost.total < MAX_CPU, f": {cost}")
+    trial.check(f"other clients are served during {request}"[:2000], cost.delay < MAX_DELAY, f": {cost}")
+    trial.check(f"the memory is bounded for {request}"[:2000], cost.memory < MAX_MEMORY, f": {cost}")
     return cost
+
+
+def score(cost):
+    return cost.delay / MAX_DELAY + cost.memory / MAX_MEMORY + cost.total / 10
 
 
 def search(trial, target, costs, seconds):
@@ -282,33 +455,25 @@ def search(trial, target, costs, seconds):
     def kind(request, cost):
         return request.method, request.encoding, request.logs_in, re.sub("[^a-z]", "", cost.answer[:36].lower())
 
-    def score(cost):
-        return cost.loop + cost.total / 10
-
     best = {kind(*each): each for each in sorted(costs, key=lambda each: score(each[1]))}
     empty = [Request(name, encoding, [], logs_in) for name in METHODS for encoding in MAX_BYTES for logs_in in (False, True)
              if encoding == "grpc" or name in JSON_PATHS]
     end = time.monotonic() + seconds
     while time.monotonic() < end:
-        target.restart()  # undoes alarms and changes of users, and removes the history
-        for _ in range(50):
-            rivals = random.choices(list(best.values()), k=random_size(10))
-            request = random.choice(empty) if random.random() < 0.2 else max(rivals, key=lambda each: score(each[1]))[0]
-            for _ in range(random_size(8)):
-                request = mutated(request)
-            cost = check(trial, target, request)
-            if kind(request, cost) not in best or score(cost) > score(best[kind(request, cost)][1]):
-                best[kind(request, cost)] = request, cost
+        rivals = random.choices(list(best.values()), k=random_size(10))
+        request = random.choice(empty) if random.random() < 0.4 else max(rivals, key=lambda each: score(each[1]))[0]
+        for _ in range(random_size(8)):
+            request = mutated(request)
+        cost = check(trial, target, request)
+        if kind(request, cost) not in best or score(cost) > score(best[kind(request, cost)][1]):
+            best[kind(request, cost)] = request, cost
     return list(best.values())
 
 
-def print_costliest(target, costs):
-    """Measures the costliest requests again, because the search prefers measurements that were too high."""
-    print("event loop  all threads  request")
-    for request, _ in sorted(costs, key=lambda each: each[1], reverse=True)[:20]:
-        target.restart()
-        cost = sorted(target.measure(request) for _ in range(3))[1]
-        print(f"{cost.loop * 1e3:7.0f} ms {cost.total * 1e3:9.0f} ms  {cost.answer[:60]}: {request}"[:1000])
+def print_costliest(costs):
+    print("   delay  all threads    memory  request")
+    for request, cost in sorted(costs, key=lambda each: score(each[1]), reverse=True)[:20]:
+        print(f"{cost.delay * 1e3:5.0f} ms {cost.total * 1e3:9.0f} ms {cost.memory >> 20:5} MiB  {cost.answer[:60]}: {request}"[:1000])
 
 
 def main():
@@ -322,6 +487,7 @@ def main():
         target = Target(options.server, pathlib.Path(folder))
         trial, costs = Trial([target.member]), []
         try:
+            target.fill()
             target.restart()
             for request, expected in known_requests():
                 cost = check(trial, target, request)
@@ -329,7 +495,8 @@ def main():
                 costs.append((request, cost))
             trial.check("all log lines are JSON", all(line[0] == "{" for line in target.member.log.read_text().splitlines()))
             if options.seconds:
-                print_costliest(target, search(trial, target, costs, options.seconds))
+                costs += [(request, check(trial, target, request)) for request in slow_requests()]
+                print_costliest(search(trial, target, costs, options.seconds))
         finally:
             kill([target.member])
         return trial.close()
