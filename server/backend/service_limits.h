@@ -49,6 +49,7 @@ struct BackupLimits {
   std::size_t message_bytes = std::size_t{32} << 10U;  // as in etcd
   std::size_t unsent_bytes = std::size_t{1} << 20U;    // a stream with more pauses
   Duration stall = std::chrono::minutes{1};            // a longer pause ends the stream
+  std::size_t streams = 16;  // each needs a few megabytes, so further ones are refused
 };
 
 // For the cache of previous values (server/watch/recent_values.h).

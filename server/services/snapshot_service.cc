@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <iterator>
 #include <utility>
 
 #include "server/proto/maintenance.pb.h"
@@ -67,7 +66,15 @@ void SnapshotStreams::open(kv::StoreView view, const rpc::Reply& reply) {
 
 void SnapshotStreams::work() {
   mailbox_.take(arrived_);
-  std::move(arrived_.begin(), arrived_.end(), std::back_inserter(streams_));
+  for (std::unique_ptr<SnapshotStream>& stream : arrived_) {
+    if (streams_.size() < limits_.streams) {
+      streams_.push_back(std::move(stream));
+    } else {
+      stream->reply.finish(
+          {rpc::Code::kResourceExhausted,
+           "this member is sending too many snapshots; wait until one of them has ended"});
+    }
+  }
   arrived_.clear();
   bool has_progress = false;
   std::erase_if(streams_, [&](const std::unique_ptr<SnapshotStream>& stream) {

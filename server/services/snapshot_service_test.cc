@@ -153,5 +153,17 @@ TEST_F(SnapshotServiceTest, NothingIsSentToAClientThatHasLeft) {
   }
 }
 
+TEST_F(SnapshotServiceTest, IsRefusedWhileTooManyOthersAreSent) {
+  context.limits.backups.streams = 1;
+  TestCall slow{""};
+  slow.crowd();
+  router.find("/etcdserverpb.Maintenance/Snapshot")->begin(slow)->on_message("");
+  EXPECT_TRUE(snapshot().empty());
+  EXPECT_EQ(status.code, rpc::Code::kResourceExhausted);
+  slow.hang_up();
+  env.turn();
+  EXPECT_FALSE(snapshot().empty());
+}
+
 }  // namespace
 }  // namespace quorate::server
