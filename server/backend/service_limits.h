@@ -125,6 +125,9 @@ struct ServiceLimits {
   unsigned bcrypt_cost = 10;
   std::int64_t shortest_lease = 2;  // in seconds; shorter leases are granted with this TTL
   std::size_t max_learners = 1;
+  // An observer of an election ends if its client has no room for a larger pair. The client port
+  // would end it only after the pair was copied for thousands of observers.
+  std::size_t large_observed_bytes = std::size_t{16} << 10U;
   std::size_t usage_candidates = 8192;  // the most prefixes that Console.Usage counts at once
 
   kv::StoreLimits store = {};

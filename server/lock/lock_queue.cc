@@ -62,6 +62,7 @@ LockQueues::QueueEnd LockQueues::read_queue_end(kv::Store& store, const std::str
   request.key = prefix;
   request.range_end = end;
   request.limit = 1;
+  request.keys_only = before > 0;  // a waiting client does not need the value
   request.sort_order = order;
   request.sort_target = kv::SortTarget::kCreate;
   request.max_create_revision = before > 0 ? before - 1 : 0;
@@ -132,7 +133,6 @@ void LockQueues::wait_for_key(WaitNumber number, Wait& wait, std::string_view ke
 LockQueues::WaitNumber LockQueues::observe(std::string prefix, ClientIdentity identity,
                                            OnValue on_value, EndCallback end) {
   const WaitNumber number = ++last_;
-  affected_.add({prefix, end_of_prefix(prefix)}, number);
   Observer& observer = observers_[number];
   observer.prefix = std::move(prefix);
   observer.identity = std::move(identity);
@@ -144,9 +144,26 @@ LockQueues::WaitNumber LockQueues::observe(std::string prefix, ClientIdentity id
   return number;
 }
 
+// Lets the observer receive only the events that concern it: those of the first key, or all events
+// of an empty queue. Otherwise, a large deletion would cost the product of keys and observers.
+void LockQueues::set_first_key(WaitNumber number, Observer& observer,
+                               std::optional<std::string> first) {
+  const std::string end = end_of_prefix(observer.prefix);
+  const auto range_of = [&](const std::string& key) {
+    return key.empty() ? kv::KeyRange{observer.prefix, end} : kv::KeyRange{key, {}};
+  };
+  if (observer.first) {
+    affected_.remove(range_of(*observer.first), number);
+  }
+  observer.first = std::move(first);
+  if (observer.first) {
+    affected_.add(range_of(*observer.first), number);
+  }
+}
+
 void LockQueues::read_first_key(WaitNumber number, Freshness freshness) {
   Observer& observer = observers_.at(number);
-  observer.is_reading = true;
+  set_first_key(number, observer, std::nullopt);
   read(freshness, [this, number, prefix = observer.prefix, identity = observer.identity](
                       const rpc::Status& status, kv::Store* store) {
     const rpc::Status may = status.ok() ? may_read_queue(*store, identity, prefix) : status;
@@ -159,7 +176,7 @@ void LockQueues::read_first_key(WaitNumber number, Freshness freshness) {
 void LockQueues::on_first_key(WaitNumber number, const QueueEnd& first) {
   loop_.assert_on_loop();
   const auto at = observers_.find(number);
-  if (at == observers_.end() || !at->second.is_reading) {
+  if (at == observers_.end() || at->second.first) {
     return;
   }
   Observer& observer = at->second;
@@ -169,8 +186,7 @@ void LockQueues::on_first_key(WaitNumber number, const QueueEnd& first) {
     end(first.status);
     return;
   }
-  observer.is_reading = false;
-  observer.first = first.pair ? std::string{first.pair->key.text()} : std::string{};
+  set_first_key(number, observer, first.pair ? std::string{first.pair->key.text()} : std::string{});
   if (first.pair && !report(observer, *first.pair, first.revision)) {
     forget(number);
   }
@@ -190,13 +206,12 @@ void LockQueues::applied(const kv::AppliedBatch& applied) {
   if (applied.auth_changed || applied.replaced) {
     read_all_first_keys();
   }
-  std::vector<std::pair<WaitNumber, const kv::ChangeEvent*>> matches;
   for (const kv::ChangeEvent& event : applied.events) {
-    affected_.find(event.kv.key.text(),
-                   [&](WaitNumber number) { matches.emplace_back(number, &event); });
-  }
-  for (const auto& [number, event] : matches) {
-    on_event(number, *event, applied.revision);
+    std::vector<WaitNumber> matches;  // on_event() changes `affected_`
+    affected_.find(event.kv.key.text(), [&](WaitNumber number) { matches.push_back(number); });
+    for (const WaitNumber number : matches) {
+      on_event(number, event, applied.revision);
+    }
   }
   if (applied.replaced) {
     std::vector<WaitNumber> waiting;
@@ -212,7 +227,7 @@ void LockQueues::applied(const kv::AppliedBatch& applied) {
 void LockQueues::read_all_first_keys() {
   std::vector<WaitNumber> following;
   for (const auto& [number, observer] : observers_) {
-    if (!observer.is_reading) {
+    if (observer.first) {
       following.push_back(number);
     }
   }
@@ -233,17 +248,11 @@ void LockQueues::on_event(WaitNumber number, const kv::ChangeEvent& event, std::
     return;
   }
   Observer& observer = at->second;
-  const std::string_view key = event.kv.key.text();
-  if (observer.is_reading || (!observer.first.empty() && key != observer.first)) {
-    return;
-  }
   if (is_gone) {
-    if (!observer.first.empty()) {
-      read_first_key(number, Freshness::kLocal);
-    }
+    read_first_key(number, Freshness::kLocal);
     return;
   }
-  observer.first = key;
+  set_first_key(number, observer, std::string{event.kv.key.text()});
   if (!report(observer, event.kv, revision)) {
     forget(number);
   }
@@ -254,8 +263,7 @@ void LockQueues::forget(WaitNumber number) {
     wait_for_key(number, wait->second, {});
     waits_.erase(wait);
   } else if (const auto observer = observers_.find(number); observer != observers_.end()) {
-    const std::string& prefix = observer->second.prefix;
-    affected_.remove({prefix, end_of_prefix(prefix)}, number);
+    set_first_key(number, observer->second, std::nullopt);
     observers_.erase(observer);
   } else {
     return;

@@ -71,8 +71,8 @@ class LockQueues {
     ClientIdentity identity;
     OnValue on_value;
     EndCallback end;
-    bool is_reading = true;              // ignores events while the first key is being read
-    std::string first;                   // the first key; empty if the queue is empty
+    // The first key, or an empty string if the queue is empty. nullopt while it is being read.
+    std::optional<std::string> first;
     std::int64_t reported_revision = 0;  // the mod revision of the last reported value
   };
   struct QueueEnd {
@@ -85,6 +85,7 @@ class LockQueues {
   void on_key_before(WaitNumber number, const QueueEnd& last);
   // Makes the client wait until `key` is deleted. If `key` is empty, the client waits for no key.
   void wait_for_key(WaitNumber number, Wait& wait, std::string_view key);
+  void set_first_key(WaitNumber number, Observer& observer, std::optional<std::string> first);
   void read_first_key(WaitNumber number, Freshness freshness);
   void on_first_key(WaitNumber number, const QueueEnd& first);
   QueueEnd read_queue_end(kv::Store& store, const std::string& prefix, kv::SortOrder order,

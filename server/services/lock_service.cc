@@ -178,6 +178,13 @@ class Observe final : public rpc::StreamHandler<election::LeaderRequest, electio
           if (reply.over()) {
             return false;
           }
+          if (first.key.size() + first.value.size() > context.limits.large_observed_bytes &&
+              !reply.has_room()) {
+            reply.finish({rpc::Code::kResourceExhausted,
+                          "too many responses are unsent for this client; observe fewer elections, "
+                          "or use smaller values"});
+            return false;
+          }
           election::LeaderResponse response;
           context.fill(*response.mutable_header(), revision);
           fill(*response.mutable_kv(), first);

@@ -19,6 +19,7 @@ class Pending {
       : call_(std::move(token)), handler_(router.find(path)->begin(call_)) {
     handler_->on_message(rpc::encode(request).text());
   }
+  void crowd() { call_.crowd(); }
   template <class Response>
   [[nodiscard]] AnswerOf<Response> answered() const {
     return call_.answered<Response>();
@@ -433,6 +434,15 @@ TEST_F(LockServicesTest, AnObserverReceivesEveryProclamationOfTheLeader) {
   EXPECT_THAT(values_of(observer), testing::ElementsAre("a", "a2", "a3", "b", "b2"));
   EXPECT_TRUE(observer.waits());
   EXPECT_THAT(values_of(observe()), testing::ElementsAre("b2"));
+}
+
+TEST_F(LockServicesTest, AnObserverWithoutRoomEndsOnlyAtALargeValue) {
+  Pending observer = observe();
+  observer.crowd();
+  const auto first = leader_of(campaign(1, "a"));
+  EXPECT_TRUE(proclaim(first, std::string(100'000, 'v')).ok());
+  EXPECT_THAT(values_of(observer), testing::ElementsAre("a"));
+  EXPECT_EQ(observer.status().code, rpc::Code::kResourceExhausted);
 }
 
 TEST_F(LockServicesTest, AnObserverReceivesALeaderThatASnapshotContains) {
