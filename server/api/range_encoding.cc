@@ -38,8 +38,8 @@ std::size_t max_size_of_response(const Variant& response) {
     }
   } else if (const auto* deletion = std::get_if<kv::DeleteRangeResponse>(&response)) {
     size += max_size_of_pairs(deletion->previous);
-  } else if (const auto& previous = std::get<kv::PutResponse>(response).previous) {
-    size += max_size_of_pairs({&*previous, 1});
+  } else if (const auto* put = std::get_if<kv::PutResponse>(&response); put && put->previous) {
+    size += max_size_of_pairs({&*put->previous, 1});
   }
   return size;
 }
@@ -157,6 +157,10 @@ std::size_t max_encoded_size(const kv::Response& response) {
     size += max_encoded_size(*reader);
   }
   return size;
+}
+
+std::size_t max_size_without_unread(const kv::Response& response) {
+  return max_size_of_response(response);
 }
 
 std::size_t max_encoded_size(const kv::RangeReader& reader) {

@@ -14,6 +14,8 @@ namespace quorate::server {
 // Returns an upper bound for the size of the encoded response. Requires: its readers have found all
 // their keys.
 std::size_t max_encoded_size(const kv::Response& response);
+// Does the same without the unread pairs.
+std::size_t max_size_without_unread(const kv::Response& response);
 // Does the same for the pairs that one reader has found.
 std::size_t max_encoded_size(const kv::RangeReader& reader);
 

@@ -195,7 +195,8 @@ Result<StoreOutcome> run(StoreState& state, const TxnRequest& request, ReadBudge
   if (refusal != StoreRefusal::kNone) {
     return refused(refusal);
   }
-  return answered(OperationExecutor{state.keys, state.leases, events}.txn(request, *path));
+  return answered(
+      OperationExecutor{state.keys, state.leases, events, state.read_budget}.txn(request, *path));
 }
 
 class CommandExecutor {
@@ -296,7 +297,9 @@ class CommandExecutor {
   std::vector<ChangeEvent>* events() {
     return state_.applied != nullptr ? &state_.applied->events : nullptr;
   }
-  OperationExecutor executor() { return OperationExecutor{state_.keys, state_.leases, events()}; }
+  OperationExecutor executor() {
+    return OperationExecutor{state_.keys, state_.leases, events(), state_.read_budget};
+  }
   // Changes or deletes a user, and invalidates its tokens.
   Result<StoreOutcome> change_user(const auto& request) {
     const StoreRefusal refusal = state_.auth.change(request);
@@ -351,9 +354,8 @@ Result<StoreOutcome> execute_read(StoreState& state, const Caller& caller,
   if (refusal == StoreRefusal::kNone) {
     refusal = check(request, kAnySize);
   }
-  auto outcome = refusal != StoreRefusal::kNone
-                     ? Result<StoreOutcome>{refused(refusal)}
-                     : run(state, request, state.keys.limits().read_budget, nullptr);
+  auto outcome = refusal != StoreRefusal::kNone ? Result<StoreOutcome>{refused(refusal)}
+                                                : run(state, request, state.read_budget, nullptr);
   if (outcome && outcome->refusal == StoreRefusal::kTooCostly) {
     outcome->refusal = StoreRefusal::kNone;
     outcome->undecided = std::make_shared<TxnReader>(state.keys, request);

@@ -26,8 +26,13 @@ namespace quorate::kv {
 class OperationExecutor {
  public:
   // Appends an event for each change to `events`, unless `events` is null.
-  OperationExecutor(Keyspace& keys, Leases& leases, std::vector<ChangeEvent>* events)
-      : keys_(keys), leases_(leases), events_(events), begun_at_(keys.revision()) {}
+  OperationExecutor(Keyspace& keys, Leases& leases, std::vector<ChangeEvent>* events,
+                    ReadBudget budget)
+      : keys_(keys),
+        leases_(leases),
+        events_(events),
+        begun_at_(keys.revision()),
+        budget_(budget) {}
 
   // These two functions treat the previous pairs like a range. So large ones are read only by the
   // member that answers the client, and never during a replay of the log.
@@ -55,7 +60,7 @@ class OperationExecutor {
   std::vector<ChangeEvent>* events_;
   std::int64_t begun_at_;
   std::uint32_t changes_ = 0;
-  ReadBudget budget_ = keys_.limits().read_budget;
+  ReadBudget budget_;
 };
 
 // The parts of the store that a command reads and changes.
@@ -64,7 +69,8 @@ struct StoreState {
   Leases& leases;
   Auth& auth;
   ClusterSettings& settings;
-  AppliedBatch* applied;  // null: do not collect events and notices
+  AppliedBatch* applied;                               // null: do not collect events and notices
+  ReadBudget read_budget = keys.limits().read_budget;  // for the pairs of the response
 };
 
 // Returns an error only if the storage engine fails. A refused command is a normal outcome.

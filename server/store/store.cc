@@ -176,6 +176,9 @@ Result<StoreOutcome> Store::execute(std::string_view bytes) {
         .refusal = StoreRefusal::kMalformed, .revision = keys_.revision(), .response = {}};
   }
   StoreState state{keys_, leases_, auth_, settings_, listener_ != nullptr ? &applied_ : nullptr};
+  if (queued_response_bytes_ > keys_.limits().queued_response_bytes) {
+    state.read_budget = kNoBudget;
+  }
   return kv::execute(state, *command);
 }
 
