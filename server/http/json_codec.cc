@@ -3,11 +3,14 @@
 #include <absl/strings/ascii.h>
 #include <absl/strings/escaping.h>
 #include <fmt/format.h>
+#include <google/protobuf/io/zero_copy_stream_impl_lite.h>
 #include <google/protobuf/util/json_util.h>
+#include <google/protobuf/util/type_resolver_util.h>
 
 #include <algorithm>
 #include <cmath>
 #include <cstdint>
+#include <memory>
 #include <nlohmann/json.hpp>
 #include <optional>
 #include <string>
@@ -268,13 +271,21 @@ Result<void> parse_json(std::string_view text, Message& into, std::size_t max_va
   return {};
 }
 
-std::string print_json(const Message& message) {
-  google::protobuf::util::JsonPrintOptions options;
+std::string print_json(std::string_view encoded, const Message& form) {
+  namespace protobuf = google::protobuf;
+  const std::unique_ptr<protobuf::util::TypeResolver> types{
+      protobuf::util::NewTypeResolverForDescriptorPool("types",
+                                                       protobuf::DescriptorPool::generated_pool())};
+  protobuf::util::JsonPrintOptions options;
   options.preserve_proto_field_names = true;
-  std::string out;
-  const auto status = google::protobuf::util::MessageToJsonString(message, &out, options);
+  std::string text;
+  text.reserve(encoded.size() + encoded.size() / 2);  // base64 adds a third
+  protobuf::io::ArrayInputStream in{encoded.data(), static_cast<int>(encoded.size())};
+  protobuf::io::StringOutputStream out{&text};
+  const auto status = protobuf::util::BinaryToJsonStream(
+      types.get(), fmt::format("types/{}", form.GetTypeName()), &in, &out, options);
   QUORATE_ASSERT(status.ok());
-  return out;
+  return text;
 }
 
 void JsonSplitter::add(std::string_view bytes) {

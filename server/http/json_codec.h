@@ -24,7 +24,9 @@ bool is_strict_base64(std::string_view text);
 // quadratic time for some texts.
 Result<void> parse_json(std::string_view text, google::protobuf::Message& into,
                         std::size_t max_values);
-std::string print_json(const google::protobuf::Message& message);
+// Converts an encoded message of the same type as `form`, without an object for it. Requires: the
+// elements of each list are adjacent, and other fields occur at most once.
+std::string print_json(std::string_view encoded, const google::protobuf::Message& form);
 
 // Splits a stream of JSON objects, which may have white space between them.
 class JsonSplitter {

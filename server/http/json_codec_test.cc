@@ -18,7 +18,8 @@ namespace pb = etcdserverpb;
 template <class Message>
 std::string through(std::string_view text) {
   Message message;
-  return parse_json(text, message, 100) ? print_json(message) : "refused";
+  return parse_json(text, message, 100) ? print_json(message.SerializeAsString(), message)
+                                        : "refused";
 }
 
 TEST(Json, OutputHasTheFormatOfEtcd) {
@@ -29,14 +30,15 @@ TEST(Json, OutputHasTheFormatOfEtcd) {
   pair.set_create_revision(1LL << 60);
   response.set_more(true);
   EXPECT_EQ(
-      print_json(response),
+      print_json(response.SerializeAsString(), response),
       R"({"header":{"revision":"7"},"kvs":[{"key":"/z8=","create_revision":"1152921504606846976"}],)"
       R"("more":true})");
   pb::Member member;
   member.set_id(5);
   member.add_peerurls("http://a");
   member.set_islearner(true);
-  EXPECT_EQ(print_json(member), R"({"ID":"5","peerURLs":["http://a"],"isLearner":true})");
+  EXPECT_EQ(print_json(member.SerializeAsString(), member),
+            R"({"ID":"5","peerURLs":["http://a"],"isLearner":true})");
 }
 
 TEST(Json, InputMayUseBothCasesAndEnumNamesOrNumbers) {

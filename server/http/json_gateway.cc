@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 #include <deque>
-#include <tuple>
 #include <utility>
 
 #include <fmt/format.h>
@@ -65,11 +64,7 @@ std::size_t message_size(const rpc::ReplyPart& part) {
 }
 
 Bytes json_of(const Bytes& message, const google::protobuf::Message& form) {
-  std::unique_ptr<google::protobuf::Message> parsed{form.New()};
-  std::ignore = parsed->ParseFromArray(message.text().data(), static_cast<int>(message.size()));
-  const std::string text = print_json(*parsed);
-  parsed.reset();  // the copy can reuse this memory
-  return Bytes::copy_of(text);
+  return Bytes::copy_of(print_json(message.text(), form));
 }
 
 }  // namespace

@@ -38,7 +38,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   fuzz::expect(objects == split(bytes, 1), "the objects do not depend on the pieces");
   etcdserverpb::TxnRequest request;
   if (objects.size() > 1 && http::parse_json(objects[0], request, kMaxValues)) {
-    const std::string printed = http::print_json(request);
+    const std::string printed = http::print_json(request.SerializeAsString(), request);
     fuzz::expect(printed.size() > 1000 || split(printed, 1)[0] == printed,
                  "valid JSON is one object");
     etcdserverpb::TxnRequest again;
