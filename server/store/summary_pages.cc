@@ -205,7 +205,7 @@ Result<void> SummaryPages::prune(const KeyIndex& index, StorageEngine& engine, s
   };
   const auto prune_page = [&](std::string_view key, std::string_view page) -> Result<bool> {
     QUORATE_RETURN_IF_ERROR(visit_page(page, examine));
-    const bool is_large = kept.size() >= limits_.summary_bytes / 2;
+    const bool is_large = 2 * kept.size() >= limits_.summary_bytes;
     if (is_large && kept == page) {
       kept.clear();
     } else {
