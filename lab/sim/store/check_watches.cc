@@ -1,9 +1,8 @@
 #include "lab/sim/store/checks.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
-
-#include "lab/sim/store/reference_store.h"
 
 namespace quorate::storesim {
 namespace {
@@ -31,9 +30,10 @@ class WatchChecker {
         return "watch " + watch_.name + ": " + wrong_;
       }
     }
-    if (watch_.to_the_end && !ended_ && (!begun_ || next_ < expected_.size())) {
-      wrong(begun_ ? "did not receive revision " + std::to_string(expected_[next_].revision)
-                   : "was never created");
+    if (watch_.to_the_end && !ended_ && (!begun_ || next_required() < expected_.size())) {
+      wrong(begun_
+                ? "did not receive revision " + std::to_string(expected_[next_required()].revision)
+                : "was never created");
     }
     return wrong_.empty() ? std::string{} : "watch " + watch_.name + ": " + wrong_;
   }
@@ -43,7 +43,17 @@ class WatchChecker {
     std::int64_t revision = 0;
     Change change;
     std::optional<Pair> before;
+    // The same revision has changed the key again, and a compaction may have removed this change.
+    bool is_optional = false;
   };
+
+  [[nodiscard]] std::size_t next_required() const {
+    std::size_t next = next_;
+    while (next < expected_.size() && expected_[next].is_optional) {
+      ++next;
+    }
+    return next;
+  }
 
   void wrong(const std::string& what) {
     if (wrong_.empty()) {
@@ -65,24 +75,36 @@ class WatchChecker {
     begun_ = true;
     from_ = watch_.start != 0 ? watch_.start : answer.revision + 1;
     reported_ = answer.revision;
-    ReferenceStore model;
-    for (const auto& [revision, what] : ledger_.revisions()) {
-      for (const Change& change : what.changes) {
-        const bool wanted = change.deletes ? !watch_.no_delete : !watch_.no_put;
-        if (revision >= from_ && wanted && is_within(change.pair.key, watch_.key, watch_.end)) {
-          const Pair* before = model.find(change.pair.key);
-          expected_.push_back(
-              {revision, change, before != nullptr ? std::optional{*before} : std::nullopt});
-        }
-        model.apply({change});
+    // The checks need only the first change after the last answer.
+    const std::int64_t last = std::ranges::max(watch_.answers, {}, &WatchAnswer::revision).revision;
+    const auto& revisions = ledger_.revisions();
+    for (auto at = revisions.lower_bound(from_); at != revisions.end(); ++at) {
+      for (const Change& change : at->second.changes) {
+        expect(at->first, change);
+      }
+      if (!expected_.empty() && expected_.back().revision > last && !expected_.back().is_optional) {
+        break;
       }
     }
+  }
+
+  void expect(std::int64_t revision, const Change& change) {
+    const std::string& key = change.pair.key;
+    if ((change.deletes ? watch_.no_delete : watch_.no_put) ||
+        !is_within(key, watch_.key, watch_.end)) {
+      return;
+    }
+    const Change* before = ledger_.last_change(key, revision - 1);
+    const bool existed = before != nullptr && !before->deletes;
+    expected_.push_back(
+        {revision, change, existed ? std::optional{before->pair} : std::nullopt,
+         revision <= ledger_.compacted() && *ledger_.last_change(key, revision) != change});
   }
 
   // Checks that a watch was canceled only because a compaction has deleted some of its next events.
   void cancel(const WatchAnswer& answer) {
     ended_ = true;
-    if (answer.turned_away) {
+    if (answer.turned_away || (watch_.is_given_up && answer.compacted == 0)) {
       return;
     }
     const std::int64_t next = next_ > 0 ? expected_[next_ - 1].revision + 1 : from_;
@@ -114,10 +136,9 @@ class WatchChecker {
         return;
       }
     }
-    if (next_ == expected_.size()) {
-      return;
-    }
-    const std::int64_t next = expected_[next_].revision;
+    const std::size_t required = next_required();
+    const std::int64_t next =
+        required < expected_.size() ? expected_[required].revision : INT64_MAX;
     if (!answer.events.empty()) {
       const std::int64_t last = expected_[next_ - 1].revision;
       if (last > answer.revision) {
@@ -133,6 +154,9 @@ class WatchChecker {
   }
 
   void take(const WatchEvent& event, std::int64_t newest_compaction) {
+    while (next_ < next_required() && expected_[next_].change != event.change) {
+      ++next_;
+    }
     if (next_ == expected_.size()) {
       return wrong("received an event that never happened: " + describe({event.change}));
     }

@@ -20,9 +20,11 @@ struct ClientEnvironment::Pending {
   }
 };
 
-void ClientEnvironment::ask_as(const std::string& token, MemberConnection& connection,
-                               const std::string& path,
-                               const google::protobuf::MessageLite& request, Answered answered) {
+std::weak_ptr<Exchange> ClientEnvironment::ask_as(const std::string& token,
+                                                  MemberConnection& connection,
+                                                  const std::string& path,
+                                                  const google::protobuf::MessageLite& request,
+                                                  Answered answered) {
   const auto pending = std::make_shared<Pending>();
   pending->answered = std::move(answered);
   const std::weak_ptr<Pending> weak = pending;
@@ -30,7 +32,7 @@ void ClientEnvironment::ask_as(const std::string& token, MemberConnection& conne
       path, token,
       {[weak](std::string_view message) {
          if (const auto open = weak.lock()) {
-           open->answer = message;
+           open->answer += message;
          }
        },
        [weak](const rpc::Status& status) {
@@ -46,6 +48,21 @@ void ClientEnvironment::ask_as(const std::string& token, MemberConnection& conne
   after(timeout_, [pending] { pending->end(Fate::kUnknown, {}); });
   pending->exchange->send_message(request);
   pending->exchange->half_close();
+  return pending->exchange;
+}
+
+void ClientEnvironment::read_slowly(const std::weak_ptr<Exchange>& call) {
+  const auto stall = [call](bool stalls) {
+    if (const auto open = call.lock()) {
+      open->stall(stalls);
+    }
+  };
+  stall(true);
+  const Duration pause = up_to(std::chrono::milliseconds{random_.one_in(4) ? 1500 : 200});
+  after(pause, [stall] { stall(false); });
+  if (random_.one_in(2)) {
+    after(pause + up_to(std::chrono::milliseconds{10}), [this, call] { read_slowly(call); });
+  }
 }
 
 void ClientEnvironment::give_up_requests() {

@@ -91,13 +91,17 @@ class ClientEnvironment {
   }
   // Sends one request, and calls `answered` once, with the encoded response if the fate is kDone.
   // The fate is kUnknown if no answer arrives in time, or if the answer reports a timeout.
+  // The responses of a stream are concatenated.
   using Answered = std::function<void(Fate fate, const rpc::Status& status, std::string answer)>;
   void ask(MemberConnection& connection, const std::string& path,
            const google::protobuf::MessageLite& request, Answered answered) {
     ask_as(token_, connection, path, request, std::move(answered));
   }
-  void ask_as(const std::string& token, MemberConnection& connection, const std::string& path,
-              const google::protobuf::MessageLite& request, Answered answered);
+  std::weak_ptr<Exchange> ask_as(const std::string& token, MemberConnection& connection,
+                                 const std::string& path,
+                                 const google::protobuf::MessageLite& request, Answered answered);
+  // Lets the client of a call stop reading a few times, beginning now.
+  void read_slowly(const std::weak_ptr<Exchange>& call);
   // Ends all unanswered requests with the fate kUnknown, as if their time were up.
   void give_up_requests();
 

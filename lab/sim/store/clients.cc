@@ -23,6 +23,7 @@ Clients::Clients(ClientEnvironment& environment, const KeyClients::Setup& keys, 
 
 void Clients::begin() {
   keys_.begin();
+  lists_.begin();
   watches_.begin();
   leases_.begin();
   locks_.begin();
@@ -31,6 +32,7 @@ void Clients::begin() {
 
 void Clients::wind_down() {
   keys_.wind_down();
+  lists_.wind_down();
   watches_.wind_down();
   leases_.wind_down();
   locks_.wind_down();
@@ -52,6 +54,7 @@ Verdict Clients::evaluate(const Ledger& ledger, const LeaseRules& rules) {
   unless_wrong([&] {
     return check_leases(leases_.events(), keys_.history(), ledger, operations.lease_ends, rules);
   });
+  unless_wrong([&] { return keys_.wrong_refusal(); });
   unless_wrong([&] { return check_locks(locks_.events(), ledger); });
   unless_wrong(
       [&] { return check_permissions(users_.events(), reported_late_ ? nullptr : &ledger); });
@@ -81,6 +84,7 @@ Verdict Clients::evaluate(const Ledger& ledger, const LeaseRules& rules) {
                    {"watches from old revisions", watches.from_the_past},
                    {"watches canceled by compactions", watches.canceled},
                    {"watch progress notifications", watches.progress},
+                   {"watch fragments", watches.fragments},
                    {"slow watchers", watches.stalled},
                    {"leases granted", leases.granted},
                    {"leases kept alive", leases.kept_alive},
@@ -96,16 +100,20 @@ Verdict Clients::evaluate(const Ledger& ledger, const LeaseRules& rules) {
                    {"values proclaimed", locks.proclaimed},
                    {"leaders observed", locks.observed},
                    {"hashes compared", ledger.compared()}}};
-  add_users_to(verdict);
+  add_lists_and_users_to(verdict);
   if (!users_.has_users() && watches.turned_away > 0 && verdict.wrong.empty()) {
     verdict.wrong = "a watch was denied, although authentication is disabled";
   }
   return verdict;
 }
 
-void Clients::add_users_to(Verdict& verdict) const {
+void Clients::add_lists_and_users_to(Verdict& verdict) const {
   const UserClients::Counts& users = users_.counts();
   const std::pair<std::string, std::size_t> counts[] = {
+      {"later pages of lists", lists_.counts().later_pages},
+      {"ranges counted", lists_.counts().counts},
+      {"ranges streamed", lists_.counts().streams},
+      {"reads overtaken by compactions", lists_.counts().overtaken},
       {"users signed in", users.signed_in},
       {"permissions granted", users.given},
       {"permissions revoked", users.taken},

@@ -13,6 +13,7 @@
 #include "lab/sim/store/history.h"
 #include "lab/sim/store/key_clients.h"
 #include "lab/sim/store/lease_clients.h"
+#include "lab/sim/store/list_clients.h"
 #include "lab/sim/store/lock_clients.h"
 #include "lab/sim/store/user_clients.h"
 #include "lab/sim/store/watch_clients.h"
@@ -44,12 +45,13 @@ class Clients {
   [[nodiscard]] std::int64_t newest() const { return std::max(keys_.newest(), watches_.newest()); }
 
  private:
-  void add_users_to(Verdict& verdict) const;
+  void add_lists_and_users_to(Verdict& verdict) const;
 
   ClientEnvironment& environment_;
   // In a real cluster, the members report their changes late. Then the exact times are unknown.
   const bool reported_late_;
   KeyClients keys_;
+  ListClients lists_{environment_, keys_};
   WatchClients watches_;
   LeaseClients leases_;
   LockClients locks_;

@@ -9,9 +9,13 @@
 #include "lab/sim/runtime/disk_faults.h"
 #include "lab/sim/runtime/liveness.h"
 #include "lab/sim/store/clients.h"
+#include "lab/sim/store/draw_limits.h"
 #include "lab/sim/store/life_cycle.h"
 #include "lab/sim/store/member_replacements.h"
+#include "lab/sim/store/operator_client.h"
+#include "lab/sim/store/operator_script.h"
 #include "lab/sim/store/simulated_server.h"
+#include "server/proto/maintenance.pb.h"
 #include "server/store/store_hash.h"
 
 namespace quorate::storesim {
@@ -70,6 +74,7 @@ class StoreRun {
 
   simenv::RunReport evaluate() {
     clients_.begin();
+    operator_.begin();
     if (setup_.replaces_members) {
       replacements_.begin();
     }
@@ -88,6 +93,7 @@ class StoreRun {
                        : replacements_.leaving() + " was removed, but does not stop");
     }
     clients_.wind_down();
+    operator_.wind_down();
     check_world();
     if (report_.wrong.empty()) {
       converge("the end of the faults");
@@ -100,6 +106,7 @@ class StoreRun {
     // until no client waits for an answer
     world_.run_for(std::chrono::seconds{4} + 5 * setup_.delays.round_trip());
     check();
+    administer();
     fill_report();
     shared_.trace = {};  // keeps the shutdown of the machines out of the trace
     return report_;
@@ -110,6 +117,8 @@ class StoreRun {
     KeyClients::Setup keys;
     keys.pause = setup.pause;
     keys.padding = setup.seed % 5 == 0 ? 300 : 0;
+    keys.large_padding = kLargeValueBytes;
+    keys.compacted = [this] { return shared_.ledger.compacted(); };
     if (setup.trace && setup.trace_format == TraceFormat::kJson) {
       keys.trace = std::bind_front(&StoreRun::trace_client, this);
     }
@@ -153,6 +162,10 @@ class StoreRun {
     MemberSetup member{place.member, place.machine, joins, members(), setup_.snapshot_after_bytes};
     member.uses_tls = setup_.uses_tls;
     member.checks_keys_at_start = setup_.seed % 4 == 0;
+    member.draws_settings = true;
+    if (!setup_.disk_faults) {  // otherwise one full disk would stop the puts of all members
+      member.quota_bytes = std::nullopt;
+    }
     member.segment_bytes = segment_bytes();
     member.request_deadline += 4 * setup_.delays.round_trip();
     machine.run([this, member](env::Env& env) mutable {
@@ -162,6 +175,9 @@ class StoreRun {
       }
       return SimulatedServer::start(env, world_, member, shared_);
     });
+    // If the dates differed by more than the lifetime of a token, members would refuse new tokens.
+    machine.set_wall_clock(world_.machines().front()->wall_clock() +
+                           std::chrono::seconds{random_.below(30)});
     machine.drift_clock(static_cast<std::int64_t>(random_.below(2 * kDriftPpm + 1)) - kDriftPpm);
     machine.start();
     environment_.add(machine);
@@ -233,10 +249,12 @@ class StoreRun {
     SimulatedServer* member = SimulatedEnvironment::member(*fault.victim);
     fault.happened = member != nullptr;
     if (fault.happened) {
-      member->backend().transfer(
-          places_[fault.random.below(places_.size())].member, [this](const Outcome& outcome) {
-            report_.counts["leadership transferred"] += outcome.done() ? 1 : 0;
-          });
+      etcdserverpb::MoveLeaderRequest request;
+      request.set_targetid(places_[fault.random.below(places_.size())].member.value());
+      environment_.ask(member->connection(), "/etcdserverpb.Maintenance/MoveLeader", request,
+                       [this](Fate fate, const rpc::Status&, const std::string&) {
+                         report_.counts["leadership transferred"] += fate == Fate::kDone ? 1 : 0;
+                       });
     }
   }
 
@@ -399,6 +417,18 @@ class StoreRun {
     report_.counts.insert(verdict.counts.begin(), verdict.counts.end());
   }
 
+  // Runs the operator's script, which manages the users itself and expects timely answers.
+  void administer() {
+    if (!report_.wrong.empty() || !setup_.faults || setup_.users > 0 ||
+        setup_.delays.round_trip() > Duration{0}) {
+      return;
+    }
+    const ScriptTarget target{world_, shared_, machines(), !setup_.disk_faults, setup_.uses_tls};
+    report_.counts["scripts of the operator"] = run_operator_script(target) ? 1 : 0;
+    converge("the script of the operator");
+    check_world();
+  }
+
   void fill_report() {
     const KeyClients::Counts& requests = clients_.keys().counts();
     report_.begun = requests.done + requests.unknown;
@@ -406,6 +436,7 @@ class StoreRun {
     report_.simulated = world_.now() - Instant{};
     report_.faults = faults_.events();
     report_.counts.insert(faults_.counts().begin(), faults_.counts().end());
+    report_.counts.insert(operator_.counts().begin(), operator_.counts().end());
     report_.counts.insert({{"elections", shared_.elections},
                            {"snapshots installed", shared_.snapshots_installed},
                            {"members added", replacements_.counts().added},
@@ -428,6 +459,7 @@ class StoreRun {
   simenv::World world_;
   SimulatedEnvironment environment_;
   Clients clients_;
+  OperatorClient operator_{environment_, shared_, 5 * setup_.pause};
   std::vector<MemberMachine> places_;  // the present members and their machines
   MemberReplacements replacements_;
   simenv::DiskFaults disks_;

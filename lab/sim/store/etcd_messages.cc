@@ -10,6 +10,14 @@ void fill_step(pb::RangeRequest& message, const Step& step) {
   message.set_range_end(step.end);
   message.set_revision(step.revision);
   message.set_serializable(step.serializable);
+  message.set_limit(step.limit);
+  message.set_sort_target(static_cast<pb::RangeRequest::SortTarget>(step.sort_by));
+  if (step.descending || step.sort_by != Step::SortBy::kKey) {
+    message.set_sort_order(step.descending ? pb::RangeRequest::DESCEND : pb::RangeRequest::ASCEND);
+  }
+  message.set_keys_only(step.keys_only);
+  message.set_count_only(step.count_only);
+  message.set_min_mod_revision(step.min_modified);
 }
 void fill_step(pb::PutRequest& message, const Step& step) {
   message.set_key(step.key);
@@ -32,6 +40,7 @@ EtcdRequest one(const char* path, const Step& step) {
 
 void fill_condition(pb::Compare& message, const Condition& condition) {
   message.set_key(condition.key);
+  message.set_range_end(condition.end);
   message.set_result(static_cast<pb::Compare::CompareResult>(condition.is));
   switch (condition.of) {
     case Condition::Of::kVersion:
@@ -68,7 +77,7 @@ void fill_branch(google::protobuf::RepeatedPtrField<pb::RequestOp>& branch,
 }
 
 StepResult found_in(const pb::RangeResponse& response) {
-  StepResult found{{}, response.count()};
+  StepResult found{{}, response.count(), response.more()};
   for (const auto& kv : response.kvs()) {
     found.pairs.push_back(pair_of(kv));
   }
@@ -120,7 +129,8 @@ EtcdRequest etcd_request_of(const OperationRequest& asked) {
     const Step& step = asked.then[0];
     switch (step.kind) {
       case Step::Kind::kGet:
-        return one<pb::RangeRequest>("/etcdserverpb.KV/Range", step);
+        return one<pb::RangeRequest>(
+            step.streamed ? "/etcdserverpb.KV/RangeStream" : "/etcdserverpb.KV/Range", step);
       case Step::Kind::kPut:
         return one<pb::PutRequest>("/etcdserverpb.KV/Put", step);
       case Step::Kind::kDelete:
@@ -128,11 +138,12 @@ EtcdRequest etcd_request_of(const OperationRequest& asked) {
     }
   }
   auto message = std::make_unique<pb::TxnRequest>();
+  pb::TxnRequest& txn = asked.is_nested ? *message->add_success()->mutable_request_txn() : *message;
   for (const Condition& condition : asked.conditions) {
-    fill_condition(*message->add_compare(), condition);
+    fill_condition(*txn.add_compare(), condition);
   }
-  fill_branch(*message->mutable_success(), asked.then);
-  fill_branch(*message->mutable_failure(), asked.otherwise);
+  fill_branch(*txn.mutable_success(), asked.then);
+  fill_branch(*txn.mutable_failure(), asked.otherwise);
   return {"/etcdserverpb.KV/Txn", std::move(message)};
 }
 
@@ -140,6 +151,10 @@ OperationResult result_of(const OperationRequest& asked, std::string_view answer
   if (asked.alone) {
     switch (asked.then[0].kind) {
       case Step::Kind::kGet:
+        if (asked.then[0].streamed) {  // parsing merges the parts
+          const auto all = parse_answer<pb::RangeStreamResponse>(answer).range_response();
+          return {all.header().revision(), true, {found_in(all)}};
+        }
         return result_in<pb::RangeResponse>(answer);
       case Step::Kind::kPut:
         return result_in<pb::PutResponse>(answer);
@@ -147,8 +162,10 @@ OperationResult result_of(const OperationRequest& asked, std::string_view answer
         return result_in<pb::DeleteRangeResponse>(answer);
     }
   }
-  const auto response = parse_answer<pb::TxnResponse>(answer);
-  OperationResult reported{response.header().revision(), response.succeeded(), {}};
+  const auto outer = parse_answer<pb::TxnResponse>(answer);
+  const pb::TxnResponse& response =
+      asked.is_nested ? outer.responses().at(0).response_txn() : outer;
+  OperationResult reported{outer.header().revision(), response.succeeded(), {}};
   for (const pb::ResponseOp& each : response.responses()) {
     reported.found.push_back(found_in(each));
   }

@@ -5,13 +5,37 @@
 namespace quorate::storesim {
 namespace {
 
+// Shortens the dots with which the clients make a value large.
+std::string describe_value(const std::string& value) {
+  const std::size_t dots = value.find("....");
+  return dots == std::string::npos
+             ? value
+             : value.substr(0, dots) + "+" + std::to_string(value.size() - dots);
+}
+
+std::string describe_list_options(const Step& step) {
+  static constexpr const char* kOrders[] = {"", " by version", " by creation", " by change",
+                                            " by value"};
+  std::string text = kOrders[static_cast<std::size_t>(step.sort_by)];
+  text += step.descending ? " descending" : "";
+  text += step.min_modified != 0 ? " changed since " + std::to_string(step.min_modified) : "";
+  text += step.limit != 0 ? " limit " + std::to_string(step.limit) : "";
+  text += step.keys_only ? " only keys" : "";
+  text += step.count_only ? " only count" : "";
+  return step.streamed ? text + " streamed" : text;
+}
+
 std::string describe_step(const Step& step) {
   static constexpr const char* kNames[] = {"get", "put", "delete"};
   std::string text = std::string{kNames[static_cast<std::size_t>(step.kind)]} + " " + step.key;
+  if (text.ends_with('\0')) {  // the first key of a later page
+    text.replace(text.size() - 1, 1, "\\0");
+  }
   text += step.end.empty() ? "" : ".." + (step.end[0] == '\0' ? std::string{} : step.end);
-  text += step.kind == Step::Kind::kPut ? "=" + step.value : "";
+  text += step.kind == Step::Kind::kPut ? "=" + describe_value(step.value) : "";
   text += step.lease != 0 ? " lease " + std::to_string(step.lease) : "";
   text += step.revision != 0 ? " at " + std::to_string(step.revision) : "";
+  text += describe_list_options(step);
   return step.serializable ? text + " serializable" : text;
 }
 
@@ -26,7 +50,8 @@ std::string describe_steps(const std::vector<Step>& steps) {
 std::string describe_condition(const Condition& condition) {
   static constexpr const char* kOf[] = {"version", "created", "modified", "value"};
   static constexpr const char* kIs[] = {"=", ">", "<", "!="};
-  return std::string{kOf[static_cast<std::size_t>(condition.of)]} + " of " + condition.key + " " +
+  return std::string{kOf[static_cast<std::size_t>(condition.of)]} + " of " + condition.key +
+         (condition.end.empty() ? "" : ".." + condition.end) + " " +
          kIs[static_cast<std::size_t>(condition.is)] + " " +
          (condition.of == Condition::Of::kValue ? condition.value
                                                 : std::to_string(condition.number));
@@ -35,7 +60,7 @@ std::string describe_condition(const Condition& condition) {
 }  // namespace
 
 std::string describe(const Pair& pair) {
-  return pair.key + "=" + pair.value + "(" + std::to_string(pair.created) + " " +
+  return pair.key + "=" + describe_value(pair.value) + "(" + std::to_string(pair.created) + " " +
          std::to_string(pair.modified) + " v" + std::to_string(pair.version) +
          (pair.lease != 0 ? " lease " + std::to_string(pair.lease) : "") + ")";
 }
@@ -73,7 +98,7 @@ std::string describe(const OperationResult& result) {
     for (const Pair& pair : found.pairs) {
       text += " " + describe(pair);
     }
-    text += "]";
+    text += found.more ? " and more]" : "]";
   }
   return text;
 }
@@ -89,6 +114,11 @@ std::string describe(const Operation& operation) {
 std::string Ledger::note(std::int64_t revision, const Changes& changes, Instant now,
                          const std::string& by) {
   const auto [at, is_new] = revisions_.try_emplace(revision, Revision{changes, now, by});
+  if (is_new) {
+    for (const Change& change : changes) {
+      by_key_[change.pair.key].emplace(revision, change);
+    }
+  }
   if (is_new || at->second.changes == changes) {
     return {};
   }
@@ -114,6 +144,25 @@ const Ledger::Revision* Ledger::find(std::int64_t revision) const {
 }
 
 std::int64_t Ledger::last() const { return revisions_.empty() ? 1 : revisions_.rbegin()->first; }
+
+const Change* Ledger::last_change(const std::string& key, std::int64_t revision) const {
+  const auto changes = by_key_.find(key);
+  if (changes == by_key_.end()) {
+    return nullptr;
+  }
+  const auto after = changes->second.upper_bound(revision);
+  return after == changes->second.begin() ? nullptr : &std::prev(after)->second;
+}
+
+std::vector<Pair> Ledger::pairs_at(std::int64_t revision) const {
+  std::vector<Pair> pairs;
+  for (const auto& [key, changes] : by_key_) {
+    if (const Change* change = last_change(key, revision); change != nullptr && !change->deletes) {
+      pairs.push_back(change->pair);
+    }
+  }
+  return pairs;
+}
 
 std::string Ledger::gap() const {
   std::int64_t next = 2;

@@ -50,6 +50,16 @@ struct Step {
   std::int64_t lease = 0;     // the lease of a put
   std::int64_t revision = 0;  // the revision that a get reads; 0: the newest one
   bool serializable = false;  // the member answers a get from its own state
+
+  // ---- Further options of a get, with the meaning that they have in etcd's RangeRequest
+  enum class SortBy : std::uint8_t { kKey, kVersion, kCreated, kModified, kValue };
+  std::int64_t limit = 0;
+  SortBy sort_by = SortBy::kKey;
+  bool descending = false;
+  bool keys_only = false;
+  bool count_only = false;
+  std::int64_t min_modified = 0;
+  bool streamed = false;  // the client calls RangeStream
 };
 
 struct Condition {
@@ -60,6 +70,7 @@ struct Condition {
   Is is = Is::kEqual;
   std::int64_t number = 0;
   std::string value;
+  std::string end = {};  // if it is set, the condition must be true for all keys of the range
 };
 
 // A transaction, or a single step if `alone` is set. `then` then contains only this step.
@@ -68,6 +79,8 @@ struct OperationRequest {
   std::vector<Condition> conditions;
   std::vector<Step> then;
   std::vector<Step> otherwise;
+  bool is_nested = false;  // the transaction is the only operation of another one
+  bool is_read_slowly = false;
 };
 
 // The result of one step: the pairs that a get has found, or the previous pairs of a put or a
@@ -75,6 +88,7 @@ struct OperationRequest {
 struct StepResult {
   std::vector<Pair> pairs;
   std::int64_t count = 0;  // 0 for a put
+  bool more = false;       // the limit of a get has cut off further pairs
   friend bool operator==(const StepResult&, const StepResult&) = default;
 };
 
@@ -175,6 +189,7 @@ struct Watch {
   // Whether the watch was open at the end of the run. Then it must have received all events.
   bool to_the_end = false;
   std::vector<WatchAnswer> answers;
+  bool is_given_up = false;  // the client has requested to cancel the watch
 };
 
 // ---- Reports of the members
@@ -189,6 +204,9 @@ class Ledger {
     std::string by;
   };
 
+  // The changes of one key, by their revisions.
+  using KeyChanges = std::multimap<std::int64_t, Change>;
+
   // Records the changes of a revision. Returns an error if an earlier report differs, or else an
   // empty string.
   std::string note(std::int64_t revision, const Changes& changes, Instant now,
@@ -202,6 +220,11 @@ class Ledger {
   [[nodiscard]] const std::map<std::int64_t, Revision>& revisions() const { return revisions_; }
   [[nodiscard]] const Revision* find(std::int64_t revision) const;
   [[nodiscard]] std::int64_t last() const;
+  [[nodiscard]] const std::map<std::string, KeyChanges>& changes_by_key() const { return by_key_; }
+  // Returns the last change of the key up to a revision, or null.
+  [[nodiscard]] const Change* last_change(const std::string& key, std::int64_t revision) const;
+  // Returns the pairs that exist at a revision, sorted by their keys.
+  [[nodiscard]] std::vector<Pair> pairs_at(std::int64_t revision) const;
   [[nodiscard]] std::int64_t compacted() const { return compacted_; }
   // Returns how many hashes were compared with that of another member.
   [[nodiscard]] std::size_t compared() const { return compared_; }
@@ -214,6 +237,7 @@ class Ledger {
     std::string by;
   };
   std::map<std::int64_t, Revision> revisions_;
+  std::map<std::string, KeyChanges> by_key_;
   std::map<std::pair<std::int64_t, std::int64_t>, Hash> hashes_;
   std::int64_t compacted_ = 0;
   std::size_t compared_ = 0;

@@ -34,7 +34,10 @@ void KeyClients::act(std::size_t client) {
   if (newest_ > 60 && environment_.random().one_in(setup_.compacts_one_in)) {
     return compact(client, *connection);
   }
-  const OperationRequest asked = draw();
+  // Real members report through watches, which omit the first of two changes after a compaction.
+  const bool changes_twice = setup_.ledger == nullptr && environment_.random().one_in(30);
+  OperationRequest asked = changes_twice ? draw_put_and_delete() : draw();
+  asked.is_read_slowly = environment_.random().one_in(50);
   ask(client, *connection, asked,
       [this, client, asked](Fate fate, const rpc::Status&, const std::string&) {
         const OperationResult& reported =
@@ -56,30 +59,51 @@ void KeyClients::ask_as(const std::string& token, std::size_t client, MemberConn
   if (setup_.trace) {
     trace_call({client, asked, {}, call, kNever}, connection);
   }
-  environment_.ask_as(token, connection, translated.path, *translated.request,
-                      [this, client, asked, call, then = std::move(then)](
-                          Fate fate, const rpc::Status& status, const std::string& answer) {
-                        --waiting_;
-                        Operation operation{client, asked, {}, call, kNever};
-                        if (fate == Fate::kDone) {
-                          ++counts_.done;
-                          operation.result = result_of(asked, answer);
-                          operation.back = environment_.now();
-                        }
-                        if (setup_.trace) {
-                          trace_return(operation, fate);
-                        }
-                        counts_.unknown += fate == Fate::kUnknown ? 1 : 0;
-                        counts_.refused += fate == Fate::kRefused ? 1 : 0;
-                        counts_.leader_changed +=
-                            status == server::status_of(server::fault::kLeaderChanged) ? 1 : 0;
-                        if (fate != Fate::kRefused) {
-                          note(std::move(operation));
-                        }
-                        if (then) {
-                          then(fate, status, answer);
-                        }
-                      });
+  const auto exchange = environment_.ask_as(
+      token, connection, translated.path, *translated.request,
+      [this, client, asked, call, then = std::move(then)](Fate fate, const rpc::Status& status,
+                                                          const std::string& answer) {
+        --waiting_;
+        Operation operation{client, asked, {}, call, kNever};
+        if (fate == Fate::kDone) {
+          ++counts_.done;
+          operation.result = result_of(asked, answer);
+          operation.back = environment_.now();
+        }
+        if (setup_.trace) {
+          trace_return(operation, fate);
+        }
+        // A slow reader can cause a timeout itself.
+        counts_.unknown += fate == Fate::kUnknown && !asked.is_read_slowly ? 1 : 0;
+        counts_.refused += fate == Fate::kRefused ? 1 : 0;
+        counts_.leader_changed +=
+            status == server::status_of(server::fault::kLeaderChanged) ? 1 : 0;
+        if (fate != Fate::kRefused) {
+          note(std::move(operation));
+        } else {
+          check_refusal(asked, status);
+        }
+        if (then) {
+          then(fate, status, answer);
+        }
+      });
+  if (asked.is_read_slowly) {
+    environment_.read_slowly(exchange);
+  }
+}
+
+// The clients read only revisions that they have received, so only an outdated member lacks one.
+void KeyClients::check_refusal(const OperationRequest& asked, const rpc::Status& status) {
+  const Step& step = asked.then.at(0);
+  const bool may_be_compacted =
+      (step.revision != 0 || step.streamed) && step.revision < newest_compaction();
+  const bool may_be_future = step.revision != 0 && step.serializable;
+  const bool is_wrong =
+      (status == server::status_of(kv::StoreRefusal::kCompacted) && !may_be_compacted) ||
+      (status == server::status_of(kv::StoreRefusal::kFutureRevision) && !may_be_future);
+  if (is_wrong && wrong_refusal_.empty()) {
+    wrong_refusal_ = "wrong refusal of " + describe(asked) + ": " + status.message;
+  }
 }
 
 void KeyClients::trace_call(const Operation& operation, const MemberConnection& connection) const {
@@ -157,7 +181,7 @@ std::string KeyClients::key() {
   return "k" + std::to_string(environment_.random().below(setup_.keys));
 }
 
-Step KeyClients::get() {
+Step KeyClients::range() {
   Step step;
   step.key = key();
   if (environment_.random().one_in(3)) {
@@ -167,16 +191,35 @@ Step KeyClients::get() {
   return step;
 }
 
+Step KeyClients::get() {
+  Random& random = environment_.random();
+  Step step = range();
+  step.keys_only = random.one_in(8);
+  if (!step.end.empty() && random.one_in(2)) {
+    step.limit = static_cast<std::int64_t>(random.below(6));
+    step.sort_by = static_cast<Step::SortBy>(random.below(5));
+    step.descending = random.one_in(2);
+    step.count_only = random.one_in(8);
+    step.min_modified = random.one_in(4) ? std::max<std::int64_t>(newest_ - 10, 0) : 0;
+  }
+  return step;
+}
+
+std::string KeyClients::draw_padding() {
+  return std::string(setup_.padding + (environment_.random().one_in(16) ? setup_.large_padding : 0),
+                     '.');
+}
+
 Step KeyClients::put() {
   Step step;
   step.kind = Step::Kind::kPut;
   step.key = key();
-  step.value = std::to_string(++values_) + std::string(setup_.padding, '.');
+  step.value = std::to_string(++values_) + draw_padding();
   return step;
 }
 
 Step KeyClients::remove() {
-  Step step = get();
+  Step step = range();
   step.kind = Step::Kind::kDelete;
   return step;
 }
@@ -184,6 +227,25 @@ Step KeyClients::remove() {
 OperationRequest KeyClients::draw() {
   const std::uint64_t chance = environment_.random().below(100);
   return chance < 70 ? draw_alone(chance) : draw_transaction(chance);
+}
+
+// Returns a transaction that changes a key twice. etcd permits this if the deletion has no upper
+// bound. No other client has keys from `y` on.
+OperationRequest KeyClients::draw_put_and_delete() {
+  Step written = put();
+  written.key = "z" + std::to_string(environment_.random().below(3));
+  Step listed;
+  listed.key = "y";
+  listed.end = std::string(1, '\0');
+  Step deleted = listed;
+  deleted.kind = Step::Kind::kDelete;
+  OperationRequest asked;
+  asked.alone = false;
+  asked.then = {written, listed, deleted};
+  if (environment_.random().one_in(2)) {
+    std::ranges::reverse(asked.then);
+  }
+  return asked;
 }
 
 OperationRequest KeyClients::draw_alone(std::uint64_t chance) {
@@ -208,10 +270,7 @@ OperationRequest KeyClients::draw_alone(std::uint64_t chance) {
 OperationRequest KeyClients::draw_transaction(std::uint64_t chance) {
   OperationRequest asked;
   asked.alone = false;
-  if (chance >= 95) {
-    asked.then = {get(), get()};
-    return asked;
-  }
+  asked.is_nested = environment_.random().one_in(8);
   const Step step = chance < 80 && environment_.random().one_in(4) ? remove() : put();
   Condition condition;
   condition.key = step.end.empty() ? step.key : "k0";
@@ -228,7 +287,13 @@ OperationRequest KeyClients::draw_transaction(std::uint64_t chance) {
     condition.number = static_cast<std::int64_t>(environment_.random().below(4));
     condition.value = std::to_string(values_ / 2);
   }
+  condition.end = environment_.random().one_in(chance >= 95 ? 2 : 8) ? "l" : "";
   asked.conditions.push_back(condition);
+  if (chance >= 95) {
+    asked.then = {get(), get()};
+    asked.otherwise = {get()};
+    return asked;
+  }
   asked.then = {step};
   if (step.end.empty()) {
     Step other = put();

@@ -1,6 +1,7 @@
 // KeyClients: clients that read and write a few keys, and record the results.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <string>
@@ -20,10 +21,13 @@ class KeyClients {
     std::size_t keys = 10;
     Duration pause{20'000};              // the average time between two operations of a client
     std::size_t padding = 0;             // bytes that are added to each value
+    std::size_t large_padding = 0;       // bytes that are added to some values
     std::uint64_t compacts_one_in = 80;  // one of this many operations is a compaction
     // Set for real clusters, whose members report their changes late. Then, the clients compact
     // only revisions that were already reported.
     const Ledger* ledger = nullptr;
+    // Returns the revision up to which members have compacted by themselves.
+    std::function<std::int64_t()> compacted = [] { return std::int64_t{0}; };
     // Receives a record when a request is sent, with its connection, and another record when the
     // request returns. May be empty.
     std::function<void(TraceRecord, const MemberConnection*)> trace = {};
@@ -64,12 +68,18 @@ class KeyClients {
   void ask_as(const std::string& token, std::size_t client, MemberConnection& connection,
               const OperationRequest& asked, ClientEnvironment::Answered then);
   OperationRequest draw();
+  // Returns the dots that follow the unique part of a value.
+  std::string draw_padding();
+  // Returns the first refusal that had no reason, or an empty string.
+  [[nodiscard]] const std::string& wrong_refusal() const { return wrong_refusal_; }
   // Records an operation that another class of clients has sent itself.
   void note(Operation operation);
   // Returns the greatest revision that any client has received.
   [[nodiscard]] std::int64_t newest() const { return newest_; }
-  // Returns the greatest revision whose compaction a client has requested.
-  [[nodiscard]] std::int64_t newest_compaction() const { return newest_compaction_; }
+  // Returns the greatest revision whose compaction a client or a member has requested.
+  [[nodiscard]] std::int64_t newest_compaction() const {
+    return std::max(newest_compaction_, setup_.compacted());
+  }
 
  private:
   void schedule_next(std::size_t client);
@@ -79,6 +89,9 @@ class KeyClients {
   void compact(std::size_t client, MemberConnection& connection);
   OperationRequest draw_alone(std::uint64_t chance);
   OperationRequest draw_transaction(std::uint64_t chance);
+  OperationRequest draw_put_and_delete();
+  void check_refusal(const OperationRequest& asked, const rpc::Status& status);
+  Step range();
   Step get();
   Step put();
   Step remove();
@@ -88,6 +101,7 @@ class KeyClients {
   Setup setup_;
   Counts counts_;
   std::vector<Operation> history_;
+  std::string wrong_refusal_;
   std::size_t waiting_ = 0;
   std::uint64_t values_ = 0;
   std::int64_t newest_ = 1;

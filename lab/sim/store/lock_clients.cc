@@ -126,7 +126,7 @@ void LockClients::request_lock(std::size_t number) {
   client.call = environment_.now();
   client.own.key = std::string{leads ? kElection : kLock} + "/" +
                    hex_of_number(static_cast<std::uint64_t>(lease));
-  client.own.value = leads ? "e" + std::to_string(++values_) : "";
+  client.own.value = leads ? "e" + std::to_string(++values_) + keys_.draw_padding() : "";
   client.own.lease = lease;
   client.exchange = environment_.open(
       *connection, leads ? "/v3electionpb.Election/Campaign" : "/v3lockpb.Lock/Lock",
@@ -201,7 +201,7 @@ void LockClients::use(std::size_t number) {
 
 void LockClients::proclaim(std::size_t number, MemberConnection& connection) {
   Pair reported = clients_[number].own;
-  reported.value = "e" + std::to_string(++values_);
+  reported.value = "e" + std::to_string(++values_) + keys_.draw_padding();
   v3electionpb::ProclaimRequest request;
   *request.mutable_leader() = leader_key(reported);
   request.set_value(reported.value);
@@ -286,6 +286,15 @@ void LockClients::observe() {
       request.set_name(kElection);
       observer_->send_message(request);
       observer_->half_close();
+      if (environment_.random().one_in(2)) {
+        environment_.read_slowly(observer_);
+      }
+      environment_.ask(*connection, "/v3electionpb.Election/Leader", request,
+                       [this](Fate fate, const rpc::Status&, const std::string& answer) {
+                         if (fate == Fate::kDone) {
+                           on_message(answer);
+                         }
+                       });
     }
   }
   if (!winding_down_) {

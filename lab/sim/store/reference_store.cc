@@ -5,21 +5,9 @@
 #include <optional>
 
 namespace quorate::storesim {
+namespace {
 
-const Pair* ReferenceStore::find(const std::string& key) const {
-  const auto at = pairs_.find(key);
-  return at != pairs_.end() ? &at->second : nullptr;
-}
-
-// Returns whether the condition is true. For a missing key, the version and the revisions are 0,
-// and conditions on the value are false.
-bool ReferenceStore::holds(const Condition& condition) const {
-  static const Pair kNothing;
-  const Pair* found = find(condition.key);
-  if (found == nullptr && condition.of == Condition::Of::kValue) {
-    return false;
-  }
-  const Pair& pair = found != nullptr ? *found : kNothing;
+bool holds_for(const Pair& pair, const Condition& condition) {
   std::strong_ordering order = std::strong_ordering::equal;
   switch (condition.of) {
     case Condition::Of::kVersion:
@@ -46,6 +34,58 @@ bool ReferenceStore::holds(const Condition& condition) const {
       return order != 0;
   }
   return false;
+}
+
+bool sorts_before(const Pair& a, const Pair& b, Step::SortBy field) {
+  switch (field) {
+    case Step::SortBy::kVersion:
+      return a.version < b.version;
+    case Step::SortBy::kCreated:
+      return a.created < b.created;
+    case Step::SortBy::kModified:
+      return a.modified < b.modified;
+    case Step::SortBy::kValue:
+      return a.value < b.value;
+    case Step::SortBy::kKey:
+      break;
+  }
+  return a.key < b.key;
+}
+
+// Filters, sorts and limits the pairs of a get. None of its options changes the count.
+void apply_options(const Step& get, StepResult& found) {
+  std::vector<Pair>& pairs = found.pairs;
+  std::erase_if(
+      pairs, [&](const Pair& pair) { return get.count_only || pair.modified < get.min_modified; });
+  std::ranges::stable_sort(pairs, [&](const Pair& a, const Pair& b) {
+    return get.descending ? sorts_before(b, a, get.sort_by) : sorts_before(a, b, get.sort_by);
+  });
+  found.more = get.limit > 0 && std::ssize(pairs) > get.limit;
+  if (found.more) {
+    pairs.resize(static_cast<std::size_t>(get.limit));
+  }
+  if (get.keys_only) {
+    for (Pair& pair : pairs) {
+      pair.value.clear();
+    }
+  }
+}
+
+}  // namespace
+
+const Pair* ReferenceStore::find(const std::string& key) const {
+  const auto at = pairs_.find(key);
+  return at != pairs_.end() ? &at->second : nullptr;
+}
+
+// Returns whether the condition is true. For a missing key, the version and the revisions are 0,
+// and conditions on the value are false.
+bool ReferenceStore::holds(const Condition& condition) const {
+  const std::vector<Pair> pairs = get(condition.key, condition.end).pairs;
+  if (pairs.empty()) {
+    return condition.of != Condition::Of::kValue && holds_for({}, condition);
+  }
+  return std::ranges::all_of(pairs, [&](const Pair& pair) { return holds_for(pair, condition); });
 }
 
 StepResult ReferenceStore::get(const std::string& key, const std::string& end) const {
@@ -78,6 +118,8 @@ Effect ReferenceStore::effect_of(const OperationRequest& asked, std::int64_t nex
       for (const Pair& pair : found.pairs) {
         changes.push_back({true, {pair.key, {}, 0, next_revision, 0, 0}});
       }
+    } else {
+      apply_options(step, found);
     }
     if (!changes.empty() && &step != &steps.back()) {
       changed = then;

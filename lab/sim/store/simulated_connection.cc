@@ -27,12 +27,26 @@ struct SimulatedExchange::Later final : rpc::ReplyMailbox {
 
 SimulatedExchange::SimulatedExchange(simenv::World& world, const std::string& token,
                                      ExchangeCallbacks callbacks)
-    : callbacks_(std::move(callbacks)), post_(std::make_shared<Later>(world)) {
+    : world_(world), callbacks_(std::move(callbacks)), post_(std::make_shared<Later>(world)) {
   metadata_.token = token;
   line_->receiver = this;
+  line_->backlog = std::make_shared<rpc::SendBacklog>(kMuch);
 }
 
 SimulatedExchange::~SimulatedExchange() { cancel(); }
+
+// Reports the call to the statistics of the method, as the HTTP server does.
+void SimulatedExchange::begin(const rpc::Method& method) {
+  metadata_.needs_leader = method.server_streams && world_.random().one_in(3);
+  rpc::MethodCounts::add(method.counts->started, 1);
+  on_end([this, counts = method.counts, began = world_.now()](rpc::Code code) {
+    counts->ended(code);
+    for (const auto& observer : counts->observers) {
+      observer(world_.now() - began, code);
+    }
+  });
+  handler_ = method.begin(*this);
+}
 
 void SimulatedExchange::send_message(const google::protobuf::MessageLite& message) {
   if (handler_ != nullptr) {
@@ -46,7 +60,14 @@ void SimulatedExchange::half_close() {
   }
 }
 
-void SimulatedExchange::cancel() {
+void SimulatedExchange::cancel() { end(rpc::Code::kCancelled); }
+
+void SimulatedExchange::end(rpc::Code code) {
+  for (const auto& callback : std::exchange(on_end_, {})) {
+    callback(code);
+  }
+  line_->backlog->drop_waiting();
+  held_.clear();
   line_->over.store(true);
   line_->receiver = nullptr;
   handler_.reset();
@@ -60,17 +81,30 @@ bool SimulatedExchange::is_answered() const {
 
 void SimulatedExchange::stall(bool stalls) {
   stalls_ = stalls;
-  line_->unsent.store(stalls ? kMuch : 0);
-  while (!stalls_ && !held_.empty() && handler_ != nullptr) {
+  has_room_ = !stalls || !world_.random().one_in(3);
+  while (!stalls_ && !held_.empty()) {
     const rpc::ReplyPart part = std::move(held_.front());
     held_.pop_front();
     on_message(part);
   }
+  count_unsent();
+  line_->backlog->run_waiting();
+}
+
+void SimulatedExchange::count_unsent() {
+  std::size_t bytes = 0;
+  for (const rpc::ReplyPart& part : held_) {
+    const Bytes* message = rpc::message_in(part);
+    bytes += message != nullptr ? message->size() : 0;
+  }
+  line_->unsent.store(bytes);
+  line_->backlog->set_unsent(has_room_ ? bytes : kMuch);
 }
 
 void SimulatedExchange::on_reply(rpc::ReplyPart part) {
   if (stalls_) {
     held_.push_back(std::move(part));
+    count_unsent();
   } else {
     on_message(part);
   }
@@ -82,8 +116,13 @@ void SimulatedExchange::on_message(const rpc::ReplyPart& part) {
     return;
   }
   const ExchangeCallbacks callbacks = callbacks_;  // the callback may destroy this object
-  const rpc::Status status = std::get<rpc::Status>(part);
-  cancel();
+  rpc::Status status;
+  if (const auto* page = std::get_if<rpc::Page>(&part)) {
+    callbacks.message(std::to_string(page->status) + " " + page->body);
+  } else {
+    status = std::get<rpc::Status>(part);
+  }
+  end(status.code);
   callbacks.finished(status);
 }
 
@@ -112,6 +151,16 @@ std::shared_ptr<Exchange> SimulatedConnection::call(std::string_view path, const
   auto exchange = std::make_shared<SimulatedExchange>(world_, token, std::move(callbacks));
   open_.push_back(exchange);
   exchange->begin(*method);
+  return exchange;
+}
+
+std::shared_ptr<Exchange> SimulatedConnection::get_page(const rpc::PageRequest& request,
+                                                        ExchangeCallbacks callbacks) {
+  const rpc::PageHandler* page = router_.find_page(request.path);
+  QUORATE_ASSERT(page != nullptr);
+  auto exchange = std::make_shared<SimulatedExchange>(world_, "", std::move(callbacks));
+  open_.push_back(exchange);
+  (*page)(request, exchange->reply());
   return exchange;
 }
 

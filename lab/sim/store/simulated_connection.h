@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "env/sim/world.h"
 #include "lab/sim/store/client_environment.h"
@@ -22,7 +23,7 @@ class SimulatedExchange final : public Exchange, public rpc::Call, private rpc::
   SimulatedExchange(simenv::World& world, const std::string& token, ExchangeCallbacks callbacks);
   ~SimulatedExchange() override;
 
-  void begin(const rpc::Method& method) { handler_ = method.begin(*this); }
+  void begin(const rpc::Method& method);
   // Returns whether the member has ended the call, even if a stalled client does not know it yet.
   [[nodiscard]] bool is_answered() const;
 
@@ -31,8 +32,9 @@ class SimulatedExchange final : public Exchange, public rpc::Call, private rpc::
   void send_message(const google::protobuf::MessageLite& message) override;
   void half_close() override;
   void cancel() override;
-  [[nodiscard]] bool has_ended() const override { return handler_ == nullptr; }
-  // While a client stalls, the member sees many unsent bytes.
+  [[nodiscard]] bool has_ended() const override { return line_->over.load(); }
+  // While a client stalls, its answers count as unsent. Sometimes, its other calls also use all
+  // room of its connection.
   void stall(bool stalls) override;
 
   // ---- Functions for the member (rpc::Call)
@@ -42,20 +44,27 @@ class SimulatedExchange final : public Exchange, public rpc::Call, private rpc::
   [[nodiscard]] rpc::Reply reply() override { return {line_, post_}; }
   void send(const Bytes& message) override { reply().send(message); }
   void finish(const rpc::Status& status) override { reply().finish(status); }
-  void on_end(std::function<void(rpc::Code)> /*callback*/) override {}
+  void on_end(std::function<void(rpc::Code)> callback) override {
+    on_end_.push_back(std::move(callback));
+  }
 
  private:
   struct Later;
   void on_reply(rpc::ReplyPart part) override;
   void on_message(const rpc::ReplyPart& part);
+  void count_unsent();
+  void end(rpc::Code code);
 
+  simenv::World& world_;
   ExchangeCallbacks callbacks_;
   rpc::Metadata metadata_;
   std::shared_ptr<rpc::ReplyChannel> line_ = std::make_shared<rpc::ReplyChannel>();
   std::shared_ptr<rpc::ReplyMailbox> post_;
   std::unique_ptr<rpc::Handler> handler_;
   std::deque<rpc::ReplyPart> held_;
+  std::vector<std::function<void(rpc::Code)>> on_end_;
   bool stalls_ = false;
+  bool has_room_ = true;
 };
 
 class SimulatedConnection final : public MemberConnection, public server::ClientPort {
@@ -74,6 +83,8 @@ class SimulatedConnection final : public MemberConnection, public server::Client
 
   std::shared_ptr<Exchange> call(std::string_view path, const std::string& token,
                                  ExchangeCallbacks callbacks) override;
+  // Requests a web page. It arrives as one message, which begins with the HTTP status.
+  std::shared_ptr<Exchange> get_page(const rpc::PageRequest& request, ExchangeCallbacks callbacks);
   void drain(std::function<void()> drained) override;
 
  private:

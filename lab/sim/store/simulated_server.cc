@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "env/sim/tls.h"
-#include "server/store/memory_engine.h"
+#include "lab/sim/store/draw_limits.h"
 #include "server/store/store_hash.h"
 
 namespace quorate::storesim {
@@ -15,23 +15,49 @@ constexpr Duration kRestartDelay = std::chrono::seconds{1};
 constexpr const char* kImageFile = "/store.image";
 constexpr std::uint64_t kMaxImage = std::uint64_t{1} << 30U;
 
-Pair pair_in(const kv::KeyValue& kv) {
-  return {std::string{kv.key.text()},
-          std::string{kv.value.text()},
-          kv.create_revision,
-          kv.mod_revision,
-          kv.version,
-          kv.lease};
-}
+// A view whose reads sometimes take time. So the applier writes, compacts and installs snapshots in
+// the middle of a long read, as it does beside real threads.
+class SlowView final : public kv::EngineReader {
+ public:
+  SlowView(std::shared_ptr<const kv::EngineReader> view, simenv::Machine& machine)
+      : view_(std::move(view)), machine_(machine) {}
 
-kv::ImageFiles image_files(env::Files& files) {
-  return {[&files](const std::string& path, std::string_view bytes) {
-            return env::replace(files, path, bytes);
-          },
-          [&files](const std::string& path) -> Result<std::string> {
-            return env::read_all(files, path, kMaxImage);
-          }};
-}
+  [[nodiscard]] Result<std::optional<Bytes>> get(std::string_view key) const override {
+    pass_time();
+    return view_->get(key);
+  }
+  [[nodiscard]] Result<void> scan(std::string_view from, std::string_view to,
+                                  Visit visit) const override {
+    pass_time();
+    return view_->scan(from, to, visit);
+  }
+
+ private:
+  void pass_time() const {
+    if (machine_.event_queue().running != applier_ && machine_.random().one_in(100)) {
+      machine_.busy(
+          machine_.random().between(Duration{1}, Duration{std::chrono::milliseconds{50}}));
+    }
+  }
+
+  const std::shared_ptr<const kv::EngineReader> view_;
+  simenv::Machine& machine_;
+  const simenv::SimulatedThread* const applier_ = machine_.event_queue().running;
+};
+
+class SimulatedEngine final : public kv::MemoryEngine {
+ public:
+  SimulatedEngine(env::Files& files, simenv::Machine& machine)
+      : MemoryEngine(image_files(files), kImageFile), machine_(machine) {}
+
+  Result<std::shared_ptr<const kv::EngineReader>> view() override {
+    return std::shared_ptr<const kv::EngineReader>{
+        std::make_shared<SlowView>(MemoryEngine::view().value(), machine_)};
+  }
+
+ private:
+  simenv::Machine& machine_;
+};
 
 // Ends the process with the number `life`, and starts the next one `downtime` later, if that is
 // set.
@@ -56,7 +82,7 @@ server::ServeOptions flags_of(const MemberSetup& setup) {
   server::ServeOptions flags;
   flags.name = setup.machine;
   flags.data_dir = "/data";
-  flags.quota_bytes = 0;  // the other members must accept puts while a fault fills one disk
+  flags.quota_bytes = setup.quota_bytes;
   flags.listen_peer_urls = {peer_url(setup.machine, setup.uses_tls)};
   flags.initial_advertise_peer_urls = flags.listen_peer_urls;
   for (const Location& member : setup.members.all()) {
@@ -67,11 +93,28 @@ server::ServeOptions flags_of(const MemberSetup& setup) {
   flags.initial_cluster_state = setup.joins ? "existing" : "new";
   flags.initial_corrupt_check = setup.checks_keys_at_start;
   flags.bcrypt_cost = 4;  // the lowest one, because hashing passwords takes long
-  flags.console = false;
   return flags;
 }
 
 }  // namespace
+
+Pair pair_in(const kv::KeyValue& kv) {
+  return {std::string{kv.key.text()},
+          std::string{kv.value.text()},
+          kv.create_revision,
+          kv.mod_revision,
+          kv.version,
+          kv.lease};
+}
+
+kv::ImageFiles image_files(env::Files& files) {
+  return {[&files](const std::string& path, std::string_view bytes) {
+            return env::replace(files, path, bytes);
+          },
+          [&files](const std::string& path) -> Result<std::string> {
+            return env::read_all(files, path, kMaxImage);
+          }};
+}
 
 // ---- Recorder
 
@@ -154,7 +197,10 @@ std::unique_ptr<simenv::Program> SimulatedServer::start(env::Env& env, simenv::W
 }
 
 Result<void> SimulatedServer::start_member() {
-  const server::ServeOptions flags = flags_of(setup_);
+  server::ServeOptions flags = flags_of(setup_);
+  if (setup_.draws_settings) {
+    draw_flags(machine_.random(), flags);
+  }
   auto config = server::make_server_config(flags, env_);
   QUORATE_RETURN_IF_ERROR(config);
   if (!setup_.joins) {  // traces are easier to read with small ids than with the hashes of URLs
@@ -206,17 +252,22 @@ std::unique_ptr<kv::Store> SimulatedServer::make_store(const StoreSettings& sett
   if (!recorder_) {
     recorder_ = std::make_unique<Recorder>(world_, setup_.machine, shared_, *settings.listener);
   }
-  auto store = std::make_unique<kv::Store>(
-      std::make_unique<kv::MemoryEngine>(image_files(env_.files()), kImageFile), recorder_.get());
+  auto store =
+      std::make_unique<kv::Store>(std::make_unique<SimulatedEngine>(env_.files(), machine_),
+                                  recorder_.get(), kv::kCommandVersion, settings.limits);
   recorder_->look_at(*store);
   return store;
 }
 
 Result<std::unique_ptr<server::ClientPort>> SimulatedServer::open_port(
     const server::ServerConfig& /*config*/, const rpc::Router& router, tls::TlsPort* /*tls*/) {
-  const auto on_overload = [&shared = shared_](std::string_view path) {
-    // The simulated clients are too few to overload a member.
-    shared.note("a member answers " + std::string{path} + " with `too many requests`");
+  const auto on_overload = [&shared = shared_,
+                            refuses_reads = refuses_reads_](std::string_view path) {
+    // The simulated clients are too few to overload a member, except for its queues of long reads.
+    const bool is_read = path.ends_with("/Range") || path.ends_with("/Txn");
+    if (!(is_read && refuses_reads) && !path.ends_with("/Usage")) {
+      shared.note("a member answers " + std::string{path} + " with `too many requests`");
+    }
   };
   auto connection =
       std::make_unique<SimulatedConnection>(world_, router, on_overload, shared_.unanswered_calls);
@@ -232,6 +283,13 @@ void SimulatedServer::adjust(RuntimeOptions& options) {
   options.snapshots.after_bytes = setup_.snapshot_after_bytes;
   options.core.compaction_tail = 20;
   options.deadline = setup_.request_deadline;
+}
+
+void SimulatedServer::adjust_limits(server::ServiceLimits& limits) {
+  if (setup_.draws_settings) {
+    draw_limits(machine_.random(), limits);
+    refuses_reads_ = limits.long_reads.memory < server::LongReadLimits{}.memory;
+  }
 }
 
 // ---- The log is a part of the trace.

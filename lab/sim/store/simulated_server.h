@@ -20,11 +20,15 @@
 #include "raft/trace.h"
 #include "server/member/member.h"
 #include "server/store/apply_listener.h"
+#include "server/store/memory_engine.h"
 #include "server/store/store.h"
 
 namespace quorate::storesim {
 
 class SimulatedServer;
+
+Pair pair_in(const kv::KeyValue& kv);
+kv::ImageFiles image_files(env::Files& files);
 
 // The information that all members of a run share.
 struct Shared {
@@ -59,8 +63,10 @@ class Recorder final : public kv::ApplyListener {
   Recorder(simenv::World& world, std::string name, Shared& shared, kv::ApplyListener& next)
       : world_(world), name_(std::move(name)), shared_(shared), next_(next) {}
   void look_at(kv::Store& store) { store_ = &store; }
+  [[nodiscard]] std::int64_t revision() const { return recorded_; }
 
  private:
+  void begins(std::string_view command) override { next_.begins(command); }
   void opened(kv::Store& store) override { next_.opened(store); }
   void applied(kv::AppliedBatch& applied) override;
   void note_events(const kv::AppliedBatch& applied);
@@ -92,6 +98,8 @@ struct MemberSetup {
   Duration request_deadline = std::chrono::milliseconds{1500};
   bool uses_tls = false;
   bool checks_keys_at_start = false;
+  bool draws_settings = false;  // each process of the member has other ones (draw_limits.h)
+  std::optional<std::uint64_t> quota_bytes = 0;  // see ServeOptions
 };
 
 class SimulatedServer final : public simenv::Program,
@@ -111,8 +119,10 @@ class SimulatedServer final : public simenv::Program,
   void restart(Duration downtime);
   // Returns whether the member accepts requests. connection() and backend() require this.
   [[nodiscard]] bool ready() const { return connection_ != nullptr && !is_stopping_ && !downtime_; }
-  [[nodiscard]] MemberConnection& connection() { return *connection_; }
+  [[nodiscard]] SimulatedConnection& connection() { return *connection_; }
   [[nodiscard]] server::Backend& backend() { return member_->backend(); }
+  // Returns the last revision that this process has applied, or 0.
+  [[nodiscard]] std::int64_t revision() const { return recorder_ ? recorder_->revision() : 0; }
 
  private:
   Result<void> start_member();
@@ -124,6 +134,7 @@ class SimulatedServer final : public simenv::Program,
                                                         const rpc::Router& router,
                                                         tls::TlsPort* tls) override;
   void adjust(RuntimeOptions& options) override;
+  void adjust_limits(server::ServiceLimits& limits) override;
   RuntimeObserver* observer() override { return this; }
   void on_stopping() override { is_stopping_ = true; }
   void on_stopped(const Result<void>& result) override;
@@ -149,6 +160,7 @@ class SimulatedServer final : public simenv::Program,
   const std::shared_ptr<env::Notification> started_ = env_.make_notification();
   bool needs_identity_ = false;  // the member joins, and no other member has reported its id yet
   bool is_stopping_ = false;
+  bool refuses_reads_ = false;  // the member has so little memory for long reads that they queue up
   std::optional<Duration> downtime_;           // set by restart()
   SimulatedConnection* connection_ = nullptr;  // the member owns it
   std::unique_ptr<Recorder> recorder_;
@@ -173,6 +185,7 @@ class SimulatedEnvironment final : public ClientEnvironment {
     SimulatedServer* ready = member(*machines_[i]);
     return ready != nullptr ? &ready->connection() : nullptr;
   }
+  SimulatedServer* any_member() { return member(*machines_[random().below(members())]); }
   // Returns the member, or null if it is down, starts or stops.
   static SimulatedServer* member(const simenv::Machine& machine) {
     auto* member = dynamic_cast<SimulatedServer*>(machine.program());

@@ -20,10 +20,6 @@ constexpr std::size_t kFirstUser = 300;
 constexpr Duration kBetweenTries = std::chrono::milliseconds{100};
 // Users sign in this often, because a restarted member has forgotten their tokens.
 constexpr Duration kBetweenSignings = std::chrono::seconds{2};
-constexpr const char* kPassword = "secret";
-// The hash of kPassword, with the lowest cost, and with a fixed salt, so that runs are
-// reproducible.
-constexpr const char* kHash = "$2b$04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW";
 // The range [kFirst, kEnd) contains exactly the keys of KeyClients.
 constexpr const char* kFirst = "k";
 constexpr const char* kEnd = "l";
@@ -38,7 +34,7 @@ bool has_its_role_for_good(std::size_t user) { return user % 2 == 0; }
 std::shared_ptr<pb::AuthUserAddRequest> user_named(const std::string& name) {
   auto request = std::make_shared<pb::AuthUserAddRequest>();
   request->set_name(name);
-  request->set_hashedpassword(kHash);
+  request->set_hashedpassword(kPasswordHash);
   return request;
 }
 
@@ -181,7 +177,7 @@ UserClients::AdminRequest UserClients::revoke_request(std::size_t user) {
 
 void UserClients::change_permissions() {
   const auto again = [this] {
-    environment_.after(environment_.up_to(std::chrono::seconds{1}),
+    environment_.after(environment_.up_to(std::chrono::milliseconds{400}),
                        [this] { change_permissions(); });
   };
   MemberConnection* connection = environment_.any_connection();

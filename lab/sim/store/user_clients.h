@@ -16,6 +16,12 @@
 
 namespace quorate::storesim {
 
+inline constexpr const char* kPassword = "secret";
+// The hash of kPassword, with the lowest cost, and with a fixed salt, so that runs are
+// reproducible.
+inline constexpr const char* kPasswordHash =
+    "$2b$04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW";
+
 class UserClients {
  public:
   struct Counts {

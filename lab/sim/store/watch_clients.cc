@@ -12,6 +12,7 @@ namespace quorate::storesim {
 namespace {
 
 constexpr Duration kBetweenTicks = std::chrono::milliseconds{500};
+constexpr std::int64_t kSecondWatchId = 7;
 
 // Returns whether the watch was canceled because of its token. This happens when authentication is
 // enabled, and when a restarted member has forgotten the token.
@@ -105,6 +106,11 @@ void WatchClients::disturb(Client& client) {
     client.exchange.reset();
   } else if (random.one_in(6)) {
     ask_for_progress(*client.exchange);
+  } else if (has_second_watch(client) && random.one_in(4)) {
+    etcdserverpb::WatchRequest request;
+    request.mutable_cancel_request()->set_watch_id(kSecondWatchId);
+    watches_[client.second].is_given_up = true;
+    client.exchange->send_message(request);
   } else if (client.stalls || random.one_in(10)) {
     client.stalls = !client.stalls;
     counts_.stalled += client.stalls ? 1 : 0;
@@ -136,6 +142,23 @@ void WatchClients::resume(std::size_t number) {
   watch.name +=
       ", no. " + std::to_string(client.current) + " of all, from " + std::to_string(client.next);
   watch.start = client.next;
+  client.second = kNoWatch;
+  client.fragments.clear();
+  client.stalls = false;
+  client.exchange =
+      environment_.open(*connection, "/etcdserverpb.Watch/Watch",
+                        {[this, &client](std::string_view message) { on_message(client, message); },
+                         [](const rpc::Status&) {}});
+  create(client, watch, 0);
+  if (!winding_down_ && random.one_in(3)) {
+    add_second_watch(client);
+  }
+  if (client.next > keys_.newest()) {
+    ask_for_progress(*client.exchange);  // the member may not have reached the start yet
+  }
+}
+
+void WatchClients::create(Client& client, const Watch& watch, std::int64_t id) {
   etcdserverpb::WatchRequest request;
   auto& create = *request.mutable_create_request();
   create.set_key(watch.key);
@@ -148,34 +171,60 @@ void WatchClients::resume(std::size_t number) {
   if (watch.no_delete) {
     create.add_filters(etcdserverpb::WatchCreateRequest::NODELETE);
   }
-  client.stalls = false;
-  client.exchange =
-      environment_.open(*connection, "/etcdserverpb.Watch/Watch",
-                        {[this, number, current = client.current](std::string_view message) {
-                           on_message(number, current, message);
-                         },
-                         [](const rpc::Status&) {}});
+  create.set_watch_id(id);
+  create.set_fragment(environment_.random().one_in(2));
+  create.set_progress_notify(environment_.random().one_in(2));
   client.exchange->send_message(request);
-  if (watch.start > keys_.newest()) {
-    ask_for_progress(*client.exchange);  // the member may not have reached the start yet
-  }
 }
 
-void WatchClients::on_message(std::size_t number, std::size_t current, std::string_view message) {
+void WatchClients::add_second_watch(Client& client) {
+  Watch second = clients_[environment_.random().below(clients_.size())].what;
+  second.name = "beside " + watches_[client.current].name;
+  second.start = keys_.newest_compaction();
+  client.second = watches_.size();
+  watches_.push_back(second);
+  create(client, second, kSecondWatchId);
+}
+
+void WatchClients::on_message(Client& client, std::string_view message) {
   const auto response = parse_answer<etcdserverpb::WatchResponse>(message);
-  Client& client = clients_[number];
+  for (const auto& event : response.events()) {
+    client.fragments.push_back(watch_event_of(event));
+  }
+  if (response.fragment()) {
+    ++counts_.fragments;
+    return;
+  }
   WatchAnswer answer{response.header().revision(),
                      response.created(),
                      response.canceled(),
                      response.compact_revision(),
-                     {},
+                     std::exchange(client.fragments, {}),
                      is_turned_away(response),
                      keys_.newest_compaction()};
-  for (const auto& event : response.events()) {
-    answer.events.push_back(watch_event_of(event));
-  }
   newest_heard_ = std::max(newest_heard_, answer.revision);
   counts_.events += answer.events.size();
+  // A refusal has no id, but answers to creations come in the order of their requests.
+  const bool is_for_second =
+      answer.created
+          ? client.second != kNoWatch &&
+                std::ranges::any_of(watches_[client.current].answers, &WatchAnswer::created)
+          : response.watch_id() == kSecondWatchId;
+  const bool is_for_both = !answer.created && response.watch_id() == -1;
+  if (is_for_second || (is_for_both && has_second_watch(client))) {
+    watches_.at(client.second).answers.push_back(answer);
+  }
+  if (!is_for_second) {
+    on_answer(client, std::move(answer));
+  }
+}
+
+bool WatchClients::has_second_watch(const Client& client) const {
+  return client.second != kNoWatch &&
+         std::ranges::none_of(watches_[client.second].answers, &WatchAnswer::canceled);
+}
+
+void WatchClients::on_answer(Client& client, WatchAnswer answer) {
   if (answer.turned_away) {
     ++counts_.turned_away;
     client.exchange->cancel();
@@ -192,7 +241,7 @@ void WatchClients::on_message(std::size_t number, std::size_t current, std::stri
       client.next = std::max(client.next, answer.revision + 1);
     }
   }
-  watches_[current].answers.push_back(std::move(answer));
+  watches_[client.current].answers.push_back(std::move(answer));
 }
 
 }  // namespace quorate::storesim

@@ -1,6 +1,6 @@
 // WatchClients: clients that watch keys. Sometimes they lose their connection, cancel, stop
 // reading, or lose events to a compaction. Then they resume at any member, after the last revision
-// that they have received.
+// that they have received. Some streams carry a second watch for a while.
 #pragma once
 
 #include <cstdint>
@@ -25,6 +25,7 @@ class WatchClients {
     std::size_t from_the_past = 0;
     std::size_t canceled = 0;  // watches that a compaction has canceled
     std::size_t progress = 0;
+    std::size_t fragments = 0;
     std::size_t stalled = 0;
     std::size_t turned_away = 0;  // watches that were refused because of their token
   };
@@ -50,6 +51,8 @@ class WatchClients {
     Watch what;             // the range and the filters
     std::int64_t next = 0;  // the revision at which to resume; 0: the present one
     std::size_t current = kNoWatch;
+    std::size_t second = kNoWatch;      // another watch of the same stream
+    std::vector<WatchEvent> fragments;  // the events of an incomplete answer
     bool stalls = false;
     std::shared_ptr<Exchange> exchange;
   };
@@ -57,7 +60,11 @@ class WatchClients {
   void tick(std::size_t client);
   void disturb(Client& client);
   void resume(std::size_t client);
-  void on_message(std::size_t client, std::size_t number, std::string_view message);
+  void create(Client& client, const Watch& watch, std::int64_t id);
+  void add_second_watch(Client& client);
+  [[nodiscard]] bool has_second_watch(const Client& client) const;
+  void on_message(Client& client, std::string_view message);
+  void on_answer(Client& client, WatchAnswer answer);
 
   ClientEnvironment& environment_;
   const KeyClients& keys_;
