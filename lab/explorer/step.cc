@@ -24,7 +24,7 @@ bool is_plain(char c) {
 }
 
 // Returns a simple word unchanged, and other text in quotes, with \xNN for unprintable bytes.
-std::string quoted(std::string_view text) {
+std::string in_quotes(std::string_view text) {
   if (!text.empty() && std::ranges::all_of(text, is_plain)) {
     return std::string{text};
   }
@@ -75,14 +75,14 @@ std::string text(const Crash& a) {
 }
 std::string text(const Restart& a) { return "restart " + number(a.node); }
 std::string text(const ProposeAt& a) {
-  return "propose " + number(a.node) + " " + quoted(a.payload) + id_suffix(a.id);
+  return "propose " + number(a.node) + " " + in_quotes(a.payload) + id_suffix(a.id);
 }
 std::string text(const ReadAt& a) {
   return "read " + number(a.node) + (a.lease ? " lease" : "") + id_suffix(a.id);
 }
 std::string text(const ChangeAt& a) {
   const std::string context =
-      a.target.context.empty() ? "" : " context=" + quoted(a.target.context.text());
+      a.target.context.empty() ? "" : " context=" + in_quotes(a.target.context.text());
   return "change " + number(a.node) + " " + describe(a.target) + context + id_suffix(a.id);
 }
 std::string text(const TransferAt& a) {
