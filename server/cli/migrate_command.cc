@@ -1,22 +1,25 @@
 // The subcommand `quorate migrate`: moves a cluster from etcd to Quorate, or back.
 #include <fmt/format.h>
-#include <sys/stat.h>
+#include <grp.h>
 #include <unistd.h>
 #include <CLI/CLI.hpp>
 #include <cerrno>
 #include <cstdio>
+#include <cstdlib>
 #include <cstring>
 #include <filesystem>
 #include <memory>
 #include <string>
 #include <vector>
 
+#include "base/text.h"
 #include "env/posix/env.h"
 #include "server/cli/command_helpers.h"
 #include "server/cli/commands.h"
 #include "server/ctl/progress_line.h"
 #include "server/grpc/protobuf_log.h"
 #include "server/migrate/migration.h"
+#include "server/migrate/owner.h"
 #include "server/migrate/preflight.h"
 
 namespace quorate::cli {
@@ -36,21 +39,27 @@ struct MigrateArguments {
   }
 };
 
+// Returns the user who has become root with sudo, or else root.
+uid_t administrator() {
+  const char* user = std::getenv("SUDO_UID");
+  return parse_integer<uid_t>(user != nullptr ? user : "").value_or(0);
+}
+
 // If this process runs as root, calls `step` as the owner of the member's files. So the server can
-// use each new file, even if this process is killed.
+// use each new file, even if this process is killed, and its account gains none of root's rights.
 template <class Step>
 auto as_owner(const MigrateArguments& arguments, const Step& step) -> decltype(step()) {
-  struct stat owner{};
-  const auto has = [&](const char* name) {
-    return ::stat(env::join(arguments.paths.data_dir, name).c_str(), &owner) == 0;
-  };
-  if (::geteuid() != 0 || !(has("member") || has("name"))) {
+  if (::geteuid() != 0) {
     return step();
   }
+  const auto owner = migrate::find_sole_owner(arguments.paths, administrator());
+  QUORATE_RETURN_IF_ERROR(owner);
   const gid_t group = ::getegid();
-  if (::setegid(owner.st_gid) != 0 || ::seteuid(owner.st_uid) != 0) {
+  // Root does not need its supplementary groups afterwards.
+  if ((owner->user != 0 && ::setgroups(0, nullptr) != 0) || ::setegid(owner->group) != 0 ||
+      ::seteuid(owner->user) != 0) {
     return invalid(fmt::format("cannot act as the owner of {}: {}; run this command as user {}",
-                               arguments.paths.data_dir, std::strerror(errno), owner.st_uid));
+                               arguments.paths.data_dir, std::strerror(errno), owner->user));
   }
   auto result = step();
   const bool is_root_again = ::seteuid(0) == 0 && ::setegid(group) == 0;

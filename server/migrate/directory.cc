@@ -10,12 +10,13 @@
 #include <fmt/format.h>
 #include <google/protobuf/text_format.h>
 
+#include "base/text.h"
 #include "server/config/server_config.h"
 
 namespace quorate::migrate {
 namespace {
 
-constexpr std::string_view kJournalFile = "migration";
+constexpr std::string_view kOldFolderPrefix = "before-migration-";
 constexpr std::uint64_t kMaxJournalBytes = std::uint64_t{1} << 20U;
 constexpr std::string_view kEtcdBlocker =
     "Quorate has put this text here, so that etcd cannot start with stale or no data.\n"
@@ -90,6 +91,11 @@ Result<void> remove_folders(env::Files& files, const MemberPaths& paths) {
   return env::remove_all(files, paths.data_dir);
 }
 
+bool is_old_folder(std::string_view name) {
+  return name.starts_with(kOldFolderPrefix) &&
+         parse_integer<std::uint32_t>(name.substr(kOldFolderPrefix.size())).has_value();
+}
+
 }  // namespace
 
 Program other_program(Program program) {
@@ -148,7 +154,8 @@ Result<std::optional<Journal>> read_journal(env::Files& files, const std::string
   const auto text = env::read_all(files, path, kMaxJournalBytes);
   QUORATE_RETURN_IF_ERROR(text);
   Journal journal;
-  if (!google::protobuf::TextFormat::ParseFromString(*text, &journal)) {
+  if (!google::protobuf::TextFormat::ParseFromString(*text, &journal) ||
+      !is_old_folder(journal.old_folder())) {
     return corrupt(
         fmt::format("{} is not a journal of this version of `quorate migrate`; if no "
                     "migration is under way, move the file away",
@@ -208,7 +215,7 @@ Result<void> Directory::put_in(Program program, const MemberPaths& from) {
 Result<void> Directory::move_aside(Journal journal) {
   journal_ = std::move(journal);
   for (int number = 1;; ++number) {
-    journal_.set_old_folder(fmt::format("before-migration-{}", number));
+    journal_.set_old_folder(fmt::format("{}{}", kOldFolderPrefix, number));
     if (!files_->exists(old().data_dir) && !files_->exists(old().wal_dir)) {
       break;
     }

@@ -27,6 +27,8 @@ namespace quorate::migrate {
 using migrationpb::Journal;
 using migrationpb::Program;
 
+inline constexpr std::string_view kJournalFile = "migration";
+
 Program other_program(Program program);
 const char* name_of(Program program);
 

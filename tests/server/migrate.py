@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Tests `quorate migrate` with the etcd in PATH.
 
-usage: migrate.py SERVER [Moves | Faults | CLASS.TEST ...]
+usage: migrate.py SERVER [Moves | AsRoot | Faults | CLASS.TEST ...]
 """
 
 import contextlib
@@ -283,13 +283,61 @@ class Moves(Case):
             self.refused(cluster.migrate("convert", member, cluster.file), str(cluster.file))
         self.cannot_start("quorate", member, "is unfinished")
 
-    @unittest.skipUnless(os.geteuid() == 0, "needs root")
+
+@unittest.skipUnless(os.geteuid() == 0, "needs root")
+class AsRoot(Case):
+    """The server's account, 1234, tries to make root delete a file in the folder `private`."""
+
+    def setUp(self):
+        super().setUp()
+        self.addCleanup(os.umask, os.umask(0o022))
+        self.folder.chmod(0o755)
+
+    def prepare(self, script, **variables):
+        """Changes a directory with a hostile journal by a shell script, and runs `migrate prepare` on it."""
+        subprocess.run(["sh", "-ec", f"""
+            rm -rf home private
+            mkdir -p home/data private/before-migration-1
+            touch private/before-migration-1/file
+            chmod -R 770 private
+            chgrp -R 4321 private
+            echo 'phase: MOVING_OLD from: QUORATE old_folder: "before-migration-1" wal_dir: "{self.folder}/private"' >home/data/migration
+            {script}"""], cwd=self.folder, check=True)
+        return subprocess.run([SERVER, "migrate", "prepare", "--data-dir", self.folder / "home/data"], env=variables,
+                              extra_groups=[4321], capture_output=True, text=True, check=False)
+
+    def file_exists(self):
+        return (self.folder / "private/before-migration-1/file").exists()
+
+    def test_the_servers_account_gains_no_rights(self):
+        for script, error in (
+                ("chown -R 1234:1234 home/data", "Permission denied"),
+                ("mkdir home/data/member; chown -R 1234:1234 home/data", "Permission denied"),
+                ("ln -s ../../private home/data/member; chown -R 1234 home/data", "user 1234 can change"),
+                ("chown 1234 home/data/migration", "user 1234 can change"),
+                ("chown 1234 home", "user 1234 can change"),
+                ("mkdir home/own; mv home/data home/own; ln -s own/data home; chown 1234 home/own", "user 1234 can change"),
+                ("chown -R 99 private home/data; chown 1234 home", "user 1234 can change"),
+                ("chgrp 1234 home/data; chmod g+w home/data", "other users can change"),
+                ("chmod 1777 home/data", "other users can change"),
+                ("sed -i 's|before-migration-1.*|../../private\"|' home/data/migration", "is not a journal")):
+            with self.subTest(script):
+                done = self.prepare(script)
+                self.assertTrue(self.file_exists())
+                self.refused(done, error)
+
+    def test_a_journal_is_obeyed_if_only_trusted_users_can_write_it(self):
+        for script in ("mv home/data home/disk; ln -s disk home/data", "chown 1000 home home/data; mkdir home/data/member",
+                       "mkdir home/data/member; chown -R 1234:1234 private home/data; chown 0 home/data; chmod g+w home/data"):
+            with self.subTest(script):
+                self.refused(self.prepare(script, SUDO_UID="1000"), "contains no data of etcd")
+                self.assertFalse(self.file_exists())
+
     def test_root_creates_files_for_the_owner_of_the_data(self):
         cluster = self.new_cluster("a")
         data = data_of(cluster.members[0])
         cluster.start("quorate")
         cluster.stop()
-        self.folder.chmod(0o755)
         output_of(run("chown", "-R", "1234:5678", data))
         for new in ("etcd", "quorate"):
             output_of(cluster.export(cluster.prepare(new)))

@@ -108,7 +108,7 @@ step(ci waits stored_directories ${with_etcd} ${python} tests/server/stored_dire
 set(snapshots ${python} tests/server/snapshots.py ${quorate})
 step(ci waits snapshots ${with_etcd} unshare --map-root-user --mount ${snapshots} 1..1)
 step(ci waits members ${with_etcd} ${python} tests/server/members.py ${quorate})
-step(ci waits migrate ${with_etcd} ${python} tests/server/migrate.py ${quorate} -k under_load -k fresh_restore)
+step(ci waits migrate ${with_etcd} ${python} tests/server/migrate.py ${quorate} -k under_load -k fresh_restore -k AsRoot)
 step(ci waits tls ${with_etcd} ${python} tests/server/tls.py ${quorate})
 step(ci waits access ${with_etcd} ${python} tests/server/access.py ${quorate})
 step(ci alone abuse ${with_etcd} ${python} tests/server/abuse.py ${quorate})
