@@ -1,11 +1,18 @@
 #include "server/cli/commands.h"
 
+#include <fmt/format.h>
+#include <google/protobuf/stubs/common.h>
+#include <nghttp2/nghttp2.h>
+#include <openssl/crypto.h>
+#include <rocksdb/version.h>
 #include <CLI/CLI.hpp>
 #include <cstdlib>
-#include <iostream>
 #include <optional>
 #include <string>
 #include <vector>
+#ifdef __GLIBC__
+#include <gnu/libc-version.h>
+#endif
 
 #include "server/cli/run_server.h"
 #include "server/ctl/run_ctl.h"
@@ -46,10 +53,26 @@ void add_ctl_command(CLI::App& app, int& exit_code) {
               {"top"}, exit_code);
 }
 
+// Prints the versions of the loaded libraries that store the data or handle bytes from the network.
+// Protobuf has its version only in its headers.
+void print_library_versions() {
+  constexpr int kProtobuf = GOOGLE_PROTOBUF_VERSION;
+  fmt::print("RocksDB {}\n", rocksdb::GetRocksVersionAsString());
+  fmt::print("OpenSSL {}\n", OpenSSL_version(OPENSSL_VERSION_STRING));
+  fmt::print("nghttp2 {}\n", nghttp2_version(0)->version_str);
+  fmt::print("Protobuf {}.{}.{}\n", kProtobuf / 1'000'000, kProtobuf / 1000 % 1000,
+             kProtobuf % 1000);
+#ifdef __GLIBC__
+  fmt::print("glibc {}\n", gnu_get_libc_version());
+#endif
+}
+
 void add_version_command(CLI::App& app, int& exit_code) {
-  CLI::App* command = app.add_subcommand("version", "Print the version of this binary");
+  CLI::App* command =
+      app.add_subcommand("version", "Print the versions of this program and its libraries");
   command->callback([&exit_code] {
-    std::cout << "quorate " << QUORATE_VERSION << '\n';
+    fmt::print("quorate {}\n", QUORATE_VERSION);
+    print_library_versions();
     exit_code = 0;
   });
 }
