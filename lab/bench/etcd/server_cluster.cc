@@ -75,8 +75,14 @@ void ServerProcess::go_on() { ::kill(process_, SIGCONT); }
 
 void ServerProcess::kill() { kill_and_wait(process_); }
 
+void ServerProcess::terminate() {
+  if (runs()) {
+    ::kill(process_, SIGTERM);
+  }
+}
+
 bool ServerProcess::runs() {
-  if (process_ > 0 && ::waitpid(process_, nullptr, WNOHANG) == process_) {
+  if (process_ > 0 && ::waitpid(process_, &wait_status_, WNOHANG) == process_) {
     process_ = 0;
   }
   return process_ > 0;
@@ -312,6 +318,33 @@ void ServerCluster::kill(std::size_t which) {
   const MutexLock lock{mutex_};
   killed_cpu_us_ += processes_.at(which)->cpu_us();
   processes_.at(which)->kill();
+}
+
+Result<void> ServerCluster::stop(std::size_t which) {
+  {
+    const MutexLock lock{mutex_};
+    processes_.at(which)->terminate();
+  }
+  const Instant end = env::read_clock() + kServingTimeout;
+  while (env::read_clock() < end) {
+    QUORATE_RETURN_IF_ERROR(pause(setting_, kBetweenTries));
+    const MutexLock lock{mutex_};
+    ServerProcess& member = *processes_.at(which);
+    const double used_us = member.cpu_us();
+    if (member.runs()) {
+      continue;
+    }
+    killed_cpu_us_ += used_us;
+    // After a graceful stop, etcd sends the signal to itself again.
+    if (member.wait_status() == (kind() == ServerKind::kEtcd ? SIGTERM : 0)) {
+      return {};
+    }
+    return Error{ErrorCode::kIo, member_name(which) +
+                                     " has failed after SIGTERM, with the wait status " +
+                                     std::to_string(member.wait_status())};
+  }
+  kill(which);
+  return Error{ErrorCode::kIo, member_name(which) + " has not ended after SIGTERM"};
 }
 
 Result<void> ServerCluster::start_again(std::size_t which) {

@@ -34,11 +34,15 @@ class ServerProcess {
 
   // Sends SIGKILL, and waits until the process has ended.
   void kill();
+  // Sends SIGTERM, and does not wait.
+  void terminate();
   void pause();
   // Continues a process after pause().
   void go_on();
   // Returns whether the process is still running.
   [[nodiscard]] bool runs();
+  // Returns the status of waitpid(). Requires: runs() has noticed the end of the process.
+  [[nodiscard]] int wait_status() const { return wait_status_; }
   // Returns the CPU time of the process so far, in user mode and in the kernel.
   [[nodiscard]] double cpu_us() const;
   // Returns a field of /proc/PID/status, such as `RssAnon`, in bytes.
@@ -49,6 +53,7 @@ class ServerProcess {
  private:
   explicit ServerProcess(pid_t process) : process_(process) {}
   pid_t process_;
+  int wait_status_ = 0;
 };
 
 // Runs a program until it ends, and returns its output. Returns an error if it fails.
@@ -94,6 +99,8 @@ class ServerCluster {
   [[nodiscard]] bool runs(std::size_t which);
   // Sends SIGKILL to a member, and waits until it has ended.
   void kill(std::size_t which);
+  // Sends SIGTERM to a member, and waits until it has ended. Returns an error if it fails or hangs.
+  Result<void> stop(std::size_t which);
   // Starts a killed member, or the learner after MemberAdd. Does not wait until it answers.
   Result<void> start_again(std::size_t which);
   // Waits until this member answers a read.
@@ -102,7 +109,7 @@ class ServerCluster {
   Result<void> connect_idle_clients(ClientLoop& loop) const;
   // Waits until all members agree on a leader, and returns it.
   Result<std::size_t> leader();
-  // Returns the CPU time of all members together, including those that kill() has ended.
+  // Returns the CPU time of all members together, including those that were killed or stopped.
   [[nodiscard]] double cpu_us() const;
   // Returns the highest ServerProcess::memory_bytes() of all members.
   [[nodiscard]] std::uint64_t memory_bytes(const std::string& field) const;

@@ -226,18 +226,25 @@ Result<void> Disturbances::join() {
 Result<void> Disturbances::start_killed_member() {
   const std::size_t member = *std::exchange(killed_, std::nullopt);
   QUORATE_RETURN_IF_ERROR(cluster_.start_again(member));
-  return cluster_.await_read(member, true);
+  QUORATE_RETURN_IF_ERROR(cluster_.await_read(member, true));
+  if (cluster_.size() == 1) {
+    load_.set_killed_member(std::nullopt);  // the clients have no other member
+  }
+  return {};
 }
 
 Result<void> Disturbances::restart() {
   killed_ = (leader_ + 1) % cluster_.size();
   load_.set_killed_member(killed_);
   cluster_.kill(*killed_);
-  QUORATE_RETURN_IF_ERROR(start_killed_member());
-  if (cluster_.size() == 1) {
-    load_.set_killed_member(std::nullopt);  // the clients have no other member
-  }
-  return {};
+  return start_killed_member();
+}
+
+Result<void> Disturbances::stop_leader() {
+  killed_ = leader_;
+  load_.set_killed_member(killed_);
+  QUORATE_RETURN_IF_ERROR(cluster_.stop(leader_));
+  return start_killed_member();
 }
 
 Result<void> Disturbances::kill_leader() {

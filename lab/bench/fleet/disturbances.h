@@ -39,6 +39,8 @@ class Disturbances {
   Result<void> restart();
   // Kills the leader, and waits until the other members have elected a new one.
   Result<void> kill_leader();
+  // Stops the leader gracefully, starts it, and waits until it answers a linearizable read.
+  Result<void> stop_leader();
 
   Result<void> open_connections(std::uint32_t count);
   Result<void> open_watches(std::uint32_t count);

@@ -145,6 +145,8 @@ class StepRunner {
         return disturbances_.restart();
       case StepKind::kKillLeader:
         return disturbances_.kill_leader();
+      case StepKind::kStopLeader:
+        return disturbances_.stop_leader();
       case StepKind::kConnections:
         return disturbances_.open_connections(number);
       case StepKind::kWatches:

@@ -35,6 +35,7 @@ constexpr auto kSteps = std::to_array<StepSyntax>({
     {"join", StepKind::kJoin, "add a learner, and wait until it has caught up"},
     {"restart", StepKind::kRestart, "kill -9 a follower, and wait until it serves again"},
     {"kill-leader", StepKind::kKillLeader, "kill -9 the leader, and wait for the next one"},
+    {"stop-leader", StepKind::kStopLeader, "stop the leader with SIGTERM, and start it again"},
     {"connections", StepKind::kConnections, "open N connections, and keep them", 10'000},
     {"watches", StepKind::kWatches, "watch N single pods, and keep the watches", 100'000},
     {"leases", StepKind::kLeases, "grant N leases with one key each", 1'000'000},

@@ -25,6 +25,7 @@ enum class StepKind : std::uint8_t {
   kJoin,
   kRestart,
   kKillLeader,
+  kStopLeader,
   kConnections,
   kWatches,
   kLeases,
