@@ -6,7 +6,7 @@ MAKEFLAGS += --no-print-directory
 
 help:
 	@echo "Quorate: a Raft library for C++, and a server for etcd's clients."
-	@echo "On Debian 12, these commands install the packages that they need."
+	@echo "On Debian 12 and 13, these commands install the packages that they need."
 	@echo
 	@echo "  make run     build and start a cluster of three servers on this machine; Ctrl-C stops it"
 	@echo "  make build   build the server (build/quorate), the test tool (build/quorate-lab) and the examples (build/bin/)"

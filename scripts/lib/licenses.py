@@ -13,7 +13,7 @@ LICENSES = {
     "ca-certificates": "MPL-2.0",
     "cli11": "BSD-3-Clause",
     "fmtlib": "MIT",
-    "gcc-12": "GPL-3.0-or-later WITH GCC-exception-3.1",
+    "gcc-14": "GPL-3.0-or-later WITH GCC-exception-3.1",
     "glibc": "LGPL-2.1-or-later",
     "jemalloc": "BSD-2-Clause",
     "libxcrypt": "LGPL-2.1-or-later",
@@ -42,7 +42,7 @@ quorate-{version}-relink.tar.gz of the same release has the program's object fil
 them, and the source code of both libraries. If you distribute the program, offer this file in the
 same place.
 
-The following parts come from Debian 12. The folder licenses has their copyright notices, and
+The following parts come from Debian 13. The folder licenses has their copyright notices, and
 Debian's source packages with these names and versions have their source code.
 
 """
@@ -90,13 +90,13 @@ class Sbom:
                         supplier="Organization: The Quorate authors", licenseDeclared="Apache-2.0",
                         checksums=[dict(algorithm="SHA256", checksumValue=sha256)])
 
-    def add_package(self, parent, package):
+    def add_package(self, parent, package, distribution):
         """Records that a file contains code of a Debian package. Scanners find its vulnerabilities by the purl."""
         quote = urllib.parse.quote
         purl = (f"pkg:deb/debian/{quote(package.name)}@{quote(package.version)}"
-                f"?arch={package.architecture}&distro=debian-12&upstream={package.source}")
-        self.add(parent, "CONTAINS", f"{package.name}-{package.version}-{package.architecture}", name=package.name,
-                 versionInfo=package.version, supplier="Organization: Debian", licenseConcluded=license_of(package),
+                f"?arch={package.architecture}&distro={distribution}&upstream={package.source}")
+        self.add(parent, "CONTAINS", f"{distribution}-{package.name}-{package.version}-{package.architecture}",
+                 name=package.name, versionInfo=package.version, supplier="Organization: Debian", licenseConcluded=license_of(package),
                  sourceInfo=f"built package from: {package.source} {package.source_version}",
                  externalRefs=[dict(referenceCategory="PACKAGE-MANAGER", referenceType="purl", referenceLocator=purl)])
 

@@ -1,4 +1,4 @@
-"""Links the static `quorate` from the objects of the release preset and the newest libraries of Debian 12."""
+"""Builds the static `quorate` with the release preset, and with the compiler and the newest libraries of Debian 13."""
 
 import os
 import re
@@ -11,12 +11,14 @@ from .sysroot import Sysroot, output_of
 
 ROOT = Path(__file__).resolve().parents[2]
 FILES = ROOT / "packaging/static"
+IN_DEBIAN13 = ROOT / "scripts/in-debian13"
+DEBIAN13 = ROOT / "build/debian13"
 TRIPLETS = {"amd64": "x86_64-linux-gnu", "arm64": "aarch64-linux-gnu"}
 # The program contains code from the headers of these packages, so the linker does not report them.
 HEADER_PACKAGES = ["libcli11-dev", "nlohmann-json3-dev", "libxxhash-dev"]
 # Debian has no archives of these libraries, so they are compiled from these files of Debian's source packages.
 COMPILED_PACKAGES = {"libfmt-dev": ["format.cc", "os.cc"], "libspdlog-dev": ["spdlog.cpp", "file_sinks.cpp"]}
-PACKAGES = [*HEADER_PACKAGES, *COMPILED_PACKAGES, "libc6-dev", "libstdc++-12-dev", "libabsl-dev", "librocksdb-dev",
+PACKAGES = [*HEADER_PACKAGES, *COMPILED_PACKAGES, "libc6-dev", "libstdc++-14-dev", "libabsl-dev", "librocksdb-dev",
             "libnghttp2-dev", "libprotobuf-dev", "libssl-dev", "libcrypt-dev", "libyaml-cpp-dev", "libjemalloc-dev",
             "zlib1g-dev", "ca-certificates", "libleveldb1d"]  # licenses.py needs a notice from the last one
 ROCKSDB_NEEDS = ["libsnappy", "libbz2", "liblz4", "libzstd"]
@@ -37,35 +39,34 @@ class StaticProgram:
         self.architecture = architecture
         self.triplet = TRIPLETS[architecture]
         self.folder = ROOT / "build/static" / architecture
-        self.build = ROOT / "build" if architecture == "amd64" else self.folder / "build"
+        self.build = ROOT / "build" if architecture == "amd64" else self.folder / "build"  # as Debian 13 sees it
         self.sysroot = Sysroot(self.folder, architecture)
         self.libraries = self.sysroot.root / "usr/lib" / self.triplet
         self.inputs = self.folder / "link" / architecture  # the folder that packaging/static/link reads
         self.file = self.folder / "quorate"
 
     def compile(self):
-        has_changed = self.sysroot.update(PACKAGES)
+        run(IN_DEBIAN13, ROOT / "scripts/setup", "build", "static")
+        output_of(IN_DEBIAN13, "sh", "-c", "apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq dist-upgrade")
+        has_changed = self.sysroot.update((DEBIAN13 / "sources.list").read_text().splitlines(), PACKAGES)
+        if has_changed:  # new headers have old dates, so Ninja would not notice the change
+            run(IN_DEBIAN13, "rm", "-f", self.build / ".ninja_deps")
         if self.architecture == "amd64":
-            run(ROOT / "dev", "build", "release", "quorate")
+            run(IN_DEBIAN13, ROOT / "dev", "build", "release", "quorate")
             return
-        if has_changed:  # unpacked headers have old dates, so Ninja would not notice the change
-            empty_folder(self.build)
-        output_of("cmake", "-G", "Ninja", "--preset", "release", "-B", self.build, "-Wno-dev", "--no-warn-unused-cli",
-                  "--toolchain", FILES / "arm64.cmake", f"-DCMAKE_SYSROOT={self.sysroot.root}",
+        output_of(IN_DEBIAN13, "cmake", "--fresh", "-G", "Ninja", "--preset", "release", "-B", self.build, "-Wno-dev",
+                  "--no-warn-unused-cli", "--toolchain", FILES / "arm64.cmake", f"-DCMAKE_SYSROOT={self.sysroot.root}",
                   *(f"-DQUORATE_{part}=OFF" for part in ("TESTS", "BENCH", "EXAMPLES", "INSTALL")), cwd=ROOT)
         jobs = os.environ.get("QUORATE_JOBS") or output_of("nproc").strip()
-        run("ninja", "-C", self.build, "-j", jobs, "quorate")
+        run(IN_DEBIAN13, "ninja", "-C", self.build, "-j", jobs, "quorate")
 
     def collect_inputs(self):
         """Takes the inputs of the ordinary program's link command, with archives instead of shared libraries."""
-        if not (self.build / "build.ninja").exists():
-            raise SystemExit(f"release: {self.build} was not configured for Ninja; run `make clean` first")
-        words = shlex.split(output_of("ninja", "-C", self.build, "-t", "commands", "-s", "quorate"))
+        words = shlex.split(output_of(IN_DEBIAN13, "ninja", "-C", self.build, "-t", "commands", "-s", "quorate"))
         shared = {found[1] for word in words if (found := re.search(r"/(lib[^/]+)\.so[.\d]*$", word))}
         archives = shared.union(ROCKSDB_NEEDS) - {"libcrypt", "libfmt", "libspdlog"}
         empty_folder(self.inputs)
-        for file in {self.build / word for word in words if word.endswith((".o", ".a"))}:
-            shutil.copy(file, self.inputs)
+        run(IN_DEBIAN13, "cp", *{self.build / word for word in words if word.endswith((".o", ".a"))}, self.inputs)
         for name in archives:
             (self.inputs / f"{name}.a").symlink_to(self.libraries / f"{name}.a")
 
@@ -77,21 +78,22 @@ class StaticProgram:
             sources += [folder / "source/src" / file for file in files]
         flags = [word for word in words if word.startswith(("-f", "-m", "-D", "-O"))]
         for source in sources:
-            run("ccache", f"{self.triplet}-g++", f"--sysroot={self.sysroot.root}", f"-ffile-prefix-map={ROOT}/=", *flags,
-                "-std=c++20", "-w", "-D_FORTIFY_SOURCE=2", "-DSPDLOG_COMPILED_LIB", "-DSPDLOG_FMT_EXTERNAL",
+            run(IN_DEBIAN13, "ccache", f"{self.triplet}-g++", f"--sysroot={self.sysroot.root}", f"-ffile-prefix-map={ROOT}/=",
+                *flags, "-std=c++20", "-w", "-D_FORTIFY_SOURCE=2", "-DSPDLOG_COMPILED_LIB", "-DSPDLOG_FMT_EXTERNAL",
                 "-ffunction-sections", "-fdata-sections", "-c", source, cwd=self.inputs)
 
     def link(self):
         self.collect_inputs()
         script = shutil.copy(FILES / "link", self.inputs.parent)
-        folders = [self.libraries, self.sysroot.root / "usr/lib/gcc" / self.triplet / "12"]
-        trace = output_of(script, self.architecture, self.file, "-s", "-Wl,--trace", f"--sysroot={self.sysroot.root}",
+        folders = [self.libraries, self.sysroot.root / "usr/lib/gcc" / self.triplet / "14"]
+        trace = output_of(IN_DEBIAN13, script, self.architecture, self.file, "-s", "-Wl,--trace", f"--sysroot={self.sysroot.root}",
                           *(f"{flag}{folder}" for folder in folders for flag in ("-B", "-L")),
-                          stderr=subprocess.PIPE, env=os.environ | {"CXX": ""})
+                          stderr=subprocess.PIPE, cwd=ROOT)
         (self.folder / "linked.txt").write_text(trace)
 
     def packages(self):
-        """Returns the packages whose code is in the program. Fails if the linker has read a library of this machine."""
-        files = {Path(line).resolve() for line in (self.folder / "linked.txt").read_text().splitlines()}
+        """Returns the packages whose code is in the program. Fails if the linker has read a library outside of the sysroot."""
+        lines = (self.folder / "linked.txt").read_text().splitlines()
+        files = {Path(line).resolve() for line in lines if ": note: " not in line}
         linked = {self.sysroot.owner_of(file) for file in files if file.parent != self.inputs.resolve()}
         return sorted(linked.union(map(self.sysroot.package, [*HEADER_PACKAGES, *COMPILED_PACKAGES])))

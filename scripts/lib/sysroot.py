@@ -28,17 +28,6 @@ def output_of(*command, **options):
     return subprocess.run(command, check=True, text=True, stdout=subprocess.PIPE, **options).stdout
 
 
-def apt_sources():
-    """Returns a sources.list with this machine's mirrors of Debian 12, including the security updates."""
-    lines = output_of("apt-get", "indextargets", "--no-release-info", "--format", "$(REPO_URI) $(RELEASE) $(COMPONENT)")
-    suites = (" bookworm main", " bookworm-updates main", " bookworm-security main")
-    mirrors = sorted({line for line in lines.splitlines() if line.endswith(suites) and "debian" in line})
-    if not any("bookworm-security" in mirror for mirror in mirrors):
-        raise SystemExit("release: apt's sources lack bookworm-security; make the release on a Debian 12 that has them")
-    key = "[signed-by=/usr/share/keyrings/debian-archive-keyring.gpg]"
-    return "".join(f"{kind} {key} {mirror}\n" for mirror in mirrors for kind in ("deb", "deb-src"))
-
-
 class Sysroot:
     def __init__(self, folder, architecture):
         self.architecture = architecture
@@ -55,11 +44,16 @@ class Sysroot:
                    "Acquire::Languages": "none", "Acquire::Retries": 3}
         return output_of("apt-get", "-qq", *(f"-o{name}={value}" for name, value in options.items()), *arguments, cwd=cwd)
 
-    def update(self, names):
-        """Unpacks the newest versions of the packages and of their dependencies. Returns whether anything changed."""
+    def update(self, sources, names):
+        """Unpacks the newest versions of the packages and of their dependencies. Returns whether anything changed.
+
+        `sources` are the lines of a sources.list, without options.
+        """
         for folder in ("lists/partial", "archives/partial"):
             (self.state / folder).mkdir(parents=True, exist_ok=True)
-        (self.state / "sources.list").write_text(apt_sources())
+        key = "[signed-by=/usr/share/keyrings/debian-archive-keyring.gpg]"
+        (self.state / "sources.list").write_text(
+            "".join(f"{kind} {key} {line.removeprefix('deb ')}\n" for line in sources for kind in ("deb", "deb-src")))
         self.apt("update", "--error-on=any")
         self.apt("clean")
         wanted = sorted(line.split()[1] for line in self.apt("install", "--print-uris", *names).splitlines())
@@ -81,6 +75,8 @@ class Sysroot:
 
     def relocate(self):
         """Makes the absolute paths in CMake's packages and in symbolic links lead into the sysroot."""
+        for name in ("lib", "lib64"):  # glibc's linker scripts use these links of the package base-files
+            (self.root / name).symlink_to(f"usr/{name}")
         for file in self.root.glob("usr/lib/*/cmake/*/*Targets-*.cmake"):
             file.write_text(file.read_text().replace('"/usr/', '"${CMAKE_SYSROOT}/usr/'))
         for link in list(self.root.rglob("*")):

@@ -133,10 +133,16 @@ class ProgramTests:
         self.write("etc/pki/tls/certs/ca-bundle.crt", (self.root / "certs/ca.pem").read_text())
         self.assertEqual(self.call("etcdctl --endpoints https://in-dns:2379 get key"), "key\nvalue\n")
 
+    def test_the_program_reports_the_libraries_of_debian_13(self):
+        printed = self.call("quorate version")
+        self.assertRegex(printed, r"RocksDB 9\.10\.\d+\nOpenSSL 3\.5\.")
+        sources = sbom_sources(self.archive)
+        for name, version in map(str.split, printed.splitlines()[1:]):
+            self.assertEqual(version, sources[name.lower()].split("-")[0], name)
+
     def test_each_library_has_its_license(self):
         sources = sbom_sources(self.archive)
-        self.assertLessEqual({"glibc", "gcc-12", "libxcrypt", "openssl", "rocksdb", "snappy", "fmtlib", "cli11"}, set(sources))
-        self.assertTrue(sources["openssl"].split("-")[0].encode() in (self.root / "quorate").read_bytes())
+        self.assertLessEqual({"glibc", "gcc-14", "libxcrypt", "openssl", "rocksdb", "snappy", "fmtlib", "cli11"}, set(sources))
         for name, version in sources.items():
             self.assertRegex((self.root / "NOTICE").read_text(), f"{name} +{re.escape(version)} ")
             for path in re.findall(r"common-licenses/[\w.-]*\w", (self.root / f"licenses/{name}.txt").read_text()):
@@ -188,14 +194,16 @@ class Files(unittest.TestCase):
         self.assertEqual({each["name"]: each["checksums"][0]["checksumValue"] for each in described}, sums)
 
     def test_the_guide_installs_the_program_and_links_it_with_a_changed_glibc(self):
-        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        # Debian 13 sees this folder, too.
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory(dir=ROOT / "build/static")))
         for file in DIST.iterdir():
             (folder / file.name).symlink_to(file)
         run("mkdir", "bin", "my-libraries", cwd=folder)
-        glibc = Path("/usr/lib/x86_64-linux-gnu/libc.a").read_bytes()
+        glibc = (ROOT / "build/debian13/root/usr/lib/x86_64-linux-gnu/libc.a").read_bytes()
         (folder / "my-libraries/libc.a").write_bytes(glibc.replace(b"File exists", b"Other glibc"))
         script = "".join(text for _, text in blocks("docs/server/install.md", "console"))
         script = re.sub(r"(?m)^\$ |sudo ", "", script).replace("/usr/local", str(folder)).replace("docker://REGISTRY/", "oci:")
+        script = script.replace(f"{NAME}-relink/link", f"{ROOT}/scripts/in-debian13 {NAME}-relink/link")
         self.assertIn("Quorate Version", run("bash", "-ec", f"PATH={folder}/bin:$PATH\n{script}", cwd=folder))
         with self.assertRaisesRegex(AssertionError, "Other glibc"):
             run(folder / "my-quorate", "serve", "--data-dir=/dev/null/data")
@@ -203,7 +211,7 @@ class Files(unittest.TestCase):
         versions = sbom_sources(f"{NAME}-oci.tar")
         sources = folder / f"{NAME}-relink/sources"
         run("dpkg-deb", "-x", f"glibc-source_{versions['glibc']}_all.deb", ".", cwd=sources)
-        run("tar", "-tf", "usr/src/glibc/glibc-2.36.tar.xz", "glibc-2.36/COPYING.LIB", cwd=sources)
+        run("tar", "-tf", "usr/src/glibc/glibc-2.41.tar.xz", "glibc-2.41/COPYING.LIB", cwd=sources)
         run("dpkg-source", "-x", f"libxcrypt_{versions['libxcrypt'].split(':')[-1]}.dsc", cwd=sources)
 
 

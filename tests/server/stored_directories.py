@@ -63,13 +63,13 @@ def write(trial, commands):
         assert trial.ctl(*words.split(), stdin=stdin), command
 
 
-def save(trial, server, folder, version):
+def save(trial, server, folder, path):
     with running(trial, server, folder):
         write(trial, IN_THE_SNAPSHOT)
         assert trial.ctl("defrag")  # writes the tables of the store, and takes a snapshot
         write(trial, IN_THE_LOG)
         (folder / "answers.json").write_text(json.dumps({command: answer_to(trial, command) for command in READS}))
-    with tarfile.open(STORED / f"{version}.tar.xz", "x:xz") as archive:
+    with tarfile.open(path, "x:xz") as archive:
         for name in "member", "answers.json":
             archive.add(folder / name, name)
 
@@ -91,17 +91,21 @@ def check(trial, server, folder, path, without):
         trial.check(f"{name}: a put succeeds", trial.ctl(ROOT, "put", "/b", "x") == "OK")
 
 
+def check_all_parts(trial, server, path):
+    # The store and the snapshot can replace each other, which would hide that one of them is unreadable.
+    for without in None, "store", "node/snapshots/1":
+        with tempfile.TemporaryDirectory() as folder:
+            check(trial, server, pathlib.Path(folder), path, without)
+
+
 def main(server, version=None):
     trial = Trial([])
     if version:
         with tempfile.TemporaryDirectory() as folder:
-            save(trial, server, pathlib.Path(folder), version)
+            save(trial, server, pathlib.Path(folder), STORED / f"{version}.tar.xz")
     trial.check("the directory of the first release exists", (STORED / "0.1.0.tar.xz").exists())
     for path in sorted(STORED.glob("*.tar.xz")):
-        # The store and the snapshot can replace each other, which would hide that one of them is unreadable.
-        for without in None, "store", "node/snapshots/1":
-            with tempfile.TemporaryDirectory() as folder:
-                check(trial, server, pathlib.Path(folder), path, without)
+        check_all_parts(trial, server, path)
     return trial.close()
 
 
