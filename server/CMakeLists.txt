@@ -44,6 +44,9 @@ quorate_module(cli
        library runtime wal env_tls env_posix env raft wire base
   LINK CLI11::CLI11)
 quorate_binary(quorate cli/main.cc cli)
+if(QUORATE_SANITIZE MATCHES "thread")
+  target_link_options(quorate PRIVATE "LINKER:--version-script=${PROJECT_SOURCE_DIR}/cmake/tsan.map")
+endif()
 if(QUORATE_INSTALL)
   install(TARGETS quorate COMPONENT server)
 endif()

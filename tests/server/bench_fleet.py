@@ -1,10 +1,11 @@
 """Tests `quorate-lab bench fleet`, and tests large stores with it.
 
-usage: bench_fleet.py QUORATE_LAB [Small|AllSteps|EightGigabytes|LevellingOff]
+usage: bench_fleet.py QUORATE_LAB [Small|AllSteps|ThreadSanitizer|EightGigabytes|LevellingOff]
 """
 
 import json
 import os
+import re
 import statistics
 import subprocess
 import sys
@@ -63,8 +64,39 @@ class Small(Fleet):
 class AllSteps(Fleet):
     def test_every_step_works(self):
         self.measure(f"{TINY} --servers quorate --steps seconds=2,steady,old-watch,compact,count,pages=300,list,stream,hash,"
-                     "backup,join,restart,kill-leader,connections=200,watches=2000,leases=1000,expiry,"
+                     "backup,join,restart,kill-leader,stop-leader,connections=200,watches=2000,leases=1000,expiry,"
                      "compact-every=1,saturate,overload")
+
+
+class ThreadSanitizer(Fleet):
+    """Needs the program of the preset tsan, and its own mount namespace."""
+
+    # Debian's RocksDB is not instrumented. ThreadSanitizer sees its calls of functions such as memcmp(), but not the
+    # atomic operations that order them. A file of suppressions would also hide the races in Quorate's callbacks.
+    ACCESS_BY_ROCKSDB = re.compile(r" of size \d+ at \w+ by .*\n +#0 \w+ .*\n +#1 .*\(lib(rocksdb|lz4)\.so")
+
+    def assert_no_reports(self, folder):
+        reports = [report for file in folder.glob("report.*") for report in file.read_text().split("=" * 18)
+                   if re.search(r"ThreadSanitizer:(?! reported)", report)
+                   and not ("data race" in report and self.ACCESS_BY_ROCKSDB.search(report))]
+        if reports:
+            self.fail("".join(reports))
+
+    def test_a_loaded_cluster_has_no_data_race(self):
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        os.environ["TSAN_OPTIONS"] = os.environ.get("TSAN_OPTIONS", "") + f":halt_on_error=0:exitcode=0:log_path={folder}/report"
+        self.addCleanup(self.assert_no_reports, folder)
+        log = folder / "log"
+        flags = ["--election-timeout=5000", "--corrupt-check-time=20s", "--log-level=info", f"--log-outputs=stderr,{log}"]
+        # On a small disk, the members take frequent snapshots and keep a short log, so the new member needs a snapshot.
+        disk = os.environ["TMPDIR"] = self.enterContext(tempfile.TemporaryDirectory())
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1000m", "quorate", disk], check=True)
+        self.addCleanup(subprocess.run, ["umount", disk])
+        self.measure(f"--servers {LAB.parent}/tsan/quorate --nodes 500 --pods 3000 --pod-bytes 10000 --steps "
+                     "rate=25,seconds=5,steady,old-watch,compact,count,pages=500,list,stream,hash,backup,join,stop-leader,"
+                     "connections=50,watches=500,leases=100,expiry,restart,kill-leader,compact-every=2,saturate=50,stop-leader "
+                     + " ".join(f"--flag={flag}" for flag in flags))
+        self.assertIn("installed a snapshot", log.read_text())
 
 
 class EightGigabytes(Fleet):
@@ -88,6 +120,6 @@ class LevellingOff(Fleet):
 
 if __name__ == "__main__":
     result = unittest.main(exit=False, defaultTest="Small").result
-    failed = len(result.failures) + len(result.errors)
+    failed = len({test for test, _ in result.failures + result.errors})
     print(f"{result.testsRun - failed} passed, {failed} failed")
     sys.exit(1 if failed else 0)
