@@ -33,7 +33,7 @@ def load(port):
     urllib3.PoolManager.request = lambda self, method, url, **more: request(
         self, method, url.replace(":2379", f":{port}"), **more)
     initialize = Etcd3Client.__init__
-    Etcd3Client.__init__ = lambda self: initialize(
+    Etcd3Client.__init__ = lambda self, **_: initialize(
         self, host="127.0.0.1", port=port, api_path="/v3/")
     return unittest.defaultTestLoader.loadTestsFromName("etcd3gw.tests.test_etcd3gw")
 
