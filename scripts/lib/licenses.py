@@ -66,7 +66,7 @@ def write_notices(folder, version, sysroot, packages):
         shutil.copy(sysroot.root / "usr/share/doc" / package.name / "copyright", folder / f"licenses/{package.source}.txt")
     # RocksDB contains code of LevelDB, whose license Debian's file for RocksDB lacks.
     shutil.copy(sysroot.root / "usr/share/doc/libleveldb1d/copyright", folder / "licenses/leveldb.txt")
-    lines = {f"{each.source:18}{each.source_version:28}{license_of(each)}\n" for each in packages}
+    lines = {f"{each.source:18}{each.source_version:36} {license_of(each)}\n" for each in packages}
     (folder / "NOTICE").write_text(NOTICE.format(version=version) + "".join(sorted(lines)))
 
 
