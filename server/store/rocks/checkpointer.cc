@@ -24,7 +24,8 @@ std::shared_future<rocksdb::Status> Checkpointer::begin(
   options.allow_write_stall = true;
   rocksdb::Status status = database.Flush(options, families);
   if (status.IsTryAgain()) {  // RocksDB has stopped all writes, so waiting delays none of them
-    status = database.Flush(rocksdb::FlushOptions{}, families);
+    options.wait = true;
+    status = database.Flush(options, families);
   }
   const std::uint64_t switches = switches_.load();
   const MutexLock lock{mutex_};
@@ -56,7 +57,7 @@ rocksdb::Status Checkpointer::finish(rocksdb::DB& database, const std::string& f
   if (status.ok()) {
     status = owned->CreateCheckpoint(folder, kWithoutFlush);
   }
-  // RocksDB also flushes by itself, for example when it recovers from a full disk.
+  // The database can only estimate when a write buffer becomes full.
   if (status.ok() && switches_.load() != switches) {
     return rocksdb::Status::TryAgain("later writes were flushed in the meantime");
   }
@@ -91,18 +92,12 @@ void Checkpointer::OnFlushCompleted(rocksdb::DB* /*database*/,
   flushed_.notify_all();
 }
 
-void Checkpointer::OnBackgroundError(rocksdb::BackgroundErrorReason reason,
+void Checkpointer::OnBackgroundError(rocksdb::BackgroundErrorReason /*reason*/,
                                      rocksdb::Status* error) {
-  if (reason != rocksdb::BackgroundErrorReason::kCompaction ||
-      error->severity() >= rocksdb::Status::kHardError) {
+  if (!error->ok()) {
     const MutexLock lock{mutex_};
     flush_error_ = *error;
   }
-}
-
-void Checkpointer::OnErrorRecoveryCompleted(rocksdb::Status /*error*/) {
-  const MutexLock lock{mutex_};
-  flush_error_ = {};
 }
 
 }  // namespace quorate::kv

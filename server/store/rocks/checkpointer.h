@@ -37,7 +37,6 @@ class Checkpointer final : public rocksdb::EventListener {
   void OnMemTableSealed(const rocksdb::MemTableInfo& table) override;
   void OnFlushCompleted(rocksdb::DB* database, const rocksdb::FlushJobInfo& flush) override;
   void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* error) override;
-  void OnErrorRecoveryCompleted(rocksdb::Status error) override;
 
  private:
   rocksdb::Status wait_for_flush(rocksdb::DB& database);

@@ -20,7 +20,7 @@
 
 #include "server/store/differential_test.h"
 #include "server/store/memory_engine.h"
-#include "server/store/rocks/rocks_engine.h"
+#include "server/store/rocks/rocks_fixture_test.h"
 
 extern char** environ;
 
@@ -33,13 +33,6 @@ constexpr const char* kFolder = "QUORATE_CRASH_FOLDER";
 constexpr const char* kSeed = "QUORATE_CRASH_SEED";
 constexpr const char* kRounds = "QUORATE_CRASH_ROUNDS";
 constexpr std::size_t kCommands = 300;
-const RocksOptions kSmall{.write_buffer_bytes = std::size_t{64} << 10U,
-                          .block_cache_bytes = std::size_t{1} << 20U};
-
-std::uint64_t number_from(const char* name, std::uint64_t otherwise) {
-  const char* text = ::getenv(name);
-  return text != nullptr ? std::stoull(text) : otherwise;
-}
 
 std::vector<std::string> commands_of(std::uint64_t seed) {
   Requests requests{seed};
@@ -64,10 +57,6 @@ bool do_commands(Store& store, const std::vector<std::string>& commands, std::si
   return store.execute_batch(batch, std::to_string(to), outcomes).has_value();
 }
 
-std::size_t number_of(const std::string& position) {
-  return position.empty() ? 0 : std::stoull(position);
-}
-
 // Returns how many commands compaction has removed from the front of the log. The log itself is not
 // stored, because the seed determines it.
 std::size_t cut_off(const std::string& folder) {
@@ -88,7 +77,7 @@ class Child {
       : folder_(std::move(folder)),
         commands_(commands_of(seed)),
         random_(seed),
-        store_(std::make_unique<RocksEngine>(folder_ + "/map", kSmall)) {}
+        store_(std::make_unique<RocksEngine>(folder_ + "/map", kTinyBuffers)) {}
 
   bool run() {
     const auto position = store_.open();
@@ -145,7 +134,7 @@ class Child {
     fs::remove_all(empty);
     fs::remove_all(folder_ + "/nothing");
     fs::create_directory(empty);
-    RocksEngine nothing{folder_ + "/nothing", kSmall};
+    RocksEngine nothing{folder_ + "/nothing", kTinyBuffers};
     const auto finish = nothing.open() ? nothing.checkpoint(empty) : invalid("it does not open");
     if (!finish || !finish.value()()) {
       return false;
@@ -219,7 +208,7 @@ std::uint64_t hash_from_nothing(const std::vector<std::string>& commands) {
 // Executes the commands that the store has lost, and compares the result with a store that executed
 // all of them. Returns true if the store had kept any commands.
 bool meet(const std::string& home, std::uint64_t seed) {
-  Store store{std::make_unique<RocksEngine>(home + "/map", kSmall)};
+  Store store{std::make_unique<RocksEngine>(home + "/map", kTinyBuffers)};
   const auto position = store.open();
   EXPECT_TRUE(position.has_value()) << (position.has_value() ? "" : position.error().message);
   if (!position) {

@@ -22,8 +22,8 @@
 
 #include "server/store/record_format.h"
 #include "server/store/rocks/checkpointer.h"
+#include "server/store/rocks/error_policy.h"
 #include "server/store/rocks/flush_rate.h"
-#include "server/store/rocks/full_disk_retry.h"
 
 namespace quorate::kv {
 namespace {
@@ -44,6 +44,25 @@ class SilentLogger final : public rocksdb::Logger {
   void Logv(const char* /*format*/, va_list /*arguments*/) override {}
 };
 
+// Ends a lock as soon as its own thread has begun to switch to new write buffers. At this point,
+// RocksDB itself makes writers wait until all buffers are switched.
+class UnlockAtSwitch final : public rocksdb::EventListener {
+ public:
+  static inline thread_local std::optional<MutexLock>* lock = nullptr;
+
+  void OnMemTableSealed(const rocksdb::MemTableInfo& /*table*/) override {
+    if (lock != nullptr) {
+      lock->reset();
+    }
+  }
+};
+
+rocksdb::WriteOptions without_log() {
+  rocksdb::WriteOptions options;
+  options.disableWAL = true;
+  return options;
+}
+
 rocksdb::DBOptions database_options() {
   rocksdb::DBOptions options;
   options.info_log = std::make_shared<SilentLogger>();
@@ -52,7 +71,9 @@ rocksdb::DBOptions database_options() {
   options.avoid_flush_during_shutdown = true;
   options.paranoid_checks = true;
   options.allow_fallocate = false;  // even a tiny table would occupy up to 70 MB at first
+  // One flush and one compaction run at a time. RocksDB 7.8 has several bugs with more (ADR 29).
   options.max_background_jobs = 2;
+  options.max_bgerror_resume_count = 0;  // see ErrorPolicy
   // Otherwise, the last reader of a file or a write buffer would delete it, and delay the applier.
   options.avoid_unnecessary_blocking_io = true;
   options.max_manifest_file_size = std::size_t{2} << 20U;  // each checkpoint copies this file
@@ -85,18 +106,19 @@ rocksdb::ColumnFamilyOptions family_options(const RocksOptions& tuning,
   return options;
 }
 
+bool mentions(const rocksdb::Status& status, int error) {
+  return status.ToString().find(std::strerror(error)) != std::string::npos;
+}
+
 Error error_of(const char* what, const std::string& folder, const rocksdb::Status& status,
                bool counts) {
   std::string why = status.ToString();
   std::ranges::replace(why, '\n', ' ');
-  const auto mentions = [&why](int error) {
-    return why.find(std::strerror(error)) != std::string::npos;
-  };
-  const bool damaged = status.IsCorruption() || mentions(ENOENT);  // ENOENT: a file is missing
+  const bool damaged = status.IsCorruption() || mentions(status, ENOENT);  // a file is missing
   const ErrorCode code = damaged              ? ErrorCode::kCorrupt
                          : status.IsNoSpace() ? ErrorCode::kExhausted
                                               : ErrorCode::kIo;
-  if ((damaged || mentions(EIO)) && counts) {
+  if ((damaged || mentions(status, EIO)) && counts) {
     why += how_to_rebuild(std::filesystem::path{folder}.parent_path().string());
   }
   return {code, fmt::format("{} {}: {}", what, folder, why)};
@@ -134,11 +156,10 @@ std::string how_to_rebuild(const std::string& store) {
       store);
 }
 
-Database::Database(std::string folder, bool verified, std::stop_token stop_token,
-                   std::function<void(bool full)> disk_is_full)
+Database::Database(std::string folder, bool verified, const RocksOptions& tuning)
     : folder_(std::move(folder)),
       verified_(verified),
-      full_disk_(std::make_shared<FullDiskRetry>(std::move(stop_token), std::move(disk_is_full))),
+      on_damage_(tuning.on_damage),
       flush_rate_(std::make_shared<FlushRate>()) {}
 
 Result<std::unique_ptr<Database>> Database::open(const std::string& folder,
@@ -146,9 +167,11 @@ Result<std::unique_ptr<Database>> Database::open(const std::string& folder,
                                                  const std::stop_token& stop_token) {
   std::stop_source no_waits;
   no_waits.request_stop();
-  std::unique_ptr<Database> opened{
-      new Database{folder, verify, tuning.waits_for_room ? stop_token : no_waits.get_token(),
-                   tuning.disk_is_full}};
+  std::unique_ptr<Database> opened{new Database{folder, verify, tuning}};
+  opened->errors_ = std::make_shared<ErrorPolicy>(
+      folder, *tuning.env, tuning.waits_for_room ? stop_token : no_waits.get_token(),
+      ErrorPolicy::Callbacks{tuning.disk_is_full,
+                             std::bind_front(&Database::read_failed, opened.get())});
   opened->checkpointer_ = std::make_shared<Checkpointer>(stop_token);
   opened->write_buffer_bytes_ = tuning.write_buffer_bytes;
   if (verify) {  // before RocksDB rewrites any table
@@ -169,7 +192,10 @@ Result<std::unique_ptr<Database>> Database::open(const std::string& folder,
 #endif
   rocksdb::DBOptions options = database_options();
   options.create_if_missing = !verify;  // a staged snapshot must contain a database
-  options.listeners = {opened->full_disk_, opened->flush_rate_, opened->checkpointer_};
+  // The checkpointer must see only the errors that the ErrorPolicy has left.
+  options.listeners = {opened->errors_, opened->flush_rate_, opened->checkpointer_,
+                       std::make_shared<UnlockAtSwitch>()};
+  options.env = opened->errors_->env();
   options.max_open_files = tuning.max_open_files;
   if (tuning.throttles_flushes) {
     options.rate_limiter = opened->flush_rate_->limiter();
@@ -185,6 +211,7 @@ Result<std::unique_ptr<Database>> Database::open(const std::string& folder,
   opened->changes_family_ = handles[1];
   opened->pages_family_ = handles[2];
   opened->renew_oldest_snapshot();
+  opened->errors_->begin_waiting();
   return opened;
 }
 
@@ -219,11 +246,14 @@ Result<void> Database::write(const EngineBatch& batch) {
     removes = removes || (each.removes && family != default_family_);
   }
   protect_checkpoint();
-  rocksdb::WriteOptions options;
-  options.disableWAL = true;
-  const rocksdb::Status status =
-      full_disk_->run([&] { return database_->Write(options, &batch_); });
-  if (!status.ok()) {
+  const MutexLock lock{write_mutex_};
+  if (errors_->take_damaged_compaction()) {
+    // RocksDB would repeat the compaction forever, and would finally make writes wait for it.
+    for (rocksdb::ColumnFamilyHandle* family : families()) {
+      database_->SetOptions(family, {{"disable_auto_compactions", "true"}}).PermitUncheckedError();
+    }
+  }
+  if (const rocksdb::Status status = database_->Write(without_log(), &batch_); !status.ok()) {
     return failed("cannot write to", status);
   }
   if (removes) {
@@ -259,8 +289,11 @@ void Database::renew_oldest_snapshot() {
 Result<void> Database::flush() {
   const FlushRate::FullSpeed full_speed{*flush_rate_};
   checkpointer_->wait();
-  const rocksdb::Status status =
-      full_disk_->run([this] { return database_->Flush(rocksdb::FlushOptions{}, families()); });
+  const MutexLock lock{write_mutex_};
+  // Without allow_write_stall, the flush would wait for compactions, which may not fit on the disk.
+  rocksdb::FlushOptions options;
+  options.allow_write_stall = true;
+  const rocksdb::Status status = database_->Flush(options, families());
   return status.ok() ? Result<void>{} : failed("cannot flush", status);
 }
 
@@ -286,17 +319,35 @@ Result<void> Database::shrink(std::atomic<bool>& cancelled) {
     options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
   }
   options.canceled = &cancelled;
+  options.allow_write_stall = true;  // otherwise, compact_family() could wait with its lock
   for (rocksdb::ColumnFamilyHandle* family : families()) {
-    checkpointer_->wait();  // CompactRange() begins with a flush
-    const rocksdb::Status status = database_->CompactRange(options, family, nullptr, nullptr);
-    if (!status.ok()) {
+    if (const rocksdb::Status status = compact_family(options, family); !status.ok()) {
       return failed("cannot compact", status);
     }
   }
   return {};
 }
 
+// CompactRange() begins with a flush. RocksDB 7.8 first chooses the column families that are not
+// empty, and only then stops the writers. It would flush only a part of a write in between, for
+// example the position without the changes. So this function excludes writes until the switch of
+// the buffers. It removes an unused key first, because empty buffers are not switched.
+rocksdb::Status Database::compact_family(const rocksdb::CompactRangeOptions& options,
+                                         rocksdb::ColumnFamilyHandle* family) {
+  checkpointer_->wait();
+  std::optional<MutexLock> lock{std::in_place, write_mutex_};
+  checkpointer_->wait();  // another checkpoint may just have begun
+  rocksdb::Status status = database_->Delete(without_log(), default_family_, {});
+  if (status.ok()) {
+    UnlockAtSwitch::lock = &lock;
+    status = database_->CompactRange(options, family, nullptr, nullptr);
+    UnlockAtSwitch::lock = nullptr;
+  }
+  return status;
+}
+
 std::function<Result<void>()> Database::checkpoint(const std::string& folder) {
+  const MutexLock lock{write_mutex_};
   // RocksDB may waste a quarter of a write buffer, and replaces it before its last block is full.
   checkpoint_headroom_ = write_buffer_bytes_ / 8 * 5;
   return [result = checkpointer_->begin(*database_, families(), folder), source = folder_] {
@@ -321,7 +372,7 @@ Result<std::optional<Bytes>> Database::get(const rocksdb::ReadOptions& options,
     return std::optional<Bytes>{};
   }
   if (!status.ok()) {
-    return failed("cannot read from", status);
+    return read_failed(status);
   }
   return std::optional{Bytes::copy_of(text(value))};
 }
@@ -352,7 +403,7 @@ Result<std::vector<std::optional<Bytes>>> Database::get_many(
       } else if (statuses[i].IsNotFound()) {
         found.emplace_back();
       } else {
-        return failed("cannot read from", statuses[i]);
+        return read_failed(statuses[i]);
       }
     }
   }
@@ -397,6 +448,9 @@ Result<bool> Database::scan_family(rocksdb::ColumnFamilyHandle* family,
                                    std::string_view to, EngineReader::Visit visit) const {
   const rocksdb::Slice bound = slice(to);
   options.iterate_upper_bound = &bound;
+  // The store deletes no ranges. RocksDB 7.8's code for them ignores an error at the beginning of a
+  // table, and silently skips the rest of its level.
+  options.ignore_range_deletions = true;
   options.fill_cache = false;
   const std::unique_ptr<rocksdb::Iterator> at{database_->NewIterator(options, family)};
   for (at->Seek(slice(from)); at->Valid(); at->Next()) {
@@ -404,7 +458,7 @@ Result<bool> Database::scan_family(rocksdb::ColumnFamilyHandle* family,
       return false;
     }
   }
-  return at->status().ok() ? Result<bool>{true} : failed("cannot read from", at->status());
+  return at->status().ok() ? Result<bool>{true} : read_failed(at->status());
 }
 
 rocksdb::ColumnFamilyHandle* Database::family_of(std::string_view key) const {
@@ -412,6 +466,16 @@ rocksdb::ColumnFamilyHandle* Database::family_of(std::string_view key) const {
     return changes_family_;
   }
   return key.starts_with(kPageSpace) ? pages_family_ : default_family_;
+}
+
+// Damage in a staged or a replaced database does not affect the live state.
+Error Database::read_failed(const rocksdb::Status& status) const {
+  Error error = failed("cannot read from", status);
+  const bool is_damage = error.code == ErrorCode::kCorrupt || mentions(status, EIO);
+  if (is_damage && !verified_ && !deletes_folder_) {
+    on_damage_(error);
+  }
+  return error;
 }
 
 Error Database::failed(const char* what, const rocksdb::Status& status) const {

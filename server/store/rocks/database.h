@@ -2,6 +2,7 @@
 #pragma once
 
 #include <rocksdb/db.h>
+#include <rocksdb/env.h>
 #include <rocksdb/write_batch.h>
 
 #include <atomic>
@@ -15,6 +16,7 @@
 #include <string_view>
 #include <vector>
 
+#include "env/mutex.h"
 #include "server/store/storage_engine.h"
 
 namespace quorate::kv {
@@ -28,16 +30,20 @@ struct RocksOptions {
   int max_open_files = 512;
   // Called when the disk becomes full and writes start to wait, and again when there is space. It
   // can be called on any thread.
-  std::function<void(bool full)> disk_is_full = {};
+  std::function<void(bool full)> disk_is_full = [](bool /*full*/) {};
+  // Called on any thread when a table cannot be read. The other tables stay readable.
+  std::function<void(const Error&)> on_damage = [](const Error& /*error*/) {};
   // If true, writes to a full disk wait until there is space. If false, they fail.
   bool waits_for_room = true;
   // If true, files are written slowly and in small pieces, so that they do not delay the Raft log.
   bool throttles_flushes = true;
+  // RocksDB's interface to the operating system. Only the crash tests replace it.
+  rocksdb::Env* env = rocksdb::Env::Default();
 };
 
 class Checkpointer;
+class ErrorPolicy;
 class FlushRate;
-class FullDiskRetry;
 
 // Returns the end of an error message about damage in `store`, the folder of a RocksEngine. It says
 // how to replace the store.
@@ -85,10 +91,13 @@ class Database {
   void delete_on_close() { deletes_folder_ = true; }
 
  private:
-  Database(std::string folder, bool verified, std::stop_token stop_token,
-           std::function<void(bool full)> disk_is_full);
+  Database(std::string folder, bool verified, const RocksOptions& tuning);
   [[nodiscard]] rocksdb::ColumnFamilyHandle* family_of(std::string_view key) const;
   [[nodiscard]] Error failed(const char* what, const rocksdb::Status& status) const;
+  // Returns the error of a read, and reports the damage, if that is the cause.
+  Error read_failed(const rocksdb::Status& status) const;
+  rocksdb::Status compact_family(const rocksdb::CompactRangeOptions& options,
+                                 rocksdb::ColumnFamilyHandle* family);
   void renew_oldest_snapshot();
   [[nodiscard]] std::vector<rocksdb::ColumnFamilyHandle*> families() const {
     return {default_family_, changes_family_, pages_family_};
@@ -101,13 +110,16 @@ class Database {
 
   std::string folder_;
   bool verified_;  // true for a staged snapshot, whose damage does not affect the live state
-  std::shared_ptr<FullDiskRetry> full_disk_;
+  std::function<void(const Error&)> on_damage_;
+  // Held by each call that writes or that switches to new write buffers (see compact_family).
+  Mutex write_mutex_;
+  std::shared_ptr<ErrorPolicy> errors_;
   std::shared_ptr<FlushRate> flush_rate_;
   std::shared_ptr<Checkpointer> checkpointer_;
   std::size_t write_buffer_bytes_ = 0;
   // How many more bytes can be written before the last checkpoint must be complete.
   std::optional<std::size_t> checkpoint_headroom_;
-  bool deletes_folder_ = false;
+  std::atomic<bool> deletes_folder_ = false;
   rocksdb::ColumnFamilyHandle* default_family_ = nullptr;
   rocksdb::ColumnFamilyHandle* changes_family_ = nullptr;
   rocksdb::ColumnFamilyHandle* pages_family_ = nullptr;

@@ -239,16 +239,21 @@ StorageEngine::Shrink RocksEngine::shrink() {
 Result<std::function<Result<void>()>> RocksEngine::checkpoint(const std::string& folder) {
   const std::string copy_path = path_of(kCopy, ++copies_);
   const auto wait_for_links = database_->checkpoint(copy_path);
-  return std::function<Result<void>()>{[=, state = path_of(kState, live_),
-                                        stop_token = stop_token_] {
-    const fs::path known = fs::path{folder}.parent_path() / "before" / "files";
-    auto done = wait_for_links();
-    done = done ? Database::verify_checkpoint(copy_path, known.string(), state, stop_token) : done;
-    done = done ? move_files(copy_path, folder, stop_token) : done;
-    std::error_code ignored;
-    fs::remove_all(copy_path, ignored);
-    return done;
-  }};
+  return std::function<Result<void>()>{
+      [=, state = path_of(kState, live_), stop_token = stop_token_, on_damage = tuning_.on_damage] {
+        const fs::path known = fs::path{folder}.parent_path() / "before" / "files";
+        auto done = wait_for_links();
+        if (done) {
+          done = Database::verify_checkpoint(copy_path, known.string(), state, stop_token);
+          if (!done && done.error().code == ErrorCode::kCorrupt) {
+            on_damage(done.error());
+          }
+        }
+        done = done ? move_files(copy_path, folder, stop_token) : done;
+        std::error_code ignored;
+        fs::remove_all(copy_path, ignored);
+        return done;
+      }};
 }
 
 Result<void> RocksEngine::install(const std::string& folder, const EngineBatch& amend) {
@@ -264,6 +269,7 @@ Result<void> RocksEngine::install(const std::string& folder, const EngineBatch& 
   if (error) {
     return io_error(staged, error);
   }
+  QUORATE_RETURN_IF_ERROR(env::PosixFiles{}.sync_directory(folder_));
   QUORATE_RETURN_IF_ERROR(write_live_file(folder_, next));
   auto opened = Database::open(path_of(kState, next), tuning_, false, stop_token_);
   if (!opened) {

@@ -2,7 +2,8 @@
 //
 // The Raft log makes commands durable, so RocksDB's write-ahead log is disabled. A crash loses the
 // writes after the last flush. Changes and pages of summaries have their own column families,
-// because they arrive in order, and are read separately. All column families are flushed together.
+// because they arrive in order, and are read separately. All column families are flushed together
+// (ADR 29).
 //
 // The folder contains:
 //

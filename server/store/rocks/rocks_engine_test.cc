@@ -2,8 +2,8 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
-#include <stdlib.h>
 
+#include <climits>
 #include <filesystem>
 #include <fstream>
 #include <future>
@@ -14,6 +14,8 @@
 #include <vector>
 
 #include "server/store/differential_test.h"
+#include "server/store/rocks/crashing_disk_test.h"
+#include "server/store/rocks/rocks_fixture_test.h"
 
 namespace quorate::kv {
 namespace {
@@ -21,48 +23,15 @@ namespace {
 namespace fs = std::filesystem;
 using ::testing::HasSubstr;
 
-// A temporary folder. The destructor deletes it.
-class TestFolder {
- public:
-  TestFolder() {
-    std::string name = (fs::temp_directory_path() / "quorate-rocks-XXXXXX").string();
-    path_ = mkdtemp(name.data());
-  }
-  TestFolder(const TestFolder&) = delete;
-  TestFolder& operator=(const TestFolder&) = delete;
-  ~TestFolder() { fs::remove_all(path_); }
-  [[nodiscard]] std::string operator/(const std::string& name) const { return path_ + "/" + name; }
-
- private:
-  std::string path_;
-};
-
 EngineBatch batch_of(std::string key, std::string_view value) {
   EngineBatch batch;
   batch.put(std::move(key), Bytes::copy_of(value));
   return batch;
 }
 
-std::string incompressible(std::size_t size) {
-  Random random{1};
-  std::string bytes(size, '\0');
-  for (char& byte : bytes) {
-    byte = static_cast<char>(random.below(256));
-  }
-  return bytes;
-}
-
 std::string value_of(const Result<std::optional<Bytes>>& found) {
   EXPECT_TRUE(found.has_value());
   return found.value() ? std::string{found.value()->text()} : "nothing";
-}
-
-std::vector<std::string> names_in(const std::string& folder) {
-  std::vector<std::string> names;
-  for (const auto& entry : fs::directory_iterator{folder}) {
-    names.push_back(entry.path().filename().string());
-  }
-  return names;
 }
 
 std::vector<std::string> tables_in(const std::string& folder) {
@@ -272,6 +241,130 @@ TEST(RocksEngine, ADamagedTableIsFoundWhenASnapshotIsCreated) {
   EXPECT_THAT(names_in(location / "map"), ::testing::UnorderedElementsAre("live", "state-1"));
 }
 
+// By default, RocksDB 7.8 ends a scan without an error if it cannot read the first block of a table
+// that follows another one in its level. A backup would then lack all later changes.
+TEST(RocksEngine, AScanReportsDamageAtTheBeginningOfATable) {
+  const TestFolder location;
+  RocksEngine engine{location / "map"};
+  ASSERT_TRUE(engine.open().has_value());
+  std::atomic<bool> cancelled{false};
+  for (const char* key : {"r1", "r2"}) {
+    ASSERT_TRUE(engine.write(batch_of(key, incompressible(5000))).has_value());
+    ASSERT_TRUE(engine.shrink()(cancelled).has_value());
+  }
+  std::string newest;
+  for (const std::string& name : tables_in(location / "map/state-1")) {
+    const std::string path = (location / "map/state-1/") + name;
+    if (std::error_code deleted; fs::file_size(path, deleted) > 5000 && !deleted) {
+      newest = std::max(newest, path);
+    }
+  }
+  rot(newest);
+  EXPECT_TRUE(engine.get("r1").has_value());
+  EXPECT_FALSE(engine.scan("r", "s", [](auto, auto) { return true; }).has_value());
+}
+
+// An engine whose disk the test can fill, and whose reports it can see.
+class RocksFaults : public testing::Test {
+ protected:
+  RocksFaults() { EXPECT_TRUE(engine.open().has_value()); }
+
+  RocksOptions options() {
+    RocksOptions options;
+    options.env = &env;
+    options.disk_is_full = [this](bool full) { is_full = full; };
+    options.on_damage = [this](const Error& /*error*/) { is_damaged = true; };
+    return options;
+  }
+  // Adds a table that overlaps all others, so that a compaction must read them.
+  bool add_table(const std::string& key) {
+    return engine.write(batch_of("r", "")) && engine.write(batch_of(key, incompressible(5000))) &&
+           engine.flush();
+  }
+  static void wait_until(const std::function<bool()>& holds) {
+    while (!holds()) {
+      std::this_thread::yield();
+    }
+  }
+  void damage_tables() {
+    for (const std::string& name : tables_in(location / "map/state-1")) {
+      rot((location / "map/state-1/") + name);
+    }
+  }
+
+  const TestFolder location;
+  const std::shared_ptr<CrashingDisk> disk = std::make_shared<CrashingDisk>(location / "none");
+  ImpatientEnv env{disk};
+  std::atomic<bool> is_full = false;
+  std::atomic<bool> is_damaged = false;
+  std::atomic<bool> cancelled = false;
+  std::stop_source ending;
+  RocksEngine engine{location / "map", options(), ending.get_token()};
+};
+
+TEST_F(RocksFaults, AFlushWaitsUntilTheDiskHasRoom) {
+  disk->fill(INT_MAX);
+  auto added = std::async(std::launch::async, [this] { return add_table("r1"); });
+  wait_until([this] { return is_full.load(); });
+  disk->fill(0);
+  EXPECT_TRUE(added.get());
+  EXPECT_FALSE(is_full);
+  EXPECT_EQ(value_of(engine.persisted("r1")), incompressible(5000));
+}
+
+TEST_F(RocksFaults, AStopRequestEndsTheWaitForRoom) {
+  disk->fill(INT_MAX);
+  auto added = std::async(std::launch::async, [this] { return add_table("r1"); });
+  wait_until([this] { return is_full.load(); });
+  ending.request_stop();
+  EXPECT_FALSE(added.get());
+  EXPECT_TRUE(is_full);
+}
+
+// With RocksDB 7.8's own handling of errors, a flush after a failed compaction can hang forever.
+TEST_F(RocksFaults, ACompactionWaitsUntilItFitsAndWritesContinueAsLongAsTheyCan) {
+  disk->limit_tables(10'000);
+  auto added = std::async(std::launch::async, [this] {
+    int tables = 0;
+    while (tables < 50 && add_table("r" + std::to_string(tables))) {
+      ++tables;
+    }
+    return tables;
+  });
+  wait_until([this] { return is_full.load(); });
+  EXPECT_GT(tables_in(location / "map/state-1").size(), 30U);
+  EXPECT_EQ(disk->failed_writes(), 1);
+  disk->limit_tables(SIZE_MAX);
+  EXPECT_EQ(added.get(), 50);
+  wait_until([this] { return !is_full; });
+}
+
+TEST_F(RocksFaults, AReadOfADamagedTableIsReported) {
+  ASSERT_TRUE(add_table("r1"));
+  damage_tables();
+  EXPECT_FALSE(engine.view().value()->get("r1").has_value());
+  EXPECT_TRUE(is_damaged);
+}
+
+TEST_F(RocksFaults, ASnapshotOfADamagedTableIsReported) {
+  ASSERT_TRUE(add_table("r1"));
+  damage_tables();
+  fs::create_directory(location / "snapshot");
+  EXPECT_FALSE(engine.checkpoint(location / "snapshot").value()().has_value());
+  EXPECT_TRUE(is_damaged);
+}
+
+TEST_F(RocksFaults, WritesContinueAfterACompactionHasReadADamagedTable) {
+  ASSERT_TRUE(add_table("r1"));
+  damage_tables();
+  ASSERT_TRUE(add_table("r1"));
+  EXPECT_FALSE(engine.shrink()(cancelled).has_value());
+  EXPECT_TRUE(is_damaged);
+  for (int i = 0; i < 50; ++i) {  // RocksDB usually stops writes at 36 tables
+    ASSERT_TRUE(add_table("r1"));
+  }
+}
+
 // A member that creates a snapshot every minute must not read its whole store every minute.
 TEST(RocksEngine, TablesOfTheNewestSnapshotAreNotVerifiedAgain) {
   const TestFolder location;
@@ -408,9 +501,7 @@ class RocksLocation final : public StorageLocation {
   explicit RocksLocation(std::shared_ptr<TestFolder> disk, std::shared_ptr<int> places)
       : disk_(std::move(disk)), places_(std::move(places)), number_(++*places_) {}
   std::unique_ptr<StorageEngine> engine() override {
-    const RocksOptions small{.write_buffer_bytes = std::size_t{64} << 10U,
-                             .block_cache_bytes = std::size_t{1} << 20U};
-    return std::make_unique<RocksEngine>(*disk_ / ("map" + std::to_string(number_)), small);
+    return std::make_unique<RocksEngine>(*disk_ / ("map" + std::to_string(number_)), kTinyBuffers);
   }
   std::unique_ptr<StorageLocation> other() override {
     return std::make_unique<RocksLocation>(disk_, places_);
