@@ -178,6 +178,14 @@ groups:
           summary: "{{ $labels.job }} refuses requests because of the alarm CORRUPT."
           runbook: docs/server/monitoring.md#quoratecorruption
 
+      - alert: QuorateStoreFaulty
+        expr: quorate_store_damaged{job=~"quorate.*"} + quorate_store_differs{job=~"quorate.*"} > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "The store of {{ $labels.instance }} is damaged, or differs from another member's."
+          runbook: docs/server/monitoring.md#quoratestorefaulty
+
       - alert: QuorateCertificateExpiring
         expr: quorate_certificate_expiry_timestamp_seconds{job=~"quorate.*"} - time() < 14 * 86400
         labels:

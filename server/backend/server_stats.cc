@@ -62,6 +62,26 @@ bool ServerStats::disk_is_full() const {
   return values_.store_is_full || values_.log_is_full;
 }
 
+void ServerStats::set_store_differs(bool differs) {
+  const MutexLock lock{mutex_};
+  values_.store_differs = differs;
+}
+
+bool ServerStats::set_store_damaged() {
+  const MutexLock lock{mutex_};
+  return !std::exchange(values_.store_is_damaged, true);
+}
+
+bool ServerStats::store_is_damaged() const {
+  const MutexLock lock{mutex_};
+  return values_.store_is_damaged;
+}
+
+bool ServerStats::is_damaged_and_not_alone() const {
+  const MutexLock lock{mutex_};
+  return values_.store_is_damaged && members_.size() > 1;
+}
+
 void ServerStats::set_members(std::vector<NodeId> members) {
   const MutexLock lock{mutex_};
   members_ = std::move(members);

@@ -80,6 +80,8 @@ class ServerStats {
     std::uint64_t leases_renewed = 0;
     bool store_is_full = false;
     bool log_is_full = false;
+    bool store_differs = false;  // from that of another voter, and no majority has decided
+    bool store_is_damaged = false;
   };
 
   explicit ServerStats(SlowLimits limits = {}) : limits_(std::move(limits)) {}
@@ -98,6 +100,12 @@ class ServerStats {
   void log_full(bool full);
   // Returns whether the disk of the store or of the log is full.
   [[nodiscard]] bool disk_is_full() const;
+  void set_store_differs(bool differs);
+  // Records that the store is damaged. Returns false if this was known already.
+  bool set_store_damaged();
+  [[nodiscard]] bool store_is_damaged() const;
+  // Returns whether the store is damaged, and the cluster has other members for the clients.
+  [[nodiscard]] bool is_damaged_and_not_alone() const;
   void set_resources(Resources resources) {
     const MutexLock lock{mutex_};
     values_.resources = std::move(resources);

@@ -212,6 +212,7 @@ class ServerProcess final : private MemberHost {
   std::unique_ptr<kv::Store> make_store(const StoreSettings& settings) override {
     kv::RocksOptions rocks;
     rocks.disk_is_full = settings.on_disk_full;
+    rocks.on_damage = settings.on_damage;
     rocks.max_open_files = store_files();
     return std::make_unique<kv::Store>(
         std::make_unique<kv::RocksEngine>(settings.directory, rocks, settings.ending),

@@ -183,7 +183,7 @@ TEST(EtcdSettings, TheErrorForAnInvalidFeatureGateSuggestsACorrection) {
 
 TEST(EtcdSettings, CompactHashCheckEnablesTheComparisonOfTheMembers) {
   const auto interval = [](const std::vector<std::string>& words) {
-    return service_settings_of(parse_serve_flags(words, {}).value()).inspection.every;
+    return service_settings_of(parse_serve_flags(words, {}).value()).key_scan_interval;
   };
   const std::string gate = "--feature-gates=CompactHashCheck=true";
   EXPECT_EQ(interval({"--compact-hash-check-time=1m"}), Duration{0});

@@ -123,7 +123,7 @@ TEST(ServeSettings, TheServicesReceiveTheirFlags) {
   EXPECT_EQ(served.leader_timeout, seconds{6});
   EXPECT_EQ(served.retention.period, seconds{6});
   EXPECT_GT(served.limits.leases.checkpoint_interval, Duration{0});
-  EXPECT_EQ(served.inspection.every, seconds{7});
+  EXPECT_EQ(served.key_scan_interval, seconds{7});
   EXPECT_EQ(served.limits.watches.max_watches, 8U);
   EXPECT_EQ(served.limits.watches.between_notices, seconds{9});
   EXPECT_TRUE(served.measures_calls);

@@ -17,6 +17,11 @@ constexpr Duration kCheckInterval = std::chrono::seconds{1};
 constexpr Duration kGracePeriod = std::chrono::minutes{1};
 // When the member stops, running calls have this much time to complete.
 constexpr Duration kDrainTimeout = std::chrono::seconds{1};
+// InitialCorruptCheck delays the start by at most this time, and then continues in the background.
+constexpr Duration kKeyCheckTimeout = std::chrono::seconds{30};
+// The member ends if its store does not continue within this time after a full disk has this room.
+constexpr Duration kResumeTimeout = std::chrono::seconds{30};
+constexpr std::uint64_t kRoomToResume = std::uint64_t{64} << 20U;
 
 }  // namespace
 
@@ -60,6 +65,8 @@ Member::Member(env::Env& env, Logger& log, MemberHost& host, ServeOptions option
       options_(std::move(options)),
       config_(std::move(config)),
       check_timer_([check = while_running(&Member::on_check_timer)](Instant) { check(); }),
+      key_check_timer_(
+          [proceed = while_running(&Member::on_key_check_timeout)](Instant) { proceed(); }),
       drain_timer_([proceed = on_actor(&Member::hand_over)](Instant) { proceed(); }) {
   std::invoke(while_running(&Member::discover));
 }
@@ -74,6 +81,7 @@ Member::~Member() {
   }
   loop_.end([this] {
     check_timer_.cancel();
+    key_check_timer_.cancel();
     drain_timer_.cancel();
     if (backend_) {
       backend_->answer_all();
@@ -165,9 +173,19 @@ void Member::make_services(const MemberHost::TraceWriter& trace) {
   settings.anonymous_calls = {options_.anonymous_member_list_and_keepalive,
                               [this] { events_.anonymous_call_refused(); }};
   settings.console = {options_.console ? web::console_page() : "", QUORATE_VERSION};
-  settings.inspection.differs = [this](NodeId other) {
-    log_.error("a member's keys differ from this leader's; the CORRUPT alarm is raised",
-               {{"member", other}});
+  settings.guard.reject_store = while_running(&Member::on_store_rejected);
+  settings.guard.on_difference = [this](Verdict verdict, NodeId other) {
+    if (verdict == Verdict::kNoMajority) {
+      log_.error(
+          "the stores of the voters differ, and no majority agrees; the leader raises the alarm "
+          "CORRUPT",
+          {{"member", other}});
+    } else {
+      log_.error(
+          "the store of another voter differs from this member's; the member that a majority "
+          "contradicts will stop",
+          {{"member", other}});
+    }
   };
   settings.space.on_low_space = [this](bool is_low, const DiskSpace& disk) {
     if (is_low) {
@@ -202,8 +220,17 @@ Result<void> Member::open_runtime(RuntimeOptions options) {
       log_.info("the disk of the store has room again");
     }
   };
-  const MemberHost::StoreSettings store{config_.store_directory, services_.get(), on_disk_full,
-                                        ending_.get_token(), services_->limits().store};
+  const auto on_damage = [this](const Error& error) {
+    if (backend_->stats().set_store_damaged()) {
+      log_.error(
+          "the store is damaged; this member serves what it can read until the other members can "
+          "continue without it",
+          {{"error", error.message}});
+    }
+  };
+  const MemberHost::StoreSettings store{
+      config_.store_directory, services_.get(),          on_disk_full, on_damage,
+      ending_.get_token(),     services_->limits().store};
   const auto make_store = [this, store](GroupId) { return host_.make_store(store); };
   auto runtime = Runtime::open(env_, options, make_store, backend_.get());
   QUORATE_RETURN_IF_ERROR(runtime);
@@ -243,6 +270,8 @@ Result<void> Member::check_keys_and_serve() {
     return open_port();
   }
   enter(State::kCheckingKeys);
+  log_.info("InitialCorruptCheck: this member compares its keys with the others before it serves");
+  set_timer(key_check_timer_, kKeyCheckTimeout);
   services_->compare_with_members(while_running(&Member::on_keys_compared));
   return {};
 }
@@ -255,6 +284,15 @@ Result<void> Member::on_keys_compared(const KeyComparison& comparison) {
     return open_port();
   }
   return {};
+}
+
+Result<void> Member::on_key_check_timeout() {
+  if (state_ != State::kCheckingKeys) {
+    return {};
+  }
+  log_.warn(
+      "InitialCorruptCheck: the comparison takes long; this member serves while it continues");
+  return open_port();
 }
 
 Result<void> Member::open_port() {
@@ -323,10 +361,12 @@ Result<void> Member::run_checks(const Result<Status>& status) {
   }
   publish();
   measure_resources();
+  QUORATE_RETURN_IF_ERROR(check_store_resumes());
   if (status && disk_) {
     loop_.post([this, disk = *disk_, status] { services_->check_space(disk, *status); });
   }
   if (status) {
+    loop_.post([this, members = status->configuration] { services_->check_store(members); });
     membership_.check_membership(*status, has_leader,
                                  while_running(&Member::on_membership_checked));
   }
@@ -372,6 +412,26 @@ Result<void> Member::on_store_disk_full() {
   runtime_->delete_spare_segments();
   transfer_leadership();
   return {};
+}
+
+// Ends the member if its store hangs after a full disk. A restart loses nothing.
+Result<void> Member::check_store_resumes() {
+  if (!backend_->stats().store_is_full() || !disk_ || disk_->free < kRoomToResume) {
+    store_blocked_since_ = kNever;
+    return {};
+  }
+  store_blocked_since_ = std::min(store_blocked_since_, env_.now());
+  if (env_.now() - store_blocked_since_ < kResumeTimeout) {
+    return {};
+  }
+  return Error{
+      ErrorCode::kIo,
+      "the store still refuses writes, although its disk has had room for 30 s. Start this "
+      "member again. If this recurs, make more room, and check the disk's inodes and quotas"};
+}
+
+Result<void> Member::on_store_rejected(const std::string& why) {
+  return mark_store_as_rejected(config_, why, env_.files());
 }
 
 // A member that cannot apply entries must not lead: leases would neither expire nor be renewed.

@@ -88,6 +88,7 @@ class Member {
   Result<void> on_group_created(const Outcome& outcome);
   Result<void> check_keys_and_serve();
   Result<void> on_keys_compared(const KeyComparison& comparison);
+  Result<void> on_key_check_timeout();
   Result<void> open_port();
   void publish();
   Result<void> on_published(const rpc::Status& status);
@@ -99,6 +100,8 @@ class Member {
   Result<void> on_membership_checked(const Result<Membership>& membership);
   Result<void> on_runtime_event(const NodeEvent& event);
   Result<void> on_store_disk_full();
+  Result<void> check_store_resumes();
+  Result<void> on_store_rejected(const std::string& why);
   Result<void> on_removed();
   void transfer_leadership();
 
@@ -128,6 +131,8 @@ class Member {
   Instant grace_ends_at_ = Instant::min();
   std::uint64_t disk_reserve_ = 0;  // see DiskSpace::reserve
   std::optional<DiskSpace> disk_;   // nullopt if the free space is unknown
+  // Since this time, the store has waited for room although the disk has room.
+  Instant store_blocked_since_ = kNever;
   KeyCheck key_check_{log_, options_.data_dir};
   std::stop_source ending_;
 
@@ -135,6 +140,7 @@ class Member {
   env::Worker actor_{env_, "member"};
   env::Executor loop_{env_, "services"};
   env::CallbackTimer check_timer_;
+  env::CallbackTimer key_check_timer_;
   env::CallbackTimer drain_timer_;
   MemberTls tls_{env_, loop_, events_, options_, config_};
   MembershipChecks membership_{env_, actor_, options_, config_, tls_.peer_layer()};

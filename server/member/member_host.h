@@ -34,6 +34,8 @@ class MemberHost {
     kv::ApplyListener* listener = nullptr;
     // Must be called when the disk of the store becomes full, and when it has room again.
     std::function<void(bool)> on_disk_full;
+    // Must be called when a part of the store cannot be read.
+    std::function<void(const Error&)> on_damage;
     std::stop_token ending;  // ends the store's wait for room on its disk
     kv::StoreLimits limits;
   };

@@ -4,7 +4,6 @@
 #include <vector>
 
 #include "env/mutex.h"
-#include "server/backend/service_context.h"
 #include "server/store/store_hash.h"
 
 namespace quorate::server {
@@ -56,11 +55,10 @@ void hash(Backend& backend, env::Worker& worker, std::int64_t revision,
 }
 
 // A callback that runs after each answer, and at least once. `so_far` contains the totals.
-// `different` is the member that has just answered if its keys differ, and otherwise kNoNode.
-using OnAnswer = std::function<void(const KeyComparison& so_far, NodeId different)>;
+using OnAnswer = std::function<void(const KeyComparison& so_far)>;
 
 struct SharedComparison {
-  explicit SharedComparison(std::size_t pending) { comparison.pending = pending; }
+  explicit SharedComparison(KeyComparison initial) : comparison(std::move(initial)) {}
 
   Mutex mutex;
   KeyComparison comparison QUORATE_GUARDED_BY(mutex);
@@ -68,29 +66,37 @@ struct SharedComparison {
 
 void request_hashes(Backend& backend, const KeyHash& ours, const std::vector<NodeId>& others,
                     const OnAnswer& on_answer) {
-  const auto shared = std::make_shared<SharedComparison>(others.size());
+  const auto shared =
+      std::make_shared<SharedComparison>(KeyComparison{.different = {},
+                                                       .pending = others.size(),
+                                                       .revision = ours.revision,
+                                                       .hashes = {{backend.self(), ours.hash}}});
   for (const NodeId other : others) {
-    backend.peers().ask(other, KeyHashRequest{ours.revision},
-                        [=](const Outcome& outcome, const KeyHash& theirs) {
-                          const MutexLock lock{shared->mutex};
-                          KeyComparison& comparison = shared->comparison;
-                          const bool is_different = outcome.done() && differ(ours, theirs);
-                          --comparison.pending;
-                          if (is_different) {
-                            comparison.different.push_back(other);
-                          } else if (outcome.done() && theirs.revision == ours.revision &&
-                                     theirs.compacted == ours.compacted) {
-                            ++comparison.same;
-                          }
-                          on_answer(comparison, is_different ? other : kNoNode);
-                        });
+    backend.peers().ask(
+        other, KeyHashRequest{ours.revision}, [=](const Outcome& outcome, const KeyHash& theirs) {
+          const MutexLock lock{shared->mutex};
+          KeyComparison& comparison = shared->comparison;
+          const bool is_different = outcome.done() && differ(ours, theirs);
+          --comparison.pending;
+          if (is_different) {
+            comparison.different.push_back(other);
+            // A member with a lower revision has no hash, so the revision stands for it.
+            comparison.hashes[other] =
+                theirs.hash + static_cast<std::uint64_t>(ours.revision - theirs.revision);
+          } else if (outcome.done() && theirs.revision == ours.revision &&
+                     theirs.compacted == ours.compacted) {
+            ++comparison.same;
+            comparison.hashes[other] = theirs.hash;
+          }
+          on_answer(comparison);
+        });
   }
 }
 
 void compare_keys(Backend& backend, env::Worker& worker, const OnAnswer& on_answer) {
   hash(backend, worker, 0, [&backend, on_answer](const KeyHash& ours) {
     if (ours.revision == 0) {
-      on_answer({}, kNoNode);
+      on_answer({});
       return;
     }
     backend.raft_status([&backend, on_answer, ours](const Result<Status>& status) {
@@ -98,7 +104,7 @@ void compare_keys(Backend& backend, env::Worker& worker, const OnAnswer& on_answ
           status ? status.value().configuration.members() : std::vector<NodeId>{};
       std::erase(others, backend.self());
       if (others.empty()) {
-        on_answer({.different = {}, .is_alone = status.has_value()}, kNoNode);
+        on_answer({.different = {}, .is_alone = status.has_value()});
         return;
       }
       request_hashes(backend, ours, others, on_answer);
@@ -111,7 +117,7 @@ void compare_keys(Backend& backend, env::Worker& worker, const OnAnswer& on_answ
 void compare_with_members(Backend& backend, env::Worker& worker,
                           std::function<void(const KeyComparison&)> done) {
   const auto once = std::make_shared<decltype(done)>(std::move(done));
-  compare_keys(backend, worker, [once](const KeyComparison& so_far, NodeId /*different*/) {
+  compare_keys(backend, worker, [once](const KeyComparison& so_far) {
     const bool is_decided = so_far.same >= so_far.different.size() + so_far.pending ||
                             so_far.different.size() > so_far.same + so_far.pending;
     if (is_decided && *once) {
@@ -128,18 +134,19 @@ void handle_hash_requests(PeerRequests& peers, Backend& backend, env::Worker& wo
 }
 
 CorruptionChecker::CorruptionChecker(env::Executor& loop, Backend& backend, env::Worker& worker,
-                                     CorruptionCheckSettings settings)
+                                     Duration interval, OnDifference on_difference)
     : loop_(loop),
       backend_(backend),
       worker_(worker),
-      settings_(std::move(settings)),
+      interval_(interval),
+      on_difference_(std::move(on_difference)),
       next_([this](Instant now) { check(now); }) {
-  loop_.post([this] { loop_.set(next_, loop_.now() + settings_.every); });
+  loop_.post([this] { loop_.set(next_, loop_.now() + interval_); });
 }
 
 // Starts a comparison if this member is the leader and the previous comparison has ended.
 void CorruptionChecker::check(Instant now) {
-  loop_.set(next_, now + settings_.every);
+  loop_.set(next_, now + interval_);
   if (backend_.leader() == backend_.self() && running_.expired()) {
     compare();
   }
@@ -148,16 +155,11 @@ void CorruptionChecker::check(Instant now) {
 void CorruptionChecker::compare() {
   const auto round = std::make_shared<const RunningComparison>();
   running_ = round;
-  compare_keys(backend_, worker_, [this, round](const KeyComparison& /*so_far*/, NodeId different) {
-    if (different != kNoNode) {
-      raise(different);
+  compare_keys(backend_, worker_, [this, round](const KeyComparison& so_far) {
+    if (so_far.pending == 0 && !so_far.different.empty()) {
+      loop_.post([this, so_far] { on_difference_(so_far); });
     }
   });
-}
-
-void CorruptionChecker::raise(NodeId other) {
-  settings_.differs(other);
-  raise_alarm(backend_, {other.value(), kv::AlarmKind::kCorrupt});
 }
 
 }  // namespace quorate::server

@@ -1,9 +1,9 @@
 // CorruptionChecker: detects members with different keys (--corrupt-check-time).
 //
 // The leader regularly computes the hash of its history up to a revision, and requests the same
-// hash from the other members. If a member's hash differs, the leader raises the CORRUPT alarm for
-// it. Then no member serves keys until the alarm is disarmed. The hashes do not show which member
-// is wrong. They can only be compared if both members have compacted the same revisions.
+// hash from the other members. This scan also finds data that has changed after it was applied.
+// Hashes can only be compared if both members have compacted the same revisions. The StoreGuard
+// acts on a difference.
 #pragma once
 
 #include <chrono>
@@ -15,6 +15,7 @@
 #include "env/executor.h"
 #include "env/worker.h"
 #include "server/backend/backend.h"
+#include "server/services/store_guard.h"
 #include "wire/encoder.h"
 
 namespace quorate::server {
@@ -26,6 +27,8 @@ struct KeyComparison {
   std::vector<NodeId> different;
   std::size_t pending = 0;  // the members that have not answered yet
   bool is_alone = false;    // the cluster has no other member
+  std::int64_t revision = 0;
+  MemberHashes hashes = {};  // of this member, and of those in `same` and `different`
 
   // Returns whether more members have different keys than the same keys. Then this member is
   // probably corrupt.
@@ -64,26 +67,24 @@ void handle_hash_requests(PeerRequests& peers, Backend& backend, env::Worker& wo
 
 class CorruptionChecker {
  public:
-  struct CorruptionCheckSettings {
-    Duration every{0};                                          // 0: never
-    std::function<void(NodeId other)> differs = [](NodeId) {};  // called on any thread
-  };
+  // Receives a comparison that has found a difference, on the event loop.
+  using OnDifference = std::function<void(const KeyComparison&)>;
 
   // `loop`, `backend` and `worker` must outlive this object.
-  CorruptionChecker(env::Executor& loop, Backend& backend, env::Worker& worker,
-                    CorruptionCheckSettings settings);
+  CorruptionChecker(env::Executor& loop, Backend& backend, env::Worker& worker, Duration interval,
+                    OnDifference on_difference);
 
  private:
   struct RunningComparison {};  // owned by the callbacks of a comparison
 
   void check(Instant now);
   void compare();
-  void raise(NodeId other);
 
   env::Executor& loop_;
   Backend& backend_;
   env::Worker& worker_;
-  const CorruptionCheckSettings settings_;
+  const Duration interval_;
+  const OnDifference on_difference_;
   env::CallbackTimer next_;
   std::weak_ptr<const RunningComparison> running_;
 };

@@ -33,16 +33,12 @@ class CorruptionCheckerTest : public ServiceTest {
   static void put(MemoryBackend& member, std::string_view value) {
     apply(member, kv::PutRequest{.key = "key", .value = value});
   }
-  std::vector<std::uint64_t> accused_after_an_hour() {
+  std::vector<NodeId> accused_after_an_hour() {
     env.turn();
     env.pass(hours{1} + std::chrono::seconds{1});
     env.turn();
-    std::vector<std::uint64_t> accused;
-    for (const kv::Alarm& each : backend.store().settings().alarms()) {
-      EXPECT_EQ(each.kind, kv::AlarmKind::kCorrupt);
-      accused.push_back(each.member);
-    }
-    return accused;
+    env.turn();
+    return std::exchange(reported, {});
   }
 
   MemoryBackend other;
@@ -52,21 +48,22 @@ class CorruptionCheckerTest : public ServiceTest {
   SteppedEnv env;
   env::Executor loop{env, "loop"};
   std::vector<NodeId> reported;
-  CorruptionChecker checker{
-      loop, backend, worker, {hours{1}, [this](NodeId member) { reported.push_back(member); }}};
+  CorruptionChecker checker{loop, backend, worker, hours{1}, [this](const KeyComparison& result) {
+                              EXPECT_NE(result.hashes.at(kOther), result.hashes.at(backend.self()));
+                              reported = result.different;
+                            }};
 };
 
-TEST_F(CorruptionCheckerTest, DifferentKeysRaiseTheAlarm) {
+TEST_F(CorruptionCheckerTest, DifferentKeysAreReported) {
   put(backend, "v");
   put(other, "v");
   EXPECT_THAT(accused_after_an_hour(), IsEmpty());
   put(backend, "v");
   put(other, "w");
-  EXPECT_THAT(accused_after_an_hour(), ElementsAre(kOther.value()));
-  EXPECT_THAT(reported, ElementsAre(kOther));
+  EXPECT_THAT(accused_after_an_hour(), ElementsAre(kOther));
 }
 
-TEST_F(CorruptionCheckerTest, AMemberThatHasCompactedRaisesNoAlarm) {
+TEST_F(CorruptionCheckerTest, AMemberThatHasCompactedIsNotReported) {
   for (int i = 0; i < 2; ++i) {
     put(backend, "v");
     put(other, "v");
@@ -76,9 +73,9 @@ TEST_F(CorruptionCheckerTest, AMemberThatHasCompactedRaisesNoAlarm) {
 }
 
 // Each member first applies all committed commands, so it cannot lag.
-TEST_F(CorruptionCheckerTest, AMemberThatLacksTheNewestRevisionRaisesTheAlarm) {
+TEST_F(CorruptionCheckerTest, AMemberThatLacksTheNewestRevisionIsReported) {
   put(backend, "v");
-  EXPECT_THAT(accused_after_an_hour(), ElementsAre(kOther.value()));
+  EXPECT_THAT(accused_after_an_hour(), ElementsAre(kOther));
 }
 
 TEST_F(CorruptionCheckerTest, AMemberThatIsAheadOfTheLeaderHasOtherKeys) {

@@ -44,6 +44,7 @@ std::string unhealthy_reason(const kv::ClusterSettings& settings, std::string_vi
 }
 
 constexpr const char* kFullDisk = "THE DISK IS FULL";
+constexpr const char* kDamaged = "THE STORE IS DAMAGED; SEE THE LOG";
 
 // Checks the health of this member. `why` is empty if it is healthy.
 void examine(ServiceContext& context, const std::string& query,
@@ -71,7 +72,10 @@ void examine(ServiceContext& context, const std::string& query,
 }
 
 void health(ServiceContext& context, const rpc::PageRequest& request, const rpc::Reply& reply) {
-  examine(context, request.query, [&context, reply](const std::string& why) {
+  examine(context, request.query, [&context, reply](std::string why) {
+    if (why.empty() && context.backend.stats().store_is_damaged()) {
+      why = kDamaged;
+    }
     context.backend.stats().count(why.empty() ? &ServerStats::Values::healthy
                                               : &ServerStats::Values::unhealthy);
     const std::string word = why.empty() ? "true" : "false";
@@ -86,7 +90,12 @@ void health(ServiceContext& context, const rpc::PageRequest& request, const rpc:
 
 using CheckCallback = std::function<void(const std::string& why)>;  // empty: the check has passed
 
+// The only member of a cluster stays ready with a damaged store, and serves what it can read.
 void check_corruption(ServiceContext& context, const CheckCallback& callback) {
+  if (context.backend.stats().is_damaged_and_not_alone()) {
+    callback(kDamaged);
+    return;
+  }
   examine(context, "serializable=true&exclude=NOSPACE", callback);
 }
 void check_local_read(ServiceContext& context, const CheckCallback& callback) {
@@ -95,17 +104,9 @@ void check_local_read(ServiceContext& context, const CheckCallback& callback) {
 void check_confirmed_read(ServiceContext& context, const CheckCallback& callback) {
   examine(context, "exclude=NOSPACE&exclude=CORRUPT", callback);
 }
-// Checks whether this member is alive, that is, whether its store answers. A member also counts as
-// alive while the disk of its store is full or while it is fenced, because a restart would not
-// help.
-void check_liveness(ServiceContext& context, const CheckCallback& callback) {
-  const ServerStats& stats = context.backend.stats();
-  if (stats.store_is_full() || stats.is_fenced()) {
-    callback({});
-    return;
-  }
-  check_local_read(context, callback);
-}
+// Passes whenever the event loop runs. It does not read the store, because a restart helps neither
+// with a hanging disk nor with a repair. If a restart does help, the member ends by itself.
+void check_liveness(ServiceContext& /*context*/, const CheckCallback& callback) { callback({}); }
 // Fails on a learner, so that a load balancer sends it no requests that it would refuse.
 void check_non_learner(ServiceContext& context, const CheckCallback& done) {
   done(context.backend.is_learner() ? "this member is a learner" : "");

@@ -72,6 +72,21 @@ TEST_F(PagesTest, AMemberWhoseLogHasNoSpaceIsNotHealthy) {
   EXPECT_EQ(show("/health").status, 200);
 }
 
+TEST_F(PagesTest, AMemberWhoseStoreDoesNotAnswerIsAlive) {
+  backend.lose_store();
+  EXPECT_EQ(show("/readyz").status, 503);
+  EXPECT_EQ(show("/livez").status, 200);
+}
+
+TEST_F(PagesTest, AMemberWithADamagedStoreIsNotHealthyAndIsOnlyReadyIfItIsAlone) {
+  backend.stats().set_store_damaged();
+  backend.stats().set_members({backend.self()});
+  EXPECT_EQ(show("/health").status, 503);
+  EXPECT_EQ(show("/readyz").status, 200);
+  backend.stats().set_members({backend.self(), NodeId{8}});
+  EXPECT_EQ(show("/readyz").status, 503);
+}
+
 TEST_F(PagesTest, ALearnerIsAliveButNotReady) {
   backend.be_learner();
   EXPECT_EQ(show("/livez").status, 200);

@@ -21,7 +21,8 @@ void check(ServiceContext& context, const Answered& answered) {
                                : grpc_health::HealthCheckResponse::NOT_SERVING);
     answered(response);
   };
-  if (context.backend.stats().store_is_full()) {
+  const ServerStats& stats = context.backend.stats();
+  if (stats.store_is_full() || stats.is_damaged_and_not_alone()) {
     respond(false);
     return;
   }

@@ -117,6 +117,11 @@ void add_measures(PrometheusWriter& text, NodeId self, const ServerStats::Values
   }
   text.gauge("quorate_store_disk_full", "1 while the disk of the store is full.",
              values.store_is_full);
+  text.gauge("quorate_store_damaged", "1 if this member could not read a table of its store.",
+             values.store_is_damaged);
+  text.gauge("quorate_store_differs",
+             "1 while the store differs from another voter's, and no majority has decided.",
+             values.store_differs);
   text.counter("etcd_server_heartbeat_send_failures_total",
                "Heartbeats that this member has sent too late as the leader.",
                values.late_heartbeats);

@@ -35,6 +35,7 @@ Services::Services(env::Env& env, env::Executor& loop, Backend& backend,
       passwords_(env),
       defragmenter_(env, backend, settings.limits.cleanup),
       space_(loop, backend, defragmenter_, settings.space),
+      guard_(loop, backend, settings.guard),
       compaction_cleaner_(loop, backend, settings.limits.cleanup),
       snapshots_(env, context_),
       calls_(loop, context_, settings.leader_timeout),
@@ -45,9 +46,10 @@ Services::Services(env::Env& env, env::Executor& loop, Backend& backend,
   if (settings.retention != Retention{}) {
     compactor_ = std::make_unique<AutoCompactor>(loop, backend, settings.retention);
   }
-  if (settings.inspection.every > Duration{0}) {
-    corruption_checker_ =
-        std::make_unique<CorruptionChecker>(loop, backend, hashes_, settings.inspection);
+  if (settings.key_scan_interval > Duration{0}) {
+    corruption_checker_ = std::make_unique<CorruptionChecker>(
+        loop, backend, hashes_, settings.key_scan_interval,
+        [this](const KeyComparison& scan) { guard_.announce_scan(scan.revision, scan.hashes); });
   }
 }
 
@@ -101,6 +103,7 @@ void Services::resume() {
   handle_lease_requests(peers, lessor_);
   console_.start();
   space_.start();
+  guard_.start();
   loop_.post([this] { lessor_.resume(); });
 }
 

@@ -25,6 +25,7 @@
 #include "server/services/corruption_checker.h"
 #include "server/services/snapshot_service.h"
 #include "server/services/space_monitor.h"
+#include "server/services/store_guard.h"
 #include "server/store/apply_listener.h"
 #include "server/watch/watch_hub.h"
 
@@ -93,7 +94,8 @@ class Services final : public kv::ApplyListener {
     Retention retention;
     SpaceMonitor::SpaceSettings space;
     AnonymousCalls anonymous_calls;
-    CorruptionChecker::CorruptionCheckSettings inspection;
+    Duration key_scan_interval{0};  // of the CorruptionChecker; 0 disables it
+    StoreGuard::Callbacks guard;
     // When this member has known no leader for this time, streams that require a leader end.
     Duration leader_timeout = std::chrono::milliseconds{750};
     // Whether /metrics contains the durations of calls, too.
@@ -128,6 +130,8 @@ class Services final : public kv::ApplyListener {
   }
   // Passes a measurement of the disk to the SpaceMonitor. Called on the event loop.
   void check_space(const DiskSpace& disk, const Status& status) { space_.check(disk, status); }
+  // Compares this member's store with the others (store_guard.h). Called on the event loop.
+  void check_store(const Configuration& configuration) { guard_.check(configuration); }
   // Ends all long-running calls. Requires: called on the event loop.
   void stop();
   // Ends the workers. Called before the runtime ends, because the workers use the backend.
@@ -152,6 +156,7 @@ class Services final : public kv::ApplyListener {
   env::Worker passwords_;  // many logins must not delay long ranges
   Defragmenter defragmenter_;
   SpaceMonitor space_;
+  StoreGuard guard_;
   CompactionCleaner compaction_cleaner_;
   SnapshotStreams snapshots_;
   CallChecks calls_;

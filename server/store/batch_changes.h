@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <utility>
 #include <vector>
@@ -17,14 +18,19 @@ namespace quorate::kv {
 
 class BatchChanges {
  public:
-  void add_change(Revision revision, Bytes record) {
-    records_.emplace_back(revision, record);
-    batch_.put(change_key(revision), std::move(record));
-  }
-  void put(std::string key, std::string_view value) {
+  // These three functions add what all members write, in the same order and with the same bytes.
+  void add_change(Revision revision, Bytes record);
+  void put(std::string key, std::string_view value);
+  void remove(std::string key);
+  // Adds a record that may differ between the members.
+  void put_local(std::string key, std::string_view value) {
     batch_.put(std::move(key), Bytes::copy_of(value));
   }
-  void remove(std::string key) { batch_.remove(std::move(key)); }
+
+  // Returns the running digest of everything that commands have written since the cluster was
+  // created or restored. It does not depend on where batches end.
+  [[nodiscard]] std::uint64_t digest() const { return digest_; }
+  void set_digest(std::uint64_t digest) { digest_ = digest; }
 
   // Returns null if the change is not part of this batch.
   [[nodiscard]] const Bytes* find(Revision revision) const {
@@ -41,6 +47,9 @@ class BatchChanges {
   }
 
  private:
+  void add_to_digest(std::string_view bytes);
+
+  std::uint64_t digest_ = 0;
   std::vector<std::pair<Revision, Bytes>> records_;
   EngineBatch batch_;
 };

@@ -225,6 +225,7 @@ class DifferentialTest final : public ApplyListener {
          at <= reference_.revision; ++at) {
       EXPECT_EQ(hash_at(ours.value(), at).value(), hash_at(theirs.value(), at).value()) << at;
     }
+    EXPECT_EQ(replay.hash(), store_->hash());
     EXPECT_EQ(replay.keys().bytes(), store_->keys().bytes());
     EXPECT_EQ(replay.keys().live_keys(), store_->keys().live_keys());
     slow_read_ = {};  // an open reader would stop the cleaner

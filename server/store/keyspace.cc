@@ -208,7 +208,7 @@ IndexedKey& Keyspace::change(IndexedKey* known, Revision revision, const Change&
     // With this number, load() avoids growing the hash table, which takes a quarter of its time.
     std::string number;
     wire::append(number, index().size());
-    pending_.put(std::string{kKeyCountKey}, number);
+    pending_.put_local(std::string{kKeyCountKey}, number);
   }
   count(info, known != nullptr ? &known->newest() : nullptr);
   IndexedKey& key = index_->add(known, change.key, info);

@@ -15,7 +15,7 @@
 namespace quorate::kv {
 
 // The version of this format.
-inline constexpr std::string_view kStoreFormat = "3";
+inline constexpr std::string_view kStoreFormat = "4";
 
 // The first letters of the keys, and the keys that exist only once.
 inline constexpr char kChangeSpace = 'r';  // revision -> change
@@ -26,6 +26,7 @@ inline constexpr char kRoleSpace = 'o';    // name -> role
 inline constexpr char kAlarmSpace = 'a';   // member and kind -> `automatic` or empty
 inline constexpr char kFactSpace = 'f';    // name -> value
 inline constexpr std::string_view kPositionKey = "!position";    // applied index and configuration
+inline constexpr std::string_view kProgressKey = "!progress";    // see store_progress.h
 inline constexpr std::string_view kFormatKey = "!format";        // version of this format
 inline constexpr std::string_view kCompactedKey = "!compacted";  // compacted revision
 inline constexpr std::string_view kCleanedKey = "!cleaned";      // progress of the cleaner

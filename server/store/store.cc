@@ -12,7 +12,7 @@
 #include "server/store/execution_check.h"
 #include "server/store/record_format.h"
 #include "server/store/request_check.h"
-#include "server/store/store_hash.h"
+#include "server/store/store_progress.h"
 
 namespace quorate::kv {
 namespace {
@@ -39,15 +39,11 @@ Result<std::string> Store::open() {
   if (auto loaded = load(); !loaded) {
     return fail(loaded.error());
   }
-  auto position = engine_->get(kPositionKey);
-  if (!position) {
-    return fail(position.error());
-  }
   reported_rules_ = {auth_.enabled(), auth_.revision()};
   if (listener_ != nullptr) {
     listener_->opened(*this);
   }
-  return position.value() ? std::string{position.value()->text()} : std::string{};
+  return position_;
 }
 
 Result<void> Store::load() {
@@ -62,14 +58,22 @@ Result<void> Store::load() {
                     format.value()->text(), kStoreFormat));
   }
   if (!format.value()) {
-    pending_.put(std::string{kFormatKey}, kStoreFormat);
+    pending_.put_local(std::string{kFormatKey}, kStoreFormat);
   }
   count_cache_ = std::make_shared<RangeCountCache>(keys_.limits().cached_counts);
   // Keys refer to their leases, so the leases must be loaded first.
-  auto loaded = leases_.load(*engine_);
-  loaded = loaded ? keys_.load(leases_) : loaded;
-  loaded = loaded ? auth_.load(*engine_) : loaded;
-  return loaded ? settings_.load(*engine_) : loaded;
+  QUORATE_RETURN_IF_ERROR(leases_.load(*engine_));
+  QUORATE_RETURN_IF_ERROR(keys_.load(leases_));
+  QUORATE_RETURN_IF_ERROR(auth_.load(*engine_));
+  QUORATE_RETURN_IF_ERROR(settings_.load(*engine_));
+  const auto progress = StoreProgress::load(*engine_, keys_);
+  QUORATE_RETURN_IF_ERROR(progress);
+  pending_.set_digest(progress->digest);
+  digests_ = {};
+  const auto position = engine_->get(kPositionKey);
+  QUORATE_RETURN_IF_ERROR(position);
+  position_ = position->value_or(Bytes{}).text();
+  return {};
 }
 
 Result<void> Store::apply(std::span<const Command> batch, std::string_view position,
@@ -100,6 +104,9 @@ Result<void> Store::apply_until(std::size_t max_bytes, std::span<const Command> 
   const std::size_t earlier_results = results.size();
   results.resize(earlier_results + batch.size(), std::string{});
   QUORATE_RETURN_IF_ERROR(execute_until(max_bytes, commands_, position_after, outcomes_));
+  for (std::size_t i = 0; i < batch_digests_.size(); ++i) {
+    digests_.add({indexes_[i], batch_digests_[i]});
+  }
   if (kCleanupPerChange * changes_ >= keys_.limits().min_cleanup_step) {
     QUORATE_RETURN_IF_ERROR(clean(kCleanupPerChange * std::exchange(changes_, 0)));
   }
@@ -129,6 +136,7 @@ Result<void> Store::execute_until(std::size_t max_bytes, std::span<const std::st
   const std::uint64_t memory_before = keys_.tally().batch_memory;
   std::size_t executed = 0;
   auto lock = keys_.index().lock();
+  batch_digests_.clear();
   for (const std::string_view command : commands) {
     if (listener_ != nullptr) {
       listener_->begins(command);
@@ -137,6 +145,7 @@ Result<void> Store::execute_until(std::size_t max_bytes, std::span<const std::st
     if (!outcome) {
       return fail(outcome.error());
     }
+    batch_digests_.push_back(pending_.digest());
     outcomes.push_back(std::move(*outcome));
     ++executed;
     if (keys_.tally().batch_memory - memory_before >= max_bytes) {
@@ -183,7 +192,9 @@ Result<StoreOutcome> Store::execute(std::string_view bytes) {
 }
 
 Result<void> Store::commit(std::string_view position) {
-  pending_.put(std::string{kPositionKey}, position);
+  position_ = position;
+  pending_.put_local(std::string{kPositionKey}, position);
+  StoreProgress{keys_.revision(), keys_.live_keys(), pending_.digest()}.add_to(pending_.batch());
   if (listener_ != nullptr) {
     listener_->begins({});
   }
@@ -233,9 +244,7 @@ Result<StoreOutcome> Store::range(const Caller& caller, const RangeRequest& requ
   ++keys_.tally().ranges;
   auto response =
       RangeReader::begin(keys_, request, {keys_.revision() + 1, 0}, budget, count_cache_);
-  if (!response) {
-    return fail(response.error());
-  }
+  QUORATE_RETURN_IF_ERROR(response);
   outcome.response = std::move(*response);
   QUORATE_RETURN_IF_ERROR(add_view({&outcome, 1}));
   return outcome;
@@ -247,9 +256,7 @@ Result<StoreOutcome> Store::read(const Caller& caller, const TxnRequest& request
   }
   StoreState state{keys_, leases_, auth_, settings_, nullptr};
   auto outcome = execute_read(state, caller, request);
-  if (!outcome) {
-    return fail(outcome.error());
-  }
+  QUORATE_RETURN_IF_ERROR(outcome);
   const auto added = add_view({&outcome.value(), 1});
   return added ? std::move(outcome) : Result<StoreOutcome>{added.error()};
 }
@@ -309,12 +316,6 @@ Result<void> Store::restore(const std::string& folder, std::string_view position
   }
   notify_listener(true);
   return {};
-}
-
-std::uint64_t Store::hash() {
-  const auto current = view();
-  const auto hash = current ? hash_all(*current) : current.error();
-  return hash ? hash.value() : 0;
 }
 
 Error Store::fail(Error error) {

@@ -4,8 +4,9 @@
 // has no clock, no randomness and no thread. The applier makes all calls. Long reads, such as the
 // history for a watch, a hash or a large range, can run on other threads with a view.
 //
-// If a function returns an Error, the storage engine has failed, and its content may differ from
-// the state in memory. All later calls return the same error.
+// If a function returns an Error, the storage engine has failed. Unless the function only reads,
+// the engine's content may differ from the state in memory, and all later calls return the same
+// error.
 #pragma once
 
 #include <cstddef>
@@ -27,6 +28,7 @@
 #include "server/store/cluster_settings.h"
 #include "server/store/command.h"
 #include "server/store/command_codec.h"
+#include "server/store/digest_history.h"
 #include "server/store/keyspace.h"
 #include "server/store/leases.h"
 #include "server/store/range_read.h"
@@ -65,8 +67,8 @@ class Store final : public StateMachine {
   // Returns true, because the storage engine never changes a file after it has written it.
   [[nodiscard]] bool snapshot_links_are_final() const override { return true; }
   Result<void> restore(const std::string& folder, std::string_view position) override;
-  // Returns a hash of the whole store. This is slow, so only tests and operators request it.
-  std::uint64_t hash() override;
+  // Returns the running digest of all applied changes (batch_changes.h).
+  std::uint64_t hash() override { return pending_.digest(); }
 
   // ---- Commands
 
@@ -105,6 +107,9 @@ class Store final : public StateMachine {
 
   // Returns the logical bytes of keys and leases, which the quota limits.
   [[nodiscard]] std::uint64_t bytes() const { return keys_.bytes() + leases_.bytes(); }
+  // Returns the log position of the last batch.
+  [[nodiscard]] const std::string& position() const { return position_; }
+  [[nodiscard]] const DigestHistory& digests() const { return digests_; }
   [[nodiscard]] const Keyspace& keys() const { return keys_; }
   [[nodiscard]] const Leases& leases() const { return leases_; }
   [[nodiscard]] const Auth& auth() const { return auth_; }
@@ -143,6 +148,8 @@ class Store final : public StateMachine {
   Leases leases_;
   Auth auth_;
   ClusterSettings settings_;
+  std::string position_;
+  DigestHistory digests_;
   AppliedBatch applied_;
   // Whether auth is enabled, and the revision of its rules, as last reported to the listener.
   std::pair<bool, std::int64_t> reported_rules_;
@@ -153,6 +160,7 @@ class Store final : public StateMachine {
   std::vector<Index> indexes_;
   std::vector<std::string_view> commands_;
   std::vector<StoreOutcome> outcomes_;
+  std::vector<std::uint64_t> batch_digests_;  // the digest after each command of the last batch
 };
 
 }  // namespace quorate::kv

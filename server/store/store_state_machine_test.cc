@@ -3,6 +3,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -94,6 +95,57 @@ TEST(StoreStateMachine, ASnapshotIsTheStateAsOfTheCall) {
   EXPECT_TRUE(other.machine.restore("folder", "at 1").has_value());
   EXPECT_EQ(other.machine.hash(), hash);
   EXPECT_EQ(other.machine.persisted().value(), "at 1");
+}
+
+TEST(StoreStateMachine, TheDigestCoversKeysValuesLeasesAndTheirRemoval) {
+  const PutRequest put{.key = "a", .value = "1"};
+  const LeaseGrantRequest grant{.id = 1, .ttl = 5};
+  const std::vector<std::vector<Request>> histories{{},
+                                                    {put},
+                                                    {put, put},
+                                                    {PutRequest{.key = "a", .value = "2"}},
+                                                    {PutRequest{.key = "b", .value = "1"}},
+                                                    {grant},
+                                                    {LeaseGrantRequest{.id = 1, .ttl = 6}},
+                                                    {grant, LeaseRevokeRequest{1}}};
+  std::set<std::uint64_t> digests;
+  for (const std::vector<Request>& requests : histories) {
+    Files files;
+    Machine one{files};
+    one.apply(requests, "at");
+    digests.insert(one.machine.hash());
+  }
+  EXPECT_EQ(digests.size(), histories.size());
+}
+
+// Combines the position, the changes and the pages of an older and a newer state in all ways.
+TEST(StoreStateMachine, AStartRefusesChangesThatDoNotBelongToThePosition) {
+  Files files;
+  Machine source{files};
+  const std::string fills_a_page(std::size_t{1} << 20U, 'x');
+  std::vector<StoreView> states;
+  for (const char* position : {"older", "newer"}) {
+    source.apply({PutRequest{.key = "a", .value = fills_a_page}}, position);
+    states.push_back(source.machine.view().value());
+  }
+  for (unsigned choice = 0; choice < 8; ++choice) {
+    const unsigned position = choice % 2;
+    const unsigned changes = choice / 2 % 2;
+    const unsigned pages = choice / 4;
+    EngineBatch batch;
+    const auto copy = [&](std::string_view key, std::string_view value) {
+      batch.put(std::string{key}, Bytes::copy_of(value));
+      return true;
+    };
+    ASSERT_TRUE(states[position].engine->scan("", "r", copy) &&
+                states[changes].engine->scan("r", "s", copy) &&
+                states[pages].engine->scan("s", "t", copy));
+    Files mixed;
+    const auto engine = map_on(mixed);
+    ASSERT_TRUE(engine->open() && engine->write(batch) && engine->flush());
+    const bool is_usable = changes == position && pages <= changes;  // a start adds missing pages
+    EXPECT_EQ(Store{map_on(mixed)}.open().has_value(), is_usable) << choice;
+  }
 }
 
 TEST(StoreStateMachine, CleaningKeepsPaceWithLargeTransactions) {

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "server/store/keyspace.h"
 #include "server/store/record_format.h"
+#include "server/store/store_progress.h"
 #include "wire/encoder.h"
 
 namespace quorate::kv {
@@ -124,6 +125,7 @@ Result<void> StoreImporter::add(const KeyChange& change) {
     put_number(kBumpMarkKey, change.revision.main);
     return write();
   }
+  revision_ = change.revision.main;
   const auto [newest, is_new] = newest_puts_.try_emplace(digest_of_key(change.key));
   if (!is_new || change.tombstone) {
     clean_up_to_ = std::min(clean_up_to_, change.revision.main - 1);
@@ -152,6 +154,8 @@ Result<ImportedStore> StoreImporter::finish(const StoreMetadata& metadata) {
     put_number(kCompactedKey, metadata.compacted);
     put_number(kCleanedKey, std::min(clean_up_to_, metadata.compacted));
   }
+  StoreProgress{std::max(revision_, metadata.compacted), newest_puts_.size()}.add_to(
+      pending_.batch());
   Leases leases{pending_};
   for (const auto& [id, terms] : metadata.leases) {
     leases.add(id, terms);

@@ -109,6 +109,7 @@ class StoreImporter {
   std::size_t pending_bytes_ = 0;
   Revision last_{kFirstRevision, 0};
   std::int64_t clean_up_to_ = INT64_MAX;  // no change up to this revision replaces or deletes a key
+  std::int64_t revision_ = kFirstRevision;  // of the last change that is no bump mark
   std::uint64_t hash_ = 0;
   absl::flat_hash_map<KeyDigest, Revision> newest_puts_;  // of the keys that exist
 };

@@ -50,6 +50,8 @@ enum PeerRequestKind : std::uint64_t {
   kMemberReportRequest = 6,
   kMoveLeaderRequest = 7,
   kSpaceLimitRequest = 8,
+  kStoreReportRequest = 9,
+  kScanResult = 10,
 };
 
 struct PeerRequestTask {

@@ -381,6 +381,27 @@ tests:
     alert_rule_test:
       - {alertname: QuorateCorruption, eval_time: 20m, exp_alerts: []}
 
+  - name: QuorateStoreFaulty fires if a store differs
+    interval: 1m
+    input_series:
+      - {series: 'quorate_store_damaged{job="quorate", instance="a"}', values: '0x20'}
+      - {series: 'quorate_store_differs{job="quorate", instance="a"}', values: '1x20'}
+    alert_rule_test:
+      - alertname: QuorateStoreFaulty
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: quorate, instance: a}
+            exp_annotations:
+              summary: The store of a is damaged, or differs from another member's.
+              runbook: docs/server/monitoring.md#quoratestorefaulty
+  - name: QuorateStoreFaulty does not fire if the store is intact
+    interval: 1m
+    input_series:
+      - {series: 'quorate_store_damaged{job="quorate", instance="a"}', values: '0x20'}
+      - {series: 'quorate_store_differs{job="quorate", instance="a"}', values: '0x20'}
+    alert_rule_test:
+      - {alertname: QuorateStoreFaulty, eval_time: 20m, exp_alerts: []}
+
   - name: QuorateCertificateExpiring fires if 13 days remain
     interval: 1m
     input_series:

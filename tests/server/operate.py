@@ -506,12 +506,58 @@ client-transport-security:
         self.assertEqual(c.process.wait(timeout=PATIENCE), 1)
         self.assertIn("found data inconsistency with peers", c.log.read_text())
 
-    def test_a_member_with_a_corrupt_store_ends(self):
-        member = self.alone()
+        # Without the flag, c stops as soon as a majority contradicts it.
+        c.command.pop()
+        start(a)
+        self.assert_stops_until_it_is_rebuilt(c, "it differs from the stores of a majority", f"value {len(stores)}")
+
+    def assert_stops_until_it_is_rebuilt(self, member, why, value):
+        for _ in range(2):
+            member.log.unlink()
+            ready = member.start()
+            self.run_until_end(member.process)
+            self.assertEqual(member.process.wait(timeout=PATIENCE), 1)
+            self.assertIn(why, member.log.read_text())
+        self.assertFalse(ready())
+        for folder in re.search(r"Move the folders (\S+) and (\S+) away", member.log.read_text()).groups():
+            shutil.rmtree(folder)
+        ready = member.start()
+        self.run_until_end(member.process)
+        self.assertTrue(until(ready), member.log.read_text())
+        self.assertEqual(ask(member.client, "/v3/kv/range", {"key": encoded("k")})[1]["kvs"][0]["value"], encoded(value))
+
+    def damage_a_value(self, member):
+        """Puts the key k, damages its table, and returns the value."""
         mark = "abcdefghijklmnopqrstuvwxyz"  # a text that compression does not change
         self.assertEqual(put(member.client, "k", mark)[0], 200)
         self.assertEqual(ask(member.client, "/v3/maintenance/defragment", {})[0], 200)  # writes the key to a file
-        self.assertTrue(change_a_byte(self.folder / "a" / "store", mark.encode()))
+        self.assertTrue(change_a_byte(self.folder / member.name / "store", mark.encode()))
+        return mark
+
+    def test_a_member_with_a_damaged_table_stops_and_the_others_continue(self):
+        a, b, _ = members = members_of(SERVER, self.folder, "abc")
+        for member, ready in [(member, member.start()) for member in members]:
+            self.run_until_end(member.process)
+            self.assertTrue(until(ready), member.log.read_text())
+        value = self.damage_a_value(a)
+        self.assertEqual(ask(a.client, "/v3/kv/range", {"key": encoded("k")})[0], 503)
+        self.assertEqual(a.process.wait(timeout=PATIENCE), 1)
+        self.assertEqual(put(b.client, "other", "v")[0], 200)
+        self.assert_stops_until_it_is_rebuilt(a, "one of its tables is damaged", value)
+
+    def test_the_only_member_serves_what_it_can_read(self):
+        member = self.alone()
+        self.damage_a_value(member)
+        self.assertEqual(ask(member.client, "/v3/kv/range", {"key": encoded("k")})[0], 503)
+        self.assertRaisesRegex(OSError, "503", page, member.client, "/health")
+        self.assertEqual(metric(member.client, "quorate_store_damaged"), 1)
+        self.assertEqual(page(member.client, "/readyz"), "ok")
+        self.assertEqual(put(member.client, "k", "new")[0], 200)
+        self.assertEqual(ask(member.client, "/v3/kv/range", {"key": encoded("k")})[0], 200)
+
+    def test_a_member_with_a_corrupt_store_ends(self):
+        member = self.alone()
+        self.damage_a_value(member)
         watch = http.client.HTTPConnection("127.0.0.1", member.client, timeout=PATIENCE)
         watch.request("POST", "/v3/watch", json.dumps({"create_request": {"key": encoded("k")}}))
         stream = watch.getresponse()

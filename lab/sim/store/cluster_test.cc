@@ -1,6 +1,7 @@
 // Simulates clusters of servers with faults, and checks all results of the clients.
 #include "lab/sim/store/cluster.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -117,7 +118,8 @@ class StoreMembers : public testing::Test {
       MemberSetup setup{each.id, each.address.host, false, members};
       setup.snapshot_after_bytes = 1U << 30U;
       simenv::Machine& added = world.add(setup.machine);
-      added.run([this, setup](env::Env& env) {
+      added.run([this, setup](env::Env& env) mutable {
+        setup.checks_keys_at_start = checks_keys_at_start;
         return SimulatedServer::start(env, world, setup, shared);
       });
       added.start();
@@ -153,6 +155,27 @@ class StoreMembers : public testing::Test {
     return error == answers->end() ? rpc::Status{} : *error;
   }
 
+  // Lets one member apply a command that is not in the log.
+  void diverge(std::size_t i) {
+    member(i)->backend().read_store(
+        server::Freshness::kLocal, [i](const rpc::Status&, kv::Store* store) {
+          const std::string value = std::to_string(i);
+          const std::string command =
+              kv::encode({server::server_caller(), kv::FactRequest{"x", value}});
+          const std::string_view commands[] = {command};
+          std::vector<kv::StoreOutcome> outcomes;
+          EXPECT_TRUE(store->execute_batch(commands, std::string{store->position()}, outcomes));
+        });
+  }
+  // Expects that the member stops with an error that contains `why`.
+  void expect_failure(std::size_t i, const std::string& why) {
+    EXPECT_TRUE(until([&] { return !shared.wrong.empty(); }));
+    EXPECT_THAT(shared.wrong, testing::StartsWith("n" + std::to_string(i + 1)));
+    EXPECT_THAT(std::exchange(shared.wrong, ""), testing::HasSubstr(why));
+  }
+  std::size_t third() const { return (leader + 2) % 3; }
+
+  bool checks_keys_at_start = false;
   Shared shared;
   simenv::World world{1};
   std::size_t leader = 0;
@@ -181,6 +204,91 @@ TEST_F(StoreMembers, ALeaderWithAFullDiskRefusesItsOwnWritesButAcceptsForwardedO
   }
   EXPECT_EQ(put(leader, 1), server::status_of(server::fault::kDiskFull));
   EXPECT_TRUE(put(follower, 1).ok());
+}
+
+TEST_F(StoreMembers, AnIdleLeaderWithOtherChangesStopsAndTheOthersContinue) {
+  ASSERT_TRUE(put(leader, 1).ok());
+  diverge(leader);
+  expect_failure(leader, "differs from the stores of a majority");
+  EXPECT_TRUE(put(follower, 1).ok());
+}
+
+TEST_F(StoreMembers, AFollowerWithOtherChangesStopsAlthoughItAlwaysLags) {
+  world.network().link(machine(leader), machine(follower)).delay = std::chrono::milliseconds{60};
+  diverge(follower);
+  const auto answers = std::make_shared<std::vector<rpc::Status>>();
+  for (int i = 0; i < 1000 && member(follower) != nullptr; ++i) {
+    send_put(leader, kv::Caller{}, "v", answers);
+    world.run_for(std::chrono::milliseconds{5});
+  }
+  EXPECT_EQ(member(follower), nullptr);
+  expect_failure(follower, "differs from the stores of a majority");
+  EXPECT_TRUE(std::ranges::all_of(*answers, &rpc::Status::ok));
+}
+
+TEST_F(StoreMembers, TwoDifferentMembersOnlyAlertUntilTheThirdDecides) {
+  machine(third()).kill();
+  diverge(follower);
+  world.run_for(std::chrono::seconds{20});
+  for (const std::size_t i : {leader, follower}) {
+    ASSERT_NE(member(i), nullptr);
+    EXPECT_TRUE(member(i)->backend().stats().values().store_differs);
+    EXPECT_TRUE(put(i, 1).ok());
+  }
+  machine(third()).start();
+  expect_failure(follower, "differs from the stores of a majority");
+  EXPECT_TRUE(until([&] { return !member(leader)->backend().stats().values().store_differs; }));
+}
+
+TEST_F(StoreMembers, ThreeDifferentMembersRaiseTheAlarm) {
+  diverge(follower);
+  diverge(third());
+  world.run_for(std::chrono::seconds{3});
+  EXPECT_EQ(put(leader, 1), server::status_of(kv::StoreRefusal::kCorrupt));
+}
+
+TEST_F(StoreMembers, AMemberStopsIfTheLeadersScanFindsOtherKeysOnlyThere) {
+  member(follower)->backend().peers().handle<server::KeyHashRequest>(
+      [](NodeId, const server::KeyHashRequest& request, const auto& respond) {
+        respond(server::KeyHash{request.revision, kv::kNeverCompacted, 7});
+      });
+  world.run_until([&] { return !shared.wrong.empty(); }, std::chrono::minutes{1});
+  expect_failure(follower, "a majority of the voters at revision 1");
+  EXPECT_TRUE(put(leader, 1).ok());
+}
+
+TEST_F(StoreMembers, ADamagedLeaderHandsOverAndStopsOnceItIsNotNeeded) {
+  machine(third()).kill();
+  member(leader)->backend().stats().set_store_damaged();
+  world.run_for(std::chrono::seconds{20});
+  EXPECT_EQ(member(follower)->backend().leader(), member(follower)->backend().self());
+  EXPECT_TRUE(put(follower, 1).ok());
+  ASSERT_EQ(shared.wrong, "");
+  machine(third()).start();
+  expect_failure(leader, "one of its tables is damaged");
+}
+
+TEST_F(StoreMembers, AMemberEndsIfItsStoreStaysBlockedAlthoughTheDiskHasRoom) {
+  simenv::Machine& blocked = machine(follower);
+  blocked.disk().set_quota(blocked.disk().used_bytes() + (1U << 20U));
+  member(follower)->backend().stats().store_full(true);
+  world.run_for(std::chrono::seconds{40});
+  blocked.disk().set_quota(1U << 30U);
+  world.run_for(std::chrono::seconds{29});
+  ASSERT_EQ(shared.wrong, "");
+  expect_failure(follower, "has had room for 30 s");
+}
+
+TEST_F(StoreMembers, LostAnswersToTheInitialCheckDelayAStartByHalfAMinute) {
+  for (const std::size_t i : {leader, third()}) {
+    member(i)->backend().peers().handle<server::KeyHashRequest>([](auto&&...) {});
+  }
+  checks_keys_at_start = true;
+  machine(follower).kill();
+  machine(follower).start();
+  world.run_for(std::chrono::seconds{25});
+  EXPECT_EQ(member(follower), nullptr);
+  EXPECT_TRUE(until([&] { return member(follower) != nullptr; }));
 }
 
 TEST_F(StoreMembers, ASignalEndsAMemberAtEachMomentOfItsStart) {

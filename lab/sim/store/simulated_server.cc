@@ -92,6 +92,7 @@ server::ServeOptions flags_of(const MemberSetup& setup) {
   }
   flags.initial_cluster_state = setup.joins ? "existing" : "new";
   flags.initial_corrupt_check = setup.checks_keys_at_start;
+  flags.corrupt_check_time = std::chrono::seconds{50};
   flags.bcrypt_cost = 4;  // the lowest one, because hashing passwords takes long
   return flags;
 }
@@ -234,7 +235,9 @@ void SimulatedServer::on_stopped(const Result<void>& result) {
     }
   } else if (!result) {
     downtime_ = kRestartDelay;
-    if (needs_identity_ && may_be_removed) {
+    if (result.error().message.find("does not use its store") != std::string::npos) {
+      shared_.note(setup_.machine + ": " + result.error().message);  // no fault excuses this
+    } else if (needs_identity_ && may_be_removed) {
       shared_.have_left.insert(setup_.machine);
     } else if (!needs_identity_ && !disk_can_fail_ && !machine_.down()) {
       shared_.note(setup_.machine + " fails: " + result.error().message);
