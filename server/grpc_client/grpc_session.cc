@@ -179,7 +179,8 @@ GrpcSession::~GrpcSession() { nghttp2_session_del(handle_); }
 void GrpcSession::lost(std::string_view why) {
   broken_ = true;
   for (auto& [id, stream] : std::exchange(streams_, {})) {
-    if (stream->end) {
+    // A paused call loses its undelivered messages, so it must not report a success.
+    if (stream->end && (stream->held.empty() || !stream->end->status.ok())) {
       finish(*stream, *stream->end);
     } else {
       finish(*stream, {{rpc::Code::kUnavailable, std::string{why}}, !stream->head_sent, false});

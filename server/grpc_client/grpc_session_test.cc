@@ -136,6 +136,16 @@ TEST_F(ClientSessionTest, MessagesWaitAtTheServerDuringAPause) {
   EXPECT_EQ(listener.end(), "OK");
 }
 
+TEST_F(ClientSessionTest, APausedCallFailsIfItsMessagesAreLostWithTheConnection) {
+  RecordingListener listener;
+  session_.accept_messages(begin(kRange, listener, http::testing::range_of("a")), false);
+  exchange();
+  session_.lost("reset");
+  EXPECT_TRUE(listener.messages.empty());
+  EXPECT_EQ(listener.ends.at(0).status.code, rpc::Code::kUnavailable);
+  EXPECT_FALSE(listener.ends.at(0).not_executed);
+}
+
 TEST_F(ClientSessionTest, ACallCanBeCancelledWhileItReceivesAMessage) {
   RecordingListener listener;
   const auto id = begin(kWatch, listener, http::testing::watch_of("a", 300));
