@@ -81,6 +81,7 @@ class RealConnection final : public storesim::MemberConnection {
     return std::make_shared<RealExchange>(*line_, keeper_, path, token, std::move(callbacks));
   }
   [[nodiscard]] bool is_open() const { return line_ != nullptr && line_->takes_calls(); }
+  void close() { line_.reset(); }
 
   // Reads and writes, and reconnects a lost connection. Called once in each turn of the actor.
   void pump(env::Actor& actor, env::TimerWheel& wheel, const client::ClientOptions& options) {
@@ -115,11 +116,14 @@ RealEnvironment::RealEnvironment(env::Env& env, std::uint64_t seed,
   actor_->wake();
 }
 
-// The callbacks of unfinished calls are not called, because the clients no longer exist.
-RealEnvironment::~RealEnvironment() {
+RealEnvironment::~RealEnvironment() { end(); }
+
+void RealEnvironment::end() {
   actor_->end([this] {
+    for (const auto& connection : connections_) {
+      connection->close();
+    }
     later_.clear();
-    connections_.clear();  // their destructors wake the actor, so this must run on it
   });
 }
 

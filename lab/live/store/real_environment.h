@@ -27,8 +27,9 @@ class RealEnvironment final : public storesim::ClientEnvironment,
 
   // Runs a function on the actor of the clients. Thread-safe.
   void run(std::function<void()> what);
-  // Stops the actor. Must not be called on the actor itself.
-  void end() { actor_->end(); }
+  // Ends all calls, and stops the actor. Requires: the clients of these calls still exist, and the
+  // caller is not the actor itself.
+  void end();
 
   [[nodiscard]] Instant now() const override { return env_.now(); }
   void after(Duration time, std::function<void()> what) override;
