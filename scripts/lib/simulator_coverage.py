@@ -28,7 +28,8 @@ def read_counts(build):
     for data in build.rglob("*.gcda"):
         report = subprocess.run(["gcov", "--json-format", "--stdout", data], capture_output=True, check=True)
         for file in json.loads(report.stdout)["files"]:
-            path = (build / file["file"]).resolve()
+            # ccache makes paths relative to the build folder, and -ffile-prefix-map to the root.
+            path = ((build if file["file"].startswith("..") else ROOT) / file["file"]).resolve()
             if not any(path.parent == ROOT / folder for folder in REQUIRED + REPORTED):
                 continue
             path = path.relative_to(ROOT)
