@@ -69,7 +69,7 @@ class AllSteps(Fleet):
 
 
 class ThreadSanitizer(Fleet):
-    """Needs the program of the preset tsan, and its own mount namespace."""
+    """Needs the program of the preset tsan, `scripts/setup night`, and its own mount namespace."""
 
     # Debian's RocksDB is not instrumented. ThreadSanitizer sees its calls of functions such as memcmp(), but not the
     # atomic operations that order them. A file of suppressions would also hide the races in Quorate's callbacks.
@@ -84,7 +84,9 @@ class ThreadSanitizer(Fleet):
 
     def test_a_loaded_cluster_has_no_data_race(self):
         folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        os.environ["TSAN_OPTIONS"] = os.environ.get("TSAN_OPTIONS", "") + f":halt_on_error=0:exitcode=0:log_path={folder}/report"
+        # A member pauses while it writes a report. With addr2line, this would take minutes.
+        os.environ["TSAN_OPTIONS"] = (f"exitcode=0:second_deadlock_stack=1:log_path={folder}/report:"
+                                      "external_symbolizer_path=/usr/bin/llvm-symbolizer")
         self.addCleanup(self.assert_no_reports, folder)
         log = folder / "log"
         flags = ["--election-timeout=5000", "--corrupt-check-time=20s", "--log-level=info", f"--log-outputs=stderr,{log}"]
