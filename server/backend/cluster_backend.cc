@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "raft/trace.h"
-#include "server/api/range_encoding.h"
 #include "server/api/request_description.h"
 #include "server/backend/membership_rules.h"
 #include "server/store/command_codec.h"
@@ -53,12 +52,8 @@ void ClusterBackend::on_proposal_outcome(const std::shared_ptr<WaitingRequest>& 
                                          RequestRoute route, const Outcome& outcome,
                                          StateMachine* machine) {
   if (machine != nullptr) {
-    auto& store = static_cast<kv::Store&>(*machine);
-    auto result = store.take_outcome(outcome.position.index);
-    const std::size_t bytes = max_size_without_unread(result.response);
-    store.set_queued_response_bytes(queued_response_bytes_ += bytes);
-    loop_.post([this, request, bytes, result = std::move(result)]() mutable {
-      queued_response_bytes_ -= bytes;
+    auto result = outcomes_.take(static_cast<kv::Store&>(*machine), outcome.position.index);
+    loop_.post([this, request, result = std::move(result)]() mutable {
       const rpc::Status status = status_of(result.refusal);
       answer(*request, status, std::move(result));
     });

@@ -23,6 +23,7 @@
 #include "runtime/runtime_observer.h"
 #include "server/api/client_errors.h"
 #include "server/backend/backend.h"
+#include "server/backend/outcome_taker.h"
 
 namespace quorate::server {
 
@@ -147,7 +148,7 @@ class ClusterBackend final : public Backend, public RuntimeObserver {
   std::atomic<std::uint64_t> leader_{0};
   std::atomic<std::uint64_t> term_{0};
   std::atomic<std::uint64_t> leader_changes_{0};
-  std::atomic<std::size_t> queued_response_bytes_{0};  // on their way to the event loop
+  OutcomeTaker outcomes_;
   std::atomic<std::uint64_t> applied_{0};
   std::atomic<std::int64_t> failure_second_{-1};  // when a failure of the store was logged last
   std::atomic<bool> is_learner_{false};

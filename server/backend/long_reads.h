@@ -19,7 +19,7 @@
 namespace quorate::server {
 
 struct LongRead {
-  kv::StoreOutcome outcome;  // with unread ranges, or undecided
+  kv::StoreOutcome outcome;  // usually with unread ranges, or undecided
   rpc::Reply reply;
   // Executes the request again. Null if it has changed the store, so that it must be answered.
   std::function<void()> repeat = nullptr;

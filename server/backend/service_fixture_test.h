@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "server/backend/long_reads.h"
+#include "server/backend/outcome_taker.h"
 #include "server/backend/service_context.h"
 #include "server/store/command_codec.h"
 #include "server/store/memory_engine.h"
@@ -69,7 +70,7 @@ class MemoryBackend final : public Backend {
       callback(report_store_failure(applied.error()), {});
       return;
     }
-    kv::StoreOutcome outcome = store_.take_outcome(Index{1});
+    kv::StoreOutcome outcome = outcomes_.take(store_, Index{1});
     const rpc::Status status = status_of(outcome.refusal);
     callback(status, std::move(outcome));
   }
@@ -243,6 +244,7 @@ class MemoryBackend final : public Backend {
 
   BatchListener feed_;
   kv::Store store_;
+  OutcomeTaker outcomes_;
   std::string failure_;
   std::optional<Fault> fault_;
   bool has_caught_up_ = true;

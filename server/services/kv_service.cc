@@ -142,7 +142,7 @@ void propose_write(ServiceContext& context, LongReads& long_reads,
                }
                if (!status.ok()) {
                  reply.finish(status);
-               } else if (outcome.view) {
+               } else if (outcome.view || (outcome.ticket && !reply.has_room())) {
                  long_reads.add({std::move(outcome), reply});
                } else {
                  send_outcome(context, reply, outcome);

@@ -461,5 +461,36 @@ TEST_F(LargeResponses, TheWorkerComparesLargeValuesAsTheyWereAndServesRangesMean
   EXPECT_EQ(response.responses(0).response_range().kvs(0).value().size(), 600'000U);
 }
 
+TEST_F(LargeResponses, ToTheWritesOfASlowClientDoNotPileUp) {
+  put("k", std::string(200'000, 'v'));
+  pb::TxnRequest request;
+  request.add_success()->mutable_request_range()->set_key("k");
+  request.add_success()->mutable_request_put()->set_key("other");
+  std::deque<TestCall> calls;
+  const auto is_answered_at_once = [&](bool is_slow) {
+    TestCall& call = calls.emplace_back("");
+    if (is_slow) {
+      call.crowd();
+    }
+    limited.find("/etcdserverpb.KV/Txn")->begin(call)->on_message(rpc::encode(request).text());
+    const bool is_answered = call.is_finished();
+    env.turn();
+    return is_answered;
+  };
+  EXPECT_TRUE(is_answered_at_once(false));
+  for (int i = 0; i < 100; ++i) {
+    ASSERT_FALSE(is_answered_at_once(true));
+  }
+  EXPECT_FALSE(is_answered_at_once(false)) << "the applier still reads values";
+  std::ranges::for_each(calls, &TestCall::leave_room);
+  env.pass(std::chrono::seconds{1});
+  env.turn();
+  for (const TestCall& call : calls) {
+    EXPECT_GT(call.answered<pb::TxnResponse>().response.ByteSizeLong(), 200'000U);
+  }
+  put("other", "");
+  EXPECT_TRUE(is_answered_at_once(false));
+}
+
 }  // namespace
 }  // namespace quorate::server

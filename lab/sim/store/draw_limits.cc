@@ -37,6 +37,7 @@ void lower_store_limits(LimitLowering lower, kv::StoreLimits& limits) {
   lower.number(limits.read_slice.pairs, 1, 8);
   lower.number(limits.batch_bytes, 1, 5000);
   lower.bytes(limits.queued_response_bytes);
+  lower.bytes(limits.small_response_bytes);
   lower.number(limits.cached_counts, 1, 8);
   lower.bytes(limits.pages.summary_bytes);
   lower.bytes(limits.pages.record_bytes);
