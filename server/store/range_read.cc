@@ -139,6 +139,13 @@ Result<RangeResponse> RangeReader::begin(const Keyspace& keys, const RangeReques
     budget.keys -= reader.examined_;
   }
   if (!reader.has_found_all() || !reader.charge(budget)) {
+    // Thousands of readers can wait. So a long one begins again, instead of keeping its first keys.
+    if (!reader.has_found_all() && reader.found_.size() > budget.values) {
+      RangeReader fresh{keys.index(), reader.slice_, request, next_change};
+      fresh.counts_ = reader.counts_;
+      fresh.known_count_ = reader.known_count_;
+      reader = std::move(fresh);
+    }
     reader.pin_ = keys.pin();
     response.unread = std::make_shared<RangeReader>(std::move(reader));
     return response;
