@@ -40,8 +40,8 @@ from serving import PATIENCE, Trial, encoded, kill, members_of, until
 MAX_CPU = 2  # seconds for a single request without a range; a quadratic algorithm needs minutes for a large request
 MAX_DELAY = 1  # seconds for which any request lets another client wait
 MAX_MEMORY = 512 << 20
-# These two limits are larger than MAX_MEMORY by default.
-MEMORY_FLAGS = [f"--max-response-bytes={128 << 20}", f"--max-connection-memory={128 << 20}"]
+# The defaults of these limits permit more than MAX_MEMORY.
+MEMORY_FLAGS = [f"--max-response-bytes={128 << 20}", f"--max-json-response-bytes={32 << 20}", f"--max-connection-memory={128 << 20}"]
 OBSERVED_CPU = 3  # seconds after which the measurement of a burst or a long read ends
 MAX_BYTES = {"grpc": 2 << 20, "json": 3 << 20}
 METHODS = methods()
@@ -219,6 +219,7 @@ def known_requests():
     yield Request("KV.Txn", "grpc", comparisons(128, 3, *SMALL_KEYS) + puts), "too costly"
     yield Request("KV.Txn", "grpc", operations("request_delete_range", 128, *SMALL_KEYS)), "too costly"
     yield Request("KV.Txn", "grpc", operations("request_put", 48, Field("key", (b"a/#", 1)), IGNORE_VALUE)), "too costly"
+    yield Request("KV.Txn", "json", nested(operations("request_range", 1, LARGE_KEY), *[1] * 20)), "OK"
     yield Request("KV.Txn", "json", operations("request_range", 80, LARGE_KEY)), "larger than the limit"
     yield Request("KV.DeleteRange", "grpc", [*ALL_KEYS, PREVIOUS]), "OK"
     yield Request("KV.Put", "grpc", [LARGE_KEY, IGNORE_VALUE, PREVIOUS], calls=500, reads=False), ""
@@ -247,8 +248,8 @@ def slow_requests():
         yield Request(method, "grpc", fields)
         for reads in (True, False):
             yield Request(method, "grpc", fields, calls=9000, reads=reads)
-    yield Request("KV.Txn", "json", operations("request_range", 45, LARGE_KEY))
-    yield Request("KV.Txn", "json", operations("request_range", 15, *SMALL_KEYS))
+    yield Request("KV.Txn", "json", operations("request_range", 23, LARGE_KEY))
+    yield Request("KV.Txn", "json", operations("request_range", 7, *SMALL_KEYS))
 
 
 # ---- Measurement
