@@ -379,9 +379,16 @@ class Target:
         while before < began + OBSERVED_CPU:
             time.sleep(0.5)
             used = self.process_time() - before
-            if used < 0.05:
+            if used < 0.05 and self.all_threads_sleep():
                 return
             before += used
+
+    def all_threads_sleep(self):
+        """Returns False if a thread runs, or waits for a processor or a disk."""
+        with contextlib.suppress(OSError):  # a thread has ended
+            return all(stat.read_text().rpartition(") ")[2][0] not in "RD"
+                       for stat in pathlib.Path(f"/proc/{self.member.process.pid}/task").glob("*/stat"))
+        return False
 
     def thread_times(self):
         """Returns the CPU time of each thread by its id."""
