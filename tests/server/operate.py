@@ -552,6 +552,7 @@ client-transport-security:
         self.assertRaisesRegex(OSError, "503", page, member.client, "/health")
         self.assertEqual(metric(member.client, "quorate_store_damaged"), 1)
         self.assertEqual(page(member.client, "/readyz"), "ok")
+        self.assertEqual(ask(member.client, "/v3/kv/put", {"key": encoded("k"), "prev_kv": True})[0], 503)
         self.assertEqual(put(member.client, "k", "new")[0], 200)
         self.assertEqual(ask(member.client, "/v3/kv/range", {"key": encoded("k")})[0], 200)
 
