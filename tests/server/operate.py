@@ -640,12 +640,8 @@ class FullDisks(Folder):
         self.addCleanup(subprocess.run, ["umount", folder], check=True)
 
     @staticmethod
-    def put_until_refused(port):
-        """Writes large values until the server refuses one. Returns the error."""
-        answer = {}
-        while "error" not in answer:
-            _, answer = put(port, "large", secrets.token_urlsafe(750_000))  # the store cannot compress it
-        return answer["error"]
+    def put_large_value(member):
+        return put(member.client, "large", secrets.token_urlsafe(750_000))  # the store cannot compress it
 
     def member_with_spare_segments(self, first_disk_size="5g"):
         self.small_disk(self.folder / "a", first_disk_size)  # on a smaller disk, the log uses smaller segments
@@ -677,8 +673,7 @@ class FullDisks(Folder):
     def test_unused_files_of_the_log_make_room_for_the_store(self):
         member = self.member_with_spare_segments()
         self.fill_disk()
-        self.put_until_refused(member.client)
-        self.assertTrue(until(lambda: "the disk of the store is full" in member.log.read_text()))
+        self.assertTrue(until(lambda: self.put_large_value(member) and "the disk of the store is full" in member.log.read_text()))
         self.assertTrue(until(lambda: "the disk of the store has room again" in member.log.read_text()))
         self.assertEqual(put(member.client, "k", "v")[0], 200)
 
@@ -688,7 +683,11 @@ class FullDisks(Folder):
         # When a lease expires on the full disk, the member commits a command that it cannot apply.
         for seconds in range(2, 120, 2):
             ask(member.client, "/v3/lease/grant", {"TTL": seconds})
-        self.put_until_refused(member.client)
+        for _ in range(15):
+            self.assertEqual(self.put_large_value(member)[0], 200)
+        # These commands fill the log, but no write buffer. So the applier itself flushes the store, and has to wait.
+        unused_put = {"failure": [{"request_put": {"key": encoded("k"), "value": encoded("v" * 1_000_000)}}]}
+        self.assertTrue(until(lambda: ask(member.client, "/v3/kv/txn", unused_put)[0] != 200))
         self.assertEqual(put(member.client, "k", "v"), (503, {
             "error": "the disk of this member is full", "code": 14, "message": "the disk of this member is full"}))
         for _ in range(2):  # a member suspects its disk after about 7 s, and each read times out after 6 s
