@@ -60,7 +60,9 @@ void LongReads::compare_some() {
     return;
   }
   if (!reader.is_decided()) {
-    undecided_.push_back(std::move(read));
+    // Only the first few take turns, because each begun comparison holds a copy of a stored key.
+    const std::size_t turn = std::min(undecided_.size(), limits_.waiting_reads);
+    undecided_.insert(undecided_.begin() + static_cast<std::ptrdiff_t>(turn), std::move(read));
     return;
   }
   read.outcome = reader.outcome(read.outcome.view);

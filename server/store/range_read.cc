@@ -138,14 +138,15 @@ Result<RangeResponse> RangeReader::begin(const Keyspace& keys, const RangeReques
     reader.find(budget.keys);
     budget.keys -= reader.examined_;
   }
-  if (!reader.has_found_all() || !reader.charge(budget)) {
-    // Thousands of readers can wait. So a long one begins again, instead of keeping its first keys.
-    if (!reader.has_found_all() && reader.found_.size() > budget.values) {
-      RangeReader fresh{keys.index(), reader.slice_, request, next_change};
-      fresh.counts_ = reader.counts_;
-      fresh.known_count_ = reader.known_count_;
-      reader = std::move(fresh);
-    }
+  if (!reader.has_found_all()) {
+    // Thousands of readers can wait. So an unfinished one begins again, instead of keeping its
+    // first keys and a copy of the next one, which can be large.
+    response.unread = pinned(keys.pin(), reader.slice_, request, next_change);
+    response.unread->counts_ = reader.counts_;
+    response.unread->known_count_ = reader.known_count_;
+    return response;
+  }
+  if (!reader.charge(budget)) {
     reader.pin_ = keys.pin();
     response.unread = std::make_shared<RangeReader>(std::move(reader));
     return response;
@@ -239,6 +240,7 @@ void RangeReader::examine(const IndexedKey& key) {
 // never change, so this function needs no lock.
 void RangeReader::finish_finding() {
   has_found_all_ = true;
+  std::string{}.swap(from_);  // frees its memory
   if (is_in_key_order(request_)) {
     if (counts_ && more_ && !found_.empty()) {
       const std::string next_page = std::string{found_.back().key->key()} + '\0';
