@@ -37,6 +37,22 @@ void WatchHub::on_batches_skipped() {
   rules_changed_ = true;
 }
 
+// Handles a batch that arrives without its events, because they are too many for the event loop.
+// Only the watches of the keys from `first` to `last` read them from the history. The others stay
+// live, so that a compaction cannot cancel them.
+void WatchHub::on_large_batch(Batch& batch, std::string_view first, std::string_view last) {
+  for (auto& [key, watch] : watches_) {
+    const bool overlaps =
+        watch.key <= last &&
+        (watch.key >= first || kv::KeyRange{watch.key, watch.range_end}.contains(first));
+    if (watch.live && overlaps) {
+      fall_behind(key, watch, batch.before);
+    }
+  }
+  on_batch(batch);
+  forget_recent();
+}
+
 void WatchHub::on_batch(Batch& batch) {
   if (batch.replaced) {  // a snapshot replaced the store, so some changes are missing
     batch.before = batch.revision;

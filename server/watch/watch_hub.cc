@@ -66,10 +66,17 @@ void WatchHub::applied(kv::AppliedBatch& applied) {
   if (is_empty || !is_open_.load() || skips_batches_.load()) {
     return;
   }
-  if (pending_bytes_.load() > limits_.max_pending_bytes ||
-      applied.events.size() > limits_.comparisons_per_turn) {
+  if (pending_bytes_.load() > limits_.max_pending_bytes) {
     skips_batches_.store(true);
     post([this] { on_batches_skipped(); });
+    return;
+  }
+  if (applied.events.size() > limits_.comparisons_per_turn) {
+    const auto [first, last] = std::ranges::minmax_element(
+        applied.events, {}, [](const kv::ChangeEvent& event) { return event.kv.key.text(); });
+    post([this, batch, first = first->kv.key, last = last->kv.key]() mutable {
+      on_large_batch(batch, first.text(), last.text());
+    });
     return;
   }
   if (wants_previous) {

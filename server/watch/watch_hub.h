@@ -218,6 +218,7 @@ class WatchHub {
   void on_history_read(const HistoryResults& chunks);
   void send_chunk(WatchKey key, Watch& watch, const Result<EncodedChunk>& chunk);
   void on_batch(Batch& batch);
+  void on_large_batch(Batch& batch, std::string_view first, std::string_view last);
   // Called when the hub was so far behind that the store has stopped sending batches.
   void on_batches_skipped();
 
