@@ -119,7 +119,11 @@ SnapshotStreams::StreamProgress SnapshotStreams::turn(SnapshotStream& stream) {
 
 SnapshotStreams::StreamProgress SnapshotStreams::fail(const SnapshotStream& stream,
                                                       const Error& error) {
-  stream.reply.finish(context_.backend.report_store_failure(error));
+  rpc::Status status = context_.backend.report_store_failure(error);
+  if (error.code == ErrorCode::kCorrupt) {
+    status.code = rpc::Code::kDataLoss;  // etcdctl would repeat an unavailable backup forever
+  }
+  stream.reply.finish(status);
   return StreamProgress::kOver;
 }
 

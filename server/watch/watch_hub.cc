@@ -682,7 +682,7 @@ void WatchHub::send_chunk(WatchKey key, Watch& watch, const Result<EncodedChunk>
     return;
   }
   if (!chunk) {
-    end_all(context_.backend.report_store_failure(chunk.error()));
+    cancel(key, 0, reason_of(context_.backend.report_store_failure(chunk.error())));
     return;
   }
   if (chunk->compacted) {

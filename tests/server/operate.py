@@ -552,6 +552,11 @@ client-transport-security:
         self.assertRaisesRegex(OSError, "503", page, member.client, "/health")
         self.assertEqual(metric(member.client, "quorate_store_damaged"), 1)
         self.assertEqual(page(member.client, "/readyz"), "ok")
+        with urllib.request.urlopen(f"http://127.0.0.1:{member.client}/v3/watch",
+                                    b'{"create_request":{"key":"aw==","start_revision":1}}', PATIENCE) as watch:
+            self.assertTrue(json.loads(watch.readline())["result"]["created"])
+            self.assertIn("store has failed", json.loads(watch.readline())["result"]["cancel_reason"])
+        self.assertEqual(ask(member.client, "/v3/maintenance/snapshot", {})[0], 500)  # etcdctl would repeat 503 forever
         self.assertEqual(ask(member.client, "/v3/kv/put", {"key": encoded("k"), "prev_kv": True})[0], 503)
         self.assertEqual(put(member.client, "k", "new")[0], 200)
         self.assertEqual(ask(member.client, "/v3/kv/range", {"key": encoded("k")})[0], 200)
