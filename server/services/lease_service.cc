@@ -165,26 +165,34 @@ void time_to_live(ServiceContext& context, rpc::Call& call,
              });
 }
 
-// PermittedLeases: the leases that a stream was permitted to renew at its last check. Thread-safe.
+// PermittedLeases: the leases that users were permitted to renew at their last check. All streams
+// share it, because some clients open a stream for each renewal. Thread-safe.
 class PermittedLeases {
  public:
-  void add(std::int64_t id, std::int64_t auth_revision) {
-    constexpr std::size_t kMaxLeases = 1000;
+  using UserAndLease = std::pair<std::string, std::int64_t>;
+
+  void set(const UserAndLease& renewal, bool is_permitted, std::int64_t auth_revision) {
+    constexpr std::size_t kMaxLeases = 100'000;
     const MutexLock lock{mutex_};
-    if (std::exchange(auth_revision_, auth_revision) != auth_revision || ids_.size() > kMaxLeases) {
-      ids_.clear();
+    if (std::exchange(auth_revision_, auth_revision) != auth_revision ||
+        permitted_.size() > kMaxLeases) {
+      permitted_.clear();
     }
-    ids_.insert(id);
+    if (is_permitted) {
+      permitted_.insert(renewal);
+    } else {
+      permitted_.erase(renewal);
+    }
   }
-  [[nodiscard]] bool contains(std::int64_t id, std::int64_t auth_revision) {
+  [[nodiscard]] bool contains(const UserAndLease& renewal, std::int64_t auth_revision) {
     const MutexLock lock{mutex_};
-    return auth_revision == auth_revision_ && ids_.contains(id);
+    return auth_revision == auth_revision_ && permitted_.contains(renewal);
   }
 
  private:
   Mutex mutex_;
   std::int64_t auth_revision_ QUORATE_GUARDED_BY(mutex_) = 0;
-  absl::flat_hash_set<std::int64_t> ids_ QUORATE_GUARDED_BY(mutex_);
+  absl::flat_hash_set<UserAndLease> permitted_ QUORATE_GUARDED_BY(mutex_);
 };
 
 // Answers each request of the stream. The stream ends when the client has closed its sending side
@@ -192,8 +200,11 @@ class PermittedLeases {
 class KeepAlive final
     : public rpc::StreamHandler<pb::LeaseKeepAliveRequest, pb::LeaseKeepAliveResponse> {
  public:
-  KeepAlive(rpc::Call& call, ServiceContext& context)
-      : StreamHandler(call), context_(context), open_(std::make_shared<OpenRequests>()) {}
+  KeepAlive(rpc::Call& call, ServiceContext& context, std::shared_ptr<PermittedLeases> permitted)
+      : StreamHandler(call),
+        context_(context),
+        open_(std::make_shared<OpenRequests>()),
+        permitted_(std::move(permitted)) {}
 
   // Renews a lease if the user may write all its keys. The token is checked only once, because it
   // may expire between two renewals of a long lease.
@@ -217,7 +228,8 @@ class KeepAlive final
     }
     // The lease must not expire while the check waits for a busy applier. So the previous check
     // permits the renewal, and a failure of this one ends the stream before its response.
-    const bool renews_now = permitted_->contains(request.id(), context_.tokens.auth_revision());
+    const bool renews_now =
+        permitted_->contains({identity_->user, request.id()}, context_.tokens.auth_revision());
     context_.backend.read_store(
         Freshness::kLocal,
         [&context = context_, identity = identity_, id = request.id(), open = open_,
@@ -227,6 +239,9 @@ class KeepAlive final
             return;
           }
           const auto refusal = check_lease_keys(*store, *identity, id, kv::PermissionKind::kWrite);
+          permitted->set({identity->user, id},
+                         refusal == kv::StoreRefusal::kNone && store->leases().find(id) != nullptr,
+                         store->auth().revision());
           if (refusal == kv::StoreRefusal::kUserEmpty) {
             context.anonymous_calls.on_refusal();
           }
@@ -234,7 +249,6 @@ class KeepAlive final
             reply.finish(status_of(refusal));
             return;
           }
-          permitted->add(id, store->auth().revision());
           if (!renews_now) {
             renew(context, id, open, reply);
           }
@@ -294,7 +308,7 @@ class KeepAlive final
 
   ServiceContext& context_;
   std::shared_ptr<OpenRequests> open_;
-  std::shared_ptr<PermittedLeases> permitted_ = std::make_shared<PermittedLeases>();
+  std::shared_ptr<PermittedLeases> permitted_;
   std::shared_ptr<const ClientIdentity> identity_ = identify_client();
 };
 
@@ -323,7 +337,9 @@ void add_lease_service(rpc::Router& router, ServiceContext& context) {
   add_unary(router, context, "/etcdserverpb.Lease/LeaseLeases", leases);
   add_unary(router, context, "/etcdserverpb.Lease/LeaseTimeToLive", time_to_live);
   router.add({"/etcdserverpb.Lease/LeaseKeepAlive", true, true,
-              [&context](rpc::Call& call) { return std::make_unique<KeepAlive>(call, context); }});
+              [&context, permitted = std::make_shared<PermittedLeases>()](rpc::Call& call) {
+                return std::make_unique<KeepAlive>(call, context, permitted);
+              }});
 }
 
 }  // namespace quorate::server
