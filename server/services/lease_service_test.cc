@@ -183,15 +183,15 @@ TEST_F(LeaseServiceTest, TheListContainsIdsOfEveryLength) {
   EXPECT_TRUE(std::ranges::equal(answer.response.leases(), ids, {}, &pb::LeaseStatus::id));
 }
 
-TEST_F(LeaseServiceTest, APermittedStreamRenewsWithoutTheApplierUntilTheRulesChange) {
+TEST_F(LeaseServiceTest, APermittedUserRenewsWithoutTheApplierUntilTheRulesChange) {
   attach_key_and_log_in();
   permit(kv::PermissionKind::kWrite);
   int renewals = 0;
   backend.peers().handle<LeaseRequest>(
       [&](NodeId, const LeaseRequest&, const auto&) { ++renewals; });
   TestCall call{"t"};
-  const auto stream = router.find("/etcdserverpb.Lease/LeaseKeepAlive")->begin(call);
   const auto renewals_after = [&](std::int64_t id) {
+    const auto stream = router.find("/etcdserverpb.Lease/LeaseKeepAlive")->begin(call);
     pb::LeaseKeepAliveRequest request;
     request.set_id(id);
     stream->on_message(request.SerializeAsString());

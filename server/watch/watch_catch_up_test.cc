@@ -124,6 +124,29 @@ TEST_F(WatchWakesTest, AWatchOfASlowClientCatchesUpWhenTheClientHasRoom) {
   env.turn();
 }
 
+TEST_F(WatchWakesTest, OnlyTheWatchesOfItsKeysFallBehindALargeDeletion) {
+  context.limits.watches.comparisons_per_turn = 5;
+  for (const char* key : {"b", "c", "d", "e", "f", "g"}) {
+    put(key);
+  }
+  TestCall outside{""};
+  TestCall inside{""};
+  const auto streams = {watch(outside, "a"), watch(inside, "g")};
+  backend.propose({{}, kv::DeleteRangeRequest{.key = "b", .range_end = "z"}}, [](auto&&...) {});
+  put("a");
+  env.turn();
+  EXPECT_EQ(last_of(outside).events_size(), 1);
+  EXPECT_EQ(last_of(inside).events_size(), 0);
+  env.turn();  // the hub receives a snapshot
+  env.turn();  // the hub receives the history
+  env.turn();
+  EXPECT_EQ(last_of(inside).events_size(), 1);
+  for (const auto stream : streams) {
+    hub.close(stream);
+  }
+  env.turn();
+}
+
 TEST_F(WatchWakesTest, AWatchCatchesUpAfterTheMemberWasBusy) {
   TestCall call{""};
   const auto stream = watch(call, "a");

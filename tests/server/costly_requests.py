@@ -175,6 +175,7 @@ def mutated(request):
 
 ALL_KEYS = [Field("key", (b"\0", 1)), Field("range_end", (b"\0", 1))]
 SMALL_KEYS = [Field("key", (b"s", 1)), Field("range_end", (b"t", 1))]
+LONG_KEYS = [Field("key", (b"x", 1)), Field("range_end", (b"y", 1))]
 LARGE_KEY = Field("key", (b"a", 1))
 PREVIOUS, IGNORE_VALUE = Field("prev_kv", 1), Field("ignore_value", 1)
 
@@ -232,6 +233,8 @@ def slow_requests():
     write = operations("request_put", 1, Field("key", (b"#", 1)))
     for method, fields in (
             ("KV.Put", [medium_key, IGNORE_VALUE, PREVIOUS]),
+            ("KV.Txn", comparisons(4, 3, *LONG_KEYS)),
+            ("KV.Txn", operations("request_range", 1, *LONG_KEYS, Field("count_only", 1)) + write),
             ("KV.Txn", comparisons(128, 3, *SMALL_KEYS)),
             ("KV.Txn", comparisons(16, 0, *ALL_KEYS) + write),
             ("KV.Txn", operations("request_range", 1, medium_key) + write),
@@ -305,7 +308,8 @@ class Target:
 
     def fill(self):
         """Stores 1.4 MB in `a`, 1 MB in each of `a/1` to `a/48`, and 50,000 small keys `s...` with the lease 1.
-        The key `z` has 200 old values, and then 200 KB."""
+        The key `z` has 200 old values, and then 200 KB. Among the keys `x...`, a key of 1 MB is at each place where a
+        reader pauses for the first time."""
         def put(key, size, lease=0):
             return {"key": encoded(key), "value": encoded("v" * size), "lease": lease}
 
@@ -314,6 +318,8 @@ class Target:
         for path, body in (
                 ("lease/grant", {"ID": 1, "TTL": 9999}), *(("kv/put", each) for each in puts),
                 *(("kv/txn", {"success": [{"request_put": put(f"s{i}/{k}", 1, 1)} for k in range(125)]}) for i in range(400)),
+                *(("kv/txn", {"success": [{"request_put": put(f"x{k:04}" + "x" * 10**6 * (k in (256, 1000)), 1)}
+                                          for k in range(i, i + 100)]}) for i in range(0, 1100, 100)),
                 ("auth/user/add", ROOT), ("auth/user/grant", {"user": "root", "role": "root"}), ("auth/enable", {})):
             assert b'"error"' not in self.post("/v3/" + path, json.dumps(body)), path
         self.member.end()
