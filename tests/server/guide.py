@@ -62,7 +62,7 @@ class Hosts:
 
     def run(self, host, text):
         """Runs commands until one fails. Exported variables stay set for the next call."""
-        script = f". '{HERE}/guide_host.sh'; . ./variables\n{self.localize(host, text)}\nexport -p >variables"
+        script = f". '{HERE}/../harness/guide_host.sh'; . ./variables\n{self.localize(host, text)}\nexport -p >variables"
         return subprocess.run(["bash", "-ec", script], cwd=self.folders[host], env={"PATH": self.path}, text=True,
                               stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=PATIENCE)
 

@@ -57,6 +57,7 @@ endfunction()
 set(quorate build/quorate)
 set(quorate_lab build/quorate-lab)
 set(python /usr/bin/python3)  # Debian's Python has the packages that scripts/setup installs
+set(pytest ${python} -m pytest -q)  # tests/conftest.py has the options --quorate, --etcd, --night and --seeds
 set(with_etcd scripts/with-etcd)  # puts etcd, etcdctl and etcdutl of Debian 13 into PATH
 set(with_prometheus scripts/with-prometheus)
 set(unit_tests env MALLOC_PERTURB_=165 scripts/ctest build -j ${JOBS})  # MALLOC_PERTURB_ overwrites freed memory
@@ -103,8 +104,8 @@ step(ci waits battery scripts/dev/battery --at-once 4)
 step(ci waits rpcs ${with_etcd} ${python} tests/server/rpcs/run.py ${quorate})
 step(ci waits random ${with_etcd} ${python} tests/server/random_requests.py ${quorate})
 step(ci waits ctl ${with_etcd} ${python} tests/server/ctl/side_by_side.py ${quorate})
-step(ci waits restore ${with_etcd} ${python} tests/server/restore.py ${quorate})
-step(ci waits stored_directories ${with_etcd} ${python} tests/server/stored_directories.py ${quorate})
+step(ci waits restore ${pytest} tests/server/restore_test.py tests/server/gateway_test.py)
+step(ci waits stored_directories ${pytest} tests/server/stored_directories_test.py)
 set(snapshots ${python} tests/server/snapshots.py ${quorate})
 step(ci waits snapshots ${with_etcd} unshare --map-root-user --mount ${snapshots} 1..1)
 step(ci waits members ${with_etcd} ${python} tests/server/members.py ${quorate})
@@ -113,7 +114,7 @@ step(ci waits tls ${with_etcd} ${python} tests/server/tls.py ${quorate})
 step(ci waits access ${with_etcd} ${python} tests/server/access.py ${quorate})
 step(ci alone abuse ${with_etcd} ${python} tests/server/abuse.py ${quorate})
 step(ci busy costly_requests ${python} tests/server/costly_requests.py ${quorate})
-step(ci waits guide ${python} tests/server/guide.py ${quorate})
+step(ci waits guide ${pytest} tests/server/guide_test.py)
 step(ci waits idle ${python} tests/server/idle.py ${quorate} 5)
 step(ci waits logs ${python} tests/server/logs.py ${quorate})
 step(ci waits operate ${with_etcd} ${with_prometheus} ${python} tests/server/operate.py ${quorate})
@@ -231,7 +232,7 @@ release_step(alone kubeadm_image ${with_etcd} --newest ${python} tests/release/k
 release_step(alone exercise ${with_etcd} --newest ${python} tests/release/exercise.py dist)
 release_step(alone chart ${python} tests/release/chart.py dist)
 # The server's tests with the static program for x86-64.
-foreach(test IN ITEMS clients rpcs/run random_requests ctl/side_by_side restore members tls access abuse costly_requests
+foreach(test IN ITEMS clients rpcs/run random_requests ctl/side_by_side members tls access abuse costly_requests
                       logs operate monitoring migrate guide)
   string(REGEX REPLACE "/.*" "" name ${test})
   release_step(alone static_${name} ${with_etcd} ${with_prometheus} ${python} tests/server/${test}.py build/static/amd64/quorate)
