@@ -18,7 +18,7 @@ execute_process(RESULT_VARIABLE memory_is_unusable
 #   busy   keeps all processors busy: one such step at a time, with a lower priority
 #   waits  leaves the processors idle for at least half of its time, and runs at the same time as other steps
 #   alone  measures time, and runs without other steps
-# A command may end with the line `N passed, M failed`; otherwise it counts as one test.
+# scripts/ctest reads the number of tests from the summary of the command. Without a summary, the step is one test.
 function(step label kind name)
   set(processors 1)
   set(niceness 0)
