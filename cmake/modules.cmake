@@ -160,6 +160,15 @@ function(quorate_groups_of_tests)
     add_custom_target(all_tests DEPENDS ${all})
     add_custom_target(thread_tests DEPENDS ${threads})
   endif()
+  # `./dev test PRESET REGEX` builds this empty target, and then finds the program of a test in these lists of sources.
+  add_custom_target(list_test_sources)
+  file(REMOVE_RECURSE "${PROJECT_BINARY_DIR}/test_sources")
+  foreach(program IN LISTS all)
+    get_target_property(sources ${program} SOURCES)
+    list(FILTER sources INCLUDE REGEX "_test\\.cc$")
+    list(JOIN sources "\n" lines)
+    file(WRITE "${PROJECT_BINARY_DIR}/test_sources/${program}" "${lines}")
+  endforeach()
 endfunction()
 
 # Adds a test for each C program in tests/packages/c, and for the examples that need no arguments.
