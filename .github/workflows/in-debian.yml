@@ -1,0 +1,47 @@
+# Runs a command of the project in Debian 12. The other workflows call this one.
+name: Run in Debian
+on:
+  workflow_call:
+    inputs:
+      command:
+        required: true
+        type: string
+      micromamba:
+        description: Whether the command needs programs from conda-forge
+        type: boolean
+      artifact:
+        description: A folder to upload after the command has succeeded
+        type: string
+permissions:
+  contents: read
+jobs:
+  run:
+    runs-on: ubuntu-24.04
+    container:
+      image: debian:12
+      # The tests create namespaces, mount small disks, trace processes, and keep files in /dev/shm.
+      options: --privileged --init --shm-size=8g
+    env:
+      LANG: C.UTF-8
+    steps:
+      - name: Install Git and Make
+        run: |
+          apt-get update
+          apt-get install --yes --no-install-recommends ca-certificates git make
+          git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - if: inputs.micromamba
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - run: make setup
+      - run: ${{ inputs.command }}
+      - if: inputs.artifact
+        uses: actions/upload-artifact@v4
+        with:
+          name: ${{ inputs.artifact }}
+          path: ${{ inputs.artifact }}
+          if-no-files-found: error
