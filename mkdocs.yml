@@ -101,6 +101,7 @@ nav:
       - Flags: reference/flags.md
       - Metrics: reference/metrics.md
       - quorate ctl: reference/ctl.md
+      - C++ API: api/index.html
       - reference/stability.md
       - reference/glossary.md
       - Formats:

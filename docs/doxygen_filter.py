@@ -1,4 +1,4 @@
-"""The comments of a header as Doxygen wants them: the INPUT_FILTER of docs/Doxyfile.
+"""Converts the comments of a header to Doxygen's format. docs/Doxyfile names this filter.
 
     // About what follows.           ->  /** About what follows. */
     kBusy,  // too much is waiting   ->  kBusy,  ///< too much is waiting

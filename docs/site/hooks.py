@@ -1,13 +1,14 @@
 """Turns the pages into a site without changing how they read in the repository. mkdocs.yml loads these hooks.
 
-The hooks add the playground, the timeline, and a page under source/ for each linked file or folder outside of docs/. They
-also check all links and anchors of the finished site. Each warning fails the build.
+The hooks add the playground, the timeline, the C++ API, and a page under source/ for each linked file or folder outside
+of docs/. They also check all links and anchors of the finished site. Each warning fails the build.
 """
 
 import json
 import logging
 import os
 import re
+import subprocess
 import tempfile
 from html import unescape
 from html.parser import HTMLParser
@@ -62,8 +63,16 @@ def file_page(path):
             f'`````{LANGUAGES.get(path.suffix, "text")}\n{path.read_text()}\n`````\n')
 
 
+def api_files(config):
+    """Runs Doxygen, and returns the files that it has written."""
+    settings = (DOCS / "Doxyfile").read_text() + f'OUTPUT_DIRECTORY = "{generated.name}"\nHTML_OUTPUT = api\n'
+    subprocess.run(["doxygen", "-"], cwd=ROOT, input=settings, text=True, check=True)
+    return [File(os.path.relpath(path, generated.name), generated.name, config.site_dir, config.use_directory_urls)
+            for path in Path(generated.name, "api").rglob("*.*")]
+
+
 def on_files(files, config):
-    """Removes the tools in docs/ from the site, and adds the playground, the timeline and the linked sources."""
+    """Removes the tools in docs/ from the site, and adds the API, the playground, the timeline and the linked sources."""
     def add(uri, content):
         file = Path(generated.name, uri)
         file.parent.mkdir(parents=True, exist_ok=True)
@@ -71,8 +80,10 @@ def on_files(files, config):
         files.append(File(uri, generated.name, config.site_dir, config.use_directory_urls))
 
     for file in list(files):
-        if file.src_uri.endswith((".py", ".pyc", "Doxyfile")):
+        if file.src_uri.endswith((".py", ".pyc", ".dox", "Doxyfile")):
             files.remove(file)
+    for file in api_files(config):
+        files.append(file)
     for path in (ROOT / "web/dist/playground.html", ROOT / "web/dist/timeline.html", BUILD / "playground.wasm"):
         if path.exists():
             add(path.name, path.read_bytes())
@@ -130,7 +141,9 @@ class BuiltPage(HTMLParser):
 
 def broken_links(site):
     """Yields a message for each link without a target, and for each image, style or script from another host."""
-    pages = {str(path): BuiltPage(path) for path in site.rglob("*.html") if path.name != "404.html"}
+    # Doxygen checks the links in api/.
+    pages = {str(path): BuiltPage(path) for path in site.rglob("*.html")
+             if path.name != "404.html" and not path.is_relative_to(site / "api")}
     for path, page in pages.items():
         name = os.path.relpath(path, site)
         for tag, link in sorted(page.links):

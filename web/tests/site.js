@@ -42,6 +42,15 @@ await test("a linked source file can be read and downloaded", async () => {
   assert.equal((await page.textContent("article pre code")).trim(), original.trim());
 });
 
+await test("the navigation leads to the C++ API", async () => {
+  const page = await open(`${SITE}/reference/flags.html`);
+  await page.getByRole("link", { name: "C++ API" }).click();
+  await screenshot(page, "site-api");
+  await page.getByRole("link", { name: "quorate::Node", exact: true }).click();
+  await page.getByText("a member of a cluster").first().waitFor();
+  await screenshot(page, "site-api-class");
+});
+
 await test("the playground elects a leader", async () => {
   const page = await open(`${SITE}/learning/playground.html`);
   await page.getByRole("link", { name: "Open the playground" }).click();
