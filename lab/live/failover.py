@@ -2,7 +2,8 @@
 """usage: ./dev bench failover [--kills N] [--library] [CONDITION...]
 
 Measures how long no write succeeds after kill -9 of the leader. The servers use their default options, and some clients
-send requests. With --library, the members are nodes of examples/counter_bytes instead. Without CONDITION, all of them are measured. Delays are those from one member to another.
+send requests. With --library, the members are nodes of examples/counter_bytes instead. Without CONDITION, all of them
+are measured. Delays are those from one member to another.
 """
 
 import argparse

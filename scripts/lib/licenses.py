@@ -96,8 +96,8 @@ class Sbom:
         purl = (f"pkg:deb/debian/{quote(package.name)}@{quote(package.version)}"
                 f"?arch={package.architecture}&distro={distribution}&upstream={package.source}")
         self.add(parent, "CONTAINS", f"{distribution}-{package.name}-{package.version}-{package.architecture}",
-                 name=package.name, versionInfo=package.version, supplier="Organization: Debian", licenseConcluded=license_of(package),
-                 sourceInfo=f"built package from: {package.source} {package.source_version}",
+                 name=package.name, versionInfo=package.version, supplier="Organization: Debian",
+                 licenseConcluded=license_of(package), sourceInfo=f"built package from: {package.source} {package.source_version}",
                  externalRefs=[dict(referenceCategory="PACKAGE-MANAGER", referenceType="purl", referenceLocator=purl)])
 
     def text(self, created):

@@ -1,5 +1,6 @@
 # Replaces the system commands of the operator's guide, so that a folder can act as a host (guide.py).
 # The folder is the working directory, and its name is the host's address.
+# shellcheck shell=bash
 
 apt-get() { :; }
 chown() { :; }
@@ -13,6 +14,7 @@ scp() {
 # The server holds a lock on the file `pid` as long as it runs.
 is_running() { ! flock -n pid true; }
 
+# shellcheck disable=SC2120  # the tests pass a signal
 stop_server() {
   if is_running; then
     kill "$@" "$(cat pid)" || true  # a removed member ends by itself
@@ -25,7 +27,7 @@ start_server() {
   (
     flock 9
     set -a
-    ETCD_DATA_DIR=$PWD/var/lib/quorate/default
+    export ETCD_DATA_DIR=$PWD/var/lib/quorate/default
     . etc/default/quorate
     quorate serve &
     echo $! >&9

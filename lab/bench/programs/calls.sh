@@ -3,6 +3,7 @@
 # request at a time. It prints the leader's system calls and context switches, the CPU time of all members, and the
 # threads of an idle member. CALLS_BINARY is the server (default: build/quorate), CALLS_REQUESTS the number of requests
 # (default: 3000). CALLS_DETAILS=1 also prints the most frequent system calls.
+# shellcheck disable=SC2012
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 

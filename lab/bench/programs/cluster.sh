@@ -12,7 +12,7 @@ printf '\0\0\0\0\022\012\020/key/00000000001' >"$work/Range"
 # Starts each member with the given command. Sets `members` to the process ids, `leader` to the number of the leader, and
 # `endpoint` to its URL.
 start_cluster() {
-  local i cluster= client
+  local i cluster='' client
   for i in 0 1 2; do cluster+="m$i=http://127.0.0.1:${ports[i]},"; done
   for i in 0 1 2; do
     client=http://127.0.0.1:${ports[i + 3]}

@@ -61,7 +61,8 @@ def add_bugs(sources):
     """Adds the planted bugs to the sources, and returns their diffs. Lines keep their numbers, which failed assertions show."""
     mutants = runpy.run_path("scripts/dev/mutants")
     bugs = mutants["load"](["core"])
-    names = {name for page in Path("web/playground").glob("*.ts") for name in re.findall(r'\bbug: "([a-z0-9-]+)"', page.read_text())}
+    names = {name for page in Path("web/playground").glob("*.ts")
+             for name in re.findall(r'\bbug: "([a-z0-9-]+)"', page.read_text())}
     branches = {}  # for each file and the position of a function's body: the code to insert there
     for name in sorted(names):
         if name not in bugs:
