@@ -75,7 +75,7 @@ void lower_read_limits(LimitLowering lower, server::ServiceLimits& limits) {
 void lower_watch_limits(LimitLowering lower, server::WatchLimits& limits) {
   lower.milliseconds(limits.between_notices, 500, 3000);
   lower.bytes(limits.max_pending_bytes);
-  lower.number(limits.early_requests, 2, 8);
+  lower.number(limits.early_requests, 3, 8);  // a stream of the operator's script needs three
   lower.bytes(limits.unsent_bytes);
   lower.bytes(limits.chunk_bytes);
   lower.number(limits.chunk_changes, 1, 30);
