@@ -190,9 +190,9 @@ class Cluster:
 
     # ---- Requests of an administrator
 
-    def ctl(self, *words, text="", but=None):
-        """Runs `quorate ctl` with all members except `but`. Returns whether it succeeded, and its output."""
-        members = [number for number in self.numbers if number != but]
+    def ctl(self, *words, text="", but=None, only=None):
+        """Runs `quorate ctl` with the member `only`, or all except `but`. Returns whether it succeeded, and its output."""
+        members = [only] if only else [number for number in self.numbers if number != but]
         done = subprocess.run(
             [str(BINARY), "ctl", "--endpoints", ",".join(map(self.endpoint, members)), *words],
             input=text, capture_output=True, text=True, timeout=PATIENCE, check=False)

@@ -108,10 +108,12 @@ def without_room(directory, seed):
         raise NotPermitted("mount is not permitted")
     try:
         # Without the flag, the alarm NOSPACE would stop the puts of all members.
-        with checked_cluster(directory, seed, met=("unknown",), flags=["--quota-backend-bytes=-1"]) as (cluster, _):
+        with checked_cluster(directory, seed, flags=["--quota-backend-bytes=-1"]) as (cluster, _):
             member, ballast = cluster.members[number], folder / "ballast"
             fill(ballast)
             cluster.fill_log(number)
+            _, said = cluster.ctl("put", "--lease=7fffffff", "key", "value", only=number)
+            assert "the disk of this member is full" in said, said
             cluster.wait_for_operations(50)
             yield cluster, member, ballast
     finally:
