@@ -10,12 +10,14 @@
 
 #include "quorate/raft/status.h"
 #include "server/backend/backend.h"
-#include "server/backend/service_context.h"
-#include "server/grpc/router.h"
+#include "server/grpc/call.h"
 #include "server/grpc/status.h"
 #include "server/store/cluster_settings.h"
 
 namespace quorate::server {
+
+// The name of a setting that exists while a downgrade is active. Its value is the target version.
+inline constexpr std::string_view kDowngradeFact = "downgrade";
 
 // Parses `3.4` or `3.4.0`, as etcd does. The last number is ignored.
 std::optional<kv::ClusterSettings::MinorVersion> parse_version(std::string_view text);
@@ -27,8 +29,6 @@ rpc::Status learner_refusal(const rpc::Metadata& client);
 // Returns the target version of the active downgrade, or nullopt if there is none.
 std::optional<kv::ClusterSettings::MinorVersion> downgrade_target(
     const kv::ClusterSettings& settings);
-// Passes the JSON text of the page /version to `done`, on any thread.
-void describe_versions(ServiceContext& context, std::function<void(std::string json)> done);
 
 // Returns the lowest version of all members, or nullopt if a member has not published its version.
 std::optional<kv::ClusterSettings::MinorVersion> min_version(const Status& raft_status,
@@ -37,10 +37,5 @@ std::optional<kv::ClusterSettings::MinorVersion> min_version(const Status& raft_
 // Raises the cluster version if all members support a higher one. The leader calls this
 // periodically, because the last old member may have been updated or removed.
 void raise_cluster_version(Backend& backend, std::function<void(const rpc::Status&)> done);
-
-// Adds Maintenance.Downgrade, which validates, enables and cancels a downgrade by one minor
-// version. Enabling only records the target version: Quorate's data format does not depend on the
-// version that clients see. Requires: `context` outlives the router.
-void add_downgrade_service(rpc::Router& router, ServiceContext& context);
 
 }  // namespace quorate::server

@@ -3,6 +3,7 @@
 #include "server/backend/member_attributes.h"
 #include "server/backend/service_fixture_test.h"
 #include "server/proto/maintenance.pb.h"
+#include "server/services/services.h"
 
 namespace quorate::server {
 namespace {

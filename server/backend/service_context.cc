@@ -1,5 +1,10 @@
 #include "server/backend/service_context.h"
 
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "server/proto/maintenance.pb.h"
 #include "server/store/command_codec.h"
 
 namespace quorate::server {
@@ -79,6 +84,68 @@ void read_store_as(ServiceContext& context, Freshness freshness,
           };
         });
   });
+}
+
+std::string describe_alarm(const kv::Alarm& alarm) {
+  return fmt::format("memberID:{} alarm:{} ", alarm.member,
+                     pb::AlarmType_Name(static_cast<pb::AlarmType>(alarm.kind)));
+}
+
+void move_leadership(ServiceContext& context, NodeId target,
+                     std::function<void(const rpc::Status&)> done) {
+  Backend& backend = context.backend;
+  backend.raft_status([&backend, target,
+                       done = std::move(done)](const Result<Status>& raft_status) {
+    if (!raft_status || raft_status->at.role != Role::kLeader) {
+      done(status_of(fault::kNotLeader));
+      return;
+    }
+    const auto& voters = raft_status->configuration.voters;
+    if (std::ranges::find(voters, target) == voters.end()) {
+      done(status_of(fault::kBadTransferee));
+      return;
+    }
+    if (target == backend.self()) {
+      done({});
+      return;
+    }
+    backend.transfer(target, [&backend, done, term = raft_status->at.term](const Outcome& outcome) {
+      if (!outcome.done()) {
+        done(status_of(fault::kTransferTimedOut));
+        return;
+      }
+      // The Raft driver reports this outcome, so this runs on the event loop.
+      backend.stats().leaders().set_end(term, quoratepb::LeaderChange::MOVED);
+      done({});
+    });
+  });
+}
+
+void audit_alarm(Backend& backend, const kv::AlarmRequest& request) {
+  backend.audit("Maintenance/Alarm", fmt::format("{}action: {}", describe_alarm(request.alarm),
+                                                 request.activate ? "ACTIVATE" : "DEACTIVATE"));
+}
+
+void raise_alarm(Backend& backend, const kv::Alarm& alarm) {
+  kv::AlarmRequest request;
+  request.activate = true;
+  request.alarm = alarm;
+  backend.propose({server_caller(), request},
+                  [&backend, request](const rpc::Status& status, const kv::StoreOutcome&) {
+                    if (status.ok()) {
+                      audit_alarm(backend, request);
+                    }
+                  });
+}
+
+void raise_no_space_alarm(ServiceContext& context) {
+  context.backend.read_store(
+      Freshness::kLocal, [&context](const rpc::Status& status, kv::Store* store) {
+        if (!status.ok() || store->settings().is_active(kv::AlarmKind::kNoSpace)) {
+          return;
+        }
+        raise_alarm(context.backend, {context.backend.self().value(), kv::AlarmKind::kNoSpace});
+      });
 }
 
 }  // namespace quorate::server

@@ -92,6 +92,12 @@ void run_as_administrator(ServiceContext& context, rpc::Call& call,
   });
 }
 
+// Transfers the leadership to `target` for a client, if this member is the leader.
+void move_leadership(ServiceContext& context, NodeId target,
+                     std::function<void(const rpc::Status&)> done);
+
+// Returns the text with which etcd prints an alarm.
+std::string describe_alarm(const kv::Alarm& alarm);
 // Records in the audit log that the server has raised or ended an alarm.
 void audit_alarm(Backend& backend, const kv::AlarmRequest& request);
 // Raises an alarm in the name of the server, and records this in the audit log.

@@ -9,7 +9,6 @@
 #include "server/backend/cluster_version.h"
 #include "server/backend/member_attributes.h"
 #include "server/services/metrics_page.h"
-#include "server/services/services.h"
 #include "wire/encoder.h"
 
 namespace quorate::server {

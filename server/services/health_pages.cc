@@ -1,4 +1,4 @@
-#include "server/services/services.h"
+#include "server/services/health_pages.h"
 
 #include <array>
 #include <functional>
@@ -200,6 +200,24 @@ void add_page(rpc::Router& router, ServiceContext& context, const char* path,
 }
 
 }  // namespace
+
+void describe_versions(ServiceContext& context, std::function<void(std::string json)> done) {
+  const auto respond = [&context,
+                        done = std::move(done)](const kv::ClusterSettings::MinorVersion& cluster) {
+    const std::string storage = cluster.major == 0 ? "unknown" : describe_version(cluster);
+    done(fmt::format(R"({{"etcdserver":"{}","etcdcluster":"{}","storage":"{}"}})", context.version,
+                     describe_version(cluster), storage));
+  };
+  if (context.backend.stats().store_is_full()) {
+    respond({});
+    return;
+  }
+  context.backend.read_store(Freshness::kImmediate,
+                             [respond](const rpc::Status& status, kv::Store* store) {
+                               respond(status.ok() ? store->settings().cluster_version()
+                                                   : kv::ClusterSettings::MinorVersion{});
+                             });
+}
 
 void add_health_pages(rpc::Router& router, ServiceContext& context) {
   add_page(router, context, "/health", health);

@@ -1,4 +1,4 @@
-#include "server/services/services.h"
+#include "server/services/health_pages.h"
 
 #include <string>
 

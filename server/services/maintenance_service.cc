@@ -18,12 +18,6 @@ namespace {
 
 pb::AlarmType type_of(kv::AlarmKind kind) { return static_cast<pb::AlarmType>(kind); }
 
-// Describes an alarm as etcd's Status does.
-std::string text_of(const kv::Alarm& alarm) {
-  return fmt::format("memberID:{} alarm:{} ", alarm.member,
-                     pb::AlarmType_Name(type_of(alarm.kind)));
-}
-
 rpc::Status fill_status(const ServiceContext& context, const Status& raft_status,
                         const kv::Store& store, pb::StatusResponse& response) {
   const BasicStatus& at = raft_status.at;
@@ -60,7 +54,7 @@ rpc::Status fill_status(const ServiceContext& context, const Status& raft_status
     response.add_errors("the store of this member is damaged; its log names the remedy");
   }
   for (const kv::Alarm& alarm : store.settings().alarms()) {
-    response.add_errors(text_of(alarm));
+    response.add_errors(describe_alarm(alarm));
   }
   return {};
 }
@@ -229,63 +223,6 @@ void hash_all(ServiceContext& context, env::Worker& worker, rpc::Call& call,
 }
 
 }  // namespace
-
-void move_leadership(ServiceContext& context, NodeId target,
-                     std::function<void(const rpc::Status&)> done) {
-  Backend& backend = context.backend;
-  backend.raft_status([&backend, target,
-                       done = std::move(done)](const Result<Status>& raft_status) {
-    if (!raft_status || raft_status->at.role != Role::kLeader) {
-      done(status_of(fault::kNotLeader));
-      return;
-    }
-    const auto& voters = raft_status->configuration.voters;
-    if (std::ranges::find(voters, target) == voters.end()) {
-      done(status_of(fault::kBadTransferee));
-      return;
-    }
-    if (target == backend.self()) {
-      done({});
-      return;
-    }
-    backend.transfer(target, [&backend, done, term = raft_status->at.term](const Outcome& outcome) {
-      if (!outcome.done()) {
-        done(status_of(fault::kTransferTimedOut));
-        return;
-      }
-      // The Raft driver reports this outcome, so this runs on the event loop.
-      backend.stats().leaders().set_end(term, quoratepb::LeaderChange::MOVED);
-      done({});
-    });
-  });
-}
-
-void audit_alarm(Backend& backend, const kv::AlarmRequest& request) {
-  backend.audit("Maintenance/Alarm", fmt::format("{}action: {}", text_of(request.alarm),
-                                                 request.activate ? "ACTIVATE" : "DEACTIVATE"));
-}
-
-void raise_alarm(Backend& backend, const kv::Alarm& alarm) {
-  kv::AlarmRequest request;
-  request.activate = true;
-  request.alarm = alarm;
-  backend.propose({server_caller(), request},
-                  [&backend, request](const rpc::Status& status, const kv::StoreOutcome&) {
-                    if (status.ok()) {
-                      audit_alarm(backend, request);
-                    }
-                  });
-}
-
-void raise_no_space_alarm(ServiceContext& context) {
-  context.backend.read_store(
-      Freshness::kLocal, [&context](const rpc::Status& status, kv::Store* store) {
-        if (!status.ok() || store->settings().is_active(kv::AlarmKind::kNoSpace)) {
-          return;
-        }
-        raise_alarm(context.backend, {context.backend.self().value(), kv::AlarmKind::kNoSpace});
-      });
-}
 
 void add_maintenance_service(rpc::Router& router, ServiceContext& context, env::Worker& worker,
                              Defragmenter& defragmenter) {

@@ -10,8 +10,8 @@
 #include <fmt/format.h>
 
 #include "base/text.h"
-#include "server/backend/cluster_version.h"
 #include "server/backend/member_attributes.h"
+#include "server/services/health_pages.h"
 
 namespace quorate::server {
 namespace {

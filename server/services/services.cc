@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "server/backend/cluster_version.h"
+#include "server/services/health_pages.h"
 #include "server/services/metrics_page.h"
 #include "server/services/peer_pages.h"
 

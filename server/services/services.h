@@ -39,12 +39,12 @@ void add_kv_service(rpc::Router& router, ServiceContext& context, LongReads& lon
 // KV.RangeStream: sends a range in parts, as fast as the client reads them.
 void add_range_stream(rpc::Router& router, ServiceContext& context, env::Executor& loop,
                       env::Worker& worker);
-// The pages /health, /livez, /readyz and /version, with which load balancers and operators check a
-// member.
-void add_health_pages(rpc::Router& router, ServiceContext& context);
 // Maintenance: requests of operators to one member.
 void add_maintenance_service(rpc::Router& router, ServiceContext& context, env::Worker& worker,
                              Defragmenter& defragmenter);
+// Maintenance.Downgrade: validates, enables and cancels a downgrade by one minor version. Enabling
+// only records the target version, because Quorate's data format does not depend on it.
+void add_downgrade_service(rpc::Router& router, ServiceContext& context);
 // Cluster: lists and changes the members. A member forwards a change to the leader, which carries
 // it out by the rules in membership_rules.h. The member that forwarded the change answers the
 // client after it has applied the change itself.
@@ -64,10 +64,6 @@ void add_election_service(rpc::Router& router, ServiceContext& context, LockQueu
 void add_auth_service(rpc::Router& router, ServiceContext& context, env::Worker& worker);
 // grpc.health.v1: the standard health check of gRPC.
 void add_health_service(rpc::Router& router, ServiceContext& context);
-
-// Transfers the leadership to `target` for a client, if this member is the leader.
-void move_leadership(ServiceContext& context, NodeId target,
-                     std::function<void(const rpc::Status&)> done);
 
 // ---- Requests between members
 
