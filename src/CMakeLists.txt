@@ -15,7 +15,9 @@ quorate_module(env_posix FOLDERS env/posix THREADS DEPS env base LINK Threads::T
 quorate_module(env_tls FOLDERS env/tls DEPS env base LINK OpenSSL::SSL OpenSSL::Crypto)
 quorate_module(wal FOLDERS wal DEPS wire raft env base)
 quorate_module(transport FOLDERS transport DEPS wire raft env base)
-quorate_module(runtime FOLDERS runtime DEPS raft wal transport wire env base)
+quorate_module(runtime
+  FOLDERS runtime/common runtime/peers runtime/repair runtime/workers runtime/replica runtime/driver runtime
+  DEPS raft wal transport wire env base)
 quorate_module(library
   FOLDERS machine node client
   THREADS

@@ -33,7 +33,7 @@ constexpr int kTerms = 8;
 constexpr int kEntries = 3;
 
 enum class Rule {
-  kProduct,         // the rule in src/runtime/log_repairs.cc
+  kProduct,         // the rule in src/runtime/repair/log_repairs.cc
   kAllLack,         // wrong: deletes an entry if each other member has lacked it at some time
   kOwnTermIgnored,  // wrong: accepts an answer if its log ends in a term below the replica's own
   // Wrong: accepts a joint configuration, so one of the two voters may be about to be replaced.

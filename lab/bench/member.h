@@ -33,7 +33,7 @@
 #include "lab/bench/child_process.h"
 #include "lab/bench/figures.h"
 #include "quorate/time.h"
-#include "runtime/members.h"
+#include "runtime/common/members.h"
 #include "runtime/runtime.h"
 
 namespace quorate::bench {

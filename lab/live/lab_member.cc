@@ -7,8 +7,8 @@
 #include "lab/bench/child_process.h"
 #include "lab/course/server.h"
 #include "lab/live/network_faults.h"
-#include "runtime/applied_state.h"
-#include "runtime/tcp_peer_transport.h"
+#include "runtime/peers/tcp_peer_transport.h"
+#include "runtime/workers/applied_state.h"
 #include "wal/data_directory.h"
 
 namespace quorate::lab {

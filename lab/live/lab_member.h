@@ -30,7 +30,7 @@
 #include "lab/live/ledger.h"
 #include "lab/live/network_faults.h"
 #include "quorate/state_machine.h"
-#include "runtime/known_peer_incarnations.h"
+#include "runtime/peers/known_peer_incarnations.h"
 #include "runtime/runtime.h"
 
 namespace quorate::lab {

@@ -16,8 +16,8 @@
 #include "env/env.h"
 #include "lab/course/applied.h"
 #include "quorate/time.h"
-#include "runtime/peer_messages.h"
-#include "runtime/peer_transport.h"
+#include "runtime/peers/peer_messages.h"
+#include "runtime/peers/peer_transport.h"
 
 namespace quorate::lab {
 

@@ -15,7 +15,7 @@
 #include "quorate/raft/status.h"
 #include "quorate/time.h"
 #include "quorate/types.h"
-#include "runtime/peer_requests.h"
+#include "runtime/peers/peer_requests.h"
 #include "server/backend/server_stats.h"
 #include "server/grpc/status.h"
 #include "server/store/command.h"

@@ -19,8 +19,8 @@
 #include <vector>
 
 #include "env/executor.h"
+#include "runtime/common/runtime_observer.h"
 #include "runtime/runtime.h"
-#include "runtime/runtime_observer.h"
 #include "server/api/client_errors.h"
 #include "server/backend/backend.h"
 #include "server/backend/outcome_taker.h"

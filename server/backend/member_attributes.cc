@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "base/text.h"
-#include "runtime/members.h"
+#include "runtime/common/members.h"
 #include "server/backend/membership_rules.h"
 #include "wire/decoder.h"
 #include "wire/encoder.h"

@@ -6,8 +6,8 @@
 // effects.
 //
 // A new voter is first added as a learner. The leader promotes it when it has caught up
-// (runtime/members.h). So a new member that never starts does not endanger the quorum. Clients and
-// these rules treat the new member as a voter from the beginning.
+// (runtime/common/members.h). So a new member that never starts does not endanger the quorum.
+// Clients and these rules treat the new member as a voter from the beginning.
 #pragma once
 
 #include <cstdint>
@@ -23,8 +23,8 @@
 #include "quorate/raft/status.h"
 #include "quorate/time.h"
 #include "quorate/types.h"
-#include "runtime/members.h"
-#include "runtime/peer_requests.h"
+#include "runtime/common/members.h"
+#include "runtime/peers/peer_requests.h"
 #include "server/api/client_errors.h"
 #include "server/proto/cluster.pb.h"
 
@@ -37,7 +37,7 @@ struct MemberChangeResponse {
   std::string members;  // an encoded MemberListResponse
 };
 
-// A request to the leader to change the members (runtime/peer_requests.h).
+// A request to the leader to change the members (runtime/peers/peer_requests.h).
 struct MemberChange {
   using Response = MemberChangeResponse;
   static constexpr std::uint64_t kKind = kMemberChange;

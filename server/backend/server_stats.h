@@ -17,7 +17,7 @@
 #include "env/mutex.h"
 #include "quorate/time.h"
 #include "quorate/types.h"
-#include "runtime/runtime_observer.h"
+#include "runtime/common/runtime_observer.h"
 #include "server/backend/leader_history.h"
 #include "server/grpc/router.h"
 

@@ -7,9 +7,9 @@
 #include <string>
 
 #include "env/posix/files.h"
-#include "runtime/actor_tasks.h"
-#include "runtime/force_new_cluster.h"
-#include "runtime/known_peer_incarnations.h"
+#include "runtime/peers/known_peer_incarnations.h"
+#include "runtime/repair/force_new_cluster.h"
+#include "runtime/workers/actor_tasks.h"
 #include "server/cli/command_helpers.h"
 #include "server/cli/commands.h"
 #include "wal/data_directory.h"

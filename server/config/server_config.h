@@ -10,7 +10,7 @@
 #include "base/result.h"
 #include "env/env.h"
 #include "quorate/types.h"
-#include "runtime/members.h"
+#include "runtime/common/members.h"
 #include "runtime/runtime.h"
 #include "server/config/serve_options.h"
 #include "server/http/options.h"

@@ -40,8 +40,8 @@ inline void layout(auto& io, Is<LeaseTtl> auto& v) {
   io("left", v.left);
 }
 
-// A request to the leader (runtime/peer_requests.h): renews a lease, or only returns its TTL. The
-// request may be repeated, because a second renewal does no harm.
+// A request to the leader (runtime/peers/peer_requests.h): renews a lease, or only returns its TTL.
+// The request may be repeated, because a second renewal does no harm.
 struct LeaseRequest {
   using Response = LeaseTtl;
   static constexpr std::uint64_t kKind = kLeaseRequest;

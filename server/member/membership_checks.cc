@@ -8,8 +8,8 @@
 #include <fmt/format.h>
 
 #include "base/text.h"
-#include "runtime/force_new_cluster.h"
-#include "runtime/members.h"
+#include "runtime/common/members.h"
+#include "runtime/repair/force_new_cluster.h"
 #include "server/backend/cluster_backend.h"
 #include "server/backend/member_id.h"
 #include "server/backend/membership_rules.h"

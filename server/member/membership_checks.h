@@ -12,7 +12,7 @@
 #include "base/result.h"
 #include "env/env.h"
 #include "env/worker.h"
-#include "runtime/discovery.h"
+#include "runtime/peers/discovery.h"
 #include "server/backend/backend.h"
 #include "server/config/serve_options.h"
 #include "server/config/server_config.h"

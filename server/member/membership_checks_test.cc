@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "runtime/members.h"
+#include "runtime/common/members.h"
 
 namespace quorate::server {
 namespace {

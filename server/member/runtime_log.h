@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "env/mutex.h"
-#include "runtime/runtime_observer.h"
+#include "runtime/common/runtime_observer.h"
 #include "server/log/logger.h"
 
 namespace quorate::server {

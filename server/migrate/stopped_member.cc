@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "runtime/applied_state.h"
+#include "runtime/workers/applied_state.h"
 #include "server/backend/cluster_backend.h"
 #include "server/backend/member_attributes.h"
 #include "server/backup/snapshot_restore.h"

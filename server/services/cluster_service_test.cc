@@ -5,7 +5,7 @@
 
 #include <string>
 
-#include "runtime/members.h"
+#include "runtime/common/members.h"
 #include "server/backend/member_attributes.h"
 #include "server/backend/service_fixture_test.h"
 #include "server/proto/cluster.pb.h"

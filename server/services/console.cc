@@ -20,7 +20,7 @@ using quoratepb::Problem;
 constexpr Duration kSampleInterval = std::chrono::seconds{10};
 constexpr std::size_t kSamplesInAnHour = 360;
 
-// ---- Requests between members (runtime/peer_requests.h)
+// ---- Requests between members (runtime/peers/peer_requests.h)
 
 struct ReportRequest {
   using Response = std::string;  // an encoded MemberReport

@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 
 #include "base/assert.h"
-#include "runtime/applied_state.h"
+#include "runtime/workers/applied_state.h"
 #include "server/backend/service_context.h"
 
 namespace quorate::server {

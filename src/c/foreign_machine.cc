@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/result.h"
-#include "runtime/user_callback.h"
+#include "runtime/common/user_callback.h"
 
 namespace quorate::abi {
 namespace {

@@ -14,7 +14,7 @@
 #include "quorate/bytes.h"
 #include "quorate/node.h"
 #include "quorate/quorate.h"
-#include "runtime/user_callback.h"
+#include "runtime/common/user_callback.h"
 
 namespace quorate::abi {
 namespace {

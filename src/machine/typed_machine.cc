@@ -9,7 +9,7 @@
 #include "base/result.h"
 #include "quorate/session.h"
 #include "quorate/typed.h"
-#include "runtime/command_timer.h"
+#include "runtime/replica/command_timer.h"
 
 namespace quorate::detail {
 namespace {

@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "runtime/discovery.h"
+#include "runtime/peers/discovery.h"
 #include "runtime/runtime.h"
 #include "wire/checksum.h"
 

@@ -16,7 +16,7 @@
 #include "env/env.h"
 #include "quorate/options.h"
 #include "quorate/types.h"
-#include "runtime/members.h"
+#include "runtime/common/members.h"
 
 namespace quorate {
 

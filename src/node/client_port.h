@@ -13,7 +13,7 @@
 #include "env/mailbox.h"
 #include "node/client_protocol.h"
 #include "quorate/options.h"
-#include "runtime/request_outcome.h"
+#include "runtime/common/request_outcome.h"
 
 namespace quorate {
 

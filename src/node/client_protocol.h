@@ -11,7 +11,7 @@
 #include "quorate/client.h"
 #include "quorate/options.h"
 #include "quorate/outcome.h"
-#include "runtime/outcome_layout.h"
+#include "runtime/common/outcome_layout.h"
 #include "transport/frame.h"
 #include "wire/checksum.h"
 #include "wire/schema.h"

@@ -4,7 +4,7 @@
 #include <optional>
 #include <utility>
 
-#include "runtime/user_callback.h"
+#include "runtime/common/user_callback.h"
 
 namespace quorate {
 namespace {

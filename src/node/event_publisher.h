@@ -17,8 +17,8 @@
 #include "quorate/event.h"
 #include "quorate/group_status.h"
 #include "quorate/outcome.h"
-#include "runtime/consistency_checker.h"
-#include "runtime/runtime_observer.h"
+#include "runtime/common/runtime_observer.h"
+#include "runtime/repair/consistency_checker.h"
 
 namespace quorate {
 

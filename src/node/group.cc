@@ -6,7 +6,7 @@
 #include "node/node_implementation.h"
 #include "node/runtime_options.h"
 #include "quorate/bytes.h"
-#include "runtime/user_callback.h"
+#include "runtime/common/user_callback.h"
 
 namespace quorate {
 namespace {

@@ -5,7 +5,7 @@
 
 #include "node/client_protocol.h"
 #include "quorate/client.h"
-#include "runtime/request_outcome.h"
+#include "runtime/common/request_outcome.h"
 
 namespace quorate {
 

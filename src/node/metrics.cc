@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "base/prometheus_writer.h"
-#include "runtime/request_outcome.h"
+#include "runtime/common/request_outcome.h"
 
 namespace quorate {
 namespace {

@@ -10,8 +10,8 @@
 #include "node/metrics.h"
 #include "node/node_implementation.h"
 #include "node/runtime_options.h"
-#include "runtime/force_new_cluster.h"
-#include "runtime/user_callback.h"
+#include "runtime/common/user_callback.h"
+#include "runtime/repair/force_new_cluster.h"
 
 namespace quorate {
 namespace {

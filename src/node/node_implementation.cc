@@ -5,7 +5,7 @@
 
 #include "node/bootstrap.h"
 #include "node/runtime_options.h"
-#include "runtime/user_callback.h"
+#include "runtime/common/user_callback.h"
 
 namespace quorate {
 namespace {

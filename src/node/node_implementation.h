@@ -28,10 +28,10 @@
 #include "quorate/group_status.h"
 #include "quorate/node.h"
 #include "quorate/outcome.h"
-#include "runtime/consistency_checker.h"
-#include "runtime/request_outcome.h"
+#include "runtime/common/request_outcome.h"
+#include "runtime/common/user_callback.h"
+#include "runtime/repair/consistency_checker.h"
 #include "runtime/runtime.h"
-#include "runtime/user_callback.h"
 
 namespace quorate {
 

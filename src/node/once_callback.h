@@ -14,8 +14,8 @@
 
 #include "env/executor.h"
 #include "node/event_publisher.h"
-#include "runtime/request_outcome.h"
-#include "runtime/user_callback.h"
+#include "runtime/common/request_outcome.h"
+#include "runtime/common/user_callback.h"
 
 namespace quorate {
 

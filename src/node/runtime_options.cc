@@ -8,7 +8,7 @@
 
 #include "base/text.h"
 #include "node/bootstrap.h"
-#include "runtime/witness.h"
+#include "runtime/common/witness.h"
 
 namespace quorate {
 namespace {

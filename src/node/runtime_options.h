@@ -7,7 +7,7 @@
 #include "base/result.h"
 #include "env/env.h"
 #include "quorate/options.h"
-#include "runtime/members.h"
+#include "runtime/common/members.h"
 #include "runtime/runtime.h"
 
 namespace quorate {

@@ -11,7 +11,7 @@
 #include <set>
 
 #include "quorate/client.h"
-#include "runtime/members.h"
+#include "runtime/common/members.h"
 #include "tests/support/typed_fixture.h"
 
 namespace quorate::testing {
@@ -131,7 +131,7 @@ TEST_F(StoredFormats, DISABLED_WriteTheCurrentFormat) {
   expect_written_state();
 }
 
-// The directories use only some fields of this format (runtime/members.h).
+// The directories use only some fields of this format (runtime/common/members.h).
 TEST(StoredMembers, AllFieldsKeepTheirEncoding) {
   Members members;
   members.set({NodeId{7}, {"h", 80}, true, {{"i", 81}}, 5, "z"});

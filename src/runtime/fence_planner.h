@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
-#include "runtime/actor_tasks.h"
 #include "runtime/node_storage.h"
 #include "runtime/runtime_options.h"
+#include "runtime/workers/actor_tasks.h"
 
 namespace quorate {
 

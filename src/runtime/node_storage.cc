@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "runtime/witness.h"
+#include "runtime/common/witness.h"
 
 namespace quorate {
 namespace {

@@ -7,9 +7,9 @@
 
 #include "base/result.h"
 #include "env/env.h"
-#include "runtime/known_peer_incarnations.h"
+#include "runtime/common/tombstones.h"
+#include "runtime/peers/known_peer_incarnations.h"
 #include "runtime/runtime_options.h"
-#include "runtime/tombstones.h"
 #include "wal/snapshot_store.h"
 #include "wal/wal.h"
 

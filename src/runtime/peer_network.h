@@ -8,8 +8,8 @@
 #include <utility>
 #include <vector>
 
-#include "runtime/driver_context.h"
-#include "runtime/peer_transport.h"
+#include "runtime/driver/driver_context.h"
+#include "runtime/peers/peer_transport.h"
 #include "runtime/runtime_options.h"
 
 namespace quorate {

@@ -1,6 +1,6 @@
 #include "runtime/peer_network.h"
 
-#include "runtime/driver_fixture_test.h"
+#include "runtime/driver/driver_fixture_test.h"
 
 namespace quorate::driver_test {
 namespace {

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "runtime/user_callback.h"
+#include "runtime/common/user_callback.h"
 
 namespace quorate {
 namespace {

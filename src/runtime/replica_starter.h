@@ -9,12 +9,12 @@
 #include <vector>
 
 #include "env/mutex.h"
-#include "runtime/applier.h"
 #include "runtime/fence_planner.h"
 #include "runtime/node_storage.h"
-#include "runtime/replica.h"
-#include "runtime/replica_recovery.h"
+#include "runtime/replica/replica.h"
+#include "runtime/replica/replica_recovery.h"
 #include "runtime/runtime_options.h"
+#include "runtime/workers/applier.h"
 
 namespace quorate {
 

@@ -4,14 +4,14 @@
 #include <optional>
 
 #include "base/text.h"
-#include "runtime/discovery.h"
+#include "runtime/common/user_callback.h"
+#include "runtime/common/witness.h"
+#include "runtime/driver/raft_driver.h"
 #include "runtime/node_storage.h"
 #include "runtime/peer_network.h"
-#include "runtime/raft_driver.h"
+#include "runtime/peers/discovery.h"
+#include "runtime/peers/tcp_peer_transport.h"
 #include "runtime/replica_starter.h"
-#include "runtime/tcp_peer_transport.h"
-#include "runtime/user_callback.h"
-#include "runtime/witness.h"
 #include "runtime/worker_actors.h"
 
 namespace quorate {

@@ -22,11 +22,11 @@
 #include "quorate/options.h"
 #include "quorate/raft/options.h"
 #include "quorate/state_machine.h"
-#include "runtime/actor_tasks.h"
-#include "runtime/members.h"
-#include "runtime/peer_requests.h"
-#include "runtime/request_outcome.h"
+#include "runtime/common/members.h"
+#include "runtime/common/request_outcome.h"
+#include "runtime/peers/peer_requests.h"
 #include "runtime/runtime_options.h"
+#include "runtime/workers/actor_tasks.h"
 #include "wal/wal.h"
 
 namespace quorate {

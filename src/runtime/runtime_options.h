@@ -13,9 +13,9 @@
 #include "env/env.h"
 #include "quorate/options.h"
 #include "quorate/raft/options.h"
-#include "runtime/applier.h"
-#include "runtime/driver_context.h"
-#include "runtime/peer_transport.h"
+#include "runtime/driver/driver_context.h"
+#include "runtime/peers/peer_transport.h"
+#include "runtime/workers/applier.h"
 #include "wal/wal.h"
 
 namespace quorate {

@@ -5,13 +5,13 @@
 #include <memory>
 #include <utility>
 
-#include "runtime/applier.h"
-#include "runtime/disk_reader.h"
-#include "runtime/driver_context.h"
-#include "runtime/log_writer.h"
+#include "runtime/driver/driver_context.h"
 #include "runtime/node_storage.h"
 #include "runtime/runtime_options.h"
-#include "runtime/snapshotter.h"
+#include "runtime/workers/applier.h"
+#include "runtime/workers/disk_reader.h"
+#include "runtime/workers/log_writer.h"
+#include "runtime/workers/snapshotter.h"
 
 namespace quorate {
 

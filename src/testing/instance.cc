@@ -2,7 +2,7 @@
 
 #include <optional>
 
-#include "runtime/user_callback.h"
+#include "runtime/common/user_callback.h"
 #include "testing/false_clock.h"
 #include "wire/checksum.h"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/text.h"
-#include "runtime/user_callback.h"
+#include "runtime/common/user_callback.h"
 #include "testing/divergence.h"
 
 namespace quorate::testing {

@@ -4,7 +4,7 @@
 #include "base/text.h"
 #include "machine/saved_state.h"
 #include "raft/trace.h"
-#include "runtime/applied_state.h"
+#include "runtime/workers/applied_state.h"
 
 namespace quorate::testing {
 

@@ -1,6 +1,6 @@
 // Decodes the body of a frame: messages of many groups, or a part of a snapshot
-// (runtime/peer_messages.h).
-#include "runtime/peer_messages.h"
+// (runtime/peers/peer_messages.h).
+#include "runtime/peers/peer_messages.h"
 
 #include <variant>
 #include <vector>

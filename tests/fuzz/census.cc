@@ -1,6 +1,6 @@
 // Decodes the request that a new node sends instead of a handshake, and the answer
-// (runtime/discovery.h).
-#include "runtime/discovery.h"
+// (runtime/peers/discovery.h).
+#include "runtime/peers/discovery.h"
 
 #include "harness.h"
 

@@ -1,5 +1,5 @@
-// Decodes the addresses of the members in a configuration (runtime/members.h).
-#include "runtime/members.h"
+// Decodes the addresses of the members in a configuration (runtime/common/members.h).
+#include "runtime/common/members.h"
 
 #include "harness.h"
 

@@ -1,12 +1,12 @@
 // Loads the file `peers`, which lists the known nodes and their incarnations
-// (runtime/known_peer_incarnations.h).
+// (runtime/peers/known_peer_incarnations.h).
 #include <algorithm>
 #include <array>
 #include <charconv>
 
 #include "env/sim/disk.h"
 #include "harness.h"
-#include "runtime/known_peer_incarnations.h"
+#include "runtime/peers/known_peer_incarnations.h"
 
 using namespace quorate;
 

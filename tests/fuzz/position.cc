@@ -1,6 +1,6 @@
 // Decodes the applied position that a state machine stores for the runtime
-// (runtime/applied_state.h).
-#include "runtime/applied_state.h"
+// (runtime/workers/applied_state.h).
+#include "runtime/workers/applied_state.h"
 
 #include "harness.h"
 

@@ -163,7 +163,7 @@ class DocsTest(unittest.TestCase):
         self.assertEqual(REFERENCE.read_text(), generate(BUILD / "quorate"), "run tests/server/flags_reference.py build/quorate")
 
     def test_metrics_that_are_named_exist(self):
-        source = "".join((ROOT / "src" / name).read_text() for name in ("node/metrics.cc", "runtime/runtime_observer.h"))
+        source = "".join((ROOT / "src" / name).read_text() for name in ("node/metrics.cc", "runtime/common/runtime_observer.h"))
         for name in re.findall(r"`(quorate_\w+)`", (ROOT / "docs/library/slow.md").read_text()):
             self.assertIn(f'"{name}"', source)
 

@@ -1,10 +1,10 @@
-#include "runtime/applier.h"
+#include "runtime/workers/applier.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "env/posix/files.h"
-#include "runtime/applied_state.h"
+#include "runtime/workers/applied_state.h"
 #include "tests/support/immediate_env.h"
 
 namespace quorate {

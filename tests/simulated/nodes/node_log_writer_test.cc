@@ -1,5 +1,5 @@
 // Tests the log writer on a simulated machine.
-#include "runtime/log_writer.h"
+#include "runtime/workers/log_writer.h"
 
 #include <gtest/gtest.h>
 

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "env/files.h"
-#include "runtime/force_new_cluster.h"
+#include "runtime/repair/force_new_cluster.h"
 #include "simulated_nodes.h"
 #include "wal/log_inspection.h"
 

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "env/mailbox.h"
-#include "runtime/peer_messages.h"
+#include "runtime/peers/peer_messages.h"
 #include "simulated_nodes.h"
 
 namespace quorate {

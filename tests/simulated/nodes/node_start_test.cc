@@ -10,10 +10,10 @@
 #include <vector>
 
 #include "env/sim/disk.h"
+#include "runtime/common/witness.h"
 #include "runtime/fence_planner.h"
 #include "runtime/node_storage.h"
 #include "runtime/replica_starter.h"
-#include "runtime/witness.h"
 #include "runtime/worker_actors.h"
 #include "tests/support/immediate_env.h"
 

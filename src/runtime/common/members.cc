@@ -1,0 +1,141 @@
+#include "runtime/common/members.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "wire/schema.h"
+
+namespace quorate {
+namespace {
+
+constexpr std::uint8_t kShortMembersFormat = 5;
+constexpr std::uint8_t kLongMembersFormat = 6;
+constexpr std::uint64_t kPromote = 1;
+constexpr std::uint64_t kWitness = 2;
+
+}  // namespace
+
+namespace env {
+static void layout(auto& io, Is<Address> auto& v) {
+  io("port", v.port);
+  io("host", v.host);
+}
+}  // namespace env
+
+// Omits the timer, which only the long format contains.
+static void layout(auto& io, Is<CommandId> auto& v) { io("entry", v.entry); }
+
+Result<Members> Members::decode(const Bytes& context) {
+  Members members;
+  if (context.empty()) {
+    return members;
+  }
+  wire::Decoder decoder{context, "members"};
+  const std::uint8_t format = decoder.byte();
+  if (format != kShortMembersFormat && format != kLongMembersFormat) {
+    decoder.fail("version " + std::to_string(format) +
+                 " is unknown; use the version of Quorate that wrote it");
+  }
+  const std::uint64_t count = decoder.number();
+  for (std::uint64_t i = 0; i < count && !decoder.failed(); ++i) {
+    Location member;
+    decoder("id", member.id);
+    const std::uint64_t flags = decoder.number();
+    member.promote = (flags & kPromote) != 0;
+    member.is_witness = (flags & kWitness) != 0;
+    decoder("address", member.address);
+    decoder("others", member.others);
+    member.priority = static_cast<std::int32_t>(decoder.number());
+    decoder("data", member.data);
+    if (!decoder.failed() && (member.id == kNoNode || (!members.members_.empty() &&
+                                                       members.members_.back().id >= member.id))) {
+      decoder.fail("the ids are not sorted");
+    }
+    members.members_.push_back(std::move(member));
+  }
+  decoder("skipped", members.skipped_);
+  decoder("read_only", members.is_read_only_);
+  if (format == kLongMembersFormat) {
+    decoder("version", members.version_);
+    for (CommandId& command : members.skipped_) {
+      decoder("timer", command.timer);
+    }
+    if (!members.needs_long_format()) {
+      decoder.fail("the long format contains no version and no timer");
+    }
+  }
+  decoder.expect_end();
+  if (decoder.failed()) {
+    return decoder.error();
+  }
+  return members;
+}
+
+bool Members::needs_long_format() const {
+  return version_ != 0 ||
+         std::ranges::any_of(skipped_, [](const CommandId& command) { return command.timer != 0; });
+}
+
+Bytes Members::encode() const {
+  const bool is_long = needs_long_format();
+  std::string out(1, static_cast<char>(is_long ? kLongMembersFormat : kShortMembersFormat));
+  wire::append(out, members_.size());
+  for (const Location& member : members_) {
+    const std::uint64_t flags =
+        (member.promote ? kPromote : 0) | (member.is_witness ? kWitness : 0);
+    wire::append(out, member.id, flags, member.address);
+    wire::append(out, member.others);
+    wire::append(out, std::uint64_t{static_cast<std::uint32_t>(member.priority)}, member.data);
+  }
+  wire::append(out, skipped_);
+  wire::append(out, is_read_only_);
+  if (is_long) {
+    wire::append(out, version_);
+    for (const CommandId& command : skipped_) {
+      wire::append(out, command.timer);
+    }
+  }
+  return Bytes::copy_of(std::string_view{out});
+}
+
+std::vector<NodeId> Members::witnesses() const {
+  std::vector<NodeId> ids;
+  for (const Location& member : members_) {
+    if (member.is_witness) {
+      ids.push_back(member.id);
+    }
+  }
+  return ids;
+}
+
+void Members::set(Location member) {
+  const auto at = std::ranges::lower_bound(members_, member.id, {}, &Location::id);
+  if (at != members_.end() && at->id == member.id) {
+    *at = std::move(member);
+  } else {
+    members_.insert(at, std::move(member));
+  }
+}
+
+void Members::remove(NodeId id) {
+  std::erase_if(members_, [id](const Location& member) { return member.id == id; });
+}
+
+const Location* Members::find(NodeId id) const {
+  const auto at = std::ranges::lower_bound(members_, id, {}, &Location::id);
+  return at != members_.end() && at->id == id ? &*at : nullptr;
+}
+
+Result<Configuration> with_revised_members(const Configuration& now,
+                                           const std::function<void(Members&)>& revise) {
+  auto members = Members::decode(now.context);
+  if (!members) {
+    return members.error();
+  }
+  revise(members.value());
+  Configuration target = now.final_form();
+  target.context = members->encode();
+  return target;
+}
+
+}  // namespace quorate

@@ -1,0 +1,114 @@
+#include "runtime/driver/group_lifecycle.h"
+
+#include <utility>
+
+#include "base/assert.h"
+
+namespace quorate {
+
+void GroupLifecycle::start(std::shared_ptr<Replica> replica) {
+  Replica& started = groups_.add(std::move(replica));
+  repairs_.on_replica_started(started.id());
+  turn_.now = context_.env.now();  // the core may have been created after this turn had begun
+  peers_.add_members(started.members());
+  if (state_.is_stopped()) {
+    started.add_event(Stop{});  // the repair has ended after the node had stopped
+  }
+  groups_.schedule(started);
+}
+
+void GroupLifecycle::on_create_replica(CreateReplica& task) {
+  if (state_.is_stopping()) {
+    task.done(refused(Refusal::kShutDown, "the node is stopping"));
+    return;
+  }
+  if (groups_.contains(task.group) || creating_.contains(task.group) ||
+      repairs_.why_not_running(task.group).has_value()) {
+    task.done(refused(Refusal::kInvalid, describe(task.group) + " is on this node already"));
+    return;
+  }
+  SnapshotMeta initial;
+  initial.configuration = task.members;
+  Persist record;
+  record.taken_snapshot = std::move(initial);
+  record.hard_state = task.hard_state;
+  turn_.writes.push_back({std::move(record), task.group});
+  creating_.emplace(task.group, std::move(task));
+}
+
+void GroupLifecycle::on_remove_group(RemoveGroupTask& task) {
+  if (const auto rejection = gate_.rejection_for(task.group)) {
+    task.done(*rejection);
+    return;
+  }
+  Replica& replica = *groups_.find(task.group);
+  const Raft& raft = replica.raft();
+  const BasicStatus status = raft.basic_status();
+  // The group needs this node until a configuration without it is committed. A leader that sends to
+  // this node may have added it again.
+  const bool is_needed = !status.removed && (raft.configuration().contains(context_.self) ||
+                                             status.leader != kNoNode ||
+                                             status.configuration_index > status.committed);
+  if (is_needed && !task.ends_everywhere) {
+    task.done(refused(Refusal::kInvalid,
+                      "this node is still a member of " + describe(task.group) +
+                          "; first remove it with Group::remove() at the leader, or end "
+                          "the group with Removal::kAllMembers"));
+    return;
+  }
+  if (removing_.contains(task.group) || repairs_.is_fetching(task.group)) {
+    task.done(refused(Refusal::kNotReady, "the group is being removed or repaired"));
+    return;
+  }
+  if (const HardState now{status.term, status.vote}; std::exchange(task.recorded, now) != now) {
+    const auto record = [&inbox = context_.inbox, task, tombstone = Tombstone{now, status.last}] {
+      const auto written = task.tombstones->write(task.group, tombstone);
+      if (written) {
+        inbox.post(task);
+      } else {
+        task.done(refused(Refusal::kNotReady, written.error().message));
+      }
+    };
+    context_.workers.post_to_snapshotter({task.group, CallFunction{record}});
+    return;
+  }
+  groups_.add_event(replica, Stop{});
+  removing_.emplace(task.group, std::move(task));
+}
+
+void GroupLifecycle::on_persisted(GroupId group, WriteNumber number) {
+  QUORATE_ASSERT(!groups_.contains(group) || state_.is_stopped());
+  if (const auto removed = removing_.find(group); removed != removing_.end()) {
+    // Only the write that deletes the group's log has no number. When it is durable, the applier
+    // continues the removal.
+    if (number == WriteNumber{}) {
+      turn_.applier.push_back({group, std::move(removed->second)});
+      removing_.erase(removed);
+    }
+  } else if (!state_.is_stopped()) {
+    auto created = creating_.extract(group);  // the log contains the new group now
+    QUORATE_ASSERT(!created.empty());
+    start(created.mapped().make_replica());
+    created.mapped().done(done_at({}));
+  }
+}
+
+void GroupLifecycle::drop_removed_replicas() {
+  for (const auto& [id, task] : removing_) {
+    if (const auto removed = groups_.remove(id)) {
+      removed->abandon("the group was removed from this node");
+      wal::GroupWrite& write = turn_.writes.emplace_back();
+      write.group = id;
+      write.forget = true;
+    }
+  }
+}
+
+void GroupLifecycle::abandon_creations(const std::string& why) {
+  for (auto& [id, task] : creating_) {
+    task.done(unknown(why));
+  }
+  creating_.clear();
+}
+
+}  // namespace quorate

@@ -1,0 +1,46 @@
+#include "runtime/driver/retry_queue.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <iterator>
+#include <utility>
+#include <variant>
+
+namespace quorate {
+namespace {
+
+// How often a request is repeated while there is no leader. A new leader receives it immediately.
+constexpr Duration kBetweenRepeats = std::chrono::milliseconds{25};
+// The maximum number of requests that are repeated in one turn, and the pause before the next ones.
+// Otherwise thousands of them would delay an election, or be too many for the connection to the new
+// leader.
+constexpr std::size_t kRepeatsPerTurn = 1000;
+constexpr Duration kBetweenTurns = std::chrono::milliseconds{1};
+
+}  // namespace
+
+void RetryQueue::add(DriverTask task) {
+  if (waiting_.empty()) {
+    retry_at_ = turn_.now + kBetweenRepeats;
+  }
+  if (const auto* proposal = std::get_if<ProposeTask>(&task)) {
+    context_.inbox.add_command_bytes(proposal->payload.size());
+  }
+  waiting_.push_back(std::move(task));
+  if (!turn_.is_running) {
+    context_.inbox.wake();
+  }
+}
+
+std::vector<DriverTask> RetryQueue::take_batch() {
+  std::vector<DriverTask> requests = std::exchange(waiting_, {});
+  const std::size_t count = std::min(requests.size(), kRepeatsPerTurn);
+  const auto postponed = requests.begin() + static_cast<std::ptrdiff_t>(count);
+  waiting_.assign(std::make_move_iterator(postponed), std::make_move_iterator(requests.end()));
+  retry_at_ = turn_.now + (waiting_.empty() ? kBetweenRepeats : kBetweenTurns);
+  requests.erase(postponed, requests.end());
+  return requests;
+}
+
+}  // namespace quorate

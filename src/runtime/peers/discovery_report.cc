@@ -1,0 +1,54 @@
+// Encodes and decodes the discovery request and the report.
+#include <cstdint>
+#include <utility>
+
+#include "runtime/peers/discovery.h"
+#include "wire/schema.h"
+
+namespace quorate {
+namespace {
+
+constexpr char kDiscoveryVersion = 1;
+
+}  // namespace
+
+std::string encode_discovery_request(GroupId group) {
+  std::string out(1, kDiscoveryVersion);
+  wire::append(out, group);
+  return out;
+}
+
+Result<GroupId> decode_discovery_request(const Bytes& question) {
+  wire::Decoder in{question, "enquiry"};
+  if (in.byte() != kDiscoveryVersion) {
+    in.fail("an unknown version; a newer Quorate is running there");
+  }
+  const GroupId group{in.number()};
+  in.expect_end();
+  return in.failed() ? Result<GroupId>{in.error()} : Result<GroupId>{group};
+}
+
+std::string encode(const DiscoveryReport& report) {
+  std::string out(1, kDiscoveryVersion);
+  wire::append(out, report.cluster, report.sender, report.configuration_index, report.committed,
+               report.configuration, report.known_nodes);
+  return out;
+}
+
+Result<DiscoveryReport> decode_discovery_report(const Bytes& bytes) {
+  wire::Decoder in{bytes, "report"};
+  if (in.byte() != kDiscoveryVersion) {
+    in.fail("an unknown version; a newer Quorate is running there");
+  }
+  DiscoveryReport report;
+  in("cluster", report.cluster);
+  in("sender", report.sender);
+  in("configuration_index", report.configuration_index);
+  in("committed", report.committed);
+  in("configuration", report.configuration);
+  in("known_nodes", report.known_nodes);
+  in.expect_end();
+  return in.failed() ? Result<DiscoveryReport>{in.error()} : report;
+}
+
+}  // namespace quorate

@@ -1,0 +1,288 @@
+#include "runtime/peers/peer_messages.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/assert.h"
+#include "quorate/raft/codec.h"
+#include "quorate/raft/options.h"
+#include "runtime/common/outcome_layout.h"
+#include "wire/schema.h"
+
+namespace quorate {
+
+constexpr std::uint8_t last_of(EntryMissing::Why) {
+  return static_cast<std::uint8_t>(EntryMissing::Why::kCompacted);
+}
+
+static Message decode_message(wire::Decoder& decoder, const Bytes& encoded) {
+  auto message = decoder.failed() ? Result<Message>{Message{}} : raft::decode(encoded);
+  if (!message) {
+    decoder.fail(message.error().message, message.error().code);
+    return {};
+  }
+  return std::move(*message);
+}
+
+// Never called, because FrameBodyBuilder encodes group messages. encode() needs it to compile.
+template <class Sink>
+static void layout(wire::Encoder<Sink>& /*io*/, const GroupMessage& /*v*/) {
+  QUORATE_ASSERT(false);
+}
+static void layout(auto& io, Is<SnapshotName> auto& v) {
+  io("group", v.group);
+  io("last", v.last);
+}
+
+template <class Sink>
+static void layout(wire::Encoder<Sink>& io, const SnapshotOffer& v) {
+  std::string install;
+  raft::encode(v.install, install);
+  io("group", v.group);
+  io("install", install);
+  io("manifest", v.manifest);
+}
+static void layout(wire::Decoder& io, SnapshotOffer& v) {
+  Bytes install;
+  io("group", v.group);
+  io("install", install);
+  io("manifest", v.manifest);
+  v.install = decode_message(io, install);
+  if (!std::holds_alternative<InstallSnapshot>(v.install.body)) {
+    io.fail("the offer contains no InstallSnapshot");
+  }
+}
+static void layout(auto& io, Is<SnapshotPieceRequest> auto& v) {
+  io("snapshot", v.snapshot);
+  io("file", v.file);
+  io("offset", v.offset);
+  io("size", v.size);
+}
+static void layout(auto& io, Is<SnapshotPiece> auto& v) {
+  io("snapshot", v.snapshot);
+  io("file", v.file);
+  io("offset", v.offset);
+  io("bytes", v.bytes);
+}
+static void layout(auto& io, Is<SnapshotGone> auto& v) { io("snapshot", v.snapshot); }
+static void layout(auto& io, Is<LostEntryRequest> auto& v) {
+  io("group", v.group);
+  io("position", v.position);
+  io("term", v.term);
+}
+static void layout(auto& io, Is<EntryFound> auto& v) {
+  io("group", v.group);
+  io("entry", v.entry);
+}
+static void layout(auto& io, Is<EntryMissing> auto& v) {
+  io("group", v.group);
+  io("position", v.position);
+  io("why", v.why);
+  io("last_term", v.last_term);
+  if constexpr (requires { io.fail(""); }) {
+    // Refuses invalid terms, because the receiver may raise its term and delete entries when it
+    // gets this message.
+    if ((v.why != EntryMissing::Why::kLacking && v.last_term != Term{}) ||
+        v.last_term.value() >= raft::kEndOfCounts) {
+      io.fail("an unexpected last term");
+    }
+  }
+}
+static void layout(auto& io, Is<SnapshotOfferRequest> auto& v) {
+  io("group", v.group);
+  io("reaching", v.reaching);
+  io("committed", v.committed);
+}
+static void layout(auto& io, Is<LogEndRequest> auto& v) {
+  io("group", v.group);
+  io("term", v.term);
+}
+static void layout(auto& io, Is<LeaderLogEnd> auto& v) {
+  io("group", v.group);
+  io("term", v.term);
+  io("last", v.last);
+}
+static void layout(auto& io, Is<PeerRequest> auto& v) {
+  io("number", v.number);
+  io("kind", v.kind);
+  io("group", v.group);
+  io("body", v.body);
+  if constexpr (requires { io.fail(""); }) {
+    if (!io.rest().empty()) {
+      io("min_version", v.min_version);
+      if (v.min_version == 0) {
+        io.fail("version 0 must be omitted");
+      }
+    }
+  } else if (v.min_version != 0) {
+    io("min_version", v.min_version);
+  }
+}
+static void layout(auto& io, Is<VersionReport::OfGroup> auto& v) {
+  io("group", v.group);
+  io("version", v.version);
+}
+static void layout(auto& io, Is<VersionReport> auto& v) {
+  io("groups", v.groups);
+  io("wants_reply", v.wants_reply);
+}
+static void layout(auto& io, Is<PeerResponse> auto& v) {
+  io("number", v.number);
+  io("outcome", v.outcome);
+}
+
+namespace {
+
+constexpr std::uint8_t kGroupMessages = 1;
+
+bool has_entries(const Message& message) {
+  const auto* append = std::get_if<Append>(&message.body);
+  return append != nullptr && !append->entries.empty();
+}
+
+// Copies the encoded message, and makes the payloads of its entries point into the copy.
+Bytes move_out(const Bytes& encoded, std::vector<Entry>& entries) {
+  Bytes own = Bytes::copy_of(encoded.text());
+  for (Entry& entry : entries) {
+    if (!entry.payload.empty()) {
+      const auto offset = entry.payload.text().data() - encoded.text().data();
+      entry.payload = own.part(static_cast<std::size_t>(offset), entry.payload.size());
+    }
+  }
+  return own;
+}
+
+GroupMessage decode_group_message(wire::Decoder& decoder, std::size_t body_size) {
+  GroupMessage received;
+  Bytes encoded;
+  decoder("group", received.group);
+  decoder("message", encoded);
+  received.message = decode_message(decoder, encoded);
+  if (has_entries(received.message)) {
+    if (encoded.size() < body_size / 2) {
+      encoded = move_out(encoded, std::get<Append>(received.message.body).entries);
+    }
+    const std::size_t head = raft::head_size(received.message);
+    received.entries = encoded.part(head, encoded.size() - head);
+  }
+  return received;
+}
+
+// Decodes a body that contains one message. Searches its type among the alternatives of
+// PeerMessage, starting at index I. Ignores a message of an unknown type.
+template <std::size_t I>
+void decode_one(std::uint8_t type, wire::Decoder& decoder, std::vector<PeerMessage>& received) {
+  if constexpr (I < std::variant_size_v<PeerMessage>) {
+    if (type != I + 1) {
+      decode_one<I + 1>(type, decoder, received);
+      return;
+    }
+    std::variant_alternative_t<I, PeerMessage> content;
+    layout(decoder, content);
+    decoder.expect_end();
+    received.emplace_back(std::move(content));
+  }
+}
+
+}  // namespace
+
+Result<void> decode(const Bytes& body, std::vector<PeerMessage>& received) {
+  wire::Decoder decoder{body, "frame body"};
+  const std::uint8_t type = decoder.byte();
+  if (type != kGroupMessages) {
+    decode_one<kGroupMessages>(type, decoder, received);
+  }
+  while (type == kGroupMessages && !decoder.rest().empty()) {
+    received.emplace_back(decode_group_message(decoder, body.size()));
+  }
+  return decoder.failed() ? Result<void>{decoder.error()} : Result<void>{};
+}
+
+Bytes encode(const PeerMessage& message) {
+  const auto write = [&message](auto& sink) {
+    sink.byte(static_cast<std::uint8_t>(message.index() + 1));
+    wire::Encoder encoder{sink};
+    std::visit([&encoder](const auto& content) { layout(encoder, content); }, message);
+  };
+  wire::SizeCounter size;
+  write(size);
+  BytesBuilder out{size.position()};
+  wire::WriterTo writer{out};
+  write(writer);
+  return out.finish();
+}
+
+void FrameBodyBuilder::add(GroupId group, const Message& message) {
+  add(group, message,
+      has_entries(message) ? raft::encode(std::get<Append>(message.body).entries) : Bytes{});
+}
+
+void FrameBodyBuilder::add(GroupId group, const Message& message, const Bytes& entries) {
+  QUORATE_ASSERT(has_entries(message) != entries.empty());
+  wire::Writer writer{text_};
+  if (text_.empty()) {
+    writer.byte(kGroupMessages);
+  }
+  writer.number(group.value());
+  writer.number(raft::head_size(message) + entries.size());
+  raft::encode_head(message, text_);
+  if (!entries.empty()) {
+    inserted_.push_back({text_.size(), entries});
+    entries_size_ += entries.size();
+  }
+}
+
+Bytes FrameBodyBuilder::take() {
+  BytesBuilder body{size()};
+  const std::string_view text{text_};
+  std::size_t done = 0;
+  for (const InsertedEntries& inserted : inserted_) {
+    body.append(text.substr(done, inserted.at - done));
+    body.append(inserted.entries.text());
+    done = inserted.at;
+  }
+  body.append(text.substr(done));
+  text_.clear();
+  inserted_.clear();
+  entries_size_ = 0;
+  return body.finish();
+}
+
+// ---- Outbox
+
+// Sends all appends on the channel of the log. On another channel, an append without entries could
+// overtake earlier entries. The peer would then reject it, and the leader would send the entries
+// again.
+void Outbox::add(GroupId group, const Message& message, const Bytes& entries) {
+  PeerOutbox& peer = outbox_of(message.to);
+  if (!std::holds_alternative<Append>(message.body)) {
+    peer.control.add(group, message, entries);
+    return;
+  }
+  peer.log.add(group, message, entries);
+  if (peer.log.size() >= kLargeBody) {
+    peer.full.push_back(peer.log.take());
+  }
+}
+
+void Outbox::flush(const Send& send) {
+  for (PeerOutbox& peer : peers_) {
+    if (!peer.control.empty()) {
+      send(peer.to, Channel::kControl, peer.control.take());
+    }
+    for (Bytes& body : peer.full) {
+      send(peer.to, Channel::kLog, std::move(body));
+    }
+    peer.full.clear();
+    if (!peer.log.empty()) {
+      send(peer.to, Channel::kLog, peer.log.take());
+    }
+  }
+}
+
+Outbox::PeerOutbox& Outbox::outbox_of(NodeId to) {
+  const auto at = std::ranges::find(peers_, to, &PeerOutbox::to);
+  return at != peers_.end() ? *at : peers_.emplace_back(PeerOutbox{to, {}, {}, {}});
+}
+
+}  // namespace quorate

@@ -1,0 +1,71 @@
+#include "runtime/peers/peer_requests.h"
+
+#include <algorithm>
+#include <vector>
+
+namespace quorate {
+
+std::uint64_t SentRequests::add(NodeId to, GroupId group, Instant deadline, bool repeatable,
+                                Done done) {
+  deadline_ = requests_.empty() ? deadline : std::min(deadline_, deadline);
+  requests_.emplace(++last_, SentRequest{to, group, deadline, repeatable, std::move(done)});
+  return last_;
+}
+
+void SentRequests::end(NodeId from, std::uint64_t number, Outcome outcome) {
+  const auto found = requests_.find(number);
+  if (found != requests_.end() && found->second.to == from) {
+    const Done done = std::move(found->second.done);
+    requests_.erase(found);
+    done(std::move(outcome));
+  }
+}
+
+template <class Matches>
+void SentRequests::end_all(const Outcome& outcome, Matches matches) {
+  std::vector<Done> ended;
+  for (auto at = requests_.begin(); at != requests_.end();) {
+    if (matches(at->second)) {
+      ended.push_back(std::move(at->second.done));
+      at = requests_.erase(at);
+    } else {
+      ++at;
+    }
+  }
+  for (const Done& done : ended) {
+    done(outcome);
+  }
+}
+
+void SentRequests::on_connection_lost(NodeId to) {
+  for (auto& [number, sent] : requests_) {
+    sent.was_disconnected = sent.was_disconnected || sent.to == to;
+  }
+  end_all(refused(Refusal::kNotReady, "the connection was lost"),
+          [to](const SentRequest& sent) { return sent.repeatable && sent.to == to; });
+}
+
+void SentRequests::on_leader_change(GroupId group, NodeId leader) {
+  end_all(refused(Refusal::kNotReady, "the group has another leader"),
+          [group](const SentRequest& sent) { return sent.repeatable && sent.group == group; });
+  if (leader != kNoNode) {
+    end_all(unknown("the request was sent to a leader that has failed before it responded"),
+            [group, leader](const SentRequest& sent) {
+              return sent.was_disconnected && sent.group == group && sent.to != leader;
+            });
+  }
+}
+
+void SentRequests::expire(Instant now) {
+  deadline_ = kNever;
+  end_all(unknown("the request was sent to another member, and no response arrived in time"),
+          [this, now](const SentRequest& sent) {
+            const bool late = sent.deadline <= now;
+            if (!late) {
+              deadline_ = std::min(deadline_, sent.deadline);
+            }
+            return late;
+          });
+}
+
+}  // namespace quorate

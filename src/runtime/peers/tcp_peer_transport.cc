@@ -1,0 +1,237 @@
+#include "runtime/peers/tcp_peer_transport.h"
+
+#include <algorithm>
+#include <utility>
+#include "base/assert.h"
+#include "base/text.h"
+
+namespace quorate {
+namespace {
+
+constexpr auto kMessagesFrame = net::FrameType::kFirstOfOwner;
+// The frame with the known peers of the sender (known_peer_incarnations.h). All nodes exchange
+// them, so that every node can refuse a node that has lost its disk.
+constexpr auto kKnownPeersFrame = net::FrameType{17};
+
+// How long this node tries to reach a removed node, so that the removed node learns of its removal.
+constexpr Duration kRetirementTime = std::chrono::minutes{1};
+// The highest number of addresses for one node.
+constexpr std::size_t kMaxAddresses = 4;
+
+net::Hello hello_of(const TcpPeerTransport::TcpTransportSettings& settings) {
+  net::Hello hello;
+  hello.cluster = settings.identity.cluster;
+  hello.from = settings.identity.node;
+  hello.incarnation = settings.identity.incarnation;
+  hello.versions = net::kThisBuild;
+  hello.address = describe(settings.advertised);
+  return hello;
+}
+
+}  // namespace
+
+Result<std::unique_ptr<PeerTransport>> TcpPeerTransport::open(env::Env& env, env::Actor& actor,
+                                                              TcpTransportSettings settings,
+                                                              KnownPeers& known_peers,
+                                                              PeerTransportEvents& events) {
+  QUORATE_ASSERT(env.is_on_loop());
+  std::unique_ptr<TcpPeerTransport> transport{
+      new TcpPeerTransport{env, actor, std::move(settings), known_peers, events}};
+  auto address = transport->transport_.listen(transport->settings_.listen);
+  QUORATE_RETURN_IF_ERROR(address);
+  for (const env::Address& other : transport->settings_.also_listen) {
+    QUORATE_RETURN_IF_ERROR(transport->transport_.listen(other));
+  }
+  transport->address_ = std::move(*address);
+  return std::unique_ptr<PeerTransport>{std::move(transport)};
+}
+
+TcpPeerTransport::TcpPeerTransport(env::Env& env, env::Actor& actor, TcpTransportSettings settings,
+                                   KnownPeers& known_peers, PeerTransportEvents& events)
+    : env_(env),
+      settings_(std::move(settings)),
+      known_peers_(known_peers),
+      events_(events),
+      transport_(env, actor, hello_of(settings_), {.layer = settings_.layer}, Random{env.random()},
+                 *this) {}
+
+// Sets the addresses of a node, and keeps earlier ones. The new addresses come from the
+// configuration of one group, and another group may already have reported newer ones.
+void TcpPeerTransport::set_addresses(NodeId node, const std::vector<env::Address>& addresses) {
+  QUORATE_ASSERT(!addresses.empty());
+  retired_.erase(node);
+  std::vector<env::Address> candidates = addresses;
+  for (env::Address& earlier : transport_.addresses_of(node)) {
+    if (candidates.size() < kMaxAddresses &&
+        std::ranges::find(candidates, earlier) == candidates.end()) {
+      candidates.push_back(std::move(earlier));
+    }
+  }
+  set_peer_addresses(node, std::move(candidates));
+}
+
+// Sets the addresses of a node, except for this node's own address. This node may have taken over a
+// former address of the peer, and would connect to itself.
+void TcpPeerTransport::set_peer_addresses(NodeId node, std::vector<env::Address> candidates) {
+  std::erase(candidates, settings_.advertised);
+  if (candidates.empty()) {
+    settings_.note({"this node does not connect to a peer, because both have the same address",
+                    {{"peer", node},
+                     {"address", describe(settings_.advertised)},
+                     {"advice", "unless this node has replaced " + node_label(node) +
+                                    ", give each node its own address"}}});
+    return;
+  }
+  transport_.set_peer(node, candidates);
+}
+
+void TcpPeerTransport::advertise(const env::Address& address) {
+  settings_.advertised = address;
+  transport_.advertise(describe(address));
+}
+
+void TcpPeerTransport::retire_peer(NodeId node) { retired_[node] = env_.now() + kRetirementTime; }
+
+Instant TcpPeerTransport::turn() {
+  QUORATE_ASSERT(env_.is_on_loop());
+  const Instant next = remove_retired_peers();
+  return std::min(next, transport_.turn());
+}
+
+// Removes the nodes that no group contains any more. Keeps nodes that are still connected.
+Instant TcpPeerTransport::remove_retired_peers() {
+  const Instant now = env_.now();
+  Instant next = kNever;
+  for (auto at = retired_.begin(); at != retired_.end();) {
+    auto& [node, until] = *at;
+    if (until <= now && !transport_.is_connected(node, Channel::kControl)) {
+      traffic_.erase(node);
+      transport_.remove_peer(node);
+      at = retired_.erase(at);
+      continue;
+    }
+    until = until <= now ? now + kRetirementTime : until;
+    next = std::min(next, until);
+    ++at;
+  }
+  return next;
+}
+
+// Drops a body that cannot be sent. Raft repeats the messages that matter.
+bool TcpPeerTransport::send(NodeId to, Channel channel, Bytes body) {
+  if (transport_.send(to, channel, kMessagesFrame, body) != net::SendResult::kQueued) {
+    return false;
+  }
+  traffic_[to].sent += body.size();
+  return true;
+}
+
+Result<void> TcpPeerTransport::admit(const net::Hello& peer) {
+  const auto is_new = known_peers_.check_or_add(peer.from, peer.incarnation);
+  QUORATE_RETURN_IF_ERROR(is_new);
+  if (is_new.value()) {
+    share_known_peers();
+  }
+  if (const env::Address socket{peer.address}; socket.is_path()) {
+    add_reported_address(peer.from, socket);
+  } else if (const auto reported = env::Address::parse(peer.address);
+             reported && reported->port != 0) {
+    add_reported_address(peer.from, reported.value());
+  }
+  return {};
+}
+
+// Adds the address that a connecting node has reported. A leader may have moved, and this node may
+// lack the entry with its new address. This node also uses this address to answer nodes outside all
+// configurations, such as removed members.
+void TcpPeerTransport::add_reported_address(NodeId peer, const env::Address& address) {
+  std::vector<env::Address> candidates = transport_.addresses_of(peer);
+  if (std::ranges::find(candidates, address) != candidates.end()) {
+    return;
+  }
+  if (candidates.empty()) {
+    retire_peer(peer);
+  }
+  candidates.resize(std::min(candidates.size(), kMaxAddresses - 1));
+  candidates.push_back(address);
+  set_peer_addresses(peer, std::move(candidates));
+}
+
+// Saves the known peers and sends them to all nodes, because a node was added.
+void TcpPeerTransport::share_known_peers() {
+  settings_.remember(known_peers_.text());
+  for (const NodeId node : known_peers_.nodes()) {
+    send_known_peers(node);
+  }
+}
+
+void TcpPeerTransport::send_known_peers(NodeId peer) {
+  const Bytes text = Bytes::copy_of(std::string_view{known_peers_.text()});
+  transport_.send(peer, Channel::kControl, kKnownPeersFrame, text, true);
+}
+
+void TcpPeerTransport::on_known_peers(NodeId peer, const Bytes& text) {
+  const auto others = KnownPeers::parse(text.text());
+  if (!others) {
+    settings_.note({"a peer has sent an invalid message, which is ignored",
+                    {{"peer", peer}, {"error", others.error().message}}});
+    return;
+  }
+  if (known_peers_.merge(others.value())) {
+    share_known_peers();
+  }
+}
+
+void TcpPeerTransport::connected(NodeId peer, Channel channel, Incarnation /*incarnation*/) {
+  if (channel == Channel::kControl) {
+    send_known_peers(peer);
+    events_.connected(peer);
+  }
+}
+
+void TcpPeerTransport::disconnected(NodeId peer, Channel channel, const Error& why) {
+  if (channel == Channel::kControl) {
+    events_.disconnected(peer, why.message);
+  }
+  events_.on_messages_lost(peer);
+}
+
+void TcpPeerTransport::received(NodeId peer, Channel /*channel*/, net::Frame frame) {
+  if (frame.type == kMessagesFrame) {
+    traffic_[peer].received += frame.body.size();
+    events_.received(peer, frame.body);
+  } else if (frame.type == kKnownPeersFrame) {
+    on_known_peers(peer, frame.body);
+  }
+}
+
+void TcpPeerTransport::answered(NodeId peer, Channel channel, Duration round_trip) {
+  if (channel == Channel::kControl) {
+    traffic_[peer].round_trip = round_trip;
+    events_.on_traffic(peer, traffic_[peer]);
+  }
+}
+
+// Removes a node if another member has taken over its address.
+void TcpPeerTransport::refused(NodeId peer, Channel /*channel*/, const net::HandshakeRefusal& why) {
+  if (why.reason == net::RefusalReason::kWrongNode && transport_.is_replaced(peer)) {
+    traffic_.erase(peer);
+    transport_.remove_peer(peer);
+  }
+}
+
+void TcpPeerTransport::on_problem(net::Problem problem, NodeId peer, const std::string& text) {
+  RuntimeEvent event{.message = "a connection between nodes was closed", .node = peer};
+  if (problem == net::Problem::kUnreachable) {
+    event.message = RuntimeEvent::Constant{"a peer cannot be reached"};
+    event.topic = RuntimeEvent::Topic::kConnectFailed;
+  }
+  if (peer != kNoNode) {
+    event.fields = {{"peer", peer}, {"error", text}};
+  } else {
+    event.fields = {{"error", text}};
+  }
+  settings_.note(event);
+}
+
+}  // namespace quorate

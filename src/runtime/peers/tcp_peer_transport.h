@@ -1,0 +1,83 @@
+// TcpPeerTransport: sends frame bodies over TCP (src/transport). It also refuses nodes that have
+// lost their disk, and exchanges the known peers with other nodes.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+
+#include "env/env.h"
+#include "runtime/common/runtime_event.h"
+#include "runtime/peers/known_peer_incarnations.h"
+#include "runtime/peers/peer_transport.h"
+#include "transport/transport.h"
+#include "wal/data_directory.h"
+
+namespace quorate {
+
+class TcpPeerTransport final : public PeerTransport, private net::TransportEvents {
+ public:
+  struct TcpTransportSettings {
+    wal::Identity identity;
+    env::Address listen;
+    std::vector<env::Address> also_listen;
+    env::StreamLayer layer;  // adds TLS to the connections
+    std::function<void(const RuntimeEvent&)> note;
+    std::function<void(std::string text)> remember;  // saves the known peers
+    env::Address advertised;                         // the address of this node for others
+    // Answers the request of a node that is not a member yet (discovery.h).
+    std::function<Result<std::string>(const Bytes& request)> on_discovery_request;
+  };
+  // Opens the ports. Requires: called by `actor`. `known_peers` and `events` outlive the result.
+  static Result<std::unique_ptr<PeerTransport>> open(env::Env& env, env::Actor& actor,
+                                                     TcpTransportSettings settings,
+                                                     KnownPeers& known_peers,
+                                                     PeerTransportEvents& events);
+
+  void set_address(NodeId node, const env::Address& address) override {
+    set_addresses(node, {address});
+  }
+  void set_addresses(NodeId node, const std::vector<env::Address>& addresses) override;
+  void retire_peer(NodeId node) override;
+  void advertise(const env::Address& address) override;
+  bool send(NodeId to, Channel channel, Bytes body) override;
+  void begin_turn() override { transport_.begin_turn(); }
+  Instant turn() override;
+  [[nodiscard]] env::Address address() const override { return address_; }
+
+ private:
+  TcpPeerTransport(env::Env& env, env::Actor& actor, TcpTransportSettings settings,
+                   KnownPeers& known_peers, PeerTransportEvents& events);
+
+  Result<void> admit(const net::Hello& peer) override;
+  Result<std::string> on_discovery_request(const Bytes& request) override {
+    return settings_.on_discovery_request(request);
+  }
+  void connected(NodeId peer, Channel channel, Incarnation incarnation) override;
+  void disconnected(NodeId peer, Channel channel, const Error& why) override;
+  void received(NodeId peer, Channel channel, net::Frame frame) override;
+  void refused(NodeId peer, Channel channel, const net::HandshakeRefusal& why) override;
+  void answered(NodeId peer, Channel channel, Duration round_trip) override;
+  void on_problem(net::Problem problem, NodeId peer, const std::string& text) override;
+
+  Instant remove_retired_peers();
+  void add_reported_address(NodeId peer, const env::Address& address);
+  void set_peer_addresses(NodeId node, std::vector<env::Address> candidates);
+  void share_known_peers();
+  void send_known_peers(NodeId peer);
+  void on_known_peers(NodeId peer, const Bytes& text);
+
+  env::Env& env_;
+  TcpTransportSettings settings_;
+  KnownPeers& known_peers_;
+  PeerTransportEvents& events_;
+  env::Address address_;
+  std::map<NodeId, Traffic> traffic_;
+  // Nodes outside all configurations, and the time until which this node tries to reach them.
+  std::map<NodeId, Instant> retired_;
+  net::Transport transport_;
+};
+
+}  // namespace quorate

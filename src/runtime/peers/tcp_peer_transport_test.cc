@@ -1,0 +1,55 @@
+#include "runtime/peers/tcp_peer_transport.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "transport/simulated_network_test.h"
+
+namespace quorate {
+namespace {
+
+using namespace std::chrono_literals;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+
+struct NobodyCares final : PeerTransportEvents {
+  void received(NodeId /*from*/, const Bytes& /*body*/) override {}
+  void connected(NodeId /*peer*/) override {}
+  void disconnected(NodeId /*peer*/, const std::string& /*why*/) override {}
+  void on_messages_lost(NodeId /*peer*/) override {}
+};
+
+// A node that connects to itself wrongly warns the operator that two nodes have the same id.
+TEST(TcpPeerTransport, ANodeDoesNotConnectToItselfAtTheFormerAddressOfAPeer) {
+  net::testing::World world;
+  net::testing::WorldEnv env{world};
+  KnownPeers known_peers;
+  NobodyCares events;
+  std::vector<std::string> notes;
+  std::unique_ptr<PeerTransport> transport;
+  std::unique_ptr<env::Actor> actor;
+  actor = env.start_actor("loop", [&] {
+    transport->begin_turn();
+    actor->alarm(transport->turn());
+  });
+  TcpPeerTransport::TcpTransportSettings settings;
+  settings.identity.node = NodeId{2};
+  settings.listen = settings.advertised = {"here", 7000};
+  settings.note = [&](const RuntimeEvent& event) { notes.push_back(event.text()); };
+  auto opened = TcpPeerTransport::open(env, *actor, std::move(settings), known_peers, events);
+  ASSERT_TRUE(opened.has_value());
+  transport = std::move(opened.value());
+  transport->set_addresses(NodeId{3}, {{"there", 7001}, {"here", 7000}});
+  transport->set_addresses(NodeId{4}, {{"here", 7000}});
+  world.run_for(10s);
+  EXPECT_THAT(notes, ElementsAre(HasSubstr("unless this node has replaced n4"),
+                                 HasSubstr("cannot connect to there:7001")));
+}
+
+}  // namespace
+}  // namespace quorate

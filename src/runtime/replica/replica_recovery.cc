@@ -1,0 +1,110 @@
+#include "runtime/replica/replica_recovery.h"
+
+#include <utility>
+
+#include "runtime/common/runtime_observer.h"
+#include "runtime/common/user_callback.h"
+#include "runtime/workers/applied_state.h"
+#include "runtime/workers/machine_versions.h"
+
+namespace quorate {
+namespace {
+
+bool unreadable(const Result<wal::Manifest>& read) {
+  return !read && read.error().code == ErrorCode::kIo;
+}
+
+// Verifies the snapshot, and repeats this a few times if the disk reports read errors, which may be
+// temporary.
+Result<wal::Manifest> verify_with_retries(wal::SnapshotStore& snapshots, GroupId id,
+                                          const LogPosition& last) {
+  constexpr int kAttempts = 3;
+  auto verified = snapshots.verify(id, last);
+  for (int i = 1; i < kAttempts && unreadable(verified); ++i) {
+    verified = snapshots.verify(id, last);
+  }
+  return verified;
+}
+
+}  // namespace
+
+Result<RecoveredReplica> recover(GroupId id, std::unique_ptr<StateMachine> machine,
+                                 wal::RecoveredGroup recovered, wal::SnapshotStore& snapshots) {
+  const std::string group = describe(id) + ": ";
+  const SnapshotMeta snapshot = recovered.snapshot.value_or(SnapshotMeta{});
+  const Configuration& latest = recovered.configurations.empty()
+                                    ? snapshot.configuration
+                                    : recovered.configurations.back().configuration;
+  if (const auto fits = check_machine_version(machine->version(), latest); !fits) {
+    return invalid(group + fits.error().message);
+  }
+  const auto blob = call_user_code("open()", [&] { return machine->open(); });
+  if (!blob) {
+    return Error{blob.error().code, group + "opening the state machine: " + blob.error().message};
+  }
+  auto at = decode_applied_state(blob.value());
+  if (!at) {
+    return Error{at.error().code, group + "the state machine's position: " + at.error().message};
+  }
+  if (at->last.index < snapshot.last.index) {
+    if (const auto verified = verify_with_retries(snapshots, id, snapshot.last); !verified) {
+      const Error& error = verified.error();
+      const bool others_have_one = snapshot.configuration.members().size() > 1;
+      const bool lost = error.code == ErrorCode::kCorrupt || error.code == ErrorCode::kNotFound ||
+                        (unreadable(verified) && others_have_one);
+      return lost ? Result<RecoveredReplica>{RecoveredReplica{{}, {}, error.message}}
+                  : Error{error.code, group + error.message};
+    }
+    const std::string folder = snapshots.files_of(id, snapshot.last);
+    const auto restored = call_user_code(
+        "restore()", [&] { return machine->restore(folder, encode_applied_state(snapshot)); });
+    if (!restored) {
+      const std::string why = "restoring " + folder + ": " + restored.error().message;
+      if (restored.error().code != ErrorCode::kCorrupt) {
+        return Error{restored.error().code, group + why};
+      }
+      snapshots.mark_corrupt(id, snapshot.last, why);  // the snapshot was made from corrupt data
+      return RecoveredReplica{{}, {}, why};
+    }
+    at.value() = snapshot;
+  }
+  if (at->last.index == Index{}) {
+    at.value() = snapshot;  // nothing was applied, so the members are those of the group's creation
+  }
+  if (at->last.index > recovered.last) {
+    return corrupt(group + "the state machine has applied " + describe(at->last) +
+                   ", but the log ends at " + std::to_string(recovered.last.value()) +
+                   ": one of them belongs to another node, or was restored from a backup. Remove "
+                   "this node from the group, and add it again with an empty directory");
+  }
+  RecoveredReplica replica;
+  replica.core.hard_state = recovered.hard_state;
+  replica.core.snapshot = snapshot;
+  replica.core.base = recovered.base;
+  replica.core.terms = std::move(recovered.runs);
+  replica.core.last = recovered.last;
+  for (auto& [index, configuration] : recovered.configurations) {
+    replica.core.configurations.push_back({index, std::move(configuration)});
+  }
+  replica.core.tail = std::move(recovered.tail);
+  replica.core.applied = at->last.index;
+  replica.open_machine = {std::move(machine), std::move(*at)};
+  return replica;
+}
+
+Result<RecoveredReplica> begin_new_replica(std::unique_ptr<StateMachine> machine,
+                                           Configuration members) {
+  const auto blob = call_user_code("open()", [&] { return machine->open(); });
+  QUORATE_RETURN_IF_ERROR(blob);
+  if (!blob->empty()) {
+    return invalid("the state machine is not empty, but the group is new");
+  }
+  RecoveredReplica replica;
+  SnapshotMeta at;
+  at.configuration = members;
+  replica.core = InitialState::new_group(std::move(members));
+  replica.open_machine = {std::move(machine), std::move(at)};
+  return replica;
+}
+
+}  // namespace quorate

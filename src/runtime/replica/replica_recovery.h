@@ -1,0 +1,31 @@
+// Recovers a replica from its log, its snapshot and its state machine.
+#pragma once
+
+#include <memory>
+
+#include "base/result.h"
+#include "quorate/raft/options.h"
+#include "quorate/state_machine.h"
+#include "runtime/workers/applier.h"
+#include "wal/snapshot_store.h"
+#include "wal/wal.h"
+
+namespace quorate {
+
+struct RecoveredReplica {
+  InitialState core;
+  Applier::OpenMachine open_machine;
+  // Describes the problem if the state machine needs the newest snapshot, but this snapshot is
+  // corrupt. Then all other fields are empty, and the replica cannot start yet.
+  std::string snapshot_error;
+};
+
+// Opens the state machine. Restores it from the newest snapshot if it has applied fewer entries
+// than the snapshot contains.
+Result<RecoveredReplica> recover(GroupId group, std::unique_ptr<StateMachine> machine,
+                                 wal::RecoveredGroup recovered, wal::SnapshotStore& snapshots);
+// Prepares a replica of a new group. Returns an error if the state machine has a state.
+Result<RecoveredReplica> begin_new_replica(std::unique_ptr<StateMachine> machine,
+                                           Configuration members);
+
+}  // namespace quorate

@@ -1,0 +1,605 @@
+#include "runtime/workers/applier.h"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include "base/assert.h"
+#include "base/overloaded.h"
+#include "base/vector_reuse.h"
+#include "runtime/common/members.h"
+#include "runtime/common/user_callback.h"
+#include "runtime/workers/applied_state.h"
+#include "runtime/workers/machine_versions.h"
+
+namespace quorate {
+namespace {
+
+// The shortest time between a snapshot and the next flush. A flush allows the core to delete this
+// snapshot, but another member may still be fetching it.
+constexpr Duration kFlushDelayAfterSnapshot = std::chrono::seconds{20};
+// The pause between a failed snapshot and the next one. If the disk was full, an immediate attempt
+// would fail, too.
+constexpr Duration kSnapshotRetryDelay = std::chrono::seconds{10};
+// replace_machine() applies the log again in batches of this many bytes.
+constexpr std::uint64_t kReplayBytes = 1U << 20U;
+
+std::string machine_failed(const std::string& why) {
+  return "the state machine of this node has failed: " + why;
+}
+
+// Returns whether `at` contains the members of the group. A new member learns them from the first
+// configuration entry that it applies. It cannot take a snapshot before, because each snapshot
+// contains the members.
+bool knows_members(const SnapshotMeta& at) { return !at.configuration.voters.empty(); }
+
+// Returns the commands that the configuration of this state lists as skipped.
+std::vector<CommandId> skipped_commands(const SnapshotMeta& at) {
+  const auto members = Members::decode(at.configuration.context);
+  return members ? members->skipped_commands() : std::vector<CommandId>{};
+}
+
+bool contains(const std::vector<CommandId>& commands, const CommandId& command) {
+  return std::ranges::find(commands, command) != commands.end();
+}
+
+Result<SnapshotMeta> persisted_state(StateMachine& machine) {
+  const auto position = call_user_code("persisted()", [&] { return machine.persisted(); });
+  QUORATE_RETURN_IF_ERROR(position);
+  return decode_applied_state(position.value());
+}
+
+}  // namespace
+
+Applier::Applier(env::Env& env, wal::SnapshotStore& snapshots, SnapshotPolicy policy,
+                 HashPolicy hashes, DriverMailbox& driver, RuntimeObserver* observer)
+    : env_(env),
+      snapshots_(snapshots),
+      policy_(policy),
+      hashes_(hashes),
+      driver_(driver),
+      observer_(observer) {
+  actor_ = env.start_blocking_actor("machine", [this] { work(); });
+}
+
+void Applier::add_group(GroupId group, OpenMachine open_machine) {
+  new_groups_.put({group, std::move(open_machine)}, *actor_);
+}
+
+void Applier::work() {
+  // Takes the tasks first. A group is added before its first task, so each task finds its group.
+  mailbox_.take(tasks_);
+  std::vector<NewGroup> new_groups;
+  new_groups_.take(new_groups);
+  for (NewGroup& new_group : new_groups) {
+    const auto [state, is_new] = groups_.try_emplace(new_group.group);
+    state->second.after_bytes = is_new ? policy_.after_bytes : state->second.after_bytes;
+    begin(state->second, std::move(new_group.open_machine));
+  }
+  for (ApplierTask& task : tasks_) {
+    const auto state = groups_.find(task.group);
+    QUORATE_ASSERT(state != groups_.end());
+    std::visit(
+        Overloaded{[&](ApplyBatch& it) { on_apply_batch(task.group, state->second, it); },
+                   [&](SkipCommands& it) { on_skip_commands(task.group, state->second, it); },
+                   [&](RestoreSnapshot& it) { on_restore_snapshot(task.group, state->second, it); },
+                   [&](RunQuery& it) { on_run_query(task.group, state->second, it); },
+                   [&](SnapshotEnded& it) { on_snapshot_ended(task.group, state->second, it); },
+                   [&](HashEnded& it) { on_hash_ended(task.group, state->second, it); },
+                   [&](TakeSnapshot& it) { on_take_snapshot(task.group, state->second, it); },
+                   [&](SetSnapshotInterval& it) { set_snapshot_interval(state->second, it.bytes); },
+                   [&](RemoveGroupTask& it) { state->second.removal = std::move(it); },
+                   [&](RemakeSnapshot& it) { on_remake_snapshot(task.group, state->second, it); }},
+        task.what);
+    if (state->second.snapshotting || state->second.hashing) {
+      continue;  // another thread may still use the state machine
+    }
+    if (state->second.removal) {
+      RemoveGroupTask removal = std::move(*state->second.removal);
+      groups_.erase(state);
+      finish_({task.group, std::move(removal)});
+    } else if (state->second.is_outdated) {
+      replace_machine(task.group, state->second);
+    }
+  }
+  recycle(tasks_);
+}
+
+void Applier::begin(GroupState& state, OpenMachine open_machine) {
+  const std::uint64_t after_bytes = state.after_bytes;
+  state = {};
+  state.open_machine = std::move(open_machine);
+  state.hashes = HashSchedule{hashes_, env_.now()};
+  set_snapshot_interval(state, after_bytes);
+  set_skipped(state, skipped_commands(state.open_machine.at));
+  state.delivered = state.open_machine.at.last.index;
+}
+
+void Applier::on_apply_batch(GroupId group, GroupState& state, ApplyBatch& batch) {
+  DueProposals due{batch.due};  // proposals that are not completed yet
+  state.delivered = batch.entries.back().index;
+  if (state.failure.empty()) {
+    apply(group, state, batch, due);
+  }
+  if (!state.failure.empty()) {
+    for (const PendingProposals::AppliedProposal& each : due) {
+      each.callback(unknown(machine_failed(state.failure), each.position), nullptr);
+    }
+    return;
+  }
+  driver_.post(CoreEvent{group, Applied{state.open_machine.at.last.index}});
+  if (const auto timer = state.open_machine.machine->next_timer(); timer != state.timer) {
+    state.timer = timer;
+    driver_.post(SetCommandTimer{group, timer});
+  }
+  snapshot_if_due(group, state);
+}
+
+// Replaces the state machine if it has already received one of the skipped commands. It may have
+// failed at this command, or may have executed it, if this member runs a corrected program.
+void Applier::on_skip_commands(GroupId /*group*/, GroupState& state, SkipCommands& skip) {
+  const Index last = state.open_machine.at.last.index;
+  state.is_outdated |= std::ranges::any_of(skip.commands, [&](const CommandId& command) {
+    return command.entry.index <= last && !contains(state.skipped, command);
+  });
+  set_skipped(state, std::move(skip.commands));
+  if (state.is_outdated) {
+    state.failure = "it has received a skipped command, and is being replaced";
+  }
+}
+
+// The applier omits skipped entries itself, but only the state machine can omit timers.
+void Applier::set_skipped(GroupState& state, std::vector<CommandId> commands) {
+  state.skipped = std::move(commands);
+  for (const CommandId& command : state.skipped) {
+    if (command.timer != 0 && state.open_machine.machine != nullptr) {
+      state.open_machine.machine->skip_timer(command.timer);
+    }
+  }
+}
+
+// Replaces a state machine that has received a skipped command. Opens a new instance as after a
+// restart, and applies the rest of the log to it, without the skipped commands.
+void Applier::replace_machine(GroupId group, GroupState& state) {
+  const Index delivered = state.delivered;
+  SkipCommands skip{std::move(state.skipped)};
+  state.open_machine.machine.reset();  // before the new instance uses the same files
+  auto opened = reopen_(group);
+  begin(state, opened ? std::move(*opened) : OpenMachine{});
+  state.delivered = std::max(state.delivered, delivered);
+  on_skip_commands(group, state, skip);
+  if (!opened || std::exchange(state.is_outdated, false)) {
+    fail(group, state,
+         opened ? "its stored state contains a command that the group has skipped. Remove "
+                  "this node from the group, and add a new one with an empty directory"
+                : opened.error().message);
+    return;
+  }
+  const LogPosition& last = state.open_machine.at.last;
+  while (state.failure.empty() && last.index < state.delivered) {
+    auto read = log_->read(group, last.index.next(), state.delivered, kReplayBytes);
+    if (!read || read->entries.empty()) {
+      fail(group, state,
+           read ? "the entry after " + describe(last) + " is corrupt; restart this node"
+                : read.error().message);
+      return;
+    }
+    DueProposals none;
+    apply(group, state, {std::move(read->entries), {}}, none);
+  }
+  if (state.failure.empty()) {
+    driver_.post(MachineReplaced{group});
+    driver_.post(CoreEvent{group, Applied{last.index}});
+    state.timer = state.open_machine.machine->next_timer();
+    driver_.post(SetCommandTimer{group, state.timer});
+  }
+}
+
+void Applier::apply(GroupId group, GroupState& state, const ApplyBatch& batch, DueProposals& due) {
+  SnapshotMeta& at = state.open_machine.at;
+  recycle(commands_);
+  recycle(results_);
+  bool applied = false;
+  for (const Entry& entry : batch.entries) {
+    QUORATE_ASSERT(entry.index == at.last.index.next());
+    // The position after each command of a call must contain the same configuration.
+    if (entry.kind == EntryKind::kConfiguration && !commands_.empty() &&
+        !apply_commands(group, state, due)) {
+      return;
+    }
+    applied = false;
+    at.last = entry.position();
+    if (entry.kind == EntryKind::kCommand && !contains(state.skipped, {entry.position()})) {
+      commands_.push_back({entry.index, entry.term, entry.payload.text()});
+      state.open_machine.bytes_since_snapshot += entry.cost();
+    } else if (entry.kind == EntryKind::kConfiguration) {
+      at.configuration = Configuration::decode(entry.payload).value();
+      at.configuration_index = entry.index;
+      const auto fits =
+          check_machine_version(state.open_machine.machine->version(), at.configuration);
+      if (!fits) {
+        fail(group, state, fits.error().message);
+        return;
+      }
+    }
+    if (state.hashes.is_due(entry.index)) {
+      if (!apply_commands(group, state, due)) {
+        return;
+      }
+      begin_hash(group, state);
+      applied = true;
+    }
+  }
+  if (!applied) {
+    apply_commands(group, state, due);
+  }
+}
+
+// Passes the collected commands to the state machine, in as many calls as it needs. Returns false
+// if the state machine has failed.
+bool Applier::apply_commands(GroupId group, GroupState& state, DueProposals& due) {
+  const SnapshotMeta& at = state.open_machine.at;
+  std::span<const Command> rest{commands_};
+  const StateMachine::PositionAfter position_after = [&at, &rest](std::size_t count) {
+    if (count == rest.size()) {
+      return encode_applied_state(at);
+    }
+    QUORATE_ASSERT(count > 0 && count < rest.size());
+    SnapshotMeta within = at;
+    within.last = {rest[count - 1].index, rest[count - 1].term};
+    return encode_applied_state(within);
+  };
+  do {
+    results_.clear();
+    const Instant since = env_.now();
+    const Result<std::size_t> count = call_user_code("apply()", [&] {
+      return state.open_machine.machine->apply_prefix(rest, position_after, results_);
+    });
+    report_work(MachineWork::kApply, since);
+    if (!count || *count != results_.size()) {
+      report_failed_apply(group, state, rest, count);
+      return false;
+    }
+    QUORATE_ASSERT(*count <= rest.size() && (*count > 0 || rest.empty()));
+    const auto executed = rest.first(*count);
+    rest = rest.subspan(*count);
+    complete_proposals(state, executed, rest.empty() ? at.last.index : executed.back().index, due);
+  } while (!rest.empty());
+  commands_.clear();
+  return true;
+}
+
+void Applier::report_failed_apply(GroupId group, GroupState& state,
+                                  std::span<const Command> commands,
+                                  const Result<std::size_t>& applied) {
+  const SnapshotMeta& at = state.open_machine.at;
+  if (!applied && results_.size() < commands.size()) {
+    const Command& command = commands[results_.size()];
+    const LogPosition position{command.index, command.term};
+    const std::uint64_t timer = state.open_machine.machine->failed_timer();
+    fail(group, state,
+         "entry " + describe(position) + " of " + describe(group) + ": " + applied.error().message +
+             ". This node applies no more entries before you restart it with a program that can "
+             "execute this command. If no member can execute it, you can skip it on all members: "
+             "run `quorate members unsafe-skip " +
+             std::to_string(position.index.value()) +
+             "`, or call Group::skip_failed_command() (in C: quorate_node_skip_failed_command)" +
+             (timer != 0 ? ". This skips only the timer, and keeps the entry" : ""),
+         {position, timer});
+    return;
+  }
+  fail(group, state,
+       "applying the entries up to " + describe(at.last) + ": " +
+           (applied ? std::to_string(results_.size()) + " results for " + std::to_string(*applied) +
+                          " commands; apply() must add one for each"
+                    : applied.error().message));
+}
+
+// Computes the hash of the state machine. All members do this after the same entries, so that they
+// can compare the hashes.
+//
+// A background hash is skipped during a snapshot, and a snapshot waits for a background hash. A
+// MemoryMachine forks for both, and a fork takes several times as long while another child exists.
+void Applier::begin_hash(GroupId group, GroupState& state) {
+  if (state.hashing) {
+    state.hashes.skip();
+    return;
+  }
+  if (state.snapshotting && state.hashes_in_background) {
+    return;
+  }
+  StateMachine& machine = *state.open_machine.machine;
+  const LogPosition at = state.open_machine.at.last;
+  const Instant since = env_.now();
+  auto finish = call_user_code(
+      "begin_hash()", [&] { return Result<StateMachine::FinishHash>{machine.begin_hash()}; });
+  HashEnded ended{at, since, finish ? Result<std::uint64_t>{0} : finish.error()};
+  state.hashing = state.hashes_in_background = finish && finish.value();
+  if (finish && !state.hashing) {
+    ended.hash = call_user_code("hash()", [&] { return Result<std::uint64_t>{machine.hash()}; });
+  }
+  report_work(MachineWork::kPause, since);
+  if (state.hashing) {
+    finish_({group, CompleteHash{at, since, std::move(*finish)}});
+    return;
+  }
+  report_hash(group, state, ended);
+}
+
+// Reports a hash that the snapshotter has computed. Then begins a snapshot if one is requested or
+// due.
+void Applier::on_hash_ended(GroupId group, GroupState& state, HashEnded& ended) {
+  state.hashing = false;
+  report_hash(group, state, ended);
+  for (TakeSnapshot& take : std::exchange(state.waiting_snapshots, {})) {
+    on_take_snapshot(group, state, take);
+  }
+  if (state.failure.empty() && !state.removal) {
+    snapshot_if_due(group, state);
+  }
+}
+
+// Passes the hash to the observer. After an error, no more hashes are computed.
+void Applier::report_hash(GroupId group, GroupState& state, const HashEnded& ended) {
+  state.hashes.record_duration(ended.applied.index, ended.begun, env_.now());
+  report_work(MachineWork::kHash, ended.begun);
+  if (!ended.hash) {
+    state.hashes = HashSchedule{{}, ended.begun};
+    log_note(observer_, group, "the state machine is no longer compared with other members",
+             {{"entry", describe(ended.applied)}, {"error", ended.hash.error().message}});
+    return;
+  }
+  if (observer_ != nullptr) {
+    observer_->on_hash(group, ended.applied.index, ended.hash.value());
+  }
+}
+
+// Completes the proposals up to the entry `last`. The state machine has just applied `commands`.
+void Applier::complete_proposals(const GroupState& state, std::span<const Command> commands,
+                                 Index last, DueProposals& due) {
+  std::size_t command = 0;
+  for (; !due.empty() && due.front().position.index <= last; due = due.subspan(1)) {
+    const LogPosition position = due.front().position;
+    while (command < commands.size() && commands[command].index < position.index) {
+      ++command;
+    }
+    if (contains(state.skipped, {position})) {
+      due.front().callback(failed_at(position, "an operator has skipped the command"), nullptr);
+    } else if (command == commands.size() || commands[command].index != position.index) {
+      due.front().callback(done_at(position), state.open_machine.machine.get());
+    } else if (Result<std::string>& result = results_[command]; result) {
+      due.front().callback(done_at(position, std::move(*result)), state.open_machine.machine.get());
+    } else {
+      due.front().callback(rejected_at(position, result.error()), nullptr);
+    }
+  }
+}
+
+void Applier::on_restore_snapshot(GroupId group, GroupState& state, RestoreSnapshot& restore) {
+  if (!state.failure.empty()) {
+    return;
+  }
+  const auto fits =
+      check_machine_version(state.open_machine.machine->version(), restore.snapshot.configuration);
+  if (!fits) {
+    fail(group, state, fits.error().message);
+    return;
+  }
+  const auto folder = snapshots_.files_of(group, restore.snapshot.last);
+  // The snapshot was valid when it arrived, but may have become corrupt since then.
+  if (const auto verified = snapshots_.verify(group, restore.snapshot.last); !verified) {
+    fail(group, state, verified.error().message + "; restart this node to fetch another snapshot");
+    return;
+  }
+  const Result<void> restored = call_user_code("restore()", [&] {
+    return state.open_machine.machine->restore(folder, encode_applied_state(restore.snapshot));
+  });
+  if (!restored) {
+    const bool is_corrupt = restored.error().code == ErrorCode::kCorrupt;
+    fail(group, state,
+         "restoring " + folder + ": " + restored.error().message +
+             (is_corrupt ? "; restart this node to fetch another snapshot" : ""));
+    return;
+  }
+  finish_({group, DeleteOlderSnapshots{restore.snapshot.last}});
+  state.open_machine.at = std::move(restore.snapshot);
+  set_skipped(state, skipped_commands(state.open_machine.at));
+  state.open_machine.bytes_since_snapshot = 0;
+  driver_.post(CoreEvent{group, Applied{state.open_machine.at.last.index}});
+}
+
+void Applier::on_run_query(GroupId /*group*/, GroupState& state, RunQuery& query) {
+  if (!state.failure.empty()) {
+    query.callback(refused(Refusal::kShutDown, machine_failed(state.failure)), nullptr);
+    return;
+  }
+  // The outcome contains the position of the state that the read sees.
+  query.callback(done_at(state.open_machine.at.last), state.open_machine.machine.get());
+}
+
+void Applier::on_snapshot_ended(GroupId group, GroupState& state, SnapshotEnded& ended) {
+  state.snapshotting = false;
+  if (ended.made) {
+    report_work(MachineWork::kSnapshot, state.snapshot_begun);
+    quorate::report_event(observer_, NodeEvent::Kind::kSnapshotMade, group, "a snapshot was taken",
+                          {{"snapshot", describe(ended.made->last)}});
+    driver_.post(CoreEvent{group, SnapshotTaken{ended.made->last.index}});
+  }
+  for (const Done& done : std::exchange(state.snapshot_callbacks, {})) {
+    done(ended.made ? done_at(ended.made->last) : refused(Refusal::kInvalid, ended.why));
+  }
+  if (ended.made) {
+    state.snapshot = ended.made->last;
+    state.next_flush = env_.now() + kFlushDelayAfterSnapshot;
+    return;
+  }
+  state.without_links = true;
+  state.next_snapshot = env_.now() + kSnapshotRetryDelay;
+  if (state.after_bytes == 0 && state.failure.empty()) {
+    flush_if_due(group, state);  // the flush was postponed until the end of the snapshot
+  }
+}
+
+// Takes a snapshot, unless one is being written or the newest snapshot has the current state.
+void Applier::on_take_snapshot(GroupId group, GroupState& state, TakeSnapshot& take) {
+  if (!state.failure.empty()) {
+    take.done(refused(Refusal::kShutDown, machine_failed(state.failure)));
+    return;
+  }
+  if (state.snapshotting) {
+    take.done(refused(Refusal::kBusy, "another snapshot is being written"));
+    return;
+  }
+  // A snapshot without the requested entry is useless to a replica under repair. It would also
+  // delay the transfers of other snapshots, which the group may need for a majority.
+  if (state.open_machine.at.last.index < take.reaching) {
+    take.done(refused(Refusal::kBusy, "the requested entry is not applied yet"));
+    return;
+  }
+  if (state.snapshot == state.open_machine.at.last) {
+    take.done(done_at(*state.snapshot));
+    return;
+  }
+  const bool covered = state.open_machine.at.last.index <= take.newest.index;
+  // The newest snapshot can also be one that was received, or taken before the restart.
+  if (covered && snapshots_.manifest(group, take.newest)) {
+    take.done(done_at(take.newest));
+    return;
+  }
+  // Without automatic snapshots, other members request most snapshots, and immediately repeat a
+  // refused request. The pause after a failure prevents an attempt for each of these requests.
+  if (state.after_bytes == 0 && env_.now() < state.next_snapshot) {
+    take.done(refused(Refusal::kBusy, "the last snapshot has failed; try again later"));
+    return;
+  }
+  if (state.hashing) {
+    state.waiting_snapshots.push_back(std::move(take));
+    return;
+  }
+  if (const auto begun = begin_snapshot(group, state); !begun) {
+    take.done(refused(Refusal::kInvalid, begun.error().message));
+    return;
+  }
+  state.snapshot_callbacks.push_back(std::move(take.done));
+}
+
+// Replaces the snapshot `remake.last`, which is corrupt or was deleted, by a new one. Does
+// nothing if a newer snapshot exists or is being written, if an attempt has just failed, or if the
+// state machine has not restored `remake.last` yet.
+void Applier::on_remake_snapshot(GroupId group, GroupState& state, RemakeSnapshot& remake) {
+  state.without_links = true;
+  const Index corrupt_index = remake.last.index;
+  const bool newer = state.snapshot && state.snapshot->index > corrupt_index;
+  const bool waits = state.snapshotting || env_.now() < state.next_snapshot;
+  if (!state.failure.empty() || waits || newer ||
+      state.open_machine.at.last.index < corrupt_index) {
+    return;
+  }
+  // If the snapshot has no files, it is only a flushed state (see flush_if_due), and another member
+  // needs a snapshot with files. If it has files, they are corrupt.
+  const auto kept = snapshots_.list(group);
+  const bool was_there = kept && std::ranges::count(kept.value(), remake.last) > 0;
+  const RuntimeEvent::Fields fields{{"snapshot", describe(remake.last)}};
+  if (was_there) {
+    log_note(observer_, group, "a snapshot is corrupt; a new one is taken", fields);
+  } else {
+    log_note(observer_, group,
+             "another member has requested a missing snapshot; a new one is taken", fields);
+  }
+  static_cast<void>(begin_snapshot(group, state));
+}
+
+void Applier::set_snapshot_interval(GroupState& state, std::uint64_t bytes) {
+  state.after_bytes = bytes;
+  state.snapshot_after = bytes + env_.random() % (bytes / 4 + 1);
+}
+
+void Applier::snapshot_if_due(GroupId group, GroupState& state) {
+  if (!knows_members(state.open_machine.at)) {
+    return;
+  }
+  if (state.after_bytes == 0) {
+    flush_if_due(group, state);
+    return;
+  }
+  if (state.snapshotting || state.hashing ||
+      state.open_machine.bytes_since_snapshot < state.snapshot_after) {
+    return;
+  }
+  static_cast<void>(begin_snapshot(group, state));
+}
+
+// Flushes the state machine, so that the log can be compacted. The core treats the flushed state
+// like a snapshot, although it has no files. If another member needs the files, the applier takes a
+// real snapshot (RemakeSnapshot).
+//
+// A flush delays all commands. So it is omitted if the state machine has persisted some of the
+// commands since the previous one by itself.
+void Applier::flush_if_due(GroupId group, GroupState& state) {
+  const bool is_due = state.open_machine.bytes_since_snapshot >= policy_.flush_after_bytes;
+  if (!is_due || state.snapshotting || env_.now() < state.next_flush) {
+    return;
+  }
+  state.open_machine.bytes_since_snapshot = 0;
+  StateMachine& machine = *state.open_machine.machine;
+  const Index previous = std::exchange(state.last_flush_due, state.open_machine.at.last.index);
+  auto at = persisted_state(machine);
+  if (at && (at->last.index <= previous || !knows_members(*at))) {
+    const auto flushed = call_user_code("flush()", [&] { return machine.flush(); });
+    at = flushed ? persisted_state(machine) : flushed.error();
+  }
+  if (!at) {
+    fail(group, state,
+         "flushing the state machine at " + describe(state.open_machine.at.last) + ": " +
+             at.error().message);
+    return;
+  }
+  if (at->last.index > Index{}) {
+    driver_.post(CoreEvent{group, SnapshotTaken{at->last.index}});
+  }
+}
+
+// Begins a snapshot. If the state machine cannot begin it, also notifies the observer.
+Result<void> Applier::begin_snapshot(GroupId group, GroupState& state) {
+  const LogPosition last = state.open_machine.at.last;
+  if (!knows_members(state.open_machine.at)) {
+    return invalid("the members at " + describe(last) + " are not known yet");
+  }
+  // If snapshots are not automatic, the next flush stays due, because this snapshot may fail.
+  if (state.after_bytes > 0) {
+    state.open_machine.bytes_since_snapshot = 0;
+  }
+  const bool without_links =
+      state.without_links || !state.open_machine.machine->snapshot_links_are_final();
+  set_snapshot_interval(state, state.after_bytes);
+  state.snapshot_begun = env_.now();
+  const auto folder = snapshots_.begin(group, last);
+  auto finish =
+      folder ? call_user_code("snapshot()",
+                              [&] { return state.open_machine.machine->snapshot(folder.value()); })
+             : Result<StateMachine::FinishSnapshot>{folder.error()};
+  report_work(MachineWork::kPause, state.snapshot_begun);
+  if (!finish) {
+    snapshots_.discard(group, last);
+    log_note(observer_, group, "no snapshot could be taken",
+             {{"snapshot", describe(last)}, {"error", finish.error().message}});
+    return finish.error();
+  }
+  state.snapshotting = true;
+  state.without_links = false;
+  finish_({group, CompleteSnapshot{state.open_machine.at, std::move(*finish), without_links}});
+  return {};
+}
+
+void Applier::fail(GroupId group, GroupState& state, const std::string& why, CommandId command) {
+  state.failure = why;
+  driver_.post(MachineFailed{group, why, {}, command});
+}
+
+void Applier::report_work(MachineWork what, Instant since) {
+  if (observer_ != nullptr) {
+    observer_->on_machine_work(what, env_.now() - since);
+  }
+}
+
+}  // namespace quorate

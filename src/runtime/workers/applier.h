@@ -1,0 +1,147 @@
+// Applier: the actor that runs the state machines of all groups. It applies committed entries,
+// completes their proposals, serves reads between two batches, and begins snapshots. The Raft
+// driver never waits for it.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "env/env.h"
+#include "env/mailbox.h"
+#include "quorate/state_machine.h"
+#include "runtime/repair/hash_schedule.h"
+#include "runtime/workers/actor_tasks.h"
+#include "wal/snapshot_store.h"
+#include "wal/wal.h"
+
+namespace quorate {
+
+struct SnapshotPolicy {
+  // The bytes of commands between two automatic snapshots. The applier adds a random part of up to
+  // a quarter, so that the members take their snapshots at different times. 0 disables automatic
+  // snapshots.
+  std::uint64_t after_bytes = 64U << 20U;
+  // The bytes of commands between two flushes of the state machine. Only used if automatic
+  // snapshots are disabled. After a flush, the log can delete the entries before it.
+  std::uint64_t flush_after_bytes = 64U << 20U;
+  // The maximum rate at which the snapshotter fetches snapshots. 0 disables the limit.
+  std::uint64_t bytes_per_second = 0;
+};
+
+class Applier {
+ public:
+  // An open state machine, and the last entry that it has applied.
+  struct OpenMachine {
+    std::unique_ptr<StateMachine> machine;
+    SnapshotMeta at;
+    std::uint64_t bytes_since_snapshot = 0;  // the size of the commands since the last snapshot
+  };
+
+  // `hashes` selects the entries after which the observer receives the hash of the state machine.
+  Applier(env::Env& env, wal::SnapshotStore& snapshots, SnapshotPolicy policy, HashPolicy hashes,
+          DriverMailbox& driver, RuntimeObserver* observer);
+
+  // Adds or replaces the state machine of a group. Requires: no task of the group is waiting.
+  void add_group(GroupId group, OpenMachine open_machine);
+  // Sets the function that passes a begun snapshot to the snapshotter.
+  void set_snapshotter(std::function<void(SnapshotterTask)> finish) { finish_ = std::move(finish); }
+  // Sets the function that opens a new instance of a state machine, and the log with the entries
+  // that this instance has to apply again.
+  using Reopen = std::function<Result<OpenMachine>(GroupId)>;
+  void set_recovery(wal::Wal& log, Reopen reopen) {
+    log_ = &log;
+    reopen_ = std::move(reopen);
+  }
+  void put(ApplierTask task) { mailbox_.put(std::move(task), *actor_); }
+  void put_all(std::vector<ApplierTask>& tasks) { mailbox_.put_all(tasks, *actor_); }
+  // Returns the number of waiting tasks.
+  [[nodiscard]] std::size_t waiting() const { return mailbox_.size(); }
+  void end() { actor_->end(); }
+
+ private:
+  struct GroupState {
+    OpenMachine open_machine;
+    HashSchedule hashes{{}, {}};
+    std::uint64_t after_bytes = 0;           // SnapshotPolicy::after_bytes of this group
+    std::uint64_t snapshot_after = 0;        // `after_bytes` plus up to a quarter, at random
+    std::optional<Timestamp> timer;          // the last result of StateMachine::next_timer()
+    std::optional<RemoveGroupTask> removal;  // waits until no snapshot or hash uses the machine
+    bool snapshotting = false;
+    Instant snapshot_begun;
+    bool hashing = false;  // the snapshotter is computing a hash
+    // True if the snapshotter has computed the last hash. The applier then expects the same for the
+    // next hash, and skips it during a snapshot.
+    bool hashes_in_background = false;
+    std::vector<TakeSnapshot> waiting_snapshots;  // requests that arrived during `hashing`
+    // Whether the next snapshot must not contain links to files of the newest one, which may be
+    // missing or corrupt.
+    bool without_links = true;
+    Index last_flush_due;                  // the applied index when the previous flush was due
+    Instant next_flush;                    // the earliest time of the next flush
+    Instant next_snapshot;                 // the earliest time of the next snapshot after a failure
+    std::optional<LogPosition> snapshot;   // the newest snapshot that was taken since the start
+    std::vector<Done> snapshot_callbacks;  // called when the current snapshot has ended
+    std::string failure;                   // why the state machine has failed, or empty
+    Index delivered;                       // the last entry that the applier has received
+    std::vector<CommandId> skipped;        // the commands that the state machine does not receive
+    bool is_outdated = false;  // the state machine has received a skipped command: replace it
+  };
+  struct NewGroup {
+    GroupId group;
+    OpenMachine open_machine;
+  };
+
+  void work();
+  void begin(GroupState& state, OpenMachine open_machine);
+  void on_apply_batch(GroupId group, GroupState& state, ApplyBatch& batch);
+  void on_skip_commands(GroupId group, GroupState& state, SkipCommands& skip);
+  static void set_skipped(GroupState& state, std::vector<CommandId> commands);
+  void replace_machine(GroupId group, GroupState& state);
+  void on_restore_snapshot(GroupId group, GroupState& state, RestoreSnapshot& restore);
+  void on_run_query(GroupId group, GroupState& state, RunQuery& query);
+  void on_snapshot_ended(GroupId group, GroupState& state, SnapshotEnded& ended);
+  void on_hash_ended(GroupId group, GroupState& state, HashEnded& ended);
+  void on_take_snapshot(GroupId group, GroupState& state, TakeSnapshot& take);
+  void on_remake_snapshot(GroupId group, GroupState& state, RemakeSnapshot& remake);
+  using DueProposals = std::span<const PendingProposals::AppliedProposal>;
+  void apply(GroupId group, GroupState& state, const ApplyBatch& batch, DueProposals& due);
+  bool apply_commands(GroupId group, GroupState& state, DueProposals& due);
+  void report_failed_apply(GroupId group, GroupState& state, std::span<const Command> commands,
+                           const Result<std::size_t>& applied);
+  void begin_hash(GroupId group, GroupState& state);
+  void report_hash(GroupId group, GroupState& state, const HashEnded& ended);
+  void complete_proposals(const GroupState& state, std::span<const Command> commands, Index last,
+                          DueProposals& due);
+  void set_snapshot_interval(GroupState& state, std::uint64_t bytes);
+  void snapshot_if_due(GroupId group, GroupState& state);
+  void flush_if_due(GroupId group, GroupState& state);
+  Result<void> begin_snapshot(GroupId group, GroupState& state);
+  void fail(GroupId group, GroupState& state, const std::string& why, CommandId command = {});
+  void report_work(MachineWork what, Instant since);
+
+  env::Env& env_;
+  wal::SnapshotStore& snapshots_;
+  SnapshotPolicy policy_;
+  HashPolicy hashes_;
+  DriverMailbox& driver_;
+  RuntimeObserver* observer_;
+  std::function<void(SnapshotterTask)> finish_;
+  wal::Wal* log_ = nullptr;
+  Reopen reopen_;
+  env::Mailbox<NewGroup> new_groups_;
+  env::Mailbox<ApplierTask> mailbox_;
+  std::vector<ApplierTask> tasks_;
+  std::unordered_map<GroupId, GroupState> groups_;
+  std::vector<Command> commands_;
+  std::vector<Result<std::string>> results_;
+  std::unique_ptr<env::Actor> actor_;
+};
+
+}  // namespace quorate

@@ -1,0 +1,266 @@
+#include "runtime/workers/log_writer.h"
+
+#include <algorithm>
+#include <iterator>
+#include <span>
+#include <utility>
+
+#include "base/assert.h"
+#include "base/vector_reuse.h"
+
+namespace quorate {
+namespace {
+
+constexpr Duration kRetryWhenFull = std::chrono::seconds{1};
+// The approximate size limit of one write, in bytes.
+constexpr std::uint64_t kMaxWriteBytes = std::uint64_t{64} << 20U;
+// If there is nothing to write for this time, the log writer appends an end marker. Damage before
+// an end marker is corruption, and not a torn write. The log writer extends this time by four times
+// the duration of the last write, up to kMaxIdle. Otherwise, on a slow disk, the marker's sync
+// would delay the writes of an election.
+constexpr Duration kIdle = std::chrono::milliseconds{100};
+constexpr Duration kMaxIdle = std::chrono::seconds{3};
+constexpr Duration kBetweenWarnings = std::chrono::hours{1};
+
+// Returns the first command in the writes, or null if there is none.
+const Bytes* first_command(std::span<const wal::GroupWrite> writes) {
+  for (const wal::GroupWrite& write : writes) {
+    for (const Entry& entry : write.entries) {
+      if (entry.kind == EntryKind::kCommand) {
+        return &entry.payload;
+      }
+    }
+  }
+  return nullptr;
+}
+
+}  // namespace
+
+LogWriter::LogWriter(env::Env& env, wal::Wal& wal, DriverMailbox& driver,
+                     std::function<void()> request_maintenance, Duration election_timeout,
+                     RuntimeObserver* observer)
+    : env_(env),
+      wal_(wal),
+      driver_(driver),
+      request_maintenance_(std::move(request_maintenance)),
+      election_timeout_(election_timeout),
+      observer_(observer) {
+  actor_ = env_.start_blocking_actor("log", [this] { work(); });
+}
+
+// Appends an end marker only if the node has written something. Otherwise its start has failed, and
+// the log must stay unchanged.
+void LogWriter::end() {
+  actor_->end();
+  if (!broken_ && wal_.written() > 0) {
+    append_end_marker();
+  }
+}
+
+void LogWriter::work() {
+  mailbox_.take(incoming_);
+  waiting_.insert(waiting_.end(), std::make_move_iterator(incoming_.begin()),
+                  std::make_move_iterator(incoming_.end()));
+  recycle(incoming_);
+  repair_mailbox_.take(repair_tasks_);
+  if (!broken_ && !repair_tasks_.empty()) {
+    run_repairs();
+  }
+  recycle(repair_tasks_);
+  if (broken_) {
+    recycle(waiting_);
+    return;
+  }
+  if (waiting_.empty()) {
+    recycle(waiting_);
+    append_end_marker();
+    return;
+  }
+  if (env_.now() < retry_at_) {
+    actor_->alarm(retry_at_);
+    return;
+  }
+  const Instant before = env_.now();
+  const std::size_t durable = write();
+  if (durable == 0) {
+    return;
+  }
+  report_durable(durable);
+  if (durable == waiting_.size()) {
+    recycle(waiting_);
+    const Instant now = env_.now();
+    actor_->alarm(now + std::min(kIdle + 4 * (now - before), kMaxIdle));
+  } else {
+    waiting_.erase(waiting_.begin(), waiting_.begin() + static_cast<std::ptrdiff_t>(durable));
+    actor_->alarm(env_.now());
+  }
+  if (const auto lost = wal_.take_corrupt_entry()) {
+    driver_.post(CorruptEntryFound{*lost});
+  }
+  if (wal_.needs_maintenance()) {
+    request_maintenance_();
+  }
+}
+
+void LogWriter::append_end_marker() {
+  if (!wal_.needs_end_marker() || full_) {
+    return;
+  }
+  if (const auto closed = wal_.append_end_marker();
+      !closed && closed.error().code != ErrorCode::kExhausted) {
+    stop_writing(closed.error());
+  }
+}
+
+// Returns the oldest waiting writes, up to the size limit of one write.
+std::span<const wal::GroupWrite> LogWriter::next_writes() const {
+  std::uint64_t bytes = 0;
+  std::size_t count = 0;
+  for (; count < waiting_.size(); ++count) {
+    for (const Entry& entry : waiting_[count].entries) {
+      bytes += entry.cost();
+    }
+    if (bytes > kMaxWriteBytes && count > 0) {
+      break;
+    }
+  }
+  return std::span{waiting_}.first(count);
+}
+
+std::size_t LogWriter::write() {
+  const std::span<const wal::GroupWrite> writes = next_writes();
+  must_mark_losses_repaired_ = must_mark_losses_repaired_ && !wal_.mark_losses_repaired();
+  Result<void> done = wal_.write(writes);
+  if (done) {
+    done = sync(writes);
+  }
+  if (done) {
+    if (std::exchange(full_, false)) {
+      driver_.post(DiskStatus{DiskStatus::DiskState::kHealthy, {}});
+    }
+    return writes.size();
+  }
+  if (done.error().code == ErrorCode::kExhausted) {
+    if (!std::exchange(full_, true)) {
+      driver_.post(DiskStatus{DiskStatus::DiskState::kFull, done.error().message});
+    }
+    retry_at_ = env_.now() + kRetryWhenFull;
+    actor_->alarm(retry_at_);
+    return 0;
+  }
+  stop_writing(done.error());
+  return 0;
+}
+
+Result<void> LogWriter::sync(std::span<const wal::GroupWrite> writes) {
+  const Instant before = env_.now();
+  Result<void> done = wal_.sync();
+  const Duration took = env_.now() - before;
+  syncs_.fetch_add(1, std::memory_order_relaxed);
+  if (observer_ != nullptr) {
+    observer_->on_sync(took, wal_.written(), first_command(writes));
+  }
+  if (took > election_timeout_ / 2 && before >= next_warning_) {
+    next_warning_ = before + kBetweenWarnings;
+    log_long_delay(observer_, {{"operation", "disk sync of the log"}}, took, election_timeout_);
+  }
+  return done;
+}
+
+// Changes the log as requested by a repair. A change can fail temporarily, for example because the
+// disk is full or the log rejects the peer's entry. Then the Raft driver repeats its requests to
+// the peers. If the log itself has failed, the log writer stops.
+void LogWriter::run_repairs() {
+  std::vector<RepairCompleted> results;
+  Result<void> done;
+  for (const RepairTask& task : repair_tasks_) {
+    RepairCompleted& completed = results.emplace_back(RepairCompleted{task.group, {}, false});
+    done = std::visit([&](const auto& what) { return repair(task.group, what, completed.change); },
+                      task.what);
+    if (!done && wal_.failed()) {
+      stop_writing(done.error());
+      return;
+    }
+    completed.done = done.has_value();
+  }
+  done = wal_.sync();
+  if (!done && wal_.failed()) {
+    stop_writing(done.error());
+    return;
+  }
+  for (auto& result : results) {
+    result.done = result.done && done.has_value();
+    driver_.post(result);
+  }
+}
+
+Result<void> LogWriter::repair(GroupId group, const Entry& lost, Repairs::LogChange& change) {
+  change = {Repairs::LogChange::RepairKind::kRewritten, lost.index};
+  return wal_.repair(group, lost);
+}
+
+// Deletes entries, but first makes a higher term durable. The leader of an older term may still
+// count this replica's copies of the entries, so the replica must refuse its messages.
+Result<void> LogWriter::repair(GroupId group, const Repairs::Truncation& cut,
+                               Repairs::LogChange& change) {
+  // the Raft driver needs this value after an error, too
+  change = {Repairs::LogChange::RepairKind::kCut, cut.first, cut.term};
+  const auto outline = wal_.outline(group);
+  QUORATE_RETURN_IF_ERROR(outline);
+  // An earlier attempt may have written a higher term, and then failed because the disk was full.
+  change.term = std::max(outline->hard_state.term, cut.term);
+  wal::GroupWrite write;
+  write.group = group;
+  write.hard_state = HardState{change.term, kNoNode};
+  const auto raised = wal_.write({&write, 1});
+  return raised ? wal_.cut(group, cut.first) : raised;
+}
+
+// Replaces the beginning of the log by a snapshot. Entries after the snapshot stay if the log
+// contains the snapshot's last entry (figure 13 of the Raft paper, step 6). Otherwise, or if the
+// positions of the lost entries are unknown, the snapshot replaces the whole log.
+Result<void> LogWriter::repair(GroupId group, const Repairs::LogReplacement& by,
+                               Repairs::LogChange& change) {
+  const SnapshotMeta& snapshot = by.snapshot;
+  change = {Repairs::LogChange::RepairKind::kReplaced, snapshot.last.index};
+  const auto outline = wal_.outline(group);
+  QUORATE_RETURN_IF_ERROR(outline);
+  change.term = std::max(outline->hard_state.term, snapshot.last.term);
+  wal::GroupWrite write;
+  write.group = group;
+  if (outline->hard_state.term < snapshot.last.term) {
+    write.hard_state = HardState{snapshot.last.term, kNoNode};
+  }
+  if (!by.replaces_log && wal_.term_at(group, snapshot.last.index) == snapshot.last.term) {
+    write.taken_snapshot = snapshot;
+    write.compact = snapshot.last.index;
+  } else {
+    write.received_snapshot = snapshot;
+    change.index = std::max(snapshot.last.index, outline->last);
+  }
+  return wal_.write({&write, 1});
+}
+
+Result<void> LogWriter::repair(GroupId /*group*/, const MarkLossesRepaired& /*settle*/,
+                               Repairs::LogChange& /*change*/) {
+  const auto done = wal_.mark_losses_repaired();
+  must_mark_losses_repaired_ = !done;
+  return done;
+}
+
+void LogWriter::stop_writing(const Error& error) {
+  broken_ = true;
+  recycle(waiting_);
+  driver_.post(DiskStatus{DiskStatus::DiskState::kBroken, error.message});
+}
+
+void LogWriter::report_durable(std::size_t count) {
+  QUORATE_ASSERT(count <= waiting_.size());
+  for (const wal::GroupWrite& write : std::span{waiting_}.first(count)) {
+    completed_.emplace_back(CoreEvent{write.group, Persisted{write.number}});
+  }
+  driver_.post_all(completed_);
+  recycle(completed_);
+}
+
+}  // namespace quorate
