@@ -84,7 +84,7 @@ function(quorate_fuzz_targets)
   quorate_fuzz(http1 SOURCES server/http/http1_parser.cc)
   quorate_fuzz(json SOURCES server/http/json_codec.cc MESSAGES header mvcc kv
     LINK nlohmann_json::nlohmann_json absl::strings)
-  file(GLOB snapshot_sources CONFIGURE_DEPENDS server/snapshot/*.cc)
+  file(GLOB snapshot_sources CONFIGURE_DEPENDS server/backup_format/*.cc)
   list(FILTER snapshot_sources EXCLUDE REGEX "_test\\.cc$")
   quorate_fuzz(snapshot SEALED SOURCES ${snapshot_sources} server/auth/sha256.cc server/grpc/protobuf_log.cc
     MESSAGES mvcc auth_model storage LINK quorate_store fuzz_disk absl::strings OpenSSL::Crypto)

@@ -23,21 +23,23 @@ quorate_module(server_log
   DEPS env_posix env base
   LINK spdlog::spdlog fmt::fmt absl::strings absl::time nlohmann_json::nlohmann_json ZLIB::ZLIB)
 quorate_module(server
-  FOLDERS api auth backend watch lease lock snapshot services
-  DEPS server_log server_grpc server_proto runtime store wire raft env base
+  FOLDERS api auth stats cluster calls read watch lease lock backup_format maintenance monitoring services
+  DEPS server_log server_grpc server_proto runtime store wire raft env_posix env base
   LINK absl::strings nlohmann_json::nlohmann_json OpenSSL::Crypto quorate_crypt)
 quorate_module(member
-  FOLDERS config member backup
+  FOLDERS config member
   DEPS flags server server_log server_http server_grpc store_rocks store runtime wal env_tls env_posix env base
   LINK yaml-cpp::yaml-cpp)
 quorate_embed(member console_page console.html)
+
+# The operator's tools. A running member uses none of them.
 quorate_module(migrate
-  FOLDERS migrate
+  FOLDERS tools/backup tools/migrate
   DEPS member server server_log server_proto store_rocks store runtime wal wire env_posix env base
   LINK absl::strings nlohmann_json::nlohmann_json)
+quorate_module(grpc_client FOLDERS tools/grpc_client DEPS server_http server_grpc server_proto env base)
+quorate_module(ctl FOLDERS tools/ctl DEPS flags grpc_client server_proto env_tls env_posix env base)
 
-quorate_module(grpc_client FOLDERS grpc_client DEPS server_http server_grpc server_proto env base)
-quorate_module(ctl FOLDERS ctl DEPS flags grpc_client server_proto env_tls env_posix env base)
 quorate_module(cli
   FOLDERS cli
   DEPS migrate member ctl server server_log server_http server_grpc store_rocks flags

@@ -12,9 +12,10 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 # The simulator must run MIN_PERCENT of the lines of these folders together.
-REQUIRED = [f"server/{name}" for name in ("services", "backend", "watch", "lease", "lock", "store")]
+REQUIRED = [f"server/{name}" for name in ("services", "calls", "cluster", "stats", "read", "maintenance", "monitoring",
+                                          "watch", "lease", "lock", "store")]
 MIN_PERCENT = 90
-REPORTED = ["server/api", "server/auth", "server/member", "server/snapshot", "src/runtime",
+REPORTED = ["server/api", "server/auth", "server/member", "server/backup_format", "src/runtime",
             *(f"src/runtime/{name}" for name in ("common", "peers", "repair", "workers", "replica", "driver"))]
 
 

@@ -15,7 +15,7 @@
 #endif
 
 #include "server/cli/run_server.h"
-#include "server/ctl/run_ctl.h"
+#include "server/tools/ctl/run_ctl.h"
 
 namespace quorate::cli {
 namespace {

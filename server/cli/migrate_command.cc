@@ -16,11 +16,11 @@
 #include "env/posix/env.h"
 #include "server/cli/command_helpers.h"
 #include "server/cli/commands.h"
-#include "server/ctl/progress_line.h"
 #include "server/grpc/protobuf_log.h"
-#include "server/migrate/migration.h"
-#include "server/migrate/owner.h"
-#include "server/migrate/preflight.h"
+#include "server/tools/ctl/progress_line.h"
+#include "server/tools/migrate/migration.h"
+#include "server/tools/migrate/owner.h"
+#include "server/tools/migrate/preflight.h"
 
 namespace quorate::cli {
 namespace {

@@ -8,8 +8,8 @@
 
 #include "server/cli/commands.h"
 #include "server/config/serve_options.h"
-#include "server/ctl/run_ctl.h"
 #include "server/flags/flag_parser.h"
+#include "server/tools/ctl/run_ctl.h"
 
 namespace quorate::cli {
 namespace {

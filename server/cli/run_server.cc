@@ -33,8 +33,8 @@
 #include "server/log/server_log.h"
 #include "server/log/trace_file.h"
 #include "server/member/member.h"
-#include "server/migrate/migration.h"
 #include "server/store/rocks/rocks_engine.h"
+#include "server/tools/migrate/migration.h"
 
 namespace quorate::server {
 

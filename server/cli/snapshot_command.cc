@@ -1,7 +1,7 @@
 // The subcommand `quorate snapshot`: checks a snapshot that a client has saved, or restores a data
 // directory from it.
 #include "server/cli/snapshot_command.h"
-#include "server/migrate/directory.h"
+#include "server/tools/migrate/directory.h"
 
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
@@ -11,13 +11,13 @@
 
 #include "base/text.h"
 #include "env/posix/env.h"
-#include "server/backup/snapshot_restore.h"
 #include "server/cli/command_helpers.h"
 #include "server/cli/commands.h"
-#include "server/ctl/output.h"
-#include "server/ctl/progress_line.h"
-#include "server/ctl/text_helpers.h"
 #include "server/grpc/protobuf_log.h"
+#include "server/tools/backup/snapshot_restore.h"
+#include "server/tools/ctl/output.h"
+#include "server/tools/ctl/progress_line.h"
+#include "server/tools/ctl/text_helpers.h"
 
 namespace quorate::cli {
 namespace {

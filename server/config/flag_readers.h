@@ -14,7 +14,7 @@
 
 #include "base/result.h"
 #include "base/text.h"
-#include "server/backend/cluster_version.h"
+#include "server/cluster/cluster_version.h"
 #include "server/config/serve_options.h"
 
 namespace quorate::server {

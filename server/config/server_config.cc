@@ -9,8 +9,8 @@
 
 #include "base/text.h"
 #include "server/auth/sha256.h"
-#include "server/backend/member_id.h"
-#include "server/backend/membership_rules.h"
+#include "server/cluster/member_id.h"
+#include "server/cluster/membership_rules.h"
 #include "server/config/flag_readers.h"
 #include "server/services/services.h"
 #include "wal/data_directory.h"

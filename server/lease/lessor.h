@@ -21,8 +21,8 @@
 
 #include <absl/container/btree_set.h>
 #include "env/executor.h"
-#include "server/backend/backend.h"
-#include "server/backend/service_limits.h"
+#include "server/api/service_limits.h"
+#include "server/cluster/backend.h"
 #include "server/store/apply_listener.h"
 #include "server/store/leases.h"
 #include "wire/encoder.h"

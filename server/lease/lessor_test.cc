@@ -7,7 +7,7 @@
 #include <optional>
 
 #include "server/auth/credentials.h"
-#include "server/backend/service_fixture_test.h"
+#include "server/calls/service_fixture_test.h"
 #include "tests/support/stepped_env.h"
 
 namespace quorate::server {

@@ -20,7 +20,7 @@
 
 #include "env/executor.h"
 #include "server/auth/credentials.h"
-#include "server/backend/backend.h"
+#include "server/cluster/backend.h"
 #include "server/grpc/status.h"
 #include "server/store/apply_listener.h"
 #include "server/store/key_value.h"

@@ -11,7 +11,7 @@
 #include <memory>
 #include <string>
 
-#include "server/backend/service_context.h"
+#include "server/calls/service_context.h"
 #include "server/lock/lock_queue.h"
 
 namespace quorate::server {

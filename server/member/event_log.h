@@ -8,9 +8,9 @@
 
 #include "env/env.h"
 #include "env/tls/reloader.h"
-#include "server/backend/server_stats.h"
 #include "server/config/server_config.h"
 #include "server/log/logger.h"
+#include "server/stats/server_stats.h"
 
 namespace quorate::server {
 

@@ -7,7 +7,7 @@
 
 #include "base/result.h"
 #include "server/log/logger.h"
-#include "server/services/corruption_checker.h"
+#include "server/maintenance/corruption_checker.h"
 
 namespace quorate::server {
 

@@ -22,7 +22,7 @@
 #include "env/executor.h"
 #include "env/worker.h"
 #include "runtime/runtime.h"
-#include "server/backend/cluster_backend.h"
+#include "server/cluster/cluster_backend.h"
 #include "server/config/serve_options.h"
 #include "server/config/server_config.h"
 #include "server/log/logger.h"

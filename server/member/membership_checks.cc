@@ -10,9 +10,9 @@
 #include "base/text.h"
 #include "runtime/common/members.h"
 #include "runtime/repair/force_new_cluster.h"
-#include "server/backend/cluster_backend.h"
-#include "server/backend/member_id.h"
-#include "server/backend/membership_rules.h"
+#include "server/cluster/cluster_backend.h"
+#include "server/cluster/member_id.h"
+#include "server/cluster/membership_rules.h"
 
 namespace quorate::server {
 namespace {

@@ -13,7 +13,7 @@
 #include "env/env.h"
 #include "env/worker.h"
 #include "runtime/peers/discovery.h"
-#include "server/backend/backend.h"
+#include "server/cluster/backend.h"
 #include "server/config/serve_options.h"
 #include "server/config/server_config.h"
 #include "server/log/logger.h"

@@ -3,8 +3,8 @@
 #include <string>
 
 #include "server/auth/credentials.h"
-#include "server/backend/cluster_version.h"
-#include "server/backend/member_attributes.h"
+#include "server/cluster/cluster_version.h"
+#include "server/cluster/member_attributes.h"
 
 namespace quorate::server {
 

@@ -3,9 +3,9 @@
 
 #include <functional>
 
-#include "server/backend/backend.h"
+#include "server/cluster/backend.h"
 #include "server/config/serve_options.h"
-#include "server/services/space_rules.h"
+#include "server/maintenance/space_rules.h"
 
 namespace quorate::server {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "server/backend/member_attributes.h"
+#include "server/cluster/member_attributes.h"
 
 namespace quorate::server {
 

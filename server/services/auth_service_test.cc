@@ -1,7 +1,7 @@
 #include "server/services/services.h"
 
 #include "server/auth/credentials.h"
-#include "server/backend/service_fixture_test.h"
+#include "server/calls/service_fixture_test.h"
 #include "server/proto/auth.pb.h"
 #include "tests/support/immediate_env.h"
 

@@ -8,9 +8,9 @@
 #include <utility>
 #include <vector>
 
-#include "server/backend/member_attributes.h"
-#include "server/backend/member_id.h"
-#include "server/backend/membership_rules.h"
+#include "server/cluster/member_attributes.h"
+#include "server/cluster/member_id.h"
+#include "server/cluster/membership_rules.h"
 #include "server/proto/cluster.pb.h"
 #include "wire/encoder.h"
 

@@ -6,8 +6,8 @@
 #include <string>
 
 #include "runtime/common/members.h"
-#include "server/backend/member_attributes.h"
-#include "server/backend/service_fixture_test.h"
+#include "server/calls/service_fixture_test.h"
+#include "server/cluster/member_attributes.h"
 #include "server/proto/cluster.pb.h"
 #include "server/proto/kv.pb.h"
 

@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "server/backend/cluster_version.h"
+#include "server/cluster/cluster_version.h"
 #include "server/proto/maintenance.pb.h"
 
 namespace quorate::server {

@@ -1,6 +1,6 @@
 #include "server/services/services.h"
 
-#include "server/backend/service_fixture_test.h"
+#include "server/calls/service_fixture_test.h"
 #include "server/proto/health.pb.h"
 
 namespace quorate::server {

@@ -9,7 +9,7 @@
 
 #include "server/api/etcd_conversion.h"
 #include "server/api/request_description.h"
-#include "server/backend/cluster_version.h"
+#include "server/cluster/cluster_version.h"
 #include "server/store/request_check.h"
 
 namespace quorate::server {

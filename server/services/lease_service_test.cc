@@ -2,7 +2,7 @@
 
 #include <chrono>
 
-#include "server/backend/service_fixture_test.h"
+#include "server/calls/service_fixture_test.h"
 #include "server/proto/lease.pb.h"
 
 namespace quorate::server {

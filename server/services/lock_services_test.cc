@@ -2,7 +2,7 @@
 #include <gmock/gmock.h>
 
 #include "base/text.h"
-#include "server/backend/service_fixture_test.h"
+#include "server/calls/service_fixture_test.h"
 #include "server/proto/election.pb.h"
 #include "server/proto/lock.pb.h"
 #include "server/services/services.h"

@@ -8,9 +8,9 @@
 
 #include <fmt/format.h>
 
-#include "server/backend/cluster_version.h"
+#include "server/backup_format/content_summary.h"
+#include "server/cluster/cluster_version.h"
 #include "server/proto/maintenance.pb.h"
-#include "server/snapshot/content_summary.h"
 #include "server/store/store_hash.h"
 
 namespace quorate::server {

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <google/protobuf/text_format.h>
 
-#include "server/backend/service_fixture_test.h"
+#include "server/calls/service_fixture_test.h"
 #include "server/proto/kv.pb.h"
 #include "tests/support/immediate_env.h"
 #include "tests/support/stepped_env.h"

@@ -2,9 +2,9 @@
 
 #include <utility>
 
-#include "server/services/health_pages.h"
-#include "server/services/metrics_page.h"
-#include "server/services/peer_pages.h"
+#include "server/monitoring/health_pages.h"
+#include "server/monitoring/metrics_page.h"
+#include "server/monitoring/peer_pages.h"
 
 namespace quorate::server {
 

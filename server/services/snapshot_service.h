@@ -9,9 +9,9 @@
 
 #include "env/env.h"
 #include "env/mailbox.h"
-#include "server/backend/service_context.h"
+#include "server/backup_format/snapshot_writer.h"
+#include "server/calls/service_context.h"
 #include "server/grpc/router.h"
-#include "server/snapshot/snapshot_writer.h"
 
 namespace quorate::server {
 

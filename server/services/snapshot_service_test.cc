@@ -2,7 +2,7 @@
 
 #include <gmock/gmock.h>
 
-#include "server/backend/service_fixture_test.h"
+#include "server/calls/service_fixture_test.h"
 #include "server/proto/maintenance.pb.h"
 #include "tests/support/stepped_env.h"
 

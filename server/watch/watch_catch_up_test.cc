@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "server/backend/service_fixture_test.h"
+#include "server/calls/service_fixture_test.h"
 #include "tests/support/immediate_env.h"
 #include "tests/support/stepped_env.h"
 

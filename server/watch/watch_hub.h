@@ -41,7 +41,7 @@
 #include "env/env.h"
 #include "env/mailbox.h"
 #include "env/worker.h"
-#include "server/backend/service_context.h"
+#include "server/calls/service_context.h"
 #include "server/grpc/async_reply.h"
 #include "server/proto/watch.pb.h"
 #include "server/store/apply_listener.h"

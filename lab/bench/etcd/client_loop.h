@@ -13,7 +13,7 @@
 #include "env/posix/descriptor.h"
 #include "env/tls/credentials.h"
 #include "quorate/time.h"
-#include "server/grpc_client/grpc_session.h"
+#include "server/tools/grpc_client/grpc_session.h"
 
 namespace quorate::bench {
 

@@ -12,7 +12,7 @@
 #include "env/mailbox.h"
 #include "env/timer_wheel.h"
 #include "lab/sim/store/client_environment.h"
-#include "server/grpc_client/endpoint_connection.h"
+#include "server/tools/grpc_client/endpoint_connection.h"
 
 namespace quorate::livestore {
 

@@ -5,7 +5,7 @@
 #include <cstddef>
 
 #include "base/random.h"
-#include "server/backend/service_limits.h"
+#include "server/api/service_limits.h"
 #include "server/config/serve_options.h"
 
 namespace quorate::storesim {

@@ -1,6 +1,6 @@
 // Tests the gRPC client on real sockets, against the project's own server in the same process.
-// server/grpc_client/grpc_session_test.cc tests single connections in memory.
-#include "server/grpc_client/cluster_client.h"
+// server/tools/grpc_client/grpc_session_test.cc tests single connections in memory.
+#include "server/tools/grpc_client/cluster_client.h"
 
 #include <gtest/gtest.h>
 

@@ -1,6 +1,6 @@
 // Tests the commands of `quorate ctl` that run for a long time, with real connections: streams that
 // end, and tokens that expire.
-#include "server/ctl/event_waiter.h"
+#include "server/tools/ctl/event_waiter.h"
 
 #include <gtest/gtest.h>
 #include <sys/syscall.h>
@@ -15,13 +15,13 @@
 #include <vector>
 
 #include "env/posix/env.h"
-#include "server/ctl/run_ctl.h"
 #include "server/grpc/typed_handlers.h"
 #include "server/http/server.h"
 #include "server/proto/auth.pb.h"
 #include "server/proto/kv.pb.h"
 #include "server/proto/lease.pb.h"
 #include "server/proto/maintenance.pb.h"
+#include "server/tools/ctl/run_ctl.h"
 
 namespace quorate::ctl {
 namespace {

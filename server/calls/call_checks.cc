@@ -1,0 +1,258 @@
+#include "server/calls/call_checks.h"
+
+#include <algorithm>
+#include <string_view>
+#include <variant>
+
+#include "server/cluster/cluster_version.h"
+
+namespace quorate::server {
+namespace {
+
+// How often this member checks within `leader_timeout_` whether it knows a leader, as in etcd.
+constexpr int kChecksPerTimeout = 3;
+// The most client versions that are counted separately. Clients can send any text as their version,
+// and each version needs memory in this process and in Prometheus.
+constexpr std::size_t kMaxVersions = 32;
+// The most messages that a delayed stream buffers. The method later handles them without a pause.
+constexpr std::size_t kMaxDelayedMessages = 10'000;
+
+bool is_one_of(std::string_view path, std::initializer_list<std::string_view> paths) {
+  return std::ranges::find(paths, path) != paths.end();
+}
+
+bool has_streams(const rpc::Method& method) {
+  return method.client_streams || method.server_streams;
+}
+
+// Returns whether a call of the method may run for long: it is a stream, or it waits for a lock or
+// an election.
+bool may_run_long(const rpc::Method& method) {
+  return has_streams(method) ||
+         is_one_of(method.path, {"/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"});
+}
+
+// Returns whether a learner serves the method. A learner also refuses linearizable ranges, but
+// KV.Range checks this itself.
+bool serves_learners(const rpc::Method& method) {
+  return is_one_of(method.path,
+                   {"/etcdserverpb.Maintenance/Status", "/etcdserverpb.Maintenance/Snapshot",
+                    "/etcdserverpb.KV/Range", "/quoratepb.Console/Overview"});
+}
+
+// Returns whether the method can be expensive or write to the log, and is only for users. The other
+// methods check their callers themselves.
+bool requires_login(const rpc::Method& method) {
+  const std::string_view path = method.path;
+  if (path.starts_with("/etcdserverpb.Auth/")) {
+    return !path.ends_with("/Authenticate") && !path.ends_with("/AuthStatus");
+  }
+  if (path.starts_with("/etcdserverpb.Lease/")) {
+    return !path.ends_with("/LeaseKeepAlive");
+  }
+  return path.starts_with("/etcdserverpb.KV/") || path.starts_with("/v3lockpb.") ||
+         path.starts_with("/v3electionpb.") || path.ends_with("/Alarm");
+}
+
+// Returns whether this member would refuse the caller, possibly only because it has not yet applied
+// a login or the end of authentication.
+bool may_lag_behind_caller(Tokens& tokens, const rpc::Method& method, const rpc::Metadata& caller) {
+  if (caller.token.empty()) {
+    return tokens.enabled() && caller.user.empty() && requires_login(method);
+  }
+  return tokens.identify(caller).user.empty() && !tokens.is_never_valid(caller.token);
+}
+
+// Returns whether this member knows no leader, although it has known one since its start.
+bool has_lost_leader(const Backend& backend) {
+  return backend.leader() == kNoNode && backend.leader_changes() > 0;
+}
+
+// Ends a call with an error. A call with a client stream ends immediately, because its client may
+// wait for the server before it sends a message. Any other call ends when its message has arrived.
+class RefusedCall final : public rpc::Handler {
+ public:
+  RefusedCall(const rpc::Method& method, rpc::Call& call, rpc::Status why)
+      : call_(call), why_(std::move(why)) {
+    if (method.client_streams) {
+      call.finish(why_);
+    }
+  }
+  void on_message(std::string_view /*bytes*/) override { call_.finish(why_); }
+  void on_half_close() override { call_.finish(why_); }
+
+ private:
+  rpc::Call& call_;
+  rpc::Status why_;
+};
+
+std::unique_ptr<rpc::Handler> begin_known(const ServiceContext& context, const rpc::Method& method,
+                                          rpc::Call& call) {
+  if (context.backend.is_learner() && !serves_learners(method)) {
+    return std::make_unique<RefusedCall>(method, call, learner_refusal(call.metadata()));
+  }
+  return method.begin(call);
+}
+
+// Buffers the client's messages until this member has applied everything that was committed when
+// the call arrived. Then passes them to the method.
+class DelayedCall final : public rpc::Handler, private rpc::ReplyReceiver {
+ public:
+  DelayedCall(ServiceContext& context, const rpc::Method& method, rpc::Call& call)
+      : context_(context), method_(method), call_(call) {
+    channel_->receiver = this;
+    context.backend.confirm([reply = call.reply().with_channel(channel_)](
+                                const rpc::Status& status) { reply.finish(status); });
+  }
+  ~DelayedCall() override { channel_->receiver = nullptr; }
+
+  void on_message(std::string_view bytes) override {
+    if (handler_) {
+      handler_->on_message(bytes);
+      return;
+    }
+    bytes_ += bytes.size();
+    if (method_.client_streams &&
+        (bytes_ > context_.limits.max_request_bytes || messages_.size() == kMaxDelayedMessages)) {
+      const bool has_token = !call_.metadata().token.empty();
+      call_.finish(status_of(has_token ? fault::kInvalidToken : fault::kNoLeader));
+      return;
+    }
+    messages_.push_back({std::string{bytes}, call_.reply()});
+  }
+  void on_half_close() override {
+    half_closed_ = true;
+    if (handler_) {
+      handler_->on_half_close();
+    }
+  }
+
+ private:
+  struct DelayedMessage {
+    std::string bytes;
+    rpc::Reply reply;  // makes the message count as a pending request of its client
+  };
+
+  void on_reply(rpc::ReplyPart word) override {
+    const auto& status = std::get<rpc::Status>(word);
+    if (!status.ok()) {
+      call_.finish(status);
+      return;
+    }
+    context_.tokens.on_caught_up(call_.metadata().token);
+    handler_ = begin_known(context_, method_, call_);
+    const rpc::Reply reply = call_.reply();
+    for (const DelayedMessage& message : std::exchange(messages_, {})) {
+      if (!reply.over()) {
+        handler_->on_message(message.bytes);
+      }
+    }
+    if (half_closed_ && !reply.over()) {
+      handler_->on_half_close();
+    }
+  }
+
+  ServiceContext& context_;
+  const rpc::Method& method_;
+  rpc::Call& call_;
+  std::shared_ptr<rpc::ReplyChannel> channel_ = std::make_shared<rpc::ReplyChannel>();
+  std::unique_ptr<rpc::Handler> handler_;
+  std::vector<DelayedMessage> messages_;
+  std::size_t bytes_ = 0;
+  bool half_closed_ = false;
+};
+
+}  // namespace
+
+CallChecks::CallChecks(env::Executor& loop, ServiceContext& context, Duration leader_timeout)
+    : loop_(loop),
+      context_(context),
+      leader_timeout_(leader_timeout),
+      leader_timer_([this](Instant now) { check_leader(now); }) {}
+
+void CallChecks::require_logins(rpc::Router& router) {
+  router.intercept([this](const rpc::Method& method) -> rpc::Method::Begin {
+    if (!requires_login(method)) {
+      return method.begin;
+    }
+    return [&tokens = context_.tokens, method](rpc::Call& call) -> std::unique_ptr<rpc::Handler> {
+      const ClientIdentity identity = tokens.identify(call.metadata());
+      if (!tokens.enabled() || !identity.user.empty()) {
+        return method.begin(call);
+      }
+      const rpc::Status why =
+          identity.status.ok() ? status_of(kv::StoreRefusal::kUserEmpty) : identity.status;
+      return std::make_unique<RefusedCall>(method, call, why);
+    };
+  });
+}
+
+void CallChecks::guard(rpc::Router& router) {
+  router.intercept([this](rpc::Method method) {
+    return [this, method = std::move(method)](rpc::Call& call) { return begin(method, call); };
+  });
+}
+
+std::unique_ptr<rpc::Handler> CallChecks::begin(const rpc::Method& method, rpc::Call& call) {
+  const rpc::Metadata& metadata = call.metadata();
+  count(method, metadata.client_version);
+  const bool lacks_leader = metadata.needs_leader && context_.backend.leader() == kNoNode;
+  if (lacks_leader && has_lost_leader(context_.backend)) {
+    return std::make_unique<RefusedCall>(method, call, status_of(fault::kNoLeader));
+  }
+  if (may_run_long(method)) {
+    add_long_call({call.reply(), metadata.needs_leader});
+  }
+  if (lacks_leader || may_lag_behind_caller(context_.tokens, method, metadata)) {
+    return std::make_unique<DelayedCall>(context_, method, call);
+  }
+  return begin_known(context_, method, call);
+}
+
+void CallChecks::count(const rpc::Method& method, const std::string& version) {
+  std::pair<std::string, std::string> key{has_streams(method) ? "stream" : "unary",
+                                          version.empty() ? "unknown" : version};
+  if (versions_.size() >= kMaxVersions && !versions_.contains(key)) {
+    key.second = "other";
+  }
+  ++versions_[key];
+}
+
+void CallChecks::add_long_call(const LongCall& open) {
+  if (long_calls_.size() >= clean_at_) {
+    std::erase_if(long_calls_, [](const LongCall& each) { return each.reply.over(); });
+    clean_at_ = 2 * long_calls_.size() + 16;
+  }
+  long_calls_.push_back(open);
+  if (open.needs_leader && !leader_timer_.is_set()) {
+    loop_.set(leader_timer_, loop_.now());
+  }
+}
+
+void CallChecks::end_all(const rpc::Status& why) {
+  for (const LongCall& open : long_calls_) {
+    open.reply.finish(why);
+  }
+}
+
+void CallChecks::check_leader(Instant now) {
+  const bool is_lost = has_lost_leader(context_.backend);
+  without_leader_ = is_lost ? std::min(without_leader_, now) : kNever;
+  const bool too_long = is_lost && now - without_leader_ >= leader_timeout_;
+  bool is_wanted = false;
+  for (const LongCall& open : long_calls_) {
+    const bool wants = open.needs_leader && !open.reply.over();
+    is_wanted = is_wanted || wants;
+    if (wants && !too_long) {
+      break;
+    }
+    if (wants) {
+      open.reply.finish(status_of(fault::kNoLeader));
+    }
+  }
+  if (is_wanted) {
+    loop_.set(leader_timer_, now + leader_timeout_ / kChecksPerTimeout);
+  }
+}
+
+}  // namespace quorate::server

@@ -1,0 +1,285 @@
+#include "server/cluster/membership_rules.h"
+
+#include <algorithm>
+#include <string_view>
+#include <utility>
+
+#include "base/assert.h"
+
+namespace quorate::server {
+namespace {
+
+using ChangeKind = MemberChange::ChangeKind;
+
+// A member counts as healthy when it has been connected to the leader for this time.
+constexpr Duration kHealthy = std::chrono::seconds{5};
+// A learner can be promoted when it has nine tenths of the leader's log.
+constexpr std::uint64_t kReadyTenths = 9;
+
+// The members in the form in which the rules need them.
+struct MembershipView {
+  Configuration configuration;  // without old voters
+  Members members;
+  std::vector<NodeId> voters;  // including learners that become voters automatically
+  std::vector<NodeId> learners;
+};
+
+Result<MembershipView> view_of(const Configuration& now) {
+  auto members = Members::decode(now.context);
+  if (!members) {
+    return members.error();
+  }
+  MembershipView view;
+  view.configuration = now.final_form();
+  view.members = std::move(*members);
+  view.learners = permanent_learners(view.configuration, view.members);
+  for (const NodeId id : view.configuration.members()) {
+    if (std::ranges::count(view.learners, id) == 0) {
+      view.voters.push_back(id);
+    }
+  }
+  return view;
+}
+
+bool reached(const LeaderView& with, NodeId id) {
+  const auto at = with.reached_for.find(id);
+  return id == with.self || (at != with.reached_for.end() && at->second >= kHealthy);
+}
+
+bool is_down(const LeaderView& with, NodeId id) {
+  return id != with.self && !with.reached_for.contains(id);
+}
+
+std::size_t started_among(const std::vector<NodeId>& voters, const LeaderView& with) {
+  return static_cast<std::size_t>(
+      std::ranges::count_if(voters, [&](NodeId id) { return with.started.contains(id); }));
+}
+
+constexpr std::size_t quorum_of(std::size_t members) { return members / 2 + 1; }
+
+// ---- Strict checks: a change must not cost the cluster its quorum
+
+std::optional<Fault> check_quorum_to_add(bool as_voter, const MembershipView& view,
+                                         const LeaderView& with) {
+  if (!with.is_strict) {
+    return std::nullopt;
+  }
+  const std::size_t started = started_among(view.voters, with);
+  const std::size_t members = view.voters.size() + 1;
+  const bool only_one = started == 1 && members == 2;
+  if (as_voter && !only_one && started < quorum_of(members)) {
+    return fault::kNotEnoughStarted;
+  }
+  // The connected voters must be a majority of the enlarged cluster. A single member is exempt,
+  // because it could never grow otherwise.
+  const auto connected = static_cast<std::size_t>(
+      std::ranges::count_if(view.voters, [&](NodeId id) { return reached(with, id); }));
+  if (view.voters.size() > 1 && connected < quorum_of(members)) {
+    return fault::kUnhealthy;
+  }
+  return std::nullopt;
+}
+
+std::optional<Fault> check_quorum_to_remove(NodeId id, const MembershipView& view,
+                                            const LeaderView& with) {
+  if (!with.is_strict || std::ranges::count(view.learners, id) > 0) {
+    return std::nullopt;
+  }
+  std::vector<NodeId> others = view.voters;
+  std::erase(others, id);
+  if (started_among(others, with) < quorum_of(others.size())) {
+    return fault::kNotEnoughStarted;
+  }
+  // The current quorum does not contain a member that is down or still catching up. So removing
+  // such a member is safe.
+  const std::vector<NodeId>& deciding = view.configuration.voters;
+  if (is_down(with, id) || std::ranges::count(deciding, id) == 0) {
+    return std::nullopt;
+  }
+  const auto active = static_cast<std::size_t>(
+      std::ranges::count_if(deciding, [&](NodeId each) { return reached(with, each); }));
+  return active < 2 + (view.voters.size() - 1) / 2 ? std::optional{fault::kUnhealthy}
+                                                   : std::nullopt;
+}
+
+std::optional<Fault> check_learner(NodeId id, const MembershipView& view, const LeaderView& with) {
+  if (view.members.find(id) == nullptr) {
+    return fault::kMemberNotFound;
+  }
+  const auto at = with.match.find(id);
+  const std::uint64_t match = id == with.self          ? with.last.value()
+                              : at != with.match.end() ? at->second.value()
+                                                       : 0;
+  // A new voter that is down or far behind would enlarge the majority, but not contribute to it.
+  if (is_down(with, id) || match * 10 < with.last.value() * kReadyTenths) {
+    return fault::kLearnerNotReady;
+  }
+  const std::size_t started = 1 + started_among(view.voters, with);
+  return started < quorum_of(view.voters.size() + 1) ? std::optional{fault::kNotEnoughStarted}
+                                                     : std::nullopt;
+}
+
+// ---- The changes
+
+bool is_taken(const std::vector<env::Address>& addresses, NodeId by_another_than,
+              const Members& members) {
+  return std::ranges::any_of(members.all(), [&](const Location& member) {
+    const auto known = [&](const env::Address& address) {
+      return address == member.address || std::ranges::count(member.others, address) > 0;
+    };
+    return member.id != by_another_than && std::ranges::any_of(addresses, known);
+  });
+}
+
+ChangeDecision refused_for(Fault fault) { return {fault, {}}; }
+
+ChangeDecision add(const MemberChange& change, MembershipView view, const LeaderView& with) {
+  auto addresses = addresses_of(change.peer_urls);
+  if (!addresses) {
+    return refused_for(fault::kBadMemberUrls);
+  }
+  const bool as_voter = change.kind == ChangeKind::kAdd;
+  if (const auto fault = check_quorum_to_add(as_voter, view, with)) {
+    return refused_for(*fault);
+  }
+  if (view.configuration.contains(change.id)) {
+    return refused_for(fault::kMemberExists);
+  }
+  if (is_taken(*addresses, kNoNode, view.members)) {
+    return refused_for(fault::kPeerUrlExists);
+  }
+  if (!as_voter && view.learners.size() >= with.max_learners) {
+    return refused_for(fault::kTooManyLearners);
+  }
+  Location location = location_of(change.id, std::move(*addresses));
+  location.promote = as_voter;
+  view.members.set(std::move(location));
+  auto& learners = view.configuration.learners;
+  learners.insert(std::ranges::upper_bound(learners, change.id), change.id);
+  view.configuration.context = view.members.encode();
+  return {std::nullopt, std::move(view.configuration)};
+}
+
+ChangeDecision remove(const MemberChange& change, MembershipView view, const LeaderView& with) {
+  if (const auto fault = check_quorum_to_remove(change.id, view, with)) {
+    return refused_for(*fault);
+  }
+  if (!view.configuration.contains(change.id)) {
+    return refused_for(fault::kMemberNotFound);
+  }
+  std::erase(view.configuration.voters, change.id);
+  std::erase(view.configuration.learners, change.id);
+  // Refuses to remove the only voter while all other members are still catching up.
+  if (view.configuration.voters.empty()) {
+    return refused_for(fault::kUnhealthy);
+  }
+  view.members.remove(change.id);
+  view.configuration.context = view.members.encode();
+  return {std::nullopt, std::move(view.configuration)};
+}
+
+ChangeDecision update(const MemberChange& change, MembershipView view) {
+  const Location* known = view.members.find(change.id);
+  if (known == nullptr) {
+    return refused_for(fault::kMemberNotFound);
+  }
+  auto addresses = addresses_of(change.peer_urls);
+  if (!addresses) {
+    return refused_for(fault::kBadMemberUrls);
+  }
+  if (is_taken(*addresses, change.id, view.members)) {
+    return refused_for(fault::kPeerUrlExists);
+  }
+  Location location = location_of(change.id, std::move(*addresses));
+  location.promote = known->promote;
+  view.members.set(std::move(location));
+  view.configuration.context = view.members.encode();
+  return {std::nullopt, std::move(view.configuration)};
+}
+
+ChangeDecision promote(const MemberChange& change, MembershipView view, const LeaderView& with) {
+  if (const auto fault = check_learner(change.id, view, with)) {
+    return refused_for(*fault);
+  }
+  if (std::ranges::count(view.learners, change.id) == 0) {
+    return refused_for(fault::kNotALearner);
+  }
+  auto& voters = view.configuration.voters;
+  std::erase(view.configuration.learners, change.id);
+  voters.insert(std::ranges::upper_bound(voters, change.id), change.id);
+  return {std::nullopt, std::move(view.configuration)};
+}
+
+}  // namespace
+
+ChangeDecision decide_change(const MemberChange& change, const Configuration& now,
+                             const LeaderView& leader_view) {
+  auto view = view_of(now);
+  if (!view) {
+    return refused_for(fault::kBadRequest);
+  }
+  switch (change.kind) {
+    case ChangeKind::kAdd:
+    case ChangeKind::kAddLearner:
+      return add(change, std::move(*view), leader_view);
+    case ChangeKind::kRemove:
+      return remove(change, std::move(*view), leader_view);
+    case ChangeKind::kUpdate:
+      return update(change, std::move(*view));
+    case ChangeKind::kPromote:
+      return promote(change, std::move(*view), leader_view);
+  }
+  return refused_for(fault::kBadRequest);
+}
+
+Result<std::vector<env::Address>> addresses_of(std::vector<std::string> peer_urls) {
+  if (peer_urls.empty()) {
+    return invalid("the list of URLs is empty");
+  }
+  // The URLs become part of Raft's configuration, which the members copy and compare often.
+  constexpr std::size_t kMaxUrls = 64;
+  constexpr std::size_t kMaxUrl = 1024;
+  const auto is_too_long = [](const std::string& url) { return url.size() > kMaxUrl; };
+  if (peer_urls.size() > kMaxUrls || std::ranges::any_of(peer_urls, is_too_long)) {
+    return invalid("a member may have at most 64 URLs of 1,024 bytes");
+  }
+  std::ranges::sort(peer_urls);
+  std::vector<env::Address> addresses;
+  for (const std::string& url : peer_urls) {
+    auto parsed = env::Url::parse(url);
+    if (!parsed) {
+      return parsed.error();
+    }
+    addresses.push_back(std::move(parsed->at));
+  }
+  return addresses;
+}
+
+std::vector<std::string> urls_of(const Location& location, bool with_tls) {
+  std::vector<std::string> urls{describe(env::Url{location.address, with_tls})};
+  for (const env::Address& other : location.others) {
+    urls.push_back(describe(env::Url{other, with_tls}));
+  }
+  return urls;
+}
+
+Location location_of(NodeId id, std::vector<env::Address> addresses) {
+  QUORATE_ASSERT(!addresses.empty());
+  Location location{id, std::move(addresses.front()), false};
+  addresses.erase(addresses.begin());
+  location.others = std::move(addresses);
+  return location;
+}
+
+std::vector<NodeId> permanent_learners(const Configuration& configuration, const Members& members) {
+  std::vector<NodeId> learners;
+  for (const NodeId id : configuration.learners) {
+    const Location* member = members.find(id);
+    if (member == nullptr || !member->promote) {
+      learners.push_back(id);
+    }
+  }
+  return learners;
+}
+
+}  // namespace quorate::server

@@ -1,0 +1,244 @@
+#include "server/maintenance/space_monitor.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+#include <variant>
+
+#include "server/calls/service_context.h"
+#include "wire/encoder.h"
+
+namespace quorate::server {
+namespace {
+
+// The leader ignores a member that has not reported its limit for this time.
+constexpr Duration kLimitLifetime = std::chrono::seconds{10};
+// The old files outlast a rewrite while their snapshot is kept for another member. They do not
+// lower the limit for this time.
+constexpr Duration kOldFilesLifetime = std::chrono::minutes{1};
+
+struct LimitResponse {
+  bool is_known = false;
+  SpaceLimit limit;
+};
+void layout(auto& io, Is<LimitResponse> auto& v) {
+  io("is_known", v.is_known);
+  io("bytes", v.limit.bytes);
+  io("follows_disk", v.limit.follows_disk);
+}
+
+struct LimitRequest {
+  using Response = LimitResponse;
+  static constexpr std::uint64_t kKind = kSpaceLimitRequest;
+  static constexpr bool kRepeatable = true;
+  static constexpr Duration kTimeout = std::chrono::seconds{2};
+};
+void layout(auto& /*io*/, Is<LimitRequest> auto& /*v*/) {}
+
+}  // namespace
+
+SpaceMonitor::SpaceMonitor(env::Executor& loop, Backend& backend, Defragmenter& defragmenter,
+                           SpaceSettings settings)
+    : loop_(loop), backend_(backend), defragmenter_(defragmenter), settings_(std::move(settings)) {}
+
+void SpaceMonitor::start() {
+  backend_.peers().handle<LimitRequest>(
+      [this](NodeId /*from*/, const LimitRequest& /*request*/, const auto& respond) {
+        loop_.run([this, respond] {
+          respond(LimitResponse{own_limit_.has_value(), own_limit_.value_or(SpaceLimit{})});
+        });
+      });
+}
+
+SpaceMonitor::StoredSpace SpaceMonitor::read_space(const kv::Store& store) {
+  const kv::ClusterSettings& settings = store.settings();
+  std::vector<kv::Alarm> alarms = settings.alarms();
+  std::erase_if(alarms, [&](const kv::Alarm& alarm) {
+    return alarm.kind != kv::AlarmKind::kNoSpace || !settings.is_automatic(alarm);
+  });
+  return {{store.bytes(), store.keys().freed_bytes(), store.engine().file_bytes()},
+          settings.quota(),
+          settings.is_active(kv::AlarmKind::kNoSpace),
+          std::move(alarms),
+          store.keys().is_clean()};
+}
+
+void SpaceMonitor::check(const DiskSpace& disk, const Status& raft_status) {
+  loop_.assert_on_loop();
+  if (backend_.leader() == backend_.self()) {
+    request_limits(raft_status);
+  } else {
+    reports_.clear();
+  }
+  if (backend_.stats().store_is_full()) {  // the store answers no reads
+    update_own_limit(disk, 0);
+    return;
+  }
+  if (!backend_.has_caught_up() || std::exchange(is_reading_, true)) {
+    return;
+  }
+  backend_.read_and_continue(Freshness::kImmediate, [this, disk](const rpc::Status& status,
+                                                                 const kv::Store* store) {
+    const auto stored = status.ok() ? std::optional{read_space(*store)} : std::nullopt;
+    return [this, disk, stored] {
+      is_reading_ = false;
+      if (!stored) {
+        return;
+      }
+      if (!is_rewrite_due_ && !was_rewriting_) {
+        is_rewrite_due_ = schedule_.begin_if_due(loop_.now(), stored->sizes, disk);
+      }
+      update_own_limit(disk, stored->sizes.used);
+      reclaim(disk, *stored);
+      if (backend_.leader() == backend_.self() && !reports_.empty() && pending_proposals_ == 0) {
+        enforce_lowest_limit(*stored);
+      }
+    };
+  });
+}
+
+void SpaceMonitor::update_own_limit(const DiskSpace& disk, std::uint64_t used) {
+  // A rewrite uses the room that the limit has left for it, so it must not lower the limit. The
+  // storage engine may begin a due rewrite by itself.
+  was_rewriting_ = reclaim_ != Reclaim::kIdle || defragmenter_.running() > 0;
+  std::uint64_t limit = disk_limit(disk, used);
+  if (was_rewriting_ || is_rewrite_due_) {
+    old_files_until_ = loop_.now() + kOldFilesLifetime;
+  } else if (own_limit_ && limit >= own_limit_->bytes) {
+    old_files_until_ = Instant::min();
+  }
+  if (loop_.now() < old_files_until_ && own_limit_) {
+    const std::uint64_t without_copy = disk_limit({disk.free + used, disk.reserve}, used);
+    limit = std::clamp(own_limit_->bytes, limit, without_copy);
+  }
+  own_limit_ = {settings_.fixed_quota.value_or(limit), !settings_.fixed_quota};
+  // The warning ends at a lower size than it begins, so that it is not repeated every second.
+  const bool is_low =
+      is_nearly_full(limit, is_low_ ? used + used / 8 : used) || !has_room_again(limit, used);
+  if (std::exchange(is_low_, is_low) != is_low) {
+    settings_.on_low_space(is_low, disk);
+  }
+}
+
+// ---- Returning space to the file system
+
+void SpaceMonitor::reclaim(const DiskSpace& disk, const StoredSpace& stored) {
+  if (reclaim_ == Reclaim::kNeedsSnapshot) {
+    replace_snapshot();
+  }
+  if (!is_rewrite_due_ || was_rewriting_) {
+    return;
+  }
+  const StoreSizes& sizes = stored.sizes;
+  if (disk.free >= sizes.used) {
+    is_rewrite_due_ = false;
+    reclaim_ = Reclaim::kRunning;
+    defragmenter_.run([this](const rpc::Status& /*status*/) {
+      loop_.post([this] { reclaim_ = Reclaim::kNeedsSnapshot; });
+    });
+  } else if (stored.is_clean && std::exchange(snapshot_files_, sizes.files) != sizes.files) {
+    // If the storage engine has rewritten files by itself, the last snapshot occupies the room.
+    replace_snapshot();
+  }
+}
+
+// Ensures that no snapshot has links to the old files. The defragmenter's own attempt has no effect
+// if another snapshot is being written, or if the log has no entry after the last snapshot. So this
+// function first appends a command that changes nothing.
+void SpaceMonitor::replace_snapshot() {
+  reclaim_ = Reclaim::kRunning;
+  const auto finish = [this](bool must_repeat) {
+    loop_.post([=, this] { reclaim_ = must_repeat ? Reclaim::kNeedsSnapshot : Reclaim::kIdle; });
+  };
+  backend_.propose({server_caller(), kv::FactRequest{"unused", {}}},
+                   [this, finish](const rpc::Status& status, const kv::StoreOutcome& /*outcome*/) {
+                     if (!status.ok()) {
+                       finish(true);
+                       return;
+                     }
+                     backend_.snapshot([finish](const Outcome& outcome) {
+                       finish(!outcome.done() && outcome.why == Refusal::kBusy);
+                     });
+                   });
+}
+
+// ---- The quota and the alarm
+
+void SpaceMonitor::request_limits(const Status& raft_status) {
+  std::vector<NodeId> members = raft_status.configuration.members();
+  // A member that receives a snapshot uses the room that its limit has left for this purpose.
+  for (const PeerStatus& peer : raft_status.peers) {
+    if (peer.pace == ProgressState::kSnapshot) {
+      std::erase(members, peer.id);
+    }
+  }
+  std::erase_if(reports_,
+                [&](const auto& report) { return std::ranges::count(members, report.first) == 0; });
+  for (const NodeId member : members) {
+    reports_.try_emplace(member, ReportedLimit{loop_.now(), std::nullopt});
+    if (member == backend_.self()) {
+      continue;
+    }
+    backend_.peers().ask(member, LimitRequest{},
+                         [this, member](const Outcome& outcome, const LimitResponse& response) {
+                           if (outcome.done() && response.is_known) {
+                             loop_.run([this, member, response] {
+                               reports_[member] = {loop_.now(), response.limit};
+                             });
+                           }
+                         });
+  }
+}
+
+void SpaceMonitor::enforce_lowest_limit(const StoredSpace& stored) {
+  const auto is_below = [](std::uint64_t a, std::uint64_t b) {
+    return a != 0 && (b == 0 || a < b);
+  };
+  reports_[backend_.self()] = {loop_.now(), own_limit_};
+  SpaceLimit lowest;
+  NodeId fullest;
+  bool knows_all = true;
+  for (const auto& [member, report] : reports_) {
+    if (report.time + kLimitLifetime <= loop_.now()) {
+      continue;
+    }
+    if (!report.limit) {
+      knows_all = false;
+    } else if (is_below(report.limit->bytes, lowest.bytes)) {
+      lowest = *report.limit;
+      fullest = member;
+    }
+  }
+  const std::uint64_t used = stored.sizes.used;
+  const bool is_outdated = lowest.follows_disk ? is_quota_outdated(stored.quota, lowest.bytes, used)
+                                               : stored.quota != lowest.bytes;
+  if (is_outdated && (knows_all || is_below(lowest.bytes, stored.quota))) {
+    propose(kv::QuotaRequest{lowest.bytes});
+  }
+  if (!lowest.follows_disk) {
+    return;  // as in etcd, the operator ends the alarm of a fixed quota
+  }
+  if (used > lowest.bytes && !stored.has_alarm) {
+    propose(kv::AlarmRequest{true, {fullest.value(), kv::AlarmKind::kNoSpace}});
+  } else if (knows_all && has_room_again(lowest.bytes, used)) {
+    for (const kv::Alarm& alarm : stored.automatic_alarms) {
+      propose(kv::AlarmRequest{false, alarm});
+    }
+  }
+}
+
+// Proposes a command. If it fails, the next check decides again.
+void SpaceMonitor::propose(const kv::Request& request) {
+  ++pending_proposals_;
+  backend_.propose_as_leader(
+      {server_caller(), request},
+      [this, request](const rpc::Status& status, const kv::StoreOutcome& /*outcome*/) {
+        loop_.run([this] { --pending_proposals_; });
+        const auto* alarm = std::get_if<kv::AlarmRequest>(&request);
+        if (status.ok() && alarm != nullptr) {
+          audit_alarm(backend_, *alarm);
+        }
+      });
+}
+
+}  // namespace quorate::server

@@ -1,0 +1,185 @@
+#include "server/maintenance/space_monitor.h"
+
+#include "server/calls/service_fixture_test.h"
+#include "server/monitoring/console.h"
+#include "tests/support/immediate_env.h"
+#include "tests/support/stepped_env.h"
+#include "wire/encoder.h"
+
+namespace quorate::server {
+namespace {
+
+constexpr std::uint64_t kMegabyte = 1'000'000;
+
+class SpaceTest : public ServiceTest {
+ protected:
+  SpaceTest() { add_prefix_usage(router, context, worker); }
+
+  // Runs a check each second, on a disk that gives the store this limit.
+  void check(std::uint64_t limit, int seconds = 3) {
+    for (int second = 0; second < seconds; ++second) {
+      backend.raft_status([&](const Result<Status>& status) {
+        loop.post([=, this] { monitor.check({2 * limit - used() + 50, 50}, *status); });
+      });
+      env.turn();
+      env.turn();
+      env.pass(std::chrono::seconds{1});
+    }
+  }
+  // Adds member 8, which reports `other_limit`, or does not answer if this is 0.
+  void add_other_member() {
+    backend.configuration().voters.push_back(NodeId{8});
+    backend.others().handle_kind(kSpaceLimitRequest, [this](NodeId, const auto&, const auto& done) {
+      Outcome outcome = done_at({});
+      wire::append(outcome.result, true, other_limit, true);
+      done(other_limit > 0 ? outcome : quorate::refused(Refusal::kTimedOut, ""));
+    });
+  }
+  bool put(const std::string& key, std::size_t size) {
+    bool is_ok = false;
+    backend.propose({{}, kv::PutRequest{key, std::string(size, 'v')}},
+                    [&](const rpc::Status& status, const auto&) { is_ok = status.ok(); });
+    return is_ok;
+  }
+  void compact() { propose(kv::CompactRequest{backend.store().keys().revision()}); }
+  std::uint64_t used() { return backend.store().bytes(); }
+  bool has_alarm() { return backend.store().settings().is_active(kv::AlarmKind::kNoSpace); }
+  quoratepb::UsageResponse usage(const std::string& prefix) {
+    quoratepb::UsageRequest request;
+    request.set_prefix(prefix);
+    return call<quoratepb::UsageResponse>("/quoratepb.Console/Usage", request).response;
+  }
+
+  std::uint64_t other_limit = 1;
+  ImmediateEnv at_once;
+  env::Worker worker{at_once};
+  Defragmenter defragmenter{at_once, backend};
+  SteppedEnv env;
+  env::Executor loop{env, "loop"};
+  SpaceMonitor monitor{loop, backend, defragmenter, {}};
+};
+
+TEST_F(SpaceTest, AWriterCannotExceedTheLimitBetweenTwoChecks) {
+  check(5 * kMegabyte);
+  EXPECT_TRUE(put("a", 3 * kMegabyte));
+  EXPECT_FALSE(put("b", 3 * kMegabyte));
+}
+
+TEST_F(SpaceTest, SmallChangesOfTheFreeSpaceWriteNothing) {
+  check(1000 * kMegabyte);
+  check(900 * kMegabyte);
+  check(1100 * kMegabyte);
+  EXPECT_EQ(backend.proposals(), 1);
+}
+
+TEST_F(SpaceTest, TheAlarmEndsOnlyWellBelowTheLimit) {
+  put("a", 3 * kMegabyte);
+  check(2 * kMegabyte);
+  EXPECT_TRUE(has_alarm());
+  EXPECT_TRUE(put("compact_rev_key", 5)) << "Kubernetes must be able to compact";
+  EXPECT_FALSE(put("compact_rev_key", 100));
+  check(4 * kMegabyte);
+  EXPECT_TRUE(has_alarm());
+  check(10 * kMegabyte);
+  EXPECT_TRUE(put("b", kMegabyte));
+}
+
+TEST_F(SpaceTest, TheAlarmOfAnOperatorRemains) {
+  backend.propose({{}, kv::AlarmRequest{true, {7, kv::AlarmKind::kNoSpace}}},
+                  [](const auto&, const auto&) {});
+  check(1000 * kMegabyte);
+  EXPECT_TRUE(has_alarm());
+}
+
+TEST_F(SpaceTest, AFullMemberKeepsTheAlarmUntilItIsDownOrRemoved) {
+  put("a", 1);
+  add_other_member();
+  check(1000 * kMegabyte, 20);
+  EXPECT_EQ(backend.store().settings().alarms().at(0).member, 8U);
+  other_limit = 0;
+  check(1000 * kMegabyte, 5);
+  EXPECT_TRUE(has_alarm());
+  check(1000 * kMegabyte, 7);
+  EXPECT_TRUE(put("a", 1));
+  other_limit = 1;
+  check(1000 * kMegabyte);
+  EXPECT_TRUE(has_alarm());
+  backend.configuration().voters.pop_back();
+  check(1000 * kMegabyte);
+  EXPECT_FALSE(has_alarm());
+}
+
+TEST_F(SpaceTest, ANewLeaderWaitsForTheOtherMembersBeforeItEndsTheAlarm) {
+  propose(kv::AlarmRequest{true, {8, kv::AlarmKind::kNoSpace}});
+  other_limit = 0;
+  add_other_member();
+  check(1000 * kMegabyte);
+  EXPECT_TRUE(has_alarm());
+}
+
+TEST_F(SpaceTest, ALargeCompactionLeadsToOneRewrite) {
+  put("a", 9 * kMegabyte);
+  put("a", 1);
+  check(1000 * kMegabyte);
+  EXPECT_EQ(backend.snapshots(), 0);
+  compact();
+  const int proposals = backend.proposals();
+  check(1000 * kMegabyte, 60);
+  EXPECT_EQ(backend.snapshots(), 2);
+  EXPECT_EQ(backend.proposals(), proposals + 1);
+}
+
+TEST_F(SpaceTest, ALargeStoreIsRewrittenOnlyWhenItIsNotBusy) {
+  ReclaimSchedule schedule;
+  StoreSizes sizes{8000 * kMegabyte, 0, 0};
+  const auto is_due_after_a_minute = [&] {
+    now += std::chrono::minutes{1};
+    return schedule.begin_if_due(now, sizes, {99'000 * kMegabyte, 0});
+  };
+  for (int minute = 0; minute < 20; ++minute) {
+    sizes.freed += 500 * kMegabyte;
+    EXPECT_FALSE(is_due_after_a_minute());
+  }
+  EXPECT_TRUE(is_due_after_a_minute());
+}
+
+TEST_F(SpaceTest, FilesThatDoNotShrinkAreNotRewrittenForever) {
+  ReclaimSchedule schedule;
+  int rewrites = 0;
+  for (int hour = 0; hour < 100; ++hour) {
+    now += std::chrono::hours{1};
+    rewrites += schedule.begin_if_due(now, {1, 0, 99 * kMegabyte}, {999 * kMegabyte, 0}) ? 1 : 0;
+  }
+  EXPECT_EQ(rewrites, 10);
+}
+
+TEST_F(SpaceTest, TheUsageAddsUpToTheSizeOfTheStore) {
+  for (std::size_t step = 1; step < 400; ++step) {
+    const std::string key = "/" + std::to_string(step % 3) + "/" + std::to_string(step % 5);
+    if (step % 150 == 0) {
+      compact();
+    } else if (step % 7 == 2) {
+      propose(kv::DeleteRangeRequest{key, {}});
+    } else {
+      put(key, step);
+    }
+    const auto total = usage("").total();
+    ASSERT_EQ(total.live_bytes() + total.history_bytes(), used()) << step;
+    ASSERT_EQ(total.keys(), backend.store().keys().live_keys()) << step;
+  }
+  EXPECT_EQ(usage("").entries_size(), 3);
+  EXPECT_EQ(usage("/1/").entries_size(), 5);
+}
+
+TEST_F(SpaceTest, TheUsageFindsALargePrefixAmongManySmallOnes) {
+  for (int number = 0; number < 10'000; ++number) {
+    put(number % 100 == 0 ? "large/" + std::to_string(number) : std::to_string(number), 1);
+  }
+  const auto response = usage("");
+  ASSERT_EQ(response.entries_size(), 100);
+  EXPECT_EQ(response.entries(0).name(), "large/");
+  EXPECT_EQ(response.entries(0).keys(), 100U);
+}
+
+}  // namespace
+}  // namespace quorate::server

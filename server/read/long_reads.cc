@@ -1,0 +1,190 @@
+#include "server/read/long_reads.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "server/api/range_encoding.h"
+#include "server/store/range_read.h"
+#include "server/store/txn_read.h"
+
+namespace quorate::server {
+namespace {
+
+// How often the actor looks for large responses that their clients have received.
+constexpr Duration kSentCheckInterval = std::chrono::milliseconds{10};
+
+}  // namespace
+
+LongReads::LongReads(env::Env& env, ServiceContext& context)
+    : env_(env), context_(context), actor_(env.start_long_actor("reads", [this] { turn(); })) {}
+
+void LongReads::turn() {
+  std::vector<LongRead> incoming;
+  mailbox_.take(incoming);
+  for (LongRead& read : incoming) {
+    auto& queue = read.outcome.undecided ? undecided_ : new_reads_;
+    queue.push_back(std::move(read));
+  }
+  if (!undecided_.empty()) {
+    compare_some();
+    actor_->wake();
+  }
+  free_sent_responses();
+  check_stalled();
+  if (!new_reads_.empty()) {
+    begin(std::move(new_reads_.front()));
+    new_reads_.pop_front();
+    actor_->wake();
+  }
+  std::erase_if(waiting_, [this](const WaitingRead& each) { return !client_is_ready(each.read); });
+  if (!waiting_.empty() && has_memory_for(waiting_.front().response_bytes)) {
+    if (find_keys(waiting_.front().read)) {
+      respond(waiting_.front().read);
+    }
+    waiting_.pop_front();
+    actor_->wake();
+  }
+  actor_->alarm(sent_.empty() && stalled_.empty() ? kNever : env_.now() + kSentCheckInterval);
+}
+
+// Does one step of one transaction. So costly comparisons hardly delay cheaper ones, or ranges.
+void LongReads::compare_some() {
+  LongRead read = std::move(undecided_.front());
+  undecided_.pop_front();
+  if (read.reply.over()) {
+    return;
+  }
+  kv::TxnReader& reader = *read.outcome.undecided;
+  if (const auto compared = reader.step(*read.outcome.view, limits_.piece_bytes); !compared) {
+    read.reply.finish(context_.backend.report_store_failure(compared.error()));
+    return;
+  }
+  if (!reader.is_decided()) {
+    // Only the first few take turns, because each begun comparison holds a copy of a stored key.
+    const std::size_t turn = std::min(undecided_.size(), limits_.waiting_reads);
+    undecided_.insert(undecided_.begin() + static_cast<std::ptrdiff_t>(turn), std::move(read));
+    return;
+  }
+  read.outcome = reader.outcome(read.outcome.view);
+  if (read.outcome.ok()) {
+    new_reads_.push_back(std::move(read));
+  } else {
+    read.reply.finish(status_of(read.outcome.refusal));
+  }
+}
+
+// Returns false if the client has left, or must first receive its earlier responses. In the second
+// case, a read is executed again later, so that it holds no view in the meantime. A write cannot be
+// executed again, so it waits with its view.
+bool LongReads::client_is_ready(const LongRead& read) {
+  if (read.reply.over()) {
+    return false;
+  }
+  if (read.reply.has_room()) {
+    return true;
+  }
+  if (read.repeat) {
+    read.reply.when_room(read.repeat);
+  } else {
+    stalled_.push_back({read, env_.now() + limits_.stall});
+  }
+  return false;
+}
+
+// Continues the stalled responses. They have a deadline, because their views keep compacted changes
+// on the disk. After a timeout, clients know that their write may have been executed.
+void LongReads::check_stalled() {
+  const Instant now = env_.now();
+  if (now < next_stall_check_) {
+    return;
+  }
+  for (StalledRead& each : std::exchange(stalled_, {})) {
+    if (each.read.reply.over() || each.read.reply.has_room()) {
+      begin(std::move(each.read));
+    } else if (now >= each.deadline) {
+      each.read.reply.finish(status_of(fault::kTimedOut));
+    } else {
+      stalled_.push_back(std::move(each));
+    }
+  }
+  next_stall_check_ = env_.now() + kSentCheckInterval;
+}
+
+// Answers the call, or lets it wait. A waiting read forgets the keys that it has found, because the
+// lists of many reads would exhaust the memory, too.
+void LongReads::begin(LongRead read) {
+  std::vector<std::pair<kv::RangeReader*, kv::RangeReader>> initial_states;
+  for (kv::RangeReader* reader : kv::unread_ranges(read.outcome.response)) {
+    initial_states.emplace_back(reader, *reader);
+  }
+  if (!client_is_ready(read) || !find_keys(read)) {
+    return;
+  }
+  const std::size_t bytes = max_encoded_size(read.outcome.response);
+  if (bytes <= limits_.small_response || (waiting_.empty() && has_memory_for(bytes))) {
+    respond(read);
+  } else if (read.repeat && waiting_.size() >= limits_.waiting_reads) {
+    read.reply.finish(status_of(fault::kTooManyRequests));
+  } else {
+    for (auto& [reader, initial] : initial_states) {
+      *reader = std::move(initial);
+    }
+    waiting_.push_back({std::move(read), bytes});
+  }
+}
+
+// Finds the keys of all ranges. Returns false if the call has ended.
+bool LongReads::find_keys(const LongRead& read) const {
+  std::size_t bytes = 0;
+  for (kv::RangeReader* reader : kv::unread_ranges(read.outcome.response)) {
+    while (!reader->has_found_all()) {
+      if (read.reply.over()) {
+        return false;
+      }
+      reader->find();
+    }
+    bytes += max_encoded_size(*reader);
+    if (bytes > read.reply.max_message_bytes()) {
+      read.reply.finish(rpc::answer_too_large(read.reply.max_message_bytes()));
+      return false;
+    }
+  }
+  return true;
+}
+
+bool LongReads::has_memory_for(std::size_t bytes) const {
+  for (const SentResponse& each : sent_) {
+    bytes += each.capacity;
+  }
+  return sent_.empty() || bytes <= limits_.memory;
+}
+
+void LongReads::respond(const LongRead& read) {
+  pb::ResponseHeader header;
+  context_.fill(header, read.outcome.revision);
+  const std::size_t capacity = max_encoded_size(read.outcome.response);
+  BytesBuilder buffer{capacity};
+  if (const auto encoded = encode_read(header, read.outcome, limits_.piece_bytes, buffer);
+      !encoded) {
+    read.reply.finish(context_.backend.report_store_failure(encoded.error()));
+    return;
+  }
+  read.on_read();
+  read.reply.send(buffer.take());
+  read.reply.finish({});
+  if (capacity > limits_.small_response) {
+    sent_.push_back({std::move(buffer), capacity, env_.now() + limits_.time_to_send});
+  }
+}
+
+// Freeing a large buffer takes milliseconds, so this actor does it instead of the event loop.
+void LongReads::free_sent_responses() {
+  for (SentResponse& each : sent_) {
+    each.buffer.recycle();  // empties the buffer if the connection no longer refers to it
+  }
+  std::erase_if(sent_, [now = env_.now()](const SentResponse& each) {
+    return each.buffer.room() == each.capacity || now >= each.deadline;
+  });
+}
+
+}  // namespace quorate::server

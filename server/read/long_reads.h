@@ -1,0 +1,83 @@
+// LongReads: an actor that finishes the responses that are too large for the applier.
+//
+// The index shows the size of a response before any value is read. If the large responses that
+// clients are still receiving leave no room for it, the read waits. Small responses, such as counts
+// and pages, do not wait for memory.
+#pragma once
+
+#include <cstddef>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <vector>
+
+#include "env/env.h"
+#include "env/mailbox.h"
+#include "server/calls/service_context.h"
+#include "server/store/response.h"
+
+namespace quorate::server {
+
+struct LongRead {
+  kv::StoreOutcome outcome;  // usually with unread ranges, or undecided
+  rpc::Reply reply;
+  // Executes the request again. Null if it has changed the store, so that it must be answered.
+  std::function<void()> repeat = nullptr;
+  std::function<void()> on_read = [] {};
+};
+
+class LongReads {
+ public:
+  LongReads(env::Env& env, ServiceContext& context);
+  ~LongReads() { end_actor(); }
+  LongReads(const LongReads&) = delete;
+  LongReads& operator=(const LongReads&) = delete;
+
+  void end_actor() { actor_->end(); }
+  // Reads the rest of the response, and answers the call. Thread-safe.
+  void add(LongRead read) { mailbox_.put(std::move(read), *actor_); }
+
+ private:
+  // A large response that the client is receiving.
+  struct SentResponse {
+    BytesBuilder buffer;
+    std::size_t capacity = 0;
+    Instant deadline;
+  };
+
+  // A read that waits for memory.
+  struct WaitingRead {
+    LongRead read;
+    std::size_t response_bytes = 0;
+  };
+
+  // The response to a write whose client has no room for it yet.
+  struct StalledRead {
+    LongRead read;
+    Instant deadline;
+  };
+
+  void turn();
+  [[nodiscard]] bool client_is_ready(const LongRead& read);
+  void check_stalled();
+  void compare_some();
+  void begin(LongRead read);
+  [[nodiscard]] bool find_keys(const LongRead& read) const;
+  [[nodiscard]] bool has_memory_for(std::size_t bytes) const;
+  void respond(const LongRead& read);
+  void free_sent_responses();
+
+  env::Env& env_;
+  ServiceContext& context_;
+  const LongReadLimits& limits_ = context_.limits.long_reads;
+  env::Mailbox<LongRead> mailbox_;
+  std::deque<LongRead> new_reads_;
+  std::deque<LongRead> undecided_;
+  std::deque<WaitingRead> waiting_;
+  std::vector<StalledRead> stalled_;
+  Instant next_stall_check_ = Instant::min();
+  std::vector<SentResponse> sent_;
+  std::unique_ptr<env::Actor> actor_;
+};
+
+}  // namespace quorate::server

@@ -1,0 +1,197 @@
+#include "server/stats/server_stats.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "server/api/request_description.h"
+#include "server/store/command_codec.h"
+
+namespace quorate::server {
+
+void ServerStats::synced(Duration took, std::uint64_t written,
+                         const std::function<std::string()>& first) {
+  std::uint64_t bytes = 0;
+  {
+    const MutexLock lock{mutex_};
+    values_.syncs.add(took);
+    recent_syncs_.add(took);
+    bytes = written - std::exchange(values_.logged_bytes, written);
+  }
+  if (took > limits_.sync && limits_.report) {
+    limits_.report(
+        {"slow fdatasync", took, limits_.sync, fmt::format("{} bytes of the log", bytes), first()});
+  }
+}
+
+void ServerStats::worked(MachineWork what, Duration took) {
+  const MutexLock lock{mutex_};
+  values_.machine_work[static_cast<std::size_t>(what)].add(took);
+}
+
+void ServerStats::wrote(Duration took) {
+  const MutexLock lock{mutex_};
+  values_.writes.add(took);
+}
+
+void ServerStats::heartbeat_delayed(Duration late) {
+  if (late > limits_.heartbeat) {
+    count(&Values::late_heartbeats);
+  }
+}
+
+void ServerStats::store_full(bool full) {
+  const MutexLock lock{mutex_};
+  values_.store_is_full = full;
+}
+
+bool ServerStats::store_is_full() const {
+  const MutexLock lock{mutex_};
+  return values_.store_is_full;
+}
+
+void ServerStats::log_full(bool full) {
+  const MutexLock lock{mutex_};
+  values_.log_is_full = full;
+}
+
+bool ServerStats::disk_is_full() const {
+  const MutexLock lock{mutex_};
+  return values_.store_is_full || values_.log_is_full;
+}
+
+void ServerStats::set_store_differs(bool differs) {
+  const MutexLock lock{mutex_};
+  values_.store_differs = differs;
+}
+
+bool ServerStats::set_store_damaged() {
+  const MutexLock lock{mutex_};
+  return !std::exchange(values_.store_is_damaged, true);
+}
+
+bool ServerStats::store_is_damaged() const {
+  const MutexLock lock{mutex_};
+  return values_.store_is_damaged;
+}
+
+bool ServerStats::is_damaged_and_not_alone() const {
+  const MutexLock lock{mutex_};
+  return values_.store_is_damaged && members_.size() > 1;
+}
+
+void ServerStats::set_members(std::vector<NodeId> members) {
+  const MutexLock lock{mutex_};
+  members_ = std::move(members);
+}
+
+void ServerStats::measured(NodeId peer, const Traffic& traffic) {
+  const MutexLock lock{mutex_};
+  PeerStats& known = values_.peers[peer];
+  known.round_trips.add(traffic.round_trip);
+  known.traffic = traffic;
+}
+
+void ServerStats::reached(NodeId peer, bool reached) {
+  const MutexLock lock{mutex_};
+  PeerStats& known = values_.peers[peer];
+  known.losses += known.reached && !reached ? 1 : 0;
+  known.reached = reached;
+}
+
+void ServerStats::read_failed(bool late) {
+  const MutexLock lock{mutex_};
+  ++values_.failed_reads;
+  values_.late_reads += late ? 1 : 0;
+}
+
+void ServerStats::was_slow(Duration took, const char* prefix, std::string request) {
+  {
+    const MutexLock lock{mutex_};
+    ++values_.slow_requests;
+  }
+  if (limits_.report) {
+    limits_.report(
+        {"apply request took too long", took, limits_.request, prefix, std::move(request)});
+  }
+}
+
+ServerStats::Values ServerStats::values() const {
+  const MutexLock lock{mutex_};
+  Values shown = values_;
+  const std::span<const NodeId> members = members_;
+  if (!members.empty()) {
+    std::erase_if(shown.peers,
+                  [&](const auto& peer) { return std::ranges::count(members, peer.first) == 0; });
+  }
+  return shown;
+}
+
+Histogram ServerStats::take_recent_syncs() {
+  const MutexLock lock{mutex_};
+  return std::exchange(recent_syncs_, sample_histogram());
+}
+
+// ---- ApplyTimes
+
+void ApplyTimes::begins(std::string_view command) {
+  const Instant now = env_.now();
+  if (!command_.empty()) {
+    stats_.served(now - since_, "", [this] {
+      const auto last = kv::decode_command(command_);
+      return last ? describe(*last) : std::string{"malformed"};
+    });
+  }
+  command_ = command;
+  since_ = now;
+  is_writing_ = command.empty();
+}
+
+void ApplyTimes::applied() {
+  if (std::exchange(is_writing_, false)) {
+    stats_.wrote(env_.now() - since_);
+  }
+}
+
+namespace {
+
+// Returns etcd's name for the requests of a method, or an empty string if etcd does not measure
+// them.
+std::string measured_type_of(const std::string& path) {
+  std::string name = path.substr(path.rfind('/') + 1);
+  if (path.starts_with("/etcdserverpb.Auth/")) {
+    return name.starts_with("Auth") ? name : "Auth" + name;
+  }
+  for (const char* type :
+       {"Range", "Put", "DeleteRange", "Txn", "LeaseGrant", "LeaseRevoke", "Alarm"}) {
+    if (name == type) {
+      return name;
+    }
+  }
+  return name == "Compact" ? "Compaction" : "";
+}
+
+}  // namespace
+
+void CallTimes::measure(const rpc::Router& router, bool all_methods) {
+  const Histogram empty{std::chrono::milliseconds{1}, 14};
+  for (const auto& [path, method] : router.methods()) {
+    if (all_methods) {
+      Histogram& times = times_.emplace(path, empty).first->second;
+      method.counts->observers.emplace_back(
+          [&times](Duration time, rpc::Code) { times.add(time); });
+    }
+    if (const std::string type = measured_type_of(path); !type.empty()) {
+      Histogram& succeeded = request_times_.try_emplace({type, true}, empty).first->second;
+      Histogram& failed = request_times_.try_emplace({type, false}, empty).first->second;
+      method.counts->observers.emplace_back([&succeeded, &failed](Duration time, rpc::Code code) {
+        Histogram& times = code == rpc::Code::kOk ? succeeded : failed;
+        times.add(time);
+      });
+    }
+  }
+}
+
+}  // namespace quorate::server
