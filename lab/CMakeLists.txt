@@ -12,8 +12,8 @@ quorate_module(sim_runtime
   FOLDERS sim/runtime
   LONG Cluster.Under*:Cluster.Corrupt*:Cluster.After*:Cluster.Nodes*:Cluster.Failing*:Cluster.ADisk*
   DEPS sim_env explorer runtime library transport wal raft wire env base)
-quorate_module(sim_store
-  FOLDERS sim/store
+quorate_module(sim_server
+  FOLDERS sim/server
   LONG StoreCluster.Under*
   DEPS sim_env sim_runtime explorer member server server_grpc server_proto runtime raft store base)
 
@@ -24,11 +24,11 @@ quorate_module(live FOLDERS live THREADS DEPS bench course runtime env_posix raf
 quorate_module(live_store
   FOLDERS live/store
   THREADS
-  DEPS sim_store grpc_client server server_http server_proto env_posix env base)
+  DEPS sim_server grpc_client server server_http server_proto env_posix env base)
 
 quorate_module(lab_cli
   FOLDERS cli
-  DEPS cli live_store live bench_fleet bench_etcd bench sim_store sim_runtime course explorer server server_http runtime wal
+  DEPS cli live_store live bench_fleet bench_etcd bench sim_server sim_runtime course explorer server server_http runtime wal
        env_posix env raft wire base)
 quorate_embed(lab_cli playground_page playground.html)
 quorate_binary(quorate-lab cli/main.cc lab_cli)

@@ -21,7 +21,7 @@
 #include "lab/explorer/step.h"
 #include "lab/sim/runtime/cluster.h"
 #include "lab/sim/runtime/liveness.h"
-#include "lab/sim/store/cluster.h"
+#include "lab/sim/server/cluster.h"
 #include "server/cli/command_helpers.h"
 
 namespace quorate::cli {

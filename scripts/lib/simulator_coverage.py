@@ -71,7 +71,7 @@ def main():
         print_share(folder, [folder], lines)
     print(f"{missed} lists the lines that never ran.")
     if percent < MIN_PERCENT:
-        sys.exit(f"The simulator runs less than {MIN_PERCENT} % of the lines. Extend its clients in lab/sim/store.")
+        sys.exit(f"The simulator runs less than {MIN_PERCENT} % of the lines. Extend its clients in lab/sim/server.")
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
 // ServiceLimits: the one value that holds the budgets and thresholds of a member and its store.
 //
 // A number belongs here if the server takes another path when it is reached. The simulator draws
-// small values (lab/sim/store/draw_limits.cc), so that its few keys reach these paths.
+// small values (lab/sim/server/draw_limits.cc), so that its few keys reach these paths.
 //
 // All these limits are local, and members may differ in them. A limit that changes the effect of a
 // command must be a constant instead, or be replicated.

@@ -1,4 +1,4 @@
-// Tests what the backend decides by itself. lab/sim/store tests it with the runtime.
+// Tests what the backend decides by itself. lab/sim/server tests it with the runtime.
 #include "server/cluster/cluster_backend.h"
 
 #include <gmock/gmock.h>

@@ -1,4 +1,4 @@
-// lab/sim/store/cluster_test.cc tests what members do after a verdict.
+// lab/sim/server/cluster_test.cc tests what members do after a verdict.
 #include "server/maintenance/store_guard.h"
 
 #include <gtest/gtest.h>

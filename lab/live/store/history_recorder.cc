@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "lab/sim/store/etcd_messages.h"
+#include "lab/sim/server/etcd_messages.h"
 #include "server/proto/maintenance.pb.h"
 #include "server/proto/watch.pb.h"
 

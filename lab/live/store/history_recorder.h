@@ -12,8 +12,8 @@
 #include <utility>
 #include <vector>
 
-#include "lab/sim/store/client_environment.h"
-#include "lab/sim/store/history.h"
+#include "lab/sim/server/client_environment.h"
+#include "lab/sim/server/history.h"
 
 namespace quorate::livestore {
 

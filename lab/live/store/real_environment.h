@@ -11,7 +11,7 @@
 #include "env/env.h"
 #include "env/mailbox.h"
 #include "env/timer_wheel.h"
-#include "lab/sim/store/client_environment.h"
+#include "lab/sim/server/client_environment.h"
 #include "server/tools/grpc_client/endpoint_connection.h"
 
 namespace quorate::livestore {

@@ -13,7 +13,7 @@
 
 #include "lab/live/store/history_recorder.h"
 #include "lab/live/store/real_environment.h"
-#include "lab/sim/store/clients.h"
+#include "lab/sim/server/clients.h"
 
 namespace quorate::livestore {
 

@@ -1,0 +1,352 @@
+#include "lab/sim/server/simulated_server.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "env/sim/tls.h"
+#include "lab/sim/server/draw_limits.h"
+#include "server/store/store_hash.h"
+
+namespace quorate::storesim {
+namespace {
+
+constexpr Duration kPollInterval = std::chrono::milliseconds{10};
+constexpr Duration kRestartDelay = std::chrono::seconds{1};
+constexpr const char* kImageFile = "/store.image";
+constexpr std::uint64_t kMaxImage = std::uint64_t{1} << 30U;
+
+// A view whose reads sometimes take time. So the applier writes, compacts and installs snapshots in
+// the middle of a long read, as it does beside real threads.
+class SlowView final : public kv::EngineReader {
+ public:
+  SlowView(std::shared_ptr<const kv::EngineReader> view, simenv::Machine& machine)
+      : view_(std::move(view)), machine_(machine) {}
+
+  [[nodiscard]] Result<std::optional<Bytes>> get(std::string_view key) const override {
+    pass_time();
+    return view_->get(key);
+  }
+  [[nodiscard]] Result<void> scan(std::string_view from, std::string_view to,
+                                  Visit visit) const override {
+    pass_time();
+    return view_->scan(from, to, visit);
+  }
+
+ private:
+  void pass_time() const {
+    if (machine_.event_queue().running != applier_ && machine_.random().one_in(100)) {
+      machine_.busy(
+          machine_.random().between(Duration{1}, Duration{std::chrono::milliseconds{50}}));
+    }
+  }
+
+  const std::shared_ptr<const kv::EngineReader> view_;
+  simenv::Machine& machine_;
+  const simenv::SimulatedThread* const applier_ = machine_.event_queue().running;
+};
+
+class SimulatedEngine final : public kv::MemoryEngine {
+ public:
+  SimulatedEngine(env::Files& files, simenv::Machine& machine)
+      : MemoryEngine(image_files(files), kImageFile), machine_(machine) {}
+
+  Result<std::shared_ptr<const kv::EngineReader>> view() override {
+    return std::shared_ptr<const kv::EngineReader>{
+        std::make_shared<SlowView>(MemoryEngine::view().value(), machine_)};
+  }
+
+ private:
+  simenv::Machine& machine_;
+};
+
+// Ends the process with the number `life`, and starts the next one `downtime` later, if that is
+// set.
+void end_process(simenv::World& world, simenv::Machine& machine, std::uint64_t life,
+                 std::optional<Duration> downtime) {
+  if (machine.life() == life && machine.up() && !machine.paused()) {
+    machine.stop();
+  }
+  if (machine.life() == life) {
+    world.after(kPollInterval,
+                [=, &world, &machine] { end_process(world, machine, life, downtime); });
+  } else if (downtime) {
+    world.after(*downtime, [life, &machine] {
+      if (machine.down() && machine.life() == life + 1) {
+        machine.start();
+      }
+    });
+  }
+}
+
+server::ServeOptions flags_of(const MemberSetup& setup) {
+  server::ServeOptions flags;
+  flags.name = setup.machine;
+  flags.data_dir = "/data";
+  flags.quota_bytes = setup.quota_bytes;
+  flags.listen_peer_urls = {peer_url(setup.machine, setup.uses_tls)};
+  flags.initial_advertise_peer_urls = flags.listen_peer_urls;
+  for (const Location& member : setup.members.all()) {
+    const std::string& name = member.address.host;
+    flags.initial_cluster +=
+        (flags.initial_cluster.empty() ? "" : ",") + name + "=" + peer_url(name, setup.uses_tls);
+  }
+  flags.initial_cluster_state = setup.joins ? "existing" : "new";
+  flags.initial_corrupt_check = setup.checks_keys_at_start;
+  flags.corrupt_check_time = std::chrono::seconds{50};
+  flags.bcrypt_cost = 4;  // the lowest one, because hashing passwords takes long
+  return flags;
+}
+
+}  // namespace
+
+Pair pair_in(const kv::KeyValue& kv) {
+  return {std::string{kv.key.text()},
+          std::string{kv.value.text()},
+          kv.create_revision,
+          kv.mod_revision,
+          kv.version,
+          kv.lease};
+}
+
+kv::ImageFiles image_files(env::Files& files) {
+  return {[&files](const std::string& path, std::string_view bytes) {
+            return env::replace(files, path, bytes);
+          },
+          [&files](const std::string& path) -> Result<std::string> {
+            return env::read_all(files, path, kMaxImage);
+          }};
+}
+
+// ---- Recorder
+
+void Recorder::applied(kv::AppliedBatch& applied) {
+  simenv::Machine& machine = world_.machine(name_);
+  while (shared_.stalled_store == &machine && !machine.down()) {
+    machine.busy(kPollInterval);
+  }
+  note_events(applied);
+  note_hash(applied);
+  shared_.ledger.note_compaction(applied.compacted);
+  next_.applied(applied);
+}
+
+void Recorder::note_events(const kv::AppliedBatch& applied) {
+  std::map<std::int64_t, Changes> by_revision;
+  for (const kv::ChangeEvent& event : applied.events) {
+    by_revision[event.revision.main].push_back(
+        {event.kind == kv::EventKind::kDelete, pair_in(event.kv)});
+  }
+  const auto revisions = static_cast<std::int64_t>(by_revision.size());
+  if (recorded_ != 0 && !applied.replaced && applied.revision - recorded_ != revisions) {
+    shared_.note(name_ + " went from revision " + std::to_string(recorded_) + " to " +
+                 std::to_string(applied.revision) + " and reported " + std::to_string(revisions));
+  }
+  recorded_ = applied.revision;
+  for (const auto& [revision, changes] : by_revision) {
+    const std::string wrong = shared_.ledger.note(revision, changes, world_.now(), name_);
+    if (!wrong.empty()) {
+      shared_.note(wrong);
+    }
+  }
+}
+
+// Records the hash at every tenth revision, because it takes long to compute.
+void Recorder::note_hash(const kv::AppliedBatch& applied) {
+  constexpr std::int64_t kInterval = 10;
+  const std::int64_t revision = applied.revision / kInterval * kInterval;
+  if (revision <= std::max(hashed_, applied.compacted)) {
+    return;
+  }
+  hashed_ = revision;
+  const auto snapshot = store_->view();
+  const auto hash = snapshot ? kv::hash_at(snapshot.value(), revision) : snapshot.error();
+  if (!hash) {
+    shared_.note(name_ + " has no hash: " + hash.error().message);
+    return;
+  }
+  const std::string wrong =
+      shared_.ledger.note_hash(revision, applied.compacted, hash.value(), name_);
+  if (!wrong.empty()) {
+    shared_.note(wrong);
+  }
+}
+
+// ---- The process
+
+SimulatedServer::SimulatedServer(env::Env& env, simenv::World& world, MemberSetup setup,
+                                 Shared& shared)
+    : env_(env), world_(world), setup_(std::move(setup)), shared_(shared) {
+  if (machine_.life() > 1) {
+    trace_note("restarted");
+  }
+}
+
+SimulatedServer::~SimulatedServer() {
+  shared_.servers.erase(&machine_);
+  member_.reset();
+  trace_note("crashed");
+}
+
+std::unique_ptr<simenv::Program> SimulatedServer::start(env::Env& env, simenv::World& world,
+                                                        const MemberSetup& setup, Shared& shared) {
+  auto server = std::make_unique<SimulatedServer>(env, world, setup, shared);
+  if (const auto started = server->start_member(); !started) {
+    server->on_stopped(started);
+  }
+  server->started_->wait();
+  return server;
+}
+
+Result<void> SimulatedServer::start_member() {
+  server::ServeOptions flags = flags_of(setup_);
+  if (setup_.draws_settings) {
+    draw_flags(machine_.random(), flags);
+  }
+  auto config = server::make_server_config(flags, env_);
+  QUORATE_RETURN_IF_ERROR(config);
+  if (!setup_.joins) {  // traces are easier to read with small ids than with the hashes of URLs
+    config->self = setup_.id;
+    config->members = setup_.members;
+  }
+  if (setup_.uses_tls) {
+    config->peer_tls = simenv::tls_credentials();
+  }
+  needs_identity_ = config->joins && config->is_first_start;
+  server::Logger& log = *this;
+  server::MemberHost& host = *this;
+  member_ = std::make_unique<server::Member>(env_, log, host, flags, *config);
+  shared_.servers[&machine_] = this;
+  return {};
+}
+
+void SimulatedServer::restart(Duration downtime) {
+  downtime_ = downtime;
+  member_->stop();
+}
+
+// A member that stops without an error and without a signal believes that it was removed.
+void SimulatedServer::on_stopped(const Result<void>& result) {
+  const bool may_be_removed = shared_.may_be_removed.contains(setup_.machine);
+  if (result ? !downtime_
+             : result.error().message.find("permanently removed") != std::string::npos) {
+    shared_.have_left.insert(setup_.machine);
+    if (!may_be_removed) {
+      shared_.note(setup_.machine + " stops as a removed member, although it was not removed");
+    }
+  } else if (!result) {
+    downtime_ = kRestartDelay;
+    if (result.error().message.find("does not use its store") != std::string::npos) {
+      shared_.note(setup_.machine + ": " + result.error().message);  // no fault excuses this
+    } else if (needs_identity_ && may_be_removed) {
+      shared_.have_left.insert(setup_.machine);
+    } else if (!needs_identity_ && !disk_can_fail_ && !machine_.down()) {
+      shared_.note(setup_.machine + " fails: " + result.error().message);
+    }
+  }
+  started_->notify();
+  world_.after(Duration{0},
+               [&world = world_, &machine = machine_, life = machine_.life(),
+                downtime = downtime_] { end_process(world, machine, life, downtime); });
+}
+
+// ---- The parts of the member
+
+std::unique_ptr<kv::Store> SimulatedServer::make_store(const StoreSettings& settings) {
+  if (!recorder_) {
+    recorder_ = std::make_unique<Recorder>(world_, setup_.machine, shared_, *settings.listener);
+  }
+  auto store =
+      std::make_unique<kv::Store>(std::make_unique<SimulatedEngine>(env_.files(), machine_),
+                                  recorder_.get(), kv::kCommandVersion, settings.limits);
+  recorder_->look_at(*store);
+  return store;
+}
+
+Result<std::unique_ptr<server::ClientPort>> SimulatedServer::open_port(
+    const server::ServerConfig& /*config*/, const rpc::Router& router, tls::TlsPort* /*tls*/) {
+  const auto on_overload = [&shared = shared_,
+                            refuses_reads = refuses_reads_](std::string_view path) {
+    // The simulated clients are too few to overload a member, except for its queues of long reads.
+    const bool is_read = path.ends_with("/Range") || path.ends_with("/Txn");
+    if (!(is_read && refuses_reads) && !path.ends_with("/Usage")) {
+      shared.note("a member answers " + std::string{path} + " with `too many requests`");
+    }
+  };
+  auto connection =
+      std::make_unique<SimulatedConnection>(world_, router, on_overload, shared_.unanswered_calls);
+  connection_ = connection.get();
+  started_->notify();
+  return {std::move(connection)};
+}
+
+void SimulatedServer::adjust(RuntimeOptions& options) {
+  needs_identity_ = false;
+  QUORATE_ASSERT(options.id == setup_.id);
+  options.log.segment_bytes = setup_.segment_bytes;
+  options.snapshots.after_bytes = setup_.snapshot_after_bytes;
+  options.core.compaction_tail = 20;
+  options.deadline = setup_.request_deadline;
+}
+
+void SimulatedServer::adjust_limits(server::ServiceLimits& limits) {
+  if (setup_.draws_settings) {
+    draw_limits(machine_.random(), limits);
+    refuses_reads_ = limits.long_reads.memory < server::LongReadLimits{}.memory;
+  }
+}
+
+// ---- The log is a part of the trace.
+
+bool SimulatedServer::is_enabled(server::Severity severity) const {
+  return severity > server::Severity::kDebug && shared_.trace && !shared_.traces_json();
+}
+
+void SimulatedServer::write(server::Severity severity, std::string_view message,
+                            std::span<const server::LogField> fields) {
+  if (!is_enabled(severity)) {
+    return;
+  }
+  std::string line = "log of " + setup_.machine + ": " + std::string{message};
+  for (const server::LogField& field : fields) {
+    if (const auto* text = std::get_if<std::string_view>(&field.value)) {
+      line += " " + std::string{field.name} + "=" + std::string{*text};
+    }
+  }
+  shared_.trace(line);
+}
+
+// ---- Events of the runtime
+
+void SimulatedServer::on_state_change(GroupId /*group*/, const BasicStatus& at, StateChange what) {
+  // A member can win an election and learn of a later term in the same turn.
+  if (what == StateChange::kBecameLeader && at.role == Role::kLeader) {
+    ++shared_.elections;
+    if (shared_.leaders.emplace(at.term, at.id).first->second != at.id) {
+      shared_.note("two leaders in one term, one of them " + describe(at));
+    }
+  }
+  shared_.snapshots_installed += what == StateChange::kSnapshotInstalled ? 1 : 0;
+}
+
+void SimulatedServer::note(const std::string& text) {
+  if (text.find("a bug") != std::string::npos) {
+    shared_.note(setup_.machine + ": " + text);
+  }
+}
+
+void SimulatedServer::trace_note(const char* what) const {
+  if (shared_.trace) {
+    shared_.trace(raft::trace_note(shared_.trace_format, world_.now(), setup_.id, {}, what));
+  }
+}
+
+// Traces the step with the simulator's time, because the clocks of the members differ.
+void SimulatedServer::on_step(GroupId /*group*/, Instant /*now*/, const BasicStatus& before,
+                              const BasicStatus& after, const Event* event, const Output& output) {
+  for (const std::string& line :
+       trace(shared_.trace_format, world_.now(), before, after, event, output)) {
+    shared_.trace(line);
+  }
+}
+
+}  // namespace quorate::storesim
