@@ -20,7 +20,6 @@ quorate_module(sim_server
 quorate_module(bench FOLDERS bench DEPS library runtime env_posix raft wal transport wire env base)
 quorate_module(bench_etcd FOLDERS bench/etcd DEPS bench grpc_client server_http server_proto env_tls env_posix env base)
 quorate_module(bench_fleet FOLDERS bench/fleet DEPS bench_etcd bench grpc_client server_proto env_posix env base)
-quorate_module(live FOLDERS live THREADS DEPS bench course runtime env_posix raft wal transport wire env base)
 quorate_module(live_store
   FOLDERS live/store
   THREADS
@@ -28,7 +27,7 @@ quorate_module(live_store
 
 quorate_module(lab_cli
   FOLDERS cli
-  DEPS cli live_store live bench_fleet bench_etcd bench sim_server sim_runtime course explorer server server_http runtime wal
+  DEPS cli live_store bench_fleet bench_etcd bench sim_server sim_runtime course explorer server server_http runtime wal
        env_posix env raft wire base)
 quorate_embed(lab_cli playground_page playground.html)
 quorate_binary(quorate-lab cli/main.cc lab_cli)

@@ -19,7 +19,6 @@ const Program& lab_program() {
               add_play_command,
               add_sim_command,
               add_lab_command,
-              add_lab_member_command,
               add_store_trial_command,
               add_check_command,
               add_timeline_command,

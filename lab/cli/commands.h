@@ -10,7 +10,6 @@ void add_demo_command(CLI::App& app, int& exit_code);
 void add_play_command(CLI::App& app, int& exit_code);
 void add_sim_command(CLI::App& app, int& exit_code);
 void add_lab_command(CLI::App& app, int& exit_code);
-void add_lab_member_command(CLI::App& app, int& exit_code);
 void add_store_trial_command(CLI::App& app, int& exit_code);
 void add_check_command(CLI::App& app, int& exit_code);
 void add_timeline_command(CLI::App& app, int& exit_code);

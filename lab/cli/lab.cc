@@ -1,13 +1,8 @@
-// `quorate-lab lab`: runs the tests of the MIT labs, either with cores in virtual time or with
-// whole nodes in processes. Also has `quorate-lab lab-member`, the process of each peer in the
-// second case.
-#include <unistd.h>
+// `quorate-lab lab`: runs the tests of the MIT labs with cores in virtual time.
 #include <CLI/CLI.hpp>
 #include <algorithm>
-#include <csignal>
 #include <cstdint>
 #include <cstdio>
-#include <cstdlib>
 #include <limits>
 #include <memory>
 #include <set>
@@ -23,8 +18,6 @@
 #include "lab/course/report.h"
 #include "lab/course/runner.h"
 #include "lab/explorer/shrink.h"
-#include "lab/live/lab_member.h"
-#include "lab/live/process_cluster.h"
 #include "server/cli/command_helpers.h"
 
 namespace quorate::cli {
@@ -39,8 +32,6 @@ struct LabArguments {
   bool trace = false;
   bool table = false;
   std::string html;
-  std::string on = "virtual-time";
-  std::string directory = "/var/tmp";
 };
 
 void print_out(const std::string& line) {
@@ -61,17 +52,6 @@ std::vector<lab::Scenario> select(const std::vector<std::string>& filters) {
     std::erase_if(all, [&](const lab::Scenario& each) { return !names.contains(each.name); });
   }
   return all;
-}
-
-// Returns the function that creates a cluster of processes, or an empty function for virtual time.
-lab::MakeCluster maker(const LabArguments& arguments) {
-  if (arguments.on == "processes") {
-    return [arguments](const lab::Shape& shape, std::uint64_t seed) {
-      return std::make_unique<lab::ProcessCluster>(shape, arguments.settings, seed,
-                                                   arguments.directory);
-    };
-  }
-  return {};
 }
 
 int nothing_matches(const std::vector<std::string>& filters) {
@@ -125,22 +105,13 @@ int run_lab(const LabArguments& arguments) {
                  .runs = arguments.runs,
                  .seed = arguments.seed,
                  .jobs = arguments.jobs,
-                 .settings = arguments.settings,
-                 .trace = {},
-                 .make = maker(arguments)};
+                 .settings = arguments.settings};
   if (plan.scenarios.empty()) {
     return nothing_matches(arguments.filters);
-  }
-  const std::string more = plan.make ? " --on " + arguments.on : "";
-  if ((arguments.trace || !arguments.html.empty()) && plan.make) {
-    std::fprintf(stderr, "quorate-lab lab: %s works only in virtual time; omit --on\n",
-                 arguments.trace ? "--trace" : "--html");
-    return 2;
   }
   if (arguments.trace) {
     plan.trace = print_out;
   }
-  std::signal(SIGPIPE, SIG_IGN);  // writing to a peer that was killed must not end this process
   Progress progress{"runs"};
   std::vector<lab::Runs> all;
   std::uint64_t passed = 0;
@@ -152,7 +123,7 @@ int run_lab(const LabArguments& arguments) {
     if (!arguments.table) {
       print_out(lab::summary(runs));
     }
-    for (const std::string& line : lab::failures(runs, plan.settings, more)) {
+    for (const std::string& line : lab::failures(runs, plan.settings)) {
       print_out(line);
     }
     all.push_back(runs);
@@ -173,23 +144,9 @@ Examples:
   quorate-lab lab                              run all tests, in a few seconds
   quorate-lab lab Backup2B --seed 17 --trace   run one test, and print every step of every core
   quorate-lab lab 2A --runs 10000              run the election tests with 10,000 seeds
-  quorate-lab lab Persist --on processes       test whole nodes, which are killed with kill -9
 
 docs/learning/lab-suite.md describes the tests.
 )";
-
-// Runs one peer until its input ends. This means that the process that started it has ended, so the
-// peer exits at once, without cleaning up.
-int run_lab_member(const lab::LabMember::Setup& setup) {
-  try {
-    lab::LabMember member{setup};
-    member.run(STDIN_FILENO, STDOUT_FILENO);
-    std::_Exit(0);
-  } catch (const lab::Failed& failure) {
-    std::fprintf(stderr, "quorate-lab lab-member: %s\n", failure.what());
-    return 1;
-  }
-}
 
 }  // namespace
 
@@ -200,16 +157,6 @@ void add_lab_command(CLI::App& app, int& exit_code) {
   command->footer(kLabExamples);
   command->add_option("FILTER", arguments->filters,
                       "Name of a test, or a part of several names; the default is all tests");
-  command
-      ->add_option("--on", arguments->on,
-                   "virtual-time: test the core in virtual time; processes: test whole nodes in "
-                   "real processes")
-      ->check(CLI::IsMember({"virtual-time", "processes"}))
-      ->capture_default_str();
-  command
-      ->add_option("--dir", arguments->directory,
-                   "Directory for the temporary files of the processes")
-      ->capture_default_str();
   command->add_option("--runs", arguments->runs, "Number of seeds with which each test runs")
       ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{100'000'000}))
       ->capture_default_str();
@@ -220,7 +167,7 @@ void add_lab_command(CLI::App& app, int& exit_code) {
       ->check(CLI::Range(std::size_t{1}, std::size_t{1024}))
       ->capture_default_str();
   command->add_flag("--pre-vote", arguments->settings.pre_vote,
-                    "Enable PreVote, which the course does not have; processes always use it");
+                    "Enable PreVote, which the course does not have");
   command->add_flag("--empty-entry", arguments->settings.empty_entry,
                     "New leaders append an empty entry, which the course does not allow");
   command->add_flag("--trace", arguments->trace,
@@ -230,19 +177,6 @@ void add_lab_command(CLI::App& app, int& exit_code) {
   command->add_flag("--table", arguments->table,
                     "Print a Markdown table that compares the medians with the course's figures");
   command->callback([arguments, &exit_code] { exit_code = run_lab(*arguments); });
-}
-
-void add_lab_member_command(CLI::App& app, int& exit_code) {
-  const auto setup = std::make_shared<lab::LabMember::Setup>();
-  CLI::App* command = app.add_subcommand("lab-member", "Run a peer in a test of the MIT labs");
-  command->group("");  // hidden in the help, because only `quorate-lab lab` starts it
-  command->add_option("--peer", setup->self)->required();
-  command->add_option("--peers", setup->peers)->required();
-  command->add_option("--dir", setup->directory)->required();
-  command->add_option("--seed", setup->seed);
-  command->add_flag("--snapshots", setup->snapshots);
-  command->add_flag("--empty-entry", setup->settings.empty_entry);
-  command->callback([setup, &exit_code] { exit_code = run_lab_member(*setup); });
 }
 
 }  // namespace quorate::cli

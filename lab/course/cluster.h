@@ -1,6 +1,6 @@
 // The interface through which the scenarios of the MIT labs control a group of Raft peers. There
-// are two implementations: a cluster in virtual time (virtual_cluster.h), and one with real
-// processes (lab/live/process_cluster.h).
+// are two implementations: a cluster in virtual time (virtual_cluster.h), and one without Raft,
+// which tests the checks of the scenarios (fake_cluster.h).
 //
 // Peers are numbered from 0. If a check fails or a scenario takes too long, the functions throw
 // `Failed`.

@@ -80,8 +80,7 @@ std::string summary(const Runs& runs) {
   return line;
 }
 
-std::vector<std::string> failures(const Runs& runs, const Settings& settings,
-                                  const std::string& more) {
+std::vector<std::string> failures(const Runs& runs, const Settings& settings) {
   std::vector<std::string> lines;
   std::size_t shown = 0;
   for (std::size_t run = 0; run < runs.outcomes.size(); ++run) {
@@ -90,8 +89,7 @@ std::vector<std::string> failures(const Runs& runs, const Settings& settings,
     }
     lines.push_back("  seed " + std::to_string(runs.seed_of(run)) + ": " +
                     runs.outcomes[run].reason);
-    lines.push_back(more.empty() ? "    replay: " + replay_command(runs, run, settings) + " --trace"
-                                 : "    again: " + replay_command(runs, run, settings) + more);
+    lines.push_back("    replay: " + replay_command(runs, run, settings) + " --trace");
   }
   if (shown > kFailuresShown) {
     lines.push_back("  and " + std::to_string(shown - kFailuresShown) + " more seeds");

@@ -24,9 +24,8 @@ std::string summary(const Runs& runs);
 // Returns the command that repeats one of the runs.
 std::string replay_command(const Runs& runs, std::size_t run, const Settings& settings);
 // For each of the first failed runs, returns the seed, the reason, and the command that repeats the
-// run. `more` contains the options of this command that select a cluster in real time.
-std::vector<std::string> failures(const Runs& runs, const Settings& settings,
-                                  const std::string& more = {});
+// run.
+std::vector<std::string> failures(const Runs& runs, const Settings& settings);
 // Returns a Markdown table that compares the medians with the figures of other solutions.
 std::string table(const std::vector<Runs>& all);
 

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <exception>
 #include <mutex>
 #include <thread>
 #include <utility>
@@ -26,15 +25,12 @@ class ParallelRunner {
     for (std::uint64_t next = taken_++; next < plan_.total(); next = taken_++) {
       const std::size_t scenario = next / plan_.runs;
       const std::size_t run = next % plan_.runs;
-      keep(scenario, run, outcome_of(plan_.scenarios[scenario], plan_.seed + run));
+      keep(scenario, run,
+           run_once(plan_.scenarios[scenario], plan_.settings, plan_.seed + run, plan_.trace));
     }
   }
 
  private:
-  [[nodiscard]] Outcome outcome_of(const Scenario& scenario, std::uint64_t seed) const {
-    return plan_.make ? run_once(scenario, plan_.make, seed)
-                      : run_once(scenario, plan_.settings, seed, plan_.trace);
-  }
   void keep(std::size_t scenario, std::size_t run, Outcome outcome) {
     const std::scoped_lock lock{mutex_};
     results_[scenario].outcomes[run] = std::move(outcome);
@@ -63,28 +59,13 @@ class ParallelRunner {
 
 Outcome run_once(const Scenario& scenario, const Settings& settings, std::uint64_t seed,
                  VirtualCluster::Trace trace) {
-  return run_once(
-      scenario,
-      [&settings, &trace](const Shape& shape, std::uint64_t of_the_world) {
-        return std::make_unique<VirtualCluster>(shape, settings, of_the_world, std::move(trace));
-      },
-      seed);
-}
-
-Outcome run_once(const Scenario& scenario, const MakeCluster& make, std::uint64_t seed) {
   Fingerprint print;
   print.add(scenario.name);
   print.add(seed);
   const std::uint64_t of_the_world = print.value();
   print.add(of_the_world);
-  try {
-    const std::unique_ptr<Cluster> cluster = make(scenario.shape, of_the_world);
-    return play(scenario, *cluster, print.value());
-  } catch (const std::exception& problem) {  // the cluster could not be created
-    Outcome outcome;
-    outcome.reason = problem.what();
-    return outcome;
-  }
+  VirtualCluster cluster{scenario.shape, settings, of_the_world, std::move(trace)};
+  return play(scenario, cluster, print.value());
 }
 
 std::uint64_t Runs::passed() const {

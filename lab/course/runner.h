@@ -1,20 +1,16 @@
-// Runs scenarios with many seeds on several threads. In virtual time, a run depends only on the
-// scenario, the seed and the settings.
+// Runs scenarios with many seeds on several threads. A run depends only on the scenario, the seed
+// and the settings.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <memory>
 #include <vector>
 
 #include "lab/course/scenario.h"
 #include "lab/course/virtual_cluster.h"
 
 namespace quorate::lab {
-
-// Creates the cluster of a run. Throws Failed if this is impossible.
-using MakeCluster = std::function<std::unique_ptr<Cluster>(const Shape&, std::uint64_t seed)>;
 
 struct Plan {
   std::vector<Scenario> scenarios{};
@@ -23,7 +19,6 @@ struct Plan {
   std::size_t jobs = 1;
   Settings settings{};
   VirtualCluster::Trace trace{};  // if set, only one thread is used
-  MakeCluster make{};             // if empty, the clusters run in virtual time
 
   [[nodiscard]] std::uint64_t total() const { return runs * scenarios.size(); }
 };
@@ -31,9 +26,6 @@ struct Plan {
 // Runs a scenario in virtual time. The seed determines the whole run.
 Outcome run_once(const Scenario& scenario, const Settings& settings, std::uint64_t seed,
                  VirtualCluster::Trace trace = {});
-
-// Runs a scenario in real time, on a cluster from `make`. The seed determines only the commands.
-Outcome run_once(const Scenario& scenario, const MakeCluster& make, std::uint64_t seed);
 
 // The results of one scenario, in the order of the seeds.
 struct Runs {

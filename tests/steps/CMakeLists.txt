@@ -93,7 +93,6 @@ step(ci busy sim_tls sh -c
 step(ci busy lab_elections ${quorate_lab} lab Election --runs 10000 --jobs ${JOBS})
 step(ci busy lab_table bash -o pipefail -c
   "${quorate_lab} lab --runs 20 --jobs ${JOBS} --table | (! grep -vxFf docs/learning/lab-suite.md)")
-step(ci waits lab_processes ${quorate_lab} lab 2A 2B Persist --on processes --jobs 8)
 step(ci waits mutants_fit scripts/dev/mutants --list)
 step(ci busy fuzz scripts/dev/fuzz 5)
 
@@ -192,9 +191,6 @@ step(night busy fuzz_long scripts/dev/fuzz 60)
 step(night busy costly_requests_search ${python} tests/server/costly_requests.py ${quorate} --seconds 600 --seed ${SEED})
 step(night busy rocks_killed env QUORATE_CRASH_ROUNDS=1000 QUORATE_CRASH_FIRST=${SEED}
   build/bin/store_rocks_test --gtest_filter=RocksCrash.*)
-step(night waits lab_whole ${quorate_lab} lab --on processes --seed ${SEED} --jobs 6)
-step(night busy lab_whole_tsan sh -c
-  "scripts/dev/build tsan quorate-lab && build/tsan/quorate-lab lab --on processes --seed ${SEED} --jobs 6")
 step(night waits idle_long ${python} tests/server/idle.py ${quorate} 900)
 step(night waits rpcs_newest ${with_etcd} --newest ${python} tests/server/rpcs/run.py ${quorate} --live)
 seeds(runs 12)
