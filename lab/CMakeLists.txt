@@ -20,14 +20,14 @@ quorate_module(sim_server
 quorate_module(bench FOLDERS bench DEPS library runtime env_posix raft wal transport wire env base)
 quorate_module(bench_etcd FOLDERS bench/etcd DEPS bench grpc_client server_http server_proto env_tls env_posix env base)
 quorate_module(bench_fleet FOLDERS bench/fleet DEPS bench_etcd bench grpc_client server_proto env_posix env base)
-quorate_module(live_store
-  FOLDERS live/store
+quorate_module(trial
+  FOLDERS trial
   THREADS
   DEPS sim_server grpc_client server server_http server_proto env_posix env base)
 
 quorate_module(lab_cli
   FOLDERS cli
-  DEPS cli live_store bench_fleet bench_etcd bench sim_server sim_runtime course explorer server server_http runtime wal
+  DEPS cli trial bench_fleet bench_etcd bench sim_server sim_runtime course explorer server server_http runtime wal
        env_posix env raft wire base)
 quorate_embed(lab_cli playground_page playground.html)
 quorate_binary(quorate-lab cli/main.cc lab_cli)

@@ -19,7 +19,7 @@
 
 #include "env/posix/env.h"
 #include "lab/cli/commands.h"
-#include "lab/live/store/trial.h"
+#include "lab/trial/trial.h"
 
 namespace quorate::cli {
 namespace {

@@ -1,5 +1,5 @@
 // ClientEnvironment: gives the clients of a store a clock, random numbers, and connections to the
-// members. The members are either simulated (member.h) or real processes (lab/live/store), so
+// members. The members are either simulated (member.h) or real processes (lab/trial), so
 // the same clients and checks test both.
 #pragma once
 

@@ -1,4 +1,4 @@
-#include "lab/live/store/history_recorder.h"
+#include "lab/trial/history_recorder.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "lab/live/store/real_environment.h"
+#include "lab/trial/real_environment.h"
 
 #include <algorithm>
 #include <utility>

@@ -11,9 +11,9 @@
 #include <utility>
 #include <vector>
 
-#include "lab/live/store/history_recorder.h"
-#include "lab/live/store/real_environment.h"
 #include "lab/sim/server/clients.h"
+#include "lab/trial/history_recorder.h"
+#include "lab/trial/real_environment.h"
 
 namespace quorate::livestore {
 

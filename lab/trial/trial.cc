@@ -1,4 +1,4 @@
-#include "lab/live/store/trial.h"
+#include "lab/trial/trial.h"
 
 #include <chrono>
 #include <future>
