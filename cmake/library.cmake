@@ -2,7 +2,7 @@
 #
 #   quorate_static, quorate_shared   -> libquorate.a, libquorate.so
 #   quorate::quorate                 -> one of the two, depending on BUILD_SHARED_LIBS
-#   quorate::testing                 -> libquorate_testing.a: the simulator and the conformance suites
+#   quorate::testing                 -> libquorate_testing.a: the simulator and the conformance suite
 #   quorate_conformance_module       -> libquorate_conformance.so, for languages that load the C interface at run time
 
 include(GNUInstallDirs)
@@ -139,7 +139,6 @@ function(quorate_examples)
   set(needs_sqlite SQLite::SQLite3)
   set(needs_rocksdb RocksDB::rocksdb-shared)
   set(needs_redirect quorate_asio)
-  set(needs_core_with_parts quorate::testing)
 
   add_custom_target(examples)
   file(GLOB folders CONFIGURE_DEPENDS LIST_DIRECTORIES true "${PROJECT_SOURCE_DIR}/examples/*")

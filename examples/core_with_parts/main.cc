@@ -1,9 +1,7 @@
 // The Raft core with your own storage and network. Three members replicate a set of names.
 //
-// `File` stores the log, and `Direct` is the network. Replace them with your own classes. The
-// program first tests both classes with quorate/conformance.h.
+// `File` stores the log, and a `Send` function is the network. Replace them with your own code.
 #include <fcntl.h>
-#include <quorate/conformance.h>
 #include <quorate/quorate.h>
 #include <unistd.h>
 
@@ -13,18 +11,18 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
+#include <functional>
 #include <iostream>
 #include <iterator>
 #include <map>
-#include <memory>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
-using namespace quorate::conformance;
-using quorate::Result;
 using Clock = std::chrono::steady_clock;
 
 namespace {
@@ -40,27 +38,30 @@ void demand(bool holds, const std::string& otherwise) {
 
 // Stores the state and the snapshot in one file. It writes a new file, syncs it, and renames it, so
 // that a crash leaves either the old file or the new one.
-class File : public CoreStore {
+class File {
  public:
-  explicit File(std::string folder)
-      : folder_(std::move(folder)), snapshot_(File::load().value().snapshot) {}
+  struct Content {
+    std::string state;     // empty if nothing was stored
+    std::string snapshot;  // empty if there is none
+  };
 
-  Result<void> store(std::string_view state, std::optional<std::string_view> snapshot) override {
+  explicit File(std::string folder) : folder_(std::move(folder)), snapshot_(load().snapshot) {}
+
+  // Replaces the state, and the snapshot if there is a new one. Returns whether both are durable.
+  bool store(std::string_view state, std::optional<std::string_view> snapshot) {
     snapshot_ = snapshot.value_or(snapshot_);
-    std::ofstream{folder_ + "/new", std::ios::binary} << state.size() << '\n' << state << snapshot_;
-    if (!sync(folder_ + "/new") || std::rename((folder_ + "/new").c_str(), path().c_str()) != 0 ||
-        !sync(folder_)) {
-      return quorate::Error{quorate::ErrorCode::kIo, path() + " could not be written"};
-    }
-    return {};
+    const std::string next = folder_ + "/new";
+    std::ofstream file{next, std::ios::binary};
+    file << state.size() << '\n' << state << snapshot_ << std::flush;
+    return file && sync(next) && std::rename(next.c_str(), path().c_str()) == 0 && sync(folder_);
   }
-  Result<StoredState> load() override {
+  Content load() const {
     std::ifstream file{path(), std::ios::binary};
     std::size_t size = 0;
     file >> size;
     file.get();
     const std::string both{std::istreambuf_iterator<char>{file}, {}};
-    return StoredState{both.substr(0, size), both.substr(std::min(size, both.size()))};
+    return {both.substr(0, size), both.substr(std::min(size, both.size()))};
   }
 
  private:
@@ -76,26 +77,16 @@ class File : public CoreStore {
   std::string snapshot_;
 };
 
-// Delivers messages with a function call, because all members are in this process. A real program
-// uses sockets.
-class Direct : public CoreTransport {
- public:
-  explicit Direct(OnMessage arrived) : arrived_(std::move(arrived)) {}
-  void send(std::uint64_t from, std::uint64_t to, std::string_view message) override {
-    arrived_(to, from, message);
-  }
-
- private:
-  OnMessage arrived_;
-};
+// Sends a message. It may be lost, duplicated, delayed or reordered.
+using Send = std::function<void(std::uint64_t from, std::uint64_t to, std::string_view message)>;
 
 // ---- A member, which connects them with the core
 
 class Member {
  public:
-  Member(std::uint64_t id, std::unique_ptr<CoreStore> store) : id_(id), store_(std::move(store)) {
+  Member(std::uint64_t id, const std::string& folder) : id_(id), file_(folder) {
     const std::uint64_t member_ids[] = {1, 2, 3};
-    const CoreStore::StoredState kept = store_->load().value();
+    const File::Content kept = file_.load();
     quorate_core_config config;
     quorate_core_config_init(&config);
     config.id = id;
@@ -128,7 +119,7 @@ class Member {
 
   // Runs the core until `end` is set: passes the messages in the inbox to it, and carries out its
   // output. Proposes `name` whenever this member becomes the leader.
-  void run(const std::stop_token& end, CoreTransport& transport, const std::string& name) {
+  void run(const std::stop_token& end, const Send& send, const std::string& name) {
     while (!end.stop_requested()) {
       for (const Packet& packet : next_packets(end)) {
         // The result is ignored, because a damaged message does not matter.
@@ -139,7 +130,7 @@ class Member {
       propose_once_per_term(name);
       quorate_output* output = nullptr;
       check(quorate_core_take(core_, &output, &error_));
-      carry_out(*output, transport);
+      carry_out(*output, send);
       quorate_output_free(output);
     }
   }
@@ -178,18 +169,18 @@ class Member {
       proposed_in_ = state.term;
     }
   }
-  void carry_out(const quorate_output& output, CoreTransport& transport) {
+  void carry_out(const quorate_output& output, const Send& send) {
     if (output.state != nullptr) {
       std::optional<std::string_view> snapshot;
       if (output.snapshot != nullptr) {
         snapshot = text(output.snapshot, output.snapshot_size);
       }
-      const auto stored = store_->store(text(output.state, output.state_size), snapshot);
-      demand(stored.has_value(), "the state is not stored, so no message may be sent");
+      const bool stored = file_.store(text(output.state, output.state_size), snapshot);
+      demand(stored, "the state is not stored, so no message may be sent");
     }
     for (std::size_t i = 0; i < output.message_count; ++i) {
       const quorate_message& message = output.messages[i];
-      transport.send(id_, message.to, text(message.bytes, message.size));
+      send(id_, message.to, text(message.bytes, message.size));
     }
     const std::scoped_lock lock{mutex_};
     for (std::size_t i = 0; i < output.apply_count; ++i) {
@@ -202,7 +193,7 @@ class Member {
   }
 
   std::uint64_t id_;
-  std::unique_ptr<CoreStore> store_;
+  File file_;
   quorate_core core_{};
   quorate_error error_{};
   std::uint64_t proposed_in_ = 0;  // a term
@@ -214,14 +205,6 @@ class Member {
 
 // ---- The program
 
-std::unique_ptr<CoreStore> open_store(const std::string& folder) {
-  return std::make_unique<File>(folder);
-}
-std::unique_ptr<CoreTransport> connect(const std::vector<std::uint64_t>& /*members*/,
-                                       CoreTransport::OnMessage arrived) {
-  return std::make_unique<Direct>(std::move(arrived));
-}
-
 // Starts all members, adds a name, and returns when all members have this name and the names of
 // earlier runs.
 void live(const std::filesystem::path& folder, std::set<std::string> names,
@@ -230,14 +213,15 @@ void live(const std::filesystem::path& folder, std::set<std::string> names,
   for (const std::uint64_t id : {1, 2, 3}) {
     const auto own = folder / std::to_string(id);
     std::filesystem::create_directories(own);
-    members.try_emplace(id, id, open_store(own));
+    members.try_emplace(id, id, own);
   }
-  const auto transport = connect({1, 2, 3}, [&](auto to, auto from, std::string_view message) {
+  // All members are in this process, so a call delivers a message. A real program uses sockets.
+  const Send send = [&](std::uint64_t from, std::uint64_t to, std::string_view message) {
     members.at(to).arrived(from, message);
-  });
+  };
   std::vector<std::jthread> threads;  // destroyed first, because they use the objects above
   for (auto& [id, member] : members) {
-    threads.emplace_back([&](const std::stop_token& end) { member.run(end, *transport, added); });
+    threads.emplace_back([&](const std::stop_token& end) { member.run(end, send, added); });
   }
   names.insert(added);
   for (auto& [id, member] : members) {
@@ -251,14 +235,7 @@ void live(const std::filesystem::path& folder, std::set<std::string> names,
 int main() {
   const auto folder =
       std::filesystem::temp_directory_path() / ("core_with_parts-" + std::to_string(::getpid()));
-  std::filesystem::create_directories(folder);
-  std::vector<Failure> failures = check_core_store({open_store, folder});
-  std::ranges::copy(check_core_transport({connect}), std::back_inserter(failures));
-  for (const Failure& failure : failures) {
-    std::cerr << describe(failure) << '\n';
-  }
   live(folder, {}, "ada");
   live(folder, {"ada"}, "grace");  // the first name must still be on disk
   std::filesystem::remove_all(folder);
-  return failures.empty() ? 0 : 1;
 }
