@@ -21,7 +21,7 @@ quorate_module(server_http
 quorate_module(server_log
   FOLDERS log
   DEPS env_posix env base
-  LINK spdlog::spdlog fmt::fmt absl::strings absl::time nlohmann_json::nlohmann_json ZLIB::ZLIB)
+  LINK fmt::fmt absl::strings absl::time nlohmann_json::nlohmann_json ZLIB::ZLIB)
 quorate_module(server
   FOLDERS api auth stats cluster calls read watch lease lock backup_format maintenance monitoring services
   DEPS server_log server_grpc server_proto runtime store wire raft env_posix env base

@@ -26,7 +26,6 @@ LICENSES = {
     "protobuf": "BSD-3-Clause",
     "rocksdb": "Apache-2.0 AND BSD-3-Clause",
     "snappy": "BSD-3-Clause",
-    "spdlog": "MIT",
     "wasi-libc": "MIT AND BSD-2-Clause AND CC0-1.0",
     "xxhash": "BSD-2-Clause",
     "yaml-cpp": "MIT",

@@ -17,7 +17,7 @@ TRIPLETS = {"amd64": "x86_64-linux-gnu", "arm64": "aarch64-linux-gnu"}
 # The program contains code from the headers of these packages, so the linker does not report them.
 HEADER_PACKAGES = ["libcli11-dev", "nlohmann-json3-dev", "libxxhash-dev"]
 # Debian has no archives of these libraries, so they are compiled from these files of Debian's source packages.
-COMPILED_PACKAGES = {"libfmt-dev": ["format.cc", "os.cc"], "libspdlog-dev": ["spdlog.cpp", "file_sinks.cpp"]}
+COMPILED_PACKAGES = {"libfmt-dev": ["format.cc", "os.cc"]}
 PACKAGES = [*HEADER_PACKAGES, *COMPILED_PACKAGES, "libc6-dev", "libstdc++-14-dev", "libabsl-dev", "librocksdb-dev",
             "libnghttp2-dev", "libprotobuf-dev", "libssl-dev", "libcrypt-dev", "libyaml-cpp-dev", "libjemalloc-dev",
             "zlib1g-dev", "ca-certificates", "libleveldb1d"]  # licenses.py needs a notice from the last one
@@ -64,7 +64,7 @@ class StaticProgram:
         """Takes the inputs of the ordinary program's link command, with archives instead of shared libraries."""
         words = shlex.split(output_of(IN_DEBIAN13, "ninja", "-C", self.build, "-t", "commands", "-s", "quorate"))
         shared = {found[1] for word in words if (found := re.search(r"/(lib[^/]+)\.so[.\d]*$", word))}
-        archives = shared.union(ROCKSDB_NEEDS) - {"libcrypt", "libfmt", "libspdlog"}
+        archives = shared.union(ROCKSDB_NEEDS) - {"libcrypt", "libfmt"}
         empty_folder(self.inputs)
         run(IN_DEBIAN13, "cp", *{self.build / word for word in words if word.endswith((".o", ".a"))}, self.inputs)
         for name in archives:
@@ -79,7 +79,7 @@ class StaticProgram:
         flags = [word for word in words if word.startswith(("-f", "-m", "-D", "-O"))]
         for source in sources:
             run(IN_DEBIAN13, "ccache", f"{self.triplet}-g++", f"--sysroot={self.sysroot.root}", f"-ffile-prefix-map={ROOT}/=",
-                *flags, "-std=c++20", "-w", "-D_FORTIFY_SOURCE=2", "-DSPDLOG_COMPILED_LIB", "-DSPDLOG_FMT_EXTERNAL",
+                *flags, "-std=c++20", "-w", "-D_FORTIFY_SOURCE=2",
                 "-ffunction-sections", "-fdata-sections", "-c", source, cwd=self.inputs)
 
     def link(self):

@@ -2,79 +2,66 @@
 
 #include <fcntl.h>
 #include <poll.h>
-#include <spdlog/pattern_formatter.h>
-#include <spdlog/sinks/basic_file_sink.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
-#include <cstdio>
 #include <filesystem>
 #include <future>
 #include <system_error>
 #include <utility>
 
+#include "env/posix/descriptor.h"
 #include "server/log/log_backups.h"
 
 namespace quorate::server {
 namespace {
 
-// spdlog's sinks for the standard streams ignore errors, so lost lines could not be counted.
+Error last_error() { return {ErrorCode::kIo, std::generic_category().message(errno)}; }
+
+Result<void> write_lines(int descriptor, std::string_view lines) {
+  while (!lines.empty()) {
+    const ssize_t written = ::write(descriptor, lines.data(), lines.size());
+    if (written >= 0) {
+      lines.remove_prefix(static_cast<std::size_t>(written));
+    } else if (errno == EAGAIN) {  // the parent process has made the stream non-blocking
+      pollfd writable{descriptor, POLLOUT, 0};
+      ::poll(&writable, 1, -1);
+    } else if (errno != EINTR) {
+      return last_error();
+    }
+  }
+  return {};
+}
+
 class StreamSink final : public LogSink {
  public:
   explicit StreamSink(int descriptor) : descriptor_(descriptor) {}
 
-  Result<void> write(std::string_view lines) override {
-    while (!lines.empty()) {
-      const ssize_t written = ::write(descriptor_, lines.data(), lines.size());
-      if (written >= 0) {
-        lines.remove_prefix(static_cast<std::size_t>(written));
-      } else if (errno == EAGAIN) {  // the parent process has made the stream non-blocking
-        pollfd writable{descriptor_, POLLOUT, 0};
-        ::poll(&writable, 1, -1);
-      } else if (errno != EINTR) {
-        return Error{ErrorCode::kIo, std::generic_category().message(errno)};
-      }
-    }
-    return {};
-  }
+  Result<void> write(std::string_view lines) override { return write_lines(descriptor_, lines); }
   [[nodiscard]] bool is_terminal() const override { return ::isatty(descriptor_) == 1; }
 
  private:
   const int descriptor_;
 };
 
-// Creates a missing file, which other users cannot read. spdlog would let everyone read it.
-void create_log_file(const std::string& path) {
-  const int file = ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0640);
-  if (file >= 0) {
-    ::close(file);
-  } else if (errno != EEXIST) {
-    throw std::system_error{errno, std::generic_category()};
-  }
-}
-
 class FileSink final : public LogSink {
  public:
   FileSink(std::string path, const std::optional<LogRotation>& rotation)
       : path_(std::move(path)), rotation_(rotation) {}
 
-  // Opens the path. After an error, the previous file stays open.
+  // Opens the path. Other users cannot read a new file. After an error, the previous file stays
+  // open.
   Result<void> open() {
-    spdlog::file_event_handlers handlers;
-    handlers.before_open = create_log_file;
-    handlers.after_open = [this](const std::string& /*path*/, std::FILE* file) {
-      std::setvbuf(file, nullptr, _IONBF, 0);
-      ::fstat(::fileno(file), &opened_);
-    };
-    try {
-      sink_ =
-          std::make_unique<spdlog::sinks::basic_file_sink_st>(path_, /*truncate=*/false, handlers);
-    } catch (const std::exception& error) {
-      return Error{ErrorCode::kIo, error.what()};
+    int number = -1;
+    do {
+      number = ::open(path_.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
+    } while (number < 0 && errno == EINTR);
+    if (number < 0) {
+      return last_error();
     }
-    sink_->set_formatter(
-        std::make_unique<spdlog::pattern_formatter>("%v", spdlog::pattern_time_type::utc, ""));
+    file_ = env::Descriptor{number};
+    ::fstat(number, &opened_);
     return {};
   }
 
@@ -82,17 +69,12 @@ class FileSink final : public LogSink {
     if (rotation_) {
       make_room(lines.size(), *rotation_);
     }
-    if (sink_ == nullptr || was_moved()) {
-      if (auto opened = open(); sink_ == nullptr) {
+    if (!file_.valid() || was_moved()) {
+      if (auto opened = open(); !file_.valid()) {
         return opened;
       }
     }
-    try {
-      sink_->log({"", spdlog::level::info, spdlog::string_view_t{lines.data(), lines.size()}});
-    } catch (const std::exception& error) {
-      return Error{ErrorCode::kIo, error.what()};
-    }
-    return {};
+    return write_lines(file_.number(), lines);
   }
 
  private:
@@ -125,7 +107,7 @@ class FileSink final : public LogSink {
   const std::string path_;
   const std::optional<LogRotation> rotation_;
   struct stat opened_ = {};
-  std::unique_ptr<spdlog::sinks::sink> sink_;
+  env::Descriptor file_;
   std::future<void> tidying_;
 };
 
