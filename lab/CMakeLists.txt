@@ -18,8 +18,8 @@ quorate_module(sim_server
   DEPS sim_env sim_runtime explorer member server server_grpc server_proto runtime raft store base)
 
 quorate_module(bench FOLDERS bench DEPS library runtime env_posix raft wal transport wire env base)
-quorate_module(bench_etcd FOLDERS bench/etcd DEPS bench grpc_client server_http server_proto env_tls env_posix env base)
-quorate_module(bench_fleet FOLDERS bench/fleet DEPS bench_etcd bench grpc_client server_proto env_posix env base)
+quorate_module(bench_fleet FOLDERS bench/fleet DEPS bench grpc_client server_http server_proto env_tls env_posix env base)
+quorate_module(bench_etcd FOLDERS bench/etcd DEPS bench_fleet)
 quorate_module(trial
   FOLDERS trial
   THREADS

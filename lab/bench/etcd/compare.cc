@@ -6,8 +6,8 @@
 
 #include "lab/bench/etcd/benchmarks.h"
 #include "lab/bench/etcd/sample.h"
-#include "lab/bench/etcd/server_cluster.h"
 #include "lab/bench/etcd/server_load.h"
+#include "lab/bench/fleet/server_cluster.h"
 
 namespace quorate::bench {
 namespace {

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "env/posix/system.h"
-#include "lab/bench/etcd/client_loop.h"
 #include "lab/bench/etcd/server_load.h"
+#include "lab/bench/fleet/client_loop.h"
 #include "server/proto/kv.pb.h"
 
 namespace quorate::bench {

@@ -9,7 +9,7 @@
 #include "base/assert.h"
 #include "base/random.h"
 #include "env/posix/system.h"
-#include "lab/bench/etcd/client_loop.h"
+#include "lab/bench/fleet/client_loop.h"
 #include "server/proto/kv.pb.h"
 
 namespace quorate::bench {

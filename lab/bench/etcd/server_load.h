@@ -6,8 +6,8 @@
 
 #include "base/result.h"
 #include "lab/bench/bench.h"
-#include "lab/bench/etcd/client_loop.h"
 #include "lab/bench/figures.h"
+#include "lab/bench/fleet/client_loop.h"
 #include "quorate/time.h"
 
 namespace quorate::bench {

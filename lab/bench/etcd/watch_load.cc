@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "env/posix/system.h"
-#include "lab/bench/etcd/client_loop.h"
 #include "lab/bench/etcd/server_load.h"
+#include "lab/bench/fleet/client_loop.h"
 #include "server/proto/kv.pb.h"
 #include "server/proto/watch.pb.h"
 

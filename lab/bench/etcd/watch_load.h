@@ -7,8 +7,8 @@
 
 #include "base/result.h"
 #include "lab/bench/bench.h"
-#include "lab/bench/etcd/server_cluster.h"
 #include "lab/bench/figures.h"
+#include "lab/bench/fleet/server_cluster.h"
 #include "quorate/time.h"
 
 namespace quorate::bench {

@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "lab/bench/bench.h"
-#include "lab/bench/etcd/client_loop.h"
+#include "lab/bench/fleet/client_loop.h"
 
 namespace quorate::bench {
 

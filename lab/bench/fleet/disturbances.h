@@ -5,9 +5,9 @@
 #include <cstdint>
 #include <memory>
 
-#include "lab/bench/etcd/server_cluster.h"
 #include "lab/bench/fleet/calls.h"
 #include "lab/bench/fleet/load.h"
+#include "lab/bench/fleet/server_cluster.h"
 
 namespace quorate::bench {
 

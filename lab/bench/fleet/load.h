@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "env/mutex.h"
-#include "lab/bench/etcd/server_cluster.h"
 #include "lab/bench/fleet/objects.h"
 #include "lab/bench/fleet/recorder.h"
+#include "lab/bench/fleet/server_cluster.h"
 #include "server/proto/watch.pb.h"
 
 namespace quorate::bench {

@@ -7,8 +7,8 @@
 #include <thread>
 #include <vector>
 
-#include "lab/bench/etcd/server_cluster.h"
 #include "lab/bench/fleet/recorder.h"
+#include "lab/bench/fleet/server_cluster.h"
 
 namespace quorate::bench {
 

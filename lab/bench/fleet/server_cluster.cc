@@ -1,4 +1,4 @@
-#include "lab/bench/etcd/server_cluster.h"
+#include "lab/bench/fleet/server_cluster.h"
 
 #include <fcntl.h>
 #include <spawn.h>

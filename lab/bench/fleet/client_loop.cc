@@ -1,4 +1,4 @@
-#include "lab/bench/etcd/client_loop.h"
+#include "lab/bench/fleet/client_loop.h"
 
 #include <arpa/inet.h>
 #include <fcntl.h>

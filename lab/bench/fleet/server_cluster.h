@@ -14,7 +14,7 @@
 #include "base/result.h"
 #include "env/mutex.h"
 #include "lab/bench/bench.h"
-#include "lab/bench/etcd/client_loop.h"
+#include "lab/bench/fleet/client_loop.h"
 #include "lab/bench/local_cluster.h"
 #include "quorate/time.h"
 #include "server/proto/maintenance.pb.h"
