@@ -19,7 +19,6 @@ quorate_module(sim_server
 
 quorate_module(bench FOLDERS bench DEPS library runtime env_posix raft wal transport wire env base)
 quorate_module(bench_fleet FOLDERS bench/fleet DEPS bench grpc_client server_http server_proto env_tls env_posix env base)
-quorate_module(bench_etcd FOLDERS bench/etcd DEPS bench_fleet)
 quorate_module(trial
   FOLDERS trial
   THREADS
@@ -27,7 +26,7 @@ quorate_module(trial
 
 quorate_module(lab_cli
   FOLDERS cli
-  DEPS cli trial bench_fleet bench_etcd bench sim_server sim_runtime course explorer server server_http runtime wal
+  DEPS cli trial bench_fleet bench sim_server sim_runtime course explorer server server_http runtime wal
        env_posix env raft wire base)
 quorate_embed(lab_cli playground_page playground.html)
 quorate_binary(quorate-lab cli/main.cc lab_cli)

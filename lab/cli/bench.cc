@@ -13,7 +13,6 @@
 #include <vector>
 
 #include "lab/bench/bench.h"
-#include "lab/bench/etcd/compare.h"
 #include "lab/bench/fleet/fleet.h"
 #include "lab/bench/local_cluster.h"
 #include "lab/bench/member.h"
@@ -290,73 +289,6 @@ void add_snapshots(CLI::App& bench, int& exit_code) {
   });
 }
 
-// ---- etcd
-
-struct EtcdArguments {
-  Common common;
-  bench::EtcdComparison comparison;
-  double seconds = 3;
-};
-
-int run_etcd(EtcdArguments& arguments) {
-  arguments.comparison.length = Duration{static_cast<std::int64_t>(arguments.seconds * 1e6)};
-  return run("etcd", arguments.common, [&](const bench::Setting& setting, Progress& progress) {
-    bool first = !arguments.common.json;
-    return bench::bench_etcd(setting, arguments.comparison, [&](const bench::Finding& found) {
-      if (std::exchange(first, false)) {
-        print_line(progress, bench::etcd_table_head());
-      }
-      print_line(progress, arguments.common.json ? found.json.text() : found.text);
-    });
-  });
-}
-
-void add_etcd(CLI::App& bench, int& exit_code) {
-  const auto arguments = std::make_shared<EtcdArguments>();
-  CLI::App* command = add_benchmark(
-      bench, "etcd", "Compare the server with etcd: clusters of three members, in turns",
-      arguments->common);
-  const std::vector<std::string> works = bench::all_etcd_works();
-  std::string names;
-  for (const std::string& work : works) {
-    names += "\n  " + work;
-  }
-  command->footer(
-      "\nBenchmarks (put-10x10: puts over 10 connections with 10 calls on each):" + names +
-      "\n\nput-light sends 300 puts per second. Each connection has its own address, and idle "
-      "clients are\nconnected, except in put-1x300-alone. Both servers have an election timeout of "
-      "1 s."
-      "\n\nThe CPU time is that of all three servers for one call, event or page. `p99 "
-      "held` is Quorate's\nlatency at the rate that etcd had in the same turn. The run "
-      "fails if an acknowledged put is lost,\nor if the members differ.\n");
-  command
-      ->add_option("--works", arguments->comparison.works,
-                   "Benchmarks to run, separated by commas; the default is all")
-      ->check(CLI::IsMember(works))
-      ->delimiter(',');
-  command
-      ->add_option("--turns", arguments->comparison.turns,
-                   "Turns of each server; the results are medians")
-      ->check(CLI::Range(1, 99))
-      ->capture_default_str();
-  command->add_option("--seconds", arguments->seconds, "Length of each load")
-      ->check(CLI::Range(0.1, 3600.0))
-      ->capture_default_str();
-  command
-      ->add_option("--keys", arguments->comparison.keys,
-                   "Number of keys in the store; keys-1m uses ten times as many")
-      ->check(CLI::Range(100, 10'000'000))
-      ->capture_default_str();
-  command
-      ->add_option("--kills", arguments->comparison.kills,
-                   "How often `failover` kills the leader in each turn")
-      ->check(CLI::Range(1, 1000))
-      ->capture_default_str();
-  command->add_flag("--tls", arguments->common.uses_tls,
-                    "Use TLS with certificates on both sides, for clients and between members");
-  command->callback([arguments, &exit_code] { exit_code = run_etcd(*arguments); });
-}
-
 // ---- fleet
 
 struct FleetArguments {
@@ -468,7 +400,6 @@ void add_bench_command(CLI::App& app, int& exit_code) {
   add_groups(*command, exit_code);
   add_recover(*command, exit_code);
   add_snapshots(*command, exit_code);
-  add_etcd(*command, exit_code);
   add_fleet(*command, exit_code);
 }
 

@@ -32,8 +32,8 @@ TEST(LabWords, AnErrorForATooLargeNumberNamesItsOption) {
 
 TEST(LabWords, AnErrorForAnUnknownFlagNamesASimilarOne) {
   EXPECT_THAT(
-      lab({"bench", "etcd", "--trns", "3"}).error,
-      StartsWith("quorate-lab bench etcd: there is no flag --trns; the nearest is --turns\n"));
+      lab({"bench", "fleet", "--stps", "3"}).error,
+      StartsWith("quorate-lab bench fleet: there is no flag --stps; the nearest is --steps\n"));
 }
 
 TEST(LabWords, ADirectoryCannotBeReplayed) {

@@ -54,6 +54,11 @@ class Small(Fleet):
         self.assertEqual([step["elections"] > 0 for step in results["step"] if step["step"] == "kill-leader"], [True, True])
         self.assertLessEqual({"etcd", "quorate", "kill-leader", "p99"}, set(results["chart"].itertext()))
 
+    def test_the_error_without_etcd_names_the_package(self):
+        done = subprocess.run([LAB, "bench", "fleet"], env={"PATH": "/nowhere"}, capture_output=True, text=True)
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("etcd-server", done.stderr)
+
     def test_a_lost_write_fails_the_run(self):
         self.assertIn("a write is lost", self.error_with_fault("write", "rate=0,restart"))
 
@@ -62,6 +67,15 @@ class Small(Fleet):
 
 
 class AllSteps(Fleet):
+    def test_the_clients_have_several_addresses_and_the_servers_have_equal_timeouts(self):
+        calls = subprocess.run(["strace", "-f", "--seccomp-bpf", "-s", "99", "-e", "trace=bind,execve", LAB, "bench", "fleet",
+                                *TINY.split(), "--steps", "count"], capture_output=True, text=True, check=True).stderr
+        self.assertGreater(len(set(re.findall(r'inet_addr\("(127[.\d]+)"', calls))), 10)
+        starts = [line for line in calls.splitlines() if "--data-dir" in line]
+        self.assertGreaterEqual(len(starts), 6)
+        for line in starts:
+            self.assertIn("--election-timeout=1000", line)
+
     def test_every_step_works(self):
         self.measure(f"{TINY} --servers quorate --steps seconds=2,steady,old-watch,compact,count,pages=300,list,stream,hash,"
                      "backup,join,restart,kill-leader,stop-leader,connections=200,watches=2000,leases=1000,expiry,"

@@ -136,9 +136,8 @@ foreach(test IN ITEMS playground timeline foreign console wasm site)
   set_property(TEST web_${test} APPEND PROPERTY FIXTURES_REQUIRED web)
 endforeach()
 
-# Benchmarks. bench_core fails if the core needs too many instructions or allocations. bench_etcd only has to work.
+# Benchmarks. bench_core fails if the core needs too many instructions or allocations.
 step(ci busy bench_core scripts/dev/bench instructions)
-step(ci alone bench_etcd ${with_etcd} ${python} tests/server/bench_etcd.py ${quorate_lab})
 set(bench_fleet ${python} tests/server/bench_fleet.py ${quorate_lab})
 step(ci waits bench_fleet ${with_etcd} ${bench_fleet} Small)
 
@@ -203,7 +202,7 @@ step(night waits clients_newest ${with_etcd} --newest ${python} tests/server/cli
 step(night waits ctl_newest ${with_etcd} --newest ${python} tests/server/ctl/side_by_side.py ${quorate})
 step(night alone kubeadm sh -c
   "scripts/setup night && exec ${with_etcd} --newest ${python} tests/server/kubeadm.py ${quorate}")
-step(night alone fleet_all_steps ${bench_fleet} AllSteps)
+step(night alone fleet_all_steps ${with_etcd} ${bench_fleet} AllSteps)
 step(night alone fleet_8gb ${bench_fleet} EightGigabytes)
 step(night alone fleet_levelling_off ${bench_fleet} LevellingOff)
 step(night busy packages_whole env QUORATE_WHOLE_PACKAGES=1 ${python} tests/run_python.py packages)

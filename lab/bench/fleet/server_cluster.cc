@@ -53,6 +53,49 @@ Result<pid_t> spawn_program(const std::vector<std::string>& program, int out) {
   return process;
 }
 
+// Returns the disk space of all files below a directory, in bytes.
+double disk_of(const std::string& directory) {
+  double bytes = 0;
+  std::set<ino_t> counted;  // snapshots have hard links to the files of the store
+  std::error_code unknown;
+  for (std::filesystem::recursive_directory_iterator at{directory, unknown}, end;
+       !unknown && at != end; at.increment(unknown)) {
+    struct stat what{};
+    if (::lstat(at->path().c_str(), &what) == 0 && counted.insert(what.st_ino).second) {
+      bytes += static_cast<double>(what.st_blocks) * 512;
+    }
+  }
+  return bytes;
+}
+
+// Runs a program until it ends, and returns its output. Returns an error if it fails.
+Result<std::string> run_program(const std::vector<std::string>& words) {
+  std::array<int, 2> ends{};
+  if (::pipe2(ends.data(), O_CLOEXEC) != 0) {
+    return env::refused("make", "a pipe", errno);
+  }
+  const env::Descriptor in{ends[0]};
+  env::Descriptor out{ends[1]};
+  const auto process = spawn_program(words, out.number());
+  if (!process) {
+    return process.error();
+  }
+  out = env::Descriptor{};
+  std::string printed;
+  std::array<char, 4096> buffer{};
+  for (ssize_t count = 1; count > 0 || (count < 0 && errno == EINTR);) {
+    count = ::read(in.number(), buffer.data(), buffer.size());
+    printed.append(buffer.data(), static_cast<std::size_t>(count > 0 ? count : 0));
+  }
+  int status = 0;
+  while (::waitpid(process.value(), &status, 0) < 0 && errno == EINTR) {
+  }
+  if (status != 0) {
+    return Error{ErrorCode::kIo, words.front() + " failed: " + printed};
+  }
+  return printed;
+}
+
 }  // namespace
 
 Result<std::unique_ptr<ServerProcess>> ServerProcess::start(const std::vector<std::string>& words,
@@ -69,9 +112,6 @@ Result<std::unique_ptr<ServerProcess>> ServerProcess::start(const std::vector<st
 }
 
 ServerProcess::~ServerProcess() { kill(); }
-
-void ServerProcess::pause() { ::kill(process_, SIGSTOP); }
-void ServerProcess::go_on() { ::kill(process_, SIGCONT); }
 
 void ServerProcess::kill() { kill_and_wait(process_); }
 
@@ -122,47 +162,6 @@ void ServerProcess::reset_peak_memory() const {
   std::ofstream{"/proc/" + std::to_string(process_) + "/clear_refs"} << "5";
 }
 
-double disk_of(const std::string& directory) {
-  double bytes = 0;
-  std::set<ino_t> counted;  // snapshots have hard links to the files of the store
-  std::error_code unknown;
-  for (std::filesystem::recursive_directory_iterator at{directory, unknown}, end;
-       !unknown && at != end; at.increment(unknown)) {
-    struct stat what{};
-    if (::lstat(at->path().c_str(), &what) == 0 && counted.insert(what.st_ino).second) {
-      bytes += static_cast<double>(what.st_blocks) * 512;
-    }
-  }
-  return bytes;
-}
-
-Result<std::string> run_program(const std::vector<std::string>& words) {
-  std::array<int, 2> ends{};
-  if (::pipe2(ends.data(), O_CLOEXEC) != 0) {
-    return env::refused("make", "a pipe", errno);
-  }
-  const env::Descriptor in{ends[0]};
-  env::Descriptor out{ends[1]};
-  const auto process = spawn_program(words, out.number());
-  if (!process) {
-    return process.error();
-  }
-  out = env::Descriptor{};
-  std::string printed;
-  std::array<char, 4096> buffer{};
-  for (ssize_t count = 1; count > 0 || (count < 0 && errno == EINTR);) {
-    count = ::read(in.number(), buffer.data(), buffer.size());
-    printed.append(buffer.data(), static_cast<std::size_t>(count > 0 ? count : 0));
-  }
-  int status = 0;
-  while (::waitpid(process.value(), &status, 0) < 0 && errno == EINTR) {
-  }
-  if (status != 0) {
-    return Error{ErrorCode::kIo, words.front() + " failed: " + printed};
-  }
-  return printed;
-}
-
 Result<std::string> find_program(const std::string& name, const std::string& package) {
   const char* path = std::getenv("PATH");
   std::istringstream folders{path != nullptr ? path : "/usr/bin"};
@@ -184,6 +183,8 @@ constexpr Duration kServingTimeout = std::chrono::minutes{5};  // a long log may
 constexpr Duration kTryTimeout = std::chrono::seconds{10};
 constexpr Duration kBetweenTries = std::chrono::milliseconds{5};
 
+std::string name_of(ServerKind kind) { return kind == ServerKind::kEtcd ? "etcd" : "quorate"; }
+
 std::string member_name(std::size_t which) { return "m" + std::to_string(which + 1); }
 
 // Returns the path of the program `quorate`, which is in the same folder as this program.
@@ -200,8 +201,6 @@ etcdserverpb::RangeRequest some_read(bool linearizable) {
 }
 
 }  // namespace
-
-std::string name_of(ServerKind kind) { return kind == ServerKind::kEtcd ? "etcd" : "quorate"; }
 
 Result<std::unique_ptr<ServerCluster>> ServerCluster::start(const Setting& setting,
                                                             ClusterOptions options) {
@@ -304,11 +303,6 @@ std::vector<std::string> ServerCluster::words(std::size_t which) const {
   return words;
 }
 
-ServerProcess& ServerCluster::process(std::size_t which) {
-  const MutexLock lock{mutex_};
-  return *processes_.at(which);
-}
-
 bool ServerCluster::runs(std::size_t which) {
   const MutexLock lock{mutex_};
   return processes_.at(which)->runs();
@@ -382,21 +376,6 @@ Result<void> ServerCluster::await_read(std::size_t which, bool linearizable) {
   }
   return Error{ErrorCode::kIo, "a member of " + name_of(kind()) + " does not answer (" + last +
                                    "); the last line of its log: " + line};
-}
-
-Result<void> ServerCluster::connect_idle_clients(ClientLoop& loop) const {
-  for (std::size_t i = 0; i < 2 * size(); ++i) {
-    auto connection = loop.connect(port(i % size()));
-    if (!connection) {
-      return connection.error();
-    }
-    const auto answer = ask<etcdserverpb::RangeResponse>(
-        loop, *connection.value(), "/etcdserverpb.KV/Range", some_read(false));
-    if (!answer) {
-      return answer.error();
-    }
-  }
-  return {};
 }
 
 Result<std::size_t> ServerCluster::leader() {

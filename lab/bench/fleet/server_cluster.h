@@ -36,9 +36,6 @@ class ServerProcess {
   void kill();
   // Sends SIGTERM, and does not wait.
   void terminate();
-  void pause();
-  // Continues a process after pause().
-  void go_on();
   // Returns whether the process is still running.
   [[nodiscard]] bool runs();
   // Returns the status of waitpid(). Requires: runs() has noticed the end of the process.
@@ -56,18 +53,11 @@ class ServerProcess {
   int wait_status_ = 0;
 };
 
-// Runs a program until it ends, and returns its output. Returns an error if it fails.
-Result<std::string> run_program(const std::vector<std::string>& words);
-
 // Searches PATH for a program, and returns its path. If the program is missing, the error names the
 // Debian package to install.
 Result<std::string> find_program(const std::string& name, const std::string& package);
 
 enum class ServerKind : std::uint8_t { kEtcd, kQuorate };
-std::string name_of(ServerKind kind);
-
-// Returns the disk space of all files below a directory, in bytes.
-double disk_of(const std::string& directory);
 
 struct ClusterOptions {
   ServerKind kind = ServerKind::kQuorate;
@@ -76,7 +66,7 @@ struct ClusterOptions {
   std::vector<std::string> flags{};  // additional flags of all members
 };
 
-// The const functions may be called on any thread, unless another one uses process().
+// The const functions may be called on any thread.
 class ServerCluster {
  public:
   // Starts the servers, and waits until all of them answer requests.
@@ -92,7 +82,6 @@ class ServerCluster {
     return ports_[which].metrics;
   }
   [[nodiscard]] std::string peer_url(std::size_t which) const { return url(ports_[which].peer); }
-  [[nodiscard]] ServerProcess& process(std::size_t which);
   // Returns the data directory of a member.
   [[nodiscard]] std::string directory(std::size_t which) const;
 
@@ -105,8 +94,6 @@ class ServerCluster {
   Result<void> start_again(std::size_t which);
   // Waits until this member answers a read.
   Result<void> await_read(std::size_t which, bool linearizable);
-  // Connects two clients to each member. They send one request, and stay idle until `loop` ends.
-  Result<void> connect_idle_clients(ClientLoop& loop) const;
   // Waits until all members agree on a leader, and returns it.
   Result<std::size_t> leader();
   // Returns the CPU time of all members together, including those that were killed or stopped.

@@ -86,7 +86,7 @@ class CommandsTest(unittest.TestCase):
         if LISTED.match(line):
             line, folder = re.sub(r" *(#|$)", r" --list \1", line, count=1), ROOT
         # Skips the build, which ./dev does first.
-        line = line.replace("./dev bench etcd", "build/quorate-lab bench etcd")
+        line = line.replace("./dev bench fleet", "build/quorate-lab bench fleet")
         # A client's command can fail in the first seconds after a server has started, so it is repeated.
         end = time.monotonic() + (10 if CLIENT.match(line) else 0)
         while (failure := self.run_line(line, folder, environment)) and time.monotonic() < end:
