@@ -351,7 +351,7 @@ void add_fleet(CLI::App& bench, int& exit_code) {
                       "A flag for all servers, as in --flag=--election-timeout=500");
   command
       ->add_option("--output", options.output,
-                   "Save the results as NAME.json, and a chart as NAME.svg")
+                   "Save the results as NAME.json, and charts as NAME.svg and NAME-summary.svg")
       ->type_name("NAME");
   command->add_flag("--no-tls", arguments->no_tls, "Do not use mutual TLS");
   command->callback([arguments, &exit_code] { exit_code = run_fleet(*arguments); });

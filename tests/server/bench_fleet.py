@@ -20,11 +20,12 @@ TINY = "--nodes 1000 --pods 1000"
 
 class Fleet(unittest.TestCase):
     def measure(self, options):
-        """Runs the benchmark, which must succeed in every step. Returns the JSON lines by their kind, and the chart."""
+        """Runs the benchmark, which must succeed in every step. Returns the JSON lines by their kind, and the charts."""
         with tempfile.TemporaryDirectory(dir=os.environ.get("TMPDIR", "/var/tmp")) as folder:
             subprocess.run([LAB, "bench", "fleet", "--dir", folder, "--output", f"{folder}/run", *options.split()], check=True)
-            self.assertCountEqual(os.listdir(folder), ["run.json", "run.svg"])
-            results = {"chart": ElementTree.parse(f"{folder}/run.svg").getroot()}
+            self.assertCountEqual(os.listdir(folder), ["run.json", "run.svg", "run-summary.svg"])
+            results = {"chart": ElementTree.parse(f"{folder}/run.svg").getroot(),
+                       "summary": ElementTree.parse(f"{folder}/run-summary.svg").getroot()}
             for line in map(json.loads, Path(folder, "run.json").read_text().splitlines()):
                 results.setdefault(line["kind"], []).append(line)
         for step in results["step"]:
@@ -49,10 +50,14 @@ class Small(Fleet):
         return done.stderr
 
     def test_both_servers_lose_nothing_when_their_leader_is_killed(self):
-        results = self.measure(f"{TINY} --steps compact,pages=300,kill-leader")
+        results = self.measure(f"{TINY} --steps seconds=1,reads=2,compact,pages=300,kill-leader")
         self.assertEqual([check["server"] for check in results["check"]], ["etcd", "quorate"])
         self.assertEqual([step["elections"] > 0 for step in results["step"] if step["step"] == "kill-leader"], [True, True])
         self.assertLessEqual({"etcd", "quorate", "kill-leader", "p99"}, set(results["chart"].itertext()))
+        labels = [text for text in results["summary"].itertext() if text.strip()]
+        bars = labels[labels.index("Read, 2 at a time") + 1:]
+        for step, bar in zip([step for step in results["step"] if step["step"] == "reads=2"], bars[:2], strict=True):
+            self.assertAlmostEqual(float(bar.removesuffix(" ms")), step["read_p50_ms"], delta=0.01 * (1 + step["read_p50_ms"]))
 
     def test_the_error_without_etcd_names_the_package(self):
         done = subprocess.run([LAB, "bench", "fleet"], env={"PATH": "/nowhere"}, capture_output=True, text=True)
@@ -77,8 +82,8 @@ class AllSteps(Fleet):
             self.assertIn("--election-timeout=1000", line)
 
     def test_every_step_works(self):
-        self.measure(f"{TINY} --servers quorate --steps seconds=2,steady,old-watch,compact,count,pages=300,list,stream,hash,"
-                     "backup,join,restart,kill-leader,stop-leader,connections=200,watches=2000,leases=1000,expiry,"
+        self.measure(f"{TINY} --servers quorate --steps seconds=2,steady,reads=10,old-watch,compact,count,pages=300,list,"
+                     "stream,hash,backup,join,restart,kill-leader,stop-leader,connections=200,watches=2000,leases=1000,expiry,"
                      "compact-every=1,saturate,overload")
 
 
@@ -109,7 +114,7 @@ class ThreadSanitizer(Fleet):
         subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1000m", "quorate", disk], check=True)
         self.addCleanup(subprocess.run, ["umount", disk])
         self.measure(f"--servers {LAB.parent}/tsan/quorate --nodes 500 --pods 3000 --pod-bytes 10000 --steps "
-                     "rate=25,seconds=5,steady,old-watch,compact,count,pages=500,list,stream,hash,backup,join,stop-leader,"
+                     "rate=25,seconds=5,steady,reads=10,old-watch,compact,count,pages=500,list,stream,hash,backup,join,stop-leader,"
                      "connections=50,watches=500,leases=100,expiry,restart,kill-leader,compact-every=2,saturate=50,stop-leader "
                      + " ".join(f"--flag={flag}" for flag in flags))
         self.assertIn("installed a snapshot", log.read_text())

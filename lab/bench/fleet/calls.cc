@@ -55,7 +55,8 @@ Result<void> BlockingClient::call(std::string_view path, const std::string& requ
 Result<void> BlockingClient::call_many(
     std::string_view path, std::size_t count, std::size_t window,
     const std::function<std::string(std::size_t)>& request,
-    const std::function<Result<void>(std::size_t, std::string_view)>& on_response) {
+    const std::function<Result<void>(std::size_t, std::string_view)>& on_response,
+    Instant deadline) {
   QUORATE_RETURN_IF_ERROR(connect());
   std::deque<std::pair<std::size_t, Responses>> running;
   const auto begin = [&](std::size_t number) {
@@ -74,6 +75,9 @@ Result<void> BlockingClient::call_many(
     auto done = run_until(setting_, loop_, oldest, [&] { return end.has_value(); });
     if (done) {
       last_success = env::read_clock();
+      if (last_success >= deadline) {
+        count = next;
+      }
       continue;
     }
     const bool is_temporary =

@@ -61,12 +61,13 @@ class BlockingClient {
 
   // Makes a call, and passes each response to `on_response`, which may be empty.
   Result<void> call(std::string_view path, const std::string& request, OnResponse on_response = {});
-  // Makes the calls 0 to `count` - 1, `window` at a time. Repeats a call if the server is
-  // overloaded or unavailable.
+  // Makes the calls 0 to `count` - 1, `window` at a time, but begins no new one after `deadline`.
+  // Repeats a call if the server is overloaded or unavailable.
   Result<void> call_many(
       std::string_view path, std::size_t count, std::size_t window,
       const std::function<std::string(std::size_t)>& request,
-      const std::function<Result<void>(std::size_t, std::string_view)>& on_response = {});
+      const std::function<Result<void>(std::size_t, std::string_view)>& on_response = {},
+      Instant deadline = kNever);
 
  private:
   Result<void> connect();

@@ -1,5 +1,6 @@
-// Draws the chart of a run. Each server has a column of panels, and all columns have equal scales.
+// Draws the two charts of a run: its course over time, and a summary of its steps.
 #include <algorithm>
+#include <array>
 #include <cmath>
 
 #include <fmt/format.h>
@@ -14,6 +15,8 @@ constexpr double kFirstPanelTop = 165;
 constexpr double kPanelGap = 34;
 constexpr std::string_view kOrange = "#d55e00";
 constexpr std::string_view kBlue = "#0072b2";
+
+// ---- The run over time. Each server has a column of panels, and all columns have equal scales.
 
 using Interval = Timeline::Interval;
 
@@ -168,6 +171,96 @@ std::string draw_column(const ServerResult& result, const std::vector<Panel>& pa
   return svg;
 }
 
+// ---- The summary. Each step has a row, in which each server has a bar for each figure.
+
+constexpr std::array kFigures = {"Time (median of requests)", "CPU time of all members",
+                                 "Anonymous memory"};
+constexpr double kBarDistance = 14;
+constexpr double kLongestBar = 120;
+
+double left_of(std::size_t figure) { return 290 + 200 * static_cast<double>(figure); }
+
+std::string_view color_of(std::size_t server) {
+  constexpr std::array<std::string_view, 4> kColors = {kBlue, "#888", kOrange, "#009e73"};
+  return kColors[server % kColors.size()];
+}
+
+struct Bar {
+  double value = 0;  // not finite: not measured
+  std::string_view unit;
+};
+
+struct StepSummary {
+  std::string title;
+  std::array<Bar, kFigures.size()> bars;
+};
+
+StepSummary summarize(const StepResult& result) {
+  const FleetStep& step = result.step;
+  const Bar memory{in_mib(result.anonymous_bytes), "MiB"};
+  const auto per_request = [&](const Percentiles& latencies, double count) {
+    return std::array{Bar{latencies.milliseconds(0.5), "ms"}, Bar{result.cpu_us / count, "µs"},
+                      memory};
+  };
+  const auto per_write = per_request(result.counts.latencies, result.writes);
+  const std::array whole{Bar{result.took_s, "s"}, Bar{result.cpu_us / 1e6, "s"}, memory};
+  switch (step.kind) {
+    case StepKind::kSteady:
+      return {fmt::format("Write, {} per second", step.rate), per_write};
+    case StepKind::kSaturate:
+      return {fmt::format("Write, {} at a time", step.number), per_write};
+    case StepKind::kOverload:
+      return {"Write during overload", per_write};
+    case StepKind::kReads:
+      return {fmt::format("Read, {} at a time", step.number),
+              per_request(result.reads, static_cast<double>(result.reads.count()))};
+    case StepKind::kPages:
+      return {fmt::format("List in pages of {}", step.number), whole};
+    case StepKind::kList:
+      return {"List in one response", whole};
+    case StepKind::kRestart:
+      return {"Restart after a crash", whole};
+    case StepKind::kKillLeader:
+      return {"New leader after a crash", whole};
+    default:
+      return {step.name, whole};
+  }
+}
+
+std::string draw_bars(const std::vector<ServerResult>& results, std::size_t step) {
+  std::string svg = fmt::format(
+      "<path d='M{0} 0H{1}' stroke='#ddd'/><text x='{0}' y='23' font-size='14'>{2}</text>\n",
+      kMargin, left_of(kFigures.size()), summarize(results.front().steps[step]).title);
+  for (std::size_t figure = 0; figure < kFigures.size(); ++figure) {
+    double highest = 0;
+    for (const ServerResult& result : results) {
+      highest = std::fmax(highest, summarize(result.steps[step]).bars[figure].value);
+    }
+    for (std::size_t server = 0; server < results.size(); ++server) {
+      const StepResult& result = results[server].steps[step];
+      const Bar bar = summarize(result).bars[figure];
+      const bool is_measured = result.error.empty() && std::isfinite(bar.value);
+      const double length = is_measured && highest > 0 ? kLongestBar * bar.value / highest : 0;
+      svg += fmt::format(
+          "<rect x='{0}' y='{1}' width='{2:.0f}' height='12' fill='{3}'/>"
+          "<text x='{0}' y='{1}' dx='{4:.0f}' dy='10'>{5}</text>\n",
+          left_of(figure), 8 + kBarDistance * static_cast<double>(server), length, color_of(server),
+          length + 5, is_measured ? fmt::format("{} {}", cell(bar.value), bar.unit) : "failed");
+    }
+  }
+  return svg;
+}
+
+std::string draw_image(const std::string& title, double width, double height,
+                       const std::string& content) {
+  return fmt::format(
+      "<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 {0} {1}' font-family='sans-serif' "
+      "font-size='12' fill='#222'>\n"
+      "<title>{2}</title><rect width='{0}' height='{1}' fill='white'/>\n"
+      "<text x='{3}' y='24' font-size='15'>{2}</text>\n{4}</svg>\n",
+      width, height, escape_xml(title), kMargin, content);
+}
+
 }  // namespace
 
 std::string draw_chart(const std::string& title, const std::vector<ServerResult>& results) {
@@ -188,12 +281,33 @@ std::string draw_chart(const std::string& title, const std::vector<ServerResult>
                            draw_column(result, panels, axis, bottom));
     left += axis.width + kMargin;
   }
-  return fmt::format(
-      "<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 {0} {1}' font-family='sans-serif' "
-      "font-size='12' fill='#222'>\n"
-      "<title>{2}</title><rect width='{0}' height='{1}' fill='white'/>\n"
-      "<text x='{3}' y='24' font-size='15'>{2}</text>\n{4}</svg>\n",
-      left, bottom + 32, escape_xml(title), kMargin, columns);
+  return draw_image(title, left, bottom + 32, columns);
+}
+
+std::string draw_summary(const std::string& title, const std::vector<ServerResult>& results) {
+  std::string legend;
+  std::size_t steps = SIZE_MAX;  // the number of steps that all servers have completed
+  for (std::size_t server = 0; server < results.size(); ++server) {
+    legend += fmt::format("<tspan fill='{}' font-weight='bold'>&#9632; {}</tspan> ",
+                          color_of(server), escape_xml(results[server].server));
+    steps = std::min(steps, results[server].steps.size());
+  }
+  std::string svg = fmt::format(
+      "<text x='{}' y='46' font-size='14'>{}(shorter bars are better)</text>\n", kMargin, legend);
+  for (std::size_t figure = 0; figure < kFigures.size(); ++figure) {
+    svg += fmt::format("<text x='{}' y='74' font-weight='bold'>{}</text>\n", left_of(figure),
+                       kFigures[figure]);
+  }
+  double top = 82;
+  for (std::size_t step = 0; step < steps; ++step) {
+    const FleetStep& plan = results.front().steps[step].step;
+    if (plan.kind == StepKind::kSteady && plan.rate == 0) {
+      continue;  // a pause
+    }
+    svg += fmt::format("<g transform='translate(0 {})'>\n{}</g>\n", top, draw_bars(results, step));
+    top += kBarDistance * static_cast<double>(results.size() + 1);
+  }
+  return draw_image(title, left_of(kFigures.size()) + kMargin, top + 10, svg);
 }
 
 }  // namespace quorate::bench

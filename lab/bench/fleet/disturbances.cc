@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <unordered_map>
 
 #include <fmt/format.h>
 
@@ -98,6 +99,37 @@ Result<void> Disturbances::clean_up() {
     std::filesystem::remove_all(cluster_.directory(cluster_.size()), ignored);
   }
   return {};
+}
+
+Result<void> Disturbances::read_pods(std::uint32_t window, Duration length,
+                                     Percentiles& latencies) {
+  struct Read {
+    std::string key;
+    Instant start;
+  };
+  std::unordered_map<std::size_t, Read> running;
+  pb::RangeRequest request;
+  const auto make_request = [&](std::size_t number) {
+    const auto pod = static_cast<std::uint32_t>(random_.below(pods_.count()));
+    // A repeated call keeps its key and its start.
+    running.try_emplace(number, Read{pods_.key(pod), env::read_clock()});
+    request.set_key(running.at(number).key);
+    return request.SerializeAsString();
+  };
+  pb::RangeResponse response;
+  const auto on_response = [&](std::size_t number, std::string_view bytes) -> Result<void> {
+    const Read read = std::move(running.at(number));
+    running.erase(number);
+    latencies.add(env::read_clock() - read.start);
+    QUORATE_RETURN_IF_ERROR(parse_response(bytes, response));
+    if (response.kvs_size() != 1 || response.kvs(0).key() != read.key) {
+      return corrupt("a read has not found " + read.key);
+    }
+    QUORATE_RETURN_IF_ERROR(pods_.check_value(response.kvs(0)));
+    return {};
+  };
+  return leader_client().call_many(kRangePath, SIZE_MAX, window, make_request, on_response,
+                                   env::read_clock() + length);
 }
 
 // ---- Work that grows with the store

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <memory>
 
+#include "base/random.h"
 #include "lab/bench/fleet/calls.h"
 #include "lab/bench/fleet/load.h"
 #include "lab/bench/fleet/server_cluster.h"
@@ -22,6 +23,9 @@ class Disturbances {
   // Closes the connections of the last disturbance, removes its learner, and lets the clients
   // return to a restarted member.
   Result<void> clean_up();
+
+  // Reads random pods, `window` at a time, and adds the time of each read to `latencies`.
+  Result<void> read_pods(std::uint32_t window, Duration length, Percentiles& latencies);
 
   Result<void> compact(std::int64_t revision, bool physical);
   Result<void> count();
@@ -67,6 +71,7 @@ class Disturbances {
   ServerCluster& cluster_;
   FleetLoad& load_;
   const Resource& pods_;
+  Random random_{1};
   std::size_t leader_ = 0;
   std::int64_t history_start_;  // the revision of the last compaction, or of the start of the load
   std::optional<std::size_t> killed_;

@@ -107,6 +107,7 @@ class StepRunner {
     result.cpu_us = cluster_.cpu_us() - cpu_before;
     result.client_cpu_us = usage_now().cpu_us - client_cpu_before;
     result.peak_memory_bytes = static_cast<double>(cluster_.memory_bytes("VmHWM"));
+    result.anonymous_bytes = static_cast<double>(cluster_.memory_bytes("RssAnon"));
     result.disk_bytes = cluster_.disk_bytes();
     if (kind == StepKind::kSaturate) {
       capacity_ = static_cast<std::uint64_t>(result.writes / result.seconds);
@@ -123,6 +124,8 @@ class StepRunner {
         return hold({.max_outstanding = number, .saturates = true}, result);
       case StepKind::kOverload:
         return hold({number * capacity_, kOverloadWritesPerClient * setup_.clients}, result);
+      case StepKind::kReads:
+        return disturbances_.read_pods(number, result.step.length, result.reads);
       case StepKind::kCompact:
         return disturbances_.compact(load_.progress().watched_revision, true);
       case StepKind::kCount:
@@ -405,6 +408,7 @@ Result<void> bench_fleet(const Setting& setting, const FleetOptions& options, co
     }
     QUORATE_RETURN_IF_ERROR(save(options, ".json", json));
     QUORATE_RETURN_IF_ERROR(save(options, ".svg", draw_chart(title, results)));
+    QUORATE_RETURN_IF_ERROR(save(options, "-summary.svg", draw_summary(title, results)));
     if (setting.interrupted->load()) {
       break;
     }

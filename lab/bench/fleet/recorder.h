@@ -20,6 +20,7 @@ class Percentiles {
  public:
   void add(Duration latency);
   void merge(const Percentiles& other);
+  [[nodiscard]] std::uint64_t count() const { return count_; }
   // Returns the time within which this share of the operations ended, or NaN if there were none.
   [[nodiscard]] double milliseconds(double share) const;
 

@@ -8,13 +8,6 @@ namespace {
 constexpr std::string_view kRow =
     "{:17} {:>7} {:>8} {:>7} {:>7} {:>7} {:>8} {:>6} {:>8} {:>7} {:>8} {:>9}";
 
-std::string cell(double value) {
-  if (!std::isfinite(value)) {
-    return "-";
-  }
-  return value >= 100 || value == 0 ? fmt::format("{:.0f}", value) : short_number(value);
-}
-
 // Returns a line for each unusual event of a step.
 std::string remarks(const StepResult& step) {
   const StepCounts& counts = step.counts;
@@ -41,6 +34,13 @@ std::string remarks(const StepResult& step) {
 }
 
 }  // namespace
+
+std::string cell(double value) {
+  if (!std::isfinite(value)) {
+    return "-";
+  }
+  return value >= 100 || value == 0 ? fmt::format("{:.0f}", value) : short_number(value);
+}
 
 JsonLine fleet_json(const ServerResult& result, const char* kind) {
   return JsonLine{}.add("server", result.server).add("kind", kind);
@@ -80,6 +80,7 @@ Finding describe_last_step(const ServerResult& result) {
       .add("cpu_us_per_write", last.cpu_us / last.writes)
       .add("client_cpu_us_per_write", last.client_cpu_us / last.writes)
       .add("peak_resident_mib", in_mib(last.peak_memory_bytes))
+      .add("anonymous_mib", in_mib(last.anonymous_bytes))
       .add("disk_mib", in_mib(last.disk_bytes))
       .add("elections", last.elections)
       .add("compactions", last.compactions)
@@ -91,11 +92,20 @@ Finding describe_last_step(const ServerResult& result) {
       .add("failed_health_probes", counts.failed_health)
       .add("failed_renewals", counts.failed_renewals)
       .add("slowest_probe_ms", in_seconds(counts.slowest_probe) * 1000);
-  const std::string row =
+  std::string row =
       fmt::format(kRow, last.step.name, cell(last.took_s), cell(last.writes / last.seconds),
                   cell(p50), cell(p99), cell(max), cell(p99_ratio), cell(last.cpu_us / 1e6),
                   cell(last.cpu_us / last.writes), cell(in_mib(last.peak_memory_bytes)),
                   cell(in_mib(last.disk_bytes)), last.elections);
+  if (const auto reads = static_cast<double>(last.reads.count()); reads > 0) {
+    json.add("read_rate", reads / last.took_s)
+        .add("read_p50_ms", last.reads.milliseconds(0.5))
+        .add("read_p99_ms", last.reads.milliseconds(0.99))
+        .add("cpu_us_per_read", last.cpu_us / reads);
+    row += fmt::format("\n    reads: {} per second, p50 {} ms, p99 {} ms, {} us/read",
+                       cell(reads / last.took_s), cell(last.reads.milliseconds(0.5)),
+                       cell(last.reads.milliseconds(0.99)), cell(last.cpu_us / reads));
+  }
   return {json, row + remarks(last)};
 }
 

@@ -1,4 +1,4 @@
-// The results of a run as text, as JSON, and as a chart.
+// The results of a run as text, as JSON, and as charts.
 #pragma once
 
 #include <cmath>
@@ -19,12 +19,14 @@ struct StepResult {
   double seconds = 0;  // the measured time
   double took_s = 0;   // the part of it that the disturbance needed
   StepCounts counts;
+  Percentiles reads;  // the latencies of the step `reads`
   // These figures belong to the measured time, whenever their writes were planned.
   double writes = 0;
   double events = 0;
   double cpu_us = 0;  // of all members
   double client_cpu_us = 0;
   double peak_memory_bytes = 0;  // of the largest member
+  double anonymous_bytes = 0;    // of the largest member, at the end
   double disk_bytes = 0;
   std::uint64_t elections = 0;
   std::uint64_t compactions = 0;
@@ -37,6 +39,8 @@ struct ServerResult {
   Timeline timeline;
 };
 
+// Formats a figure for a cell of the table or of the summary.
+std::string cell(double value);
 // Returns the start of a JSON line of this kind.
 JsonLine fleet_json(const ServerResult& result, const char* kind);
 std::string step_table_head();
@@ -46,5 +50,7 @@ void describe_timeline(const ServerResult& result, const Find& find);
 
 // Returns an SVG image of latency, rate, memory and disk space over time.
 std::string draw_chart(const std::string& title, const std::vector<ServerResult>& results);
+// Returns an SVG image with bars that compare the servers in each step.
+std::string draw_summary(const std::string& title, const std::vector<ServerResult>& results);
 
 }  // namespace quorate::bench

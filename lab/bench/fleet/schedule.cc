@@ -24,6 +24,7 @@ constexpr auto kSteps = std::to_array<StepSyntax>({
     {"steady", StepKind::kSteady, "only the load; later steps are compared with it"},
     {"saturate", StepKind::kSaturate, "the highest rate with N writes at a time", 1000},
     {"overload", StepKind::kOverload, "N times the rate of `saturate`", 2, "saturate"},
+    {"reads", StepKind::kReads, "linearizable reads of single pods, N at a time", 100},
     {"compact", StepKind::kCompact, "compact the history, and wait until it is removed"},
     {"count", StepKind::kCount, "count all pods"},
     {"pages", StepKind::kPages, "list all pods in pages of N", 10'000},
@@ -71,8 +72,8 @@ std::string describe_fleet_steps() {
   return text +
          "Settings for the steps after them:\n"
          "  rate=N           writes per second; default: 11 for 100 nodes\n"
-         "  seconds=N        length of steady, saturate, overload, connections and watches; "
-         "default: 10\n"
+         "  seconds=N        length of steady, saturate, overload, reads, connections and "
+         "watches; default: 10\n"
          "  compact-every=N  seconds between compactions in steady, saturate and overload; "
          "default: never\n";
 }

@@ -14,6 +14,7 @@ enum class StepKind : std::uint8_t {
   kSteady,
   kSaturate,
   kOverload,
+  kReads,
   kCompact,
   kCount,
   kPages,
