@@ -12,7 +12,7 @@ class WatchStream final : public rpc::StreamHandler<pb::WatchRequest, pb::WatchR
         hub_(hub),
         tokens_(tokens),
         metadata_(call.metadata()),
-        id_(hub.open({call.reply(), {}})) {}
+        id_(hub.open(call.reply())) {}
   ~WatchStream() override { hub_.close(id_); }
 
   void on_request(const pb::WatchRequest& request) override {
@@ -24,7 +24,7 @@ class WatchStream final : public rpc::StreamHandler<pb::WatchRequest, pb::WatchR
   WatchHub& hub_;
   Tokens& tokens_;
   rpc::Metadata metadata_;
-  WatchHub::StreamId id_;
+  WatchStreamId id_;
 };
 
 }  // namespace

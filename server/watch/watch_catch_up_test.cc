@@ -16,6 +16,7 @@ namespace {
 class WatchWakesTest : public ServiceTest {
  protected:
   WatchWakesTest() {
+    context.limits.watches.checks_invariants = true;
     context.limits.watches.max_pending_bytes = 1'000;
     backend.tell([this](kv::AppliedBatch& applied) { hub.applied(applied); });
     hub.begin(backend.store());
@@ -27,8 +28,8 @@ class WatchWakesTest : public ServiceTest {
       EXPECT_TRUE(status.ok());
     });
   }
-  WatchHub::StreamId watch(TestCall& call, const std::string& key, std::int64_t from = 0) {
-    const auto stream = hub.open({call.reply(), {}});
+  WatchStreamId watch(TestCall& call, const std::string& key, std::int64_t from = 0) {
+    const auto stream = hub.open(call.reply());
     pb::WatchRequest request;
     request.mutable_create_request()->set_key(key);
     request.mutable_create_request()->set_start_revision(from);
@@ -226,7 +227,7 @@ TEST_F(WatchWakesTest, AHubThatCannotKeepUpLimitsItsMemoryAndLosesNoEvents) {
 TEST_F(WatchWakesTest, AProgressResponseWithoutWatchesHasTheRevisionOfTheStore) {
   put("a");
   TestCall call{""};
-  const auto stream = hub.open({call.reply(), {}});
+  const auto stream = hub.open(call.reply());
   pb::WatchRequest request;
   request.mutable_progress_request();
   hub.handle_request(stream, {}, request);
@@ -289,7 +290,7 @@ TEST_F(WatchWakesTest, ManyWatchesThatCatchUpSendOnlyWhatTheirClientReads) {
   propose(kv::PutRequest{"a", std::string(10'000, 'v')});
   TestCall call{""};
   call.read_slowly();
-  const auto stream = hub.open({call.reply(), {}});
+  const auto stream = hub.open(call.reply());
   pb::WatchRequest request;
   request.mutable_create_request()->set_key("a");
   request.mutable_create_request()->set_start_revision(1);

@@ -11,6 +11,7 @@ namespace {
 class WatchHubTest : public ServiceTest {
  protected:
   WatchHubTest() {
+    context.limits.watches.checks_invariants = true;
     add_watch_service(router, context, hub);
     hub.begin(backend.store());
   }
@@ -437,7 +438,7 @@ TEST_F(WatchHubTest, LongKeysReduceThePermittedNumberOfWatches) {
   context.limits.watches.max_watches = 10;
   WatchHub small{own_env, context, reader};
   TestCall call{""};
-  const auto stream = small.open({call.reply(), {}});
+  const auto stream = small.open(call.reply());
   pb::WatchRequest request;
   request.mutable_create_request()->set_key(std::string(1000, 'k'));
   for (int i = 0; i < 10; ++i) {

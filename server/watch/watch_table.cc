@@ -40,6 +40,16 @@ void WatchTable::remove(kv::KeyRange range, WatchKey watch) {
   }
 }
 
+bool WatchTable::contains(kv::KeyRange range, WatchKey watch) const {
+  const std::string first{range.first};
+  if (!range.is_single() && !is_prefix(range)) {
+    return others_.contains({first, watch});
+  }
+  const ByName& names = range.is_single() ? keys_ : prefixes_;
+  const auto at = names.find(first);
+  return at != names.end() && at->second.contains(watch);
+}
+
 void WatchTable::find(const ByName& names, std::string_view name,
                       absl::FunctionRef<void(WatchKey)> found) {
   if (const auto at = names.find(std::string{name}); at != names.end()) {

@@ -26,6 +26,7 @@ class WatchTable {
   void add(kv::KeyRange range, WatchKey watch);
   // Requires: the watch was added with this range.
   void remove(kv::KeyRange range, WatchKey watch);
+  [[nodiscard]] bool contains(kv::KeyRange range, WatchKey watch) const;
   // Calls `found` once for each watch with a range that contains the key.
   // Returns the number of prefixes and ranges that it has examined.
   std::size_t find(std::string_view key, absl::FunctionRef<void(WatchKey)> found) const;

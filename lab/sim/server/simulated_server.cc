@@ -289,6 +289,7 @@ void SimulatedServer::adjust(RuntimeOptions& options) {
 }
 
 void SimulatedServer::adjust_limits(server::ServiceLimits& limits) {
+  limits.watches.checks_invariants = true;
   if (setup_.draws_settings) {
     draw_limits(machine_.random(), limits);
     refuses_reads_ = limits.long_reads.memory < server::LongReadLimits{}.memory;

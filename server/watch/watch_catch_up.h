@@ -1,0 +1,69 @@
+// WatchCatchUp: chooses the next step of each watch that is not live, and waits for slow clients.
+//
+// A watch reads history from a snapshot of the store, in chunks of limited size. Then it takes the
+// changes since the snapshot from the recent batches. If they are not sufficient, the watch reads
+// another snapshot. The worker reads and encodes only one round of a few chunks before they are
+// sent, however many watches are behind.
+#pragma once
+
+#include <map>
+#include <vector>
+
+#include "env/env.h"
+#include "server/watch/live_delivery.h"
+#include "server/watch/watch_reads.h"
+#include "server/watch/watch_set.h"
+#include "server/watch/watch_streams.h"
+
+namespace quorate::server {
+
+class WatchCatchUp {
+ public:
+  struct Round {
+    std::vector<HistoryRead> reads;
+    bool needs_turn = false;  // some watches have lost their places, so work remains
+  };
+
+  WatchCatchUp(env::Env& env, Backend& backend, const WatchLimits& limits, WatchSet& watches,
+               WatchStreams& streams, LiveDelivery& live)
+      : env_(env),
+        backend_(backend),
+        limits_(limits),
+        watches_(watches),
+        streams_(streams),
+        live_(live) {}
+
+  // Advances some runnable watches by one step. Returns whether others remain for the next turn.
+  bool advance_some();
+  // Returns the next reads for the worker. If there are any, no other round begins before
+  // end_round().
+  Round begin_round();
+  // Sends the chunks of the round. If `may_send` is false, the watches read them again later.
+  void end_round(const HistoryResults& chunks, bool may_send);
+  // Unblocks the watches of clients that have room again.
+  void check_slow_streams(Instant now);
+  [[nodiscard]] Instant next_slow_check() const {
+    return slow_checks_.empty() ? kNever : slow_checks_.begin()->first;
+  }
+
+  // Asserts that the stream of each blocked watch will be checked again.
+  void check_invariants() const;
+
+ private:
+  void advance(Watch& watch);
+  [[nodiscard]] HistoryRead next_read_of(const Watch& watch) const;
+  void send_chunk(Watch& watch, const Result<EncodedChunk>& chunk);
+
+  env::Env& env_;
+  Backend& backend_;
+  const WatchLimits& limits_;
+  WatchSet& watches_;
+  WatchStreams& streams_;
+  LiveDelivery& live_;
+
+  bool is_round_running_ = false;
+  std::map<WatchStreamId, Instant> slow_since_;
+  std::multimap<Instant, WatchStreamId> slow_checks_;  // the next check of each slow stream
+};
+
+}  // namespace quorate::server
