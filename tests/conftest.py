@@ -20,6 +20,8 @@ def pytest_addoption(parser):
                     help="use etcd and etcdctl of Debian 12, 13 or the next release in all tests")
     group.addoption("--night", action="store_true", help="also run the tests with the mark `night`")
     group.addoption("--seeds", metavar="FIRST..LAST", help="other seeds for the random tests")
+    group.addoption("--record", action="store_true",
+                    help="first record etcd's answers (rpcs_test.py), or a data directory (stored_directories_test.py)")
 
 
 def pytest_collection_modifyitems(config, items):
@@ -105,4 +107,11 @@ def cluster(request, folder):
     @pytest.mark.parametrize("cluster", ["quorate", "etcd"], indirect=True)
     """
     with Cluster(request.getfixturevalue(getattr(request, "param", "quorate")), folder) as cluster:
+        yield cluster
+
+
+@pytest.fixture(scope="module")
+def shared_cluster(quorate):
+    """Like `cluster`, but for all tests of a file."""
+    with tempfile.TemporaryDirectory(prefix="quorate-") as name, Cluster(quorate, name) as cluster:
         yield cluster

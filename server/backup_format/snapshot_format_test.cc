@@ -1,5 +1,5 @@
-// tests/server/snapshots.py checks the format with the real etcd. These tests cover damaged files,
-// and states of the store that clients cannot cause on purpose.
+// tests/server/snapshots_test.py checks the format with the real etcd. These tests cover damaged
+// files, and states of the store that clients cannot cause on purpose.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 

@@ -10,7 +10,7 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
-from serving import PATIENCE
+from .processes import TIMEOUT
 
 DAY = datetime.timedelta(days=1)
 LOCAL = ("127.0.0.1", "localhost")
@@ -91,6 +91,6 @@ def client_context(certificate=None, protocol="http/1.1"):
 
 def connect(port, context, session=None):
     """Returns a connection to a port of this machine. It uses TLS if there is a context."""
-    plain = socket.create_connection(("127.0.0.1", port), PATIENCE)
+    plain = socket.create_connection(("127.0.0.1", port), TIMEOUT)
     plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     return context.wrap_socket(plain, session=session) if context else plain

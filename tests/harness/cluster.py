@@ -241,7 +241,7 @@ class Cluster(Etcdctl):
         return members
 
     def define_joining(self, name, *flags, **options):
-        """Returns a member that will join the running members. The caller must send `member add` before its start."""
+        """Returns a member that will join the running members. It can start after add()."""
         member, = self.define([name], "--initial-cluster-state=existing", *flags, **options)
         member.initial_members += self.running()
         return member
@@ -285,6 +285,30 @@ class Cluster(Etcdctl):
     def followers(self):
         leader = self.leader()
         return [member for member in self.running() if member is not leader]
+
+    def move_leader(self, target):
+        def leads():
+            if not target.is_leader():
+                self.leader().try_call("maintenance/transfer-leadership", targetID=target.status()["header"]["member_id"])
+            return target.is_leader()
+
+        until(leads, f"{target.name} leads")
+
+    def id_of(self, member):
+        """Returns the id of the member with this peer URL as etcdctl prints it, or None if it is not in the cluster."""
+        listed = json.loads(until(lambda: self.try_etcdctl("member", "list", "-w=json").stdout))["members"]
+        return next((f"{each['ID']:x}" for each in listed if member.peer_url in each["peerURLs"]), None)
+
+    def add(self, member, *flags):
+        """Repeats `member add`, because a cluster refuses it for five seconds after the start of a member."""
+        words = "member", "add", member.name, f"--peer-urls={member.peer_url}", *flags
+        until(lambda: self.try_etcdctl(*words).returncode == 0 or self.id_of(member), f"{member.name} is added")
+
+    def remove(self, member):
+        """Repeats `member remove`, which can also be refused at first. Its answer can be lost if the member leads."""
+        other = next(each for each in self.running() if each is not member)
+        words = "member", "remove", until(lambda: self.id_of(member))
+        until(lambda: other.try_etcdctl(*words).returncode == 0 or not self.id_of(member), f"{member.name} is removed")
 
     def wait_for_equal_hashes(self):
         def hashes():

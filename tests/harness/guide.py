@@ -44,8 +44,10 @@ class Hosts:
     def __enter__(self):
         return self
 
-    def __exit__(self, *_):
+    def __exit__(self, error, *_):
         for name in ADDRESSES:
+            if error:
+                print(f"==> {name}\n" + self.run(name, "tail -n 40 journal").stdout)
             self.run(name, "stop_server -9")
 
     def localize(self, host, text):

@@ -2,7 +2,7 @@
 code."""
 
 import itertools
-import pathlib
+import re
 import subprocess
 import tempfile
 import threading
@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory, text_format
 
-SOURCES = pathlib.Path(__file__).resolve().parents[3]
+from .processes import ROOT
 
 
 @dataclass(frozen=True)
@@ -66,9 +66,15 @@ def methods():
     return found
 
 
+def json_routes():
+    """Returns (name of a method, path) for each route of the JSON gateway."""
+    source = (ROOT / "server/http/json_gateway_routes.cc").read_text()
+    return [(name, f"/v3/{path}") for path, name in re.findall(r'{"([^"]+)",\s+"\w+\.(\w+\.\w+)"}', source)]
+
+
 def _described():
-    files = sorted(SOURCES.glob("server/proto/*.proto"))
+    files = sorted(ROOT.glob("server/proto/*.proto"))
     with tempfile.NamedTemporaryFile() as out:
-        subprocess.run(["protoc", f"-I{SOURCES}", "--include_imports", f"--descriptor_set_out={out.name}",
+        subprocess.run(["protoc", f"-I{ROOT}", "--include_imports", f"--descriptor_set_out={out.name}",
                         *map(str, files)], check=True)
         return descriptor_pb2.FileDescriptorSet.FromString(out.read())

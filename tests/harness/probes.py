@@ -8,7 +8,7 @@ import operator
 import ssl
 import struct
 
-from certificates import connect
+from .certificates import connect
 
 # The frames with which a connection between members can begin (docs/reference/formats/frame.md): their types and bodies.
 FRAMES = {"hello": (1, bytes.fromhex("ac02 0107 02 0101 0100 00")), "enquiry": (6, b"\x01\x00")}

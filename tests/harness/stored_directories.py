@@ -61,8 +61,8 @@ def check(server, path):
     for without in None, "store", "node/snapshots/1":
         with tempfile.TemporaryDirectory() as folder, Cluster(server, folder) as cluster, tarfile.open(path) as archive:
             archive.extractall(folder)
+            print(f"{path.name}, deleted: {without}")
             if without:
-                print(f"{path.name} without {without}")
                 shutil.rmtree(cluster.folder / "member" / without)
             member, = cluster.start_new(["member"])
             for command, expected in json.loads((cluster.folder / "answers.json").read_text()).items():

@@ -1,12 +1,9 @@
-#!/usr/bin/env python3
 """Attacks the leader of a cluster with TLS, while a well-behaved client writes and reads.
 
-usage: abuse.py SERVER [--measure] [ATTACK...]
-
 Checks for each attack that all requests of the well-behaved client succeed, that the leader stays the leader, and that
-its memory stays bounded. The last line is `N passed, M failed`.
+its memory stays bounded.
 
-With --measure, also prints the median latencies of the well-behaved client, divided by those without an attack.
+`./dev bench abuse` shows the median latencies of the well-behaved client, divided by those without an attack.
 """
 
 import contextlib
@@ -15,56 +12,35 @@ import itertools
 import json
 import multiprocessing
 import os
-import pathlib
 import resource
 import socket
 import ssl
 import statistics
 import struct
 import subprocess
-import sys
-import tempfile
 import threading
 import time
 
-from serving import PATIENCE, Trial, encoded, kill, members_of, until
+import pytest
+
+from harness import TIMEOUT, background, encoded, output_of, until
+from harness.http2 import (CONTINUATION, DATA, END_HEADERS, END_STREAM, HEADERS, PING, PREFACE, PRIORITY, RST_STREAM, SETTINGS,
+                           frame, grpc_head, head, streams)
 
 CONNECTION_MEMORY = 32 << 20
 MOST_GROWTH = 300 << 20  # how much the leader's peak memory may grow during all attacks together
-DATA, HEADERS, PRIORITY, RST_STREAM, SETTINGS, PING, WINDOW_UPDATE, CONTINUATION = 0, 1, 2, 3, 4, 6, 8, 9
-END_STREAM, END_HEADERS = 1, 4
-
-
-def frame(kind, flags, stream, payload=b""):
-    return struct.pack(">I", len(payload))[1:] + struct.pack(">BBI", kind, flags, stream) + payload
-
-
-PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, 0, 0)
-
-
-def head(method, path, *more):
-    fields = [(":method", method), (":scheme", "https"), (":path", path), *more]
-    return b"".join(bytes([0, len(name)]) + name.encode() + bytes([len(value)]) + value.encode() for name, value in fields)
-
-
-def call(method):
-    return head("POST", "/etcdserverpb.KV/" + method, ("content-type", "application/grpc"))
-
-
-def streams():
-    return itertools.count(1, 2)
 
 
 # ---- Attacks with HTTP/2. Each function yields the bytes that one connection sends after its preface.
 
 def rapid_reset():
-    start = call("Range")
+    start = grpc_head("KV/Range")
     for stream in streams():
         yield frame(HEADERS, END_HEADERS, stream, start) + frame(RST_STREAM, 0, stream, b"\0\0\0\x08")
 
 
 def continuation_flood():
-    yield frame(HEADERS, 0, 1, call("Range"))
+    yield frame(HEADERS, 0, 1, grpc_head("KV/Range"))
     yield from itertools.repeat(frame(CONTINUATION, 0, 1, b"\0\1a\1b"))
 
 
@@ -77,7 +53,7 @@ def ping_flood():
 
 
 def empty_frames():
-    yield frame(HEADERS, END_HEADERS, 1, call("Range"))
+    yield frame(HEADERS, END_HEADERS, 1, grpc_head("KV/Range"))
     yield from itertools.repeat(frame(DATA, 0, 1))
 
 
@@ -88,7 +64,7 @@ def priority_flood():
 
 def oversized_headers():
     """Each request has 60 KB of headers, which header compression reduces to a few bytes."""
-    start = call("Range")
+    start = grpc_head("KV/Range")
     yield frame(HEADERS, END_HEADERS, 1, start + b"\x40\1a\x7f\xa1\x1e" + b"x" * 4000)
     for stream in itertools.count(3, 2):
         yield frame(HEADERS, END_HEADERS, stream, start + b"\xbe" * 15)
@@ -97,7 +73,7 @@ def oversized_headers():
 def slow_writers():
     """Each request sends 160 KB of a message of 1 MB."""
     for stream in streams():
-        yield frame(HEADERS, END_HEADERS, stream, call("Put")) + frame(DATA, 0, stream, b"\0\0\x10\0\0")
+        yield frame(HEADERS, END_HEADERS, stream, grpc_head("KV/Put")) + frame(DATA, 0, stream, b"\0\0\x10\0\0")
         yield from itertools.repeat(frame(DATA, 0, stream, bytes(16000)), 10)
 
 
@@ -227,7 +203,7 @@ class Client:
     """The well-behaved client, which has another IP address than the attacker."""
 
     def __init__(self, port, folder):
-        self.connection = http.client.HTTPSConnection("127.0.0.1", port, timeout=PATIENCE, source_address=("127.0.0.2", 0),
+        self.connection = http.client.HTTPSConnection("127.0.0.1", port, timeout=TIMEOUT, source_address=("127.0.0.2", 0),
                                                       context=ssl.create_default_context(cafile=folder / "ca.pem"))
 
     def ask(self, path, request):
@@ -252,76 +228,53 @@ class Client:
         return [statistics.median(took) for took in times.values()]
 
 
-def peak_memory(member):
-    status = pathlib.Path(f"/proc/{member.process.pid}/status").read_text()
-    return int(status.partition("VmHWM:")[2].split()[0]) << 10
+@pytest.fixture(scope="module")
+def leader(quorate, shared_cluster):
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    folder = shared_cluster.folder
+    output_of(quorate, "cert", "create", "member", "--host", "127.0.0.1", "--dir", folder)
+    members = shared_cluster.start_new("abc", f"--cert-file={folder}/member.pem", f"--key-file={folder}/member.key",
+                                       f"--max-connection-memory={CONNECTION_MEMORY}", tls=["client"])
+    return until(lambda: next((each for each in members if Client(each.client_port, folder).status()[0]), None))
 
 
-def check_attacks(trial, leader, folder, names, measures):
-    client, attacker = Client(leader.client, folder), Attacker(leader.client, folder)
-    count = 100 if measures else 30
-    status, memory = client.status(), peak_memory(leader)
-    normal = client.latencies(count)
-    if measures:
-        print(f"without an attack: put {normal[0] * 1e3:.2f} ms, read {normal[1] * 1e3:.2f} ms\n\n{'attack':24}  put  read")
-    for name in names:
-        with attacker.running(ATTACKS[name]):
-            trial.check(f"{name} has an effect", until(lambda: client.latencies(1) and attacker.effective.is_set()))
-            put, read = client.latencies(count)
-        trial.check(f"the leader stays the leader during {name}", client.status() == status)
-        growth = peak_memory(leader) - memory
-        trial.check(f"the memory is bounded during {name}", growth < MOST_GROWTH, f": {growth >> 20} MiB more")
-        if measures:
-            print(f"{name:24} {put / normal[0]:4.1f}  {read / normal[1]:4.1f}", flush=True)
+@pytest.fixture(scope="module")
+def before_attacks(shared_cluster, leader):
+    """The leader's status, its peak memory, and the latencies."""
+    client = Client(leader.client_port, shared_cluster.folder)
+    status, memory, (put, read) = client.status(), leader.memory(), client.latencies(100)
+    print(f"\nwithout an attack: put {put * 1e3:.2f} ms, read {read * 1e3:.2f} ms\n\n{'attack':24}  put  read", end="")
+    return status, memory, (put, read)
 
 
-def check_renegotiation(trial, member):
-    with subprocess.Popen(["openssl", "s_client", "-tls1_2", "-connect", f"127.0.0.1:{member.client}"], text=True,
-                          stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as client:
-        print("R", file=client.stdin, flush=True)
-        trial.check("the server refuses a renegotiation", "no renegotiation" in client.stderr.read())
+@pytest.mark.parametrize("attack", ATTACKS)
+def test_the_leader_withstands(shared_cluster, leader, before_attacks, pytestconfig, attack):
+    status, memory, normal = before_attacks
+    client, attacker = Client(leader.client_port, shared_cluster.folder), Attacker(leader.client_port, shared_cluster.folder)
+    with attacker.running(ATTACKS[attack]):
+        until(lambda: client.latencies(1) and attacker.effective.is_set(), "the attack has an effect")
+        put, read = client.latencies(100 if pytestconfig.option.night else 30)
+    assert client.status() == status
+    assert leader.memory() - memory < MOST_GROWTH
+    print(f"\n{attack:24} {put / normal[0]:4.1f}  {read / normal[1]:4.1f}  ", end="")
 
 
-def check_key_updates(trial, member):
-    with subprocess.Popen(["openssl", "s_client", "-tls1_3", "-connect", f"127.0.0.1:{member.client}"], bufsize=0,
-                          stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as client:
+def openssl_client(member, version):
+    return background("openssl", "s_client", version, "-connect", f"127.0.0.1:{member.client_port}", text=False, bufsize=0,
+                      stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
+
+
+def test_a_renegotiation_is_refused(leader):
+    with openssl_client(leader, "-tls1_2") as client:
+        client.stdin.write(b"R\n")
+        assert b"no renegotiation" in client.stderr.read()
+
+
+def test_a_connection_with_many_key_updates_is_closed(cluster):
+    member = cluster.start_single("--auto-tls", tls=["client"])  # the log of an attacked member omits rejections
+    with openssl_client(member, "-tls1_3") as client:
         with contextlib.suppress(BrokenPipeError):
             for _ in range(20):
                 client.stdin.write(b"k\n")
                 any(b"KEYUPDATE" in line for line in client.stderr)  # waits until the client has read the command
-        trial.check("the server closes a connection with many key updates",
-                    until(lambda: "changes its TLS keys too often" in member.log.read_text()))
-        client.kill()
-
-
-def main():
-    server = str(pathlib.Path(sys.argv[1]).resolve())
-    names = [word for word in sys.argv[2:] if word != "--measure"] or list(ATTACKS)
-    if unknown := set(names) - set(ATTACKS):
-        sys.exit(f"there is no attack {', '.join(unknown)}; there are {', '.join(ATTACKS)}")
-    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    with tempfile.TemporaryDirectory(dir="/var/tmp" if "--measure" in sys.argv else None) as name:
-        folder = pathlib.Path(name)
-        subprocess.run([server, "cert", "create", "member", "--host", "127.0.0.1", "--dir", folder], check=True,
-                       capture_output=True)
-        members = members_of(server, folder, ["m1", "m2", "m3"])
-        trial = Trial(members)
-        try:
-            for member in members:
-                member.command = [word.replace(f"http://127.0.0.1:{member.client}", f"https://127.0.0.1:{member.client}")
-                                  for word in member.command]
-                member.command += ["--cert-file", f"{folder}/member.pem", "--key-file", f"{folder}/member.key",
-                                   "--max-connection-memory", str(CONNECTION_MEMORY)]
-            ready = [member.start() for member in members]
-            until(lambda: all(each() for each in ready))
-            leader = until(lambda: next((each for each in members if Client(each.client, folder).status()[0]), None))
-            check_key_updates(trial, leader)  # before the attacks, after which the log omits rejections
-            check_attacks(trial, leader, folder, names, "--measure" in sys.argv)
-            check_renegotiation(trial, leader)
-        finally:
-            kill(members)
-        return trial.close()
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+        member.wait_for_log("changes its TLS keys too often")

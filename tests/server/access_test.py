@@ -1,28 +1,22 @@
-#!/usr/bin/env python3
 """Sends every request with every identity to every port of a member that uses TLS and authentication, and checks each answer.
 
-usage: access.py SERVER
-
 The requests are the methods in server/proto, through gRPC and through the JSON gateway, the pages, and the first frames of
-a connection between members. Prints each wrong answer, and a last line `N passed, M failed`.
+a connection between members.
 """
 
 import contextlib
 import itertools
-import os
-import pathlib
 import re
-import sys
-import tempfile
 from dataclasses import dataclass
 
 import grpc
 from google.protobuf import json_format
 
-from certificates import LOCAL, Certificate, client_context
-from probes import FRAMES, HttpClient, answers_frame
-from rpcs.definitions import SOURCES, methods
-from serving import PATIENCE, Trial, free_ports, kill, members_of, until
+from harness import ROOT as SOURCES
+from harness import TIMEOUT, free_port
+from harness.certificates import LOCAL, Certificate, client_context
+from harness.methods import json_routes, methods
+from harness.probes import FRAMES, HttpClient, answers_frame
 
 # The rank that a method requires. SIGNED_IN: any user name. PERMITTED: a user who may read and write the keys in `k/`.
 ANYONE, SIGNED_IN, PERMITTED, ROOT = range(4)
@@ -174,7 +168,7 @@ class Caller:
 
     def call(self, name, text, metadata=()):
         method = self.matrix.methods[name]
-        return method.call(self.channel, [method.parse(text)], 1, metadata, PATIENCE)[0]
+        return method.call(self.channel, [method.parse(text)], 1, metadata, TIMEOUT)[0]
 
     def grpc(self, name):
         try:
@@ -210,47 +204,40 @@ class Caller:
 class Matrix:
     """A member with separate CAs for clients and members, and the requests that it offers."""
 
-    def __init__(self, server, folder):
+    def __init__(self, cluster, folder):
         clients, peers = Certificate(folder, "client-ca"), Certificate(folder, "peer-ca")
         self.identities = create_identities(folder, clients, peers)
         self.trusted, self.tokens = clients.pem.read_bytes() + peers.pem.read_bytes(), {}
-        self.member, = members_of(server, folder, ["m"])
-        self.ports = {"client": self.member.client, "metrics": free_ports(1)[0], "peer": self.member.peer}
-        self.member.command = [word.replace("http://", "https://") for word in self.member.command] + [
+        self.member, = cluster.define("m", tls=("client", "peer"))
+        self.ports = {"client": self.member.client_port, "metrics": free_port(), "peer": self.member.peer_port}
+        self.member.flags = [
             f"--listen-metrics-urls=https://127.0.0.1:{self.ports['metrics']}", "--bcrypt-cost=4", "--max-handshakes=100000",
             *clients.issue("server", hosts=LOCAL).flags(clients), "--client-cert-auth",
             f"--client-crl-file={clients.revoke(self.identities['revoked'].certificate)}",
             *self.identities["member"].certificate.flags(peers, "--peer-"), "--peer-cert-allowed-cn=member",
             f"--peer-crl-file={peers.revoke(self.identities['revoked member'].certificate)}"]
-        self.methods = methods()
-        routes = (SOURCES / "server/http/json_gateway_routes.cc").read_text()
-        self.routes = [(name, f"/v3/{path}") for path, name in re.findall(r'{"([^"]+)",\s+"\w+\.(\w+\.\w+)"}', routes)]
-        self.root = None
-
-    def start(self):
-        until(self.member.start())
-        self.root = Caller(self, self.identities["root"], self.member.client)
+        self.methods, self.routes = methods(), json_routes()
+        self.member.start()
+        self.root = Caller(self, self.identities["root"], self.member.client_port)
         for name, text in SETUP:
             self.root.call(name, text)
 
     def request(self, name):
-        return METHODS[name][1].replace("$peer", f"https://127.0.0.1:{self.member.peer}")
+        return METHODS[name][1].replace("$peer", self.member.peer_url)
 
     def token(self, user):
         if user not in self.tokens:
             self.tokens[user] = self.root.call("Auth.Authenticate", f'name: "{user}" password: "p"').token
         return self.tokens[user]
 
-    def check_completeness(self, trial):
+    def check_completeness(self):
         """Checks that this file has an expectation for each method and page of the server."""
         sources = "".join(path.read_text() for path in SOURCES.glob("server/**/*.cc") if not path.stem.endswith("_test"))
-        for what, found, listed in (
-                ("METHODS", set(self.methods), set(METHODS)),
-                ("WITHOUT_JSON", set(self.methods) - {name for name, _ in self.routes}, WITHOUT_JSON),
-                ("PAGES", set(re.findall(r'add_(?:page|checks)\([^"()]*"(/[^"]*)"', sources)), PAGES)):
-            trial.check(f"{what} agrees with the server", found == listed, f"; add or remove {sorted(found ^ listed)}")
+        assert set(self.methods) == set(METHODS)
+        assert set(self.methods) - {name for name, _ in self.routes} == WITHOUT_JSON
+        assert set(re.findall(r'add_(?:page|checks)\([^"()]*"(/[^"]*)"', sources)) == PAGES
 
-    def check_answers(self, trial, who, port):
+    def wrong_answers(self, who, port):
         identity = self.identities[who]
         caller = Caller(self, identity, self.ports[port])
         requests = [*(("gRPC", caller.grpc, name) for name in self.methods),
@@ -260,29 +247,17 @@ class Matrix:
         with caller.channel, contextlib.closing(caller.http):
             for protocol, send, name, *path in requests:
                 found, expected = send(name, *path), expected_answer(protocol, name, identity, port)
-                trial.check(f"{name} ({protocol}), {who}, {port} port", found == expected, f": '{found}', not '{expected}'")
+                if found != expected:
+                    yield f"{name} ({protocol}), {who}, {port} port: '{found}', not '{expected}'"
                 if name == "Auth.AuthDisable" and found == OK:
                     self.root.call("Auth.AuthEnable", "")
                     self.tokens.clear()
 
 
-def main():
-    os.environ["GRPC_VERBOSITY"] = "NONE"  # gRPC would log each rejected connection
-    with tempfile.TemporaryDirectory() as name:
-        matrix = Matrix(str(pathlib.Path(sys.argv[1]).resolve()), pathlib.Path(name))
-        trial = Trial([matrix.member])
-        matrix.check_completeness(trial)
-        if trial.failed:
-            return trial.close()
-        try:
-            matrix.start()
-            for who, port in itertools.product(matrix.identities, matrix.ports):
-                matrix.check_answers(trial, who, port)
-            trial.check("the member still runs", matrix.member.process.poll() is None)
-        finally:
-            kill([matrix.member])
-        return trial.close()
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+def test_each_identity_gets_only_the_answers_of_its_rank(cluster, folder, monkeypatch):
+    monkeypatch.setenv("GRPC_VERBOSITY", "NONE")  # gRPC would log each rejected connection
+    matrix = Matrix(cluster, folder)
+    matrix.check_completeness()
+    wrong = [line for caller in itertools.product(matrix.identities, matrix.ports) for line in matrix.wrong_answers(*caller)]
+    assert not wrong, "\n".join(wrong)
+    assert matrix.member.is_running()

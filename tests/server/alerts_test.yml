@@ -1,4 +1,4 @@
-# Tests of the alerts for `promtool test rules`. monitoring.py runs them.
+# Tests of the alerts for `promtool test rules`. monitoring_test.py runs them.
 # A series has one value per minute: `1x20` is 1 until minute 20, and `0+6x20` grows by 6 per minute.
 rule_files:
   - ../../packaging/prometheus/quorate-alerts.yml

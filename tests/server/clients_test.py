@@ -1,180 +1,178 @@
-#!/usr/bin/env python3
-"""Tests three members of `quorate serve` with other clients: etcdctl, curl, h2load, python3-etcd3,
-python3-etcd3gw, and the requests of Kubernetes' API server. --npm also downloads and tests npm's etcd3.
+"""Tests three members with other clients: etcdctl, curl, h2load, python3-etcd3, python3-etcd3gw and npm's etcd3."""
 
-usage: clients.py SERVER [--npm]
-
-Prints each check that fails, and a last line `N passed, M failed`.
-"""
-
-import os
-import pathlib
+import json
 import queue
+import re
 import signal
 import subprocess
 import sys
-import tempfile
 import time
-from concurrent.futures import ThreadPoolExecutor
 
 import etcd3
+import pytest
 
-from foreign import Foreign
-from kubernetes import try_kubernetes
-from serving import PATIENCE, Trial, kill, members_of, until
-from web import try_large_lists, try_web
+from harness import ROOT, TIMEOUT, background, encoded, in_parallel, output_of, until
+from harness.h2load import start_calls, start_puts, text_field
 
-
-def try_etcdctl(trial):
-    a, b, c = trial.members
-    trial.check("the member list has three started members",
-                trial.ctl("member", "list").count("started") == 3)
-    for member in trial.members:
-        trial.check("a put works on member " + member.name, trial.ctl("put", "at/" + member.name, "v", at=member) == "OK")
-    trial.check("every member returns the puts of the others",
-                all(trial.ctl("get", "--prefix", "at/", "--keys-only", at=member).split() ==
-                    ["at/a", "at/b", "at/c"] for member in trial.members))
-    trial.check("a transaction succeeds", "SUCCESS" in subprocess.run(
-        ["etcdctl", "--endpoints", f"127.0.0.1:{b.client}", "txn"],
-        env=dict(os.environ, ETCDCTL_API="3"), text=True, capture_output=True, timeout=PATIENCE,
-        check=False, input='version("at/a") = "1"\n\nput t 1\n\nput t 2\n\n').stdout)
-    lease = trial.ctl("lease", "grant", "300", at=a).split()[1]
-    trial.ctl("put", "--lease", lease, "leased", "v", at=c)
-    trial.check("all members show the keys of a lease",
-                all("attached keys([leased])" in trial.ctl("lease", "timetolive", lease, "--keys", at=member)
-                    for member in trial.members))
-    trial.check("a lease can be renewed through any member",
-                all("TTL(300)" in trial.ctl("lease", "keep-alive", "--once", lease, at=member)
-                    for member in trial.members))
-    trial.ctl("lease", "revoke", lease, at=b)
-    trial.check("revoking a lease deletes its key", trial.ctl("get", "leased", at=c) == "")
-    trial.check("a lock can be acquired", trial.ctl("lock", "l", "echo", "held", at=b) == "held")
-    short = trial.ctl("lease", "grant", "2", at=b).split()[1]
-    trial.ctl("put", "--lease", short, "short", "v", at=a)
-    trial.check("a lease that is not renewed expires",
-                until(lambda: trial.ctl("get", "short", at=a) == ""))
-    trial.check("all members have the same hash", until(lambda: len(trial.hashes()) == 1))
+CURL_FLAGS = {"1.1": "--http1.1", "2": "--http2-prior-knowledge"}
 
 
-def try_election(trial):
-    a, b, c = trial.members
-    with trial.ctl_that_lasts("elect", "E", "first", at=a) as first:
-        key = first.stdout.readline()
-        trial.check("a candidate is elected", key.startswith("E/") and first.stdout.readline() == "first\n")
-        with trial.ctl_that_lasts("elect", "--listen", "E", at=c) as observer, \
-                trial.ctl_that_lasts("elect", "E", "second", at=b) as second:
-            seen = [observer.stdout.readline() for _ in range(2)]
-            trial.check("a second candidate waits", until(
-                lambda: len(trial.ctl("get", "--prefix", "E/", "--keys-only", at=c).split()) == 2)
-                and trial.ctl("get", "--prefix", "E/", "--sort-by=CREATE", "--limit=1", at=b) == key + "first")
+@pytest.fixture(scope="module")
+def members(shared_cluster):
+    """Three members. The tests use different keys, and leave all members running."""
+    return shared_cluster.start_new("abc")
+
+
+def test_every_member_returns_the_writes_of_the_others(shared_cluster, members):
+    assert shared_cluster.etcdctl("member", "list").count("started") == 3
+    for member in members:
+        assert member.etcdctl("put", f"at/{member.name}", "v") == "OK"
+    for member in members:
+        assert member.etcdctl("get", "--prefix", "at/", "--keys-only").split() == ["at/a", "at/b", "at/c"]
+    assert "SUCCESS" in members[1].etcdctl("txn", input='version("at/a") = "1"\n\nput t 1\n\nput t 2\n\n')
+
+
+def test_leases_and_locks_work_through_every_member(shared_cluster, members):
+    a, b, c = members
+    lease = a.etcdctl("lease", "grant", "300").split()[1]
+    c.etcdctl("put", "--lease", lease, "leased", "v")
+    for member in members:
+        assert "attached keys([leased])" in member.etcdctl("lease", "timetolive", lease, "--keys")
+        assert "TTL(300)" in member.etcdctl("lease", "keep-alive", "--once", lease)
+    b.etcdctl("lease", "revoke", lease)
+    assert c.get("leased") is None
+    assert b.etcdctl("lock", "l", "echo", "held") == "held"
+    a.put("short", "v", lease=b.call("lease/grant", TTL=2)["ID"])
+    until(lambda: a.get("short") is None)
+    shared_cluster.wait_for_equal_hashes()
+
+
+def test_the_second_candidate_is_elected_when_the_first_one_resigns(members):
+    def elect(member, *words):
+        return background(*member.etcdctl_command("elect", "E", *words), stdout=subprocess.PIPE)
+
+    def next_leader(process):
+        return process.stdout.readline().strip(), process.stdout.readline().strip()
+
+    a, b, c = members
+    with elect(a, "first") as first:
+        key, value = next_leader(first)
+        assert key.startswith("E/") and value == "first"
+        with elect(c, "--listen") as observer, elect(b, "second") as second:
+            assert next_leader(observer) == (key, "first")
+            until(lambda: len(c.etcdctl("get", "--prefix", "E/", "--keys-only").split()) == 2)
+            assert b.etcdctl("get", "--prefix", "E/", "--sort-by=CREATE", "--limit=1").split() == [key, "first"]
             first.send_signal(signal.SIGINT)
-            elected = [second.stdout.readline() for _ in range(2)]
-            seen += [observer.stdout.readline() for _ in range(2)]
-    trial.check("the second candidate is elected when the first one resigns", elected[1] == "second\n")
-    trial.check("an observer sees both leaders", seen == [key, "first\n", *elected])
+            key, value = next_leader(second)
+            assert value == "second" and next_leader(observer) == (key, value)
 
 
-def try_mirror(trial):
-    a, b, c = trial.members
-    trial.ctl("put", "source/early", "1", at=a)
-    trial.ctl("put", "source/gone", "1", at=a)
-    with trial.ctl_that_lasts("make-mirror", "--prefix=source/", "--dest-prefix=mirror/",
-                              f"127.0.0.1:{b.client}", at=a):
-        trial.check("a mirror copies the existing keys", until(
-            lambda: trial.ctl("get", "--prefix", "mirror/", at=c).split() == ["mirror/early", "1", "mirror/gone", "1"]))
-        trial.ctl("put", "source/late", "2", at=c)
-        trial.ctl("del", "source/gone", at=c)
-        trial.check("a mirror copies later changes", until(
-            lambda: trial.ctl("get", "--prefix", "mirror/", at=c).split() == ["mirror/early", "1", "mirror/late", "2"]))
+def test_a_mirror_copies_existing_keys_and_later_changes(members):
+    a, b, c = members
+    a.put("source/early", "1")
+    a.put("source/gone", "1")
+    with background(*a.etcdctl_command("make-mirror", "--prefix=source/", "--dest-prefix=mirror/", b.client_url)):
+        until(lambda: c.etcdctl("get", "--prefix", "mirror/").split() == ["mirror/early", "1", "mirror/gone", "1"])
+        c.put("source/late", "2")
+        c.etcdctl("del", "source/gone")
+        until(lambda: c.etcdctl("get", "--prefix", "mirror/").split() == ["mirror/early", "1", "mirror/late", "2"])
 
 
-def try_python(trial):
-    a, b, c = trial.members
-    clients = [etcd3.client(host="127.0.0.1", port=member.client, timeout=30) for member in (a, b, c)]
-    events = queue.Queue()
-    watch = clients[2].add_watch_callback("w", events.put)
-    for i in range(20):
-        clients[i % 2].put("w", str(i))
-    seen = []
-    end = time.monotonic() + PATIENCE
-    while len(seen) < 20 and time.monotonic() < end:
-        answer = events.get(timeout=PATIENCE)
-        seen += [event.value.decode() for event in answer.events]
-    trial.check("a watch sees every change once, in order", seen == [str(i) for i in range(20)])
-    clients[2].cancel_watch(watch)
-    trial.check("compare-and-swap succeeds only once", clients[0].replace("w", "19", "new") and
-                not clients[1].replace("w", "19", "newer"))
-    with clients[1].lock("mutex", ttl=30) as lock:
-        trial.check("python3-etcd3 acquires a lock", lock.is_acquired())
-    trial.check("python3-etcd3 deletes a prefix", clients[2].delete_prefix("at/").deleted == 3)
-    for client in clients:
-        client.close()
+def test_python_etcd3_watches_swaps_locks_and_deletes(members):
+    a, b, c = clients = [etcd3.client(member.host, member.client_port, timeout=30) for member in members]
+    with a, b, c:
+        answers, seen = queue.Queue(), []
+        watch = c.add_watch_callback("w", answers.put)
+        for i in range(20):
+            clients[i % 2].put("w", str(i))
+        while len(seen) < 20:
+            seen += [int(event.value) for event in answers.get(timeout=TIMEOUT).events]
+        assert seen == list(range(20))
+        c.cancel_watch(watch)
+        assert a.replace("w", "19", "new") and not b.replace("w", "19", "newer")
+        with b.lock("mutex", ttl=30) as lock:
+            assert lock.is_acquired()
+        for i in range(3):
+            a.put(f"python/{i}", "v")
+        assert c.delete_prefix("python/").deleted == 3
 
 
-def try_datascale(trial):
-    """Runs `etcdctl check datascale`. There is no test of `check perf`, because it always takes a minute."""
-    member = trial.members[0]
-    before = trial.status(member)["header"]["revision"]
-    told = trial.ctl("check", "datascale", "--load=s", at=member)
-    trial.check("a member needs little memory for 10,000 keys", "PASS: Approximate system memory used" in told)
-    trial.check("each of these keys has its own revision",
-                trial.status(member)["header"]["revision"] > before + 10_000)
+def test_python_etcd3gw_passes_its_own_tests(members):
+    output_of(sys.executable, ROOT / "tests/server/etcd3gw_suite.py", members[1].client_port, timeout=2 * TIMEOUT)
 
 
-def try_hand_over(trial):
-    leader = until(trial.leader)
-    target = next(member for member in trial.members if member is not leader)
-    told = trial.ctl("move-leader", f"{trial.status(target)['header']['member_id']:x}")
-    trial.check("etcdctl move-leader transfers the leadership",
-                told.startswith("Leadership transferred") and until(lambda: trial.leader() is target))
+def test_the_client_from_npm_works(members):
+    modules = ROOT / "build/npm/node_modules"
+    if not (modules / "etcd3").exists():
+        output_of("npm", "install", "--prefix", modules.parent, "--no-package-lock", "--no-audit", "etcd3@1.1.2", timeout=None)
+    output_of("node", ROOT / "tests/server/npm_etcd3.js", *(f"{member.host}:{member.client_port}" for member in members),
+              env={"NODE_PATH": modules}, timeout=2 * TIMEOUT)
 
 
-def try_failures(trial):
-    leader = until(trial.leader)
-    began = time.monotonic()
-    trial.check("SIGTERM stops the leader without an error", leader.end() == 0)
-    trial.check("the leader stops within 10 seconds", time.monotonic() - began < 10)
-    trial.check("the other members accept puts", trial.ctl("put", "after", "1") == "OK")
-    trial.check("the former leader restarts", until(leader.start()))
-    trial.check("it returns the put that it has missed", trial.ctl("get", "after", "--print-value-only", at=leader) == "1")
-    leader = until(trial.leader)
-    follower = next(member for member in trial.members if member is not leader)
-    lease = trial.ctl("lease", "grant", "5").split()[1]
-    leader.end(signal.SIGKILL)
-    with ThreadPoolExecutor() as at_once:  # while there is no leader
-        kept = at_once.submit(trial.ctl, "lease", "keep-alive", "--once", lease, at=follower)
-        put = at_once.submit(trial.ctl, "put", "after", "2", at=follower)
-    trial.check("a put waits for a new leader after kill -9", put.result() == "OK")
-    trial.check("the new leader renews a lease", "keepalived" in kept.result())
-    trial.check("the killed member restarts", until(leader.start()))
-    trial.check("the killed member has the last put",
-                trial.ctl("get", "after", "--print-value-only", at=leader) == "2")
-    trial.check("all members have the same hash after the failures", until(lambda: len(trial.hashes()) == 1))
+def curl(member, version, path, body=None, status=200):
+    """Sends a request, checks the HTTP version and the status of the answer, and returns the answer."""
+    text, _, last = output_of("curl", "-sS", CURL_FLAGS[version], "-w", "\n%{http_version} %{http_code}",
+                              *([] if body is None else ["-d", json.dumps(body)]), member.client_url + path).rpartition("\n")
+    assert last == f"{version} {status}"
+    return json.loads(text)
 
 
-def main():
-    server = sys.argv[1]
-    with tempfile.TemporaryDirectory() as name:
-        trial = Trial(members_of(server, pathlib.Path(name), ("a", "b", "c")))
-        ready = [member.start() for member in trial.members]
-        try:
-            trial.check("three members start", all([until(each) for each in ready]))
-            with Foreign(trial, with_npm="--npm" in sys.argv) as foreign:  # these clients wait most of the time, so they run concurrently
-                try_etcdctl(trial)
-                try_election(trial)
-                try_mirror(trial)
-                try_python(trial)
-                try_web(trial, pathlib.Path(name))
-                try_large_lists(trial, pathlib.Path(name))
-                try_kubernetes(trial)
-                foreign.finish()
-            try_datascale(trial)
-            try_hand_over(trial)
-            try_failures(trial)
-        finally:
-            kill(trial.members)
-    return trial.close()
+@pytest.mark.parametrize("version", CURL_FLAGS)
+def test_curl_gets_answers_and_errors(members, version):
+    a, b, _ = members
+    key = {"key": encoded("curl")}
+    curl(a, version, "/v3/kv/put", dict(key, value=encoded(version)))
+    assert curl(b, version, "/v3/kv/range", key)["kvs"][0]["value"] == encoded(version)
+    assert curl(a, version, "/v3/kv/range", {}, status=400)["message"] == "etcdserver: key is not provided"
+    curl(a, version, "/v3/kv/txn", {"success": {"request_put": key}}, status=400)  # an object instead of a list
+    assert curl(a, version, "/health")["health"] == "true"
 
 
-if __name__ == "__main__":
-    sys.exit(main())
+def test_each_put_of_h2load_takes_effect_once(members):
+    report, _ = start_puts(members[1], 2000, b"h2load", b"v" * 256, "-c10", "-m10").communicate(timeout=TIMEOUT)
+    assert "2000 succeeded, 0 failed, 0 errored, 0 timeout" in report
+    assert members[0].call("kv/range", key=encoded("h2load"))["kvs"][0]["version"] == "2000"
+
+
+def test_a_client_can_request_more_data_than_the_server_buffers_for_it(members):
+    a = members[0]
+    for number in range(12):
+        start_puts(a, 1, b"list/%d" % number, b"v" * (1 << 20)).communicate(timeout=TIMEOUT)
+    for version in CURL_FLAGS:
+        assert len(curl(a, version, "/v3/kv/range", {"key": encoded("list/"), "range_end": encoded("list0")})["kvs"]) == 12
+    lists = start_calls(a, "Range", text_field(1, b"list/") + text_field(2, b"list0"), 20, "-c1", "-m20")
+    assert int(re.search(r"traffic: .*?\((\d+)\) total", lists.communicate(timeout=TIMEOUT)[0])[1]) > 20 * 12 << 20
+
+
+def test_check_datascale_passes(members):
+    """There is no test of `check perf`, because it always takes a minute."""
+    a = members[0]
+    before = int(a.status()["header"]["revision"])
+    assert "PASS: Approximate system memory used" in a.etcdctl("check", "datascale", "--load=s")
+    assert int(a.status()["header"]["revision"]) > before + 10_000
+
+
+def test_move_leader_transfers_the_leadership(shared_cluster, members):
+    target = shared_cluster.followers()[0]
+    assert shared_cluster.etcdctl("move-leader", shared_cluster.id_of(target)).startswith("Leadership transferred")
+    until(target.is_leader)
+
+
+def test_a_stopped_leader_catches_up(shared_cluster, members):
+    leader, began = shared_cluster.leader(), time.monotonic()
+    assert leader.stop() == 0
+    assert time.monotonic() - began < 10
+    shared_cluster.etcdctl("put", "after", "1")
+    leader.start()
+    assert leader.get("after") == "1"
+
+
+def test_a_put_and_a_renewal_wait_for_the_successor_of_a_killed_leader(shared_cluster, members):
+    leader, follower = shared_cluster.leader(), shared_cluster.followers()[0]
+    lease = leader.etcdctl("lease", "grant", "5").split()[1]
+    leader.kill()
+    renewal, put = in_parallel(lambda line: follower.etcdctl(*line.split()), [f"lease keep-alive --once {lease}", "put after 2"])
+    assert "keepalived" in renewal and put == "OK"
+    leader.start()
+    assert leader.get("after") == "2"
+    shared_cluster.wait_for_equal_hashes()

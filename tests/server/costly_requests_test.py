@@ -1,10 +1,7 @@
-#!/usr/bin/env python3
 """Searches for requests that occupy a member for long, or exhaust its memory.
 
-usage: costly_requests.py SERVER [--seconds N] [--seed N]
-
-First sends the known costly requests. With --seconds, then mutates requests to all methods, as gRPC and as JSON, with and
-without a login, and keeps the mutations that cost the most. Prints the costliest requests, and `N passed, M failed`.
+One test sends the known costly requests. The nightly test mutates requests to all methods, as gRPC and as JSON, with and
+without a login, keeps the mutations that cost the most, and prints them.
 
 The member has large values, many keys, history and watches. A request is sent once, or as a burst of many calls whose
 client may not read the responses. After a burst of writes, the member is killed and replays its log.
@@ -12,7 +9,6 @@ client may not read the responses. After a burst of writes, the member is killed
 A request fails if the member crashes or exceeds one of the limits below. All times are CPU times of the member.
 """
 
-import argparse
 import base64
 import contextlib
 import http.client
@@ -24,30 +20,31 @@ import re
 import shutil
 import socket
 import struct
-import sys
-import tempfile
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor, wait
 from typing import NamedTuple
 
 import grpc
+import pytest
 
-from abuse import DATA, END_HEADERS, END_STREAM, HEADERS, PREFACE, SETTINGS, WINDOW_UPDATE, frame, head
-from rpcs.definitions import SOURCES, methods
-from serving import PATIENCE, Trial, encoded, kill, members_of, until
+from harness import TIMEOUT, encoded
+from harness.h2load import varint
+from harness.http2 import DATA, END_HEADERS, END_STREAM, HEADERS, PREFACE, SETTINGS, WINDOW_UPDATE, frame, head
+from harness.methods import json_routes, methods
 
 MAX_CPU = 2  # seconds for a single request without a range; a quadratic algorithm needs minutes for a large request
 MAX_DELAY = 1  # seconds for which any request lets another client wait
 MAX_MEMORY = 512 << 20
 # The defaults of these limits permit more than MAX_MEMORY.
-MEMORY_FLAGS = [f"--max-response-bytes={128 << 20}", f"--max-json-response-bytes={32 << 20}", f"--max-connection-memory={128 << 20}"]
+MEMORY_FLAGS = [f"--max-response-bytes={128 << 20}", f"--max-json-response-bytes={32 << 20}",
+                f"--max-connection-memory={128 << 20}"]
 OBSERVED_CPU = 3  # seconds after which the measurement of a burst or a long read ends
+SEARCH_SECONDS = 600
 MAX_BYTES = {"grpc": 2 << 20, "json": 3 << 20}
 METHODS = methods()
-ROOT = {"name": "root", "password": "root"}
-JSON_PATHS = {name: "/v3/" + path for path, name in
-              re.findall(r'\{"([\w/-]+)", "\w+\.(\w+\.\w+)"\}', (SOURCES / "server/http/json_gateway_routes.cc").read_text())}
+LOGIN = {"name": "root", "password": "root"}
+JSON_PATHS = dict(json_routes())
 # In these patterns of strings, each `#` becomes a new number.
 PATTERNS = [b"a", b"z", b"\0", b"\xff", b"/", b"#", b"a/#", b'"\n', b"http://127.0.0.1:#", b"3.6.", "ä".encode()]
 GARBAGE = [b"[", b"{", b'{"a":', b'"', b"'", b"\\", b"\\u0000", b"\n", b" ", b"9", b"e9", b"1,", b'"a":1,', b"{}",
@@ -72,11 +69,6 @@ class Request(NamedTuple):
 
 
 # ---- Encoding
-
-def varint(number):
-    number %= 1 << 64
-    return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
-
 
 class Encoder:
     """Encodes a request without protobuf's library, which would not repeat fields. Stops near the largest size."""
@@ -299,12 +291,14 @@ class Burst:
 class Target:
     """A member with authentication, the store that fill() describes, and the watches of another client."""
 
-    def __init__(self, server, folder):
-        self.member, = members_of(server, folder, ["member"])
-        self.member.command += ["--bcrypt-cost=4", "--election-timeout=100", "--heartbeat-interval=10", *MEMORY_FLAGS]
-        self.data, self.filled_data = folder / "member", folder / "filled"
+    def __init__(self, cluster):
+        self.member = cluster.start_single("--bcrypt-cost=4", "--heartbeat-interval=10", *MEMORY_FLAGS)
+        self.data, self.filled_data = self.member.data, cluster.folder / "filled"
         self.sender = ThreadPoolExecutor(1)
         self.token, self.peak_memory = "", 0
+        self.problems = []
+        self.fill()
+        self.restart()
 
     def fill(self):
         """Stores 1.4 MB in `a`, 1 MB in each of `a/1` to `a/48`, and 50,000 small keys `s...` with the lease 1.
@@ -313,33 +307,32 @@ class Target:
         def put(key, size, lease=0):
             return {"key": encoded(key), "value": encoded("v" * size), "lease": lease}
 
-        assert until(self.member.start()), self.member.log.read_text()
         puts = [put("a", 1_400_000), *(put(f"a/{i}", 10**6) for i in range(1, 49)), *[put("z", 10_000)] * 200, put("z", 200_000)]
         for path, body in (
                 ("lease/grant", {"ID": 1, "TTL": 9999}), *(("kv/put", each) for each in puts),
                 *(("kv/txn", {"success": [{"request_put": put(f"s{i}/{k}", 1, 1)} for k in range(125)]}) for i in range(400)),
                 *(("kv/txn", {"success": [{"request_put": put(f"x{k:04}" + "x" * 10**6 * (k in (256, 1000)), 1)}
                                           for k in range(i, i + 100)]}) for i in range(0, 1100, 100)),
-                ("auth/user/add", ROOT), ("auth/user/grant", {"user": "root", "role": "root"}), ("auth/enable", {})):
+                ("auth/user/add", LOGIN), ("auth/user/grant", {"user": "root", "role": "root"}), ("auth/enable", {})):
             assert b'"error"' not in self.post("/v3/" + path, json.dumps(body)), path
-        self.member.end()
+        self.member.stop()
         self.data.rename(self.filled_data)
 
     def restart(self):
         """Undoes all changes since fill()."""
-        kill([self.member])
+        self.member.kill()
         shutil.rmtree(self.data, ignore_errors=True)
         shutil.copytree(self.filled_data, self.data)
         self.peak_memory = 0
-        assert until(self.start()), self.member.log.read_text()
-        self.token = json.loads(self.post("/v3/auth/authenticate", json.dumps(ROOT)))["token"]
+        self.start()
+        self.member.wait_until_ready()
+        self.token = json.loads(self.post("/v3/auth/authenticate", json.dumps(LOGIN)))["token"]
         for request in (watches(1, *ALL_KEYS, PREVIOUS), watches(1000, Field("key", (b"s1/1", 1)))):
-            Burst(self.member.client, self.token, request, "127.0.0.3")
+            Burst(self.member.client_port, self.token, request, "127.0.0.3")
 
     def start(self):
-        is_ready = self.member.start()
+        self.member.launch()
         threading.Thread(target=self.watch_memory, args=[self.member.process], daemon=True).start()
-        return is_ready
 
     def watch_memory(self, process):
         """Records the peak of the memory. Kills a member that could exhaust this machine."""
@@ -351,10 +344,10 @@ class Target:
                     process.kill()
                 time.sleep(0.01)
 
-    def connect(self, source, timeout=PATIENCE):
-        return contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.member.client, timeout, (source, 0)))
+    def connect(self, source, timeout=TIMEOUT):
+        return contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.member.client_port, timeout, (source, 0)))
 
-    def post(self, path, body, token="", timeout=PATIENCE):
+    def post(self, path, body, token="", timeout=TIMEOUT):
         with self.connect("127.0.0.1", timeout) as connection:
             connection.request("POST", path, body, {"Authorization": token})
             return connection.getresponse().read()
@@ -362,12 +355,13 @@ class Target:
     def send(self, request, messages):
         """Returns `OK` or the error."""
         method, token = METHODS[request.method], self.token if request.logs_in else ""
-        timeout = 0.5 if request.method.endswith(("Watch", "Observe", "Lock", "Campaign")) else PATIENCE
+        timeout = 0.5 if request.method.endswith(("Watch", "Observe", "Lock", "Campaign")) else TIMEOUT
         try:
             if request.encoding == "json":
                 answer = self.post(JSON_PATHS[request.method], b"".join(messages), token, timeout)
                 return answer[9:200].decode(errors="replace") if answer.startswith(b'{"error":') else "OK"
-            with grpc.insecure_channel(f"127.0.0.1:{self.member.client}", [("grpc.max_receive_message_length", -1)]) as channel:
+            options = [("grpc.max_receive_message_length", -1)]
+            with grpc.insecure_channel(f"127.0.0.1:{self.member.client_port}", options) as channel:
                 list(channel.stream_stream(method.path)(iter(messages), timeout, [("token", token)]))
                 return "OK"
         except grpc.RpcError as error:
@@ -376,7 +370,7 @@ class Target:
             return repr(error)
 
     def send_burst(self, request):
-        with contextlib.closing(Burst(self.member.client, self.token if request.logs_in else "", request)):
+        with contextlib.closing(Burst(self.member.client_port, self.token if request.logs_in else "", request)):
             self.wait_until_idle()
         return "burst"
 
@@ -432,10 +426,10 @@ class Target:
         if has_written:
             self.wait_until_idle()  # the watches receive the changes
         if has_written and is_burst:
-            kill([self.member])
+            self.member.kill()
             self.start()
             self.wait_until_idle()
-        if self.member.process.poll() is not None:
+        if not self.member.is_running():
             raise ConnectionError("the member has ended")
         cost = Cost(delay, total, self.peak_memory, text)
         if has_written or is_burst or total > MAX_CPU or cost.memory > MAX_MEMORY / 4:
@@ -444,19 +438,20 @@ class Target:
         return cost
 
 
-def check(trial, target, request):
-    """Returns the cost of the request."""
+def check(target, request, expected=""):
+    """Returns the cost of the request, and adds its problems to those of the target."""
     try:
         cost = target.measure(request)
     except (OSError, http.client.HTTPException) as error:
-        trial.check(f"the member survives {request}"[:2000], False,
-                    f": {error!r} at {target.peak_memory >> 20} MiB\n{target.member.log.read_text()[-2000:]}")
+        target.problems.append(f"{error!r} at {target.peak_memory >> 20} MiB: {request!s:.2000}\n{target.member.log()[-2000:]}")
         target.restart()
         return Cost(0, 0, 0, "")
     may_take_long = request.calls > 1 or "range_end" in repr(request)
-    trial.check(f"the CPU time is bounded for {request}"[:2000], may_take_long or cost.total < MAX_CPU, f": {cost}")
-    trial.check(f"other clients are served during {request}"[:2000], cost.delay < MAX_DELAY, f": {cost}")
-    trial.check(f"the memory is bounded for {request}"[:2000], cost.memory < MAX_MEMORY, f": {cost}")
+    problems = {"too much CPU time": cost.total >= MAX_CPU and not may_take_long,
+                "other clients wait too long": cost.delay >= MAX_DELAY,
+                "too much memory": cost.memory >= MAX_MEMORY,
+                f"the answer lacks '{expected}'": expected not in cost.answer}
+    target.problems += [f"{problem}: {cost}: {request!s:.2000}" for problem, occurs in problems.items() if occurs]
     return cost
 
 
@@ -464,7 +459,7 @@ def score(cost):
     return cost.delay / MAX_DELAY + cost.memory / MAX_MEMORY + cost.total / 10
 
 
-def search(trial, target, costs, seconds):
+def search(target, costs):
     """Returns the costliest request for each method, encoding, kind of caller and kind of answer."""
     def kind(request, cost):
         return request.method, request.encoding, request.logs_in, re.sub("[^a-z]", "", cost.answer[:36].lower())
@@ -472,13 +467,13 @@ def search(trial, target, costs, seconds):
     best = {kind(*each): each for each in sorted(costs, key=lambda each: score(each[1]))}
     empty = [Request(name, encoding, [], logs_in) for name in METHODS for encoding in MAX_BYTES for logs_in in (False, True)
              if encoding == "grpc" or name in JSON_PATHS]
-    end = time.monotonic() + seconds
+    end = time.monotonic() + SEARCH_SECONDS
     while time.monotonic() < end:
         rivals = random.choices(list(best.values()), k=random_size(10))
         request = random.choice(empty) if random.random() < 0.4 else max(rivals, key=lambda each: score(each[1]))[0]
         for _ in range(random_size(8)):
             request = mutated(request)
-        cost = check(trial, target, request)
+        cost = check(target, request)
         if kind(request, cost) not in best or score(cost) > score(best[kind(request, cost)][1]):
             best[kind(request, cost)] = request, cost
     return list(best.values())
@@ -487,34 +482,22 @@ def search(trial, target, costs, seconds):
 def print_costliest(costs):
     print("   delay  all threads    memory  request")
     for request, cost in sorted(costs, key=lambda each: score(each[1]), reverse=True)[:20]:
-        print(f"{cost.delay * 1e3:5.0f} ms {cost.total * 1e3:9.0f} ms {cost.memory >> 20:5} MiB  {cost.answer[:60]}: {request}"[:1000])
+        print(f"{cost.delay * 1e3:5.0f} ms {cost.total * 1e3:9.0f} ms {cost.memory >> 20:5} MiB  "
+              f"{cost.answer:.60}: {request!s:.900}")
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("server")
-    parser.add_argument("--seconds", type=int, default=0)
-    parser.add_argument("--seed", type=int, default=1)
-    options = parser.parse_args()
-    random.seed(options.seed)
-    with tempfile.TemporaryDirectory() as folder:
-        target = Target(options.server, pathlib.Path(folder))
-        trial, costs = Trial([target.member]), []
-        try:
-            target.fill()
-            target.restart()
-            for request, expected in known_requests():
-                cost = check(trial, target, request)
-                trial.check(f"'{expected}' is the answer to {request}"[:2000], expected in cost.answer, f": {cost.answer}")
-                costs.append((request, cost))
-            trial.check("all log lines are JSON", all(line[0] == "{" for line in target.member.log.read_text().splitlines()))
-            if options.seconds:
-                costs += [(request, check(trial, target, request)) for request in slow_requests()]
-                print_costliest(search(trial, target, costs, options.seconds))
-        finally:
-            kill([target.member])
-        return trial.close()
+def test_the_known_costly_requests_stay_within_the_limits(cluster):
+    target = Target(cluster)
+    for request, expected in known_requests():
+        check(target, request, expected)
+    assert not target.problems, "\n".join(target.problems)
+    assert [line for line in target.member.log_file.read_text().splitlines() if not line.startswith("{")] == []
 
 
-if __name__ == "__main__":
-    sys.exit(main())
+@pytest.mark.night
+def test_a_search_finds_no_request_beyond_the_limits(cluster, seeds):
+    random.seed(seeds[0] if seeds else 1)
+    target = Target(cluster)
+    requests = [request for request, _ in known_requests()] + list(slow_requests())
+    print_costliest(search(target, [(request, check(target, request)) for request in requests]))
+    assert not target.problems, "\n".join(target.problems)

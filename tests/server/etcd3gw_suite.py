@@ -1,11 +1,10 @@
 #!/usr/bin/env python3
 """Runs the functional tests of the package python3-etcd3gw.
 
-usage: etcd3gw_tests.py PORT
+usage: etcd3gw_suite.py PORT
 
 The tests always connect to port 2379, and use OpenStack's test classes. This script replaces the port, and these classes
-by those of unittest. The tests of watches wait most of the time, so they run concurrently. Prints each test that fails,
-and a last line `N passed, M failed`.
+by those of unittest. The tests of watches wait most of the time, so they run concurrently. Prints each test that fails.
 """
 
 import io
@@ -63,8 +62,8 @@ def main():
     with multiprocessing.Pool(len(groups)) as pool:  # processes, because the tests change global state
         found = [each for group in pool.map(run, groups, chunksize=1) for each in group]
     wrong = [f"{name}\n{text}" for name, text in found if text]
-    print("\n".join([*wrong, f"{len(found) - len(wrong)} passed, {len(wrong)} failed"]))
-    return 1 if wrong else 0
+    print("\n".join(wrong))
+    return 1 if wrong or not found else 0
 
 
 if __name__ == "__main__":

@@ -2,12 +2,12 @@
 follows a watch, and compaction by one of several servers."""
 
 import queue
-import threading
 
 import grpc
+import pytest
 
-from rpcs.definitions import methods
-from serving import PATIENCE, until
+from harness import TIMEOUT, in_parallel, until
+from harness.methods import methods
 
 PODS = b"/registry/pods/"
 EVENTS = b"/registry/events/"
@@ -25,11 +25,11 @@ class ApiServer:
     called = methods()
 
     def __init__(self, member):
-        self.channel = grpc.insecure_channel(f"127.0.0.1:{member.client}")
+        self.channel = grpc.insecure_channel(f"127.0.0.1:{member.client_port}")
 
     def ask(self, method, **fields):
         request = self.called[method].request(**fields)
-        return self.called[method].call(self.channel, [request], 1, (), PATIENCE)[0]
+        return self.called[method].call(self.channel, [request], 1, (), TIMEOUT)[0]
 
     def guarded(self, key, revision, change):
         """Changes a key if its last change was at `revision`. Otherwise, the answer has the current value."""
@@ -77,7 +77,7 @@ class WatchCache:
         self.request = method.request
         self.stream = server.channel.stream_stream(
             method.path, method.request.SerializeToString, method.response.FromString)(
-                iter(self.requests.get, None), metadata=(("hasleader", "true"),), timeout=PATIENCE)
+                iter(self.requests.get, None), metadata=(("hasleader", "true"),), timeout=TIMEOUT)
         self.requests.put(method.request(create_request=dict(
             key=PODS, range_end=after(PODS), start_revision=revision + 1, prev_kv=True, progress_notify=True)))
         self.created = next(self.stream).created
@@ -107,35 +107,35 @@ class WatchCache:
         self.stream.cancel()
 
 
-def try_kubernetes(trial):
-    servers = [ApiServer(member) for member in trial.members]
+def test_three_api_servers_share_one_store(cluster):
+    servers = [ApiServer(member) for member in cluster.start_new("abc")]
     keys = [PODS + f"default/pod-{number:03}".encode() for number in range(60)]
     for number, key in enumerate(keys):
         servers[number % 3].write(key, b"created")
-    try_guards(trial, servers, keys)
-    cache = try_pages(trial, servers, keys)
-    try_cache(trial, servers, keys, cache)
-    try_events(trial, servers)
-    try_compactor(trial, servers, keys)
+    check_guards(servers, keys)
+    cache = check_pages(servers, keys)
+    check_cache(servers, keys, cache)
+    check_events(servers)
+    check_compactor(servers, keys)
     for server in servers:
         server.channel.close()
 
 
-def try_guards(trial, servers, keys):
+def check_guards(servers, keys):
     again = servers[1].write(keys[0], b"created again")
     there = again.responses[0].response_range.kvs[0]
-    trial.check("an object is created only once, and a second request returns it",
-                not again.succeeded and there.value == b"created")
+    # An object is created only once, and a second request returns it.
+    assert not again.succeeded and there.value == b"created"
     updated = servers[2].write(keys[0], b"updated", there.mod_revision)
-    trial.check("an update with the current revision succeeds", updated.succeeded)
-    trial.check("an update with an old revision fails", not servers[0].write(keys[0], b"late", there.mod_revision).succeeded)
-    trial.check("a delete with an old revision fails", not servers[1].delete(keys[0], there.mod_revision).succeeded)
+    assert updated.succeeded, "an update with the current revision succeeds"
+    assert not servers[0].write(keys[0], b"late", there.mod_revision).succeeded, "an update with an old revision fails"
+    assert not servers[1].delete(keys[0], there.mod_revision).succeeded, "a delete with an old revision fails"
     gone = servers[1].delete(keys[0], updated.header.revision)
-    trial.check("a delete returns the last value", gone.succeeded and
-                gone.responses[0].response_delete_range.prev_kvs[0].value == b"updated")
+    assert gone.succeeded
+    assert gone.responses[0].response_delete_range.prev_kvs[0].value == b"updated", "a delete returns the last value"
 
 
-def try_pages(trial, servers, keys):
+def check_pages(servers, keys):
     """Reads a list in pages while other servers change it. Returns a cache that starts with this list."""
     seen, counts = [], []
     for page, revision in servers[0].pages(limit=25):
@@ -144,58 +144,50 @@ def try_pages(trial, servers, keys):
         servers[1].write(PODS + b"default/pod-000-later-%d" % len(counts), b"created")
         servers[2].delete(keys[-len(counts)], next(kv.mod_revision for kv in servers[2].ask(
             "KV.Range", key=keys[-len(counts)]).kvs))
-    trial.check("all pages show the same revision", [kv.key for kv in seen] == keys[1:])
-    trial.check("each page has the number of remaining objects", counts == [59, 34, 9])
+    assert [kv.key for kv in seen] == keys[1:], "all pages show the same revision"
+    assert counts == [59, 34, 9], "each page has the number of remaining objects"
     counted = servers[2].count(PODS)
-    trial.check("a count returns no objects", counted.count == 59 and not counted.kvs)
+    assert counted.count == 59 and not counted.kvs, "a count returns no objects"
     return WatchCache(servers[1], seen, revision)
 
 
-def try_cache(trial, servers, keys, cache):
-    def update(server, some):
-        for key in some:
+def check_cache(servers, keys, cache):
+    def update(part):
+        server = servers[part]
+        for key in keys[1 + part:50:3]:
             now = server.ask("KV.Range", key=key).kvs
             server.write(key, b"running", now[0].mod_revision)
 
-    writers = [threading.Thread(target=update, args=(server, keys[1 + part:50:3]))
-               for part, server in enumerate(servers)]
-    for writer in writers:
-        writer.start()
-    for writer in writers:
-        writer.join()
+    in_parallel(update, range(3))
     now = servers[2].ask("KV.Range", key=PODS, range_end=after(PODS))
     cache.catch_up(now.header.revision)
-    trial.check("the cache is equal to the store after a progress notification",
-                cache.created and cache.objects == {kv.key: (kv.mod_revision, kv.value) for kv in now.kvs})
-    trial.check("each event has the previous value", not cache.torn)
+    assert cache.created
+    # The cache is equal to the store after a progress notification.
+    assert cache.objects == {kv.key: (kv.mod_revision, kv.value) for kv in now.kvs}
+    assert not cache.torn, "each event has the previous value"
     cache.close()
 
 
-def try_events(trial, servers):
+def check_events(servers):
     """Writes events with a lease, because the API server keeps them only for a limited time."""
     lease = servers[0].ask("Lease.LeaseGrant", TTL=2).ID
     keys = [EVENTS + b"default/event-%d" % number for number in range(2)]
     written = [servers[0].write(key, b"happened", lease=lease) for key in keys]
     attached = servers[1].ask("Lease.LeaseTimeToLive", ID=lease, keys=True)
-    trial.check("events are attached to a lease", all(each.succeeded for each in written) and
-                list(attached.keys) == keys)
-    trial.check("events are deleted when the lease expires", until(lambda: servers[2].count(EVENTS).count == 0))
+    assert all(each.succeeded for each in written) and list(attached.keys) == keys, "events are attached to a lease"
+    until(lambda: servers[2].count(EVENTS).count == 0, "events are deleted when the lease expires")
 
 
-def try_compactor(trial, servers, keys):
+def check_compactor(servers, keys):
     first = servers[0].ask("KV.Range", key=PODS, range_end=after(PODS), limit=5)
     revision = servers[1].write(keys[1] + b"-late", b"created").header.revision
     version = sum(kv.version for kv in servers[0].ask("KV.Range", key=COMPACTED).kvs)
     won = [server.compact(version, revision).succeeded for server in servers]
-    trial.check("one of three servers compacts the store", won == [True, False, False])
-    try:
+    assert won == [True, False, False], "one of three servers compacts the store"
+    with pytest.raises(grpc.RpcError) as next_page:
         servers[2].ask("KV.Range", key=PODS, range_end=after(PODS), limit=5, revision=first.header.revision)
-        told = ""
-    except grpc.RpcError as error:
-        told = error.details()
-    trial.check("the next page of a list fails if its revision was compacted",
-                told == "etcdserver: mvcc: required revision has been compacted")
+    assert next_page.value.details() == "etcdserver: mvcc: required revision has been compacted"
     late = WatchCache(servers[2], [], first.header.revision - 1)
     told = next(late.stream)
-    trial.check("a watch from a compacted revision is cancelled", told.canceled and told.compact_revision == revision)
+    assert told.canceled and told.compact_revision == revision, "a watch from a compacted revision is cancelled"
     late.close()

@@ -1,28 +1,20 @@
-#!/usr/bin/env python3
-"""Tests the dashboard, the alerts and the scrape configurations in packaging/, and their documentation.
+"""Tests the dashboard, the alerts and the scrape configurations in packaging/, and their documentation."""
 
-usage: monitoring.py SERVER
-
-Ends with a last line `N passed, M failed`.
-"""
-
+import contextlib
 import json
 import math
-import pathlib
 import re
 import shutil
-import subprocess
-import unittest
 import urllib.error
 import urllib.parse
+import urllib.request
 
+import pytest
 import yaml
 
 import metrics_reference
-from operate import SERVER, Folder, run_tests
-from serving import PATIENCE, ask, encoded, free_ports, members_of, page, put, until
+from harness import ROOT, TIMEOUT, background, encoded, free_port, output_of, run, until
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
 CONFIGS = ROOT / "packaging/prometheus"
 RULES_FILE = CONFIGS / "quorate-alerts.yml"
 CASES_FILE = ROOT / "tests/server/alerts_test.yml"
@@ -41,11 +33,6 @@ def expand(query):
     return query.replace("$job", "quorate").replace("$instance", ".+").replace("$__rate_interval", "1m")
 
 
-def run(*command):
-    done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE, check=False)
-    assert done.returncode == 0, done.stdout + done.stderr
-
-
 class Prometheus:
     """A client of a running Prometheus."""
 
@@ -55,7 +42,9 @@ class Prometheus:
     def query(self, query):
         """Returns the labels of each result that is a number. Returns no results while Prometheus starts."""
         try:
-            answer = json.loads(page(self.port, "/api/v1/query?" + urllib.parse.urlencode({"query": query})))
+            url = f"http://127.0.0.1:{self.port}/api/v1/query?" + urllib.parse.urlencode({"query": query})
+            with urllib.request.urlopen(url, timeout=TIMEOUT) as response:
+                answer = json.load(response)
         except urllib.error.HTTPError as error:
             assert error.code == 503, f"{query}: {error.read().decode()}"
             return []
@@ -80,126 +69,144 @@ class Prometheus:
         return [part for part in sorted(parts) if not self.query(f"count(last_over_time({part}[1h]))")]
 
 
-class Files(unittest.TestCase):
-    maxDiff = None
-
-    def test_the_alerts_pass_their_promtool_tests(self):
-        run("promtool", "test", "rules", CASES_FILE)
-
-    def test_each_alert_has_a_case_that_fires_and_one_that_does_not(self):
-        tested = {(check["alertname"], bool(check["exp_alerts"]))
-                  for case in yaml.safe_load(CASES_FILE.read_text())["tests"] for check in case["alert_rule_test"]}
-        self.assertEqual(tested, {(name, fires) for name in RULES for fires in (True, False)})
-
-    def test_each_alert_has_a_section_in_the_guide(self):
-        guide = (ROOT / "docs/server/monitoring.md").read_text()
-        sections = dict(re.findall(r"^### (Quorate\w+)\n(.*?)(?=^#)", guide, re.M | re.S))
-        self.assertEqual(list(sections), list(RULES))
-        for name, rule in RULES.items():
-            self.assertEqual(rule["annotations"]["runbook"], f"docs/server/monitoring.md#{name.lower()}")
-            for part in f"**Severity:** {rule['labels']['severity']}", "**Meaning:**", "**Impact:**", "**What to do:**":
-                self.assertIn(part, sections[name], name)
-
-    def test_the_reference_of_the_metrics_is_current(self):
-        self.assertEqual(metrics_reference.REFERENCE.read_text(), metrics_reference.generate(SERVER),
-                         f"run tests/server/metrics_reference.py {SERVER}")
+def test_the_alerts_pass_their_promtool_tests(prometheus):
+    output_of("promtool", "test", "rules", CASES_FILE)
 
 
-class Cluster(Folder):
-    """Three members, and a Prometheus that scrapes them."""
+def test_each_alert_has_a_case_that_fires_and_one_that_does_not():
+    tested = {(check["alertname"], bool(check["exp_alerts"]))
+              for case in yaml.safe_load(CASES_FILE.read_text())["tests"] for check in case["alert_rule_test"]}
+    assert tested == {(name, fires) for name in RULES for fires in (True, False)}
 
-    maxDiff = None
 
-    def start(self, config_name):
-        """Starts the members, and Prometheus with a configuration of packaging/. Waits until all are scraped."""
-        certs = self.folder / "certs"
-        run(SERVER, "cert", "create", "member", "--host", "127.0.0.1", "--dir", certs)
-        run(SERVER, "cert", "create", "prometheus", "--dir", certs)
-        self.members = members_of(SERVER, self.folder, "abc")
-        ready = []
-        for member in self.members:
-            member.command += ["--listen-client-urls", f"http://127.0.0.1:{member.client},https://127.0.0.1:{member.client}",
-                               "--cert-file", certs / "member.pem", "--key-file", certs / "member.key",
-                               "--trusted-ca-file", certs / "ca.pem", "--quota-backend-bytes", "1000000"]
-            ready.append(member.start())
-            self.run_until_end(member.process)
+def test_each_alert_has_a_section_in_the_guide():
+    guide = (ROOT / "docs/server/monitoring.md").read_text()
+    sections = dict(re.findall(r"^### (Quorate\w+)\n(.*?)(?=^#)", guide, re.M | re.S))
+    assert list(sections) == list(RULES)
+    for name, rule in RULES.items():
+        assert rule["annotations"]["runbook"] == f"docs/server/monitoring.md#{name.lower()}"
+        for part in f"**Severity:** {rule['labels']['severity']}", "**Meaning:**", "**Impact:**", "**What to do:**":
+            assert part in sections[name], name
+
+
+def test_the_reference_of_the_metrics_is_current(quorate):
+    assert metrics_reference.REFERENCE.read_text() == metrics_reference.generate(quorate), \
+        "run tests/server/metrics_reference.py"
+
+
+@pytest.fixture
+def start(quorate, prometheus, cluster, folder):
+    """A function that starts three members, and Prometheus with a configuration of packaging/. It returns the client."""
+    def start(config_name, *flags, job="quorate"):
+        certs, client = folder / "certs", Prometheus(free_port())
+        output_of(quorate, "cert", "create", "member", "--host", "127.0.0.1", "--dir", certs)
+        output_of(quorate, "cert", "create", "prometheus", "--dir", certs)
+        for member in cluster.define("abc", f"--cert-file={certs}/member.pem", f"--key-file={certs}/member.key",
+                                     f"--trusted-ca-file={certs}/ca.pem", "--quota-backend-bytes=1000000", *flags):
+            member.flags.append(f"--listen-client-urls={member.client_url},https://127.0.0.1:{member.client_port}")
         config = yaml.safe_load((CONFIGS / config_name).read_text())
         config["global"]["scrape_interval"] = "1s"
-        config["scrape_configs"][0]["static_configs"][0]["targets"] = [f"127.0.0.1:{each.client}" for each in self.members]
-        shutil.copy(RULES_FILE, self.folder)
-        self.prometheus = Prometheus(*free_ports(1))
-        self.start_prometheus(config, self.prometheus.port)
-        run("promtool", "check", "config", self.folder / "prometheus.yml")
-        self.assertTrue(all(until(each) for each in ready), self.members[0].log.read_text())
-        self.assertTrue(until(lambda: self.prometheus.query("sum(etcd_server_has_leader) == 3")),
-                        (self.folder / "prometheus.log").read_text())
+        scrape, = config["scrape_configs"]
+        assert scrape["job_name"] == "quorate"
+        scrape["job_name"] = job
+        scrape["static_configs"][0]["targets"] = [f"127.0.0.1:{each.client_port}" for each in cluster.members]
+        (folder / "prometheus.yml").write_text(json.dumps(config))
+        shutil.copy(RULES_FILE, folder)
+        output_of("promtool", "check", "config", folder / "prometheus.yml")
+        processes.enter_context(background("prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=prometheus",
+                                           f"--web.listen-address=127.0.0.1:{client.port}", cwd=folder))
+        cluster.start()
+        until(lambda: client.query("sum(etcd_server_has_leader) == 3"))
+        return client
 
-    def assert_becomes_empty(self, find_problems):
-        if not until(lambda: not find_problems()):
-            self.assertEqual(find_problems(), [])
-
-    def send_requests(self):
-        """Sends each type of request that the queries select, and an invalid request."""
-        port = self.members[0].client
-        for method in "put", "range", "deleterange":
-            ask(port, f"/v3/kv/{method}", {"key": encoded("k")})
-        ask(port, "/v3/kv/txn", {})
-        put(port, "", "a key is required")
-
-    def empty_panels(self):
-        """Returns the queries of the dashboard that have no result with the labels of their legend."""
-        self.send_requests()
-        empty = []
-        for target in TARGETS:
-            legend = set(re.findall(r"{{(\w+)}}", target.get("legendFormat", "")))
-            if not any(legend <= set(labels) for labels in self.prometheus.query(expand(target["expr"]))):
-                empty.append(target["expr"])
-        return empty
-
-    def unknown_parts(self):
-        queries = [(expand(target["expr"]), []) for target in TARGETS]
-        queries += [(rule["expr"], re.findall(r"\$labels\.(\w+)", rule["annotations"]["summary"])) for rule in RULES.values()]
-        for variable in DASHBOARD["templating"]["list"]:
-            if variable["type"] == "query":
-                selector, label = re.fullmatch(r"label_values\((.*), (\w+)\)", variable["query"]).groups()
-                queries.append((expand(selector), [label]))
-        return [part for query, labels in queries for part in self.prometheus.unknown_parts(query, labels)]
-
-    def test_all_queries_fit_the_metrics_of_real_members(self):
-        self.start("prometheus.yml")
-        self.assert_becomes_empty(self.empty_panels)
-        self.assert_becomes_empty(self.unknown_parts)
-        for mistake in ("missing > 0", "up unless missing", 'up{missing!="a"}', 'up{missing=~".*"}', "sum by (missing) (up)",
-                        "up / on (missing, instance) up", 'grpc_server_handled_total{grpc_code=~"OK|Missing"}'):
-            self.assertTrue(self.prometheus.unknown_parts(mistake), f"the check overlooks the mistake in {mistake}")
-
-    def assert_detected(self, cause, *alerts):
-        """Checks that the conditions of the alerts are false, and become true while `cause` is called repeatedly."""
-        def active():
-            return [name for name in alerts if self.prometheus.query(RULES[name]["expr"])]
-
-        def undetected():
-            cause()
-            return sorted(set(alerts) - set(active()))
-
-        self.assert_becomes_empty(active)
-        self.assert_becomes_empty(undetected)
-
-    def test_the_alerts_detect_real_failures_with_tls(self):
-        self.start("prometheus-tls.yml")
-        a, b, c = self.members
-
-        def raise_corruption_alarm():
-            ask(a.client, "/v3/maintenance/alarm", {"action": "ACTIVATE", "alarm": "CORRUPT", "memberID": 1})
-            ask(a.client, "/v3/kv/range", {"key": encoded("k")})
-            self.assertRaises(urllib.error.HTTPError, page, a.client, "/health")
-
-        self.assert_detected(lambda: put(a.client, "k", "v" * 40_000),
-                             "QuorateQuotaLow", "QuorateQuotaExhausted", "QuorateNoSpace", "QuorateRequestsFailing")
-        self.assert_detected(raise_corruption_alarm, "QuorateCorruption", "QuorateHealthChecksFailing")
-        self.assert_detected(c.process.kill, "QuorateMemberDown", "QuoratePeerDisconnected")
-        self.assert_detected(b.process.kill, "QuorateMajorityDown", "QuorateNoLeader")
+    with contextlib.ExitStack() as processes:
+        yield start
 
 
-if __name__ == "__main__":
-    run_tests()
+def assert_becomes_empty(find_problems):
+    try:
+        until(lambda: not find_problems())
+    except AssertionError:
+        assert find_problems() == []  # shows the problems
+        raise
+
+
+def test_all_queries_of_etcds_usual_dashboard_and_alerts_return_values(cluster, start):
+    client = start("prometheus.yml", "--metrics=extensive", job="etcd")
+
+    def unanswered():
+        for member in cluster.members:
+            member.try_put("k", "v")
+        return [query for query in (ROOT / "tests/server/queries.txt").read_text().splitlines() if not client.query(query)]
+
+    assert_becomes_empty(unanswered)
+    done = run("promtool", "check", "metrics", input=cluster.members[0].page("/metrics"))
+    assert (done.returncode, done.stdout + done.stderr) == (0, "")
+
+
+def send_requests(member):
+    """Sends each type of request that the queries select, and an invalid request."""
+    for method in "put", "range", "deleterange":
+        member.try_call(f"kv/{method}", key=encoded("k"))
+    member.try_call("kv/txn")
+    member.try_put("", "a key is required")
+
+
+def empty_panels(client, member):
+    """Returns the queries of the dashboard that have no result with the labels of their legend."""
+    send_requests(member)
+    empty = []
+    for target in TARGETS:
+        legend = set(re.findall(r"{{(\w+)}}", target.get("legendFormat", "")))
+        if not any(legend <= set(labels) for labels in client.query(expand(target["expr"]))):
+            empty.append(target["expr"])
+    return empty
+
+
+def unknown_parts(client):
+    queries = [(expand(target["expr"]), []) for target in TARGETS]
+    queries += [(rule["expr"], re.findall(r"\$labels\.(\w+)", rule["annotations"]["summary"])) for rule in RULES.values()]
+    for variable in DASHBOARD["templating"]["list"]:
+        if variable["type"] == "query":
+            selector, label = re.fullmatch(r"label_values\((.*), (\w+)\)", variable["query"]).groups()
+            queries.append((expand(selector), [label]))
+    return [part for query, labels in queries for part in client.unknown_parts(query, labels)]
+
+
+def test_all_queries_fit_the_metrics_of_real_members(cluster, start):
+    client = start("prometheus.yml")
+    assert_becomes_empty(lambda: empty_panels(client, cluster.members[0]))
+    assert_becomes_empty(lambda: unknown_parts(client))
+    for mistake in ("missing > 0", "up unless missing", 'up{missing!="a"}', 'up{missing=~".*"}', "sum by (missing) (up)",
+                    "up / on (missing, instance) up", 'grpc_server_handled_total{grpc_code=~"OK|Missing"}'):
+        assert client.unknown_parts(mistake), f"the check overlooks the mistake in {mistake}"
+
+
+def assert_detected(client, cause, *alerts):
+    """Checks that the conditions of the alerts are false, and become true while `cause` is called repeatedly."""
+    def active():
+        return [name for name in alerts if client.query(RULES[name]["expr"])]
+
+    def undetected():
+        cause()
+        return sorted(set(alerts) - set(active()))
+
+    assert_becomes_empty(active)
+    assert_becomes_empty(undetected)
+
+
+def test_the_alerts_detect_real_failures_with_tls(cluster, start):
+    client = start("prometheus-tls.yml")
+    a, b, c = cluster.members
+
+    def raise_corruption_alarm():
+        a.try_call("maintenance/alarm", action="ACTIVATE", alarm="CORRUPT", memberID=1)
+        a.try_get("k")
+        with pytest.raises(urllib.error.HTTPError):
+            a.page("/health")
+
+    assert_detected(client, lambda: a.try_put("k", "v" * 40_000),
+                    "QuorateQuotaLow", "QuorateQuotaExhausted", "QuorateNoSpace", "QuorateRequestsFailing")
+    assert_detected(client, raise_corruption_alarm, "QuorateCorruption", "QuorateHealthChecksFailing")
+    assert_detected(client, c.kill, "QuorateMemberDown", "QuoratePeerDisconnected")
+    assert_detected(client, b.kill, "QuorateMajorityDown", "QuorateNoLeader")

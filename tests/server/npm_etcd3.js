@@ -94,7 +94,6 @@ async function main() {
     }
   }));
   client.close();
-  console.log(`${Object.keys(trials).length - failed} passed, ${failed} failed`);
   process.exit(failed ? 1 : 0);
 }
 main();

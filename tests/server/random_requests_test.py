@@ -1,25 +1,15 @@
-#!/usr/bin/env python3
 """Sends the same JSON requests to `quorate serve` and to etcd, and compares the answers. After a few fixed requests, it
-sends random ones for keys and leases.
-
-usage: random_requests.py SERVER [SEED...]
-
-Prints the first request of each seed with different answers, and a last line `N passed, M failed`.
-"""
+sends random ones for keys and leases."""
 
 import base64
 import http.client
 import itertools
 import json
-import pathlib
 import random
-import sys
-import tempfile
 import time
 
-from serving import PATIENCE, kill, members_of, until
+from harness import TIMEOUT, Cluster
 
-ETCD = "etcd"  # scripts/with-etcd puts it into PATH
 REQUESTS = 1500
 SECONDS = 7  # the time limit of a seed; a slow machine sends fewer requests
 KEYS = ["a", "aa", "ab", "b", "c", "d", "\0", "a\0", "b\xff", ""]
@@ -126,7 +116,7 @@ class Asker:
 
 class Server:
     def __init__(self, member):
-        self.connection = http.client.HTTPConnection("127.0.0.1", member.client, timeout=PATIENCE)
+        self.connection = http.client.HTTPConnection("127.0.0.1", member.client_port, timeout=TIMEOUT)
 
     def ask(self, path, request):
         self.connection.request("POST", "/v3/" + path, json.dumps(request))
@@ -150,44 +140,24 @@ def comparable(answer):
     return answer
 
 
-def compare(seed, ours, theirs):
-    """Returns the number of equal answers before the first difference, and whether there was none."""
+def first_difference(seed, ours, theirs):
+    """Returns the first request with different answers as a text, or None."""
     asker = Asker(seed)
     end = time.monotonic() + SECONDS
     requests = itertools.chain(FIXED, (asker.next() for _ in range(REQUESTS)))
     for count, (path, request) in enumerate(requests):
         if time.monotonic() > end:
-            return count, True
+            break
         expected, answered = theirs.ask(path, request), ours.ask(path, request)
         if expected != answered:
-            print(f"seed {seed}, request {count}: {path} {json.dumps(request)}\n- {expected}\n+ {answered}")
-            return count, False
+            return f"seed {seed}, request {count}: {path} {json.dumps(request)}\n- {expected}\n+ {answered}"
         asker.revision = max(asker.revision, int(expected[1].get("header", {}).get("revision", 0)))
-    return len(FIXED) + REQUESTS, True
+    return None
 
 
-def main():
-    passed = failed = 0
-    for seed in [int(word) for word in sys.argv[2:]] or [1, 2]:
-        with tempfile.TemporaryDirectory() as name:
-            folders = [pathlib.Path(name, kind) for kind in ("ours", "theirs")]
-            for folder in folders:
-                folder.mkdir()
-            members = [members_of(server, folder, ["a"])[0] for server, folder in zip((sys.argv[1], ETCD), folders)]
-            try:
-                ready = [member.start() for member in members]
-                if not all(until(each) for each in ready):
-                    print("a server does not start:\n" + "\n".join(member.log.read_text() for member in members))
-                    failed += 1
-                    continue
-                count, same = compare(seed, *(Server(member) for member in members))
-            finally:
-                kill(members)
-            passed += count
-            failed += not same
-    print(f"{passed} passed, {failed} failed")
-    return 1 if failed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+def test_quorate_and_etcd_give_the_same_answers(quorate, etcd, folder, seeds):
+    differences = []
+    for seed in seeds or [1, 2]:
+        with Cluster(quorate, folder / f"quorate-{seed}") as ours, Cluster(etcd, folder / f"etcd-{seed}") as theirs:
+            differences.append(first_difference(seed, Server(ours.start_single()), Server(theirs.start_single())))
+    assert not any(differences), "\n".join(filter(None, differences))

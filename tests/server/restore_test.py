@@ -1,7 +1,9 @@
 """Tests snapshots that etcdctl saves, and that `quorate snapshot restore` turns into a new cluster."""
 
+import itertools
 import json
 import shutil
+import signal
 
 import pytest
 
@@ -50,3 +52,28 @@ def test_a_snapshot_of_one_member_is_restored_as_three(cluster, snapshot):
     shutil.rmtree(z.data / "store")
     z.start()
     assert (z.get("new"), z.get("k99")) == ("1", "v" * 500 + "299")
+
+
+def test_a_restore_supports_wal_dir_and_ignores_flags_for_etcds_database(cluster, folder, snapshot):
+    member, = cluster.define("x", f"--wal-dir={folder}/log")
+    output_of(*member.restore_command(snapshot), *member.flags, "--initial-memory-map-size=1", "--timeout=1s")
+    member.start()
+    assert member.get("k99") == "v" * 500 + "299"
+
+
+def test_a_killed_restore_is_either_marked_or_complete(cluster, snapshot):
+    """Kills a restore at each of its calls of fsync. Each restore finds the leftovers of the one before."""
+    member, = cluster.define("x")
+    before, marked = snapshot.read_bytes(), 0
+    for count in itertools.count(1):
+        done = run("strace", "-e", "trace=fsync", "-e", f"inject=fsync:signal=KILL:when={count}", *member.restore_command(snapshot))
+        assert done.returncode == -signal.SIGKILL, done.stderr
+        if (member.data / "restoring").exists():
+            marked += 1
+            assert "has not finished" in run(*member.command()).stderr
+        elif list(member.data.glob("*")):
+            break
+    assert marked > 5
+    member.start()
+    assert member.get("k99") == "v" * 500 + "299"
+    assert snapshot.read_bytes() == before

@@ -1,4 +1,4 @@
-// tests/server/migrate.py tests whole migrations with the real etcd.
+// tests/server/migrate_test.py tests whole migrations with the real etcd.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <unistd.h>

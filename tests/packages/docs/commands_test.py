@@ -128,8 +128,8 @@ class CommandsTest(unittest.TestCase):
         self.assertLessEqual({line for line in typed if line.startswith("make")}, set(done))
         for line, by in done.items():
             self.assertIn(by.removeprefix("scripts/"), run(*line.split(), "-n", cwd=ROOT).replace("dev build", "dev/build"))
-        self.assertIn('"scripts" / "run"', (ROOT / "tests/server/run.py").read_text())
-        self.assertIn("tests/server/run.py", (ROOT / "tests/steps/CMakeLists.txt").read_text())
+        self.assertIn('"scripts" / "run"', (ROOT / "tests/server/make_run_test.py").read_text())
+        self.assertIn("tests/server/make_run_test.py", (ROOT / "tests/steps/CMakeLists.txt").read_text())
 
 
 if __name__ == "__main__":

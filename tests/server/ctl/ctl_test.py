@@ -1,62 +1,51 @@
-#!/usr/bin/env python3
 """Compares `quorate ctl` with etcdctl.
 
-usage: side_by_side.py SERVER [CTL WORD...]
-
-Each tool gets its own cluster of three members of `SERVER serve`, with the same names, URLs and ids. It runs the
+Each tool gets its own cluster of three members of Quorate, with the same names, URLs and ids. It runs the
 commands in the file `commands`, each with another member. The exit codes and the outputs must be equal, except for
 random values (Tool.normalize) and the commands in the file `differences`.
-
-CTL WORD... is the command to test (default: SERVER ctl). Prints each check that fails, and a last line
-`N passed, M failed`.
 """
 
 import itertools
-import json
 import os
 import pathlib
 import re
 import shlex
+import shutil
 import signal
 import subprocess
-import sys
-import tempfile
+
+import pytest
+
+from harness import TIMEOUT, free_port
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent))
-from serving import PATIENCE, Member, Trial, free_ports, kill, until  # noqa: E402
-
 NAMES = ("one", "two", "three")
 # These commands return the local state of a member. They run on the same member as the command before, because that
 # member has applied everything.
 OF_ITSELF = re.compile("endpoint|lease list|defrag|snapshot|.* --consistency s$")
 
 
-class Cluster:
-    """Three running members. The first one is the leader, because the others have a long election timeout."""
+@pytest.fixture
+def endpoints(cluster):
+    """The addresses of three running members. The first one leads, because the others have a long election timeout."""
+    # A quota that follows the disk would add log entries at different times in both runs.
+    for member in cluster.define(NAMES, f"--quota-backend-bytes={2 << 30}")[1:]:
+        member.flags.append("--election-timeout=10000")
+    cluster.start()
+    return [f"127.0.0.1:{member.client_port}" for member in cluster.members]
 
-    def __init__(self, server, folder, ports):
-        cluster = ",".join(f"{name}=http://127.0.0.1:{port}" for name, port in zip(NAMES, ports[3:]))
-        self.members = [Member(server, folder, *each, cluster) for each in zip(NAMES, ports, ports[3:])]
-        for member in self.members:  # a quota that follows the disk would add log entries at different times in both runs
-            member.command.append(f"--quota-backend-bytes={2 << 30}")
-        for member in self.members[1:]:
-            member.command[member.command.index("--election-timeout") + 1] = "10000"
-        self.endpoints = [f"127.0.0.1:{member.client}" for member in self.members]
-        ready = [member.start() for member in self.members]
-        if not all([until(each) for each in ready]):
-            self.end()
-            raise RuntimeError("\n".join(member.log.read_text() for member in self.members))
 
-    def end(self):
-        kill(self.members)
+@pytest.fixture
+def tool(quorate, endpoints, folder):
+    return Tool("ctl", [quorate, "ctl"], endpoints, folder)
 
 
 class Tool:
     """etcdctl or `quorate ctl`, with its cluster."""
 
     def __init__(self, name, words, endpoints, folder):
-        self.name, self.words, self.folder = name, words, folder
+        self.name, self.words, self.folder = name, words, folder / name
+        self.folder.mkdir()
         self.environment = {"PATH": os.environ["PATH"], "ETCDCTL_API": "3",
                             "ETCDCTL_ENDPOINTS": endpoints[0]}
         self.endpoints = itertools.cycle(endpoints)
@@ -78,7 +67,7 @@ class Tool:
             line = line.replace(f"LEASE{number}", lease)
         process = self.start(shlex.split(line))
         out, err = process.communicate(standard_input.encode().decode("unicode_escape"),
-                                       timeout=PATIENCE)
+                                       timeout=TIMEOUT)
         granted = re.search(r"lease (\w{16}) granted with TTL\(\d+s\)$", out.strip())
         if granted and line.startswith("lease grant"):
             self.leases.append(granted[1])
@@ -132,7 +121,7 @@ def read_until(process, wanted):
     return lines
 
 
-def try_waiting(tool):
+def run_watches(tool):
     """Returns the output of `watch` in all formats. This command runs until it receives a signal."""
     seen = {}
     for form in ("simple", "fields", "json"):
@@ -147,35 +136,25 @@ def try_waiting(tool):
                 and lines[-1].endswith(last)) if form != "simple" else last
         seen["watch " + form] = sorted(set(read_until(process, done)))
         process.send_signal(signal.SIGINT)
-        process.communicate(timeout=PATIENCE)
+        process.communicate(timeout=TIMEOUT)
         tool.run("del --prefix w/")
     return seen
 
 
-def holding(words, lines):
-    """Returns a function that starts a command, and returns the process and its first lines."""
-    def start(tool):
-        process = tool.start(words)
-        return process, [process.stdout.readline() for _ in range(lines)]
-    return start
-
-
-def try_ends(trial, tool):
-    """Tests how the long-running commands of `quorate ctl` end."""
+def test_long_running_commands_end_cleanly(tool):
     for words in (["lock", "l"], ["elect", "l", "me"]):
         for how in (signal.SIGINT, signal.SIGTERM):
-            process, lines = holding(words, 2)(tool)
-            key = lines[0].strip()
-            trial.check(f"{words[0]} prints its key", re.fullmatch(r"l/[0-9a-f]+", key))
+            process = tool.start(words)
+            key, _ = (process.stdout.readline().strip() for _ in range(2))
+            assert re.fullmatch(r"l/[0-9a-f]+", key), f"{words[0]} prints its key"
             second = tool.start(words)
             process.send_signal(how)
-            process.communicate(timeout=PATIENCE)
-            trial.check(f"{how.name} ends {words[0]} without an error", process.returncode == 0)
-            trial.check(f"the next client of {words[0]} gets its turn",
-                        re.fullmatch(r"l/[0-9a-f]+\n", second.stdout.readline()))
+            process.communicate(timeout=TIMEOUT)
+            assert process.returncode == 0, f"{how.name} ends {words[0]} without an error"
+            assert re.fullmatch(r"l/[0-9a-f]+\n", second.stdout.readline()), f"the next client of {words[0]} gets its turn"
             second.send_signal(how)
-            second.communicate(timeout=PATIENCE)
-            trial.check(f"{words[0]} deletes its key", tool.run("get --prefix l/") == "exit 0\n")
+            second.communicate(timeout=TIMEOUT)
+            assert tool.run("get --prefix l/") == "exit 0\n", f"{words[0]} deletes its key"
     tool.run("lease grant 300")
     for words in (["watch", "a"], ["lease", "keep-alive", tool.leases[-1]], ["elect", "-l", "x"]):
         tool.run("put a 1")
@@ -183,60 +162,40 @@ def try_ends(trial, tool):
         if words[0] == "lease":
             process.stdout.readline()
         process.send_signal(signal.SIGTERM)
-        process.communicate(timeout=PATIENCE)
-        trial.check("SIGTERM ends " + " ".join(words[:2]), process.returncode in (0, -15))
+        process.communicate(timeout=TIMEOUT)
+        assert process.returncode in (0, -15), "SIGTERM ends " + " ".join(words[:2])
     process = tool.start(["lock", "l", "--", "sh", "-c", "exit 7"])
-    process.communicate(timeout=PATIENCE)
-    trial.check("lock returns the exit code of its command", process.returncode == 7)
-    trial.check("lock releases the lock after its command", tool.run("get --prefix l/") == "exit 0\n")
+    process.communicate(timeout=TIMEOUT)
+    assert process.returncode == 7, "lock returns the exit code of its command"
+    assert tool.run("get --prefix l/") == "exit 0\n", "lock releases the lock after its command"
 
 
-def try_endpoints(trial, tool, endpoint):
-    dead = free_ports(1)[0]
+def test_variables_select_the_endpoints_and_the_format(tool, endpoints):
+    dead, endpoint = free_port(), endpoints[0]
     tool.environment["ETCDCTL_ENDPOINTS"] = f"127.0.0.1:{dead},{endpoint}"
-    trial.check("a write uses the next endpoint if one is down", tool.run("put e 1") == "exit 0\nOK\n")
+    assert tool.run("put e 1") == "exit 0\nOK\n", "a write uses the next endpoint if one is down"
     tool.environment["ETCDCTL_ENDPOINTS"] = f"127.0.0.1:{dead}"
     said = tool.run("get e --command-timeout=200ms")
-    trial.check("the error names the endpoint that is down", "cannot connect to 127.0.0.1:" in said and
-                said.startswith("exit 1\n") and said.endswith("Error: context deadline exceeded\n"), said)
+    assert "cannot connect to 127.0.0.1:" in said
+    assert said.startswith("exit 1\n")
+    assert said.endswith("Error: context deadline exceeded\n"), "the error names the endpoint that is down"
     tool.environment["ETCDCTL_ENDPOINTS"] = endpoint
     tool.environment["QUORATE_CTL_WRITE_OUT"] = "json"
-    trial.check("QUORATE_CTL variables have priority over those of etcdctl", tool.run("get e").startswith(
-        'exit 0\n{"header":'))
-    del tool.environment["QUORATE_CTL_WRITE_OUT"]
+    assert tool.run("get e").startswith('exit 0\n{"header":'), "QUORATE_CTL variables have priority over those of etcdctl"
 
 
-def main():
-    sys.stdout.reconfigure(errors="backslashreplace")
-    server = str(pathlib.Path(sys.argv[1]).resolve())
-    ctl = sys.argv[2:] or [server, "ctl"]
-    trial = Trial([])
-    ports = free_ports(6)
-    tables, waits = [], []
-    for name, words in (("etcdctl", ["etcdctl"]), ("ctl", ctl)):
-        with tempfile.TemporaryDirectory() as folder:
-            folder = pathlib.Path(folder)
-            running = Cluster(server, folder, ports)
-            try:
-                tool = Tool(name, words, running.endpoints, folder)
-                tables.append(run_table(tool))
-                waits.append(try_waiting(tool))
-                if name == "ctl":
-                    try_ends(trial, tool)
-                    try_endpoints(trial, tool, running.endpoints[0])
-            finally:
-                running.end()
-    differences = read_differences()
-    for (line, theirs), (_, ours) in zip(*tables):
-        well = theirs == ours
-        if line in differences:
-            trial.check(line, not well, ": the outputs are equal; delete the line in `differences`")
-        else:
-            trial.check(line, well, f"\n--- etcdctl\n{theirs}\n--- quorate ctl\n{ours}")
-    for what, theirs in waits[0].items():
-        trial.check(what, theirs == waits[1][what], f"\n{json.dumps([theirs, waits[1][what]], indent=1)}")
-    return trial.close()
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+def test_both_tools_print_the_same(etcd, cluster, tool, endpoints, folder):
+    etcdctl = Tool("etcdctl", ["etcdctl"], endpoints, folder)
+    table, watches = run_table(etcdctl), run_watches(etcdctl)
+    for member in cluster.members:
+        member.kill()
+        shutil.rmtree(member.data)
+    cluster.start()
+    differences, wrong = read_differences(), []
+    for (line, theirs), (_, ours) in zip(table, run_table(tool)):
+        if line in differences and theirs == ours:
+            wrong.append(f"{line}: the outputs are equal; delete the line in `differences`")
+        elif line not in differences and theirs != ours:
+            wrong.append(f"{line}\n--- etcdctl\n{theirs}\n--- quorate ctl\n{ours}")
+    assert not wrong, "\n".join(wrong)
+    assert run_watches(tool) == watches

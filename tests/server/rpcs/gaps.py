@@ -3,9 +3,10 @@
 import fnmatch
 import re
 
-from definitions import SOURCES
-from stage import SITUATIONS
-from table import WAITS, columns
+from harness import ROOT
+
+from .stage import SITUATIONS
+from .table import WAITS, columns
 
 KNOWN = re.compile(r'\{\s*Code::k\w+,\s+"((?:[^"\\]|\\.|"\s+")+)"\}')  # a long text consists of several literals
 ANSWERED = re.compile(r'^\d+ (.+)|cancel_reason: "(?:rpc error: code = \w+ desc = )?([^"]+)"')
@@ -37,11 +38,11 @@ def of_errors(rows, methods):
     for method, error in sorted(answered - listed):
         yield f"{method}: a request causes the error '{error}', but `errors` does not list it"
     for error in sorted(_known_errors() ^ {line[0] for line in lines}):
-        yield f"'{error}' must be both in `errors` and in server/api/client_errors.h or client_errors.cc, but one of them is missing"
+        yield f"'{error}' must be both in `errors` and in server/api/client_errors.h or client_errors.cc"
 
 
 def _known_errors():
-    source = "".join((SOURCES / "server/api" / name).read_text() for name in ("client_errors.h", "client_errors.cc"))
+    source = "".join((ROOT / "server/api" / name).read_text() for name in ("client_errors.h", "client_errors.cc"))
     return {re.sub(r'"\s+"', "", text).replace('\\"', '"') for text in KNOWN.findall(source)}
 
 

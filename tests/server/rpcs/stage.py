@@ -1,15 +1,14 @@
 """A real cluster in the situations in which the methods are tested (README.md)."""
 
-import pathlib
 import re
-import threading
 import time
 
 import grpc
 
-import answers
-from serving import PATIENCE, kill, members_of, until
-from table import NOT_ASKED, WAITS
+from harness import TIMEOUT, until
+
+from . import answers
+from .table import NOT_ASKED, WAITS
 
 SERVED = ("learner", "leader", "follower")
 REFUSED = ("stranger", "guest", "forger")  # with authentication: without a token, without a role, with an invalid token
@@ -25,41 +24,29 @@ OPTIONS = [("grpc.enable_retries", 0), ("grpc.max_send_message_length", -1)]
 class Stage:
     """A cluster. Its first member is the leader."""
 
-    def __init__(self, server, folder, methods):
-        folder.mkdir()
-        self.server, self.folder, self.methods = server, folder, methods
-        self.is_etcd = pathlib.Path(server).name == "etcd"
-        self.members = members_of(server, folder, ("a", "b", "c"))
-        for member in self.members:
-            member.command += ["--bcrypt-cost", "4"]
+    def __init__(self, cluster, methods):
+        self.cluster, self.methods = cluster, methods
+        self.members = cluster.start_new("abc", "--bcrypt-cost=4")
+        self.is_etcd = self.members[0].is_etcd
         self.ids, self.channels, self.names = {}, {}, []
         self.revision = 0
         self.older = ""  # the version to which the cluster can be downgraded
         self.told = {}  # situation -> ids in answers that later requests need, such as that of a new member
         self.tokens = {}
-
-    def begin(self):
-        ready = [member.start() for member in self.members]
-        if not all([until(each) for each in ready]):
-            raise RuntimeError("the members do not serve; see " + str(self.folder))
         for member in self.members:
             self._meet(member)
-        if not until(self._is_led_by_the_first):
-            raise RuntimeError("the first member does not lead")
-        if not self.is_etcd and not until(lambda: self._status("a").storageVersion):
-            raise RuntimeError("the leader does not decide the cluster version")
+        cluster.move_leader(self.members[0])
+        until(lambda: {self._status(name).leader for name in self.ids} == {self.ids["a"]})
+        until(lambda: self.is_etcd or self._status("a").storageVersion, "the leader decides the cluster version")
         self.revision = self._status("a").header.revision
         major, minor, _ = self._status("a").version.split(".")
         self.older = f"{major}.{int(minor) - 1}.0"
 
     def add_learner(self):
-        """Adds a learner. This is refused in the first five seconds, so it is repeated."""
-        learner, = members_of(self.server, self.folder, ("d",))
-        until(lambda: self._is_added(learner))
-        learner.command[learner.command.index("--initial-cluster") + 1] += "," + self.members[0].cluster
-        learner.command += ["--initial-cluster-state", "existing", "--bcrypt-cost", "4"]
+        learner = self.cluster.define_joining("d", "--bcrypt-cost=4")
+        self.cluster.add(learner, "--learner")
         self.members.append(learner)
-        until(learner.start())
+        learner.start()
         self._meet(learner)
         until(lambda: self._status("d").raftAppliedIndex >= self._status("a").raftAppliedIndex)
 
@@ -73,18 +60,18 @@ class Stage:
         self.tokens["guest"] = self.token("guest")
 
     def lose_majority(self):
-        kill(self.members[1:])
+        for member in self.members[1:]:
+            member.kill()
         until(lambda: not self._status("a").leader)
 
-    def end(self):
+    def close(self):
         for channel in self.channels.values():
             channel.close()
-        kill(self.members)
 
     def ask(self, name, method, text, **more):
         """Sends a request to a member, and returns the answer."""
         called = self.methods[method]
-        return called.call(self.channels[name], [called.parse(text)], 1, (), PATIENCE, **more)[0]
+        return called.call(self.channels[name], [called.parse(text)], 1, (), TIMEOUT, **more)[0]
 
     def token(self, user, member="a"):
         try:
@@ -98,9 +85,9 @@ class Stage:
 
     def answer(self, row, situation):
         """Sends the request of a row in a situation, and returns the answer as text."""
-        if situation not in LEADERLESS and any(m.process.poll() is not None for m in self.members):
+        if situation not in LEADERLESS and self.cluster.running() != self.members:
             raise RuntimeError(f"a member has ended before the request {row.head}")
-        end = time.monotonic() + PATIENCE
+        end = time.monotonic() + TIMEOUT
         while True:
             text = self._answer_once(row, situation)
             if text != UNHEALTHY or situation not in SERVED or time.monotonic() > end:
@@ -113,7 +100,7 @@ class Stage:
         requests = [method.parse(self._filled(part, situation)) for part in row.text.split(" ; ")]
         try:
             heard = method.call(channel, requests, row.answers, self._metadata(row, situation),
-                                A_MOMENT if situation in row.lasting else PATIENCE)
+                                A_MOMENT if situation in row.lasting else TIMEOUT)
         except grpc.RpcError as error:
             if error.code() == grpc.StatusCode.DEADLINE_EXCEEDED:
                 return WAITS
@@ -152,50 +139,18 @@ class Stage:
         number = SITUATIONS.index(situation) + 1
         values = {"n": number, "lease": 16 + number, "hex": f"{16 + number:x}", "r": self.revision,
                   "large": "x" * 1_600_000, "new": 404, "elected": 1, "learner": self.ids.get("d", 405),
-                  "peer": f"http://127.0.0.1:{self.members[0].peer}", "older": self.older,
+                  "peer": self.members[0].peer_url, "older": self.older,
                   "many": " ".join(f'success {{ request_put {{ key: "{i}" }} }}' for i in range(129)),
                   **self.ids, **self.told.get(situation, {})}
         return re.sub(r"\$(\w+)", lambda found: str(values[found[1]]), text)
 
     def _meet(self, member):
-        self.channels[member.name] = grpc.insecure_channel(f"127.0.0.1:{member.client}", options=OPTIONS)
+        self.channels[member.name] = grpc.insecure_channel(f"127.0.0.1:{member.client_port}", options=OPTIONS)
         self.ids[member.name] = self._status(member.name).header.member_id
         self.names += [(str(self.ids[member.name]), "$" + member.name),
                        (f"{self.ids[member.name]:x}", "$" + member.name),
-                       (f"127.0.0.1:{member.client}", f"{member.name}:client"),
-                       (f"127.0.0.1:{member.peer}", f"{member.name}:peer")]
+                       (f"127.0.0.1:{member.client_port}", f"{member.name}:client"),
+                       (f"127.0.0.1:{member.peer_port}", f"{member.name}:peer")]
 
     def _status(self, name):
         return self.ask(name, "Maintenance.Status", "")
-
-    def _is_led_by_the_first(self):
-        leaders = {self._status(name).leader for name in self.ids}
-        leader = next((name for name, member in self.ids.items() if leaders == {member}), None)
-        if leader not in (None, "a"):
-            try:
-                self.ask(leader, "Maintenance.MoveLeader", f"targetID: {self.ids['a']}")
-            except grpc.RpcError:
-                pass  # until() calls this function again
-        return leader == "a"
-
-    def _is_added(self, learner):
-        try:
-            return self.ask("a", "Cluster.MemberAdd",
-                            f'peerURLs: "http://127.0.0.1:{learner.peer}" isLearner: true').member.ID
-        except grpc.RpcError:
-            return None
-
-
-def at_once(calls):
-    """Runs the functions concurrently, and returns their results in order."""
-    results = [None] * len(calls)
-
-    def run(index):
-        results[index] = calls[index]()
-
-    threads = [threading.Thread(target=run, args=(index,)) for index in range(len(calls))]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join()
-    return results

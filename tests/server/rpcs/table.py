@@ -87,4 +87,4 @@ class Differences:
 
     def unused(self):
         return [" | ".join(row) for index, row in enumerate(self.rows)
-                if index not in self.used and not row[-1].startswith("only with --live")]
+                if index not in self.used and not row[-1].startswith("only with a live etcd")]

@@ -1,0 +1,186 @@
+"""Tests members whose log or store is damaged, outdated, or different from those of the others."""
+
+import re
+import shutil
+import urllib.request
+
+import pytest
+
+from harness import TIMEOUT, encoded, until
+from lib.rot import change_a_byte
+
+
+def test_a_member_serves_watches_and_leases_after_the_repair_of_its_log(cluster):
+    one, _, repaired = cluster.start_new("abc")
+    one.call("lease/grant", TTL=60, ID=7)
+    mark = "marked" * 50
+    for value in (mark, *"0123456789"):  # damage at the end of the log could also be a torn write
+        one.put("k", value)
+    assert repaired.get("k")
+    repaired.kill()
+    assert change_a_byte(repaired.data, mark.encode())
+    repaired.start()
+    assert "the log is repaired" in repaired.log()
+
+    with repaired.watch("k") as messages:
+        one.put("k", "news")
+        assert next(messages)["result"]["events"][0]["kv"]["value"] == encoded("news")
+    cluster.move_leader(repaired)
+    assert repaired.call("lease/keepalive", ID=7)["result"]["TTL"] == "60"
+
+
+def test_the_log_of_a_member_with_an_older_copy_of_its_directory_contains_only_the_cause(cluster, folder):
+    one, _, old = cluster.start_new("abc")
+    old.stop()
+    shutil.copytree(old.data, folder / "copy")
+    old.start()
+    one.put("k", "v")
+    assert old.get("k")
+    old.kill()
+    shutil.rmtree(old.data)
+    (folder / "copy").rename(old.data)
+    old.launch()
+    old.wait_for_log("its directory is an older copy")
+    assert old.try_put("k", "w")[0] != 200
+    # Each attempt to publish the member begins with a read. When the second read fails, the first attempt has ended.
+    failed_reads = "etcd_server_read_indexes_failed_total"
+    before = old.metric(failed_reads)
+    until(lambda: old.metric(failed_reads) >= before + 2)
+    old.stop()
+    assert "cannot publish" not in old.log()
+
+
+def test_a_member_whose_writes_the_cluster_has_lost_stops_serving(cluster, folder):
+    def write(member, value):
+        """Returns the term after the write."""
+        until(lambda: member.try_put("k", value)[0] == 200)
+        return int(member.status()["raftTerm"])
+
+    keeper, old, absent = cluster.start_new("abc")
+    absent.stop()
+    old.stop()
+    shutil.copytree(old.data, folder / "copy")
+    old.start()
+    term = max(write(keeper, "lost") for _ in range(50))
+    watch = urllib.request.urlopen(f"{keeper.client_url}/v3/watch", b'{"create_request":{"key":"aw=="}}', TIMEOUT)
+    keeper.pause()
+    old.kill()
+    shutil.rmtree(old.data)
+    (folder / "copy").rename(old.data)
+    cluster.start(old, absent)
+    while write(absent, "new") <= term:  # the two members have also forgotten the latest terms
+        old.kill()
+        absent.kill()
+        cluster.start(old, absent)
+    keeper.resume()
+    keeper.wait_for_log("have committed different entries")
+    for serializable in (False, True):
+        assert keeper.try_get("k", serializable=serializable)[0] == 503
+    assert b"server stopped" in watch.read()
+    assert keeper.try_put("k", "v")[0] == 503
+    for path in ("/health", "/health?serializable=true", "/readyz"):
+        with pytest.raises(OSError, match="503"):
+            keeper.page(path)
+    assert keeper.page("/livez") == "ok"
+    until(lambda: keeper.metric("etcd_server_has_leader") == 0)
+    write(absent, "newer")
+
+
+def test_a_member_with_other_keys_does_not_start_and_the_others_do(cluster, folder):
+    def write_and_stop(members, value):
+        """Returns the position in the log up to which the last member has written its store."""
+        cluster.start(*members)
+        members[0].put("k", value)
+        for member in members:
+            assert member.get("k")
+            member.call("maintenance/defragment")  # writes the key to a file
+        members[-1].wait_for_log("a snapshot was taken")
+        cluster.kill()  # a transfer of the leadership would add entries
+        return re.findall(r'a snapshot was taken","snapshot":"(.*?)"', members[-1].log())[-1]
+
+    # c needs a store with the same position in the log, but another value. The position depends on the first election,
+    # so the cluster is created again until a position repeats.
+    a, b, c = members = cluster.define("abc")
+    stores = {}
+    while (position := write_and_stop(members, f"value {len(stores)}")) not in stores:
+        stores[position] = (c.data / "store").rename(folder / f"store-{len(stores)}")
+        for name in "abc":
+            shutil.rmtree(folder / name)
+    shutil.rmtree(c.data / "store")
+    stores[position].rename(c.data / "store")
+    for member in members:
+        member.flags.append("--experimental-initial-corrupt-check")
+    cluster.start(a, b)
+    assert not c.try_start() and c.wait_for_exit() == 1
+    assert "found data inconsistency with peers" in c.log()
+
+    # If c starts alone, it repeats the comparison later. b starts without the flag, because it would otherwise exit, too.
+    cluster.kill()
+    c.launch()
+    c.wait_for_log("try again when it knows a leader")
+    b.flags.pop()
+    b.launch()
+    assert c.wait_for_exit() == 1
+    assert "found data inconsistency with peers" in c.log()
+
+    # Without the flag, c stops as soon as a majority contradicts it.
+    c.flags.pop()
+    a.start()
+    assert_stops_until_it_is_rebuilt(c, "it differs from the stores of a majority", f"value {len(stores)}")
+
+
+def assert_stops_until_it_is_rebuilt(member, why, value):
+    for _ in range(2):
+        assert member.run_until_exit() == 1
+        assert why in member.log()
+    assert not member.is_ready()
+    for folder in re.search(r"Move the folders (\S+) and (\S+) away", member.log()).groups():
+        shutil.rmtree(folder)
+    member.start()
+    assert member.get("k") == value
+
+
+def damage_a_value(member):
+    """Puts the key k, damages its table, and returns the value."""
+    mark = "abcdefghijklmnopqrstuvwxyz"  # a text that compression does not change
+    member.put("k", mark)
+    member.call("maintenance/defragment")  # writes the key to a file
+    assert change_a_byte(member.data / "store", mark.encode())
+    return mark
+
+
+def test_a_member_with_a_damaged_table_stops_and_the_others_continue(cluster):
+    a, b, _ = cluster.start_new("abc")
+    value = damage_a_value(a)
+    assert a.try_get("k")[0] == 503
+    assert a.wait_for_exit() == 1
+    b.put("other", "v")
+    assert_stops_until_it_is_rebuilt(a, "one of its tables is damaged", value)
+
+
+def test_the_only_member_serves_what_it_can_read(cluster):
+    member = cluster.start_single()
+    damage_a_value(member)
+    assert member.try_get("k")[0] == 503
+    with pytest.raises(OSError, match="503"):
+        member.page("/health")
+    assert member.metric("quorate_store_damaged") == 1
+    assert member.page("/readyz") == "ok"
+    with member.watch("k", start_revision=1) as messages:
+        assert "store has failed" in next(messages)["result"]["cancel_reason"]
+    assert member.try_call("maintenance/snapshot")[0] == 500  # etcdctl would repeat 503 forever
+    assert member.try_call("kv/put", key=encoded("k"), prev_kv=True)[0] == 503
+    member.put("k", "new")
+    assert member.get("k") == "new"
+
+
+def test_a_member_with_a_corrupt_store_ends(cluster):
+    member = cluster.start_single()
+    damage_a_value(member)
+    compare = {"key": encoded("k"), "target": "VALUE", "value": encoded("v")}
+    erase = {"request_delete_range": {"key": encoded("k")}}
+    with member.watch("k") as messages:
+        assert member.try_call("kv/txn", compare=[compare], success=[erase])[0] == 503
+        assert "error" in next(messages)
+    assert member.wait_for_exit() == 1
+    assert "no longer takes part in its cluster" in member.log()

@@ -1,0 +1,96 @@
+"""Tests a member on a small disk. It has no quota, which would refuse writes before the disk is full."""
+
+import os
+import secrets
+
+import pytest
+
+from harness import encoded, output_of, run, until
+
+
+@pytest.fixture
+def disk(cluster, folder):
+    """A file system of 5 GiB in memory, as the data directory of the only member."""
+    (folder / "a").mkdir()
+    if run("mount", "-t", "tmpfs", "-o", "size=5g,mode=0700", "quorate-test", folder / "a").returncode != 0:
+        pytest.skip("mount is not permitted; run pytest with `unshare --map-root-user --mount`")
+    yield folder / "a"
+    cluster.kill()
+    output_of("umount", folder / "a")
+
+
+def resize(disk, size):
+    output_of("mount", "--options-mode=ignore", "-o", f"remount,size={size}", disk)
+
+
+def put_large_value(member):
+    return member.try_put("large", secrets.token_urlsafe(750_000))  # the store cannot compress it
+
+
+def start_with_spare_segments(cluster, disk):
+    member = cluster.start_single("--quota-backend-bytes=-1")
+    resize(disk, "220m")
+    until(lambda: list(disk.glob("node/log/spare-*")))
+    return member
+
+
+def fill(disk):
+    with (disk / "ballast").open("wb") as ballast:
+        room = os.statvfs(disk)
+        os.posix_fallocate(ballast.fileno(), 0, room.f_bavail * room.f_bsize)
+
+
+@pytest.mark.parametrize("first_size", ["5g", "220m"])  # on a smaller disk, the log uses smaller segments
+def test_unused_files_of_the_log_make_room_for_a_start(cluster, disk, first_size):
+    resize(disk, first_size)
+    member = start_with_spare_segments(cluster, disk)
+    member.put("k", "v")
+    member.kill()
+    fill(disk)
+    member.start()
+    member.put("k", "w")
+
+
+def test_unused_files_of_the_log_make_room_for_the_store(cluster, disk):
+    member = start_with_spare_segments(cluster, disk)
+    fill(disk)
+    until(lambda: put_large_value(member) and "the disk of the store is full" in member.log())
+    member.wait_for_log("the disk of the store has room again")
+    member.put("k", "v")
+
+
+def test_a_member_names_its_full_disk_as_the_cause(cluster, folder, disk):
+    resize(disk, "10m")
+    member = cluster.start_single("--quota-backend-bytes=-1", "--wal-dir", folder / "log")
+    # When a lease expires on the full disk, the member commits a command that it cannot apply.
+    for seconds in range(2, 120, 2):
+        member.call("lease/grant", TTL=seconds)
+    for _ in range(15):
+        assert put_large_value(member)[0] == 200
+    # These commands fill the log, but no write buffer. So the applier itself flushes the store, and has to wait.
+    unused_put = {"failure": [{"request_put": {"key": encoded("k"), "value": encoded("v" * 1_000_000)}}]}
+    until(lambda: member.try_call("kv/txn", **unused_put)[0] != 200)
+    error = "the disk of this member is full"
+    assert member.try_put("k", "v") == (503, {"error": error, "code": 14, "message": error})
+    for _ in range(2):  # a member suspects its disk after about 7 s, and each read times out after 6 s
+        until(lambda: member.try_get("k")[0] == 503)
+    assert "has applied nothing for a while" not in member.log()
+    resize(disk, "200m")
+    until(lambda: member.try_put("k", "v")[0] == 200)
+
+
+def test_a_restore_reports_a_full_disk_and_leaves_nothing(cluster, folder, disk):
+    source, = cluster.start_new(["source"])
+    put_large_value(source)
+    source.put("last", "write")
+    source.etcdctl("snapshot", "save", folder / "snapshot")
+    member, = cluster.define("a")
+    for size in "4k", "200k", "20m":
+        resize(disk, size)
+        done = run(*member.restore_command(folder / "snapshot"))
+        assert done.returncode == 1 and "the disk is full" in done.stderr
+        assert not os.listdir(disk)
+    resize(disk, "500m")
+    output_of(*member.restore_command(folder / "snapshot"))
+    member.start()
+    assert member.get("last") == "write"
