@@ -22,7 +22,7 @@ ROOT = Path(__file__).resolve().parents[2]
 DOCS = ROOT / "docs"
 BUILD = Path(os.environ.get("QUORATE_BUILD", ROOT / "build")).resolve()
 # The relative path in an inline link, in the definition of a link, or in an HTML image.
-LINK = re.compile(r'(?:(?<=\]\()|(?<=\]: )|(?<=src=")|(?<=srcset="))[\w.][\w./-]*(?=[)#"\n])')
+LINK = re.compile(r'(?:(?<=\]\()|(?<=\]: )|(?<=src="))[\w.][\w./-]*(?=[)#"\n])')
 # Text that only the site shows.
 SITE_ONLY = re.compile(r"<!-- site: (.*?) -->")
 # Each row of these pages gets an anchor and its own result in the search.
@@ -135,7 +135,7 @@ class BuiltPage(HTMLParser):
         for name, value in attrs:
             if name == "id":
                 self.anchors.add(value)
-            elif name in ("href", "src", "srcset"):
+            elif name in ("href", "src"):
                 self.links.add((tag, value))
 
 

@@ -46,7 +46,6 @@ async function open({ dropped, test }: Selection) {
   } else {
     showStart();
   }
-  requestAnimationFrame(() => setTimeout(() => performance.mark("opened"))); // after the first frame
 }
 
 function select(selection: Selection) {
