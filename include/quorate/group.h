@@ -196,6 +196,7 @@ class QUORATE_API Group {
   // do not fire. The mode survives restarts and leader changes, because it is stored in a
   // configuration entry. Outcome::position is the position of this entry. So a member of a
   // read-only group has applied all commands as soon as it has reached this position.
+  // This feature is experimental: a minor release may change or remove it.
   void set_read_only(bool read_only, Callback<Outcome> done,
                      const RequestOptions& options = {}) const;
   Future<Outcome> set_read_only(bool read_only, const RequestOptions& options = {}) const;
@@ -203,6 +204,7 @@ class QUORATE_API Group {
   // or a restart. Outcome::position is the last applied entry. The node still votes and replicates
   // the log. Commands that are proposed at this node get their results only after resume(). Reads
   // at this node wait, too, if they need newer entries.
+  // This feature is experimental: a minor release may change or remove it.
   void pause(Callback<Outcome> done) const;
   Future<Outcome> pause() const;
   void resume(Callback<Outcome> done) const;

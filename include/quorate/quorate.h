@@ -7,7 +7,7 @@
 // power failure of all members. docs/library/c-abi.md and examples/counter_c show how to run a
 // node.
 //
-// ---- The core
+// ---- The core (experimental: a minor release may change or remove it, and its formats)
 //
 // A `quorate_core` is one member of one Raft group. It has no threads, clocks, callbacks, files or
 // sockets. The program reports events to it: time has passed, a message has arrived, or a client
@@ -142,7 +142,7 @@ typedef struct quorate_error {
   char message[1008];  // "" if the call succeeded; a longer text is cut off
 } quorate_error;
 
-// ============================== The core
+// ============================== The core (experimental)
 
 // ---- Creating a core
 
