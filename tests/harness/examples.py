@@ -1,27 +1,23 @@
-"""Runs the examples as processes, for their tests."""
+"""Runs the examples, and other programs that use the library."""
 
 import contextlib
 import os
-import pathlib
-import shutil
 import signal
 import subprocess
-import sys
-import tempfile
-import unittest
+from pathlib import Path
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "scripts"))
-from lib.ports import free_port  # noqa: E402,F401
+from lib.ports import free_port
 
-EXAMPLES = pathlib.Path(__file__).resolve().parents[3] / "examples"
-BINARIES = os.path.join(os.environ.get("QUORATE_BUILD", "build"), "bin")
+from .processes import ROOT, output_of, run
+
+EXAMPLES = ROOT / "examples"
+BUILD = Path(os.environ.get("QUORATE_BUILD", ROOT / "build")).resolve()
+BINARIES = BUILD / "bin"
 
 
-def temporary_folder(name):
-    """Returns a TemporaryDirectory, in memory if there is room. Syncs to a disk would take most of the time of the tests,
-    and make no difference for kill -9."""
-    has_room = os.access("/dev/shm", os.W_OK) and shutil.disk_usage("/dev/shm").free > 512 << 20
-    return tempfile.TemporaryDirectory(prefix=f"quorate-{name}-", dir="/dev/shm" if has_room else None)
+def build_tool(*command, **options):
+    """Runs a compiler or another slow program that must succeed, and returns its output."""
+    return output_of(*command, timeout=None, **options)
 
 
 class Process:
@@ -63,31 +59,28 @@ class Process:
         return code
 
 
-class ClusterTest(unittest.TestCase):
-    """A test with three members of the example BINARY, which have the numbers 1, 2 and 3."""
+class Example:
+    """Three members of an example, which have the numbers 1, 2 and 3. A `with` statement kills them at its end."""
 
-    BINARY = None
-    GREETS = False
-
-    def setUp(self):
-        # The tests wait for conditions. The alarm only ends a test whose condition never comes true.
-        signal.signal(signal.SIGALRM, lambda *_: self.fail("the test hangs"))
-        signal.alarm(300)
-        self.addCleanup(signal.alarm, 0)
-        self.folder = self.enterContext(temporary_folder(self.BINARY))
+    def __init__(self, name, folder, greets=False):
+        self.name, self.folder, self.greets = name, folder, greets
+        self.program, self.environment = [BINARIES / name], None
         self.addresses = {number: f"127.0.0.1:{free_port()}" for number in (1, 2, 3)}
         self.client_addresses = {number: f"127.0.0.1:{free_port()}" for number in (1, 2, 3)}
         self.nodes = {}
-        self.addCleanup(lambda: self.kill(*self.nodes))
 
-    def arguments(self, number):
-        """Returns the arguments of a member, except for the flags of start()."""
-        return [os.path.join(self.folder, str(number)), self.addresses[number], *self.addresses.values()]
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.kill(*self.nodes)
+
+    def arguments(self, number, flags):
+        return [self.folder / str(number), self.addresses[number], *flags, *self.addresses.values()]
 
     def start(self, *numbers, flags=()):
         for number in numbers:
-            self.nodes[number] = Process(os.path.join(BINARIES, self.BINARY), *self.arguments(number), *flags,
-                                         greets=self.GREETS)
+            self.nodes[number] = Process(*self.program, *self.arguments(number, flags), greets=self.greets, env=self.environment)
 
     def start_cluster(self):
         self.start(1, 2, 3, flags=["--new"])
@@ -106,7 +99,14 @@ class ClusterTest(unittest.TestCase):
             pass
         return answer
 
+    def ask_any(self, line):
+        """Sends a line to one member after the other, until one accepts it. Returns its answer and its number."""
+        while True:
+            for number, node in self.nodes.items():
+                if not (answer := node.ask(line)).startswith("refused"):
+                    return answer, number
+
     def assert_conforms(self):
         """Runs the conformance suite on the state machine of the example."""
-        done = subprocess.run([os.path.join(BINARIES, f"{self.BINARY}_check"), self.folder], capture_output=True, text=True)
-        self.assertEqual((done.returncode, done.stderr), (0, ""))
+        done = run(BINARIES / f"{self.name}_check", self.folder, timeout=None)
+        assert (done.returncode, done.stderr) == (0, ""), done.stderr

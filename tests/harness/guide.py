@@ -11,8 +11,8 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 from lib.ports import free_ports
-from packages.docs.blocks import blocks
 
+from .pages import blocks
 from .processes import ROOT, TIMEOUT, until
 
 # For each page: a command for the workstation, and its expected output after the commands of the page.

@@ -1,15 +1,8 @@
 """Finds the code blocks in README.md and docs/, for the tests that run them."""
 
-import os
 import re
-import shlex
-import subprocess
-import sys
-from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[3]
-BUILD = Path(os.environ.get("QUORATE_BUILD", ROOT / "build")).resolve()
-sys.path += [str(ROOT / "scripts"), str(ROOT / "tests/packages/examples"), str(ROOT / "tests/server")]
+from .processes import ROOT
 
 BLOCK = re.compile(r"(?:^<!-- file: (?P<file>[^\n]*) -->\n)?^```(?P<language>[a-z]*)\n(?P<text>.*?)^```$", re.M | re.S)
 
@@ -23,11 +16,3 @@ def blocks(page, *languages):
 
 def pages():
     return ["README.md", "README.zh-CN.md", *(str(page.relative_to(ROOT)) for page in sorted(ROOT.glob("docs/**/*.md")))]
-
-
-def run(*command, **options):
-    """Runs a command, and returns its output. Raises an error if the command fails."""
-    done = subprocess.run(command, capture_output=True, text=True, stdin=subprocess.DEVNULL, **options)
-    if done.returncode != 0:
-        raise AssertionError(f"{shlex.join(map(str, command))}\nended with {done.returncode}\n{done.stdout}{done.stderr}")
-    return done.stdout

@@ -10,23 +10,18 @@ import signal
 import subprocess
 import tempfile
 import time
-import unittest
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
-from blocks import BUILD, ROOT, blocks, pages, run
-from guide import PAGES as GUIDE
-from lib.ports import free_port, free_ports
-from serving import Member, kill, until
+from harness import ROOT, free_port, free_ports, output_of, until
+from harness.examples import BUILD
+from harness.guide import PAGES
+from harness.pages import blocks, pages
 
-# The nightly tests run each command for up to a minute, and one page at a time, so that benchmarks are not disturbed.
-WHOLE = "QUORATE_WHOLE_TUTORIAL" in os.environ
-SECONDS = 60 if WHOLE else 1
 # docs_test.py runs the commands on these pages.
 ELSEWHERE = ("docs/library/tutorial.md", "docs/library/c-abi.md")
-# tests/server/guide.py runs the commands that need several hosts.
-ELSEWHERE += tuple(f"docs/server/{page}.md" for page in GUIDE)
-LISTED = re.compile(r"\./dev (battery|mutants)\b")
+# tests/server/guide_test.py runs the commands that need several hosts.
+ELSEWHERE += tuple(f"docs/server/{page}.md" for page in PAGES)
+LISTED = re.compile(r"(\./dev mutants|pytest)\b")
 LONG = re.compile(r"\./dev (fuzz|night|portable|test|transcripts)\b")
 CLIENT = re.compile(r"^(etcdctl|quorate ctl|quorate top) ", re.M)
 # When a server has printed one of these lines, it has created its directory and can be restarted.
@@ -37,26 +32,13 @@ FILES = {"random-7.transcript": "nodes 3\ncampaign 1\n", "Makefile": "deploy:\n\
          **{f"{name}.trace": f'{{"at":0,"kind":"member","name":"{name}","node":{ord(name)}}}\n' for name in "abc"}}
 
 
-class CommandsTest(unittest.TestCase):
-    @classmethod
-    def setUpClass(cls):
-        folder = tempfile.TemporaryDirectory(prefix="quorate-docs-")
-        cls.addClassCleanup(folder.cleanup)
-        cls.home = Path(folder.name)
-        names = ("a", "b", "c")
-        cls.ports = dict(zip((2379, 2380, 2479, 2480, 2579, 2580), free_ports(6)))
-        peers = ",".join(f"{name}=http://127.0.0.1:{cls.ports[2380 + 100 * at]}" for at, name in enumerate(names))
-        cls.members = [Member(BUILD / "quorate", cls.home, name, cls.ports[2379 + 100 * at], cls.ports[2380 + 100 * at], peers)
-                       for at, name in enumerate(names)]
-        cls.addClassCleanup(kill, cls.members)
-        serving = [member.start() for member in cls.members]
-        assert all(until(serves) for serves in serving)
+class Reader:
+    """Runs the commands of pages. Clients use the cluster, and a long command is stopped after `seconds`."""
 
-    def test_no_command_fails(self):
-        with ThreadPoolExecutor(1 if WHOLE else 4) as pool:
-            failures = list(pool.map(self.run_page, [page for page in pages() if page not in ELSEWHERE]))
-        if any(failures):
-            self.fail("".join(failures))
+    def __init__(self, cluster, seconds):
+        self.home, self.seconds, self.ports = cluster.folder, seconds, {}
+        for number, member in enumerate(cluster.members):
+            self.ports |= {2379 + 100 * number: member.client_port, 2380 + 100 * number: member.peer_port}
 
     def run_page(self, page):
         """Runs the commands of a page. Returns a description of each one that failed."""
@@ -84,7 +66,8 @@ class CommandsTest(unittest.TestCase):
         if found := LONG.match(line):
             return None if (ROOT / "scripts/dev" / found[1]).exists() else "there is no such command"
         if LISTED.match(line):
-            line, folder = re.sub(r" *(#|$)", r" --list \1", line, count=1), ROOT
+            flag = "--collect-only" if line.startswith("pytest") else "--list"
+            line, folder = re.sub(r" *(#|$)", rf" {flag} \1", line, count=1), ROOT
         # Skips the build, which ./dev does first.
         line = line.replace("./dev bench fleet", "build/quorate-lab bench fleet")
         # A client's command can fail in the first seconds after a server has started, so it is repeated.
@@ -102,7 +85,7 @@ class CommandsTest(unittest.TestCase):
                 until(lambda: process.poll() is not None or BEGUN.search(os.pread(out.fileno(), 1 << 20, 0)))
             try:
                 ends = CLIENT.match(line) or LISTED.match(line)
-                code = process.wait(None if ends else 1 if "serve" in line else SECONDS)
+                code = process.wait(None if ends else 1 if "serve" in line else self.seconds)
             except subprocess.TimeoutExpired:
                 os.killpg(process.pid, signal.SIGKILL)
                 process.wait()
@@ -120,17 +103,23 @@ class CommandsTest(unittest.TestCase):
             "QUORATE_LISTEN_CLIENT_URLS": client, "QUORATE_ADVERTISE_CLIENT_URLS": client,
             "QUORATE_LISTEN_PEER_URLS": peer, "QUORATE_INITIAL_ADVERTISE_PEER_URLS": peer}
 
-    def test_make(self):
-        """Checks that the `make` commands on all pages exist, and that CI runs the scripts behind them."""
-        typed = {line.split("#")[0].strip() for page in pages() for _, text in blocks(page, "sh") for line in text.splitlines()}
-        done = {"make build": "scripts/dev/build", "make run": "scripts/run", "make test": "dev test",
-                "make play": "quorate-lab play"}
-        self.assertLessEqual({line for line in typed if line.startswith("make")}, set(done))
-        for line, by in done.items():
-            self.assertIn(by.removeprefix("scripts/"), run(*line.split(), "-n", cwd=ROOT).replace("dev build", "dev/build"))
-        self.assertIn('"scripts" / "run"', (ROOT / "tests/server/make_run_test.py").read_text())
-        self.assertIn("tests/server/make_run_test.py", (ROOT / "tests/steps/CMakeLists.txt").read_text())
+
+def test_no_command_fails(cluster, etcd, prometheus, pytestconfig):
+    # The nightly tests run each command for up to a minute, and one page at a time, so that benchmarks are not disturbed.
+    seconds, at_once = (60, 1) if pytestconfig.option.night else (1, 4)
+    cluster.start_new("abc")
+    with ThreadPoolExecutor(at_once) as pool:
+        failures = "".join(pool.map(Reader(cluster, seconds).run_page, [page for page in pages() if page not in ELSEWHERE]))
+    assert not failures, failures
 
 
-if __name__ == "__main__":
-    unittest.main()
+def test_make():
+    """Checks that the `make` commands on all pages exist, and that CI runs the scripts behind them."""
+    typed = {line.split("#")[0].strip() for page in pages() for _, text in blocks(page, "sh") for line in text.splitlines()}
+    done = {"make build": "scripts/dev/build", "make run": "scripts/run", "make test": "dev test",
+            "make play": "quorate-lab play"}
+    assert {line for line in typed if line.startswith("make")} <= set(done)
+    for line, by in done.items():
+        assert by.removeprefix("scripts/") in output_of(*line.split(), "-n", cwd=ROOT).replace("dev build", "dev/build")
+    assert '"scripts" / "run"' in (ROOT / "tests/server/make_run_test.py").read_text()
+    assert "tests/server/make_run_test.py" in (ROOT / "tests/steps/CMakeLists.txt").read_text()
