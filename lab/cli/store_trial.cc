@@ -1,5 +1,5 @@
 // `quorate-lab store-trial`: runs clients against a real cluster, and checks the results that they
-// receive. `./dev battery` starts it, and injects failures into the members meanwhile. It reads
+// receive. The battery starts it, and injects failures into the members meanwhile. It reads
 // requests from standard input, one per line:
 //
 //     request         answer
@@ -84,7 +84,7 @@ void add_store_trial_command(CLI::App& app, int& exit_code) {
   const auto arguments = std::make_shared<TrialArguments>();
   CLI::App* command =
       app.add_subcommand("store-trial", "Run clients of a real cluster, and check their results");
-  command->group("");  // hidden in the help, because only `./dev battery` starts it
+  command->group("");  // hidden in the help, because only the battery starts it
   command->add_option("--seed", arguments->seed);
   command->add_option("--members", arguments->members)->required()->delimiter(',');
   command->add_option("--patience", arguments->timeout);

@@ -1,5 +1,5 @@
 // Trial: runs the clients of the simulator on a real cluster, and checks their results as the
-// simulator does. Meanwhile, `./dev battery` kills, pauses and disconnects the servers.
+// simulator does. Meanwhile, the battery kills, pauses and disconnects the servers.
 #pragma once
 
 #include <cstddef>

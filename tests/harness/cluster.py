@@ -49,6 +49,7 @@ class Member(Etcdctl):
         self.client_url = f"{'https' if 'client' in tls else 'http'}://{host}:{self.client_port}"
         self.peer_url = f"{'https' if 'peer' in tls else 'http'}://{host}:{self.peer_port}"
         self.initial_members = [self]
+        self.timeouts = ["--heartbeat-interval=100", "--election-timeout=1000"]
         self.flags = list(flags)  # they come last, so they override the other flags
         self.prefix = []  # a command that runs the server, such as env or strace
         self.process = None
@@ -73,8 +74,7 @@ class Member(Etcdctl):
     def command(self):
         return [*self.prefix, self.program, *([] if self.is_etcd else ["serve"]), *self.identity_flags(),
                 f"--listen-client-urls={self.client_url}", f"--advertise-client-urls={self.client_url}",
-                f"--listen-peer-urls={self.peer_url}", "--heartbeat-interval=100", "--election-timeout=1000",
-                *self.flags]
+                f"--listen-peer-urls={self.peer_url}", *self.timeouts, *self.flags]
 
     def restore_command(self, snapshot):
         """Returns the command that creates the data directory from a snapshot."""

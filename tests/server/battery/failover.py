@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """usage: ./dev bench failover [--kills N] [--library] [CONDITION...]
 
 Measures how long no write succeeds after kill -9 of the leader. The servers use their default options, and some clients
@@ -10,20 +9,16 @@ import argparse
 import contextlib
 import os
 import subprocess
-import sys
 import tempfile
 import time
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / "lab/live"), str(ROOT / "scripts"), str(ROOT / "tests/packages/examples")]
-from battery import trials  # noqa: E402
-from battery.links import Links  # noqa: E402
-from battery.members import until  # noqa: E402
-from lib.ports import free_ports  # noqa: E402
-from processes import Process  # noqa: E402
+from harness import Cluster, free_port, until
+from harness.examples import BINARIES, BUILD, Process
+from links import Links
+from trial import Trial, lose_leaders
 
-REGIONS = {frozenset((1, 2)): 0.03, frozenset((2, 3)): 0.08, frozenset((1, 3)): 0.15}
+REGIONS = {frozenset(("n1", "n2")): 0.03, frozenset(("n2", "n3")): 0.08, frozenset(("n1", "n3")): 0.15}
 
 
 @contextlib.contextmanager
@@ -56,67 +51,67 @@ CONDITIONS = {
 class Counter:
     """A node of examples/counter_bytes. The other nodes reach it through a proxy."""
 
-    def __init__(self, number, cluster):
-        self.number, self.data, self.process = number, cluster.directory / f"n{number}", None
-        self.command = [ROOT / "build/bin/counter_bytes", self.data, cluster.proxies.addresses[number], "--listen",
-                        f"127.0.0.1:{cluster.proxies.ports[number]}", *cluster.proxies.addresses.values()]
+    def __init__(self, name, folder, proxies):
+        self.name, self.data, self.process = name, Path(folder, name), None
+        self.command = [BINARIES / "counter_bytes", self.data, proxies.addresses[name], "--listen",
+                        f"127.0.0.1:{proxies.ports[name]}", *proxies.addresses.values()]
 
     def start(self, *flags):
         self.process = Process(*self.command, *flags)
 
 
 class Counters:
-    """Nodes of the library, with the functions of battery.members.Cluster that trials.lose_leaders() needs."""
+    """Nodes of the library, with the functions of a Trial that lose_leaders() needs."""
 
-    def __init__(self, directory, members):
-        self.directory, self.numbers = Path(directory), range(1, members + 1)
-        self.proxies = Links(dict(zip(self.numbers, free_ports(members))), 1)
-        self.members = {number: Counter(number, self) for number in self.numbers}
-
-    def start(self, number):
-        self.members[number].start()
+    def __init__(self, folder, size):
+        self.proxies = Links({f"n{number + 1}": free_port() for number in range(size)}, 1)
+        self.members = [Counter(name, folder, self.proxies) for name in self.proxies.ports]
 
     def __enter__(self):
-        for member in self.members.values():
+        for member in self.members:
             member.start("--new")
         return self
 
     def __exit__(self, *_):
-        for member in self.members.values():
+        for member in self.members:
             member.process.kill()
-        self.proxies.end()
+        self.proxies.close()
 
     def write(self, but=None):
-        """Repeats a command until it succeeds. Returns the number of the leader."""
+        """Repeats a command until it succeeds. Returns the leader."""
         while True:
-            for number, member in self.members.items():
-                if number != but and member.process.ask("add 1").isdigit():
-                    return number
+            for member in self.members:
+                if member is not but and member.process.ask("add 1").isdigit():
+                    return member
             time.sleep(0.005)
 
     def wait_for_operations(self, _):
         """Waits until all nodes have applied a new command."""
         self.write()
-        until(lambda: all(member.process.ask("get").isdigit() for member in self.members.values()), "all nodes are up to date")
+        until(lambda: all(member.process.ask("get").isdigit() for member in self.members), "all nodes are up to date")
 
     def lose_leader(self):
         leader = self.write()
-        self.members[leader].process.kill()
+        leader.process.kill()
         begun = time.monotonic()
         self.write(but=leader)
         return leader, time.monotonic() - begun
 
 
 def measure(kills, library, members=3, delay=0, delays=None, sync_delay=0, around=contextlib.nullcontext):
-    with (tempfile.TemporaryDirectory(prefix="quorate-failover-") as directory,
-          Counters(directory, members) if library else
-          trials.running_cluster(directory, 1, members=members, proxies=bool(delay or delays), timeouts=()) as cluster):
+    with tempfile.TemporaryDirectory(prefix="quorate-failover-") as folder, contextlib.ExitStack() as stack:
+        if library:
+            trial = stack.enter_context(Counters(folder, members))
+        else:
+            cluster = stack.enter_context(Cluster(BUILD / "quorate", folder))
+            trial = stack.enter_context(Trial(cluster, BUILD / "quorate-lab", seed=1))
+            trial.start(size=members, proxies=bool(delay or delays), timeouts=())
         if delays:
-            cluster.proxies.delays = delays
+            trial.proxies.delays = delays
         elif delay:
-            cluster.proxies.delay_all(delay)
+            trial.proxies.delay_all(delay)
         with around():
-            return trials.lose_leaders(cluster, kills, sync_delay)
+            return lose_leaders(trial, kills, sync_delay)
 
 
 def main():

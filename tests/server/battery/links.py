@@ -33,7 +33,7 @@ class Links:
     def delay_all(self, seconds):
         self.delays = {frozenset(ends): seconds for ends in itertools.combinations([None, *self.addresses], 2)}
 
-    def end(self):
+    def close(self):
         for listener in self.listeners:
             listener.shutdown(socket.SHUT_RDWR)
             listener.close()

@@ -3,6 +3,7 @@ the network without any effect on the network of this machine.
 
 A namespace exists as long as the process in it, which ends with this program."""
 
+import contextlib
 import subprocess
 
 
@@ -12,27 +13,28 @@ class Namespace:
         self.holder = subprocess.Popen(["unshare", "--net", "sh", "-c", "echo; exec cat"], stdin=subprocess.PIPE,
                                        stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
         if not self.holder.stdout.readline():
-            self.end()
+            self.close()
             raise PermissionError("this machine does not permit network namespaces")
         self.enter = ["nsenter", f"--net=/proc/{self.holder.pid}/ns/net"]
 
     def ip(self, *words):
         subprocess.run([*self.enter, "ip", *map(str, words)], check=True, capture_output=True)
 
-    def end(self):
+    def close(self):
         self.holder.stdin.close()
         self.holder.stdout.close()
         self.holder.wait()
 
 
-def address_of(member):
-    return f"10.0.0.{member}"
+def address_of(number):
+    return f"10.0.0.{number}"
 
 
 def allowed():
     """Returns whether this machine permits network namespaces."""
     try:
-        Namespaces((1,)).end()
+        with contextlib.closing(Namespaces([])) as network:
+            network.hub.ip("link", "add", "type", "veth")
     except (OSError, subprocess.CalledProcessError):
         return False
     return True
@@ -48,18 +50,16 @@ class Namespaces:
         self.hub.ip("link", "set", "hub", "up")
         for member in members:
             home = self.homes[member] = Namespace()
-            self.hub.ip("link", "add", f"to{member}", "type", "veth", "peer", "name", "out", "netns", home.holder.pid)
-            self.hub.ip("link", "set", f"to{member}", "master", "hub", "up")
-            home.ip("address", "add", f"{address_of(member)}/24", "dev", "out")
+            self.hub.ip("link", "add", member.name, "type", "veth", "peer", "name", "out", "netns", home.holder.pid)
+            self.hub.ip("link", "set", member.name, "master", "hub", "up")
+            home.ip("address", "add", f"{member.host}/24", "dev", "out")
             home.ip("link", "set", "out", "up")
             home.ip("link", "set", "lo", "up")
-
-    def enter(self, member):
-        return self.homes[member].enter
+            member.prefix = home.enter
 
     def cut(self, source, target):
         """Drops all packets from one member to another: they go to a hardware address that does not exist."""
-        self.homes[source].ip("neigh", "replace", address_of(target), "lladdr", "02:00:00:00:00:99", "dev", "out",
+        self.homes[source].ip("neigh", "replace", target.host, "lladdr", "02:00:00:00:00:99", "dev", "out",
                               "nud", "permanent")
 
     def isolate(self, member, others):
@@ -71,6 +71,6 @@ class Namespaces:
         for home in self.homes.values():
             home.ip("neigh", "flush", "dev", "out", "nud", "all")
 
-    def end(self):
+    def close(self):
         for each in (self.hub, *self.homes.values()):
-            each.end()
+            each.close()

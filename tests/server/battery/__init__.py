@@ -1,1 +1,0 @@
-"""The trials of `./dev battery`, which test real processes under failures."""
