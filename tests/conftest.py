@@ -8,7 +8,12 @@ import pytest
 
 from harness import ROOT, Cluster, output_of
 
-pytest.register_assert_rewrite("harness.stored_directories")
+pytest.register_assert_rewrite("harness.kubeadm", "harness.stored_directories")
+
+
+def seed_range(text):
+    first, _, last = text.partition("..")
+    return range(int(first), int(last or first) + 1)
 
 
 def pytest_addoption(parser):
@@ -19,7 +24,7 @@ def pytest_addoption(parser):
     group.addoption("--etcd", choices=("oldest", "stable", "newest"),
                     help="use etcd and etcdctl of Debian 12, 13 or the next release in all tests")
     group.addoption("--night", action="store_true", help="also run the tests with the mark `night`")
-    group.addoption("--seeds", metavar="FIRST..LAST", help="other seeds for the random tests")
+    group.addoption("--seeds", metavar="FIRST..LAST", type=seed_range, help="other seeds for the random tests")
     group.addoption("--record", action="store_true",
                     help="first record etcd's answers (rpcs_test.py), or a data directory (stored_directories_test.py)")
 
@@ -87,10 +92,7 @@ def prometheus():
 @pytest.fixture
 def seeds(pytestconfig):
     """The seeds of the option --seeds, or None."""
-    if not pytestconfig.option.seeds:
-        return None
-    first, _, last = pytestconfig.option.seeds.partition("..")
-    return range(int(first), int(last or first) + 1)
+    return pytestconfig.option.seeds
 
 
 @pytest.fixture

@@ -1,12 +1,7 @@
-#!/usr/bin/env python3
-"""usage: scripts/with-etcd --newest /usr/bin/python3 tests/server/kubeadm.py SERVER...
+"""Runs the members and the API servers of Kubernetes hosts with the certificates, flags and probes that kubeadm generates.
 
-Runs the members and the API servers of three Kubernetes hosts with the certificates, flags and probes that kubeadm
-generates. Kills the leader under load, and checks that no write and no watch event is lost. Each SERVER is the path of
-quorate or of etcd. Prints their CPU time and memory, and a last line `N passed, M failed`.
-
-The hosts share the loopback device of a private network namespace. So the second and the third host get other ports at
-127.0.0.1 than kubeadm has chosen. The first run gets Kubernetes from conda-forge, and needs micromamba for this.
+The hosts share the loopback device of the private network that scripts/with-kubernetes creates. So the second and the third
+host get other ports at 127.0.0.1 than kubeadm has chosen.
 """
 
 import base64
@@ -20,27 +15,21 @@ import re
 import shutil
 import ssl
 import subprocess
-import sys
 import threading
 import time
-from concurrent.futures import ThreadPoolExecutor
 
 import yaml
 
-from serving import PATIENCE, Trial, until
+from .processes import ROOT, TIMEOUT, until
 
-BUILD = pathlib.Path(__file__).resolve().parents[2] / "build"
-PROGRAMS = BUILD / "kubernetes/bin"
-# kubeadm refuses a host with an address in 127.0.0.0/8, so the loopback device gets further addresses.
-OWN_NETWORK = ["unshare", "--map-root-user", "--net", "sh", "-c",
-               'ip link set lo up && ip route add local 192.0.2.0/24 dev lo src 127.0.0.1 && exec "$@"', "sh"]
+FOLDER = ROOT / "build/kubeadm"
 OBJECTS = "/api/v1/namespaces/default/configmaps"
 WRITERS = 12
 WRITES_PER_SECOND = 100
 MEASURED_WRITES = 3000
 
 
-def run(*command, check=True, **how):
+def execute(*command, check=True, **how):
     """Runs a program, and returns its output together with its errors."""
     done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False, **how)
     if check and done.returncode != 0:
@@ -50,10 +39,7 @@ def run(*command, check=True, **how):
 
 def wait_until(what, condition):
     """Waits for up to four minutes, like kubeadm. Returns the value of the condition."""
-    for _ in range(4):
-        if value := until(condition):
-            return value
-    raise RuntimeError(f"this has not happened: {what}; the logs are in {BUILD}/kubeadm")
+    return until(condition, what, timeout=4 * TIMEOUT)
 
 
 class Pod:
@@ -71,7 +57,7 @@ class Pod:
     def stop(self):
         """Sends SIGTERM, and returns the exit code."""
         self.process.terminate()
-        return self.process.wait(PATIENCE)
+        return self.process.wait(TIMEOUT)
 
     def set_flag(self, flag, value):
         others = [word for word in self.container["command"] if not word.startswith(f"{flag}=")]
@@ -91,8 +77,8 @@ class Pod:
         port = next(each["containerPort"] for each in self.container["ports"] if each["name"] == target["port"])
         url = f"{target['scheme']}://{address or target['host']}:{port}{target['path']}"
         source = [] if address else ["--interface", "127.0.0.2"]
-        return run("curl", "--silent", "--insecure", *source, "--max-time", str(probe["timeoutSeconds"]),
-                   "--output", os.devnull, "--write-out", "%{http_code}", url, check=False) == "200"
+        return execute("curl", "--silent", "--insecure", *source, "--max-time", str(probe["timeoutSeconds"]),
+                       "--output", os.devnull, "--write-out", "%{http_code}", url, check=False) == "200"
 
     def wait_for_start(self):
         wait_until(f"the startup probe of {self.log} succeeds", lambda: self.passes("startupProbe"))
@@ -119,7 +105,7 @@ class Host:
         program = [server, "serve"]
         if pathlib.Path(server).name == "etcd":  # kubeadm chooses the flags that this version knows
             program = [server]
-            local["imageTag"] = run(server, "--version").split()[2] + "-0"
+            local["imageTag"] = execute(server, "--version").split()[2] + "-0"
         if earlier:  # `kubeadm join` copies these files, and sets these flags
             for pattern in ("**/*ca.*", "sa.*"):
                 for file in earlier[0].pki.glob(pattern):
@@ -132,7 +118,7 @@ class Host:
         self.member = self._pod("etcd", program)
         # An API server derives its identity from the name of its host.
         with_name = ["unshare", "--uts", "sh", "-c", 'hostname "$0" && exec "$@"', self.name]
-        self.api_server = self._pod("kube-apiserver", [*with_name, PROGRAMS / "kube-apiserver"])
+        self.api_server = self._pod("kube-apiserver", [*with_name, "kube-apiserver"])
 
     def kubeadm(self, phase, etcd, **settings):
         """Runs a phase of `kubeadm init`. With --dry-run, it writes its manifest into the folder of this host."""
@@ -143,8 +129,8 @@ class Host:
              "localAPIEndpoint": {"advertiseAddress": self.address, "bindPort": self.api_port}, **settings},
             {**version, "kind": "ClusterConfiguration", "kubernetesVersion": "v1.34.0", "certificatesDir": str(self.pki),
              "etcd": etcd}]))
-        return run(PROGRAMS / "kubeadm", "init", "phase", *phase.split(), "--config", config, cwd=self.folder,
-                   env=dict(os.environ, KUBEADM_INIT_DRYRUN_DIR=str(self.folder)), timeout=4 * PATIENCE)
+        return execute("kubeadm", "init", "phase", *phase.split(), "--config", config, cwd=self.folder,
+                       env=dict(os.environ, KUBEADM_INIT_DRYRUN_DIR=str(self.folder)), timeout=4 * TIMEOUT)
 
     def _pod(self, name, program):
         manifest = re.sub(r"(127\.0\.0\.1:|containerPort: )(2379|2381)",
@@ -164,7 +150,7 @@ class Host:
 
     def read(self, *words):
         """Returns the output of a command of etcdctl that must succeed, as JSON."""
-        timeouts = [f"--dial-timeout={PATIENCE}s", f"--command-timeout={PATIENCE}s"]
+        timeouts = [f"--dial-timeout={TIMEOUT}s", f"--command-timeout={TIMEOUT}s"]
         return json.loads(subprocess.check_output(["etcdctl", *self.client_flags(), *timeouts, "-w", "json", *words]))
 
     def objects(self, revision):
@@ -187,7 +173,7 @@ class Host:
 class Client:
     """A connection of an administrator to the API server of a host."""
 
-    def __init__(self, host, timeout=PATIENCE):
+    def __init__(self, host, timeout=TIMEOUT):
         context = ssl.create_default_context(cafile=host.pki / "ca.crt")
         context.load_cert_chain(host.folder.parent / "admin.pem")
         self.connection = http.client.HTTPSConnection(host.address, host.api_port, context=context, timeout=timeout)
@@ -232,7 +218,7 @@ def watch(host, revision):
     """Returns all changes after `revision`, up to the object `last`. Resumes the watch if the API server ends it."""
     changes = []
     while True:
-        with contextlib.closing(Client(host, timeout=4 * PATIENCE).connection) as connection:
+        with contextlib.closing(Client(host, timeout=4 * TIMEOUT).connection) as connection:
             connection.request("GET", f"{OBJECTS}?watch=true&resourceVersion={revision}")
             for event in map(json.loads, connection.getresponse()):
                 if event.get("object", event).get("code") in (429, 500, 504):  # the member is down, or has no leader
@@ -282,40 +268,41 @@ class Load:
         wait_until(f"{writes} further writes succeed", lambda: len(self.acknowledged) >= goal)
 
 
-def try_preflight(trial, hosts):
+def check_preflight(hosts):
     """Runs kubeadm's checks of an external etcd. Its other checks fail, because there is no kubelet."""
     pki = hosts[0].pki
     output = hosts[0].kubeadm("preflight --dry-run --v=1 --ignore-preflight-errors=all", {"external": {
         "endpoints": [host.client_url for host in hosts], "caFile": f"{pki}/etcd/ca.crt",
         "certFile": f"{pki}/apiserver-etcd-client.crt", "keyFile": f"{pki}/apiserver-etcd-client.key"}})
-    trial.check("kubeadm accepts the members as an external etcd",
-                "validating the external etcd version" in output and "ExternalEtcd" not in output, "\n" + output)
+    # kubeadm accepts the members as an external etcd.
+    assert "validating the external etcd version" in output and "ExternalEtcd" not in output
 
 
-def try_probes(trial, hosts, when):
+def check_probes(hosts, when):
     for host, probe in itertools.product(hosts, ("livenessProbe", "readinessProbe")):
-        trial.check(f"the {probe} of {host.name} succeeds {when}", host.member.passes(probe))
+        assert host.member.passes(probe), f"expected that the {probe} of {host.name} succeeds {when}"
 
 
-def measure(trial, hosts, load):
-    """Returns the cells of the table: the CPU time of all members for a write, and the memory of the largest member."""
+def measure(hosts, load):
+    """Describes the CPU time of all members for a write, and the memory of the largest member."""
     members = [host.member for host in hosts]
     cpu_before, writes_before = sum(member.cpu_seconds() for member in members), len(load.acknowledged)
     anonymous = 0
     for _ in range(10):
         load.wait_for(MEASURED_WRITES // 10)
-        try_probes(trial, hosts, "under load")
+        check_probes(hosts, "under load")
         anonymous = max(anonymous, *(member.mebibytes("RssAnon") for member in members))
     cpu = (sum(member.cpu_seconds() for member in members) - cpu_before) / (len(load.acknowledged) - writes_before)
-    return f"{cpu * 1000:.1f} ms | {anonymous:.0f} MiB | {max(member.mebibytes('VmHWM') for member in members):.0f} MiB"
+    peak = max(member.mebibytes("VmHWM") for member in members)
+    return f"{cpu * 1000:.1f} ms of CPU for a write, {anonymous:.0f} MiB anonymous memory, {peak:.0f} MiB peak resident memory"
 
 
-def try_load(trial, hosts, pool):
+def check_load(hosts, pool):
     """Measures the members under load, and then kills the leader. Returns the result of measure()."""
     first = change_of(Client(hosts[0]).write("first", ""))
     watches = [pool.submit(watch, host, first[0]) for host in hosts]
     with Load(hosts) as load:
-        figures = measure(trial, hosts, load)
+        figures = measure(hosts, load)
         leader = wait_until("a member leads", lambda: next(filter(Host.leads, hosts), None))
         leader.member.kill()
         load.wait_for(300)
@@ -324,23 +311,32 @@ def try_load(trial, hosts, pool):
         leader.api_server.wait_for_start()
         load.wait_for(300)
     last = change_of(wait_until("the last write succeeds", lambda: Client(leader).write("last", "")))
-    try_probes(trial, hosts, "after the kill")
+    check_probes(hosts, "after the kill")
     histories = [each.result() for each in watches]
     for host, changes in zip(hosts, histories):
-        trial.check(f"the watch at {host.name} has seen each acknowledged write", {*load.acknowledged, last} <= set(changes))
-        trial.check(f"the watch at {host.name} has seen each change once and in order", changes == sorted(set(histories[0])))
-        trial.check(f"the member {host.name} has the last change of each object",
-                    host.objects(last[0]) == {name: revision for revision, name, _ in (first, *changes)})
+        assert {*load.acknowledged, last} <= set(changes), (
+            f"expected that the watch at {host.name} has seen each acknowledged write")
+        assert changes == sorted(set(histories[0])), (
+            f"expected that the watch at {host.name} has seen each change once and in order")
+        assert host.objects(last[0]) == {name: revision for revision, name, _ in (first, *changes)}, (
+            f"expected that the member {host.name} has the last change of each object")
     return figures
+
+
+def print_logs(folder):
+    for log in sorted([*folder.glob("*.log"), *folder.glob("*/*.log")]):
+        print(f"==> {log}", *log.read_text(errors="replace").splitlines()[-20:], sep="\n")
 
 
 @contextlib.contextmanager
 def control_plane(name, server, adapt=lambda host: None, size=3):
     """Runs hosts in the folder `name` for the time of a `with` statement. Calls `adapt` before it starts a host."""
-    folder = BUILD / "kubeadm" / name
+    assert "WITH_KUBERNETES" in os.environ, "run this test with scripts/with-kubernetes"
+    folder = FOLDER / name
     shutil.rmtree(folder, ignore_errors=True)
     hosts = []
     with contextlib.ExitStack() as cleanup:
+        cleanup.push(lambda error, *_: print_logs(folder) if error else None)
         for _ in range(size):
             host = Host(server, folder, hosts)
             adapt(host)
@@ -357,35 +353,3 @@ def control_plane(name, server, adapt=lambda host: None, size=3):
             host.api_server.wait_for_start()
         create_administrator(hosts[0])
         yield hosts
-
-
-def try_server(trial, server):
-    """Runs all checks with one server. Returns its row of the table."""
-    name = pathlib.Path(server).name
-    with ThreadPoolExecutor() as pool, control_plane(name, server) as hosts:
-        try_preflight(trial, hosts)
-        return f"| {name} | {try_load(trial, hosts, pool)} |"
-
-
-def prepare():
-    """Gets the programs, and starts this script again in a private network."""
-    if not all((PROGRAMS / name).exists() for name in ("kubeadm", "kubectl", "helm")):
-        if not shutil.which("micromamba"):
-            sys.exit(f"Install micromamba, or put Helm and the programs of Kubernetes 1.34 into {PROGRAMS}.")
-        run("micromamba", "create", "--yes", "--prefix", PROGRAMS.parent, "--override-channels", "--channel", "conda-forge",
-            "kubernetes-server=1.34", "kubernetes-client=1.34", "kubernetes-helm")
-    if "HAS_OWN_NETWORK" not in os.environ:  # the new environment also lacks the variables of proxies
-        os.execvpe(OWN_NETWORK[0], [*OWN_NETWORK, sys.executable, *sys.argv],
-                   {"PATH": os.environ["PATH"], "HAS_OWN_NETWORK": "1"})
-
-
-def main(servers):
-    prepare()
-    trial = Trial([])
-    rows = [try_server(trial, server) for server in servers]
-    print("| | CPU for a write | anonymous memory | peak resident memory |", "|---|---|---|---|", *rows, sep="\n")
-    return trial.close()
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]) if len(sys.argv) > 1 else __doc__)

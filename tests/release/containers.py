@@ -4,33 +4,31 @@ import json
 import pathlib
 import shlex
 import shutil
-import sys
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "server"))
-from kubeadm import BUILD, run  # noqa: E402
+from harness import ROOT
+from harness.kubeadm import FOLDER, execute
 
 
-def release_file(dist, pattern):
-    found = list(pathlib.Path(dist).resolve().glob(pattern))
-    if len(found) != 1:
-        sys.exit(f"{dist} must contain exactly one file {pattern}. Run `make release`.")
+def release_file(pattern):
+    found = list((ROOT / "dist").glob(pattern))
+    assert len(found) == 1, f"dist/ must contain exactly one file {pattern}; run `make release`"
     return found[0]
 
 
 class Image:
     """The image for this machine, which is unpacked for the test with the name `test`."""
 
-    def __init__(self, dist, test):
-        folder = BUILD / "kubeadm" / f"{test}-image"
+    def __init__(self, test):
+        folder = FOLDER / f"{test}-image"
         shutil.rmtree(folder, ignore_errors=True)
         folder.mkdir(parents=True)
-        archive = release_file(dist, "quorate-*-oci.tar")
+        archive = release_file("quorate-*-oci.tar")
         self.tag = archive.name.removeprefix("quorate-").removesuffix("-oci.tar")
-        run("tar", "--no-same-owner", "-xf", archive, cwd=folder)
-        run("skopeo", "copy", f"oci:.:{self.tag}", "oci:native:image", cwd=folder)  # selects the architecture
-        run("umoci", "raw", "unpack", "--rootless", "--image", "native:image", "root", cwd=folder)
+        execute("tar", "--no-same-owner", "-xf", archive, cwd=folder)
+        execute("skopeo", "copy", f"oci:.:{self.tag}", "oci:native:image", cwd=folder)  # selects the architecture
+        execute("umoci", "raw", "unpack", "--rootless", "--image", "native:image", "root", cwd=folder)
         self.root = folder / "root"
-        self.config = json.loads(run("skopeo", "inspect", "--config", "oci:native:image", cwd=folder))["config"]
+        self.config = json.loads(execute("skopeo", "inspect", "--config", "oci:native:image", cwd=folder))["config"]
 
     def launcher(self, mounts, variables=None, user=0):
         """Returns the words that run a following command in the read-only image.

@@ -1,27 +1,19 @@
 """Boots a fresh Debian 12 with systemd in a container, which has its own network. This needs root."""
 
+import functools
 import hashlib
 import os
 import shutil
 import subprocess
-import sys
 import tempfile
 from contextlib import ExitStack
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path += [str(ROOT / "scripts"), str(ROOT / "tests/server")]
-from serving import until
+from harness import ROOT, output_of, until
 
 TOOLS = "systemd,dbus,etcd-server,etcd-client,g++,cmake,make,pkgconf,curl,man-db,bash-completion,zsh"
-ENVIRONMENT = {"PATH": "/usr/local/bin:/usr/sbin:/usr/bin", "LANG": "C.UTF-8", "DEBIAN_FRONTEND": "noninteractive"}
-
-
-def output_of(*command, **options):
-    """Runs a command, and returns its output. Raises an error if the command fails."""
-    done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=1200, **options)
-    assert done.returncode == 0, f"{command} ended with {done.returncode}:\n{done.stdout}{done.stderr}"
-    return done.stdout.strip()
+ENVIRONMENT = ("PATH=/usr/local/bin:/usr/sbin:/usr/bin", "LANG=C.UTF-8", "DEBIAN_FRONTEND=noninteractive")
+run_slow = functools.partial(output_of, timeout=1200)
 
 
 def base_archive():
@@ -30,8 +22,8 @@ def base_archive():
     if not archive.exists():
         archive.parent.mkdir(parents=True, exist_ok=True)
         unfinished = archive.with_name("unfinished.tar")
-        output_of("mmdebstrap", "--variant=apt", f"--include={TOOLS}", "bookworm", unfinished,
-                  output_of(ROOT / "scripts/debian-mirror"))
+        run_slow("mmdebstrap", "--variant=apt", f"--include={TOOLS}", "bookworm", unfinished,
+                 output_of(ROOT / "scripts/debian-mirror"))
         unfinished.rename(archive)
     return archive
 
@@ -43,13 +35,13 @@ class DebianHost(ExitStack):
         folder = Path(self.enter_context(tempfile.TemporaryDirectory(prefix="quorate-debs-")))
         self.root = folder / "root"
         (self.root / "dist").mkdir(parents=True)
-        output_of("tar", "-xf", base_archive(), "-C", self.root)
+        run_slow("tar", "-xf", base_archive(), "-C", self.root)
         for package in dist.glob("*.deb"):
             shutil.copy(package, self.root / "dist")
         for name in ("hosts", "resolv.conf"):
             shutil.copy(f"/etc/{name}", self.root / "etc")
-        output_of("chroot", self.root, "sh", "-ec", "apt-get update; apt-get install -y --download-only /dist/*.deb",
-                  env=os.environ | {"TMPDIR": "/tmp"})
+        run_slow("chroot", self.root, "sh", "-ec", "apt-get update; apt-get install -y --download-only /dist/*.deb",
+                 env={"TMPDIR": "/tmp"})
 
         log = folder / "console"
         container = self.enter_context(subprocess.Popen(
@@ -63,7 +55,7 @@ class DebianHost(ExitStack):
 
     def run(self, script):
         """Runs a script of bash as root, and returns its output. Raises an error if one of its commands fails."""
-        return output_of("nsenter", "--all", "--target", self.init, "bash", "-e", "-c", script, env=ENVIRONMENT)
+        return run_slow("env", "-i", *ENVIRONMENT, "nsenter", "--all", "--target", self.init, "bash", "-e", "-c", script)
 
     def write(self, path, text):
         (self.root / path.lstrip("/")).write_text(text)

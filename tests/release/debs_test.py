@@ -1,18 +1,14 @@
-#!/usr/bin/python3
-"""usage: tests/release/debs.py DIST [TEST...]
-
-Checks the Debian packages in DIST with lintian, and uses them in a fresh Debian 12 under systemd. This needs root.
-Ends with a last line `N passed, M failed`.
-"""
+"""Checks the Debian packages in dist/ with lintian, and uses them in a fresh Debian 12 under systemd. This needs root."""
 
 import re
 import shutil
-import sys
-import unittest
-from pathlib import Path
 
-from debian_host import ROOT, DebianHost, output_of, until
+import pytest
 
+from debian_host import DebianHost
+from harness import ROOT, output_of, until
+
+pytestmark = pytest.mark.night
 host = DebianHost()
 run = host.run
 INSTALL = "apt-get install -y /dist/quorate_*.deb"
@@ -20,9 +16,29 @@ GET = "quorate ctl get --print-value-only key"
 BACKUPS = "/var/backups/quorate"
 
 
-def setUpModule():
-    unittest.addModuleCleanup(host.close)
-    host.boot(DIST)
+@pytest.fixture(scope="module")
+def booted():
+    with host:
+        host.boot(ROOT / "dist")
+        yield
+
+
+@pytest.fixture
+def debian(booted):
+    """Removes the packages and all data from `host` after the test."""
+    yield
+    run("""apt-get purge -y '?installed ?name(quorate)'
+           systemctl stop etcd
+           rm -rf /var/{lib,backups}/quorate /etc/quorate /etc/systemd/system/quorate*.d /var/lib/etcd
+           install -d -m 700 -o etcd -g etcd /var/lib/etcd
+           systemctl reset-failed""")
+
+
+@pytest.fixture
+def member(debian):
+    """Installs and starts the server on a host without etcd's data."""
+    run("systemctl stop etcd; rm -r /var/lib/etcd")
+    follow_guide("Start a new member")
 
 
 def show(unit, name):
@@ -43,215 +59,191 @@ def convert(directory, direction=""):
             quorate migrate convert --data-dir {directory} move.db""")
 
 
-class PackageTest(unittest.TestCase):
-    def setUp(self):
-        self.addCleanup(run, """
-            apt-get purge -y '?installed ?name(quorate)'
-            systemctl stop etcd
-            rm -rf /var/{lib,backups}/quorate /etc/quorate /etc/systemd/system/quorate*.d /var/lib/etcd
-            install -d -m 700 -o etcd -g etcd /var/lib/etcd
-            systemctl reset-failed""")
-
-    def start_without_etcd(self):
-        run("systemctl stop etcd; rm -r /var/lib/etcd")
-        follow_guide("Start a new member")
-
-    def assert_start_fails(self, unit, message):
-        # A filter for the unit could miss its last lines, which journald may read after the process has ended.
-        new_lines = "journalctl --sync; journalctl --output cat --cursor-file /run/test.cursor"
-        run(f"{new_lines}; systemctl reset-failed; ! systemctl start {unit}")
-        self.assertIn(message, run(new_lines))
+def assert_start_fails(unit, message):
+    # A filter for the unit could miss its last lines, which journald may read after the process has ended.
+    new_lines = "journalctl --sync; journalctl --output cat --cursor-file /run/test.cursor"
+    run(f"{new_lines}; systemctl reset-failed; ! systemctl start {unit}")
+    assert message in run(new_lines)
 
 
-class Server(PackageTest):
-    def test_installation_leaves_etcd_alone_and_no_empty_store_replaces_it(self):
-        run("systemctl start etcd; etcdctl put key value")
-        etcd = show("etcd", "MainPID")
-        run(INSTALL)
-        self.assertEqual(show("etcd", "MainPID"), etcd)
-        self.assertEqual(run(GET), "value")
-        self.assertNotIn("/etcd", run("dpkg --listfiles quorate"))
-        for unit in ("quorate.service", "quorate-backup.timer"):
-            self.assertEqual((show(unit, "ActiveState"), show(unit, "UnitFileState")), ("inactive", "disabled"))
-        run("systemctl stop etcd")
-        self.assert_start_fails("quorate", "does not start with an empty store")
-        self.assertEqual(show("quorate", "ActiveState"), "failed")
-        self.assertEqual(run("ls -A /var/lib/quorate"), "")
-        run("sed -i 's/^#ETCD_DATA_DIR/ETCD_DATA_DIR/' /etc/default/quorate; systemctl start quorate")
-
-    def test_the_guide_leads_from_etcd_to_quorate_and_back(self):
-        self.addCleanup(host.write, "/etc/default/etcd", "")
-        host.write("/etc/default/etcd", "ETCD_LISTEN_METRICS_URLS=http://127.0.0.1:2381\n")
-        run(f"systemctl start etcd; etcdctl put key old; {INSTALL}; systemctl stop etcd")
-        convert("/var/lib/etcd/default")
-        follow_guide("Replace Debian's etcd")
-        self.assertEqual(run(GET), "old")
-        self.assertEqual(run("find /var/lib/etcd -type f"), "", "purging etcd-server would delete these files")
-        run("curl -f 127.0.0.1:2381/health; etcdctl put key new; systemctl stop quorate")
-        run("! systemctl start etcd")
-        convert("/var/lib/quorate/default", "--to etcd")
-        follow_guide("Return to Debian's etcd")
-        self.assertEqual(run(GET), "new")
-        run("systemctl stop etcd; ! systemctl start quorate")
-
-    def test_upgrade_removal_and_purge_keep_the_data(self):
-        self.start_without_etcd()
-        server = show("quorate", "MainPID")
-        follow_guide("Make daily backups")
-        run("""echo ETCD_LOG_LEVEL=warn >>/etc/default/quorate
-               dpkg-deb --raw-extract /dist/quorate_*.deb /tmp/next
-               sed -i 's/^Version: .*/&+1/' /tmp/next/DEBIAN/control
-               dpkg-deb -Znone --build /tmp/next
-               apt-get install -y /tmp/next.deb
-               grep ^ETCD_LOG_LEVEL=warn /etc/default/quorate""")
-        self.assertEqual((show("quorate", "MainPID"), show("quorate", "UnitFileState")), (server, "enabled"))
-        self.assertEqual(run(f"systemctl restart quorate; {GET}"), "value")
-        run("apt-get remove -y quorate; test -e /etc/default/quorate")
-        for unit in ("quorate.service", "quorate-backup.timer"):
-            self.assertEqual(show(unit, "ActiveState"), "inactive")
-        run(f"apt-get purge -y quorate; ls {BACKUPS}/*.db")
-        self.assertEqual(run("find /etc /usr -name '*quorate*'"), "")
-        run(f"{INSTALL}; systemctl start quorate")
-        self.assertEqual(run(GET), "value")
-
-    def test_the_server_is_confined_and_restarts_after_a_crash(self):
-        self.start_without_etcd()
-        self.assertEqual(run("systemd-analyze verify /lib/systemd/system/quorate* 2>&1"), "")
-        run("systemd-analyze security --threshold=25 quorate.service quorate-backup.service")
-        server = show("quorate", "MainPID")
-        self.assertRegex(run(f"cat /proc/{server}/status"), rf"(?s)Uid:\t{run('id -u quorate')}\t.*CapBnd:\t0+\n.*NoNewPrivs:\t1")
-        self.assertEqual(run("stat -c '%U %a' /var/lib/quorate /etc/default/quorate-backup"), "quorate 700\nroot 600")
-        self.assertIn("process_start_time_seconds", run("curl -f localhost:2379/metrics"))
-        run("cd /usr/share/quorate; ls grafana/quorate.json prometheus/quorate-alerts.yml")
-        run(f"kill -9 {server}")
-        self.assertTrue(until(lambda: show("quorate", "NRestarts") == "1" and show("quorate", "SubState") == "running"))
-        self.assertEqual(run(GET), "value")
-
-    def test_the_manuals_and_the_settings_match_the_program(self):
-        run(INSTALL)
-        for name in re.findall(r"^  ([a-z]+)  ", run("quorate --help"), re.M):
-            words = set(re.findall(r"[\w-]+", run(f"quorate {name} --help")))
-            self.assertLessEqual(words, set(re.findall(r"[\w-]+", run(f"MANWIDTH=999 man quorate-{name}"))))
-        self.assertIn("--peer-urls", run("man quorate-ctl"))
-        flags = run("quorate serve --help").split()
-        for name in re.findall(r"^#ETCD_(\w+)", run("cat /etc/default/quorate"), re.M):
-            self.assertIn("--" + name.lower().replace("_", "-"), flags)
-        for typed, expected in {"sn": "snapshot", "serve --data": "--data-dir", "snapshot restore x --bump": "--bump-revision",
-                                "ctl -w json member pro": "promote", "ctl member add --endp": "--endpoints"}.items():
-            count, last = len(typed.split()), typed.split()[-1]
-            self.assertEqual(expected, run(f""". /usr/share/bash-completion/completions/quorate
-                COMP_WORDS=(quorate {typed}) COMP_CWORD={count}; _quorate quorate {last}; echo "${{COMPREPLY[@]}}" """))
-            self.assertIn(expected, run(f"""zsh -c 'autoload _quorate; compadd() {{ echo $@; }}
-                words=(quorate {typed}) CURRENT={count + 1} PREFIX={last}; _quorate'""").split())
+def test_installation_leaves_etcd_alone_and_no_empty_store_replaces_it(debian):
+    run("systemctl start etcd; etcdctl put key value")
+    etcd = show("etcd", "MainPID")
+    run(INSTALL)
+    assert show("etcd", "MainPID") == etcd
+    assert run(GET) == "value"
+    assert "/etcd" not in run("dpkg --listfiles quorate")
+    for unit in ("quorate.service", "quorate-backup.timer"):
+        assert (show(unit, "ActiveState"), show(unit, "UnitFileState")) == ("inactive", "disabled")
+    run("systemctl stop etcd")
+    assert_start_fails("quorate", "does not start with an empty store")
+    assert show("quorate", "ActiveState") == "failed"
+    assert run("ls -A /var/lib/quorate") == ""
+    run("sed -i 's/^#ETCD_DATA_DIR/ETCD_DATA_DIR/' /etc/default/quorate; systemctl start quorate")
 
 
-class Backup(PackageTest):
-    def setUp(self):
-        super().setUp()
-        self.start_without_etcd()
-
-    def back_up(self):
-        """Makes a backup, and returns the paths of all backups."""
-        return run(f"systemctl reset-failed; systemctl start quorate-backup; ls {BACKUPS}/*.db").split()
-
-    def test_the_timer_makes_a_backup_that_can_be_restored(self):
-        run(r"""mkdir /etc/systemd/system/quorate-backup.timer.d; cd $_
-                printf '[Timer]\nOnActiveSec=0\nRandomizedDelaySec=0\nAccuracySec=1ms\n' >now.conf
-                systemctl daemon-reload; systemctl enable --now quorate-backup.timer""")
-        backup = until(lambda: run("find /var/backups -name 'quorate-*.db'"))
-        self.assertEqual(run(f"stat -c '%U %a' {backup}"), "root 600")
-        run(f"""systemctl stop quorate; rm -r /var/lib/quorate/default
-                quorate snapshot restore {backup} --name $HOSTNAME --data-dir /var/lib/quorate/default \
-                  --initial-cluster $HOSTNAME=http://localhost:2380
-                chown -R quorate: /var/lib/quorate; systemctl start quorate""")
-        self.assertEqual(run(GET), "value")
-
-    def test_only_the_oldest_backups_of_this_host_are_deleted(self):
-        host.write("/etc/default/quorate-backup", "BACKUP_KEEP=2\n")
-        self.back_up()
-        _, second = self.back_up()
-        kept, third = self.back_up()
-        self.assertEqual(kept, second)
-        # The new backup stays although another one seems to be newer.
-        host.write("/etc/default/quorate-backup", "BACKUP_KEEP=1\n")
-        future = re.sub(r"\d{8}T", "99990101T", third)
-        foreign = {f"{BACKUPS}/manual.db", re.sub(r"\d{8}T", "2-20000101T", third)}
-        run(f"touch {future} {' '.join(foreign)}")
-        files = set(self.back_up())
-        self.assertLess(foreign, files)
-        self.assertFalse(files & {second, third, future})
-
-    def test_a_failed_backup_changes_no_file(self):
-        run(f"mkdir {BACKUPS}; mount -t tmpfs -o size=8m none {BACKUPS}")
-        self.addCleanup(run, f"umount {BACKUPS}; rm -f /usr/local/bin/quorate")
-        self.back_up()
-        listing = f"find {BACKUPS} -type f -exec sha256sum {{}} +"
-        before = run(listing)
-        host.write("/etc/default/quorate-backup", "BACKUP_KEEP=0\n")
-        self.assert_start_fails("quorate-backup", "BACKUP_KEEP is '0'")
-        host.write("/etc/default/quorate-backup", "BACKUP_DIRECTORY=/opt/backups\n")
-        self.assert_start_fails("quorate-backup", "/opt/backups is not writable")
-        host.write("/etc/default/quorate-backup", "BACKUP_KEEP=1\n")
-        run(f"! cp /dev/zero {BACKUPS}/filler")
-        self.assert_start_fails("quorate-backup", "could not be saved")
-        # This program damages the snapshot after the download.
-        host.write("/usr/local/bin/quorate", '#!/bin/sh -e\n/usr/bin/quorate "$@"\n'
-                   '[ "$3" != save ] || echo damage | dd of="$4" bs=1 seek=100 conv=notrunc\n')
-        run(f"rm {BACKUPS}/filler; chmod +x /usr/local/bin/quorate")
-        self.assert_start_fails("quorate-backup", "the snapshot is damaged")
-        # A new cluster of two members loses its majority.
-        host.write("/etc/default/quorate", "ETCD_NAME=a\nETCD_DATA_DIR=/var/lib/quorate/a\n"
-                   "ETCD_INITIAL_CLUSTER=a=http://localhost:2380,b=http://localhost:2480\n")
-        run("""rm /usr/local/bin/quorate; . /etc/default/quorate; systemctl stop quorate
-               systemd-run --unit b quorate serve --name b --data-dir /var/lib/quorate/b --initial-cluster $ETCD_INITIAL_CLUSTER \
-                 --{listen,initial-advertise}-peer-urls=http://localhost:2480 --{listen,advertise}-client-urls=http://localhost:2479
-               systemctl start quorate; systemctl stop b""")
-        self.assert_start_fails("quorate-backup", "a read failed")
-        self.assertEqual(run(listing), before)
-
-    def test_the_examples_for_tls_and_a_password_work(self):
-        run(r"""quorate ctl user add root:secret; quorate ctl user grant-role root root; quorate ctl auth enable
-                quorate cert create a --host 127.0.0.1 --dir /etc/quorate; quorate cert create backup --dir /etc/quorate
-                chown -R quorate: /etc/quorate
-                sed -Ei 's/^#(ETCD_(CERT|KEY|TRUSTED|CLIENT|\w+_CLIENT_URLS))/\1/; s/10.0.0.1/127.0.0.2/' /etc/default/quorate
-                systemctl restart quorate
-                sed -Ei 's/^#(ETCDCTL_[CEK])/\1/' /etc/default/quorate-backup""")
-        self.assert_start_fails("quorate-backup", "permission denied")
-        run(r"sed -Ei 's/^#(\w)/\1/' /etc/default/quorate-backup")
-        self.assertEqual(len(self.back_up()), 1)
+def test_the_guide_leads_from_etcd_to_quorate_and_back(request, debian):
+    request.addfinalizer(lambda: host.write("/etc/default/etcd", ""))
+    host.write("/etc/default/etcd", "ETCD_LISTEN_METRICS_URLS=http://127.0.0.1:2381\n")
+    run(f"systemctl start etcd; etcdctl put key old; {INSTALL}; systemctl stop etcd")
+    convert("/var/lib/etcd/default")
+    follow_guide("Replace Debian's etcd")
+    assert run(GET) == "old"
+    assert run("find /var/lib/etcd -type f") == "", "purging etcd-server would delete these files"
+    run("curl -f 127.0.0.1:2381/health; etcdctl put key new; systemctl stop quorate")
+    run("! systemctl start etcd")
+    convert("/var/lib/quorate/default", "--to etcd")
+    follow_guide("Return to Debian's etcd")
+    assert run(GET) == "new"
+    run("systemctl stop etcd; ! systemctl start quorate")
 
 
-class OtherPackages(PackageTest):
-    def test_programs_compile_with_the_library(self):
-        shutil.copytree(ROOT / "tests/packages", host.root / "src")
-        run("apt-get install -y /dist/libquorate*.deb")
-        self.assertIn("applied hello", run("cd /src; gcc consumer.c $(pkg-config --cflags --libs quorate); ./a.out"))
-        # With this PATH, CMake finds the package through the link /lib.
-        run("cd /src; PATH=/bin cmake -S find_package -B build -DKIND=static; cmake --build build")
-        self.assertIn("hello with", run("/src/build/consumer /src/data 127.0.0.1:7000"))
-        self.assertIn("simulated hello", run("/src/build/consumer_test /src/scratch"))
-        run("cd /src; g++ -std=c++20 consumer_test.cc $(pkg-config --cflags --libs quorate-testing); ./a.out scratch")
-
-    def test_the_lab_simulates_and_serves_the_playground(self):
-        run("apt-get install -y /dist/quorate-lab_*.deb; quorate-lab sim --seed 7; man quorate-lab-play")
-        run("systemd-run --unit play --uid nobody quorate-lab play --no-browser")
-        self.addCleanup(run, "systemctl stop play")
-        self.assertIn("playground.wasm", run("curl -f --retry 6 --retry-connrefused 127.0.0.1:8379"))
-        run("curl -f 127.0.0.1:8379/playground.wasm | cmp - /usr/share/quorate/playground.wasm")
-
-
-class Lintian(unittest.TestCase):
-    def test_lintian_reports_no_error_or_warning(self):
-        packages = list(DIST.glob("*.deb"))
-        self.assertEqual(len(packages), 4)
-        output_of("lintian", "--fail-on", "error,warning", *packages)
+def test_upgrade_removal_and_purge_keep_the_data(member):
+    server = show("quorate", "MainPID")
+    follow_guide("Make daily backups")
+    run("""echo ETCD_LOG_LEVEL=warn >>/etc/default/quorate
+           dpkg-deb --raw-extract /dist/quorate_*.deb /tmp/next
+           sed -i 's/^Version: .*/&+1/' /tmp/next/DEBIAN/control
+           dpkg-deb -Znone --build /tmp/next
+           apt-get install -y /tmp/next.deb
+           grep ^ETCD_LOG_LEVEL=warn /etc/default/quorate""")
+    assert (show("quorate", "MainPID"), show("quorate", "UnitFileState")) == (server, "enabled")
+    assert run(f"systemctl restart quorate; {GET}") == "value"
+    run("apt-get remove -y quorate; test -e /etc/default/quorate")
+    for unit in ("quorate.service", "quorate-backup.timer"):
+        assert show(unit, "ActiveState") == "inactive"
+    run(f"apt-get purge -y quorate; ls {BACKUPS}/*.db")
+    assert run("find /etc /usr -name '*quorate*'") == ""
+    run(f"{INSTALL}; systemctl start quorate")
+    assert run(GET) == "value"
 
 
-if __name__ == "__main__":
-    if len(sys.argv) < 2:
-        sys.exit(__doc__)
-    DIST = Path(sys.argv.pop(1))
-    result = unittest.main(exit=False).result
-    failed = len(result.failures) + len(result.errors)
-    print(f"{max(result.testsRun - failed, 0)} passed, {failed} failed")
-    sys.exit(1 if failed else 0)
+def test_the_server_is_confined_and_restarts_after_a_crash(member):
+    assert run("systemd-analyze verify /lib/systemd/system/quorate* 2>&1") == ""
+    run("systemd-analyze security --threshold=25 quorate.service quorate-backup.service")
+    server = show("quorate", "MainPID")
+    assert re.search(rf"(?s)Uid:\t{run('id -u quorate')}\t.*CapBnd:\t0+\n.*NoNewPrivs:\t1", run(f"cat /proc/{server}/status"))
+    assert run("stat -c '%U %a' /var/lib/quorate /etc/default/quorate-backup") == "quorate 700\nroot 600"
+    assert "process_start_time_seconds" in run("curl -f localhost:2379/metrics")
+    run("cd /usr/share/quorate; ls grafana/quorate.json prometheus/quorate-alerts.yml")
+    run(f"kill -9 {server}")
+    until(lambda: show("quorate", "NRestarts") == "1" and show("quorate", "SubState") == "running")
+    assert run(GET) == "value"
+
+
+def test_the_manuals_and_the_settings_match_the_program(debian):
+    run(INSTALL)
+    for name in re.findall(r"^  ([a-z]+)  ", run("quorate --help"), re.M):
+        words = set(re.findall(r"[\w-]+", run(f"quorate {name} --help")))
+        assert words <= set(re.findall(r"[\w-]+", run(f"MANWIDTH=999 man quorate-{name}")))
+    assert "--peer-urls" in run("man quorate-ctl")
+    flags = run("quorate serve --help").split()
+    for name in re.findall(r"^#ETCD_(\w+)", run("cat /etc/default/quorate"), re.M):
+        assert "--" + name.lower().replace("_", "-") in flags
+    for typed, expected in {"sn": "snapshot", "serve --data": "--data-dir", "snapshot restore x --bump": "--bump-revision",
+                            "ctl -w json member pro": "promote", "ctl member add --endp": "--endpoints"}.items():
+        count, last = len(typed.split()), typed.split()[-1]
+        assert expected == run(f""". /usr/share/bash-completion/completions/quorate
+            COMP_WORDS=(quorate {typed}) COMP_CWORD={count}; _quorate quorate {last}; echo "${{COMPREPLY[@]}}" """)
+        assert expected in run(f"""zsh -c 'autoload _quorate; compadd() {{ echo $@; }}
+            words=(quorate {typed}) CURRENT={count + 1} PREFIX={last}; _quorate'""").split()
+
+
+def back_up():
+    """Makes a backup, and returns the paths of all backups."""
+    return run(f"systemctl reset-failed; systemctl start quorate-backup; ls {BACKUPS}/*.db").split()
+
+
+def test_the_timer_makes_a_backup_that_can_be_restored(member):
+    run(r"""mkdir /etc/systemd/system/quorate-backup.timer.d; cd $_
+            printf '[Timer]\nOnActiveSec=0\nRandomizedDelaySec=0\nAccuracySec=1ms\n' >now.conf
+            systemctl daemon-reload; systemctl enable --now quorate-backup.timer""")
+    backup = until(lambda: run("find /var/backups -name 'quorate-*.db'"))
+    assert run(f"stat -c '%U %a' {backup}") == "root 600"
+    run(f"""systemctl stop quorate; rm -r /var/lib/quorate/default
+            quorate snapshot restore {backup} --name $HOSTNAME --data-dir /var/lib/quorate/default \
+              --initial-cluster $HOSTNAME=http://localhost:2380
+            chown -R quorate: /var/lib/quorate; systemctl start quorate""")
+    assert run(GET) == "value"
+
+
+def test_only_the_oldest_backups_of_this_host_are_deleted(member):
+    host.write("/etc/default/quorate-backup", "BACKUP_KEEP=2\n")
+    back_up()
+    _, second = back_up()
+    kept, third = back_up()
+    assert kept == second
+    # The new backup stays although another one seems to be newer.
+    host.write("/etc/default/quorate-backup", "BACKUP_KEEP=1\n")
+    future = re.sub(r"\d{8}T", "99990101T", third)
+    foreign = {f"{BACKUPS}/manual.db", re.sub(r"\d{8}T", "2-20000101T", third)}
+    run(f"touch {future} {' '.join(foreign)}")
+    files = set(back_up())
+    assert foreign < files
+    assert not files & {second, third, future}
+
+
+def test_a_failed_backup_changes_no_file(request, member):
+    run(f"mkdir {BACKUPS}; mount -t tmpfs -o size=8m none {BACKUPS}")
+    request.addfinalizer(lambda: run(f"umount {BACKUPS}; rm -f /usr/local/bin/quorate"))
+    back_up()
+    listing = f"find {BACKUPS} -type f -exec sha256sum {{}} +"
+    before = run(listing)
+    host.write("/etc/default/quorate-backup", "BACKUP_KEEP=0\n")
+    assert_start_fails("quorate-backup", "BACKUP_KEEP is '0'")
+    host.write("/etc/default/quorate-backup", "BACKUP_DIRECTORY=/opt/backups\n")
+    assert_start_fails("quorate-backup", "/opt/backups is not writable")
+    host.write("/etc/default/quorate-backup", "BACKUP_KEEP=1\n")
+    run(f"! cp /dev/zero {BACKUPS}/filler")
+    assert_start_fails("quorate-backup", "could not be saved")
+    # This program damages the snapshot after the download.
+    host.write("/usr/local/bin/quorate", '#!/bin/sh -e\n/usr/bin/quorate "$@"\n'
+               '[ "$3" != save ] || echo damage | dd of="$4" bs=1 seek=100 conv=notrunc\n')
+    run(f"rm {BACKUPS}/filler; chmod +x /usr/local/bin/quorate")
+    assert_start_fails("quorate-backup", "the snapshot is damaged")
+    # A new cluster of two members loses its majority.
+    host.write("/etc/default/quorate", "ETCD_NAME=a\nETCD_DATA_DIR=/var/lib/quorate/a\n"
+               "ETCD_INITIAL_CLUSTER=a=http://localhost:2380,b=http://localhost:2480\n")
+    run("""rm /usr/local/bin/quorate; . /etc/default/quorate; systemctl stop quorate
+           systemd-run --unit b quorate serve --name b --data-dir /var/lib/quorate/b --initial-cluster $ETCD_INITIAL_CLUSTER \
+             --{listen,initial-advertise}-peer-urls=http://localhost:2480 --{listen,advertise}-client-urls=http://localhost:2479
+           systemctl start quorate; systemctl stop b""")
+    assert_start_fails("quorate-backup", "a read failed")
+    assert run(listing) == before
+
+
+def test_the_examples_for_tls_and_a_password_work(member):
+    run(r"""quorate ctl user add root:secret; quorate ctl user grant-role root root; quorate ctl auth enable
+            quorate cert create a --host 127.0.0.1 --dir /etc/quorate; quorate cert create backup --dir /etc/quorate
+            chown -R quorate: /etc/quorate
+            sed -Ei 's/^#(ETCD_(CERT|KEY|TRUSTED|CLIENT|\w+_CLIENT_URLS))/\1/; s/10.0.0.1/127.0.0.2/' /etc/default/quorate
+            systemctl restart quorate
+            sed -Ei 's/^#(ETCDCTL_[CEK])/\1/' /etc/default/quorate-backup""")
+    assert_start_fails("quorate-backup", "permission denied")
+    run(r"sed -Ei 's/^#(\w)/\1/' /etc/default/quorate-backup")
+    assert len(back_up()) == 1
+
+
+def test_programs_compile_with_the_library(debian):
+    shutil.copytree(ROOT / "tests/packages", host.root / "src")
+    run("apt-get install -y /dist/libquorate*.deb")
+    assert "applied hello" in run("cd /src; gcc consumer.c $(pkg-config --cflags --libs quorate); ./a.out")
+    # With this PATH, CMake finds the package through the link /lib.
+    run("cd /src; PATH=/bin cmake -S find_package -B build -DKIND=static; cmake --build build")
+    assert "hello with" in run("/src/build/consumer /src/data 127.0.0.1:7000")
+    assert "simulated hello" in run("/src/build/consumer_test /src/scratch")
+    run("cd /src; g++ -std=c++20 consumer_test.cc $(pkg-config --cflags --libs quorate-testing); ./a.out scratch")
+
+
+def test_the_lab_simulates_and_serves_the_playground(request, debian):
+    run("apt-get install -y /dist/quorate-lab_*.deb; quorate-lab sim --seed 7; man quorate-lab-play")
+    run("systemd-run --unit play --uid nobody quorate-lab play --no-browser")
+    request.addfinalizer(lambda: run("systemctl stop play"))
+    assert "playground.wasm" in run("curl -f --retry 6 --retry-connrefused 127.0.0.1:8379")
+    run("curl -f 127.0.0.1:8379/playground.wasm | cmp - /usr/share/quorate/playground.wasm")
+
+
+def test_lintian_reports_no_error_or_warning():
+    packages = list(ROOT.glob("dist/*.deb"))
+    assert len(packages) == 4
+    output_of("lintian", "--fail-on", "error,warning", *packages, timeout=None)

@@ -1,8 +1,5 @@
-#!/usr/bin/env python3
-"""usage: scripts/with-etcd --newest /usr/bin/python3 tests/release/exercise.py DIST
-
-Leads the cluster of three Kubernetes hosts through its whole life: etcd, migration, backup, loss of a member, rolling
-restart, restore, and back to etcd. The commands come from the archive in the folder DIST, and the members run in its image.
+"""Leads the cluster of three Kubernetes hosts through its whole life: etcd, migration, backup, loss of a member, rolling
+restart, restore, and back to etcd. The commands come from the archive in dist/, and the members run in its image.
 
 The API servers and the writers never stop. No acknowledged write and no watch event may be lost, except that the restore
 returns exactly to the backup.
@@ -11,13 +8,14 @@ returns exactly to the backup.
 import json
 import re
 import shutil
-import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
+
 from containers import Image, release_file
-from kubeadm import OBJECTS, Client, Host, Load, change_of, control_plane, prepare, run, wait_until, watch
-from serving import PATIENCE, Trial
+from harness import TIMEOUT
+from harness.kubeadm import OBJECTS, Client, Host, Load, change_of, control_plane, execute, wait_until, watch
 
 REVISION_BUMP = 1_000_000_000
 
@@ -40,34 +38,34 @@ class History:
         self.initial = hosts[0].objects(revision)
         self.watches = [pool.submit(watch, host, revision) for host in hosts[1:]]
 
-    def check(self, trial, load, when):
+    def check(self, load, when):
         """Ends the watches, and compares them with the acknowledged writes, the members and the cache."""
         acknowledged = {change for change in load.acknowledged if change[0] > self.revision}
         last = change_of(wait_until("the last write succeeds", lambda: Client(self.hosts[0]).write("last", "")))
-        changes, other = (each.result(4 * PATIENCE) for each in self.watches)
+        changes, other = (each.result(4 * TIMEOUT) for each in self.watches)
         print(f"== {when}: {len(acknowledged)} acknowledged writes, {len(changes)} events")
         missing = {*acknowledged, last} - set(changes)
-        trial.check(f"the watches have seen each acknowledged write {when}", not missing, f": {sorted(missing)[:10]}")
-        trial.check(f"the watches have seen each change once and in order {when}", changes == other == sorted(set(changes)))
+        assert not missing, f"expected that the watches have seen each acknowledged write {when}"
+        assert changes == other == sorted(set(changes)), (
+            f"expected that the watches have seen each change once and in order {when}")
         expected = self.initial | {name: revision for revision, name, _ in changes}
         for host in self.hosts:
-            trial.check(f"{host.name} has the last change of each object {when}", host.objects(last[0]) == expected)
+            assert host.objects(last[0]) == expected, f"expected that {host.name} has the last change of each object {when}"
         cached = wait_until("the cache has the last write",
                             lambda: Client(self.hosts[0]).call("GET", f"{OBJECTS}?resourceVersion={last[0]}"))
-        trial.check(f"the API server's cache agrees with its member {when}",
-                    {name: revision for revision, name, _ in map(change_of, cached["items"])} ==
-                    self.hosts[0].objects(cached["metadata"]["resourceVersion"]))
+        in_cache = {name: revision for revision, name, _ in map(change_of, cached["items"])}
+        assert in_cache == self.hosts[0].objects(cached["metadata"]["resourceVersion"]), when
 
 
 class Operator:
     """Performs the procedures of the guide."""
 
-    def __init__(self, trial, dist, hosts, load):
-        self.trial, self.hosts, self.load = trial, hosts, load
+    def __init__(self, hosts, load):
+        self.hosts, self.load = hosts, load
         self.folder = hosts[0].folder.parent
-        self.image = Image(dist, "exercise")
-        run("tar", "--no-same-owner", "--strip-components=1", "-xf", release_file(dist, "quorate-*-linux-amd64.tar.gz"),
-            cwd=self.folder)
+        self.image = Image("exercise")
+        execute("tar", "--no-same-owner", "--strip-components=1", "-xf", release_file("quorate-*-linux-amd64.tar.gz"),
+                cwd=self.folder)
         self.quorate, self.backup = self.folder / "quorate", self.folder / "backup.db"
         self.cluster = ",".join(f"{host.name}={host.peer_url}" for host in hosts)
 
@@ -88,7 +86,7 @@ class Operator:
     def migrate(self, target):
         """Moves to "quorate" or to "etcd". The first host stops early, so that it lacks acknowledged writes."""
         def command(verb, host, *words):
-            return run(self.quorate, "migrate", verb, "--data-dir", host.data, *words)
+            return execute(self.quorate, "migrate", verb, "--data-dir", host.data, *words)
 
         direction = ["--to", "etcd"] if target == "etcd" else []
         revision = self.load.acknowledged[-1][0]
@@ -107,8 +105,8 @@ class Operator:
         for host in self.hosts:
             command("convert", host, file)
             host.member.start()
-            self.trial.check(f"the old program fails on {host.name} after the move to {target}",
-                             host.member.process.wait(PATIENCE) != 0)
+            assert host.member.process.wait(TIMEOUT) != 0, (
+                f"expected that the old program fails on {host.name} after the move to {target}")
         for host in self.hosts:
             if target == "etcd":
                 host.member.program = ["etcd"]
@@ -116,15 +114,16 @@ class Operator:
                 self.image.use_in(host.member)
             host.member.start()
         self.settle(f"move to {target}")
-        self.trial.check(f"the move to {target} keeps the hash", len(before) == 1 and self.hashes(revision) == before)
+        assert len(before) == 1 and self.hashes(revision) == before, f"expected that the move to {target} keeps the hash"
 
     def back_up(self):
         """Saves a snapshot with etcd's tools, and returns its revision."""
         acknowledged = self.load.acknowledged[-1][0]
         self.hosts[0].objects(acknowledged)  # waits until the member has this revision
-        run("etcdctl", *self.hosts[0].client_flags(), "snapshot", "save", self.backup)
-        revision = json.loads(run("etcdutl", "snapshot", "status", self.backup, "-w", "json"))["revision"]
-        self.trial.check("the backup contains the earlier writes", revision >= acknowledged)
+        execute("etcdctl", *self.hosts[0].client_flags(), "snapshot", "save", self.backup)
+        revision = json.loads(execute("etcdutl", "snapshot", "status", self.backup, "-w", "json"))["revision"]
+        # The backup contains the earlier writes.
+        assert revision >= acknowledged
         self.settle("backup")
         return revision
 
@@ -144,7 +143,7 @@ class Operator:
 
     def restart_each(self):
         for host in self.hosts:
-            self.trial.check(f"SIGTERM ends {host.name} with exit code 0", host.member.stop() == 0)
+            assert host.member.stop() == 0, f"expected that SIGTERM ends {host.name} with exit code 0"
             host.member.start()
             self.settle(f"restart of {host.name}")
 
@@ -155,36 +154,31 @@ class Operator:
             host.member.stop()
         for host in self.hosts:
             shutil.rmtree(host.data)
-            run(self.quorate, "snapshot", "restore", self.backup, "--data-dir", host.data, "--name", host.name,
-                "--initial-cluster", self.cluster, "--initial-advertise-peer-urls", host.peer_url,
-                f"--bump-revision={REVISION_BUMP}", "--mark-compacted")
+            execute(self.quorate, "snapshot", "restore", self.backup, "--data-dir", host.data, "--name", host.name,
+                    "--initial-cluster", self.cluster, "--initial-advertise-peer-urls", host.peer_url,
+                    f"--bump-revision={REVISION_BUMP}", "--mark-compacted")
             host.member.start()
         self.settle("restore")
         for host in self.hosts:
-            self.trial.check(f"{host.name} has returned to the backup", host.objects(revision + REVISION_BUMP) == saved)
+            assert host.objects(revision + REVISION_BUMP) == saved, f"expected that {host.name} has returned to the backup"
         event = Client(self.hosts[1]).call("GET", f"{OBJECTS}?watch=true&timeoutSeconds=30&resourceVersion={seen}")
-        self.trial.check("a watch from before the restore is told to list again", event["object"].get("code") == 410)
+        # A watch from before the restore is told to list again.
+        assert event["object"].get("code") == 410
 
 
-def main(dist):
-    prepare()
-    trial = Trial([])
+@pytest.mark.night
+def test_no_procedure_of_the_guide_loses_a_write_or_an_event():
     with ThreadPoolExecutor() as pool, control_plane("exercise", "etcd", disable_most_caches) as hosts:
         history = History(hosts, pool, change_of(Client(hosts[0]).write("first", ""))[0])
         with Load(hosts, writes_per_second=30) as load:
-            operator = Operator(trial, dist, hosts, load)
+            operator = Operator(hosts, load)
             operator.settle("start with etcd")
             operator.migrate("quorate")
             revision = operator.back_up()
             operator.lose_leader()
             operator.restart_each()
-            history.check(trial, load, "before the restore")
+            history.check(load, "before the restore")
             operator.restore(revision)
             history = History(hosts, pool, revision + REVISION_BUMP)
             operator.migrate("etcd")
-            history.check(trial, load, "after the return to etcd")
-    return trial.close()
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1]) if len(sys.argv) == 2 else __doc__)
+            history.check(load, "after the return to etcd")

@@ -7,7 +7,7 @@ import os
 import re
 import signal
 
-from kubeadm import Client, Pod, run
+from harness.kubeadm import Client, Pod, execute
 
 API = "/api/v1/namespaces/default"
 SUBNET = "198.51.100"
@@ -47,7 +47,7 @@ class Container(Pod):
 
     def execute(self, *command, check=True):
         """Runs a command like `kubectl exec`."""
-        return run("nsenter", f"--target={self.process.pid}", "--net", *self.launcher, *command, check=check)
+        return execute("nsenter", f"--target={self.process.pid}", "--net", *self.launcher, *command, check=check)
 
 
 class Kubelet:
@@ -58,8 +58,8 @@ class Kubelet:
         self.logs = host.folder.parent
         self.containers = {}  # by the UID of the pod
         self.numbers = itertools.count(2)
-        run("ip", "link", "add", "pods", "address", "02:00:00:00:00:01", "up", "type", "bridge")
-        run("ip", "address", "add", f"{GATEWAY}/24", "dev", "pods")
+        execute("ip", "link", "add", "pods", "address", "02:00:00:00:00:01", "up", "type", "bridge")
+        execute("ip", "address", "add", f"{GATEWAY}/24", "dev", "pods")
         (folder / "resolv.conf").write_text(
             f"nameserver {GATEWAY}\nsearch default.svc.cluster.local svc.cluster.local cluster.local\noptions ndots:5\n")
         (folder / "records").touch()

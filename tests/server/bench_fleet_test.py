@@ -1,146 +1,144 @@
-"""Tests `quorate-lab bench fleet`, and tests large stores with it.
-
-usage: bench_fleet.py QUORATE_LAB [Small|AllSteps|ThreadSanitizer|EightGigabytes|LevellingOff]
-"""
+"""Tests `quorate-lab bench fleet`, and tests large stores with it."""
 
 import json
 import os
 import re
 import statistics
 import subprocess
-import sys
 import tempfile
-import unittest
 from pathlib import Path
 from xml.etree import ElementTree
 
-LAB = Path(sys.argv.pop(1)).resolve()
+import pytest
+
+from harness import output_of, run
+
 TINY = "--nodes 1000 --pods 1000"
+# Debian's RocksDB is not instrumented. ThreadSanitizer sees its calls of functions such as memcmp(), but not the
+# atomic operations that order them. A file of suppressions would also hide the races in Quorate's callbacks.
+ACCESS_BY_ROCKSDB = re.compile(r" of size \d+ at \w+ by .*\n +#0 \w+ .*\n +#1 .*\(lib(rocksdb|lz4)\.so")
 
 
-class Fleet(unittest.TestCase):
-    def measure(self, options):
-        """Runs the benchmark, which must succeed in every step. Returns the JSON lines by their kind, and the charts."""
-        with tempfile.TemporaryDirectory(dir=os.environ.get("TMPDIR", "/var/tmp")) as folder:
-            subprocess.run([LAB, "bench", "fleet", "--dir", folder, "--output", f"{folder}/run", *options.split()], check=True)
-            self.assertCountEqual(os.listdir(folder), ["run.json", "run.svg", "run-summary.svg"])
-            results = {"chart": ElementTree.parse(f"{folder}/run.svg").getroot(),
-                       "summary": ElementTree.parse(f"{folder}/run-summary.svg").getroot()}
-            for line in map(json.loads, Path(folder, "run.json").read_text().splitlines()):
-                results.setdefault(line["kind"], []).append(line)
-        for step in results["step"]:
-            self.assertEqual(step["error"], "", step)
-        for check in results["check"]:
-            self.assertGreater(check["writes"], 0)
-            self.assertGreaterEqual(check["events"], 3 * check["writes"])
-        return results
-
-    def assert_uninterrupted(self, steps):
-        for step in steps:
-            self.assertEqual((step["elections"], step["timed_out"]), (0, 0), step)
+def measure(quorate_lab, options):
+    """Runs the benchmark, which must succeed in every step. Returns the JSON lines by their kind, and the charts."""
+    with tempfile.TemporaryDirectory(dir=os.environ.get("TMPDIR", "/var/tmp")) as folder:
+        subprocess.run([quorate_lab, "bench", "fleet", "--dir", folder, "--output", f"{folder}/run", *options.split()],
+                       check=True)
+        assert sorted(os.listdir(folder)) == sorted(["run.json", "run.svg", "run-summary.svg"])
+        results = {"chart": ElementTree.parse(f"{folder}/run.svg").getroot(),
+                   "summary": ElementTree.parse(f"{folder}/run-summary.svg").getroot()}
+        for line in map(json.loads, Path(folder, "run.json").read_text().splitlines()):
+            results.setdefault(line["kind"], []).append(line)
+    for step in results["step"]:
+        assert step["error"] == "", step
+    for check in results["check"]:
+        assert check["writes"] > 0
+        assert check["events"] >= 3 * check["writes"]
+    return results
 
 
-class Small(Fleet):
-    def error_with_fault(self, fault, steps):
-        done = subprocess.run([LAB, "bench", "fleet", "--servers", Path(__file__).with_name("faulty_server.py"), "--no-tls",
-                               "--dir", tempfile.gettempdir(), "--members", "1", *TINY.split(), "--steps", steps],
-                              env=os.environ | {"FAULT": fault, "SERVER": str(LAB.with_name("quorate"))},
-                              capture_output=True, text=True, timeout=300)
-        self.assertEqual(done.returncode, 1, done.stdout)
-        return done.stderr
-
-    def test_both_servers_lose_nothing_when_their_leader_is_killed(self):
-        results = self.measure(f"{TINY} --steps seconds=1,reads=2,compact,pages=300,kill-leader")
-        self.assertEqual([check["server"] for check in results["check"]], ["etcd", "quorate"])
-        self.assertEqual([step["elections"] > 0 for step in results["step"] if step["step"] == "kill-leader"], [True, True])
-        self.assertLessEqual({"etcd", "quorate", "kill-leader", "p99"}, set(results["chart"].itertext()))
-        labels = [text for text in results["summary"].itertext() if text.strip()]
-        bars = labels[labels.index("Read, 2 at a time") + 1:]
-        for step, bar in zip([step for step in results["step"] if step["step"] == "reads=2"], bars[:2], strict=True):
-            self.assertAlmostEqual(float(bar.removesuffix(" ms")), step["read_p50_ms"], delta=0.01 * (1 + step["read_p50_ms"]))
-
-    def test_the_error_without_etcd_names_the_package(self):
-        done = subprocess.run([LAB, "bench", "fleet"], env={"PATH": "/nowhere"}, capture_output=True, text=True)
-        self.assertEqual(done.returncode, 1)
-        self.assertIn("etcd-server", done.stderr)
-
-    def test_a_lost_write_fails_the_run(self):
-        self.assertIn("a write is lost", self.error_with_fault("write", "rate=0,restart"))
-
-    def test_a_lost_event_fails_the_run(self):
-        self.assertIn("an event is lost", self.error_with_fault("event", "count"))
+def assert_uninterrupted(steps):
+    for step in steps:
+        assert (step["elections"], step["timed_out"]) == (0, 0), step
 
 
-class AllSteps(Fleet):
-    def test_the_clients_have_several_addresses_and_the_servers_have_equal_timeouts(self):
-        calls = subprocess.run(["strace", "-f", "--seccomp-bpf", "-s", "99", "-e", "trace=bind,execve", LAB, "bench", "fleet",
-                                *TINY.split(), "--steps", "count"], capture_output=True, text=True, check=True).stderr
-        self.assertGreater(len(set(re.findall(r'inet_addr\("(127[.\d]+)"', calls))), 10)
-        starts = [line for line in calls.splitlines() if "--data-dir" in line]
-        self.assertGreaterEqual(len(starts), 6)
-        for line in starts:
-            self.assertIn("--election-timeout=1000", line)
-
-    def test_every_step_works(self):
-        self.measure(f"{TINY} --servers quorate --steps seconds=2,steady,reads=10,old-watch,compact,count,pages=300,list,"
-                     "stream,hash,backup,join,restart,kill-leader,stop-leader,connections=200,watches=2000,leases=1000,expiry,"
-                     "compact-every=1,saturate,overload")
+def error_with_fault(quorate_lab, fault, steps):
+    done = run(quorate_lab, "bench", "fleet", "--servers", Path(__file__).with_name("faulty_server.py"), "--no-tls",
+               "--dir", tempfile.gettempdir(), "--members", "1", *TINY.split(), "--steps", steps,
+               env={"FAULT": fault, "SERVER": str(quorate_lab.with_name("quorate"))}, timeout=300)
+    assert done.returncode == 1, done.stdout
+    return done.stderr
 
 
-class ThreadSanitizer(Fleet):
+def test_both_servers_lose_nothing_when_their_leader_is_killed(quorate_lab, etcd):
+    results = measure(quorate_lab, f"{TINY} --steps seconds=1,reads=2,compact,pages=300,kill-leader")
+    assert [check["server"] for check in results["check"]] == ["etcd", "quorate"]
+    assert [step["elections"] > 0 for step in results["step"] if step["step"] == "kill-leader"] == [True, True]
+    assert {"etcd", "quorate", "kill-leader", "p99"} <= set(results["chart"].itertext())
+    labels = [text for text in results["summary"].itertext() if text.strip()]
+    bars = labels[labels.index("Read, 2 at a time") + 1:]
+    for step, bar in zip([step for step in results["step"] if step["step"] == "reads=2"], bars[:2], strict=True):
+        assert float(bar.removesuffix(" ms")) == pytest.approx(step["read_p50_ms"], abs=0.01 * (1 + step["read_p50_ms"]))
+
+
+def test_the_error_without_etcd_names_the_package(quorate_lab):
+    done = run(quorate_lab, "bench", "fleet", env={"PATH": "/nowhere"})
+    assert done.returncode == 1
+    assert "etcd-server" in done.stderr
+
+
+def test_a_lost_write_fails_the_run(quorate_lab):
+    assert "a write is lost" in error_with_fault(quorate_lab, "write", "rate=0,restart")
+
+
+def test_a_lost_event_fails_the_run(quorate_lab):
+    assert "an event is lost" in error_with_fault(quorate_lab, "event", "count")
+
+
+@pytest.mark.night
+def test_the_clients_have_several_addresses_and_the_servers_have_equal_timeouts(quorate_lab, etcd):
+    calls = subprocess.run(["strace", "-f", "--seccomp-bpf", "-s", "99", "-e", "trace=bind,execve", quorate_lab, "bench", "fleet",
+                            *TINY.split(), "--steps", "count"], capture_output=True, text=True, check=True).stderr
+    assert len(set(re.findall(r'inet_addr\("(127[.\d]+)"', calls))) > 10
+    starts = [line for line in calls.splitlines() if "--data-dir" in line]
+    assert len(starts) >= 6
+    for line in starts:
+        assert "--election-timeout=1000" in line
+
+
+@pytest.mark.night
+def test_every_step_works(quorate_lab):
+    measure(quorate_lab, f"{TINY} --servers quorate --steps seconds=2,steady,reads=10,old-watch,compact,count,pages=300,list,"
+            "stream,hash,backup,join,restart,kill-leader,stop-leader,connections=200,watches=2000,leases=1000,expiry,"
+            "compact-every=1,saturate,overload")
+
+
+def assert_no_reports(folder):
+    reports = [report for file in folder.glob("report.*") for report in file.read_text().split("=" * 18)
+               if re.search(r"ThreadSanitizer:(?! reported)", report)
+               and not ("data race" in report and ACCESS_BY_ROCKSDB.search(report))]
+    if reports:
+        pytest.fail("".join(reports))
+
+
+@pytest.mark.night
+def test_a_loaded_cluster_has_no_data_race(quorate_lab, folder, monkeypatch, request):
     """Needs the program of the preset tsan, `scripts/setup night`, and its own mount namespace."""
-
-    # Debian's RocksDB is not instrumented. ThreadSanitizer sees its calls of functions such as memcmp(), but not the
-    # atomic operations that order them. A file of suppressions would also hide the races in Quorate's callbacks.
-    ACCESS_BY_ROCKSDB = re.compile(r" of size \d+ at \w+ by .*\n +#0 \w+ .*\n +#1 .*\(lib(rocksdb|lz4)\.so")
-
-    def assert_no_reports(self, folder):
-        reports = [report for file in folder.glob("report.*") for report in file.read_text().split("=" * 18)
-                   if re.search(r"ThreadSanitizer:(?! reported)", report)
-                   and not ("data race" in report and self.ACCESS_BY_ROCKSDB.search(report))]
-        if reports:
-            self.fail("".join(reports))
-
-    def test_a_loaded_cluster_has_no_data_race(self):
-        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        # A member pauses while it writes a report. With addr2line, this would take minutes.
-        os.environ["TSAN_OPTIONS"] = (f"exitcode=0:second_deadlock_stack=1:log_path={folder}/report:"
-                                      "external_symbolizer_path=/usr/bin/llvm-symbolizer")
-        self.addCleanup(self.assert_no_reports, folder)
-        log = folder / "log"
-        flags = ["--election-timeout=5000", "--corrupt-check-time=20s", "--log-level=info", f"--log-outputs=stderr,{log}"]
-        # On a small disk, the members take frequent snapshots and keep a short log, so the new member needs a snapshot.
-        disk = os.environ["TMPDIR"] = self.enterContext(tempfile.TemporaryDirectory())
-        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1000m", "quorate", disk], check=True)
-        self.addCleanup(subprocess.run, ["umount", disk])
-        self.measure(f"--servers {LAB.parent}/tsan/quorate --nodes 500 --pods 3000 --pod-bytes 10000 --steps "
-                     "rate=25,seconds=5,steady,reads=10,old-watch,compact,count,pages=500,list,stream,hash,backup,join,stop-leader,"
-                     "connections=50,watches=500,leases=100,expiry,restart,kill-leader,compact-every=2,saturate=50,stop-leader "
-                     + " ".join(f"--flag={flag}" for flag in flags))
-        self.assertIn("installed a snapshot", log.read_text())
+    # A member pauses while it writes a report. With addr2line, this would take minutes.
+    monkeypatch.setenv("TSAN_OPTIONS", f"exitcode=0:second_deadlock_stack=1:log_path={folder}/report:"
+                                       "external_symbolizer_path=/usr/bin/llvm-symbolizer")
+    request.addfinalizer(lambda: assert_no_reports(folder))
+    log = folder / "log"
+    flags = ["--election-timeout=5000", "--corrupt-check-time=20s", "--log-level=info", f"--log-outputs=stderr,{log}"]
+    # On a small disk, the members take frequent snapshots and keep a short log, so the new member needs a snapshot.
+    disk = folder / "disk"
+    disk.mkdir()
+    output_of("mount", "-t", "tmpfs", "-o", "size=1000m", "quorate", disk)
+    request.addfinalizer(lambda: output_of("umount", disk))
+    monkeypatch.setenv("TMPDIR", str(disk))
+    measure(quorate_lab, f"--servers {quorate_lab.parent}/tsan/quorate --nodes 500 --pods 3000 --pod-bytes 10000 --steps "
+            "rate=25,seconds=5,steady,reads=10,old-watch,compact,count,pages=500,list,stream,hash,backup,join,stop-leader,"
+            "connections=50,watches=500,leases=100,expiry,restart,kill-leader,compact-every=2,saturate=50,stop-leader "
+            + " ".join(f"--flag={flag}" for flag in flags))
+    assert "installed a snapshot" in log.read_text()
 
 
-class EightGigabytes(Fleet):
-    def test_no_operation_causes_an_election(self):
-        results = self.measure("--servers quorate --nodes 20000 --pods 2000000 --steps steady,compact,count,stream,backup,join,restart")
-        self.assert_uninterrupted(results["step"])
+@pytest.mark.night
+def test_no_operation_causes_an_election_with_eight_gigabytes(quorate_lab):
+    results = measure(quorate_lab, "--servers quorate --nodes 20000 --pods 2000000 "
+                      "--steps steady,compact,count,stream,backup,join,restart")
+    assert_uninterrupted(results["step"])
 
 
-class LevellingOff(Fleet):
-    def test_memory_and_disk_space_stop_growing(self):
-        # The run writes 9 GB to a store of 0.4 GB.
-        results = self.measure("--servers quorate --nodes 50000 --pods 100000 --steps seconds=2100,compact-every=30,steady")
-        self.assert_uninterrupted(results["step"])
-        for figure in "anonymous_mib", "disk_mib":
-            values = [interval[figure] for interval in results["interval"] if figure in interval]
-            third = len(values) // 3
-            middle, last = statistics.mean(values[third:-third]), statistics.mean(values[-third:])
-            print(f"{figure}: {middle:.0f} in the second third of the run, {last:.0f} in the last third")
-            self.assertLess(last, 1.15 * middle, figure)
-
-
-if __name__ == "__main__":
-    result = unittest.main(exit=False, defaultTest="Small").result
-    failed = len({test for test, _ in result.failures + result.errors})
-    print(f"{result.testsRun - failed} passed, {failed} failed")
-    sys.exit(1 if failed else 0)
+@pytest.mark.night
+def test_memory_and_disk_space_stop_growing(quorate_lab):
+    # The run writes 9 GB to a store of 0.4 GB.
+    results = measure(quorate_lab, "--servers quorate --nodes 50000 --pods 100000 "
+                      "--steps seconds=2100,compact-every=30,steady")
+    assert_uninterrupted(results["step"])
+    for figure in "anonymous_mib", "disk_mib":
+        values = [interval[figure] for interval in results["interval"] if figure in interval]
+        third = len(values) // 3
+        middle, last = statistics.mean(values[third:-third]), statistics.mean(values[-third:])
+        print(f"{figure}: {middle:.0f} in the second third of the run, {last:.0f} in the last third")
+        assert last < 1.15 * middle, figure

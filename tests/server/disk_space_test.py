@@ -1,100 +1,94 @@
-#!/usr/bin/env python3
 """Fills three members on small file systems, and recovers them with etcdctl alone.
 
-usage: unshare --map-root-user --mount disk_space.py SERVER
+The tests mount disks, so run them as root or with `unshare --map-root-user --mount`.
 """
 
+import contextlib
 import json
+import re
 import secrets
 import shutil
-import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
-from operate import SERVER, Folder, metric, run_tests
-from serving import PATIENCE, Trial, members_of, until
+import pytest
 
+from harness import output_of, run, until
+
+pytestmark = pytest.mark.night
 MIB = 1 << 20
 
 
-class SmallDisks(Folder):
-    def setUp(self):
-        super().setUp()
-        self.members = members_of(SERVER, self.folder, "abc")
-        self.trial = Trial(self.members)
-        self.ctl = self.trial.ctl
-        for member in self.members:
-            disk = self.folder / member.name
-            disk.mkdir()
-            subprocess.run(["mount", "-t", "tmpfs", "-o", "size=200m,mode=0700", "quorate", disk], check=True)
-            self.addCleanup(subprocess.run, ["umount", disk], check=True)
-        self.start()
-
-    def start(self):
-        ready = [member.start() for member in self.members]
-        for member in self.members:
-            self.run_until_end(member.process)
-        self.expect(lambda: all(each() for each in ready))
-
-    def expect(self, condition):
-        self.assertTrue(until(condition), f"free MiB: {self.free()}\n{self.members[0].log.read_text()[-3000:]}")
-
-    def free(self):
-        return [shutil.disk_usage(self.folder / member.name).free // MIB for member in self.members]
-
-    def put(self, key, size=1):
-        """Returns the error, or an empty text."""
-        command = ["etcdctl", "--command-timeout=30s", f"--endpoints=127.0.0.1:{self.members[0].client}", "put", key]
-        value = secrets.token_urlsafe(size)[:size]  # the store cannot compress it
-        return subprocess.run(command, input=value, text=True, capture_output=True, timeout=PATIENCE, check=False).stderr
-
-    def fill(self):
-        """Sends more data than a disk holds, and does not stop at the alarm. A third of the keys begin with /old/."""
-        with ThreadPoolExecutor(8) as pool:
-            errors = list(pool.map(lambda n: self.put(f"/{'new' if n % 3 else 'old'}/{n}", MIB), range(220)))
-        self.assertGreater(errors.count(""), 60)
-        self.assertIn("database space exceeded", errors[-1])
-        self.assertIn("NOSPACE", self.ctl("alarm", "list"))
-
-    def delete_and_compact(self, prefix):
-        deleted = json.loads(self.ctl("del", "--prefix", prefix, "-w", "json"))
-        self.ctl("compact", str(deleted["header"]["revision"]))
-        return deleted["deleted"]
-
-    def test_three_full_members_recover_without_defrag_and_disarm(self):
-        self.fill()
-        self.expect(lambda: all("disk space is low" in member.log.read_text() for member in self.members))
-        usage = subprocess.check_output([SERVER, "ctl", f"--endpoints=127.0.0.1:{self.members[0].client}", "usage", "--depth=1"],
-                                        text=True)
-        self.assertRegex(usage, r'"/new/" .* MB .*\n.*"/old/" .* MB')
-        for member in self.members:
-            member.process.kill()
-            member.process.wait()
-        self.start()
-        for prefix in "/old/", "/new/":
-            before = min(self.free())
-            deleted = self.delete_and_compact(prefix)
-            self.expect(lambda: min(self.free()) >= before + 0.8 * deleted)
-            self.expect(lambda: self.ctl("alarm", "list") == "")
-        self.assertEqual(self.put("k", MIB), "")
-        self.expect(lambda: len(self.trial.hashes()) == 1)
-        for member in self.members:
-            self.assertNotIn("is full", member.log.read_text())
-            self.assertNotIn("an alarm is active", member.log.read_text().partition("an alarm was disarmed")[2])
-
-    def test_the_alarm_for_a_disk_that_others_have_filled_ends_with_room_or_without_the_member(self):
-        full = self.members[2]
-        ballast = self.folder / full.name / "ballast"
-        self.assertEqual(self.put("k"), "")
-        alarm = f"memberID:{self.trial.status(full)['header']['member_id']} alarm:NOSPACE"
-        for remedy in ballast.unlink, full.end:
-            subprocess.run(["dd", "if=/dev/zero", f"of={ballast}", "bs=1M"], capture_output=True, check=False)
-            self.expect(lambda: self.ctl("alarm", "list") == alarm)
-            self.assertLess(metric(full.client, 'quorate_disk_free_bytes{disk="store"}'), 20 * MIB)
-            self.assertIn("database space exceeded", self.put("k"))
-            remedy()
-            self.expect(lambda: self.ctl("alarm", "list") == "")
-            self.assertEqual(self.put("k"), "")
+@pytest.fixture(autouse=True)
+def _members_on_small_disks(cluster, etcd):
+    with contextlib.ExitStack() as cleanup:
+        for member in cluster.define("abc"):
+            member.data.mkdir()
+            output_of("mount", "-t", "tmpfs", "-o", "size=200m,mode=0700", "quorate", member.data)
+            cleanup.callback(output_of, "umount", "--lazy", member.data)
+        cluster.start()
+        yield
+        print("free MiB:", free_mib(cluster))
+        cluster.kill()
 
 
-if __name__ == "__main__":
-    run_tests()
+def free_mib(cluster):
+    return [shutil.disk_usage(member.data).free // MIB for member in cluster.members]
+
+
+def put(cluster, key, size=1):
+    """Writes a value that the store cannot compress. Returns the error, or an empty text."""
+    return cluster.members[0].try_etcdctl("put", key, input=secrets.token_urlsafe(size)[:size]).stderr
+
+
+def fill(cluster):
+    """Sends more data than a disk holds, and does not stop at the alarm. A third of the keys begin with /old/."""
+    with ThreadPoolExecutor(8) as pool:
+        errors = list(pool.map(lambda n: put(cluster, f"/{'new' if n % 3 else 'old'}/{n}", MIB), range(220)))
+    assert errors.count("") > 60
+    assert "database space exceeded" in errors[-1]
+    assert "NOSPACE" in cluster.etcdctl("alarm", "list")
+
+
+def wait_for_alarms(cluster, expected):
+    def are_listed():
+        done = cluster.try_etcdctl("alarm", "list")
+        return done.returncode == 0 and done.stdout.strip() == expected
+
+    until(are_listed, f"the alarms are '{expected}'")
+
+
+def test_three_full_members_recover_without_defrag_and_disarm(cluster, quorate):
+    fill(cluster)
+    for member in cluster.members:
+        member.wait_for_log("disk space is low")
+    usage = output_of(quorate, "ctl", f"--endpoints={cluster.members[0].client_url}", "usage", "--depth=1")
+    assert re.search(r'"/new/" .* MB .*\n.*"/old/" .* MB', usage)
+    cluster.kill()
+    cluster.start()
+    for prefix in "/old/", "/new/":
+        before = min(free_mib(cluster))
+        answer = json.loads(cluster.etcdctl("del", "--prefix", prefix, "-w", "json"))
+        cluster.etcdctl("compact", answer["header"]["revision"])
+        until(lambda: min(free_mib(cluster)) >= before + 0.8 * answer["deleted"], "the space of the deleted keys is free")
+        wait_for_alarms(cluster, "")
+    assert put(cluster, "k", MIB) == ""
+    cluster.wait_for_equal_hashes()
+    for member in cluster.members:
+        log = member.log_file.read_text()
+        assert "is full" not in log
+        assert "an alarm is active" not in log.partition("an alarm was disarmed")[2]
+
+
+def test_the_alarm_for_a_disk_that_others_have_filled_ends_with_room_or_without_the_member(cluster):
+    full = cluster.members[2]
+    ballast = full.data / "ballast"
+    assert put(cluster, "k") == ""
+    alarm = f"memberID:{full.status()['header']['member_id']} alarm:NOSPACE"
+    for remedy in ballast.unlink, full.stop:
+        run("dd", "if=/dev/zero", f"of={ballast}", "bs=1M")
+        wait_for_alarms(cluster, alarm)
+        assert full.metric('quorate_disk_free_bytes{disk="store"}') < 20 * MIB
+        assert "database space exceeded" in put(cluster, "k")
+        remedy()
+        wait_for_alarms(cluster, "")
+        assert put(cluster, "k") == ""

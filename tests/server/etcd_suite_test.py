@@ -1,10 +1,8 @@
 """Runs the end-to-end tests of etcd against `quorate serve`.
 
-usage: etcd_suite.py QUORATE [PART_OF_A_TEST_NAME...]
-
 The tests come from Debian's package golang-etcd-server-dev (scripts/setup night). All of them must
 pass, except those in etcd_suite_failures.txt, which must fail. The output of each test is in
-build/etcd_suite/logs.
+build/etcd_suite/logs. The variable ONLY=TEXT selects the tests whose names contain TEXT.
 """
 
 import concurrent.futures
@@ -14,12 +12,14 @@ import re
 import shlex
 import shutil
 import subprocess
-import sys
 import tempfile
 
-HERE = pathlib.Path(__file__).resolve().parent
-FAILURES = HERE / "etcd_suite_failures.txt"
-BUILD = HERE.parents[1] / "build/etcd_suite"
+import pytest
+
+from harness import ROOT, output_of, run
+
+FAILURES = ROOT / "tests/server/etcd_suite_failures.txt"
+BUILD = ROOT / "build/etcd_suite"
 PACKAGE = "golang-etcd-server-dev"
 TIMEOUT = "90s"  # some tests wait forever for a log message
 # All tests use the same ports. They can run at the same time only if each has its own network.
@@ -37,10 +37,6 @@ exec setpriv --pdeathsig KILL {server} serve --emulated-etcd-version {version} -
 ETCDCTL = """#!/bin/sh
 exec etcdctl "$@"
 """
-
-
-def output_of(*command):
-    return subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True).stdout
 
 
 def build(server):
@@ -63,7 +59,7 @@ def build(server):
         (BUILD / "bin" / name).chmod(0o755)
 
 
-def run(test, prefix):
+def passes(test, prefix):
     """Runs one test in a folder that looks like etcd's repository. Returns whether it has passed."""
     log = BUILD / "logs" / f"{test}.log"
     with tempfile.TemporaryDirectory(dir=BUILD) as name, log.open("w") as output:
@@ -79,31 +75,22 @@ def run(test, prefix):
     return done.returncode == 0 and f"--- PASS: {test} " in log.read_text(errors="replace")
 
 
-def main(server, *filters):
-    build(os.path.abspath(server))
+@pytest.mark.night
+def test_only_the_listed_tests_of_etcd_fail(quorate):
+    build(str(quorate))
     tests = output_of(BUILD / "suite", "-test.list=^Test").split()
     lines = [line for line in FAILURES.read_text().splitlines() if line and not line.startswith("#")]
     listed = dict(line.split(maxsplit=1) for line in lines)
-    problems = [f"{test} is in {FAILURES.name}, but does not exist" for test in listed if test not in tests]
-    problems += [f"no test matches {part}" for part in filters if not any(part in test for test in tests)]
-    chosen = [test for test in tests if not filters or any(part in test for part in filters)]
-    can_isolate = subprocess.run([*OWN_NETWORK, "true"], capture_output=True, check=False).returncode == 0
+    assert set(listed) <= set(tests), f"{FAILURES.name} names tests that do not exist"
+    chosen = [test for test in tests if os.environ.get("ONLY", "") in test]
+    assert chosen, "no test matches the variable ONLY"
+    can_isolate = run(*OWN_NETWORK, "true").returncode == 0
     prefix = OWN_NETWORK if can_isolate else []
-    results = {test: run(test, prefix) for test in chosen if test in ALONE or not can_isolate}
+    results = {test: passes(test, prefix) for test in chosen if test in ALONE or not can_isolate}
     others = [test for test in chosen if test not in results]
     with concurrent.futures.ThreadPoolExecutor(AT_ONCE) as pool:
-        results.update(zip(others, pool.map(lambda test: run(test, prefix), others)))
-    for test, passed in results.items():
-        if passed and test in listed:
-            problems.append(f"{test} passes; remove it from {FAILURES.name}")
-        elif not passed and test not in listed:
-            problems.append(f"{test}; see {BUILD}/logs/{test}.log")
-    for problem in problems:
-        print("failed: " + problem)
-    print(f"{sum(not passed and test in listed for test, passed in results.items())} tests fail as listed")
-    print(f"{sum(passed and test not in listed for test, passed in results.items())} passed, {len(problems)} failed")
-    return 1 if problems else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]) if len(sys.argv) > 1 else __doc__)
+        results.update(zip(others, pool.map(lambda test: passes(test, prefix), others)))
+    failed = {test for test, passed in results.items() if not passed}
+    print(f"{len(chosen)} tests have run. These have failed:", *sorted(failed))
+    assert not failed - set(listed), f"these tests have failed; their output is in {BUILD}/logs"
+    assert not (set(chosen) - failed) & set(listed), f"these tests pass; remove them from {FAILURES.name}"

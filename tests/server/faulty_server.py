@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Runs the program $SERVER with a fault, which bench_fleet.py expects the benchmark to find.
+"""Runs the program $SERVER with a fault, which bench_fleet_test.py expects the benchmark to find.
 
 FAULT=write  The member loses its data in a restart.
 FAULT=event  A proxy in front of the member hides one event of a pod. The client must not use TLS.

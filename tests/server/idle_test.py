@@ -1,18 +1,11 @@
-#!/usr/bin/env python3
-"""Checks that a cluster writes nothing to its disks while clients only read, renew a lease and probe its health.
-
-usage: idle.py SERVER ROUNDS
-
-A round takes about a second. The last line is `N passed, M failed`.
-"""
+"""Checks that a cluster writes nothing to its disks while clients only read, renew a lease and probe its health."""
 
 import contextlib
-import pathlib
-import sys
-import tempfile
 import time
 
-from serving import Trial, ask, encoded, kill, members_of, page, put, until
+import pytest
+
+from harness import until
 
 
 def files_of(folder):
@@ -24,40 +17,28 @@ def files_of(folder):
     return times
 
 
-def stays_unchanged(folder, members, rounds):
-    before = files_of(folder)
+def stays_unchanged(cluster, seconds):
+    before = files_of(cluster.folder)
     assert before, "the members have no files"
-    for _ in range(rounds):
-        for member in members:
-            assert ask(member.client, "/v3/kv/range", {"key": encoded("k")})[1]["count"] == "1"
-            assert ask(member.client, "/v3/lease/keepalive", {"ID": 1})[1]["result"]["TTL"] == "600"
-            page(member.client, "/health")
-            page(member.client, "/metrics")
+    for _ in range(seconds):
+        for member in cluster.members:
+            assert member.get("k") == "v"
+            assert member.call("lease/keepalive", ID=1)["result"]["TTL"] == "600"
+            member.page("/health")
+            member.page("/metrics")
         time.sleep(1)
-        if changed := before.items() ^ files_of(folder).items():
-            print("changed:", *sorted(dict(changed)), flush=True)
+        if changed := before.items() ^ files_of(cluster.folder).items():
+            print("changed:", *sorted(dict(changed)))
             return False
     return True
 
 
-def main():
-    with tempfile.TemporaryDirectory() as name:
-        folder = pathlib.Path(name)
-        members = members_of(sys.argv[1], folder, "abc")
-        trial = Trial(members)
-        try:
-            ready = [member.start() for member in members]
-            assert all(until(each) for each in ready)
-            ask(members[0].client, "/v3/lease/grant", {"ID": 1, "TTL": 600})
-            before = files_of(folder)
-            put(members[0].client, "k", "v")
-            trial.check("a put changes files", files_of(folder) != before)
-            # The members first finish the work that their start and the put have caused.
-            trial.check("an idle cluster changes no files", until(lambda: stays_unchanged(folder, members, int(sys.argv[2]))))
-        finally:
-            kill(members)
-        return trial.close()
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+@pytest.mark.parametrize("seconds", [5, pytest.param(900, marks=pytest.mark.night)])
+def test_an_idle_cluster_changes_no_files(cluster, folder, seconds):
+    member = cluster.start_new("abc")[0]
+    member.call("lease/grant", ID=1, TTL=600)
+    before = files_of(folder)
+    member.put("k", "v")
+    assert files_of(folder) != before
+    # The members first finish the work that their start and the put have caused.
+    until(lambda: stays_unchanged(cluster, seconds), "the files stay unchanged")

@@ -1,29 +1,27 @@
-#!/usr/bin/env python3
 """Tests Patroni with `quorate serve`: two PostgreSQL servers, and the loss of Quorate's leader and of the primary.
 Authentication is enabled, and Patroni's user may access only its own keys.
 
-usage: patroni.py SERVER
-
-Unpacks Debian's Patroni and PostgreSQL, which need the packages of `scripts/setup night`. Prints each check that fails,
-and a last line `N passed, M failed`.
+Debian's Patroni and PostgreSQL need the packages of `scripts/setup night`.
 """
 
 import json
 import os
-import pathlib
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 import urllib.error
 import urllib.request
+from pathlib import Path
 
-from guide import Hosts, blocks
-from serving import PATIENCE, Trial, free_ports, kill, members_of, until
+import pytest
 
+from harness import ROOT, free_ports, output_of, run, until
+from harness.guide import Hosts
+from harness.pages import blocks
+
+pytestmark = pytest.mark.night
 FLAG = "--anonymous-member-list-and-keepalive"
-UNPACK = pathlib.Path(__file__).resolve().parents[2] / "scripts/unpack"
 # PostgreSQL refuses to run as root.
 ACCOUNT = {"user": "nobody", "group": "nogroup", "extra_groups": []} if os.geteuid() == 0 else {}
 CONFIGURATION = """
@@ -101,103 +99,109 @@ class Postgres:
         return status.get("state") in ("running", "streaming") and status.get("role") == "replica"
 
     def sql(self, text):
-        done = subprocess.run([self.programs / "psql", "-h", "127.0.0.1", "-p", str(self.port), "-U", "postgres", "-Atc", text],
-                              capture_output=True, text=True, timeout=PATIENCE, check=False)
-        return done.stdout.strip()
+        return run(self.programs / "psql", "-h", "127.0.0.1", "-p", self.port, "-U", "postgres", "-Atc", text).stdout.strip()
 
 
-def enable_authentication(trial):
+@pytest.fixture(scope="module")
+def packages():
+    """The folder of Debian's Patroni and PostgreSQL, which each user can read."""
+    with tempfile.TemporaryDirectory() as name:
+        os.chmod(name, 0o755)
+        packages = Path(name, "packages")
+        output_of(ROOT / "scripts/unpack", "bookworm", packages, "patroni", "postgresql-15", "postgresql-client-15", timeout=None)
+        yield packages
+
+
+@pytest.fixture
+def new_postgres(packages, folder):
+    """A function that returns a Postgres with a name and with Patroni's settings for etcd."""
+    home, servers = folder / "postgres", []
+    home.mkdir()
+    folder.chmod(0o755)
+    if ACCOUNT:
+        shutil.chown(home, ACCOUNT["user"], ACCOUNT["group"])
+
+    def create(name, etcd3):
+        servers.append(Postgres(packages, home, name, etcd3))
+        return servers[-1]
+
+    yield create
+    for server in reversed(servers):
+        server.crash()
+    until(lambda: not any(home.glob("*/postmaster.pid")), "PostgreSQL has ended")
+    for log in home.glob("*.log"):
+        print(f"==> {log.name}\n{log.read_text()[-3000:]}")
+
+
+def enable_authentication(cluster):
     for command in ("user add root:p", "user add patroni:p", "role add patroni", "user grant-role patroni patroni",
                     "role grant-permission patroni --prefix readwrite /service/", "auth enable"):
-        trial.ctl(*command.split())
-    os.environ["ETCDCTL_USER"] = "root:p"
+        cluster.etcdctl(*command.split())
 
 
-def follow_the_advice_of_the_log(trial, first):
+def follow_the_advice_of_the_log(cluster, first):
     """Patroni lists the members before it logs in. The log must name the flag that permits this."""
     first.start()
-    trial.check("the log names the flag", until(lambda: any(FLAG in member.log.read_text() for member in trial.members)))
+    until(lambda: any(FLAG in member.log() for member in cluster.members), "the log names the flag")
     first.crash()
-    for member in trial.members:
-        member.end()
-        member.command.append(FLAG)
-        trial.check("a member restarts with the flag", until(member.start()))
+    for member in cluster.members:
+        member.stop()
+        member.flags.append(FLAG)
+        member.start()
 
 
-def lose_the_leader(trial, first, second):
+def lose_the_leader(cluster, first, second):
     """Kills Quorate's leader. The primary must stay the primary, because Patroni renews its key through the other members."""
+    def leaders():  # unlike Cluster.leader(), this needs no login
+        return [member for member in cluster.running() if member.metric("etcd_server_is_leader")]
+
+    def position():
+        return cluster.try_etcdctl("--user=root:p", "get", "/service/trial/status", "--print-value-only").stdout
+
     timeline = first.status().get("timeline")
-    until(trial.leader).end(signal.SIGKILL)
-    trial.check("the remaining members elect a leader", until(trial.leader))
-    told = lambda: trial.ctl("get", "/service/trial/status", "--print-value-only", check=False)
-    before = told()
-    trial.check("the primary accepts writes", first.sql("insert into t values (2) returning n").startswith("2"))
-    trial.check("Patroni updates the position in Quorate", until(lambda: told() not in ("", before)))
-    trial.check("the primary is still the same", first.is_primary() and second.follows() and
-                first.status().get("timeline") == timeline)
+    until(leaders)[0].kill()
+    until(leaders, "the remaining members elect a leader")
+    before = position()
+    assert first.sql("insert into t values (2) returning n").startswith("2")
+    until(lambda: position() not in ("", before), "Patroni updates the position in Quorate")
+    assert first.is_primary() and second.follows()
+    assert first.status().get("timeline") == timeline
 
 
-def lose_the_primary(trial, first, second):
+def lose_the_primary(first, second):
     first.crash()
-    trial.check("the replica becomes the primary when the key expires", until(second.is_primary))
-    trial.check("the new primary has all rows", second.sql("select sum(n) from t") == "3")
-    trial.check("the new primary accepts writes", second.sql("insert into t values (4) returning n").startswith("4"))
+    until(second.is_primary, "the replica becomes the primary when the key expires")
+    # The new primary has all rows.
+    assert second.sql("select sum(n) from t") == "3"
+    # The new primary accepts writes.
+    assert second.sql("insert into t values (4) returning n").startswith("4")
     first.start()
-    trial.check("the former primary returns as a replica", until(first.follows))
-    trial.check("the former primary gets the new row", until(lambda: first.sql("select sum(n) from t") == "7"))
+    until(first.follows, "the former primary returns as a replica")
+    until(lambda: first.sql("select sum(n) from t") == "7", "the former primary gets the new row")
 
 
-def follow_the_guide(trial, packages, folder):
+def test_a_server_with_the_settings_of_the_guide_becomes_the_primary(quorate, folder, new_postgres):
     """Starts Patroni with the cluster, the certificates and the settings of docs/server/patroni.md."""
-    with Hosts(sys.argv[1], folder) as hosts:
+    with Hosts(quorate, folder) as hosts:
         for page in ("three-hosts", "permissions", "patroni"):
             hosts.follow(page)
         hosts.run_block("workstation", "install -D -m 644 -t /etc/patroni certs/ca.pem certs/patroni.*")
         ((_, etcd3),) = blocks("docs/server/patroni.md", "yaml")
-        postgres = Postgres(packages, folder / "postgres", "guide", hosts.localize("workstation", etcd3))
-        try:
-            postgres.start()
-            trial.check("the server with the guide's settings becomes the primary", until(
-                lambda: hosts.run("workstation", "quorate ctl get /service/trial/leader").stdout.endswith("\nguide\n")))
-        finally:
-            postgres.crash()
+        new_postgres("guide", hosts.localize("workstation", etcd3)).start()
+        until(lambda: hosts.run("workstation", "quorate ctl get /service/trial/leader").stdout.endswith("\nguide\n"))
 
 
-def main():
-    folder = pathlib.Path(tempfile.mkdtemp())
-    (folder / "postgres").mkdir()
-    packages = folder / "packages"
-    subprocess.run([UNPACK, "bookworm", packages, "patroni", "postgresql-15", "postgresql-client-15"], check=True)
-    trial = Trial(members_of(sys.argv[1], folder, ("a", "b", "c")))
-    hosts = [f"127.0.0.1:{member.client}" for member in trial.members]
+def test_patroni_survives_the_loss_of_the_leader_and_of_the_primary(cluster, etcd, new_postgres):
+    hosts = [f"{member.host}:{member.client_port}" for member in cluster.start_new("abc")]
     etcd3 = "etcd3: " + json.dumps({"hosts": hosts, "username": "patroni", "password": "p"})
-    first, second = (Postgres(packages, folder / "postgres", name, etcd3) for name in ("first", "second"))
-    folder.chmod(0o755)
-    if ACCOUNT:
-        shutil.chown(folder / "postgres", ACCOUNT["user"], ACCOUNT["group"])
-    try:
-        follow_the_guide(trial, packages, folder)
-        trial.check("three members start", all([until(r) for r in [m.start() for m in trial.members]]))
-        enable_authentication(trial)
-        follow_the_advice_of_the_log(trial, first)
-        first.start()
-        trial.check("the first server becomes the primary", until(first.is_primary))
-        second.start()
-        trial.check("the second server becomes a replica", until(second.follows))
-        first.sql("create table t (n int)")
-        first.sql("insert into t values (1)")
-        lose_the_leader(trial, first, second)
-        lose_the_primary(trial, first, second)
-    finally:
-        for each in (second, first):
-            each.crash()
-        kill(trial.members)
-        if trial.failed:
-            print("the logs are in " + str(folder))
-        else:
-            shutil.rmtree(folder, ignore_errors=True)
-    return trial.close()
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+    first, second = new_postgres("first", etcd3), new_postgres("second", etcd3)
+    enable_authentication(cluster)
+    follow_the_advice_of_the_log(cluster, first)
+    first.start()
+    until(first.is_primary)
+    second.start()
+    until(second.follows)
+    first.sql("create table t (n int)")
+    first.sql("insert into t values (1)")
+    lose_the_leader(cluster, first, second)
+    lose_the_primary(first, second)
