@@ -67,10 +67,14 @@ def test_without_free_file_descriptors_new_connections_are_closed(cluster):
 
 
 def test_a_member_reconnects_when_it_has_file_descriptors_again(cluster):
-    left, lost = cluster.start_new("ab")
-    lost.kill()
+    # A member logs only one failed attempt to connect in a minute. So no attempt may fail before the limit is set.
+    left, lost = cluster.define("ab")
+    lost.launch()
+    lost.wait_for_log("a peer cannot be reached")
+    left.start()
     before = resource.prlimit(left.process.pid, resource.RLIMIT_NOFILE)
     resource.prlimit(left.process.pid, resource.RLIMIT_NOFILE, (0, before[1]))
+    lost.kill()
     left.wait_for_log("Too many open files")
     resource.prlimit(left.process.pid, resource.RLIMIT_NOFILE, before)
     lost.launch()
