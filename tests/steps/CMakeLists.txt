@@ -108,7 +108,7 @@ step(ci waits stored_directories ${pytest} tests/server/stored_directories_test.
 step(ci waits snapshots ${pytest} tests/server/snapshots_test.py)
 step(ci waits members ${pytest} tests/server/members_test.py)
 step(ci waits migrate ${pytest} tests/server/migrate_test.py)
-step(ci waits tls ${pytest} tests/server/tls_test.py)
+step(ci waits tls ${pytest} tests/server/tls_test.py -n 3)
 step(ci waits access ${pytest} tests/server/access_test.py)
 step(ci alone abuse ${pytest} tests/server/abuse_test.py)
 step(ci busy costly_requests ${pytest} tests/server/costly_requests_test.py)
