@@ -76,6 +76,14 @@ bool Members::needs_long_format() const {
          std::ranges::any_of(skipped_, [](const CommandId& command) { return command.timer != 0; });
 }
 
+Members Members::of(const Configuration& configuration) {
+  auto members = decode(configuration.context);
+  if (!members) {
+    return {};
+  }
+  return std::move(*members);
+}
+
 Bytes Members::encode() const {
   const bool is_long = needs_long_format();
   std::string out(1, static_cast<char>(is_long ? kLongMembersFormat : kShortMembersFormat));

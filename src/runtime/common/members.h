@@ -50,6 +50,8 @@ class Members {
  public:
   // Decodes the context of a configuration. An empty context has no members.
   static Result<Members> decode(const Bytes& context);
+  // Returns the members of a configuration, or no members if its context is invalid.
+  static Members of(const Configuration& configuration);
   [[nodiscard]] Bytes encode() const;
 
   [[nodiscard]] std::vector<NodeId> witnesses() const;

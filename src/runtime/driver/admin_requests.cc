@@ -34,7 +34,7 @@ void AdminRequests::on_transfer_leadership(TransferLeadershipTask& task) {
   }
   Replica& replica = *groups_.find(task.group);
   if (task.target == kNoNode && replica.leader() == context_.self) {
-    task.target = replica.best_successor({.must_be_responsive = true});
+    task.target = best_successor(replica.raft(), {.must_be_responsive = true});
     if (task.target == kNoNode) {
       task.done(refused(Refusal::kNotReady, "no other member can lead now"));
       return;

@@ -253,7 +253,7 @@ void RaftDriver::offer_leadership(GroupId id, std::vector<NodeId> tried) {
       replica->leader() != context_.self) {
     return;
   }
-  const NodeId successor = replica->best_successor({.excluded = tried});
+  const NodeId successor = best_successor(replica->raft(), {.excluded = tried});
   if (successor == kNoNode) {
     return;
   }
@@ -405,7 +405,7 @@ void RaftDriver::hand_over(Replica* replica) {
   if (replica == nullptr) {
     return;
   }
-  if (const NodeId successor = replica->best_successor({}); successor != kNoNode) {
+  if (const NodeId successor = best_successor(replica->raft(), {}); successor != kNoNode) {
     replica->add_event(TransferLeadership{{}, successor},
                        {[](const Outcome&, StateMachine*) {}, kNever});
     groups_.schedule(*replica);

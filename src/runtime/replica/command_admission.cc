@@ -1,0 +1,49 @@
+#include "runtime/replica/command_admission.h"
+
+#include <string>
+#include <utility>
+
+#include "base/assert.h"
+
+namespace quorate {
+
+std::optional<Refused> CommandAdmission::check(const Raft& raft,
+                                               const ReplicaEvent& pending) const {
+  if (pending.term != Term{}) {
+    const BasicStatus at = raft.basic_status();
+    if (at.role != Role::kLeader || at.term != pending.term) {
+      return Refused{Refusal::kNotLeader, at.leader != at.id ? at.leader : kNoNode,
+                     "this node does not lead in term " + std::to_string(pending.term.value())};
+    }
+  }
+  if (is_read_only_ && std::holds_alternative<Propose>(pending.event) &&
+      raft.basic_status().role == Role::kLeader) {
+    return Refused{Refusal::kInvalid, {}, "the group is read-only"};
+  }
+  return std::nullopt;
+}
+
+std::optional<Refused> CommandAdmission::raise_version(const Raft& raft, std::uint32_t version,
+                                                       const AppendConfiguration& append) {
+  QUORATE_ASSERT(version > group_version_);
+  if (raft.basic_status().role != Role::kLeader) {
+    return std::nullopt;  // the core refuses the command
+  }
+  auto target = versions_.raise(raft.configuration(), version);
+  if (!target) {
+    return Refused{Refusal::kNeedsUpgrade, {}, target.error().message};
+  }
+  auto answer = append(std::move(*target));
+  if (!answer) {
+    return Refused{Refusal::kNeedsUpgrade, {}, answer.error().message};
+  }
+  std::optional<Refused> refusal = std::move(*answer);
+  if (!refusal) {
+    group_version_ = version;
+  } else if (refusal->why == Refusal::kChangePending) {
+    refusal->why = Refusal::kNotReady;
+  }
+  return refusal;
+}
+
+}  // namespace quorate

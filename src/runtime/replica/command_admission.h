@@ -1,0 +1,50 @@
+// CommandAdmission: checks the conditions of a request that the core does not know. These are the
+// term that the caller expects, the read-only mode, and the version of the state machine that a
+// command needs (machine_versions.h).
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+
+#include "quorate/raft/raft.h"
+#include "runtime/common/members.h"
+#include "runtime/replica/driver_turn.h"
+#include "runtime/workers/machine_versions.h"
+
+namespace quorate {
+
+class CommandAdmission {
+ public:
+  // Passes a configuration to the core. Returns the core's refusal, if any.
+  using AppendConfiguration = std::function<Result<std::optional<Refused>>(Configuration)>;
+
+  CommandAdmission(NodeId self, std::uint32_t machine_version) : versions_(self, machine_version) {}
+
+  void on_configuration(const Members& members) {
+    group_version_ = members.version();
+    is_read_only_ = members.is_read_only();
+  }
+  // Returns why the core must not receive this event, or nullopt.
+  [[nodiscard]] std::optional<Refused> check(const Raft& raft, const ReplicaEvent& pending) const;
+  [[nodiscard]] std::uint32_t group_version() const { return group_version_; }
+  // Appends a configuration with the version that a command needs. Each member receives it before
+  // the command, so the command need not wait for its commit. Returns why the command must be
+  // refused, or nullopt. Requires: `version` is higher than group_version().
+  std::optional<Refused> raise_version(const Raft& raft, std::uint32_t version,
+                                       const AppendConfiguration& append);
+
+  // Returns whether the member's state machine is known to be new enough for the group.
+  [[nodiscard]] bool has_group_version(NodeId member) const {
+    return versions_.of(member) >= group_version_;
+  }
+  [[nodiscard]] MachineVersions& versions() { return versions_; }
+  [[nodiscard]] const MachineVersions& versions() const { return versions_; }
+
+ private:
+  MachineVersions versions_;
+  std::uint32_t group_version_ = 0;
+  bool is_read_only_ = false;
+};
+
+}  // namespace quorate

@@ -1,0 +1,183 @@
+#include "runtime/replica/leader_duties.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace quorate {
+namespace {
+
+constexpr Duration kBetweenPromotions = std::chrono::milliseconds{500};
+// How often a leader checks whether learners have caught up.
+constexpr Duration kPromotionCheckInterval = std::chrono::milliseconds{50};
+// The length of a promotion round (see promote_learners). A learner can be this far behind when it
+// becomes a voter, and may then delay commits for as long.
+constexpr Duration kRound = std::chrono::seconds{1};
+// The shortest and the longest pause before a leader tries to transfer the leadership to a voter
+// with a higher priority. A transfer that fails delays commands, so the pause doubles after each
+// attempt.
+constexpr Duration kFirstHandoverPause = std::chrono::seconds{1};
+constexpr Duration kMaxHandoverPause = std::chrono::seconds{32};
+
+// Returns a request whose outcome is ignored. If it fails, the duty is simply due again.
+ReplicaEvent own_request(Event event, Instant deadline) {
+  return {std::move(event), {[](const Outcome&, StateMachine*) {}, deadline}};
+}
+
+bool may_promote(const Raft& raft) {
+  const BasicStatus at = raft.basic_status();
+  return !raft.configuration().joint() && at.role == Role::kLeader && !at.stopped;
+}
+
+}  // namespace
+
+NodeId best_successor(const Raft& raft, const raft::SuccessorConditions& conditions) {
+  const Members members = Members::of(raft.configuration());
+  std::vector<raft::PossibleSuccessor> peers;
+  for (const PeerStatus& peer : raft.status().peers) {
+    const Location* member = members.find(peer.id);
+    peers.push_back({.id = peer.id,
+                     .is_voter = peer.voter,
+                     .is_witness = member != nullptr && member->is_witness,
+                     .is_responsive = peer.pace == ProgressState::kReplicate,
+                     .priority = member != nullptr ? member->priority : 0,
+                     .match = peer.match});
+  }
+  return raft::choose_successor(peers, conditions);
+}
+
+void LeaderDuties::on_configuration(const Raft& raft, const Members& members) {
+  has_learners_to_promote_ = std::ranges::any_of(raft.configuration().learners, [&](NodeId id) {
+    const Location* member = members.find(id);
+    return member != nullptr && member->promote;
+  });
+  const Location* self = members.find(raft.basic_status().id);
+  const bool has_better_leader =
+      self != nullptr && std::ranges::any_of(members.all(), [self](const Location& other) {
+        return other.priority > self->priority;
+      });
+  handover_ = has_better_leader ? std::make_unique<Handover>() : nullptr;
+}
+
+Instant LeaderDuties::wake_at(const Raft& raft) const {
+  if (!has_learners_to_promote_ && handover_ == nullptr && command_timer_ == nullptr) {
+    return kNever;
+  }
+  const BasicStatus at = raft.basic_status();
+  if (at.role != Role::kLeader || at.stopped) {
+    return kNever;
+  }
+  return std::min({has_learners_to_promote_ && may_promote(raft) ? next_promotion_ : kNever,
+                   // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): it misses this check
+                   handover_ != nullptr ? handover_->next : kNever,
+                   command_timer_ != nullptr ? command_timer_->wake_at() : kNever});
+}
+
+void LeaderDuties::set_command_timer(std::optional<Timestamp> due) {
+  if (!due) {
+    command_timer_.reset();
+    return;
+  }
+  if (command_timer_ == nullptr) {
+    command_timer_ = std::make_unique<CommandTimer>();
+  }
+  command_timer_->set(*due);
+}
+
+LeaderDuties::Request LeaderDuties::expire_command_timer(const Raft& raft, DriverTurn& turn) {
+  const BasicStatus at = raft.basic_status();
+  if (at.role != Role::kLeader || !command_timer_->expire(turn.now, turn.wall_clock(), at.term)) {
+    return std::nullopt;
+  }
+  ReplicaEvent request =
+      own_request(Propose{{}, Bytes::copy_of(kTimeOnlyCommand)}, turn.now + kResponseLifetime);
+  request.is_timed = true;
+  return request;
+}
+
+// Transfers the leadership, because the leader's heartbeats would otherwise keep the clients at a
+// member that cannot answer them.
+LeaderDuties::Request LeaderDuties::hand_over_after_stall(const Raft& raft) {
+  const NodeId successor = best_successor(raft, {.must_be_responsive = true});
+  if (successor == kNoNode) {
+    return std::nullopt;
+  }
+  return own_request(TransferLeadership{{}, successor}, kNever);
+}
+
+// Transfers the leadership to the voter with the highest priority that has caught up, if its
+// priority is higher than this member's. A new leader waits first, because the previous leader may
+// have transferred the leadership in order to stop.
+LeaderDuties::Request LeaderDuties::prefer_better_leader(const Raft& raft, Instant now) {
+  const BasicStatus at = raft.basic_status();
+  if (at.role == Role::kLeader && at.term != handover_->term) {
+    *handover_ = {at.term, now + kFirstHandoverPause, kFirstHandoverPause, at.committed};
+  }
+  if (at.role != Role::kLeader || now < handover_->next) {
+    return std::nullopt;
+  }
+  // If the leader has appended an entry in this term, it waits until such an entry is committed. On
+  // slow links, leaders could otherwise replace each other for ever without committing anything.
+  if (at.last.term == at.term && raft.term_at(at.committed) != at.term) {
+    handover_->next = now + kFirstHandoverPause;
+    return std::nullopt;
+  }
+  const Members members = Members::of(raft.configuration());
+  const Location* self = members.find(at.id);
+  if (self == nullptr) {
+    return std::nullopt;  // the leader is removing itself, and on_configuration() will follow
+  }
+  const Location* best = members.find(
+      best_successor(raft, {.must_be_responsive = true, .min_match = handover_->committed}));
+  handover_->committed = at.committed;
+  handover_->next = now + kFirstHandoverPause;
+  if (best != nullptr && best->priority > self->priority) {
+    handover_->pause = std::min(2 * handover_->pause, kMaxHandoverPause);
+    handover_->next = now + handover_->pause;
+    return own_request(TransferLeadership{{}, best->id}, kNever);
+  }
+  return std::nullopt;
+}
+
+// Promotes the learners that have caught up and shall become voters. A learner has caught up if it
+// receives, within a round, all entries that were committed when the round began (dissertation
+// 4.2.1). While clients write, a distant learner never has all entries that are committed now. If
+// the core refuses the change, the leader tries again later.
+LeaderDuties::Request LeaderDuties::promote_learners(const Raft& raft,
+                                                     const CommandAdmission& admission,
+                                                     Instant now) {
+  if (now < next_promotion_ || !may_promote(raft)) {
+    return std::nullopt;
+  }
+  next_promotion_ = now + kPromotionCheckInterval;
+  const Status status = raft.status();
+  if (raft.term_at(status.at.committed) != status.at.term) {
+    return std::nullopt;  // a new leader does not know the commit index yet
+  }
+  if (round_began_ + kRound <= now) {
+    round_began_ = now;
+    round_target_ = status.at.committed;
+  }
+  const Members members = Members::of(raft.configuration());
+  const Configuration& current = raft.configuration();
+  Configuration target = current;
+  for (const PeerStatus& peer : status.peers) {
+    const Location* member = members.find(peer.id);
+    const bool wanted = member != nullptr && member->promote && !peer.voter &&
+                        (member->is_witness || admission.has_group_version(peer.id));
+    // The learner must also have accepted its role in the configuration (Replica::check_own_role).
+    const bool knows_role = peer.match >= status.at.configuration_index;
+    if (wanted && knows_role && peer.pace == ProgressState::kReplicate &&
+        peer.match >= round_target_) {
+      std::erase(target.learners, peer.id);
+      target.voters.push_back(peer.id);
+    }
+  }
+  if (target.voters.size() == current.voters.size()) {
+    return std::nullopt;
+  }
+  std::ranges::sort(target.voters);
+  next_promotion_ = now + kBetweenPromotions;
+  return own_request(ChangeMembership{{}, std::move(target)}, next_promotion_);
+}
+
+}  // namespace quorate

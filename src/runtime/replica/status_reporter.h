@@ -1,0 +1,43 @@
+// StatusReporter: tells the observer what has changed in a group since the previous turn.
+#pragma once
+
+#include <span>
+#include <utility>
+
+#include "quorate/raft/raft.h"
+#include "runtime/common/runtime_observer.h"
+
+namespace quorate {
+
+class StatusReporter {
+ public:
+  // `at` is the current status of `raft`, and `leader` is the leader that the observer shall see.
+  void report(RuntimeObserver& observer, GroupId group, const Raft& raft, const BasicStatus& at,
+              NodeId leader, std::span<const StateChange> changes) {
+    for (const StateChange what : changes) {
+      observer.on_state_change(group, at, what);
+    }
+    // Compares terms, because a leader that was restarted and elected again is a new leader.
+    const Term led_in = leader == kNoNode ? Term{} : at.term;
+    if (std::exchange(leader_term_, led_in) != led_in) {
+      observer.on_leader_change(group, leader, at.term);
+    }
+    if (at.role == Role::kLeader && ready_term_ != at.term && raft.term_at(at.applied) == at.term) {
+      ready_term_ = at.term;
+      observer.on_leader_ready(group, at.term);
+    }
+    if (committed_ != at.committed || applied_ != at.applied) {
+      committed_ = at.committed;
+      applied_ = at.applied;
+      observer.on_progress(group, committed_, applied_);
+    }
+  }
+
+ private:
+  Term leader_term_;  // the term of the last reported leader; 0: none
+  Term ready_term_;   // the term of the last event kLeaderReady
+  Index committed_;
+  Index applied_;
+};
+
+}  // namespace quorate
