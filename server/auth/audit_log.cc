@@ -37,32 +37,6 @@ constexpr std::uint64_t kMaxAnonymousRecords = 3;
 constexpr std::array<std::string_view, 5> kHidden{"value", "password", "hashedPassword", "token",
                                                   "blob"};
 
-// Returns whether the method is for operators, and either changes something or reads the whole
-// store.
-bool is_command(std::string_view path) {
-  constexpr std::array<std::string_view, 9> kQueries{"/AuthStatus", "/UserGet",  "/UserList",
-                                                     "/RoleGet",    "/RoleList", "/MemberList",
-                                                     "/Status",     "/Hash",     "/HashKV"};
-  const std::string_view method = path.substr(path.rfind('/'));
-  const bool is_for_operators =
-      path.find(".Auth/") != path.npos || path.find(".Cluster/") != path.npos ||
-      path.find(".Maintenance/") != path.npos || method == "/Compact" || method == "/MoveLeader";
-  return is_for_operators && std::ranges::find(kQueries, method) == kQueries.end();
-}
-
-bool uses_lock(std::string_view path) {
-  return path.find(".Election/") != path.npos || path.find(".Lock/") != path.npos;
-}
-
-bool accesses_keys(std::string_view path) {
-  return path.find(".KV/") != path.npos || path.find(".Watch/") != path.npos || uses_lock(path) ||
-         path.ends_with("/ListKeys") || path.ends_with("/KeyHistory") || path.ends_with("/Usage") ||
-         path.ends_with("/LeaseTimeToLive");
-}
-
-// Returns whether the method deletes keys that its request does not name.
-bool revokes_lease(std::string_view path) { return path.ends_with("/LeaseRevoke"); }
-
 std::string shortened(const std::string& text) {
   return text.size() > kMaxRefusedRequestBytes ? text.substr(0, kMaxRefusedRequestBytes) + "..."
                                                : text;
@@ -129,10 +103,8 @@ std::string text_of_request(const Message& request, bool shortens_strings) {
 // A method whose calls are recorded.
 struct AuditLog::RecordedMethod {
   rpc::Method method;
-  std::string name;  // such as `Auth/UserAdd`
   const Message& empty_request;
   bool records_all = false;  // if false, only requests for audited keys are recorded
-  bool uses_lock = false;
 };
 
 // Observes one call, and writes a record when the call ends. A stream also gets a record for each
@@ -180,7 +152,8 @@ class AuditLog::RecordedCall final : public rpc::Handler {
       return message.GetReflection()->GetBool(message, keys);
     }
     // A lock or an election reads all keys that begin with its name and a slash.
-    if (method_.uses_lock && type.FindFieldByName("name") != nullptr) {
+    if (method_.method.audit == rpc::AuditRule::kAuditLock &&
+        type.FindFieldByName("name") != nullptr) {
       const std::string name = string_field(message, "name");
       if (overlaps(name + '/', name + '0', prefixes)) {
         return true;
@@ -220,7 +193,7 @@ class AuditLog::RecordedCall final : public rpc::Handler {
   }
 
   void write(std::string_view request, std::string_view result) const {
-    log_.settings_.write({method_.name, user_, peer_, request, result});
+    log_.settings_.write({method_.method.name(), user_, peer_, request, result});
   }
 
   AuditLog& log_;
@@ -239,15 +212,14 @@ void AuditLog::observe(rpc::Router& router) {
   }
   const bool has_prefixes = !settings_.key_prefixes.empty();
   router.intercept([&](const rpc::Method& method) -> rpc::Method::Begin {
-    const bool records_all =
-        is_command(method.path) || (has_prefixes && revokes_lease(method.path));
-    if (!records_all && !(has_prefixes && accesses_keys(method.path))) {
+    using enum rpc::AuditRule;
+    if (method.audit == kNoAudit || (method.audit != kAuditAlways && !has_prefixes)) {
       return method.begin;
     }
-    const Message& empty_request =
-        *MessageFactory::generated_factory()->GetPrototype(&rpc::request_type_of(method.path));
-    const RecordedMethod recorded{method, method.path.substr(method.path.find('.') + 1),
-                                  empty_request, records_all, uses_lock(method.path)};
+    const Message& empty_request = *MessageFactory::generated_factory()->GetPrototype(
+        rpc::descriptor_of(method.path).input_type());
+    const bool records_all = method.audit == kAuditAlways || method.audit == kAuditAnyKey;
+    const RecordedMethod recorded{method, empty_request, records_all};
     return [this, recorded](rpc::Call& call) {
       return std::make_unique<RecordedCall>(*this, recorded, call);
     };

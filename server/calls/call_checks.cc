@@ -17,48 +17,11 @@ constexpr std::size_t kMaxVersions = 32;
 // The most messages that a delayed stream buffers. The method later handles them without a pause.
 constexpr std::size_t kMaxDelayedMessages = 10'000;
 
-bool is_one_of(std::string_view path, std::initializer_list<std::string_view> paths) {
-  return std::ranges::find(paths, path) != paths.end();
-}
-
-bool has_streams(const rpc::Method& method) {
-  return method.client_streams || method.server_streams;
-}
-
-// Returns whether a call of the method may run for long: it is a stream, or it waits for a lock or
-// an election.
-bool may_run_long(const rpc::Method& method) {
-  return has_streams(method) ||
-         is_one_of(method.path, {"/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"});
-}
-
-// Returns whether a learner serves the method. A learner also refuses linearizable ranges, but
-// KV.Range checks this itself.
-bool serves_learners(const rpc::Method& method) {
-  return is_one_of(method.path,
-                   {"/etcdserverpb.Maintenance/Status", "/etcdserverpb.Maintenance/Snapshot",
-                    "/etcdserverpb.KV/Range", "/quoratepb.Console/Overview"});
-}
-
-// Returns whether the method can be expensive or write to the log, and is only for users. The other
-// methods check their callers themselves.
-bool requires_login(const rpc::Method& method) {
-  const std::string_view path = method.path;
-  if (path.starts_with("/etcdserverpb.Auth/")) {
-    return !path.ends_with("/Authenticate") && !path.ends_with("/AuthStatus");
-  }
-  if (path.starts_with("/etcdserverpb.Lease/")) {
-    return !path.ends_with("/LeaseKeepAlive");
-  }
-  return path.starts_with("/etcdserverpb.KV/") || path.starts_with("/v3lockpb.") ||
-         path.starts_with("/v3electionpb.") || path.ends_with("/Alarm");
-}
-
 // Returns whether this member would refuse the caller, possibly only because it has not yet applied
 // a login or the end of authentication.
 bool may_lag_behind_caller(Tokens& tokens, const rpc::Method& method, const rpc::Metadata& caller) {
   if (caller.token.empty()) {
-    return tokens.enabled() && caller.user.empty() && requires_login(method);
+    return tokens.enabled() && caller.user.empty() && method.login == rpc::LoginRule::kLoginFirst;
   }
   return tokens.identify(caller).user.empty() && !tokens.is_never_valid(caller.token);
 }
@@ -88,7 +51,7 @@ class RefusedCall final : public rpc::Handler {
 
 std::unique_ptr<rpc::Handler> begin_known(const ServiceContext& context, const rpc::Method& method,
                                           rpc::Call& call) {
-  if (context.backend.is_learner() && !serves_learners(method)) {
+  if (context.backend.is_learner() && method.learners == rpc::LearnerRule::kVotersOnly) {
     return std::make_unique<RefusedCall>(method, call, learner_refusal(call.metadata()));
   }
   return method.begin(call);
@@ -172,7 +135,7 @@ CallChecks::CallChecks(env::Executor& loop, ServiceContext& context, Duration le
 
 void CallChecks::require_logins(rpc::Router& router) {
   router.intercept([this](const rpc::Method& method) -> rpc::Method::Begin {
-    if (!requires_login(method)) {
+    if (method.login == rpc::LoginRule::kHandlerChecks) {
       return method.begin;
     }
     return [&tokens = context_.tokens, method](rpc::Call& call) -> std::unique_ptr<rpc::Handler> {
@@ -200,7 +163,7 @@ std::unique_ptr<rpc::Handler> CallChecks::begin(const rpc::Method& method, rpc::
   if (lacks_leader && has_lost_leader(context_.backend)) {
     return std::make_unique<RefusedCall>(method, call, status_of(fault::kNoLeader));
   }
-  if (may_run_long(method)) {
+  if (method.length == rpc::CallLength::kLong) {
     add_long_call({call.reply(), metadata.needs_leader});
   }
   if (lacks_leader || may_lag_behind_caller(context_.tokens, method, metadata)) {
@@ -210,7 +173,7 @@ std::unique_ptr<rpc::Handler> CallChecks::begin(const rpc::Method& method, rpc::
 }
 
 void CallChecks::count(const rpc::Method& method, const std::string& version) {
-  std::pair<std::string, std::string> key{has_streams(method) ? "stream" : "unary",
+  std::pair<std::string, std::string> key{method.has_streams() ? "stream" : "unary",
                                           version.empty() ? "unknown" : version};
   if (versions_.size() >= kMaxVersions && !versions_.contains(key)) {
     key.second = "other";

@@ -9,7 +9,7 @@
 //      replicated through the log. The call waits until this member has applied everything that was
 //      committed when the call arrived. A token that is still unknown then is invalid, and the
 //      member remembers this. A call that lacks a required login waits in the same way.
-//   3. A learner serves only Status, Snapshot and serializable ranges.
+//   3. A learner serves only the methods that method_table.cc permits.
 //   4. A call that lacks a required login is refused before its request is checked or proposed.
 #pragma once
 

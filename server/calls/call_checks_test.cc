@@ -23,12 +23,15 @@ class Silent final : public rpc::Handler {
   int& messages_;
 };
 
+// These methods need no login.
+constexpr const char* kUnary = "/grpc.health.v1.Health/Check";
+constexpr const char* kStream = "/etcdserverpb.Watch/Watch";
+
 class CallChecksTest : public ServiceTest {
  protected:
   CallChecksTest() {
-    for (const bool streams : {false, true}) {
-      router.add({streams ? "/stream" : "/unary", streams, streams,
-                  [this](rpc::Call&) { return std::make_unique<Silent>(messages); }});
+    for (const char* path : {kUnary, kStream}) {
+      router.add({path, [this](rpc::Call&) { return std::make_unique<Silent>(messages); }});
     }
     add_kv_service(router, context, long_reads);
     calls.require_logins(router);
@@ -69,8 +72,8 @@ class CallChecksTest : public ServiceTest {
 };
 
 TEST_F(CallChecksTest, WithALeaderNoCallIsRefused) {
-  const Open stream{router, "/stream", true};
-  const Open unary{router, "/unary", true};
+  const Open stream{router, kStream, true};
+  const Open unary{router, kUnary, true};
   env.turn();
   EXPECT_EQ(messages, 2);
   EXPECT_FALSE(stream.call.is_finished() || unary.call.is_finished());
@@ -78,10 +81,10 @@ TEST_F(CallChecksTest, WithALeaderNoCallIsRefused) {
 
 TEST_F(CallChecksTest, WithoutALeaderACallThatRequiresOneIsRefused) {
   backend.fail_with(fault::kNoLeader);
-  EXPECT_EQ(status_of_call({router, "/unary", true}), status_of(fault::kNoLeader));
-  EXPECT_EQ(status_of_call({router, "/stream", true}), status_of(fault::kNoLeader));
+  EXPECT_EQ(status_of_call({router, kUnary, true}), status_of(fault::kNoLeader));
+  EXPECT_EQ(status_of_call({router, kStream, true}), status_of(fault::kNoLeader));
   EXPECT_EQ(messages, 0);
-  const Open other{router, "/unary", false};
+  const Open other{router, kUnary, false};
   EXPECT_FALSE(other.call.is_finished());
 }
 
@@ -89,13 +92,13 @@ TEST_F(CallChecksTest, AStreamThatRequiresALeaderIsRefusedBeforeItsFirstMessage)
   backend.fail_with(fault::kNoLeader);
   TestCall call{""};
   call.wants_leader(true);
-  const auto handler = router.find("/stream")->begin(call);
+  const auto handler = router.find(kStream)->begin(call);
   EXPECT_EQ(call.answered<etcdserverpb::ResponseHeader>().status, status_of(fault::kNoLeader));
 }
 
 TEST_F(CallChecksTest, AStreamThatRequiresALeaderEndsSomeTimeAfterTheLeaderWasLost) {
-  const Open asks{router, "/stream", true};
-  const Open does_not{router, "/stream", false};
+  const Open asks{router, kStream, true};
+  const Open does_not{router, kStream, false};
   pass(1);
   backend.fail_with(fault::kNoLeader);
   pass(3);
@@ -106,7 +109,7 @@ TEST_F(CallChecksTest, AStreamThatRequiresALeaderEndsSomeTimeAfterTheLeaderWasLo
 }
 
 TEST_F(CallChecksTest, ANewLeaderRestartsTheTimeLimit) {
-  const Open asks{router, "/stream", true};
+  const Open asks{router, kStream, true};
   for (int i = 0; i < 5; ++i) {
     backend.fail_with(fault::kNoLeader);
     pass(3);
@@ -117,14 +120,14 @@ TEST_F(CallChecksTest, ANewLeaderRestartsTheTimeLimit) {
 }
 
 TEST_F(CallChecksTest, AllStreamsEndWhenTheMemberStops) {
-  const Open stream{router, "/stream", false};
+  const Open stream{router, kStream, false};
   calls.end_all(status_of(fault::kStopped));
   EXPECT_EQ(status_of_call(stream), status_of(fault::kStopped));
 }
 
 TEST_F(CallChecksTest, ACallThatHasEndedIsNotUsed) {
   {
-    const Open stream{router, "/stream", true};
+    const Open stream{router, kStream, true};
   }
   calls.end_all(status_of(fault::kStopped));
   backend.fail_with(fault::kNoLeader);
@@ -167,26 +170,26 @@ TEST_F(CallChecksTest, ALearnerServesOnlySerializableRanges) {
   backend.be_learner();
   EXPECT_TRUE(get("", true).ok());
   EXPECT_EQ(get(""), status_of(fault::kNotForLearners));
-  EXPECT_EQ(status_of_call({router, "/unary", false}), status_of(fault::kNotForLearners));
+  EXPECT_EQ(status_of_call({router, kUnary, false}), status_of(fault::kNotForLearners));
 }
 
 TEST_F(CallChecksTest, AfterTheStartACallWaitsForTheFirstLeader) {
   backend.start_without_leader();
   backend.fail_with(fault::kNoLeader);
-  EXPECT_EQ(status_of_call({router, "/stream", true}), status_of(fault::kNoLeader))
+  EXPECT_EQ(status_of_call({router, kStream, true}), status_of(fault::kNoLeader))
       << "no leader is elected while the call waits";
   backend.before_looking([this] {
     pass(5);
     backend.recover();
   });
-  const Open stream{router, "/stream", true};
+  const Open stream{router, kStream, true};
   EXPECT_FALSE(stream.call.is_finished());
   EXPECT_EQ(messages, 1);
 }
 
 TEST_F(CallChecksTest, ALearnerRefusesWithTheCodeThatTheClientExpects) {
   backend.be_learner();
-  for (const char* path : {"/unary", "/stream", "/etcdserverpb.KV/Range"}) {
+  for (const char* path : {kUnary, kStream, "/etcdserverpb.KV/Range"}) {
     const auto code_for = [&](const char* version) {
       TestCall call{""};
       call.set_client_version(version);

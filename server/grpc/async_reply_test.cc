@@ -52,14 +52,14 @@ TEST(Reply, PartsSentAfterTheCallIsOverAreDropped) {
 
 TEST(Router, FindsMethodsAndPagesByTheirExactPaths) {
   Router router;
-  router.add({"/a.B/C", false, true, [](Call&) { return nullptr; }});
+  router.add({"/etcdserverpb.Watch/Watch", [](Call&) { return nullptr; }});
   router.add_page("/health", [](const PageRequest&, const Reply&) {});
-  ASSERT_NE(router.find("/a.B/C"), nullptr);
-  EXPECT_TRUE(router.find("/a.B/C")->server_streams);
-  EXPECT_EQ(router.find("/a.B/D"), nullptr);
+  ASSERT_NE(router.find("/etcdserverpb.Watch/Watch"), nullptr);
+  EXPECT_TRUE(router.find("/etcdserverpb.Watch/Watch")->server_streams);
+  EXPECT_EQ(router.find("/etcdserverpb.Watch/Wat"), nullptr);
   EXPECT_NE(router.find_page("/health"), nullptr);
   EXPECT_EQ(router.find_page("/health/"), nullptr);
-  EXPECT_THROW(router.add({"/a.B/C", false, false, [](Call&) { return nullptr; }}),
+  EXPECT_THROW(router.add({"/etcdserverpb.Watch/Watch", [](Call&) { return nullptr; }}),
                AssertionFailed);
 }
 

@@ -22,6 +22,7 @@
 #include "quorate/bytes.h"
 #include "quorate/time.h"
 #include "server/grpc/async_reply.h"
+#include "server/grpc/method_table.h"
 #include "server/grpc/status.h"
 
 namespace quorate::rpc {
@@ -94,12 +95,18 @@ struct MethodCounts {
   std::function<void(const Call&, const Status&)> on_failure;
 };
 
-struct Method {
+// A method consists of its row in the table, and of the function that creates its handlers.
+struct Method : MethodRow {
   using Begin = std::function<std::unique_ptr<Handler>(Call&)>;
 
-  std::string path;  // such as `/etcdserverpb.KV/Range`
-  bool client_streams = false;
-  bool server_streams = false;
+  // Requires: method_table.cc and a .proto file describe the method.
+  Method(std::string_view method_path, Begin begin_call);
+  [[nodiscard]] bool has_streams() const { return client_streams || server_streams; }
+  // Returns a name such as `KV/Range`.
+  [[nodiscard]] std::string_view name() const { return path.substr(path.find('.') + 1); }
+
+  bool client_streams;
+  bool server_streams;
   Begin begin;
   // Router::intercept() copies methods. All copies share these counters.
   std::shared_ptr<MethodCounts> counts = std::make_shared<MethodCounts>();

@@ -47,12 +47,12 @@ bool count_fields(CodedInputStream& input, const Descriptor& type, std::int64_t&
 
 }  // namespace
 
-const Descriptor& request_type_of(std::string path) {
-  path.erase(0, 1);
-  std::ranges::replace(path, '/', '.');
-  const auto* method = google::protobuf::DescriptorPool::generated_pool()->FindMethodByName(path);
-  QUORATE_ASSERT(method != nullptr, path);
-  return *method->input_type();
+const google::protobuf::MethodDescriptor& descriptor_of(std::string_view path) {
+  std::string name{path.substr(1)};
+  std::ranges::replace(name, '/', '.');
+  const auto* method = google::protobuf::DescriptorPool::generated_pool()->FindMethodByName(name);
+  QUORATE_ASSERT(method != nullptr, "no file in server/proto defines " + name);
+  return *method;
 }
 
 bool has_at_most_fields(std::string_view message, const Descriptor& type, std::size_t limit) {

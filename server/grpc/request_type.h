@@ -2,16 +2,15 @@
 #pragma once
 
 #include <cstddef>
-#include <string>
 #include <string_view>
 
 #include <google/protobuf/descriptor.h>
 
 namespace quorate::rpc {
 
-// Returns the type of a method's requests. An example of a path is `/etcdserverpb.Auth/UserAdd`.
+// Returns the definition of a method. An example of a path is `/etcdserverpb.Auth/UserAdd`.
 // Requires: a .proto file defines the method.
-const google::protobuf::Descriptor& request_type_of(std::string path);
+const google::protobuf::MethodDescriptor& descriptor_of(std::string_view path);
 
 // Returns whether an encoded message is well-formed and has at most `limit` fields, including
 // nested ones. Each byte in a list of numbers counts as a field. This is much cheaper than parsing.

@@ -8,7 +8,7 @@ namespace quorate::rpc {
 
 void Router::add(Method method) {
   QUORATE_ASSERT(method.begin != nullptr);
-  std::string path = method.path;
+  std::string path{method.path};
   const bool is_new = methods_.emplace(std::move(path), std::move(method)).second;
   QUORATE_ASSERT(is_new);
 }

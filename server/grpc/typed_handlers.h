@@ -95,9 +95,9 @@ class UnaryHandler final : public Handler {
 };
 
 template <class Request, class Response>
-Method unary(std::string path, Unary<Request, Response> body) {
+Method unary(std::string_view path, Unary<Request, Response> body) {
   auto shared = std::make_shared<const Unary<Request, Response>>(std::move(body));
-  return {std::move(path), false, false, [shared](Call& call) -> std::unique_ptr<Handler> {
+  return {path, [shared](Call& call) -> std::unique_ptr<Handler> {
             return std::make_unique<UnaryHandler<Request, Response>>(call, shared);
           }};
 }

@@ -65,8 +65,8 @@ void Connection::received(std::string_view bytes) {
   }
 }
 
-rpc::RequestTicket Connection::admit_request(std::size_t bytes, RequestKind kind) {
-  if (kind == RequestKind::kWrite) {
+rpc::RequestTicket Connection::admit_request(std::size_t bytes, rpc::OverloadClass overload) {
+  if (overload == rpc::OverloadClass::kLimited) {
     return shares_.admit_write(*this, bytes, input_->arrival());
   }
   return shares_.admit_request(*this, bytes);

@@ -74,7 +74,7 @@ class Connection final : public MeteredConnection, private env::StreamEvents, pr
   void on_timeout() override;
   bool client_is_reading() override;
   void want(bool more) override;
-  rpc::RequestTicket admit_request(std::size_t bytes, RequestKind kind) override;
+  rpc::RequestTicket admit_request(std::size_t bytes, rpc::OverloadClass overload) override;
   [[nodiscard]] std::string peer() const override { return stream_->peer(); }
   [[nodiscard]] std::string user() const override { return stream_->user(); }
 

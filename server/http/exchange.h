@@ -13,12 +13,10 @@
 
 #include "quorate/bytes.h"
 #include "server/grpc/async_reply.h"
+#include "server/grpc/method_table.h"
 #include "server/http/headers.h"
 
 namespace quorate::http {
-
-// An overloaded member refuses only writes (write_queue.h).
-enum class RequestKind : std::uint8_t { kWrite, kOther };
 
 // Receives the body of a request, and the events of its exchange.
 class Receiver {
@@ -55,7 +53,7 @@ class Exchange {
   [[nodiscard]] virtual bool has_trailers() const = 0;
   // Returns a ticket for a request message of this size, or null if the client has too many pending
   // requests (fair_shares.h).
-  virtual rpc::RequestTicket admit_request(std::size_t bytes, RequestKind kind) = 0;
+  virtual rpc::RequestTicket admit_request(std::size_t bytes, rpc::OverloadClass overload) = 0;
 
   // ---- The response: a head, any number of parts, and the end
 

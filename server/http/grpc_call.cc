@@ -117,7 +117,7 @@ void GrpcCall::received(std::string_view bytes) {
   while (!is_over() && reader_.next(bytes, message)) {
     const std::size_t limit = call_context_.options.max_message_fields;
     if (message.size() > limit &&
-        !rpc::has_at_most_fields(message, rpc::request_type_of(method_.path), limit)) {
+        !rpc::has_at_most_fields(message, *rpc::descriptor_of(method_.path).input_type(), limit)) {
       fail({rpc::Code::kInvalidArgument,
             fmt::format("the request is malformed, or has more than {} fields; split it", limit)});
       return;

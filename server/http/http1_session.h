@@ -48,8 +48,8 @@ class Http1Session final : public Session {
     void write(Bytes part) override;
     void finish(const Headers& trailers) override;
     void respond_only(int status, const Headers& fields) override;
-    rpc::RequestTicket admit_request(std::size_t bytes, RequestKind kind) override {
-      return session_.owner_.admit_request(bytes, kind);
+    rpc::RequestTicket admit_request(std::size_t bytes, rpc::OverloadClass overload) override {
+      return session_.owner_.admit_request(bytes, overload);
     }
     [[nodiscard]] std::size_t unsent() const override { return session_.out_.size(); }
 

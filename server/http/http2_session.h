@@ -111,8 +111,8 @@ class Http2Session final : public Session, public CallbackExceptions<Http2Sessio
   [[nodiscard]] std::string peer() const { return owner_.peer(); }
   [[nodiscard]] std::string user() const { return owner_.user(); }
   void has_output() { owner_.has_output(); }
-  rpc::RequestTicket admit_request(std::size_t bytes, RequestKind kind) {
-    return owner_.admit_request(bytes, kind);
+  rpc::RequestTicket admit_request(std::size_t bytes, rpc::OverloadClass overload) {
+    return owner_.admit_request(bytes, overload);
   }
   // Reports that the memory for the request of a stream has changed.
   void count_request(std::size_t before, std::size_t after) { request_bytes_ += after - before; }

@@ -202,8 +202,8 @@ std::string Http2Stream::user() const { return session_.user(); }
 
 std::shared_ptr<rpc::SendBacklog> Http2Stream::backlog() const { return session_.backlog(); }
 
-rpc::RequestTicket Http2Stream::admit_request(std::size_t bytes, RequestKind kind) {
-  return session_.admit_request(bytes, kind);
+rpc::RequestTicket Http2Stream::admit_request(std::size_t bytes, rpc::OverloadClass overload) {
+  return session_.admit_request(bytes, overload);
 }
 
 void Http2Stream::count_unsent(std::size_t now) {

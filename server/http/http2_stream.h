@@ -85,7 +85,7 @@ class Http2Stream final : public Exchange {
   void write(Bytes part) override;
   void finish(const Headers& trailers) override;
   void respond_only(int status, const Headers& fields) override;
-  rpc::RequestTicket admit_request(std::size_t bytes, RequestKind kind) override;
+  rpc::RequestTicket admit_request(std::size_t bytes, rpc::OverloadClass overload) override;
   [[nodiscard]] std::size_t unsent() const override { return unsent_; }
   [[nodiscard]] std::shared_ptr<rpc::SendBacklog> backlog() const override;
 

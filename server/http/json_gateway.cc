@@ -251,7 +251,7 @@ void GatewayCall::parse_object(std::string text) {
     pass_parsed(encode_request(text, route_, call_context_.options));
     return;
   }
-  if (rpc::RequestTicket ticket = admit(text.size(), RequestKind::kOther)) {
+  if (rpc::RequestTicket ticket = admit(text.size(), rpc::OverloadClass::kExempt)) {
     long_request_ = std::make_unique<LongRequest>(*this, std::move(text), std::move(ticket));
   }
 }

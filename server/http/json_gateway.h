@@ -27,7 +27,7 @@ std::string error_json(const rpc::Status& status);
 
 // The target of a gateway path. `method` is null if etcd has the method but this server does not.
 struct Route {
-  std::string path;  // the method's path, such as `/etcdserverpb.KV/Range`
+  std::string_view path;  // the method's path, such as `/etcdserverpb.KV/Range`
   const rpc::Method* method = nullptr;
   const google::protobuf::Message* request = nullptr;  // prototypes of the messages
   const google::protobuf::Message* response = nullptr;

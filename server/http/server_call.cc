@@ -8,18 +8,6 @@
 #include "base/assert.h"
 
 namespace quorate::http {
-namespace {
-
-// Compactions, revocations and the commands of operators do not count as writes, because they may
-// be needed to end an overload.
-RequestKind request_kind_of(std::string_view path) {
-  const bool is_write = path == "/etcdserverpb.KV/Txn" || path == "/etcdserverpb.KV/Put" ||
-                        path == "/etcdserverpb.KV/DeleteRange" ||
-                        path == "/etcdserverpb.Lease/LeaseGrant";
-  return is_write ? RequestKind::kWrite : RequestKind::kOther;
-}
-
-}  // namespace
 
 ServerCall::ServerCall(const CallContext& call_context, Exchange& exchange,
                        const rpc::Method& method, rpc::Metadata metadata,
@@ -52,8 +40,8 @@ void ServerCall::begin() {
 
 // ---- From the client
 
-rpc::RequestTicket ServerCall::admit(std::size_t bytes, RequestKind kind) {
-  rpc::RequestTicket ticket = exchange_.admit_request(bytes, kind);
+rpc::RequestTicket ServerCall::admit(std::size_t bytes, rpc::OverloadClass overload) {
+  rpc::RequestTicket ticket = exchange_.admit_request(bytes, overload);
   if (!ticket) {
     fail({rpc::Code::kResourceExhausted, "etcdserver: too many requests"});
   }
@@ -69,7 +57,7 @@ bool ServerCall::pass_message(std::string_view message) {
           fmt::format("{} accepts one message, but the client sent more", method_.path)});
     return false;
   }
-  ticket_ = admit(message.size(), request_kind_of(method_.path));
+  ticket_ = admit(message.size(), method_.overload);
   if (!ticket_) {
     return false;
   }

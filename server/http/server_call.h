@@ -51,7 +51,7 @@ class ServerCall : public Receiver, public rpc::Call, private rpc::ReplyReceiver
   // function last.
   void begin();
   // Returns a ticket for a message of this size, or ends the call and returns null.
-  rpc::RequestTicket admit(std::size_t bytes, RequestKind kind);
+  rpc::RequestTicket admit(std::size_t bytes, rpc::OverloadClass overload);
   // Passes one message of the client to the handler. Returns false if the call is over.
   bool pass_message(std::string_view message);
   // Notifies the handler that the client has sent its last message.

@@ -47,7 +47,7 @@ class SessionOwner {
   // Resumes (true) or pauses (false) reading from the socket.
   virtual void want(bool more) = 0;
   // See Exchange::admit_request().
-  virtual rpc::RequestTicket admit_request(std::size_t bytes, RequestKind kind) = 0;
+  virtual rpc::RequestTicket admit_request(std::size_t bytes, rpc::OverloadClass overload) = 0;
   [[nodiscard]] virtual std::string peer() const = 0;
   // Returns the user that the client's certificate names, or an empty string.
   [[nodiscard]] virtual std::string user() const = 0;

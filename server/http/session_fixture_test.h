@@ -142,9 +142,9 @@ class World {
           ++seen.grants;
           answer(pb::LeaseGrantResponse{});
         }));
-    router_.add({"/etcdserverpb.Lease/LeaseKeepAlive", true, true,
+    router_.add({"/etcdserverpb.Lease/LeaseKeepAlive",
                  [this](rpc::Call& call) { return std::make_unique<EchoStream>(call, seen); }});
-    router_.add({"/etcdserverpb.Watch/Watch", true, true,
+    router_.add({"/etcdserverpb.Watch/Watch",
                  [this](rpc::Call& call) { return std::make_unique<EventStream>(call, seen); }});
     router_.add_page("/health", [this](const rpc::PageRequest& request, const rpc::Reply& reply) {
       ++seen.pages;
@@ -225,7 +225,8 @@ class Client : public SessionOwner {
   bool is_wanted = true;
 
  private:
-  rpc::RequestTicket admit_request(std::size_t /*bytes*/, RequestKind /*kind*/) override {
+  rpc::RequestTicket admit_request(std::size_t /*bytes*/,
+                                   rpc::OverloadClass /*overload*/) override {
     return ticket;
   }
   void has_output() override {}

@@ -37,11 +37,11 @@ void trace_calls(rpc::Router& router, env::Env& env, NodeId self,
     call.on_end([add](rpc::Code code) { add("return", outcome_name(code)); });
   };
   router.intercept([trace](const rpc::Method& method) -> rpc::Method::Begin {
-    if (method.client_streams || method.server_streams) {
+    if (method.has_streams()) {
       return method.begin;
     }
     return [trace, method](rpc::Call& call) {
-      trace(std::string_view{method.path}.substr(method.path.find('.') + 1), call);
+      trace(method.name(), call);
       return method.begin(call);
     };
   });

@@ -221,9 +221,12 @@ void Console::measure(const rpc::Router& router) {
   if (settings_.page.empty()) {
     return;
   }
-  for (const std::string name : {"Range", "Put", "DeleteRange", "Txn"}) {
-    auto& durations = name == "Range" ? reads_ : writes_;
-    auto& observers = router.find("/etcdserverpb.KV/" + name)->counts->observers;
+  for (const auto& [path, method] : router.methods()) {
+    if (method.console_rate == rpc::ConsoleRate::kNoRate) {
+      continue;
+    }
+    auto& durations = method.console_rate == rpc::ConsoleRate::kReadRate ? reads_ : writes_;
+    auto& observers = method.counts->observers;
     observers.emplace_back([&durations](Duration took, rpc::Code) { durations.add(took); });
   }
 }

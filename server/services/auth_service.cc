@@ -363,35 +363,33 @@ void auth_status(ServiceContext& context, rpc::Call& call, const pb::AuthStatusR
 }  // namespace
 
 void add_auth_service(rpc::Router& router, ServiceContext& context, env::Worker& worker) {
-  const std::string auth = "/etcdserverpb.Auth/";
-  const auto path = [&auth](const char* name) { return auth + name; };
-  add_unary(router, context, path("AuthEnable").c_str(),
+  add_unary(router, context, "/etcdserverpb.Auth/AuthEnable",
             propose_unchanged<pb::AuthEnableRequest, pb::AuthEnableResponse>);
-  add_unary(router, context, path("AuthDisable").c_str(),
+  add_unary(router, context, "/etcdserverpb.Auth/AuthDisable",
             propose_unchanged<pb::AuthDisableRequest, pb::AuthDisableResponse>);
-  add_unary(router, context, path("AuthStatus").c_str(), auth_status);
-  add_unary(router, context, path("Authenticate").c_str(), authenticate, worker);
-  add_unary(router, context, path("UserAdd").c_str(), user_add, worker);
-  add_unary(router, context, path("UserChangePassword").c_str(), change_password, worker);
-  add_unary(router, context, path("UserGet").c_str(), user_get);
-  add_unary(router, context, path("UserList").c_str(), user_list);
-  add_unary(router, context, path("UserDelete").c_str(),
+  add_unary(router, context, "/etcdserverpb.Auth/AuthStatus", auth_status);
+  add_unary(router, context, "/etcdserverpb.Auth/Authenticate", authenticate, worker);
+  add_unary(router, context, "/etcdserverpb.Auth/UserAdd", user_add, worker);
+  add_unary(router, context, "/etcdserverpb.Auth/UserChangePassword", change_password, worker);
+  add_unary(router, context, "/etcdserverpb.Auth/UserGet", user_get);
+  add_unary(router, context, "/etcdserverpb.Auth/UserList", user_list);
+  add_unary(router, context, "/etcdserverpb.Auth/UserDelete",
             propose_unchanged<pb::AuthUserDeleteRequest, pb::AuthUserDeleteResponse>);
-  add_unary(router, context, path("UserGrantRole").c_str(),
+  add_unary(router, context, "/etcdserverpb.Auth/UserGrantRole",
             propose_unchanged<pb::AuthUserGrantRoleRequest, pb::AuthUserGrantRoleResponse>);
-  add_unary(router, context, path("UserRevokeRole").c_str(),
+  add_unary(router, context, "/etcdserverpb.Auth/UserRevokeRole",
             propose_unchanged<pb::AuthUserRevokeRoleRequest, pb::AuthUserRevokeRoleResponse>);
-  add_unary(router, context, path("RoleAdd").c_str(),
+  add_unary(router, context, "/etcdserverpb.Auth/RoleAdd",
             propose_unchanged<pb::AuthRoleAddRequest, pb::AuthRoleAddResponse>);
-  add_unary(router, context, path("RoleGet").c_str(), role_get);
-  add_unary(router, context, path("RoleList").c_str(), role_list);
-  add_unary(router, context, path("RoleDelete").c_str(),
+  add_unary(router, context, "/etcdserverpb.Auth/RoleGet", role_get);
+  add_unary(router, context, "/etcdserverpb.Auth/RoleList", role_list);
+  add_unary(router, context, "/etcdserverpb.Auth/RoleDelete",
             propose_unchanged<pb::AuthRoleDeleteRequest, pb::AuthRoleDeleteResponse>);
   add_unary(
-      router, context, path("RoleGrantPermission").c_str(),
+      router, context, "/etcdserverpb.Auth/RoleGrantPermission",
       propose_unchanged<pb::AuthRoleGrantPermissionRequest, pb::AuthRoleGrantPermissionResponse>);
   add_unary(
-      router, context, path("RoleRevokePermission").c_str(),
+      router, context, "/etcdserverpb.Auth/RoleRevokePermission",
       propose_unchanged<pb::AuthRoleRevokePermissionRequest, pb::AuthRoleRevokePermissionResponse>);
 }
 

@@ -69,7 +69,7 @@ class WatchHealth final
 
 void add_health_service(rpc::Router& router, ServiceContext& context) {
   add_unary(router, context, "/grpc.health.v1.Health/Check", check_health);
-  router.add({"/grpc.health.v1.Health/Watch", false, true,
+  router.add({"/grpc.health.v1.Health/Watch",
               [&context](rpc::Call& call) -> std::unique_ptr<rpc::Handler> {
                 return std::make_unique<WatchHealth>(call, context);
               }});

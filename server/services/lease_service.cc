@@ -336,7 +336,7 @@ void add_lease_service(rpc::Router& router, ServiceContext& context) {
   add_unary(router, context, "/etcdserverpb.Lease/LeaseRevoke", revoke);
   add_unary(router, context, "/etcdserverpb.Lease/LeaseLeases", leases);
   add_unary(router, context, "/etcdserverpb.Lease/LeaseTimeToLive", time_to_live);
-  router.add({"/etcdserverpb.Lease/LeaseKeepAlive", true, true,
+  router.add({"/etcdserverpb.Lease/LeaseKeepAlive",
               [&context, permitted = std::make_shared<PermittedLeases>()](rpc::Call& call) {
                 return std::make_unique<KeepAlive>(call, context, permitted);
               }});

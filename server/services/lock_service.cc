@@ -45,7 +45,7 @@ void unlock(ServiceContext& context, rpc::Call& call, const v3lockpb::UnlockRequ
 }  // namespace
 
 void add_lock_service(rpc::Router& router, ServiceContext& context, LockQueues& queues) {
-  router.add({"/v3lockpb.Lock/Lock", false, false,
+  router.add({"/v3lockpb.Lock/Lock",
               [&context, &queues](rpc::Call& call) -> std::unique_ptr<rpc::Handler> {
                 return std::make_unique<LockCall>(call, context, queues);
               }});
@@ -203,11 +203,11 @@ class Observe final : public rpc::StreamHandler<election::LeaderRequest, electio
 }  // namespace
 
 void add_election_service(rpc::Router& router, ServiceContext& context, LockQueues& queues) {
-  router.add({"/v3electionpb.Election/Campaign", false, false,
+  router.add({"/v3electionpb.Election/Campaign",
               [&context, &queues](rpc::Call& call) -> std::unique_ptr<rpc::Handler> {
                 return std::make_unique<Campaign>(call, context, queues);
               }});
-  router.add({"/v3electionpb.Election/Observe", false, true,
+  router.add({"/v3electionpb.Election/Observe",
               [&context, &queues](rpc::Call& call) -> std::unique_ptr<rpc::Handler> {
                 return std::make_unique<Observe>(call, context, queues);
               }});

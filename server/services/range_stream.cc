@@ -209,10 +209,9 @@ class RangeStream final : public rpc::StreamHandler<pb::RangeRequest, pb::RangeS
 
 void add_range_stream(rpc::Router& router, ServiceContext& context, env::Executor& loop,
                       env::Worker& worker) {
-  router.add(
-      {"/etcdserverpb.KV/RangeStream", false, true, [&context, &loop, &worker](rpc::Call& call) {
-         return std::make_unique<RangeStream>(call, context, loop, worker);
-       }});
+  router.add({"/etcdserverpb.KV/RangeStream", [&context, &loop, &worker](rpc::Call& call) {
+                return std::make_unique<RangeStream>(call, context, loop, worker);
+              }});
 }
 
 }  // namespace quorate::server

@@ -140,7 +140,7 @@ void SnapshotStreams::send(SnapshotStream& stream) {
 }
 
 void add_snapshot_service(rpc::Router& router, ServiceContext& context, SnapshotStreams& streams) {
-  router.add({"/etcdserverpb.Maintenance/Snapshot", false, true,
+  router.add({"/etcdserverpb.Maintenance/Snapshot",
               [&context, &streams](rpc::Call& call) -> std::unique_ptr<rpc::Handler> {
                 return std::make_unique<SnapshotCall>(call, context, streams);
               }});

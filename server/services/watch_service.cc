@@ -30,7 +30,7 @@ class WatchStream final : public rpc::StreamHandler<pb::WatchRequest, pb::WatchR
 }  // namespace
 
 void add_watch_service(rpc::Router& router, ServiceContext& context, WatchHub& hub) {
-  router.add({"/etcdserverpb.Watch/Watch", true, true,
+  router.add({"/etcdserverpb.Watch/Watch",
               [&context, &hub](rpc::Call& call) -> std::unique_ptr<rpc::Handler> {
                 return std::make_unique<WatchStream>(call, hub, context.tokens);
               }});

@@ -155,26 +155,6 @@ void ApplyTimes::applied() {
   }
 }
 
-namespace {
-
-// Returns etcd's name for the requests of a method, or an empty string if etcd does not measure
-// them.
-std::string measured_type_of(const std::string& path) {
-  std::string name = path.substr(path.rfind('/') + 1);
-  if (path.starts_with("/etcdserverpb.Auth/")) {
-    return name.starts_with("Auth") ? name : "Auth" + name;
-  }
-  for (const char* type :
-       {"Range", "Put", "DeleteRange", "Txn", "LeaseGrant", "LeaseRevoke", "Alarm"}) {
-    if (name == type) {
-      return name;
-    }
-  }
-  return name == "Compact" ? "Compaction" : "";
-}
-
-}  // namespace
-
 void CallTimes::measure(const rpc::Router& router, bool all_methods) {
   const Histogram empty{std::chrono::milliseconds{1}, 14};
   for (const auto& [path, method] : router.methods()) {
@@ -183,7 +163,7 @@ void CallTimes::measure(const rpc::Router& router, bool all_methods) {
       method.counts->observers.emplace_back(
           [&times](Duration time, rpc::Code) { times.add(time); });
     }
-    if (const std::string type = measured_type_of(path); !type.empty()) {
+    if (const std::string type{method.metric_type}; !type.empty()) {
       Histogram& succeeded = request_times_.try_emplace({type, true}, empty).first->second;
       Histogram& failed = request_times_.try_emplace({type, false}, empty).first->second;
       method.counts->observers.emplace_back([&succeeded, &failed](Duration time, rpc::Code code) {

@@ -68,8 +68,9 @@ def methods():
 
 def json_routes():
     """Returns (name of a method, path) for each route of the JSON gateway."""
-    source = (ROOT / "server/http/json_gateway_routes.cc").read_text()
-    return [(name, f"/v3/{path}") for path, name in re.findall(r'{"([^"]+)",\s+"\w+\.(\w+\.\w+)"}', source)]
+    rows = re.findall(r'{"/[\w.]+\.(\w+)/(\w+)", "([^"]*)"', (ROOT / "server/grpc/method_table.cc").read_text())
+    assert rows, "the table of methods has another format"
+    return [(f"{service}.{method}", f"/v3/{path}") for service, method, paths in rows for path in paths.split()]
 
 
 def _described():

@@ -52,10 +52,10 @@ class Host {
           ++asked;
           answer({rpc::Code::kUnavailable, "etcdserver: request timed out"});
         }));
-    router_.add({kKeepAlive, true, true,
+    router_.add({kKeepAlive,
                  [this](rpc::Call& call) { return std::make_unique<EchoStream>(call, seen_); }});
-    router_.add({kWatch, true, true,
-                 [this](rpc::Call& call) { return std::make_unique<EventStream>(call, seen_); }});
+    router_.add(
+        {kWatch, [this](rpc::Call& call) { return std::make_unique<EventStream>(call, seen_); }});
     auto started = http::start_server(env, {}, router_, {{{"127.0.0.1", 0}, {}, {}}});
     QUORATE_ASSERT(started.has_value());
     server_ = std::move(started.value().server);

@@ -58,11 +58,11 @@ class FakeAuthServer {
           answer(pb::HashKVResponse{});
         }));
     router_.add(
-        {"/etcdserverpb.Lease/LeaseKeepAlive", true, true, [this](rpc::Call& call) {
+        {"/etcdserverpb.Lease/LeaseKeepAlive", [this](rpc::Call& call) {
            return std::make_unique<Once<pb::LeaseKeepAliveRequest, pb::LeaseKeepAliveResponse>>(
                call, [this](rpc::Call& on, const auto&) { renew(on); });
          }});
-    router_.add({"/etcdserverpb.Watch/Watch", true, true, [this](rpc::Call& call) {
+    router_.add({"/etcdserverpb.Watch/Watch", [this](rpc::Call& call) {
                    return std::make_unique<Once<pb::WatchRequest, pb::WatchResponse>>(
                        call, [this](rpc::Call& on, const pb::WatchRequest& request) {
                          tell(on, request.create_request().start_revision());
@@ -164,7 +164,7 @@ class FakeLockServer {
           answer(pb::DeleteRangeResponse{});
         }));
     router_.add(
-        {"/etcdserverpb.Watch/Watch", true, true, [this](rpc::Call& call) {
+        {"/etcdserverpb.Watch/Watch", [this](rpc::Call& call) {
            return std::make_unique<FakeAuthServer::Once<pb::WatchRequest, pb::WatchResponse>>(
                call, [this](rpc::Call& on, const auto&) { watch(on); });
          }});
