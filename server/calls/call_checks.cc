@@ -76,7 +76,7 @@ class DelayedCall final : public rpc::Handler, private rpc::ReplyReceiver {
     }
     bytes_ += bytes.size();
     if (method_.client_streams &&
-        (bytes_ > context_.limits.max_request_bytes || messages_.size() == kMaxDelayedMessages)) {
+        (bytes_ > context_.settings.max_request_bytes || messages_.size() == kMaxDelayedMessages)) {
       const bool has_token = !call_.metadata().token.empty();
       call_.finish(status_of(has_token ? fault::kInvalidToken : fault::kNoLeader));
       return;

@@ -14,7 +14,7 @@
 
 #include "quorate/time.h"
 #include "server/api/client_errors.h"
-#include "server/api/service_limits.h"
+#include "server/api/settings.h"
 #include "server/auth/credentials.h"
 #include "server/cluster/backend.h"
 #include "server/grpc/call.h"
@@ -37,7 +37,7 @@ struct AnonymousCalls {
 struct ServiceContext {
   Backend& backend;
   Tokens& tokens;
-  ServiceLimits limits;
+  ServiceSettings settings;
   std::string version;  // the version that clients see
   std::function<Instant()> now;
   std::function<std::uint64_t()> random;

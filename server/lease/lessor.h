@@ -21,7 +21,7 @@
 
 #include <absl/container/btree_set.h>
 #include "env/executor.h"
-#include "server/api/service_limits.h"
+#include "server/api/settings.h"
 #include "server/cluster/backend.h"
 #include "server/store/apply_listener.h"
 #include "server/store/leases.h"

@@ -12,7 +12,7 @@
 #include "env/env.h"
 #include "env/executor.h"
 #include "env/worker.h"
-#include "server/api/service_limits.h"
+#include "server/api/settings.h"
 #include "server/cluster/backend.h"
 
 namespace quorate::server {

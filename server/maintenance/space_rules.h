@@ -5,7 +5,7 @@
 #include <cstdint>
 
 #include "quorate/time.h"
-#include "server/api/service_limits.h"
+#include "server/api/settings.h"
 
 namespace quorate::server {
 

@@ -122,7 +122,7 @@ void respond_to_reader(ServiceContext& context, rpc::Call& call, const Request& 
                     return;
                   }
                   Response response;
-                  fill(response, store->keys(), context.limits.listings, request);
+                  fill(response, store->keys(), context.settings.listings, request);
                   answer(response);
                 });
 }

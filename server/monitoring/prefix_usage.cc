@@ -183,7 +183,7 @@ struct UsageCall {
 void answer_usage(const UsageCall& call, const kv::StoreView& view) {
   const auto is_cancelled = [&] { return call.answer.over() || call.worker.ending().load(); };
   const auto response =
-      UsageScan{view, call.request, call.context.limits.usage_candidates, is_cancelled}.run();
+      UsageScan{view, call.request, call.context.settings.usage_candidates, is_cancelled}.run();
   if (is_cancelled()) {
     call.answer(status_of(fault::kStopped));
   } else if (response) {

@@ -69,7 +69,7 @@ class LongReads {
 
   env::Env& env_;
   ServiceContext& context_;
-  const LongReadLimits& limits_ = context_.limits.long_reads;
+  const LongReadLimits& limits_ = context_.settings.long_reads;
   env::Mailbox<LongRead> mailbox_;
   std::deque<LongRead> new_reads_;
   std::deque<LongRead> undecided_;

@@ -107,7 +107,7 @@ void propose_hashed(const AuthContext& with, rpc::Call& call, const Request& mes
     if (!no_password) {
       hash = kept->password().empty() && !kept->hashedpassword().empty()
                  ? kept->hashedpassword()
-                 : hash_password(kept->password(), context.limits.bcrypt_cost);
+                 : hash_password(kept->password(), context.settings.bcrypt_cost);
     }
     propose(context, identity, make(*kept, hash), answer,
             [](Response&, const kv::StoreOutcome&) {});

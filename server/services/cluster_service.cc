@@ -101,7 +101,7 @@ void collect_leader_view(ServiceContext& context,
     with.self = context.backend.self();
     with.last = raft_status->at.last.index;
     with.is_strict = context.strict_reconfig_check;
-    with.max_learners = context.limits.max_learners;
+    with.max_learners = context.settings.max_learners;
     with.reached_for = context.backend.reached_for();
     for (const PeerStatus& peer : raft_status->peers) {
       with.match[peer.id] = peer.match;

@@ -191,7 +191,7 @@ bool is_serializable(const pb::TxnRequest& message) {
 void txn(ServiceContext& context, LongReads* long_reads, rpc::Call& call,
          const pb::TxnRequest& message, const AnswerTxn& answer) {
   const kv::TxnRequest request = to_request(message);
-  if (const auto refusal = kv::check(request, context.limits.max_txn_operations);
+  if (const auto refusal = kv::check(request, context.settings.max_txn_operations);
       refusal != kv::StoreRefusal::kNone) {
     answer(status_of(refusal));
     return;
@@ -223,7 +223,7 @@ void clean_up(ServiceContext& context, const pb::CompactionResponse& response,
           answer(status);
           return;
         }
-        const auto more = store->clean(context.limits.cleanup.physical_step);
+        const auto more = store->clean(context.settings.cleanup.physical_step);
         if (!more) {
           answer(context.backend.report_store_failure(more.error()));
           return;

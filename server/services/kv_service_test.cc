@@ -96,7 +96,7 @@ TEST_F(KvServiceTest, AnInvalidRequestIsRefusedBeforeItIsLogged) {
   EXPECT_EQ(call<pb::TxnResponse>("/etcdserverpb.KV/Txn", nothing).status,
             status_of(kv::StoreRefusal::kKeyNotFound));
   pb::TxnRequest many;
-  for (std::size_t i = 0; i <= context.limits.max_txn_operations; ++i) {
+  for (std::size_t i = 0; i <= context.settings.max_txn_operations; ++i) {
     many.add_success()->mutable_request_range()->set_key("k");
   }
   EXPECT_EQ(call<pb::TxnResponse>("/etcdserverpb.KV/Txn", many).status,
@@ -336,7 +336,7 @@ TEST_F(KvServiceTest, TheWorkerCountsALongRange) {
 class LargeResponses : public KvServiceTest {
  protected:
   LargeResponses() {
-    context.limits.long_reads = {
+    context.settings.long_reads = {
         .small_response = 400'000, .memory = 1'000'000, .waiting_reads = 1};
     add_kv_service(limited, context, worker);
     put("large", std::string(600'000, 'v'));

@@ -44,7 +44,7 @@ kv::StoreRefusal check_lease_keys(const kv::Store& store, const ClientIdentity& 
 void grant(ServiceContext& context, rpc::Call& call, const pb::LeaseGrantRequest& message,
            const rpc::TypedReply<pb::LeaseGrantResponse>& answer) {
   if (const auto identity = identify(context, call, answer)) {
-    const std::int64_t ttl = std::max(message.ttl(), context.limits.shortest_lease);
+    const std::int64_t ttl = std::max(message.ttl(), context.settings.shortest_lease);
     const CommandCallback settled = response_callback(
         context, answer, [](pb::LeaseGrantResponse& response, const kv::StoreOutcome& outcome) {
           const auto& granted = std::get<kv::LeaseGrantResponse>(outcome.response);

@@ -133,7 +133,7 @@ TEST_F(LeaseServiceTest, TheShortestTtlIsLongerThanAnElection) {
   EXPECT_EQ(shortest_lease(milliseconds{250}), 2);
   EXPECT_EQ(shortest_lease(milliseconds{1000}), 2);
   EXPECT_EQ(shortest_lease(milliseconds{1500}), 3);
-  context.limits.shortest_lease = shortest_lease(milliseconds{4000});
+  context.settings.shortest_lease = shortest_lease(milliseconds{4000});
   pb::LeaseGrantRequest request;
   for (const std::int64_t ttl : {1, 6, 7}) {
     request.set_ttl(ttl);

@@ -178,7 +178,7 @@ class Observe final : public rpc::StreamHandler<election::LeaderRequest, electio
           if (reply.over()) {
             return false;
           }
-          if (first.key.size() + first.value.size() > context.limits.large_observed_bytes &&
+          if (first.key.size() + first.value.size() > context.settings.large_observed_bytes &&
               !reply.has_room()) {
             reply.finish({rpc::Code::kResourceExhausted,
                           "too many responses are unsent for this client; observe fewer elections, "

@@ -131,7 +131,7 @@ class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
   }
 
   ServiceContext& context_;
-  const RangeStreamLimits& limits_ = context_.limits.range_streams;
+  const RangeStreamLimits& limits_ = context_.settings.range_streams;
   env::Worker& worker_;
   const rpc::Reply reply_;
   const std::shared_ptr<const ClientIdentity> identity_;
@@ -197,7 +197,7 @@ class RangeStream final : public rpc::StreamHandler<pb::RangeRequest, pb::RangeS
   }
 
   ServiceContext& context_;
-  const RangeStreamLimits& limits_ = context_.limits.range_streams;
+  const RangeStreamLimits& limits_ = context_.settings.range_streams;
   env::Executor& loop_;
   env::Worker& worker_;
   std::shared_ptr<RangeCursor> cursor_;

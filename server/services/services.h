@@ -81,7 +81,7 @@ std::int64_t shortest_lease(Duration election_timeout);
 class Services final : public kv::ApplyListener {
  public:
   struct ServicesSettings {
-    ServiceLimits limits;
+    ServiceSettings limits;
     std::string version = "3.7.1";
     bool peers_use_tls = false;
     bool strict_reconfig_check = true;  // see LeaderView::is_strict
@@ -107,7 +107,7 @@ class Services final : public kv::ApplyListener {
   // `env`, `loop` and `backend` must outlive this object.
   Services(env::Env& env, env::Executor& loop, Backend& backend, const ServicesSettings& settings);
 
-  [[nodiscard]] const ServiceLimits& limits() const { return context_.limits; }
+  [[nodiscard]] const ServiceSettings& limits() const { return context_.settings; }
   // Adds all services. The router must not outlive this object.
   void add_to(rpc::Router& router);
   // Adds /version and /members to the layer of the peer port (peer_pages.h).

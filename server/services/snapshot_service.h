@@ -50,7 +50,7 @@ class SnapshotStreams {
   void send(SnapshotStream& stream);
 
   ServiceContext& context_;
-  const BackupLimits& limits_ = context_.limits.backups;
+  const BackupLimits& limits_ = context_.settings.backups;
   env::Mailbox<std::unique_ptr<SnapshotStream>> mailbox_;
   std::vector<std::unique_ptr<SnapshotStream>> arrived_;
   std::vector<std::unique_ptr<SnapshotStream>> streams_;

@@ -154,7 +154,7 @@ TEST_F(SnapshotServiceTest, NothingIsSentToAClientThatHasLeft) {
 }
 
 TEST_F(SnapshotServiceTest, IsRefusedWhileTooManyOthersAreSent) {
-  context.limits.backups.streams = 1;
+  context.settings.backups.streams = 1;
   TestCall slow{""};
   slow.crowd();
   router.find("/etcdserverpb.Maintenance/Snapshot")->begin(slow)->on_message("");

@@ -1,5 +1,5 @@
-// StoreLimits: the budgets and thresholds of the store. They are a part of ServiceLimits
-// (server/api/service_limits.h), and no limit here may change the effect of a command.
+// StoreLimits: the budgets and thresholds of the store. They are a part of ServiceSettings
+// (server/api/settings.h), and no limit here may change the effect of a command.
 #pragma once
 
 #include <cstddef>

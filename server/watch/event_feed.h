@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "env/env.h"
-#include "server/api/service_limits.h"
+#include "server/api/settings.h"
 #include "server/store/apply_listener.h"
 #include "server/watch/recent_values.h"
 

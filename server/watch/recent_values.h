@@ -12,7 +12,7 @@
 #include <span>
 
 #include "quorate/time.h"
-#include "server/api/service_limits.h"
+#include "server/api/settings.h"
 #include "server/store/key_value.h"
 
 namespace quorate::server {

@@ -16,8 +16,8 @@ namespace {
 class WatchWakesTest : public ServiceTest {
  protected:
   WatchWakesTest() {
-    context.limits.watches.checks_invariants = true;
-    context.limits.watches.max_pending_bytes = 1'000;
+    context.settings.watches.checks_invariants = true;
+    context.settings.watches.max_pending_bytes = 1'000;
     backend.tell([this](kv::AppliedBatch& applied) { hub.applied(applied); });
     hub.begin(backend.store());
   }
@@ -126,7 +126,7 @@ TEST_F(WatchWakesTest, AWatchOfASlowClientCatchesUpWhenTheClientHasRoom) {
 }
 
 TEST_F(WatchWakesTest, OnlyTheWatchesOfItsKeysFallBehindALargeDeletion) {
-  context.limits.watches.comparisons_per_turn = 5;
+  context.settings.watches.comparisons_per_turn = 5;
   for (const char* key : {"b", "c", "d", "e", "f", "g"}) {
     put(key);
   }
@@ -286,7 +286,7 @@ TEST_F(WatchWakesTest, ABatchWithTooManyEventsPausesOnlyTheWatchesOfItsKeys) {
 }
 
 TEST_F(WatchWakesTest, ManyWatchesThatCatchUpSendOnlyWhatTheirClientReads) {
-  context.limits.watches.round_bytes = context.limits.watches.unsent_bytes = 25'000;
+  context.settings.watches.round_bytes = context.settings.watches.unsent_bytes = 25'000;
   propose(kv::PutRequest{"a", std::string(10'000, 'v')});
   TestCall call{""};
   call.read_slowly();
@@ -331,7 +331,7 @@ class LargeRevisionTest : public WatchWakesTest {
 };
 
 TEST_F(LargeRevisionTest, IsReadInPiecesAndSentInOneResponse) {
-  context.limits.watches.previous = {.bytes = 3000, .records_per_read = 3};
+  context.settings.watches.previous = {.bytes = 3000, .records_per_read = 3};
   delete_under_watch();
   const pb::WatchResponse response = last_of(client);
   ASSERT_EQ(response.events_size(), 10);
@@ -341,7 +341,7 @@ TEST_F(LargeRevisionTest, IsReadInPiecesAndSentInOneResponse) {
 }
 
 TEST_F(LargeRevisionTest, CancelsOnlyItsWatchIfItExceedsTheLargestResponse) {
-  context.limits.watches.recent_batch_bytes = 5000;
+  context.settings.watches.recent_batch_bytes = 5000;
   client.limit_messages(9000);
   delete_under_watch();
   EXPECT_TRUE(last_of(client).canceled());

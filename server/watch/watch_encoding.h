@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "server/api/service_limits.h"
+#include "server/api/settings.h"
 #include "server/proto/watch.pb.h"
 #include "server/store/watch_history.h"
 

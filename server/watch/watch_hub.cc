@@ -20,7 +20,7 @@ WatchHub::WatchHub(env::Env& env, ServiceContext& context, env::Worker& reader)
     : env_(env),
       backend_(context.backend),
       reader_(reader),
-      limits_(context.limits.watches),
+      limits_(context.settings.watches),
       streams_(env, context, limits_, watches_, feed_) {
   actor_ = env_.start_actor("watches", [this] { work(); });
 }

@@ -11,7 +11,7 @@ namespace {
 class WatchHubTest : public ServiceTest {
  protected:
   WatchHubTest() {
-    context.limits.watches.checks_invariants = true;
+    context.settings.watches.checks_invariants = true;
     add_watch_service(router, context, hub);
     hub.begin(backend.store());
   }
@@ -435,7 +435,7 @@ TEST_F(WatchHubTest, TheWatchesOfAClosedStreamAreRemovedOverSeveralTurns) {
 
 TEST_F(WatchHubTest, LongKeysReduceThePermittedNumberOfWatches) {
   SteppedEnv own_env;
-  context.limits.watches.max_watches = 10;
+  context.settings.watches.max_watches = 10;
   WatchHub small{own_env, context, reader};
   TestCall call{""};
   const auto stream = small.open(call.reply());

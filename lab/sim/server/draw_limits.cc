@@ -45,7 +45,7 @@ void lower_store_limits(LimitLowering lower, kv::StoreLimits& limits) {
   lower.bytes(limits.transfer_step_bytes);
 }
 
-void lower_read_limits(LimitLowering lower, server::ServiceLimits& limits) {
+void lower_read_limits(LimitLowering lower, server::ServiceSettings& limits) {
   lower.bytes(limits.long_reads.small_response);
   lower.bytes(limits.long_reads.memory);
   lower.number(limits.long_reads.waiting_reads, 1, 8);
@@ -97,7 +97,7 @@ void lower_watch_limits(LimitLowering lower, server::WatchLimits& limits) {
 
 }  // namespace
 
-void draw_limits(Random& random, server::ServiceLimits& limits) {
+void draw_limits(Random& random, server::ServiceSettings& limits) {
   LimitLowering lower{random};
   lower_store_limits(lower, limits.store);
   lower_read_limits(lower, limits);

@@ -5,7 +5,7 @@
 #include <cstddef>
 
 #include "base/random.h"
-#include "server/api/service_limits.h"
+#include "server/api/settings.h"
 #include "server/config/serve_options.h"
 
 namespace quorate::storesim {
@@ -15,7 +15,7 @@ inline constexpr std::size_t kLargeValueBytes = 600;
 
 // Makes about three of four limits small. The others stay, because one small limit can hide the
 // paths behind another one.
-void draw_limits(Random& random, server::ServiceLimits& limits);
+void draw_limits(Random& random, server::ServiceSettings& limits);
 // Enables some of the optional features that members need not agree on.
 void draw_flags(Random& random, server::ServeOptions& flags);
 

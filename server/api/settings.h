@@ -1,4 +1,4 @@
-// ServiceLimits: the one value that holds the budgets and thresholds of a member and its store.
+// ServiceSettings: the one value that holds the budgets and thresholds of a member and its store.
 //
 // A number belongs here if the server takes another path when it is reached. The simulator draws
 // small values (lab/sim/server/draw_limits.cc), so that its few keys reach these paths.
@@ -123,7 +123,7 @@ struct LeaseLimits {
   std::size_t scan_step = 500;  // the most leases that are extended or checkpointed at once
 };
 
-struct ServiceLimits {
+struct ServiceSettings {
   std::size_t max_request_bytes = std::size_t{1536} << 10U;  // of one request
   std::size_t max_txn_operations = 128;
   unsigned bcrypt_cost = 10;
