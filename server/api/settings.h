@@ -1,4 +1,8 @@
-// ServiceSettings: the one value that holds the budgets and thresholds of a member and its store.
+// ServiceSettings: the one value that holds the switches, budgets and thresholds of a member's
+// services and of its store.
+//
+// A setting and its default are declared only here. A row in server/config/flag_table.cc gives it a
+// flag, and the services read it from ServiceContext::settings.
 //
 // A number belongs here if the server takes another path when it is reached. The simulator draws
 // small values (lab/sim/server/draw_limits.cc), so that its few keys reach these paths.
@@ -10,6 +14,9 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
 
 #include "quorate/time.h"
 #include "server/store/store_limits.h"
@@ -123,12 +130,38 @@ struct LeaseLimits {
   std::size_t scan_step = 500;  // the most leases that are extended or checkpointed at once
 };
 
+// Which old revisions are kept. At most one of the fields is set. If none is, all revisions are
+// kept.
+struct Retention {
+  Duration period{0};          // the age up to which revisions are kept
+  std::int64_t revisions = 0;  // how many of the newest revisions are kept
+  friend bool operator==(const Retention&, const Retention&) = default;
+};
+
 struct ServiceSettings {
-  std::size_t max_request_bytes = std::size_t{1536} << 10U;  // of one request
-  std::size_t max_txn_operations = 128;
-  unsigned bcrypt_cost = 10;
-  std::int64_t shortest_lease = 2;  // in seconds; shorter leases are granted with this TTL
+  // ---- The cluster
+  std::string emulated_etcd_version = "3.7.1";  // the version that clients see
+  std::chrono::milliseconds election_timeout{250};
+  // If true, the leader refuses to add or remove a member when the cluster could lose its quorum.
+  bool strict_reconfig_check = true;
   std::size_t max_learners = 1;
+
+  // ---- Authentication
+  std::uint64_t auth_token_ttl_seconds = 300;
+  unsigned bcrypt_cost = 10;
+  // Some clients, such as Patroni 3.0, call MemberList and LeaseKeepAlive without a valid token.
+  bool anonymous_member_list_and_keepalive = false;
+  std::vector<std::string> audit_keys = {};  // prefixes of keys whose use is recorded
+
+  // ---- Maintenance and monitoring
+  std::optional<std::uint64_t> quota_bytes = {};  // 0: no limit; nullopt: follows the disk
+  Retention auto_compaction = {};
+  Duration corrupt_check_time{0};  // the interval of the CorruptionChecker; 0 disables it
+  bool extensive_metrics = false;  // whether /metrics contains the durations of all methods
+
+  // ---- Limits. docs/server/limits.md describes what happens when a request exceeds one.
+  std::size_t max_request_bytes = std::size_t{1536} << 10U;  // of one request
+  std::size_t max_txn_ops = 128;
   // An observer of an election ends if its client has no room for a larger pair. The client port
   // would end it only after the pair was copied for thousands of observers.
   std::size_t large_observed_bytes = std::size_t{16} << 10U;

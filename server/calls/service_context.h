@@ -1,6 +1,6 @@
 // ServiceContext: the objects that all services of a member share, such as the store, the tokens of
-// clients, and the limits. The functions below check the client, read the store for it, or propose
-// its commands.
+// clients, and the settings. The functions below check the client, read the store for it, or
+// propose its commands.
 #pragma once
 
 #include <cstddef>
@@ -27,24 +27,16 @@ namespace quorate::server {
 
 namespace pb = etcdserverpb;
 
-// Some clients, such as Patroni 3.0, call MemberList and LeaseKeepAlive without a valid token.
-struct AnonymousCalls {
-  bool are_permitted = false;  // these two methods do not check the client
-  // Called when one of them is refused because the client has not logged in. Thread-safe.
-  std::function<void()> on_refusal = [] {};
-};
-
 struct ServiceContext {
   Backend& backend;
   Tokens& tokens;
   ServiceSettings settings;
-  std::string version;  // the version that clients see
   std::function<Instant()> now;
   std::function<std::uint64_t()> random;
   std::function<std::int64_t()> date = [] { return std::int64_t{0}; };  // seconds since 1970
-  AnonymousCalls anonymous_calls = {};
   bool peers_use_tls = false;
-  bool strict_reconfig_check = true;  // see LeaderView::is_strict
+  // Called when MemberList or LeaseKeepAlive is refused for lack of a login. Thread-safe.
+  std::function<void()> on_anonymous_refusal = [] {};
   std::function<DroppedLines()> dropped_log_lines = [] { return DroppedLines{}; };
 
   void fill(pb::ResponseHeader& header, std::int64_t revision) const {

@@ -409,8 +409,11 @@ class ServiceTest : public testing::Test {
   MemoryBackend backend;
   Tokens tokens{[this] { return now; }, std::chrono::minutes{5}};
   std::uint64_t drawn = 0;
-  ServiceContext context{
-      backend, tokens, {}, "3.5.21", [this] { return now; }, [this] { return ++drawn; }};
+  ServiceContext context{backend,
+                         tokens,
+                         {.emulated_etcd_version = "3.5.21"},
+                         [this] { return now; },
+                         [this] { return ++drawn; }};
   ImmediateEnv long_reads_env;
   LongReads long_reads{long_reads_env, context};
   rpc::Router router;

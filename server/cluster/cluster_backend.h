@@ -22,6 +22,7 @@
 #include "runtime/common/runtime_observer.h"
 #include "runtime/runtime.h"
 #include "server/api/client_errors.h"
+#include "server/api/settings.h"
 #include "server/cluster/backend.h"
 #include "server/cluster/outcome_taker.h"
 
@@ -37,7 +38,7 @@ class ClusterBackend final : public Backend, public RuntimeObserver {
     Duration deadline = std::chrono::seconds{7};
     // The size limit of an encoded command of a client. It does not apply to the server's own
     // commands.
-    std::size_t max_command_bytes = std::size_t{1536} << 10U;
+    std::size_t max_command_bytes = ServiceSettings{}.max_request_bytes;
     // Receives all events except notes.
     std::function<void(const NodeEvent&)> on_event;
     // Called on the event loop when this member learns of a new leader, or loses the old one.

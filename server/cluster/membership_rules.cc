@@ -61,9 +61,6 @@ constexpr std::size_t quorum_of(std::size_t members) { return members / 2 + 1; }
 
 std::optional<Fault> check_quorum_to_add(bool as_voter, const MembershipView& view,
                                          const LeaderView& with) {
-  if (!with.is_strict) {
-    return std::nullopt;
-  }
   const std::size_t started = started_among(view.voters, with);
   const std::size_t members = view.voters.size() + 1;
   const bool only_one = started == 1 && members == 2;
@@ -82,7 +79,7 @@ std::optional<Fault> check_quorum_to_add(bool as_voter, const MembershipView& vi
 
 std::optional<Fault> check_quorum_to_remove(NodeId id, const MembershipView& view,
                                             const LeaderView& with) {
-  if (!with.is_strict || std::ranges::count(view.learners, id) > 0) {
+  if (std::ranges::count(view.learners, id) > 0) {
     return std::nullopt;
   }
   std::vector<NodeId> others = view.voters;
@@ -133,13 +130,15 @@ bool is_taken(const std::vector<env::Address>& addresses, NodeId by_another_than
 
 ChangeDecision refused_for(Fault fault) { return {fault, {}}; }
 
-ChangeDecision add(const MemberChange& change, MembershipView view, const LeaderView& with) {
+ChangeDecision add(const MemberChange& change, MembershipView view, const LeaderView& with,
+                   const ServiceSettings& settings) {
   auto addresses = addresses_of(change.peer_urls);
   if (!addresses) {
     return refused_for(fault::kBadMemberUrls);
   }
   const bool as_voter = change.kind == ChangeKind::kAdd;
-  if (const auto fault = check_quorum_to_add(as_voter, view, with)) {
+  if (const auto fault = check_quorum_to_add(as_voter, view, with);
+      fault && settings.strict_reconfig_check) {
     return refused_for(*fault);
   }
   if (view.configuration.contains(change.id)) {
@@ -148,7 +147,7 @@ ChangeDecision add(const MemberChange& change, MembershipView view, const Leader
   if (is_taken(*addresses, kNoNode, view.members)) {
     return refused_for(fault::kPeerUrlExists);
   }
-  if (!as_voter && view.learners.size() >= with.max_learners) {
+  if (!as_voter && view.learners.size() >= settings.max_learners) {
     return refused_for(fault::kTooManyLearners);
   }
   Location location = location_of(change.id, std::move(*addresses));
@@ -160,8 +159,10 @@ ChangeDecision add(const MemberChange& change, MembershipView view, const Leader
   return {std::nullopt, std::move(view.configuration)};
 }
 
-ChangeDecision remove(const MemberChange& change, MembershipView view, const LeaderView& with) {
-  if (const auto fault = check_quorum_to_remove(change.id, view, with)) {
+ChangeDecision remove(const MemberChange& change, MembershipView view, const LeaderView& with,
+                      const ServiceSettings& settings) {
+  if (const auto fault = check_quorum_to_remove(change.id, view, with);
+      fault && settings.strict_reconfig_check) {
     return refused_for(*fault);
   }
   if (!view.configuration.contains(change.id)) {
@@ -213,7 +214,7 @@ ChangeDecision promote(const MemberChange& change, MembershipView view, const Le
 }  // namespace
 
 ChangeDecision decide_change(const MemberChange& change, const Configuration& now,
-                             const LeaderView& leader_view) {
+                             const LeaderView& leader_view, const ServiceSettings& settings) {
   auto view = view_of(now);
   if (!view) {
     return refused_for(fault::kBadRequest);
@@ -221,9 +222,9 @@ ChangeDecision decide_change(const MemberChange& change, const Configuration& no
   switch (change.kind) {
     case ChangeKind::kAdd:
     case ChangeKind::kAddLearner:
-      return add(change, std::move(*view), leader_view);
+      return add(change, std::move(*view), leader_view, settings);
     case ChangeKind::kRemove:
-      return remove(change, std::move(*view), leader_view);
+      return remove(change, std::move(*view), leader_view, settings);
     case ChangeKind::kUpdate:
       return update(change, std::move(*view));
     case ChangeKind::kPromote:

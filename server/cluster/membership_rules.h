@@ -26,6 +26,7 @@
 #include "runtime/common/members.h"
 #include "runtime/peers/peer_requests.h"
 #include "server/api/client_errors.h"
+#include "server/api/settings.h"
 #include "server/proto/cluster.pb.h"
 
 namespace quorate::server {
@@ -58,9 +59,6 @@ struct LeaderView {
   std::map<NodeId, Duration> reached_for;
   std::map<NodeId, Index> match;  // the match index of each member
   Index last;                     // the last index of the leader's log
-  // If true, the leader refuses to add or remove a member when the cluster could lose its quorum.
-  bool is_strict = true;
-  std::size_t max_learners = 1;
 };
 
 struct ChangeDecision {
@@ -68,7 +66,7 @@ struct ChangeDecision {
   Configuration target;  // only valid without a fault
 };
 ChangeDecision decide_change(const MemberChange& change, const Configuration& now,
-                             const LeaderView& leader_view);
+                             const LeaderView& leader_view, const ServiceSettings& settings);
 
 // Returns the addresses in peer URLs, in the order of etcd. Fails if there is none, or if one does
 // not have the form `http://host:port` or `https://host:port`.

@@ -20,6 +20,7 @@ struct Cluster {
   Configuration now;
   Members members;
   LeaderView with;
+  ServiceSettings settings;
 
   explicit Cluster(std::uint64_t voters) {
     with.self = NodeId{1};
@@ -47,7 +48,7 @@ struct Cluster {
 
   [[nodiscard]] ChangeDecision asked(ChangeKind kind, std::uint64_t id,
                                      std::vector<std::string> urls = {"http://h:9"}) const {
-    return decide_change({kind, NodeId{id}, std::move(urls)}, now, with);
+    return decide_change({kind, NodeId{id}, std::move(urls)}, now, with, settings);
   }
 };
 
@@ -151,7 +152,7 @@ TEST(MembershipTest, ARunningMemberIsNotRemovedIfTheOthersAreTooFew) {
 TEST(MembershipTest, WithoutStrictChecksAChangeMayCostTheQuorum) {
   Cluster cluster{3};
   cluster.loses(3);
-  cluster.with.is_strict = false;
+  cluster.settings.strict_reconfig_check = false;
   EXPECT_EQ(cluster.asked(ChangeKind::kRemove, 2).fault, std::nullopt);
 }
 

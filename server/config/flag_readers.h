@@ -7,6 +7,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <limits>
 #include <string>
 #include <type_traits>
@@ -45,9 +46,15 @@ struct FlagValue {
 
 namespace reader {
 
+// In the templates below, `Field` points to a member of ServeOptions, or is a NestedField.
+template <auto Outer, auto Inner>
+struct NestedField {
+  auto& operator()(auto& options) const { return (options.*Outer).*Inner; }
+};
+
 template <auto Field>
 Result<void> set_text(ServeOptions& options, const std::string& value) {
-  options.*Field = value;
+  std::invoke(Field, options) = value;
   return {};
 }
 
@@ -62,19 +69,7 @@ Result<void> set_version(ServeOptions& options, const std::string& value) {
 
 template <auto Field>
 Result<void> set_list(ServeOptions& options, const std::string& value) {
-  options.*Field = split(value);
-  return {};
-}
-
-// Parses a flag that describes the TLS connections of clients or of members.
-template <auto Port, auto Field>
-Result<void> tls_text(ServeOptions& options, const std::string& value) {
-  (options.*Port).*Field = value;
-  return {};
-}
-template <auto Port, auto Field>
-Result<void> tls_list(ServeOptions& options, const std::string& value) {
-  (options.*Port).*Field = split(value);
+  std::invoke(Field, options) = split(value);
   return {};
 }
 
@@ -84,7 +79,7 @@ Result<void> set_truth(ServeOptions& options, const std::string& value) {
   if (!read) {
     return read.error();
   }
-  options.*Field = read.value();
+  std::invoke(Field, options) = read.value();
   return {};
 }
 
@@ -98,18 +93,18 @@ Result<void> set_number(ServeOptions& options, const std::string& value) {
   if (read.value() < Min || read.value() > Max) {
     return invalid(fmt::format("'{}' is not between {} and {}", value, Min, Max));
   }
-  using FieldType = std::remove_reference_t<decltype(options.*Field)>;
-  options.*Field = static_cast<FieldType>(read.value());
+  using FieldType = std::remove_reference_t<decltype(std::invoke(Field, options))>;
+  std::invoke(Field, options) = static_cast<FieldType>(read.value());
   return {};
 }
 
 template <auto Field>
-Result<void> milliseconds(ServeOptions& options, const std::string& value) {
+Result<void> set_milliseconds(ServeOptions& options, const std::string& value) {
   const auto read = read_number(value);
   if (!read || read.value() == 0 || read.value() > 1'000'000'000) {
     return invalid(fmt::format("'{}' is not a number of milliseconds", value));
   }
-  options.*Field = std::chrono::milliseconds{read.value()};
+  std::invoke(Field, options) = std::chrono::milliseconds{read.value()};
   return {};
 }
 
@@ -122,7 +117,7 @@ Result<void> set_duration(ServeOptions& options, const std::string& value) {
     return invalid(fmt::format("'{}' is not a duration such as 10s or 1h30m", value));
   }
   if (read->count() > 0 || Means == Zero::kAccepted) {
-    options.*Field = *read;
+    std::invoke(Field, options) = *read;
   }
   return {};
 }
@@ -130,7 +125,7 @@ Result<void> set_duration(ServeOptions& options, const std::string& value) {
 // Returns the value of a field as text. A switch that is off has no text.
 template <auto Field>
 std::string show(const ServeOptions& options) {
-  const auto& value = options.*Field;
+  const auto& value = std::invoke(Field, options);
   using FieldType = std::remove_cvref_t<decltype(value)>;
   if constexpr (std::is_same_v<FieldType, bool>) {
     return value ? "true" : "";
@@ -141,6 +136,11 @@ std::string show(const ServeOptions& options) {
   } else {
     return fmt::format("{}", value);
   }
+}
+
+template <auto Field>
+std::string show_milliseconds(const ServeOptions& options) {
+  return std::to_string(std::invoke(Field, options).count());
 }
 
 // The kinds of values whose defaults the help shows by itself. In the table of flags, they stand
@@ -159,6 +159,10 @@ template <auto Field, std::uint64_t Min = 1,
 constexpr FlagValue number{set_number<Field, Min, Max>, show<Field>};
 template <auto Field, Zero Means = Zero::kRefused>
 constexpr FlagValue duration{set_duration<Field, Means>, show<Field>};
+template <auto Field>
+constexpr FlagValue milliseconds{set_milliseconds<Field>, show_milliseconds<Field>};
+template <auto Outer, auto Inner>
+constexpr NestedField<Outer, Inner> nested;
 // NOLINTEND(readability-identifier-naming)
 
 }  // namespace reader

@@ -18,6 +18,8 @@ constexpr std::uint64_t kMaxRequestBytes = std::uint64_t{32} << 20U;
 // The lowest accepted --max-waiting-bytes. A watch counts as slow when 1 MiB waits for its client,
 // and one more message must still fit.
 constexpr std::uint64_t kMinWaitingBytes = std::uint64_t{2} << 20U;
+// How often the leader writes the remaining TTL of leases to the log. The same as in etcd.
+constexpr Duration kLeaseCheckpointInterval = std::chrono::minutes{5};
 constexpr std::uint64_t kMaxUint32 = std::numeric_limits<std::uint32_t>::max();
 
 Result<void> cluster_state(ServeOptions& options, const std::string& value) {
@@ -116,16 +118,6 @@ Result<void> log_outputs(ServeOptions& options, const std::string& value) {
   return options.log.outputs.empty() ? invalid("name at least one, such as stderr")
                                      : Result<void>{};
 }
-Result<void> audit_output(ServeOptions& options, const std::string& value) {
-  options.log.audit_output = value;
-  return {};
-}
-Result<void> enable_log_rotation(ServeOptions& options, const std::string& value) {
-  const auto is_enabled = read_bool(value);
-  QUORATE_RETURN_IF_ERROR(is_enabled);
-  options.log.rotates = *is_enabled;
-  return {};
-}
 Result<void> log_rotation(ServeOptions& options, const std::string& value) {
   const auto rotation = parse_log_rotation(value.empty() ? "{}" : value);
   QUORATE_RETURN_IF_ERROR(rotation);
@@ -177,13 +169,10 @@ Result<void> skip_address_check(ServeOptions& options, const std::string& value)
   options.peer_tls.checks_client_address = !read.value();
   return {};
 }
-template <tls::TlsOptions ServeOptions::* Port>
-Result<void> client_certificates(ServeOptions& options, const std::string& value) {
-  const auto read = read_bool(value);
-  if (!read) {
-    return read.error();
-  }
-  (options.*Port).requires_client_certificate = read.value();
+Result<void> lease_checkpoints(ServeOptions& options, const std::string& value) {
+  const auto is_enabled = read_bool(value);
+  QUORATE_RETURN_IF_ERROR(is_enabled);
+  options.leases.checkpoint_interval = *is_enabled ? kLeaseCheckpointInterval : Duration{0};
   return {};
 }
 Result<void> request_bytes(ServeOptions& options, const std::string& value) {
@@ -196,6 +185,7 @@ Result<void> request_bytes(ServeOptions& options, const std::string& value) {
   return reader::number<&ServeOptions::max_request_bytes>.read(options, value);
 }
 
+using reader::nested;
 using O = ServeOptions;
 using T = tls::TlsOptions;
 constexpr auto kSupported = ServeFlag::FlagType::kSupported;
@@ -209,7 +199,7 @@ constexpr auto kDuration = ServeFlag::Form::kDuration;
 const ServeFlag kFeatureGates[] = {
     {"CompactHashCheck", kSupported, kSwitch, {}, reader::truth<&O::compact_hash_check>},
     {"InitialCorruptCheck", kSupported, kSwitch, {}, reader::truth<&O::initial_corrupt_check>},
-    {"LeaseCheckpoint", kSupported, kSwitch, {}, reader::truth<&O::lease_checkpoints>},
+    {"LeaseCheckpoint", kSupported, kSwitch, {}, lease_checkpoints},
     {"AllBeta", kIgnored, kSwitch, {}, nullptr},
     {"FastLeaseKeepAlive", kIgnored, kSwitch, {}, nullptr},
     {"LeaseCheckpointPersist", kIgnored, kSwitch, {}, nullptr},
@@ -311,11 +301,10 @@ const ServeFlag kFlags[] = {
      reader::truth<&O::force_new_cluster>},
     {"initial-cluster-token", kSupported, kValue, "distinguishes this cluster from others",
      reader::text<&O::initial_cluster_token>},
-    {"heartbeat-interval", kSupported, kValue, "in milliseconds; default: 50 (etcd: 100)",
+    {"heartbeat-interval", kSupported, kValue, "in milliseconds (etcd: 100)",
      reader::milliseconds<&O::heartbeat_interval>},
     {"election-timeout", kSupported, kValue,
-     "in milliseconds; default: 250 (etcd: 1000), or ten times a given --heartbeat-interval if "
-     "that is more",
+     "in milliseconds (etcd: 1000); if omitted, at least ten times a given --heartbeat-interval",
      reader::milliseconds<&O::election_timeout>},
     {"quota-backend-bytes", kSupported, kValue,
      "logical size at which the NOSPACE alarm is raised; default: the limit follows the free disk "
@@ -327,7 +316,7 @@ const ServeFlag kFlags[] = {
      "hours, a duration or a number of revisions; 0 keeps all",
      reader::text<&O::auto_compaction_retention>},
     {"experimental-enable-lease-checkpoint", kSupported, kSwitch,
-     "a new leader keeps the remaining TTL of leases", reader::truth<&O::lease_checkpoints>},
+     "a new leader keeps the remaining TTL of leases", lease_checkpoints},
     {"auth-token", kSupported, kValue,
      "simple, or `jwt,sign-method=RS256,pub-key=FILE,priv-key=FILE,ttl=10m`; default: simple",
      token_kind},
@@ -365,42 +354,42 @@ const ServeFlag kFlags[] = {
 
     // ---- TLS
     {"cert-file", kSupported, kValue, "certificate of this member for clients, in PEM format",
-     reader::tls_text<&O::client_tls, &T::certificate>},
+     reader::text<nested<&O::client_tls, &T::certificate>>},
     {"key-file", kSupported, kValue, "private key of --cert-file",
-     reader::tls_text<&O::client_tls, &T::key>},
+     reader::text<nested<&O::client_tls, &T::key>>},
     {"trusted-ca-file", kSupported, kValue, "CAs that sign the certificates of clients",
-     reader::tls_text<&O::client_tls, &T::trusted_ca>},
+     reader::text<nested<&O::client_tls, &T::trusted_ca>>},
     {"client-cert-auth", kSupported, kSwitch, "require a certificate from each client",
-     client_certificates<&O::client_tls>},
+     reader::truth<nested<&O::client_tls, &T::requires_client_certificate>>},
     {"client-crl-file", kSupported, kValue, "list of revoked client certificates",
-     reader::tls_text<&O::client_tls, &T::revoked>},
+     reader::text<nested<&O::client_tls, &T::revoked>>},
     {"client-cert-allowed-cn", kSupported, kValue,
      "common name that the certificate of a client must have",
-     reader::tls_list<&O::client_tls, &T::allowed_common_names>},
+     reader::list<nested<&O::client_tls, &T::allowed_common_names>>},
     {"client-cert-allowed-hostname", kSupported, kValue,
      "host name that the certificate of a client must contain",
-     reader::tls_list<&O::client_tls, &T::allowed_hosts>},
+     reader::list<nested<&O::client_tls, &T::allowed_hosts>>},
     {"peer-cert-file", kSupported, kValue, "certificate of this member for other members",
-     reader::tls_text<&O::peer_tls, &T::certificate>},
+     reader::text<nested<&O::peer_tls, &T::certificate>>},
     {"peer-key-file", kSupported, kValue, "private key of --peer-cert-file",
-     reader::tls_text<&O::peer_tls, &T::key>},
+     reader::text<nested<&O::peer_tls, &T::key>>},
     {"peer-trusted-ca-file", kSupported, kValue, "CAs that sign the certificates of members",
-     reader::tls_text<&O::peer_tls, &T::trusted_ca>},
+     reader::text<nested<&O::peer_tls, &T::trusted_ca>>},
     {"peer-client-cert-auth", kSupported, kSwitch, "require a certificate from each member",
-     client_certificates<&O::peer_tls>},
+     reader::truth<nested<&O::peer_tls, &T::requires_client_certificate>>},
     {"peer-client-cert-file", kSupported, kValue,
      "certificate for connections to other members; default: --peer-cert-file",
-     reader::tls_text<&O::peer_tls, &T::client_certificate>},
+     reader::text<nested<&O::peer_tls, &T::client_certificate>>},
     {"peer-client-key-file", kSupported, kValue, "private key of --peer-client-cert-file",
-     reader::tls_text<&O::peer_tls, &T::client_key>},
+     reader::text<nested<&O::peer_tls, &T::client_key>>},
     {"peer-crl-file", kSupported, kValue, "list of revoked certificates of members",
-     reader::tls_text<&O::peer_tls, &T::revoked>},
+     reader::text<nested<&O::peer_tls, &T::revoked>>},
     {"peer-cert-allowed-cn", kSupported, kValue,
      "common name that the certificate of a member must have",
-     reader::tls_list<&O::peer_tls, &T::allowed_common_names>},
+     reader::list<nested<&O::peer_tls, &T::allowed_common_names>>},
     {"peer-cert-allowed-hostname", kSupported, kValue,
      "host name that the certificate of a member must contain",
-     reader::tls_list<&O::peer_tls, &T::allowed_hosts>},
+     reader::list<nested<&O::peer_tls, &T::allowed_hosts>>},
     {"peer-skip-client-san-verification", kSupported, kSwitch,
      "accept members from addresses that their certificates do not contain", skip_address_check},
     {"auto-tls", kSupported, kSwitch,
@@ -441,7 +430,7 @@ const ServeFlag kFlags[] = {
      "maximum number of calls that a connection cancels per second",
      reader::number<&O::resets_a_second>},
     {"max-watches", kSupported, kValue, "maximum number of watches of this member",
-     reader::number<&O::max_watches>},
+     reader::number<nested<&O::watches, &WatchLimits::max_watches>>},
     {"max-waiting-bytes", kSupported, kValue, "maximum number of unread bytes of one call",
      reader::number<&O::max_stream_bytes, kMinWaitingBytes>},
     {"max-client-waiting-bytes", kSupported, kValue,
@@ -474,13 +463,14 @@ const ServeFlag kFlags[] = {
     {"log-outputs", kSupported, kValue, "stderr, stdout or files, with commas; default: stderr",
      log_outputs},
     {"enable-log-rotation", kSupported, kSwitch,
-     "rotate the files of --log-outputs and --audit-log", enable_log_rotation},
+     "rotate the files of --log-outputs and --audit-log",
+     reader::truth<nested<&O::log, &LogSettings::rotates>>},
     {"log-rotation-config-json", kSupported, kValue,
      "JSON object with maxsize (MiB), maxage (days), maxbackups, localtime and compress",
      log_rotation},
     {"audit-log", kSupported, kValue,
      "file for records of logins, administration and access to --audit-keys; default: the log",
-     audit_output},
+     reader::text<nested<&O::log, &LogSettings::audit_output>>},
     {"audit-keys", kSupported, kValue,
      "prefixes of keys whose reads and writes are recorded, with commas",
      reader::list<&O::audit_keys>},
@@ -494,10 +484,10 @@ const ServeFlag kFlags[] = {
     {"metrics", kSupported, kValue,
      "basic, or extensive to include the duration of calls; default: basic", metrics},
     {"warning-apply-duration", kSupported, kDuration, "requests that take longer are logged",
-     reader::duration<&O::slow_request, reader::Zero::kAccepted>},
+     reader::duration<nested<&O::slow, &SlowLimits::request>, reader::Zero::kAccepted>},
     {"watch-progress-notify-interval", kSupported, kDuration,
      "interval of the progress notifications to idle watches",
-     reader::duration<&O::watch_notices, reader::Zero::kDefault>},
+     reader::duration<nested<&O::watches, &WatchLimits::between_notices>, reader::Zero::kDefault>},
     {"emulated-etcd-version", kSupported, kValue,
      "the etcd version that this member reports to clients",
      reader::version<&O::emulated_etcd_version>},

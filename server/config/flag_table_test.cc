@@ -168,7 +168,7 @@ TEST(EtcdSettings, RepeatedFeatureGatesAreCombined) {
                         {});
   ASSERT_TRUE(options.has_value()) << options.error().message;
   EXPECT_TRUE(options.value().initial_corrupt_check);
-  EXPECT_TRUE(options.value().lease_checkpoints);
+  EXPECT_GT(options.value().leases.checkpoint_interval, Duration{0});
   EXPECT_FALSE(options.value().compact_hash_check);
 }
 
@@ -183,7 +183,7 @@ TEST(EtcdSettings, TheErrorForAnInvalidFeatureGateSuggestsACorrection) {
 
 TEST(EtcdSettings, CompactHashCheckEnablesTheComparisonOfTheMembers) {
   const auto interval = [](const std::vector<std::string>& words) {
-    return service_settings_of(parse_serve_flags(words, {}).value()).key_scan_interval;
+    return parse_serve_flags(words, {}).value().corrupt_check_time;
   };
   const std::string gate = "--feature-gates=CompactHashCheck=true";
   EXPECT_EQ(interval({"--compact-hash-check-time=1m"}), Duration{0});
@@ -193,11 +193,8 @@ TEST(EtcdSettings, CompactHashCheckEnablesTheComparisonOfTheMembers) {
 }
 
 TEST(EtcdSettings, TheHelpStatesTheDefaultTimingOfBothServers) {
-  const ServeOptions defaults;
-  EXPECT_THAT(serve_help(),
-              HasSubstr(std::to_string(defaults.heartbeat_interval.count()) + " (etcd: 100)"));
-  EXPECT_THAT(serve_help(),
-              HasSubstr(std::to_string(defaults.election_timeout.count()) + " (etcd: 1000)"));
+  EXPECT_THAT(serve_help(), HasSubstr("(etcd: 100); default: 50\n"));
+  EXPECT_THAT(serve_help(), testing::ContainsRegex("etcd: 1000[^\n]*; default: 250\n"));
 }
 
 TEST(EtcdSettings, TheHelpTakesTheDefaultsFromTheOptions) {

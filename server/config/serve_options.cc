@@ -24,9 +24,8 @@ std::optional<std::int64_t> whole_number(std::string_view text) {
 
 }  // namespace
 
-Result<AutoCompaction> parse_auto_compaction(const std::string& mode,
-                                             const std::string& retention) {
-  AutoCompaction read;
+Result<Retention> parse_auto_compaction(const std::string& mode, const std::string& retention) {
+  Retention read;
   if (retention.empty() || retention == "0") {
     return read;
   }
@@ -175,6 +174,16 @@ void fill_election_timeout(ServeOptions& options) {
   }
 }
 
+// CompactHashCheck and --corrupt-check-time start the same comparison, so the shorter interval
+// wins.
+void fill_corrupt_check_time(ServeOptions& options) {
+  if (options.compact_hash_check &&
+      (options.corrupt_check_time == Duration{0} ||
+       options.compact_hash_check_time < options.corrupt_check_time)) {
+    options.corrupt_check_time = options.compact_hash_check_time;
+  }
+}
+
 // Checks conditions that concern more than one flag.
 Result<void> check(const ServeOptions& options) {
   if (options.given.contains("listen-client-urls") &&
@@ -230,6 +239,7 @@ Result<ServeOptions> parse_serve_flags(const std::vector<std::string>& words,
     return taken.error();
   }
   fill_election_timeout(options);
+  fill_corrupt_check_time(options);
   QUORATE_RETURN_IF_ERROR(check(options));
   const auto compaction =
       parse_auto_compaction(options.auto_compaction_mode, options.auto_compaction_retention);

@@ -21,25 +21,21 @@
 #include "base/result.h"
 #include "env/tls/credentials.h"
 #include "quorate/time.h"
+#include "server/api/settings.h"
 #include "server/auth/json_web_tokens.h"
 #include "server/http/options.h"
 #include "server/log/log_settings.h"
+#include "server/stats/server_stats.h"
 
 namespace quorate::server {
-
-// The values of --auto-compaction-mode and --auto-compaction-retention.
-struct AutoCompaction {
-  std::chrono::milliseconds period{0};  // age at which revisions are compacted; 0 disables this
-  std::int64_t revisions = 0;           // number of revisions that are kept; 0 disables this
-};
 
 // Parses --auto-compaction-mode and --auto-compaction-retention as etcd does. In the mode
 // `periodic`, the retention is a number of hours, or a duration such as 1h30m or 10s. In the mode
 // `revision`, it is a number of revisions. "0" or an empty text disables compaction.
-Result<AutoCompaction> parse_auto_compaction(const std::string& mode, const std::string& retention);
+Result<Retention> parse_auto_compaction(const std::string& mode, const std::string& retention);
 
-// The values of all flags. The base class contains those of the HTTP server.
-struct ServeOptions : http::HttpOptions {
+// The values of all flags. The base classes contain those of the client port and of the services.
+struct ServeOptions : http::HttpOptions, ServiceSettings {
   std::string config_file;
   std::string name = "default";
   std::string data_dir;  // default: `<name>.etcd`, as in etcd
@@ -57,42 +53,23 @@ struct ServeOptions : http::HttpOptions {
   std::uint64_t self_signed_years = 1;  // how long the certificates of --auto-tls are valid
   std::string initial_cluster;          // default: only this member
   std::string initial_cluster_state = "new";
-  bool strict_reconfig_check = true;
-  std::uint64_t max_learners = 1;
   bool force_new_cluster = false;
   std::string initial_cluster_token = "etcd-cluster";
   std::chrono::milliseconds heartbeat_interval{50};
-  std::chrono::milliseconds election_timeout{250};
-  std::optional<std::uint64_t> quota_bytes;  // 0: no limit; nullopt: follows the disk
   std::string auto_compaction_mode = "periodic";
-  std::string auto_compaction_retention;
-  AutoCompaction auto_compaction;  // parsed from the two texts above
-  bool lease_checkpoints = false;
-  JwtOptions signed_tokens;  // `method` is empty if tokens are not signed
-  std::uint64_t auth_token_ttl_seconds = 300;
-  std::uint64_t bcrypt_cost = 10;
-  bool anonymous_member_list_and_keepalive = false;
-  Duration corrupt_check_time{0};  // 0 disables the checks
+  std::string auto_compaction_retention;  // is parsed into `auto_compaction`, with the mode
+  JwtOptions signed_tokens;               // `method` is empty if tokens are not signed
   bool initial_corrupt_check = false;
   // etcd computes a hash at each compaction, which Kubernetes requests every five minutes. Quorate
   // runs the comparison of --corrupt-check-time instead.
   bool compact_hash_check = false;
   Duration compact_hash_check_time = std::chrono::minutes{5};
 
-  // ---- Limits. docs/server/limits.md describes what happens when a request exceeds one.
-  std::uint64_t max_request_bytes = std::uint64_t{1536} << 10U;
-  std::uint64_t max_txn_ops = 128;
-  std::uint64_t max_watches = 1'000'000;
-
   LogSettings log;
-  std::vector<std::string> audit_keys;  // prefixes of keys whose reads and writes are recorded
-  std::string trace_file;               // a file for the trace of the core; empty: none
+  std::string trace_file;  // a file for the trace of the core; empty: none
   bool core_dumps = false;
-  bool extensive_metrics = false;
   bool console = true;
-  Duration slow_request = std::chrono::milliseconds{100};
-  Duration watch_notices = std::chrono::minutes{10};  // interval of progress notifications
-  std::string emulated_etcd_version = "3.7.1";
+  SlowLimits slow;
   bool show_version = false;
   bool show_help = false;
 

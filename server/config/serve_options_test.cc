@@ -156,7 +156,7 @@ TEST(ServeFlags, ZeroHasTheSameMeaningAsInEtcd) {
   ASSERT_TRUE(options.has_value()) << options.error().message;
   EXPECT_EQ(options.value().min_ping_interval, std::chrono::seconds{5}) << "the default";
   EXPECT_EQ(options.value().keepalive_interval, std::chrono::hours{2}) << "the default";
-  EXPECT_EQ(options.value().slow_request, Duration{0}) << "every request is logged";
+  EXPECT_EQ(options.value().slow.request, Duration{0}) << "every request is logged";
 }
 
 TEST(ServeFlags, TheErrorForAnInvalidLimitNamesItsFlag) {
@@ -183,7 +183,7 @@ using std::chrono::minutes;
 using std::chrono::seconds;
 using ::testing::HasSubstr;
 
-milliseconds period(const std::string& retention) {
+Duration period(const std::string& retention) {
   const auto read = parse_auto_compaction("periodic", retention);
   EXPECT_TRUE(read.has_value()) << retention;
   return read ? read.value().period : milliseconds{-1};

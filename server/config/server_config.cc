@@ -598,8 +598,6 @@ Result<ServerConfig> make_server_config(const ServeOptions& options, env::Env& e
 
 namespace {
 
-// How often the leader writes the remaining TTL of leases to the log. The same as in etcd.
-constexpr Duration kLeaseCheckpointInterval = std::chrono::minutes{5};
 // The resets that --max-stream-resets allows in this many seconds may also come in one burst.
 constexpr std::uint64_t kResetBurst = 5;
 
@@ -663,31 +661,6 @@ http::HttpOptions http_options_of(const ServeOptions& options) {
       std::max<std::size_t>(served.max_message_fields, kFieldsPerOperation * options.max_txn_ops);
   served.reset_burst =
       std::max<std::uint64_t>(kResetBurst * options.resets_a_second, options.max_streams);
-  return served;
-}
-
-Services::ServicesSettings service_settings_of(const ServeOptions& options) {
-  Services::ServicesSettings served;
-  served.limits = {options.max_request_bytes, options.max_txn_ops,
-                   static_cast<unsigned>(options.bcrypt_cost),
-                   shortest_lease(options.election_timeout)};
-  served.version = options.emulated_etcd_version;
-  served.token_lifetime = std::chrono::seconds{options.auth_token_ttl_seconds};
-  served.leader_timeout = 3 * Duration{options.election_timeout};
-  served.retention = {options.auto_compaction.period, options.auto_compaction.revisions};
-  served.limits.leases.checkpoint_interval =
-      options.lease_checkpoints ? kLeaseCheckpointInterval : Duration{0};
-  served.limits.max_learners = options.max_learners;
-  served.key_scan_interval = options.corrupt_check_time;
-  if (options.compact_hash_check &&
-      (options.corrupt_check_time == Duration{0} ||
-       options.compact_hash_check_time < options.corrupt_check_time)) {
-    served.key_scan_interval = options.compact_hash_check_time;
-  }
-  served.limits.watches.max_watches = options.max_watches;
-  served.limits.watches.between_notices = options.watch_notices;
-  served.space.fixed_quota = options.quota_bytes;
-  served.measures_calls = options.extensive_metrics;
   return served;
 }
 

@@ -14,7 +14,6 @@
 #include "runtime/runtime.h"
 #include "server/config/serve_options.h"
 #include "server/http/options.h"
-#include "server/services/services.h"
 
 namespace quorate::server {
 
@@ -105,7 +104,5 @@ RuntimeOptions runtime_options_of(const ServeOptions& options, const ServerConfi
                                   env::Files& files);
 // Converts the flags to the settings of the HTTP server.
 http::HttpOptions http_options_of(const ServeOptions& options);
-// Converts the flags to the settings of the services. The caller adds the callbacks.
-Services::ServicesSettings service_settings_of(const ServeOptions& options);
 
 }  // namespace quorate::server

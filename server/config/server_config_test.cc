@@ -109,29 +109,24 @@ TEST(ServeSettings, LimitsOfTheClientPortAreDerivedFromTheFlags) {
 }
 
 TEST(ServeSettings, TheServicesReceiveTheirFlags) {
-  const auto served = service_settings_of(
+  const auto served =
       options_of({"--max-request-bytes=2", "--max-txn-ops=3", "--bcrypt-cost=4",
                   "--auth-token-ttl=5", "--election-timeout=2000", "--auto-compaction-retention=6s",
                   "--experimental-enable-lease-checkpoint", "--experimental-corrupt-check-time=7s",
                   "--max-watches=8", "--experimental-watch-progress-notify-interval=9s",
-                  "--metrics=extensive", "--emulated-etcd-version=3.4.33"}));
-  EXPECT_EQ(served.limits.max_request_bytes, 2U);
-  EXPECT_EQ(served.limits.max_txn_operations, 3U);
-  EXPECT_EQ(served.limits.bcrypt_cost, 4U);
-  EXPECT_EQ(served.limits.shortest_lease, 3);
-  EXPECT_EQ(served.token_lifetime, seconds{5});
-  EXPECT_EQ(served.leader_timeout, seconds{6});
-  EXPECT_EQ(served.retention.period, seconds{6});
-  EXPECT_GT(served.limits.leases.checkpoint_interval, Duration{0});
-  EXPECT_EQ(served.key_scan_interval, seconds{7});
-  EXPECT_EQ(served.limits.watches.max_watches, 8U);
-  EXPECT_EQ(served.limits.watches.between_notices, seconds{9});
-  EXPECT_TRUE(served.measures_calls);
-  EXPECT_EQ(served.version, "3.4.33");
-  EXPECT_EQ(service_settings_of(
-                options_of({"--auto-compaction-mode=revision", "--auto-compaction-retention=10"}))
-                .retention.revisions,
-            10);
+                  "--metrics=extensive", "--emulated-etcd-version=3.4.33"});
+  EXPECT_EQ(served.max_request_bytes, 2U);
+  EXPECT_EQ(served.max_txn_ops, 3U);
+  EXPECT_EQ(served.bcrypt_cost, 4U);
+  EXPECT_EQ(served.auth_token_ttl_seconds, 5U);
+  EXPECT_EQ(served.election_timeout, seconds{2});
+  EXPECT_EQ(served.auto_compaction.period, seconds{6});
+  EXPECT_GT(served.leases.checkpoint_interval, Duration{0});
+  EXPECT_EQ(served.corrupt_check_time, seconds{7});
+  EXPECT_EQ(served.watches.max_watches, 8U);
+  EXPECT_EQ(served.watches.between_notices, seconds{9});
+  EXPECT_TRUE(served.extensive_metrics);
+  EXPECT_EQ(served.emulated_etcd_version, "3.4.33");
 }
 
 }  // namespace

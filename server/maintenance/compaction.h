@@ -17,14 +17,6 @@
 
 namespace quorate::server {
 
-// Which old revisions are kept. At most one of the fields is set. If none is, all revisions are
-// kept.
-struct Retention {
-  Duration period{0};          // the age up to which revisions are kept
-  std::int64_t revisions = 0;  // how many of the newest revisions are kept
-  friend bool operator==(const Retention&, const Retention&) = default;
-};
-
 // Decides when to compact, and up to which revision, as etcd does. If revisions are kept for a
 // period, it compacts once in each period, but at least once an hour. If a number of revisions is
 // kept, it compacts at each call of add_revision().

@@ -156,25 +156,23 @@ void Member::make_backend(Duration request_deadline, const MemberHost::TraceWrit
     loop_.post([=, this] { host_.audit({method, "", "this server", request, "OK"}); });
   };
   settings.keeps_snapshots = keeps_snapshots(options_);
-  settings.slow_limits.request = options_.slow_request;
+  settings.slow_limits = options_.slow;
   settings.slow_limits.heartbeat = options_.heartbeat_interval;
   settings.slow_limits.report = [this](const SlowOperation& slow) { events_.slow_operation(slow); };
   backend_ = std::make_unique<ClusterBackend>(env_, loop_, std::move(settings));
 }
 
 void Member::make_services(const MemberHost::TraceWriter& trace) {
-  Services::ServicesSettings settings = service_settings_of(options_);
-  host_.adjust_limits(settings.limits);
-  settings.date = [this] { return env_.wall_clock().time_since_epoch() / std::chrono::seconds{1}; };
-  settings.peers_use_tls = config_.peer_tls != nullptr;
-  settings.strict_reconfig_check = options_.strict_reconfig_check;
-  settings.audit = {options_.audit_keys, [this](const auto& record) { host_.audit(record); }};
-  settings.signed_tokens = config_.signed_tokens;
-  settings.anonymous_calls = {options_.anonymous_member_list_and_keepalive,
-                              [this] { events_.anonymous_call_refused(); }};
-  settings.console = {options_.console ? web::console_page() : "", QUORATE_VERSION};
-  settings.guard.reject_store = while_running(&Member::on_store_rejected);
-  settings.guard.on_difference = [this](Verdict verdict, NodeId other) {
+  ServiceSettings settings = static_cast<const ServiceSettings&>(options_);
+  host_.adjust_settings(settings);
+  Services::MemberParts parts;
+  parts.peers_use_tls = config_.peer_tls != nullptr;
+  parts.signed_tokens = config_.signed_tokens;
+  parts.console = {options_.console ? web::console_page() : "", QUORATE_VERSION};
+  parts.write_audit = [this](const auto& record) { host_.audit(record); };
+  parts.on_anonymous_refusal = [this] { events_.anonymous_call_refused(); };
+  parts.guard.reject_store = while_running(&Member::on_store_rejected);
+  parts.guard.on_difference = [this](Verdict verdict, NodeId other) {
     if (verdict == Verdict::kNoMajority) {
       log_.error(
           "the stores of the voters differ, and no majority agrees; the leader raises the alarm "
@@ -187,7 +185,7 @@ void Member::make_services(const MemberHost::TraceWriter& trace) {
           {{"member", other}});
     }
   };
-  settings.space.on_low_space = [this](bool is_low, const DiskSpace& disk) {
+  parts.on_low_space = [this](bool is_low, const DiskSpace& disk) {
     if (is_low) {
       log_.warn("disk space is low; delete keys and compact the history, or enlarge the disk",
                 {{"data-dir", options_.data_dir}, {"free-bytes", disk.free}});
@@ -195,9 +193,9 @@ void Member::make_services(const MemberHost::TraceWriter& trace) {
       log_.info("disk space is no longer low", {{"free-bytes", disk.free}});
     }
   };
-  settings.dropped_log_lines = [this] { return log_.dropped(); };
-  settings.on_store_change = [this](const kv::Store& store) { store_log_.update(store); };
-  services_ = std::make_unique<Services>(env_, loop_, *backend_, settings);
+  parts.dropped_log_lines = [this] { return log_.dropped(); };
+  parts.on_store_change = [this](const kv::Store& store) { store_log_.update(store); };
+  services_ = std::make_unique<Services>(env_, loop_, *backend_, settings, parts);
   services_->add_to(router_);
   events_.observe_calls(router_);
   if (trace) {
@@ -229,8 +227,8 @@ Result<void> Member::open_runtime(RuntimeOptions options) {
     }
   };
   const MemberHost::StoreSettings store{
-      config_.store_directory, services_.get(),          on_disk_full, on_damage,
-      ending_.get_token(),     services_->limits().store};
+      config_.store_directory,    services_.get(), on_disk_full, on_damage, ending_.get_token(),
+      services_->settings().store};
   const auto make_store = [this, store](GroupId) { return host_.make_store(store); };
   auto runtime = Runtime::open(env_, options, make_store, backend_.get());
   QUORATE_RETURN_IF_ERROR(runtime);

@@ -55,7 +55,7 @@ class MemberHost {
   virtual Result<TraceWriter> open_trace(NodeId /*self*/) { return TraceWriter{}; }
   // Changes options for which there is no flag. The simulator makes rare events frequent with them.
   virtual void adjust(RuntimeOptions& /*options*/) {}
-  virtual void adjust_limits(ServiceSettings& /*limits*/) {}
+  virtual void adjust_settings(ServiceSettings& /*settings*/) {}
   // Returns an observer for the events, state changes and steps of the runtime, or null.
   virtual RuntimeObserver* observer() { return nullptr; }
 

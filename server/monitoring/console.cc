@@ -288,7 +288,7 @@ Console::Report Console::report(const Result<Status>& raft_status, std::uint32_t
   Backend& backend = context_.backend;
   Report own;
   own.set_version(settings_.version);
-  own.set_etcd_version(context_.version);
+  own.set_etcd_version(context_.settings.emulated_etcd_version);
   own.set_uptime(in_seconds(now - std::min(started_, now)));
   own.set_term(backend.term().value());
   own.set_applied(backend.applied_index().value());

@@ -80,7 +80,8 @@ void health(ServiceContext& context, const rpc::PageRequest& request, const rpc:
                                               : &ServerStats::Values::unhealthy);
     const std::string word = why.empty() ? "true" : "false";
     // etcd 3.4 gives no reason, and its users may compare the whole page.
-    const std::string reason = context.version.starts_with("3.4.") ? "" : R"(","reason":")" + why;
+    const std::string reason =
+        context.settings.emulated_etcd_version.starts_with("3.4.") ? "" : R"(","reason":")" + why;
     reply.send_page({why.empty() ? kOk : kUnavailable, kText,
                      fmt::format(R"({{"health":"{}{}"}})", word, reason)});
   });
@@ -205,8 +206,8 @@ void describe_versions(ServiceContext& context, std::function<void(std::string j
   const auto respond = [&context,
                         done = std::move(done)](const kv::ClusterSettings::MinorVersion& cluster) {
     const std::string storage = cluster.major == 0 ? "unknown" : describe_version(cluster);
-    done(fmt::format(R"({{"etcdserver":"{}","etcdcluster":"{}","storage":"{}"}})", context.version,
-                     describe_version(cluster), storage));
+    done(fmt::format(R"({{"etcdserver":"{}","etcdcluster":"{}","storage":"{}"}})",
+                     context.settings.emulated_etcd_version, describe_version(cluster), storage));
   };
   if (context.backend.stats().store_is_full()) {
     respond({});

@@ -48,7 +48,7 @@ void add_member(PrometheusWriter& text, const ServiceContext& context, const Sta
   add_info(text, "etcd_server_id", "The id of this member.",
            label("server_id", hex_of_number(context.backend.self().value())));
   add_info(text, "etcd_server_version", "The etcd version that clients see.",
-           label("server_version", context.version));
+           label("server_version", context.settings.emulated_etcd_version));
 }
 
 void add_peers(PrometheusWriter& text, NodeId self, const ServerStats::Values& values) {

@@ -81,8 +81,9 @@ void finish(ServiceContext& context, const std::shared_ptr<MembershipRequest>& r
 
 void apply_change(ServiceContext& context, const std::shared_ptr<MembershipRequest>& request) {
   context.backend.change(
-      [request](const Configuration& now) -> Result<Configuration> {
-        ChangeDecision decision = decide_change(request->change, now, request->leader_view);
+      [&context, request](const Configuration& now) -> Result<Configuration> {
+        ChangeDecision decision =
+            decide_change(request->change, now, request->leader_view, context.settings);
         request->fault = decision.fault;
         return decision.fault ? Result<Configuration>{invalid("refused by the rules of members")}
                               : Result<Configuration>{std::move(decision.target)};
@@ -100,8 +101,6 @@ void collect_leader_view(ServiceContext& context,
     LeaderView& with = request->leader_view;
     with.self = context.backend.self();
     with.last = raft_status->at.last.index;
-    with.is_strict = context.strict_reconfig_check;
-    with.max_learners = context.settings.max_learners;
     with.reached_for = context.backend.reached_for();
     for (const PeerStatus& peer : raft_status->peers) {
       with.match[peer.id] = peer.match;
@@ -216,7 +215,7 @@ void member_promote(ServiceContext& context, rpc::Call& call,
 
 void member_list(ServiceContext& context, rpc::Call& call, const pb::MemberListRequest& message,
                  const rpc::TypedReply<pb::MemberListResponse>& answer) {
-  const bool needs_login = !context.anonymous_calls.are_permitted;
+  const bool needs_login = !context.settings.anonymous_member_list_and_keepalive;
   const auto identity = needs_login ? identify(context, call, answer) : any_client();
   if (!identity) {
     return;
@@ -234,7 +233,7 @@ void member_list(ServiceContext& context, rpc::Call& call, const pb::MemberListR
             needs_login ? status_of(store->auth().check_user(now.caller())) : rpc::Status{};
         if (!known.ok()) {
           if (now.user.empty()) {
-            context.anonymous_calls.on_refusal();
+            context.on_anonymous_refusal();
           }
           answer(known);
           return;

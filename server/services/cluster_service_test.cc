@@ -111,11 +111,11 @@ TEST_F(ClusterServiceTest, ListingMembersNeedsATokenUnlessAnonymousCallsArePermi
     return call<pb::MemberListResponse>("/etcdserverpb.Cluster/MemberList", request, token);
   };
   int refusals = 0;
-  context.anonymous_calls.on_refusal = [&refusals] { ++refusals; };
+  context.on_anonymous_refusal = [&refusals] { ++refusals; };
   EXPECT_EQ(list("t").response.members_size(), 1);
   EXPECT_EQ(list("").status, status_of(kv::StoreRefusal::kUserEmpty));
   EXPECT_EQ(list("ended").status, status_of(fault::kInvalidToken));
-  context.anonymous_calls.are_permitted = true;
+  context.settings.anonymous_member_list_and_keepalive = true;
   EXPECT_EQ(list("").response.members_size(), 1);
   EXPECT_EQ(list("ended").response.members_size(), 1);
   EXPECT_EQ(refusals, 1);

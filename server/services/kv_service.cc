@@ -191,7 +191,7 @@ bool is_serializable(const pb::TxnRequest& message) {
 void txn(ServiceContext& context, LongReads* long_reads, rpc::Call& call,
          const pb::TxnRequest& message, const AnswerTxn& answer) {
   const kv::TxnRequest request = to_request(message);
-  if (const auto refusal = kv::check(request, context.settings.max_txn_operations);
+  if (const auto refusal = kv::check(request, context.settings.max_txn_ops);
       refusal != kv::StoreRefusal::kNone) {
     answer(status_of(refusal));
     return;

@@ -96,7 +96,7 @@ TEST_F(KvServiceTest, AnInvalidRequestIsRefusedBeforeItIsLogged) {
   EXPECT_EQ(call<pb::TxnResponse>("/etcdserverpb.KV/Txn", nothing).status,
             status_of(kv::StoreRefusal::kKeyNotFound));
   pb::TxnRequest many;
-  for (std::size_t i = 0; i <= context.settings.max_txn_operations; ++i) {
+  for (std::size_t i = 0; i <= context.settings.max_txn_ops; ++i) {
     many.add_success()->mutable_request_range()->set_key("k");
   }
   EXPECT_EQ(call<pb::TxnResponse>("/etcdserverpb.KV/Txn", many).status,

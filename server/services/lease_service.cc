@@ -44,7 +44,8 @@ kv::StoreRefusal check_lease_keys(const kv::Store& store, const ClientIdentity& 
 void grant(ServiceContext& context, rpc::Call& call, const pb::LeaseGrantRequest& message,
            const rpc::TypedReply<pb::LeaseGrantResponse>& answer) {
   if (const auto identity = identify(context, call, answer)) {
-    const std::int64_t ttl = std::max(message.ttl(), context.settings.shortest_lease);
+    const std::int64_t ttl =
+        std::max(message.ttl(), shortest_lease(context.settings.election_timeout));
     const CommandCallback settled = response_callback(
         context, answer, [](pb::LeaseGrantResponse& response, const kv::StoreOutcome& outcome) {
           const auto& granted = std::get<kv::LeaseGrantResponse>(outcome.response);
@@ -213,7 +214,7 @@ class KeepAlive final
     const rpc::Reply reply = call().reply();
     // Until a restarted member has caught up, it does not know whether authentication is enabled.
     const bool is_auth_disabled = context_.backend.has_caught_up() && !context_.tokens.enabled();
-    if (is_auth_disabled || context_.anonymous_calls.are_permitted) {
+    if (is_auth_disabled || context_.settings.anonymous_member_list_and_keepalive) {
       // Renews the lease without a read of the store, because the lease could expire during the
       // read.
       renew(context_, request.id(), open_, reply);
@@ -243,7 +244,7 @@ class KeepAlive final
                          refusal == kv::StoreRefusal::kNone && store->leases().find(id) != nullptr,
                          store->auth().revision());
           if (refusal == kv::StoreRefusal::kUserEmpty) {
-            context.anonymous_calls.on_refusal();
+            context.on_anonymous_refusal();
           }
           if (refusal != kv::StoreRefusal::kNone) {
             reply.finish(status_of(refusal));

@@ -62,7 +62,7 @@ TEST_F(LeaseServiceTest, ADeletedUserCannotReadLeases) {
 }
 
 TEST_F(LeaseServiceTest, IfAnonymousCallsArePermittedKeepalivesNeedNoToken) {
-  context.anonymous_calls.are_permitted = true;
+  context.settings.anonymous_member_list_and_keepalive = true;
   attach_key_and_log_in();
   pb::LeaseKeepAliveRequest request;
   request.set_id(7);
@@ -133,7 +133,7 @@ TEST_F(LeaseServiceTest, TheShortestTtlIsLongerThanAnElection) {
   EXPECT_EQ(shortest_lease(milliseconds{250}), 2);
   EXPECT_EQ(shortest_lease(milliseconds{1000}), 2);
   EXPECT_EQ(shortest_lease(milliseconds{1500}), 3);
-  context.settings.shortest_lease = shortest_lease(milliseconds{4000});
+  context.settings.election_timeout = milliseconds{4000};
   pb::LeaseGrantRequest request;
   for (const std::int64_t ttl : {1, 6, 7}) {
     request.set_ttl(ttl);

@@ -21,7 +21,7 @@ pb::AlarmType type_of(kv::AlarmKind kind) { return static_cast<pb::AlarmType>(ki
 rpc::Status fill_status(const ServiceContext& context, const Status& raft_status,
                         const kv::Store& store, pb::StatusResponse& response) {
   const BasicStatus& at = raft_status.at;
-  response.set_version(context.version);
+  response.set_version(context.settings.emulated_etcd_version);
   const kv::ClusterSettings& settings = store.settings();
   if (settings.cluster_version().major != 0) {
     response.set_storageversion(describe_version(settings.cluster_version()));

@@ -7,25 +7,34 @@
 #include "server/monitoring/peer_pages.h"
 
 namespace quorate::server {
+namespace {
+
+// Streams that require a leader end when this member has known none for so many election timeouts.
+constexpr int kTimeoutsWithoutLeader = 3;
+
+// Returns a function that returns the seconds since 1970.
+std::function<std::int64_t()> date_source(env::Env& env) {
+  return [&env] { return env.wall_clock().time_since_epoch() / std::chrono::seconds{1}; };
+}
+
+}  // namespace
 
 Services::Services(env::Env& env, env::Executor& loop, Backend& backend,
-                   const ServicesSettings& settings)
+                   const ServiceSettings& settings, const MemberParts& parts)
     : loop_(loop),
-      tokens_([&env] { return env.now(); }, settings.token_lifetime,
-              {settings.signed_tokens, settings.date}),
-      audit_log_(tokens_, settings.audit),
-      context_{backend,
-               tokens_,
-               settings.limits,
-               settings.version,
-               [&env] { return env.now(); },
-               [&env] { return env.random(); },
-               settings.date,
-               settings.anonymous_calls,
-               settings.peers_use_tls,
-               settings.strict_reconfig_check,
-               settings.dropped_log_lines},
-      lessor_(loop, backend, settings.limits.leases),
+      tokens_([&env] { return env.now(); }, std::chrono::seconds{settings.auth_token_ttl_seconds},
+              {parts.signed_tokens, date_source(env)}),
+      audit_log_(tokens_, {settings.audit_keys, parts.write_audit}),
+      context_{.backend = backend,
+               .tokens = tokens_,
+               .settings = settings,
+               .now = [&env] { return env.now(); },
+               .random = [&env] { return env.random(); },
+               .date = date_source(env),
+               .peers_use_tls = parts.peers_use_tls,
+               .on_anonymous_refusal = parts.on_anonymous_refusal,
+               .dropped_log_lines = parts.dropped_log_lines},
+      lessor_(loop, backend, settings.leases),
       queues_(loop, backend),
       histories_(env),
       hub_(env, context_, histories_),
@@ -33,22 +42,21 @@ Services::Services(env::Env& env, env::Executor& loop, Backend& backend,
       worker_(env),
       hashes_(env),
       passwords_(env),
-      defragmenter_(env, backend, settings.limits.cleanup),
-      space_(loop, backend, defragmenter_, settings.space),
-      guard_(loop, backend, settings.guard),
-      compaction_cleaner_(loop, backend, settings.limits.cleanup),
+      defragmenter_(env, backend, settings.cleanup),
+      space_(loop, backend, defragmenter_, {settings.quota_bytes, parts.on_low_space}),
+      guard_(loop, backend, parts.guard),
+      compaction_cleaner_(loop, backend, settings.cleanup),
       snapshots_(env, context_),
-      calls_(loop, context_, settings.leader_timeout),
-      console_(loop, context_, worker_, settings.console),
+      calls_(loop, context_, kTimeoutsWithoutLeader * settings.election_timeout),
+      console_(loop, context_, worker_, parts.console),
       apply_times_(env, backend.stats()),
-      on_store_change_(settings.on_store_change),
-      measures_calls_(settings.measures_calls) {
-  if (settings.retention != Retention{}) {
-    compactor_ = std::make_unique<AutoCompactor>(loop, backend, settings.retention);
+      on_store_change_(parts.on_store_change) {
+  if (settings.auto_compaction != Retention{}) {
+    compactor_ = std::make_unique<AutoCompactor>(loop, backend, settings.auto_compaction);
   }
-  if (settings.key_scan_interval > Duration{0}) {
+  if (settings.corrupt_check_time > Duration{0}) {
     corruption_checker_ = std::make_unique<CorruptionChecker>(
-        loop, backend, hashes_, settings.key_scan_interval,
+        loop, backend, hashes_, settings.corrupt_check_time,
         [this](const KeyComparison& scan) { guard_.announce_scan(scan.revision, scan.hashes); });
   }
 }
@@ -75,7 +83,7 @@ void Services::add_to(rpc::Router& router) {
   calls_.require_logins(router);  // the audit log also records these refusals
   audit_log_.observe(router);
   calls_.guard(router);
-  call_times_.measure(router, measures_calls_);
+  call_times_.measure(router, context_.settings.extensive_metrics);
   console_.measure(router);
 }
 

@@ -80,34 +80,25 @@ std::int64_t shortest_lease(Duration election_timeout);
 
 class Services final : public kv::ApplyListener {
  public:
-  struct ServicesSettings {
-    ServiceSettings limits;
-    std::string version = "3.7.1";
+  // The objects and callbacks that the member provides. All functions must be set.
+  struct MemberParts {
     bool peers_use_tls = false;
-    bool strict_reconfig_check = true;  // see LeaderView::is_strict
-    Duration token_lifetime = std::chrono::minutes{5};
-    std::function<std::int64_t()> date = [] { return std::int64_t{0}; };  // seconds since 1970
-    Retention retention;
-    SpaceMonitor::SpaceSettings space;
-    AnonymousCalls anonymous_calls;
-    Duration key_scan_interval{0};  // of the CorruptionChecker; 0 disables it
-    StoreGuard::Callbacks guard;
-    // When this member has known no leader for this time, streams that require a leader end.
-    Duration leader_timeout = std::chrono::milliseconds{750};
-    // Whether /metrics contains the durations of calls, too.
-    bool measures_calls = false;
-    AuditLog::AuditSettings audit;
-    std::function<DroppedLines()> dropped_log_lines = [] { return DroppedLines{}; };
-    // Called by the applier when it has opened the store, and after each batch.
-    std::function<void(const kv::Store&)> on_store_change = [](const kv::Store& /*store*/) {};
-    Console::ConsoleSettings console;
     std::shared_ptr<const JsonWebTokens> signed_tokens;  // null: tokens are random texts
+    Console::ConsoleSettings console;
+    StoreGuard::Callbacks guard;
+    std::function<void(const AuditRecord&)> write_audit;
+    std::function<void()> on_anonymous_refusal;
+    std::function<void(bool is_low, const DiskSpace&)> on_low_space;
+    std::function<DroppedLines()> dropped_log_lines;
+    // Called by the applier when it has opened the store, and after each batch.
+    std::function<void(const kv::Store&)> on_store_change;
   };
 
   // `env`, `loop` and `backend` must outlive this object.
-  Services(env::Env& env, env::Executor& loop, Backend& backend, const ServicesSettings& settings);
+  Services(env::Env& env, env::Executor& loop, Backend& backend, const ServiceSettings& settings,
+           const MemberParts& parts);
 
-  [[nodiscard]] const ServiceSettings& limits() const { return context_.settings; }
+  [[nodiscard]] const ServiceSettings& settings() const { return context_.settings; }
   // Adds all services. The router must not outlive this object.
   void add_to(rpc::Router& router);
   // Adds /version and /members to the layer of the peer port (peer_pages.h).
@@ -161,7 +152,6 @@ class Services final : public kv::ApplyListener {
   // ---- Only used by the applier
   kv::Store* store_ = nullptr;
   const std::function<void(const kv::Store&)> on_store_change_;
-  const bool measures_calls_;
   CallTimes call_times_;
   std::unique_ptr<AutoCompactor> compactor_;               // null without automatic compaction
   std::unique_ptr<CorruptionChecker> corruption_checker_;  // null without regular comparisons

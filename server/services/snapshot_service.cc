@@ -135,7 +135,7 @@ void SnapshotStreams::send(SnapshotStream& stream) {
   // As with etcd, the remaining bytes do not include the SHA-256, which has its own message.
   response.set_remaining_bytes(stream.writer.done() ? 0
                                                     : stream.writer.bytes() - stream.sent_bytes);
-  response.set_version(context_.version);
+  response.set_version(context_.settings.emulated_etcd_version);
   stream.reply.send(rpc::encode(response));
 }
 

@@ -288,7 +288,7 @@ void SimulatedServer::adjust(RuntimeOptions& options) {
   options.deadline = setup_.request_deadline;
 }
 
-void SimulatedServer::adjust_limits(server::ServiceSettings& limits) {
+void SimulatedServer::adjust_settings(server::ServiceSettings& limits) {
   limits.watches.checks_invariants = true;
   if (setup_.draws_settings) {
     draw_limits(machine_.random(), limits);

@@ -134,7 +134,7 @@ class SimulatedServer final : public simenv::Program,
                                                         const rpc::Router& router,
                                                         tls::TlsPort* tls) override;
   void adjust(RuntimeOptions& options) override;
-  void adjust_limits(server::ServiceSettings& limits) override;
+  void adjust_settings(server::ServiceSettings& limits) override;
   RuntimeObserver* observer() override { return this; }
   void on_stopping() override { is_stopping_ = true; }
   void on_stopped(const Result<void>& result) override;
