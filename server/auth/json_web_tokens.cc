@@ -61,20 +61,21 @@ nlohmann::json decode_json(std::string_view text) {
 
 Result<File> open(const std::string& path) {
   File file{std::fopen(path.c_str(), "re")};
-  return file ? Result<File>{std::move(file)}
-              : invalid(fmt::format("cannot read {}: {}", path,
-                                    std::generic_category().message(errno)));
+  if (!file) {
+    return invalid(fmt::format("cannot read {}: {}", path, std::generic_category().message(errno)));
+  }
+  return file;
 }
 
 Result<std::string> read_secret(const std::string& path) {
   auto file = open(path);  // NOLINT(clang-analyzer-unix.Stream): the destructor of File closes it
-  if (!file) {
-    return file.error();
-  }
+  QUORATE_RETURN_IF_ERROR(file);
   std::string secret(std::size_t{64} << 10U, '\0');
   secret.resize(std::fread(secret.data(), 1, secret.size(), file->get()));
-  return secret.empty() ? invalid(fmt::format("{} is empty", path))
-                        : Result<std::string>{std::move(secret)};
+  if (secret.empty()) {
+    return invalid(fmt::format("{} is empty", path));
+  }
+  return secret;
 }
 
 // Returns the public key in a PEM file, or null. As in etcd, the file may contain a certificate.
@@ -151,9 +152,7 @@ Result<std::shared_ptr<const JsonWebTokens>> JsonWebTokens::load(const JwtOption
       continue;
     }
     const auto file = open(path);
-    if (!file) {
-      return file.error();
-    }
+    QUORATE_RETURN_IF_ERROR(file);
     std::FILE* const from = file->get();
     std::string no_password;  // without it, OpenSSL would ask for one at the terminal
     Key key{is_private ? PEM_read_PrivateKey(from, nullptr, nullptr, no_password.data())

@@ -206,8 +206,11 @@ Result<BoltReader> BoltReader::open(env::Files& files, const std::string& path) 
 
 Result<void> BoltReader::scan(std::string_view bucket, Visit visit) const {
   TreeWalk walk{*this};
-  return walk.visit_buckets([&](std::string_view name, std::string_view value) {
-    return name == bucket ? walk.visit_pairs(value, visit) : Result<void>{};
+  return walk.visit_buckets([&](std::string_view name, std::string_view value) -> Result<void> {
+    if (name != bucket) {
+      return {};
+    }
+    return walk.visit_pairs(value, visit);
   });
 }
 

@@ -237,9 +237,11 @@ EtcdBuckets encode_metadata(const kv::StoreMetadata& metadata) {
 Result<kv::StoreMetadata> decode_metadata(const BoltReader& file) {
   kv::StoreMetadata metadata;
   const auto read = [&](const char* bucket, auto* decode) {
-    return file.scan(bucket, [&](std::string_view key, std::string_view value) {
-      return decode(key, value, metadata) ? Result<void>{}
-                                          : file.damaged(invalid_pair(bucket, key));
+    return file.scan(bucket, [&](std::string_view key, std::string_view value) -> Result<void> {
+      if (!decode(key, value, metadata)) {
+        return file.damaged(invalid_pair(bucket, key));
+      }
+      return {};
     });
   };
   QUORATE_RETURN_IF_ERROR(read(kMetaBucket, decode_meta));

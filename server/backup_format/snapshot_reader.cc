@@ -137,7 +137,10 @@ Result<void> SnapshotReader::scan(std::string_view step, VisitRecord visit) cons
     QUORATE_RETURN_IF_ERROR(record);
     // A deletion without a key only tells etcdutl the revision (see SnapshotWriter::end_pass).
     const bool is_placeholder = record->change.tombstone && record->change.key.empty();
-    return is_placeholder ? Result<void>{} : visit(*record);
+    if (is_placeholder) {
+      return {};
+    }
+    return visit(*record);
   };
   QUORATE_RETURN_IF_ERROR(bolt_.scan(kKeyBucket, on_pair));
   advance(step, done, bolt_.bytes() - done);

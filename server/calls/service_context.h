@@ -195,7 +195,10 @@ void respond_to_user(ServiceContext& context, const std::shared_ptr<const Client
                      [fill = std::move(fill)](Response& response, const kv::Store& store,
                                               const ClientIdentity& now) {
                        const rpc::Status known = status_of(store.auth().check_user(now.caller()));
-                       return known.ok() ? fill(response, store, now) : known;
+                       if (!known.ok()) {
+                         return known;
+                       }
+                       return fill(response, store, now);
                      });
 }
 

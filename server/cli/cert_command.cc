@@ -40,13 +40,11 @@ Result<void> write_pair(const std::string& path, const tls::KeyPair& pair) {
   // Restricts the permissions before the file contains the key.
   QUORATE_RETURN_IF_ERROR(env::write_all(files, path + ".key", ""));
   fs::permissions(path + ".key", fs::perms::owner_read | fs::perms::owner_write);
-  auto written = env::write_all(files, path + ".key", pair.key);
-  written = written ? env::write_all(files, path + ".pem", pair.certificate) : written;
-  if (written) {
-    fs::permissions(path + ".pem", fs::perms::group_read | fs::perms::others_read,
-                    fs::perm_options::add);
-  }
-  return written;
+  QUORATE_RETURN_IF_ERROR(env::write_all(files, path + ".key", pair.key));
+  QUORATE_RETURN_IF_ERROR(env::write_all(files, path + ".pem", pair.certificate));
+  fs::permissions(path + ".pem", fs::perms::group_read | fs::perms::others_read,
+                  fs::perm_options::add);
+  return {};
 }
 
 // Returns the CA in the directory. Creates it if there is none.
@@ -56,14 +54,14 @@ Result<tls::KeyPair> find_or_create_ca(const std::string& directory) {
   if (files.exists(path + ".pem")) {
     auto certificate = env::read_all(files, path + ".pem", kMaxFile);
     auto key = env::read_all(files, path + ".key", kMaxFile);
-    if (!certificate || !key) {
-      return certificate ? key.error() : certificate.error();
-    }
+    QUORATE_RETURN_IF_ERROR(certificate);
+    QUORATE_RETURN_IF_ERROR(key);
     return tls::KeyPair{std::move(*certificate), std::move(*key)};
   }
   std::filesystem::create_directories(directory);
   auto made = tls::create_ca("Quorate CA", kDaysOfCa);
-  QUORATE_RETURN_IF_ERROR(made ? write_pair(path, *made) : made.error());
+  QUORATE_RETURN_IF_ERROR(made);
+  QUORATE_RETURN_IF_ERROR(write_pair(path, *made));
   std::printf("created the CA %s.pem; keep %s.key secret, because it can sign new certificates\n",
               path.c_str(), path.c_str());
   return made;
@@ -93,9 +91,10 @@ int create(const CreateArguments& words) {
   if (!request.hosts.empty()) {
     request.hosts.emplace_back(kMemberName);
   }
-  const auto ca = find_or_create_ca(words.directory);
-  const auto made = ca ? tls::create_certificate(*ca, request) : ca.error();
-  const auto written = made ? write_pair(path, *made) : made.error();
+  const auto written =
+      find_or_create_ca(words.directory)
+          .and_then([&](const tls::KeyPair& ca) { return tls::create_certificate(ca, request); })
+          .and_then([&](const tls::KeyPair& pair) { return write_pair(path, pair); });
   if (!written) {
     return print_error("quorate cert", written.error());
   }

@@ -60,7 +60,10 @@ Result<void> notify(std::string_view socket, std::string_view state) {
   if (from >= 0) {
     ::close(from);
   }
-  return sent ? Result<void>{} : Result<void>{invalid(fmt::format("{}: {}", named, why))};
+  if (!sent) {
+    return invalid(fmt::format("{}: {}", named, why));
+  }
+  return {};
 }
 
 namespace {

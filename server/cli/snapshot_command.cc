@@ -32,7 +32,10 @@ int print(const StatusArguments& words) {
   rpc::silence_protobuf_log();
   const auto snapshot = server::SnapshotReader::open(
       files, words.file, server::DigestCheck::kIfPresent, ctl::ProgressLine{});
-  const auto status = snapshot ? snapshot->status() : snapshot.error();
+  if (!snapshot) {
+    return print_error("quorate snapshot", snapshot.error());
+  }
+  const auto status = snapshot->status();
   if (!status) {
     return print_error("quorate snapshot", status.error());
   }

@@ -95,8 +95,11 @@ void ClusterBackend::read_store(Freshness freshness, StoreReader reader) {
     runtime().read(
         kStoreGroup, ReadKind::kLocal, RequestRoute::kThisMember,
         [this, reader = std::move(reader)](const Outcome& outcome, StateMachine* machine) {
-          reader(machine != nullptr ? rpc::Status{} : status_of(local_read_error(outcome)),
-                 static_cast<kv::Store*>(machine));
+          if (machine == nullptr) {
+            reader(status_of(local_read_error(outcome)), nullptr);
+          } else {
+            reader({}, static_cast<kv::Store*>(machine));
+          }
         });
     return;
   }

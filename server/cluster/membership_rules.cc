@@ -26,9 +26,7 @@ struct MembershipView {
 
 Result<MembershipView> view_of(const Configuration& now) {
   auto members = Members::decode(now.context);
-  if (!members) {
-    return members.error();
-  }
+  QUORATE_RETURN_IF_ERROR(members);
   MembershipView view;
   view.configuration = now.final_form();
   view.members = std::move(*members);
@@ -248,9 +246,7 @@ Result<std::vector<env::Address>> addresses_of(std::vector<std::string> peer_url
   std::vector<env::Address> addresses;
   for (const std::string& url : peer_urls) {
     auto parsed = env::Url::parse(url);
-    if (!parsed) {
-      return parsed.error();
-    }
+    QUORATE_RETURN_IF_ERROR(parsed);
     addresses.push_back(std::move(parsed->at));
   }
   return addresses;

@@ -33,14 +33,18 @@ std::vector<std::string> split(const std::string& text) {
 
 Result<std::uint64_t> read_number(const std::string& text) {
   const auto number = parse_integer<std::uint64_t>(text);
-  return number ? Result<std::uint64_t>{*number}
-                : invalid(fmt::format("'{}' is not a number", text));
+  if (!number) {
+    return invalid(fmt::format("'{}' is not a number", text));
+  }
+  return *number;
 }
 
 Result<bool> read_bool(const std::string& text) {
   const auto value = parse_bool(text);
-  return value ? Result<bool>{*value}
-               : invalid(fmt::format("'{}' is neither true nor false", text));
+  if (!value) {
+    return invalid(fmt::format("'{}' is neither true nor false", text));
+  }
+  return *value;
 }
 
 std::string show_duration(Duration duration) {

@@ -76,9 +76,7 @@ Result<void> set_list(ServeOptions& options, const std::string& value) {
 template <auto Field>
 Result<void> set_truth(ServeOptions& options, const std::string& value) {
   const auto read = read_bool(value);
-  if (!read) {
-    return read.error();
-  }
+  QUORATE_RETURN_IF_ERROR(read);
   std::invoke(Field, options) = read.value();
   return {};
 }
@@ -87,9 +85,7 @@ Result<void> set_truth(ServeOptions& options, const std::string& value) {
 template <auto Field, std::uint64_t Min, std::uint64_t Max>
 Result<void> set_number(ServeOptions& options, const std::string& value) {
   const auto read = read_number(value);
-  if (!read) {
-    return read.error();
-  }
+  QUORATE_RETURN_IF_ERROR(read);
   if (read.value() < Min || read.value() > Max) {
     return invalid(fmt::format("'{}' is not between {} and {}", value, Min, Max));
   }

@@ -36,9 +36,7 @@ Result<void> quota(ServeOptions& options, const std::string& value) {
     return {};
   }
   const auto read = read_number(value);
-  if (!read) {
-    return read.error();
-  }
+  QUORATE_RETURN_IF_ERROR(read);
   options.quota_bytes = read.value() == 0 ? std::nullopt : std::optional{read.value()};
   return {};
 }
@@ -82,8 +80,10 @@ Result<void> token_kind(ServeOptions& options, const std::string& value) {
       return invalid(fmt::format("'{}' is none of sign-method, pub-key, priv-key and ttl", name));
     }
   }
-  return jwt.method.empty() ? invalid("sign-method is missing, such as sign-method=RS256")
-                            : Result<void>{};
+  if (jwt.method.empty()) {
+    return invalid("sign-method is missing, such as sign-method=RS256");
+  }
+  return {};
 }
 Result<void> log_level(ServeOptions& options, const std::string& value) {
   const auto read = severity_of(value);
@@ -115,8 +115,10 @@ Result<void> log_format(ServeOptions& options, const std::string& value) {
 }
 Result<void> log_outputs(ServeOptions& options, const std::string& value) {
   options.log.outputs = split(value);
-  return options.log.outputs.empty() ? invalid("name at least one, such as stderr")
-                                     : Result<void>{};
+  if (options.log.outputs.empty()) {
+    return invalid("name at least one, such as stderr");
+  }
+  return {};
 }
 Result<void> log_rotation(ServeOptions& options, const std::string& value) {
   const auto rotation = parse_log_rotation(value.empty() ? "{}" : value);
@@ -135,9 +137,7 @@ Result<void> metrics(ServeOptions& options, const std::string& value) {
 // Parses --debug, etcd 3.4's short form of `--log-level debug`.
 Result<void> debug(ServeOptions& options, const std::string& value) {
   const auto read = read_bool(value);
-  if (!read) {
-    return read.error();
-  }
+  QUORATE_RETURN_IF_ERROR(read);
   options.log.level = read.value() ? Severity::kDebug : options.log.level;
   return {};
 }
@@ -151,9 +151,7 @@ Result<int> tls_version(const std::string& value, int default_version) {
 template <int tls::TlsOptions::* Field, int Default>
 Result<void> tls_limit(ServeOptions& options, const std::string& value) {
   const auto version = tls_version(value, Default);
-  if (!version) {
-    return version.error();
-  }
+  QUORATE_RETURN_IF_ERROR(version);
   options.client_tls.*Field = options.peer_tls.*Field = version.value();
   return {};
 }
@@ -163,9 +161,7 @@ Result<void> cipher_suites(ServeOptions& options, const std::string& value) {
 }
 Result<void> skip_address_check(ServeOptions& options, const std::string& value) {
   const auto read = read_bool(value);
-  if (!read) {
-    return read.error();
-  }
+  QUORATE_RETURN_IF_ERROR(read);
   options.peer_tls.checks_client_address = !read.value();
   return {};
 }
@@ -235,7 +231,10 @@ Result<void> apply_setting(const ServeFlag& flag, const std::string& name, const
     return invalid(fmt::format("{} is not supported, because {}", name, flag.help));
   }
   const auto read = flag.value.read(options, value);
-  return read ? read : invalid(fmt::format("{}: {}", name, read.error().message));
+  if (!read) {
+    return invalid(fmt::format("{}: {}", name, read.error().message));
+  }
+  return read;
 }
 
 // Parses a list such as `InitialCorruptCheck=true,LeaseCheckpoint=false`.

@@ -212,9 +212,7 @@ Result<void> check(const ServeOptions& options) {
 Result<ServeOptions> parse_serve_flags(const std::vector<std::string>& words,
                                        const Variables& environment) {
   const auto read = read_words(words);
-  if (!read) {
-    return read.error();
-  }
+  QUORATE_RETURN_IF_ERROR(read);
   const Given& given = read.value();
   ServeOptions options;
   for (const char* name : {"help", "version"}) {
@@ -235,17 +233,13 @@ Result<ServeOptions> parse_serve_flags(const std::vector<std::string>& words,
   }
   const auto taken = config.empty() ? apply_flags(given, environment, variables, options)
                                     : apply_config_file(config, given, variables, options);
-  if (!taken) {
-    return taken.error();
-  }
+  QUORATE_RETURN_IF_ERROR(taken);
   fill_election_timeout(options);
   fill_corrupt_check_time(options);
   QUORATE_RETURN_IF_ERROR(check(options));
   const auto compaction =
       parse_auto_compaction(options.auto_compaction_mode, options.auto_compaction_retention);
-  if (!compaction) {
-    return compaction.error();
-  }
+  QUORATE_RETURN_IF_ERROR(compaction);
   options.auto_compaction = compaction.value();
   if (options.data_dir.empty()) {
     options.data_dir = fmt::format("{}.etcd", options.name);

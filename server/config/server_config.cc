@@ -39,9 +39,7 @@ Result<std::vector<ListenUrl>> parse_urls(const char* flag, const Urls& urls) {
 
 Result<std::vector<env::Address>> addresses_of(const char* flag, const Urls& urls) {
   const auto parsed = parse_urls(flag, urls);
-  if (!parsed) {
-    return parsed.error();
-  }
+  QUORATE_RETURN_IF_ERROR(parsed);
   std::vector<env::Address> all;
   for (const ListenUrl& url : *parsed) {
     all.push_back(url.at);
@@ -67,9 +65,7 @@ Result<std::map<std::string, Urls>> initial_members(const ServeOptions& options)
     return std::map<std::string, Urls>{{options.name, options.initial_advertise_peer_urls}};
   }
   auto members = parse_cluster(options.initial_cluster);
-  if (!members) {
-    return members.error();
-  }
+  QUORATE_RETURN_IF_ERROR(members);
   const auto self = members->find(options.name);
   if (self == members->end()) {
     return invalid(fmt::format("--name: '{}' is not in --initial-cluster", options.name));
@@ -93,9 +89,7 @@ Result<void> resolve_new_cluster(const std::map<std::string, Urls>& members,
   for (const auto& [name, urls] : members) {
     const NodeId id = initial_member_id(urls, options.initial_cluster_token);
     auto addresses = addresses_of("--initial-cluster", urls);
-    if (!addresses) {
-      return addresses.error();
-    }
+    QUORATE_RETURN_IF_ERROR(addresses);
     if (config.members.find(id) != nullptr) {
       return invalid(
           fmt::format("--initial-cluster: '{}' has the peer URLs of another member", name));
@@ -113,14 +107,10 @@ Result<void> resolve_new_cluster(const std::map<std::string, Urls>& members,
 Result<void> resolve_members(const ServeOptions& options, ServerConfig& config) {
   auto advertised =
       addresses_of("--initial-advertise-peer-urls", options.initial_advertise_peer_urls);
-  if (!advertised) {
-    return advertised.error();
-  }
+  QUORATE_RETURN_IF_ERROR(advertised);
   config.advertised = std::move(*advertised);
   auto members = initial_members(options);
-  if (!members) {
-    return members.error();
-  }
+  QUORATE_RETURN_IF_ERROR(members);
   for (const auto& [name, urls] : *members) {
     config.initial_names[initial_member_id(urls, options.initial_cluster_token)] = name;
   }
@@ -151,15 +141,14 @@ Result<void> check_token(const ServeOptions& options, env::Files& files) {
     return {};
   }
   const auto token = env::read_all(files, path, kMaxTextBytes);
-  if (!token) {
-    return token.error();
+  QUORATE_RETURN_IF_ERROR(token);
+  if (*token != options.initial_cluster_token) {
+    return invalid(
+        fmt::format("--initial-cluster-token: {} holds a member of the cluster '{}', and not of "
+                    "'{}'; give another --data-dir, or the token with which the member began",
+                    options.data_dir, *token, options.initial_cluster_token));
   }
-  return *token == options.initial_cluster_token
-             ? Result<void>{}
-             : invalid(fmt::format(
-                   "--initial-cluster-token: {} holds a member of the cluster '{}', and not of "
-                   "'{}'; give another --data-dir, or the token with which the member began",
-                   options.data_dir, *token, options.initial_cluster_token));
+  return {};
 }
 
 // Refuses a data directory that belongs to another member of --initial-cluster. If two members
@@ -171,10 +160,13 @@ Result<void> check_owner(const ServeOptions& options, env::Files& files) {
   const bool mixed_up = owner && members && owner.value() != options.name &&
                         members.value().contains(owner.value()) &&
                         members.value().contains(options.name);
-  return mixed_up ? invalid(fmt::format("--data-dir: {} belongs to '{}', which is another member "
-                                        "of --initial-cluster; give '{}' its own directory",
-                                        options.data_dir, owner.value(), options.name))
-                  : Result<void>{};
+  if (mixed_up) {
+    return invalid(
+        fmt::format("--data-dir: {} belongs to '{}', which is another member "
+                    "of --initial-cluster; give '{}' its own directory",
+                    options.data_dir, owner.value(), options.name));
+  }
+  return {};
 }
 
 // Refuses --wal-dir if the data directory contains a log, for example from a restore, because the
@@ -187,14 +179,19 @@ Result<void> check_log(const ServeOptions& options, env::Files& files, const Ser
   const auto identity = wal::DataDirectory::read_identity(files, inside);
   if (!identity) {
     const bool is_no_log = identity.error().code == ErrorCode::kNotFound;
-    return is_no_log ? Result<void>{} : identity.error();
+    if (is_no_log) {
+      return {};
+    }
+    return identity.error();
   }
   const auto used = wal::DataDirectory::read_identity(files, config.node_directory);
-  return used && used.value() == *identity
-             ? Result<void>{}
-             : invalid(fmt::format("--wal-dir: the log that belongs to {} is in {}; move that "
-                                   "folder to {}, or leave out --wal-dir",
-                                   options.data_dir, inside, config.node_directory));
+  if (!used || used.value() != *identity) {
+    return invalid(
+        fmt::format("--wal-dir: the log that belongs to {} is in {}; move that "
+                    "folder to {}, or leave out --wal-dir",
+                    options.data_dir, inside, config.node_directory));
+  }
+  return {};
 }
 
 // Finds the member's directories. After the first start, reads the ids of the member and its
@@ -203,7 +200,9 @@ Result<void> resolve_directories(const ServeOptions& options, env::Env& env, Ser
   const bool apart = !options.wal_dir.empty();
   config.node_directory = env::join(apart ? options.wal_dir : options.data_dir, "node");
   config.store_directory = env::join(options.data_dir, "store");
-  QUORATE_RETURN_IF_ERROR(apart ? check_log(options, env.files(), config) : Result<void>{});
+  if (apart) {
+    QUORATE_RETURN_IF_ERROR(check_log(options, env.files(), config));
+  }
   // An interrupted first start does not count: the next start is a first start again.
   if (wal::DataDirectory::is_unused(env.files(), config.node_directory)) {
     if (env.files().exists(config.store_directory)) {
@@ -217,9 +216,7 @@ Result<void> resolve_directories(const ServeOptions& options, env::Env& env, Ser
   }
   QUORATE_RETURN_IF_ERROR(check_token(options, env.files()));
   const auto identity = wal::DataDirectory::read_identity(env.files(), config.node_directory);
-  if (!identity) {
-    return identity.error();
-  }
+  QUORATE_RETURN_IF_ERROR(identity);
   config.self = identity->node;
   config.cluster = identity->cluster;
   return check_owner(options, env.files());
@@ -351,8 +348,10 @@ Result<std::shared_ptr<const tls::Credentials>> load_credentials(tls::TlsOptions
   }
   options.requires_client_certificate = restricts;  // as in etcd, a trusted CA is enough
   auto loaded = tls::Credentials::load(std::move(options));
-  return loaded ? loaded
-                : invalid(fmt::format("{}{}: {}", "TLS for ", url_flag, loaded.error().message));
+  if (!loaded) {
+    return invalid(fmt::format("{}{}: {}", "TLS for ", url_flag, loaded.error().message));
+  }
+  return loaded;
 }
 
 // Checks that all peer addresses permit the same schemes, because the member has only one TLS
@@ -433,9 +432,7 @@ Result<void> load_peer_certificates(const ServeOptions& options, ServerConfig& c
     peer.verifies_server = false;
   }
   auto loaded = load_credentials(peer, "peer-", "--listen-peer-urls", peers_use_tls);
-  if (!loaded) {
-    return loaded.error();
-  }
+  QUORATE_RETURN_IF_ERROR(loaded);
   if (!peer.certificate.empty() && peer.trusted_ca.empty()) {
     return invalid(
         "--peer-trusted-ca-file is missing; without it, every program could connect as a member");
@@ -457,9 +454,7 @@ Result<void> load_client_certificates(const ServeOptions& options, ServerConfig&
   const bool clients_use_tls = std::ranges::any_of(config.listen_clients, &ListenUrl::uses_tls) ||
                                std::ranges::any_of(config.listen_metrics, &ListenUrl::uses_tls);
   auto loaded = load_credentials(client, "", "--listen-client-urls", clients_use_tls);
-  if (!loaded) {
-    return loaded.error();
-  }
+  QUORATE_RETURN_IF_ERROR(loaded);
   if (!client.trusted_ca.empty() &&
       std::ranges::none_of(config.listen_clients, &ListenUrl::uses_tls)) {
     return invalid(
@@ -479,9 +474,10 @@ Result<void> load_token_keys(const ServeOptions& options, ServerConfig& config) 
     return invalid(fmt::format("--auth-token: {}", keys.error().message));
   }
   const std::string& key_file = options.signed_tokens.private_key;
-  if (auto is_private = key_file.empty() ? Result<void>{} : tls::check_key_permissions(key_file);
-      !is_private) {
-    return invalid(fmt::format("--auth-token: {}", is_private.error().message));
+  if (!key_file.empty()) {
+    if (const auto is_private = tls::check_key_permissions(key_file); !is_private) {
+      return invalid(fmt::format("--auth-token: {}", is_private.error().message));
+    }
   }
   config.signed_tokens = std::move(*keys);
   return {};
@@ -536,21 +532,23 @@ Result<void> store_peer_scheme(const std::string& folder, bool uses_tls, env::Fi
 
 Result<void> create_data_directory(const ServeOptions& options, const ServerConfig& config,
                                    env::Env& env) {
-  auto made = make_directories(env.files(), options.data_dir);
-  if (made && !options.wal_dir.empty()) {
-    made = make_directories(env.files(), options.wal_dir);
+  QUORATE_RETURN_IF_ERROR(make_directories(env.files(), options.data_dir));
+  if (!options.wal_dir.empty()) {
+    QUORATE_RETURN_IF_ERROR(make_directories(env.files(), options.wal_dir));
   }
-  // The token has no meaning for a member that joins an existing cluster.
-  return !made || config.joins
-             ? made
-             : env::replace(env.files(), token_path(options), options.initial_cluster_token);
+  if (config.joins) {  // the token has no meaning for a member that joins an existing cluster
+    return {};
+  }
+  return env::replace(env.files(), token_path(options), options.initial_cluster_token);
 }
 
 Result<void> store_member_name(const std::string& folder, const std::string& name,
                                env::Files& files) {
   const auto noted = env::read_all(files, name_path(folder), kMaxTextBytes);
-  return noted && noted.value() == name ? Result<void>{}
-                                        : env::replace(files, name_path(folder), name);
+  if (noted && noted.value() == name) {
+    return {};
+  }
+  return env::replace(files, name_path(folder), name);
 }
 
 Result<ServerConfig> make_server_config(const ServeOptions& options, env::Env& env) {
@@ -567,31 +565,23 @@ Result<ServerConfig> make_server_config(const ServeOptions& options, env::Env& e
     return planned.error();
   }
   auto peers = addresses_of("--listen-peer-urls", options.listen_peer_urls);
-  if (!peers) {
-    return peers.error();
-  }
+  QUORATE_RETURN_IF_ERROR(peers);
   config.listen_peers = std::move(*peers);
   if (config.listen_peers.empty()) {
     return invalid("--listen-peer-urls: give at least one, such as http://127.0.0.1:2380");
   }
   auto clients = parse_urls("--listen-client-urls", options.listen_client_urls);
-  if (!clients) {
-    return clients.error();
-  }
+  QUORATE_RETURN_IF_ERROR(clients);
   config.listen_clients = std::move(*clients);
   auto http_urls = parse_urls("--listen-client-http-urls", options.listen_client_http_urls);
-  if (!http_urls) {
-    return http_urls.error();
-  }
+  QUORATE_RETURN_IF_ERROR(http_urls);
   for (ListenUrl& url : *http_urls) {
     url.is_http_only = true;
     config.listen_clients.push_back(url);
   }
   QUORATE_RETURN_IF_ERROR(parse_urls("--advertise-client-urls", options.advertise_client_urls));
   auto metrics = parse_urls("--listen-metrics-urls", options.listen_metrics_urls);
-  if (!metrics) {
-    return metrics.error();
-  }
+  QUORATE_RETURN_IF_ERROR(metrics);
   config.listen_metrics = std::move(*metrics);
   return config;
 }

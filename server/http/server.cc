@@ -231,9 +231,7 @@ Result<StartedServer> start_server(env::Env& env, const HttpOptions& options,
                                  listening_result.set_value(std::move(where));
                                });
   auto where = listening_result.get_future().get();
-  if (!where) {
-    return where.error();
-  }
+  QUORATE_RETURN_IF_ERROR(where);
   return StartedServer{std::move(server), std::move(*where)};
 }
 

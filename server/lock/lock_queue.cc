@@ -96,9 +96,10 @@ void LockQueues::read_key_before(WaitNumber number) {
   }
   read(Freshness::kLocal, [this, number, prefix = at->second.prefix, before = at->second.before](
                               const rpc::Status& status, kv::Store* store) {
-    const QueueEnd last = status.ok()
-                              ? read_queue_end(*store, prefix, kv::SortOrder::kDescend, before)
-                              : QueueEnd{status, {}};
+    QueueEnd last{status, {}};
+    if (status.ok()) {
+      last = read_queue_end(*store, prefix, kv::SortOrder::kDescend, before);
+    }
     return [this, number, last] { on_key_before(number, last); };
   });
 }
@@ -166,9 +167,13 @@ void LockQueues::read_first_key(WaitNumber number, Freshness freshness) {
   set_first_key(number, observer, std::nullopt);
   read(freshness, [this, number, prefix = observer.prefix, identity = observer.identity](
                       const rpc::Status& status, kv::Store* store) {
-    const rpc::Status may = status.ok() ? may_read_queue(*store, identity, prefix) : status;
-    const QueueEnd first =
-        may.ok() ? read_queue_end(*store, prefix, kv::SortOrder::kAscend, 0) : QueueEnd{may, {}};
+    QueueEnd first{status, {}};
+    if (first.status.ok()) {
+      first.status = may_read_queue(*store, identity, prefix);
+    }
+    if (first.status.ok()) {
+      first = read_queue_end(*store, prefix, kv::SortOrder::kAscend, 0);
+    }
     return [this, number, first] { on_first_key(number, first); };
   });
 }

@@ -149,9 +149,10 @@ void LockWaiter::check_own_key() {
       // then at the end of the queue.
       const bool exists =
           key != nullptr && key->is_live() && key->newest().create_revision == self->created_;
-      end = refusal != kv::StoreRefusal::kNone ? status_of(refusal)
-            : exists                           ? rpc::Status{}
-                                               : status_of(self->options_.if_deleted);
+      end = status_of(refusal);
+      if (end.ok() && !exists) {
+        end = status_of(self->options_.if_deleted);
+      }
     }
     const std::int64_t revision = end.ok() ? store->keys().revision() : 0;
     return [self, end, revision] { self->end(end, revision); };

@@ -158,7 +158,10 @@ void Defragmenter::clean(StatusCallback done) {
         done(status_of(fault::kStopped));
         return;
       }
-      const auto status = shrunk ? rpc::Status{} : backend_.report_store_failure(shrunk.error());
+      rpc::Status status;
+      if (!shrunk) {
+        status = backend_.report_store_failure(shrunk.error());
+      }
       // The old files still use space, because the last snapshot contains hard links to them. A new
       // snapshot frees this space. If it fails, the next one does.
       backend_.snapshot([done, status](const Outcome& /*outcome*/) { done(status); });

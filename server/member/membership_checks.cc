@@ -141,13 +141,9 @@ bool latest_lacks_member(NodeId self, ClusterId cluster,
 Result<void> identify(const ServeOptions& options, ServerConfig& config,
                       const std::vector<DiscoveryAnswer>& answers) {
   const auto report = latest(answers);
-  if (!report) {
-    return report.error();
-  }
+  QUORATE_RETURN_IF_ERROR(report);
   const auto members = Members::decode(report->configuration.context);
-  if (!members) {
-    return members.error();
-  }
+  QUORATE_RETURN_IF_ERROR(members);
   const auto& all = members->all();
   const auto self = std::ranges::find_if(
       all, [&](const Location& member) { return is_found_at(member, config.advertised); });
@@ -191,14 +187,15 @@ Result<void> compare_clusters(const ServeOptions& options, const ServerConfig& c
     }
     foreign = answer.report ? &answer : foreign;
   }
-  return foreign == nullptr
-             ? Result<void>{}
-             : invalid(fmt::format("--data-dir: {} holds a member of cluster {}, and {} of "
-                                   "--initial-cluster is of cluster {}; give another --data-dir, "
-                                   "or name the members of the directory's own cluster",
-                                   options.data_dir, hex_of_number(config.cluster.value()),
-                                   env::describe(foreign->address),
-                                   hex_of_number(foreign->report.value().cluster.value())));
+  if (foreign != nullptr) {
+    return invalid(fmt::format(
+        "--data-dir: {} holds a member of cluster {}, and {} of "
+        "--initial-cluster is of cluster {}; give another --data-dir, "
+        "or name the members of the directory's own cluster",
+        options.data_dir, hex_of_number(config.cluster.value()), env::describe(foreign->address),
+        hex_of_number(foreign->report.value().cluster.value())));
+  }
+  return {};
 }
 
 Result<void> refuse_second_bootstrap(const ServerConfig& config,

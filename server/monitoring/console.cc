@@ -363,8 +363,11 @@ void Console::overview(rpc::Call& call, std::uint32_t max_age,
     }
     const auto reader = [this, pending, raft_status](const rpc::Status& read,
                                                      const ClientIdentity& now, kv::Store* store) {
-      const rpc::Status known =
-          read.ok() ? status_of(store->auth().check_user(now.caller())) : read;
+      if (!read.ok()) {
+        pending->answer(read);
+        return;
+      }
+      const rpc::Status known = status_of(store->auth().check_user(now.caller()));
       if (!known.ok()) {
         pending->answer(known);
         return;

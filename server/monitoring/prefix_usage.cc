@@ -195,10 +195,12 @@ void answer_usage(const UsageCall& call, const kv::StoreView& view) {
 
 void begin_usage(const std::shared_ptr<UsageCall>& call, const rpc::Status& read,
                  const ClientIdentity& client, kv::Store* store) {
+  if (!read.ok()) {
+    call->answer(read);
+    return;
+  }
   const rpc::Status permitted =
-      read.ok()
-          ? status_of(check_prefix_access(store->auth(), client.caller(), call->request.prefix()))
-          : read;
+      status_of(check_prefix_access(store->auth(), client.caller(), call->request.prefix()));
   if (!permitted.ok()) {
     call->answer(permitted);
     return;

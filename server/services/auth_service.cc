@@ -258,7 +258,10 @@ void answer_query(ServiceContext& context, rpc::Call& call, const rpc::TypedRepl
           return fill(response, auth);
         }
         const auto refusal = auth.check_administrator(now.caller());
-        return refusal == kv::StoreRefusal::kNone ? fill(response, auth) : status_of(refusal);
+        if (refusal != kv::StoreRefusal::kNone) {
+          return status_of(refusal);
+        }
+        return fill(response, auth);
       });
 }
 

@@ -85,8 +85,10 @@ void apply_change(ServiceContext& context, const std::shared_ptr<MembershipReque
         ChangeDecision decision =
             decide_change(request->change, now, request->leader_view, context.settings);
         request->fault = decision.fault;
-        return decision.fault ? Result<Configuration>{invalid("refused by the rules of members")}
-                              : Result<Configuration>{std::move(decision.target)};
+        if (decision.fault) {
+          return invalid("refused by the rules of members");
+        }
+        return std::move(decision.target);
       },
       [&context, request](const Outcome& outcome) { finish(context, request, outcome); });
 }
@@ -221,41 +223,40 @@ void member_list(ServiceContext& context, rpc::Call& call, const pb::MemberListR
     return;
   }
   const auto freshness = message.linearizable() ? Freshness::kLinearizable : Freshness::kLocal;
-  read_store_as(
-      context, freshness, identity,
-      [&context, needs_login, answer](const rpc::Status& status, const ClientIdentity& now,
-                                      kv::Store* store) {
-        if (!status.ok()) {
-          answer(status);
-          return;
-        }
-        const rpc::Status known =
-            needs_login ? status_of(store->auth().check_user(now.caller())) : rpc::Status{};
-        if (!known.ok()) {
-          if (now.user.empty()) {
-            context.on_anonymous_refusal();
-          }
-          answer(known);
-          return;
-        }
-        context.backend.raft_status([&context, answer](Result<Status> raft_status) {
-          if (!raft_status) {
-            answer(status_of(fault::kStoreFailed));
-            return;
-          }
-          const auto kept = std::make_shared<const Status>(std::move(*raft_status));
-          respond_from_store(context, Freshness::kLocal, any_client(), answer,
-                             [&context, kept](pb::MemberListResponse& response,
-                                              const kv::Store& store, const ClientIdentity&) {
-                               response.mutable_header()->clear_revision();
-                               for (pb::Member& member :
-                                    members_of(*kept, store.settings(), context.peers_use_tls)) {
-                                 *response.add_members() = std::move(member);
-                               }
-                               return rpc::Status{};
-                             });
-        });
-      });
+  read_store_as(context, freshness, identity,
+                [&context, needs_login, answer](const rpc::Status& status,
+                                                const ClientIdentity& now, kv::Store* store) {
+                  if (!status.ok()) {
+                    answer(status);
+                    return;
+                  }
+                  const rpc::Status known = status_of(store->auth().check_user(now.caller()));
+                  if (needs_login && !known.ok()) {
+                    if (now.user.empty()) {
+                      context.on_anonymous_refusal();
+                    }
+                    answer(known);
+                    return;
+                  }
+                  context.backend.raft_status([&context, answer](Result<Status> raft_status) {
+                    if (!raft_status) {
+                      answer(status_of(fault::kStoreFailed));
+                      return;
+                    }
+                    const auto kept = std::make_shared<const Status>(std::move(*raft_status));
+                    respond_from_store(
+                        context, Freshness::kLocal, any_client(), answer,
+                        [&context, kept](pb::MemberListResponse& response, const kv::Store& store,
+                                         const ClientIdentity&) {
+                          response.mutable_header()->clear_revision();
+                          for (pb::Member& member :
+                               members_of(*kept, store.settings(), context.peers_use_tls)) {
+                            *response.add_members() = std::move(member);
+                          }
+                          return rpc::Status{};
+                        });
+                  });
+                });
 }
 
 // Begins a membership change on the leader. The leader first applies all committed commands, so

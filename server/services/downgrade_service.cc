@@ -20,8 +20,10 @@ rpc::Status validate(const kv::Store& store, const std::string& target) {
   if (wanted->major != cluster.major || wanted->minor + 1 != cluster.minor) {
     return status_of(fault::kDowngradeTarget);
   }
-  return store.settings().fact(kDowngradeFact).empty() ? rpc::Status{}
-                                                       : status_of(fault::kDowngradeInProgress);
+  if (!store.settings().fact(kDowngradeFact).empty()) {
+    return status_of(fault::kDowngradeInProgress);
+  }
+  return {};
 }
 
 void propose_downgrade(ServiceContext& context, const std::string& target,

@@ -109,7 +109,11 @@ void list_leases(ServiceContext& context, const std::shared_ptr<const ClientIden
           reply.when_room([&context, identity, reply] { list_leases(context, identity, reply); });
           return;
         }
-        const rpc::Status status = read.ok() ? status_of(check_all_leases(*store, now)) : read;
+        if (!read.ok()) {
+          reply(read);
+          return;
+        }
+        const rpc::Status status = status_of(check_all_leases(*store, now));
         if (status.ok()) {
           reply.encoded(encode_lease_list(context, *store));
         } else {
@@ -161,7 +165,10 @@ void time_to_live(ServiceContext& context, rpc::Call& call,
                                  response.set_id(id);
                                  response.set_ttl(time.granted > 0 ? time.left : -1);
                                  response.set_grantedttl(time.granted);
-                                 return keys ? fill_keys(store, now, response) : rpc::Status{};
+                                 if (keys) {
+                                   return fill_keys(store, now, response);
+                                 }
+                                 return rpc::Status{};
                                });
              });
 }

@@ -183,9 +183,12 @@ void send_hash(ServiceContext& context, env::Worker& worker, kv::Store& store,
     const Instant begun = worker.now();
     const auto hash = hash_of(view, response);
     context.backend.stats().worked(MachineWork::kHash, worker.now() - begun);
+    if (!hash && worker.ending().load()) {
+      answer(status_of(fault::kStopped));
+      return;
+    }
     if (!hash) {
-      answer(worker.ending().load() ? status_of(fault::kStopped)
-                                    : context.backend.report_store_failure(hash.error()));
+      answer(context.backend.report_store_failure(hash.error()));
       return;
     }
     context.fill(*response.mutable_header(), view.revision);

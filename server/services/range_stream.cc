@@ -95,7 +95,7 @@ class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
         context_.now() - opened_ >= limits_.age_if_compacted) {
       refusal = store.keys().check_readable(revision_);
     }
-    return refusal == kv::StoreRefusal::kNone ? rpc::Status{} : status_of(refusal);
+    return status_of(refusal);
   }
 
   // Reads as many pairs as fit into a part, and sends them. Runs on the worker.

@@ -313,7 +313,10 @@ Result<void> load_space(const EngineReader& engine, char space, const char* what
   if (!scanned) {
     return scanned;
   }
-  return failure.empty() ? Result<void>{} : corrupt(failure);
+  if (!failure.empty()) {
+    return corrupt(failure);
+  }
+  return {};
 }
 
 }  // namespace
@@ -325,9 +328,7 @@ Result<void> Auth::load(const EngineReader& engine) {
   enabled_ = false;
   revision_ = 1;
   const auto stored = engine.get(kAuthKey);
-  if (!stored) {
-    return stored.error();
-  }
+  QUORATE_RETURN_IF_ERROR(stored);
   if (stored.value()) {
     wire::Decoder in{*stored.value(), "auth"};
     in("enabled", enabled_);
@@ -337,8 +338,8 @@ Result<void> Auth::load(const EngineReader& engine) {
       return corrupt(in.error().message);
     }
   }
-  const auto users = load_space(engine, kUserSpace, "user", users_);
-  return users ? load_space(engine, kRoleSpace, "role", roles_) : users;
+  QUORATE_RETURN_IF_ERROR(load_space(engine, kUserSpace, "user", users_));
+  return load_space(engine, kRoleSpace, "role", roles_);
 }
 
 void Auth::import_rules(Rules rules) {

@@ -31,9 +31,7 @@ Result<void> ClusterSettings::load(const EngineReader& engine) {
   version_ = {};
   quota_ = 0;
   const auto stored = engine.get(kSettingsKey);
-  if (!stored) {
-    return stored.error();
-  }
+  QUORATE_RETURN_IF_ERROR(stored);
   if (stored.value()) {
     wire::Decoder in{*stored.value(), "settings"};
     in("major", version_.major);
@@ -59,8 +57,9 @@ Result<void> ClusterSettings::load(const EngineReader& engine) {
                                     }
                                     return true;
                                   });
-  if (!alarms || !whole) {
-    return alarms ? corrupt("the store contains an invalid alarm") : alarms;
+  QUORATE_RETURN_IF_ERROR(alarms);
+  if (!whole) {
+    return corrupt("the store contains an invalid alarm");
   }
   return engine.scan(std::string(1, kFactSpace), std::string(1, kFactSpace + 1),
                      [&](std::string_view key, std::string_view value) {

@@ -15,7 +15,8 @@ namespace {
 
 template <class T>
 Result<ResponseOp> as_response(Result<T> done) {
-  return done ? Result<ResponseOp>{ResponseOp{std::move(*done)}} : done.error();
+  QUORATE_RETURN_IF_ERROR(done);
+  return ResponseOp{std::move(*done)};
 }
 
 }  // namespace
@@ -149,9 +150,7 @@ Result<TxnResponse> OperationExecutor::txn(const TxnRequest& request,
   response.succeeded = *step++;
   for (const RequestOp& each : response.succeeded ? request.success : request.failure) {
     auto done = std::visit(Do{*this, step}, each.request);
-    if (!done) {
-      return done.error();
-    }
+    QUORATE_RETURN_IF_ERROR(done);
     response.responses.push_back(std::move(*done));
   }
   return response;
@@ -177,15 +176,21 @@ namespace {
 // differ between members.
 constexpr std::size_t kAnySize = std::numeric_limits<std::size_t>::max();
 
-StoreOutcome refused(StoreRefusal refusal) {
-  return {.refusal = refusal, .revision = 0, .response = {}};
+// Returns the outcome of a command that has no response, from the verdict of its execution.
+StoreOutcome outcome_of(StoreRefusal verdict) {
+  return {.refusal = verdict, .revision = 0, .response = {}};
+}
+
+StoreOutcome succeeded() { return {}; }
+
+StoreOutcome refused(StoreRefusal refusal, std::int64_t revision = 0) {
+  QUORATE_ASSERT(refusal != StoreRefusal::kNone);
+  return {.refusal = refusal, .revision = revision, .response = {}};
 }
 
 template <class T>
 Result<StoreOutcome> answered(Result<T> done) {
-  if (!done) {
-    return done.error();
-  }
+  QUORATE_RETURN_IF_ERROR(done);
   return StoreOutcome{.refusal = StoreRefusal::kNone, .revision = 0, .response = std::move(*done)};
 }
 
@@ -219,23 +224,29 @@ class CommandExecutor {
         !key_exists(state_.keys, request.key)) {
       refusal = StoreRefusal::kKeyNotFound;
     }
-    return refusal != StoreRefusal::kNone ? Result<StoreOutcome>{refused(refusal)}
-                                          : answered(executor().put(request));
+    if (refusal != StoreRefusal::kNone) {
+      return refused(refusal);
+    }
+    return answered(executor().put(request));
   }
   Result<StoreOutcome> operator()(const DeleteRangeRequest& request) {
     const StoreRefusal refusal = check(request);
-    return refusal != StoreRefusal::kNone ? Result<StoreOutcome>{refused(refusal)}
-                                          : answered(executor().delete_range(request));
+    if (refusal != StoreRefusal::kNone) {
+      return refused(refusal);
+    }
+    return answered(executor().delete_range(request));
   }
   Result<StoreOutcome> operator()(const TxnRequest& request) {
     const StoreRefusal refusal = check(request, kAnySize);
     // The server must be able to remove a client from the queue of a lock, however long it is.
     const ReadBudget limit = by_server_ ? kUnlimitedBudget : kTxnWorkLimit;
-    return refusal != StoreRefusal::kNone ? Result<StoreOutcome>{refused(refusal)}
-                                          : run(state_, request, limit, events());
+    if (refusal != StoreRefusal::kNone) {
+      return refused(refusal);
+    }
+    return run(state_, request, limit, events());
   }
   Result<StoreOutcome> operator()(const CompactRequest& request) {
-    return refused(state_.keys.compact(request.revision));
+    return outcome_of(state_.keys.compact(request.revision));
   }
 
   Result<StoreOutcome> operator()(const LeaseGrantRequest& request) {
@@ -257,7 +268,7 @@ class CommandExecutor {
     }
     state_.leases.remove(request.id);
     add_notice({LeaseNotice::NoticeKind::kRevoked, request.id, 0});
-    return refused(StoreRefusal::kNone);
+    return succeeded();
   }
   Result<StoreOutcome> operator()(const LeaseCheckpointRequest& request) {
     for (const LeaseRemaining& each : request.leases) {
@@ -265,7 +276,7 @@ class CommandExecutor {
         add_notice({LeaseNotice::NoticeKind::kCheckpointed, each.id, each.ttl});
       }
     }
-    return refused(StoreRefusal::kNone);
+    return succeeded();
   }
 
   Result<StoreOutcome> operator()(const AlarmRequest& request) {
@@ -273,15 +284,15 @@ class CommandExecutor {
         Result<AlarmResponse>{AlarmResponse{state_.settings.set_alarm(request, by_server_)}});
   }
   Result<StoreOutcome> operator()(const ClusterVersionRequest& request) {
-    return refused(state_.settings.set_cluster_version(request));
+    return outcome_of(state_.settings.set_cluster_version(request));
   }
   Result<StoreOutcome> operator()(const QuotaRequest& request) {
     state_.settings.set_quota(request);
-    return refused(StoreRefusal::kNone);
+    return succeeded();
   }
   Result<StoreOutcome> operator()(const FactRequest& request) {
     state_.settings.set_fact(request);
-    return refused(StoreRefusal::kNone);
+    return succeeded();
   }
   Result<StoreOutcome> operator()(const AuthenticateRequest& request) {
     const StoreRefusal refusal = state_.auth.check_login(request);
@@ -289,14 +300,14 @@ class CommandExecutor {
       state_.applied->tokens.push_back(
           {std::string{request.user}, std::string{request.token}, state_.auth.revision()});
     }
-    return refused(refusal);
+    return outcome_of(refusal);
   }
   Result<StoreOutcome> operator()(const UserDeleteRequest& request) { return change_user(request); }
   Result<StoreOutcome> operator()(const UserChangePasswordRequest& request) {
     return change_user(request);
   }
   Result<StoreOutcome> operator()(const auto& request) {
-    return refused(state_.auth.change(request));
+    return outcome_of(state_.auth.change(request));
   }
 
  private:
@@ -312,7 +323,7 @@ class CommandExecutor {
     if (refusal == StoreRefusal::kNone && state_.applied != nullptr) {
       state_.applied->tokens.push_back({std::string{request.name}, {}, state_.auth.revision()});
     }
-    return refused(refusal);
+    return outcome_of(refusal);
   }
   void add_notice(LeaseNotice notice) {
     if (state_.applied != nullptr) {
@@ -342,9 +353,10 @@ StoreRefusal check_admission(const StoreState& state, const StoreCommand& comman
 
 Result<StoreOutcome> execute(StoreState& state, const StoreCommand& command) {
   const StoreRefusal refusal = check_admission(state, command);
-  auto outcome = refusal != StoreRefusal::kNone
-                     ? Result<StoreOutcome>{refused(refusal)}
-                     : std::visit(CommandExecutor{state, command.caller.server}, command.request);
+  if (refusal != StoreRefusal::kNone) {
+    return refused(refusal, state.keys.revision());
+  }
+  auto outcome = std::visit(CommandExecutor{state, command.caller.server}, command.request);
   if (outcome) {
     outcome->revision = state.keys.revision();
   }
@@ -360,8 +372,10 @@ Result<StoreOutcome> execute_read(StoreState& state, const Caller& caller,
   if (refusal == StoreRefusal::kNone) {
     refusal = check(request, kAnySize);
   }
-  auto outcome = refusal != StoreRefusal::kNone ? Result<StoreOutcome>{refused(refusal)}
-                                                : run(state, request, state.read_budget, nullptr);
+  if (refusal != StoreRefusal::kNone) {
+    return refused(refusal, state.keys.revision());
+  }
+  auto outcome = run(state, request, state.read_budget, nullptr);
   if (outcome && outcome->refusal == StoreRefusal::kTooCostly) {
     outcome->refusal = StoreRefusal::kNone;
     outcome->undecided = std::make_shared<TxnReader>(state.keys, request);

@@ -55,7 +55,12 @@ class PermissionCheck {
  private:
   static StoreRefusal first_of(StoreRefusal a, StoreRefusal b,
                                StoreRefusal c = StoreRefusal::kNone) {
-    return a != StoreRefusal::kNone ? a : b != StoreRefusal::kNone ? b : c;
+    for (const StoreRefusal refusal : {a, b, c}) {
+      if (refusal != StoreRefusal::kNone) {
+        return refusal;
+      }
+    }
+    return StoreRefusal::kNone;
   }
   [[nodiscard]] StoreRefusal may(KeyRange range, PermissionKind kind) const {
     return auth_.check_access(caller_, range, kind);

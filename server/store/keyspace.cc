@@ -88,9 +88,8 @@ Result<void> Keyspace::load(Leases& leases) {
   cleaned_ = {};
   const auto compacted = read_number(engine_, kCompactedKey, kNeverCompacted);
   const auto cleaned = read_number(engine_, kCleanedKey, 0);
-  if (!compacted || !cleaned) {
-    return compacted ? cleaned.error() : compacted.error();
-  }
+  QUORATE_RETURN_IF_ERROR(compacted);
+  QUORATE_RETURN_IF_ERROR(cleaned);
   compacted_ = *compacted;
   pins_ = {std::make_shared<IndexPin>(IndexPin{index_, compacted_})};
   cleaned_ = {*cleaned, 0};
@@ -164,13 +163,9 @@ Result<Bytes> Keyspace::record(Revision revision) const {
 
 Result<KeyValue> Keyspace::pair(Revision revision) const {
   auto found = record(revision);
-  if (!found) {
-    return found.error();
-  }
+  QUORATE_RETURN_IF_ERROR(found);
   const auto change = decode_change(found->text());
-  if (!change) {
-    return change.error();
-  }
+  QUORATE_RETURN_IF_ERROR(change);
   return key_value_of(*found, *change, revision);
 }
 
@@ -238,9 +233,7 @@ void Keyspace::count(const ChangeInfo& info, const ChangeInfo* before) {
 
 Result<Bytes> read_record(const EngineReader& engine, Revision revision) {
   auto found = engine.get(change_key(revision));
-  if (!found) {
-    return found.error();
-  }
+  QUORATE_RETURN_IF_ERROR(found);
   if (!found.value()) {
     return missing_change(revision);
   }
@@ -267,9 +260,7 @@ Result<std::vector<Bytes>> read_records(const EngineReader& engine,
 Result<std::int64_t> read_number(const EngineReader& engine, std::string_view key,
                                  std::int64_t otherwise) {
   const auto found = engine.get(key);
-  if (!found) {
-    return found.error();
-  }
+  QUORATE_RETURN_IF_ERROR(found);
   if (!found.value()) {
     return otherwise;
   }
@@ -277,7 +268,10 @@ Result<std::int64_t> read_number(const EngineReader& engine, std::string_view ke
   std::int64_t number = 0;
   in("revision", number);
   in.expect_end();
-  return in.failed() ? corrupt(in.error().message) : Result<std::int64_t>{number};
+  if (in.failed()) {
+    return corrupt(in.error().message);
+  }
+  return number;
 }
 
 }  // namespace quorate::kv

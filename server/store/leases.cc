@@ -30,7 +30,7 @@ Result<void> Leases::load(const EngineReader& engine) {
                                in("remaining_ttl", terms.remaining_ttl);
                                in.expect_end();
                                if (name.failed() || in.failed()) {
-                                 failure = name.failed() ? name.error() : in.error();
+                                 failure = (name.failed() ? name : in).error();
                                  return false;
                                }
                                leases_[id].terms = terms;
@@ -39,7 +39,10 @@ Result<void> Leases::load(const EngineReader& engine) {
   if (!scanned) {
     return scanned;
   }
-  return failure ? corrupt(failure->message) : Result<void>{};
+  if (failure) {
+    return corrupt(failure->message);
+  }
+  return {};
 }
 
 StoreRefusal Leases::grant(const LeaseGrantRequest& request) {

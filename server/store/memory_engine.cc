@@ -49,7 +49,10 @@ class MemoryEngine::View final : public EngineReader {
 Result<void> MemoryEngine::open() {
   const auto image = files_.read(image_);
   if (!image) {
-    return image.error().code == ErrorCode::kNotFound ? Result<void>{} : image.error();
+    if (image.error().code == ErrorCode::kNotFound) {
+      return {};
+    }
+    return image.error();
   }
   auto content = read_image(*image);
   if (!content) {
@@ -103,9 +106,7 @@ Result<std::function<Result<void>()>> MemoryEngine::checkpoint(const std::string
 Result<void> MemoryEngine::install(const std::string& folder, const EngineBatch& amend) {
   const std::string path = fmt::format("{}/{}", folder, kCheckpointFile);
   const auto image = files_.read(path);
-  if (!image) {
-    return image.error();
-  }
+  QUORATE_RETURN_IF_ERROR(image);
   auto content = read_image(*image);
   if (!content) {
     return corrupt(fmt::format("{}: {}", path, content.error().message));

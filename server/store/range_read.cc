@@ -86,9 +86,7 @@ Result<std::vector<Bytes>> current_records(const Keyspace& keys,
   records.reserve(revisions.size());
   for (const Revision revision : revisions) {
     auto record = keys.record(revision);
-    if (!record) {
-      return record.error();
-    }
+    QUORATE_RETURN_IF_ERROR(record);
     records.push_back(std::move(*record));
   }
   return records;
@@ -154,9 +152,7 @@ Result<RangeResponse> RangeReader::begin(const Keyspace& keys, const RangeReques
   auto pairs = reader.read_with(
       [&keys](std::span<const Revision> revisions) { return current_records(keys, revisions); },
       SIZE_MAX);
-  if (!pairs) {
-    return pairs.error();
-  }
+  QUORATE_RETURN_IF_ERROR(pairs);
   response.kvs = std::move(*pairs);
   response.more = reader.more();
   response.count = reader.count();
@@ -329,15 +325,11 @@ Result<void> RangeReader::read_slice(ReadRecords read_records, std::size_t& max_
     }
   }
   const auto records = read_records(revisions);
-  if (!records) {
-    return records.error();
-  }
+  QUORATE_RETURN_IF_ERROR(records);
   for (std::size_t i = 0; i < revisions.size(); ++i) {
     const Bytes& record = (*records)[i];
     const auto change = decode_change(record.text());
-    if (!change) {
-      return change.error();
-    }
+    QUORATE_RETURN_IF_ERROR(change);
     pairs[positions[i]] = key_value_of(record, *change, revisions[i]);
   }
   return {};

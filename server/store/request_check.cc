@@ -45,7 +45,10 @@ StoreRefusal check_size_and_fields(const TxnRequest& request, std::size_t max_op
   }
   const std::size_t left = max_operations - size;
   const StoreRefusal refusal = check_operations(request.success, left);
-  return refusal != StoreRefusal::kNone ? refusal : check_operations(request.failure, left);
+  if (refusal != StoreRefusal::kNone) {
+    return refusal;
+  }
+  return check_operations(request.failure, left);
 }
 
 // Counts the operations and comparisons that read values or ranges, including nested ones. Their
@@ -247,8 +250,9 @@ Result<bool> is_true(const Keyspace& keys, const Compare& compare, WorkMeter& wo
       held =
           holds_for(compare, {{}, info.create_revision, info.main, info.version, {}, key.lease()});
     } else if (work.count_value(key)) {
-      const auto pair = keys.pair(info.revision());
-      held = pair ? Result<bool>{holds_for(compare, *pair)} : pair.error();
+      held = keys.pair(info.revision()).transform([&](const KeyValue& pair) {
+        return holds_for(compare, pair);
+      });
     }
     return held.has_value() && held.value();
   });
@@ -268,9 +272,7 @@ Result<bool> are_true(const Keyspace& keys, const std::vector<Compare>& compares
 Result<void> choose(const Keyspace& keys, const TxnRequest& request, TxnPath& path,
                     WorkMeter& work) {
   const auto held = are_true(keys, request.compare, work);
-  if (!held) {
-    return held.error();
-  }
+  QUORATE_RETURN_IF_ERROR(held);
   path.push_back(*held);
   for (const RequestOp& each : held.value() ? request.success : request.failure) {
     if (const auto* nested = std::get_if<TxnRequest>(&each.request)) {
@@ -376,9 +378,10 @@ StoreRefusal check_path(const Keyspace& keys, const Leases& leases, const TxnReq
   CheckWrite check_write{keys, leases, {keys, budget}, {}};
   auto step = path.begin();
   const StoreRefusal refusal = check_each(request, step, check_write);
-  return refusal != StoreRefusal::kNone
-             ? refusal
-             : check_revisions(request, path, keys.revision(), keys.compacted());
+  if (refusal != StoreRefusal::kNone) {
+    return refusal;
+  }
+  return check_revisions(request, path, keys.revision(), keys.compacted());
 }
 
 StoreRefusal check_revisions(const TxnRequest& request, const TxnPath& path, std::int64_t current,

@@ -48,9 +48,7 @@ Result<std::string> Store::open() {
 
 Result<void> Store::load() {
   const auto format = engine_->get(kFormatKey);
-  if (!format) {
-    return format.error();
-  }
+  QUORATE_RETURN_IF_ERROR(format);
   if (format.value() && format.value()->text() != kStoreFormat) {
     return corrupt(
         fmt::format("the data has format {}, but this member supports only format {}; start it "
@@ -153,8 +151,8 @@ Result<void> Store::execute_until(std::size_t max_bytes, std::span<const std::st
     }
   }
   lock.reset();
-  auto committed = commit(position_after(executed));
-  return committed ? add_view(std::span{outcomes}.last(executed)) : committed;
+  QUORATE_RETURN_IF_ERROR(commit(position_after(executed)));
+  return add_view(std::span{outcomes}.last(executed));
 }
 
 // Adds a view of the current content to the outcomes whose ranges must still be read.
@@ -225,7 +223,10 @@ void Store::notify_listener(bool replaced) {
 StoreRefusal Store::check_access(const Caller& caller, const RangeRequest& request) const {
   const StoreRefusal refusal =
       settings_.is_active(AlarmKind::kCorrupt) ? StoreRefusal::kCorrupt : check(request);
-  return refusal == StoreRefusal::kNone ? check_permission(auth_, caller, request) : refusal;
+  if (refusal != StoreRefusal::kNone) {
+    return refusal;
+  }
+  return check_permission(auth_, caller, request);
 }
 
 Result<StoreOutcome> Store::range(const Caller& caller, const RangeRequest& request,
@@ -257,8 +258,8 @@ Result<StoreOutcome> Store::read(const Caller& caller, const TxnRequest& request
   StoreState state{keys_, leases_, auth_, settings_, nullptr};
   auto outcome = execute_read(state, caller, request);
   QUORATE_RETURN_IF_ERROR(outcome);
-  const auto added = add_view({&outcome.value(), 1});
-  return added ? std::move(outcome) : Result<StoreOutcome>{added.error()};
+  QUORATE_RETURN_IF_ERROR(add_view({&outcome.value(), 1}));
+  return outcome;
 }
 
 Result<StoreView> Store::view() {
@@ -280,7 +281,10 @@ Result<bool> Store::clean(std::size_t budget) {
   keys_.drop_unused_pins();
   const auto lock = keys_.index().lock();
   auto cleaned = kv::clean(keys_, *engine_, budget);
-  return cleaned ? cleaned : Result<bool>{fail(cleaned.error())};
+  if (!cleaned) {
+    return fail(cleaned.error());
+  }
+  return cleaned;
 }
 
 Result<std::string> Store::persisted() {
@@ -293,7 +297,10 @@ Result<std::string> Store::persisted() {
 
 Result<void> Store::flush() {
   auto flushed = engine_->flush();
-  return flushed ? flushed : Result<void>{fail(flushed.error())};
+  if (!flushed) {
+    return fail(flushed.error());
+  }
+  return flushed;
 }
 
 Result<StateMachine::FinishSnapshot> Store::snapshot(const std::string& folder) {

@@ -70,8 +70,9 @@ Result<std::uint64_t> hash_at(const StoreView& view, std::int64_t revision,
   if (cancelled.load()) {
     return cancellation();
   }
-  if (!scanned || failure) {
-    return scanned ? *failure : scanned.error();
+  QUORATE_RETURN_IF_ERROR(scanned);
+  if (failure) {
+    return *failure;
   }
   return sum.sum();
 }
@@ -91,11 +92,14 @@ Result<std::uint64_t> hash_all(const StoreView& view, const std::atomic<bool>& c
     return !cancelled.load(std::memory_order_relaxed);
   };
   auto scanned = view.engine->scan({}, std::string(1, kChangeSpace), add);
-  scanned = scanned ? view.engine->scan(std::string(1, kPageSpace + 1), "\xff", add) : scanned;
+  if (scanned) {
+    scanned = view.engine->scan(std::string(1, kPageSpace + 1), "\xff", add);
+  }
   if (cancelled.load()) {
     return cancellation();
   }
-  return scanned ? Result<std::uint64_t>{sum} : scanned.error();
+  QUORATE_RETURN_IF_ERROR(scanned);
+  return sum;
 }
 
 }  // namespace quorate::kv

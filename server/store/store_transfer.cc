@@ -144,7 +144,10 @@ Result<void> StoreImporter::add(const KeyChange& change) {
   }
   pending_bytes_ += cost_of(record.size());
   pending_.add_change(change.revision, std::move(record));
-  return pending_bytes_ >= StoreLimits{}.transfer_step_bytes ? write() : Result<void>{};
+  if (pending_bytes_ >= StoreLimits{}.transfer_step_bytes) {
+    return write();
+  }
+  return {};
 }
 
 Result<ImportedStore> StoreImporter::finish(const StoreMetadata& metadata) {

@@ -143,11 +143,9 @@ Result<HistoryChunk> read_history(const StoreView& view, const HistoryRequest& r
   ChunkReader reading{view, request, chunk};
   const auto scanned = scan_summaries(*view.engine, request.from,
                                       [&](const Summary& change) { return reading.add(change); });
-  if (!scanned) {
-    return scanned.error();
-  }
-  const auto finished = reading.finish();
-  return finished ? Result<HistoryChunk>{std::move(chunk)} : finished.error();
+  QUORATE_RETURN_IF_ERROR(scanned);
+  QUORATE_RETURN_IF_ERROR(reading.finish());
+  return chunk;
 }
 
 Result<void> visit_events(const StoreView& view, const HistoryRequest& request,

@@ -68,9 +68,7 @@ Result<void> set_lists(const quorate_node_config& config, NodeOptions& options) 
       check_list("config.groups", config.groups, config.group_count, sizeof(uint64_t)));
   for (std::size_t i = 0; i < config.member_count; ++i) {
     auto member = member_of("config.members", &config.members[i]);
-    if (!member) {
-      return member.error();
-    }
+    QUORATE_RETURN_IF_ERROR(member);
     options.members.push_back(std::move(*member));
   }
   if (config.group_count > 0) {
@@ -111,7 +109,10 @@ AbiOutcome check_machine(const char* field, const quorate_machine* machine) {
 
 AbiOutcome check_node_config(const quorate_node_config& config) {
   AbiOutcome known = check_node_config_version(config.version, config.size);
-  return known.ok() ? check_machine("config.machine", config.machine) : known;
+  if (!known.ok()) {
+    return known;
+  }
+  return check_machine("config.machine", config.machine);
 }
 
 Result<Member> member_of(const char* field, const quorate_member* member) {
@@ -157,9 +158,7 @@ Result<NodeOptions> node_options(const quorate_node_config& config) {
   }
   set_sizes(config, options);
   for (const auto& set : {set_times(config, options), set_lists(config, options)}) {
-    if (!set) {
-      return set.error();
-    }
+    QUORATE_RETURN_IF_ERROR(set);
   }
   return options;
 }

@@ -60,7 +60,10 @@ template <class Call>
 quorate_status on_core_at(quorate_core core, std::uint64_t now, quorate_error* error, Call call) {
   return on_core(core, error, [&](CoreDriver& driver) -> AbiOutcome {
     const Result<Instant> at = time_of(now);
-    return at ? call(driver, *at) : refused(at.error());
+    if (!at) {
+      return refused(at.error());
+    }
+    return call(driver, *at);
   });
 }
 
@@ -195,8 +198,11 @@ quorate_status quorate_core_step(quorate_core core, uint64_t now, uint64_t from,
   return on_core_at(core, now, error, [&](CoreDriver& driver, Instant at) {
     const auto copy = copy_input("bytes", bytes, size);
     uint64_t number = 0;
-    AbiOutcome outcome =
-        copy ? driver.step(at, NodeId{from}, *copy, number) : refused(copy.error());
+    if (!copy) {
+      set_output(request, number);
+      return refused(copy.error());
+    }
+    AbiOutcome outcome = driver.step(at, NodeId{from}, *copy, number);
     set_output(request, number);
     return outcome;
   });
@@ -209,7 +215,12 @@ quorate_status quorate_core_propose(quorate_core core, uint64_t now, const void*
   return on_core_at(core, now, error, [&](CoreDriver& driver, Instant at) {
     const auto copy = copy_input("bytes", bytes, size);
     LogPosition place;
-    AbiOutcome outcome = copy ? driver.propose(at, *copy, place) : refused(copy.error());
+    AbiOutcome outcome;
+    if (copy) {
+      outcome = driver.propose(at, *copy, place);
+    } else {
+      outcome = refused(copy.error());
+    }
     set_output(index, place.index.value());
     set_output(term, place.term.value());
     return outcome;
@@ -220,7 +231,10 @@ quorate_status quorate_core_snapshot(quorate_core core, uint64_t index, const vo
                                      size_t size, quorate_error* error) {
   return on_core(core, error, [&](CoreDriver& driver) {
     const auto copy = copy_input("bytes", bytes, size);
-    return copy ? driver.snapshot(Index{index}, *copy) : refused(copy.error());
+    if (!copy) {
+      return refused(copy.error());
+    }
+    return driver.snapshot(Index{index}, *copy);
   });
 }
 

@@ -145,13 +145,9 @@ Result<Configuration> members_of(const quorate_core_config& config) {
 
 Result<MemoryStorage> storage_of(const quorate_core_config& config, const Configuration& members) {
   auto state = copy_input("config.state", config.state, config.state_size);
-  if (!state) {
-    return state.error();
-  }
+  QUORATE_RETURN_IF_ERROR(state);
   auto snapshot = copy_input("config.snapshot", config.snapshot, config.snapshot_size);
-  if (!snapshot) {
-    return snapshot.error();
-  }
+  QUORATE_RETURN_IF_ERROR(snapshot);
   if (!state->empty()) {
     return MemoryStorage::from(NodeId{config.id}, *state, *snapshot);
   }
@@ -235,27 +231,17 @@ Result<CoreSetup> core_setup(const quorate_core_config& config) {
         "now", std::to_string(config.now) + " us; must be at most 2^61, counted from any origin");
   }
   auto options = options_of(config);
-  if (!options) {
-    return options.error();
-  }
+  QUORATE_RETURN_IF_ERROR(options);
   auto members = members_of(config);
-  if (!members) {
-    return members.error();
-  }
+  QUORATE_RETURN_IF_ERROR(members);
   auto storage = storage_of(config, *members);
-  if (!storage) {
-    return storage.error();
-  }
+  QUORATE_RETURN_IF_ERROR(storage);
   const wire::PersistentState& state = storage->state();
   auto applied = applied_of(config, state);
-  if (!applied) {
-    return applied.error();
-  }
+  QUORATE_RETURN_IF_ERROR(applied);
   auto restored = InitialState::from_entries(state.hard_state, state.snapshot, state.base,
                                              state.entries, *applied);
-  if (!restored) {
-    return restored.error();
-  }
+  QUORATE_RETURN_IF_ERROR(restored);
   QUORATE_RETURN_IF_ERROR(check_members(*restored, options->id, *members));
   return CoreSetup{*options, std::move(*restored), std::move(*storage),
                    instant(static_cast<std::int64_t>(config.now))};

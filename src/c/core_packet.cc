@@ -48,9 +48,7 @@ Result<CorePacket> decode_packet(const Bytes& in) {
     return decoder.error();
   }
   auto message = raft::decode(framed);
-  if (!message) {
-    return message.error();
-  }
+  QUORATE_RETURN_IF_ERROR(message);
   if (!content.empty() && !std::holds_alternative<InstallSnapshot>(message->body)) {
     return invalid("message: " + std::to_string(content.size()) +
                    " bytes follow, but the message transfers no snapshot");

@@ -47,9 +47,7 @@ template <class Call>
 Result<std::string> call_for_result(const char* name, Call call) {
   Sink::Answers answers;
   const auto called = call_foreign(name, 1, answers, std::move(call));
-  if (!called) {
-    return called.error();
-  }
+  QUORATE_RETURN_IF_ERROR(called);
   return answers.empty() ? std::string{} : std::move(answers.front());
 }
 
@@ -163,9 +161,7 @@ Result<StateMachine::FinishSnapshot> ForeignMachine::snapshot(const std::string&
   auto taken = call_without_result("snapshot()", [&](quorate_sink sink) {
     return instance_->functions.snapshot(instance_->machine, folder.c_str(), &begun, sink);
   });
-  if (!taken) {
-    return taken.error();
-  }
+  QUORATE_RETURN_IF_ERROR(taken);
   return FinishSnapshot{[folder, rest = std::make_shared<StartedSnapshot>(instance_, begun)] {
     return rest->finish(folder.c_str());
   }};

@@ -26,9 +26,7 @@ MemoryStorage::MemoryStorage(NodeId self, Configuration bootstrap)
 
 Result<MemoryStorage> MemoryStorage::from(NodeId self, const Bytes& state, Bytes snapshot) {
   auto kept = decode_kept_state(state);
-  if (!kept) {
-    return kept.error();
-  }
+  QUORATE_RETURN_IF_ERROR(kept);
   wire::PersistentState& found = kept->state;
   const std::uint64_t checksum = kept->snapshot_checksum;
   for (const NodeId member : found.snapshot.configuration.members()) {
@@ -55,9 +53,7 @@ Result<KeptState> decode_kept_state(const Bytes& bytes) {
   }
   const std::size_t size = bytes.size() - kSnapshotChecksum;
   auto state = wire::decode_state(bytes.part(0, size));
-  if (!state) {
-    return state.error();
-  }
+  QUORATE_RETURN_IF_ERROR(state);
   return KeptState{std::move(*state), read_little_endian(bytes.text().substr(size))};
 }
 

@@ -134,8 +134,8 @@ Result<ReadKind> read_kind(std::uint32_t kind) {
 }
 
 Result<std::string_view> command_of(const void* bytes, std::size_t size) {
-  const auto right = check_bytes("bytes", bytes, size);
-  return right ? Result<std::string_view>{{static_cast<const char*>(bytes), size}} : right.error();
+  QUORATE_RETURN_IF_ERROR(check_bytes("bytes", bytes, size));
+  return std::string_view{static_cast<const char*>(bytes), size};
 }
 
 AbiOutcome put_result(quorate_sink sink, Result<std::string> result) {
@@ -158,7 +158,10 @@ using quorate::Outcome;
 quorate_status quorate_put(quorate_sink sink, const void* bytes, size_t size) {
   return guarded(nullptr, [&] {
     const auto result = command_of(bytes, size);
-    return result ? put_result(sink, std::string{*result}) : refused(result.error());
+    if (!result) {
+      return refused(result.error());
+    }
+    return put_result(sink, std::string{*result});
   });
 }
 
@@ -223,7 +226,10 @@ quorate_status quorate_node_close(quorate_node node, quorate_error* error) {
     while (closed.use_count() > kOwnReferences) {
       std::this_thread::yield();
     }
-    return stopped ? AbiOutcome{} : outcome_of_error(stopped.error());
+    if (!stopped) {
+      return outcome_of_error(stopped.error());
+    }
+    return AbiOutcome{};
   });
 }
 
@@ -241,7 +247,10 @@ quorate_status quorate_node_propose_versioned(quorate_node node, uint64_t group,
     const auto propose = [&] {
       return open.group(GroupId{group}).propose(*command, {.min_version = min_version}).get();
     };
-    return command ? return_outcome(outcome, propose) : refused(command.error());
+    if (!command) {
+      return refused(command.error());
+    }
+    return return_outcome(outcome, propose);
   });
 }
 
@@ -274,7 +283,10 @@ quorate_status quorate_node_read(quorate_node node, uint64_t group, uint32_t kin
   return waiting_on_node(node, "quorate_node_read", error, [&](Node& open) {
     const auto how = read_kind(kind);
     if (!how || query == nullptr) {
-      return how ? missing("query") : refused(how.error());
+      if (!how) {
+        return refused(how.error());
+      }
+      return missing("query");
     }
     return return_outcome(outcome, [&] {
       auto promise = std::make_shared<std::promise<Outcome>>();
@@ -325,8 +337,10 @@ quorate_status quorate_node_add(quorate_node node, uint64_t group, const quorate
                                 quorate_error* error) {
   return waiting_on_node(node, "quorate_node_add", error, [&](Node& open) {
     auto added = member_of("member", member);
-    return added ? outcome_of_request(open.group(GroupId{group}).add(std::move(*added)).get())
-                 : refused(added.error());
+    if (!added) {
+      return refused(added.error());
+    }
+    return outcome_of_request(open.group(GroupId{group}).add(std::move(*added)).get());
   });
 }
 

@@ -113,9 +113,9 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
       addresses_.push_back(*address);
     }
     const auto credentials = load_tls_files("tls", settings_.tls, kClientProtocol);
-    if (!credentials || addresses_.empty()) {
-      return credentials ? invalid("addresses: empty; name the client ports of the nodes")
-                         : credentials.error();
+    QUORATE_RETURN_IF_ERROR(credentials);
+    if (addresses_.empty()) {
+      return invalid("addresses: empty; name the client ports of the nodes");
     }
     layer_ = tls::layer_of(*credentials);
     return {};
@@ -249,8 +249,7 @@ class ClientBase::Connector final : private net::FrameStream::Owner {
   void line_received(net::Frame frame) override {
     auto response = decode_client_message<ClientResponse>(frame, kClientResponseFrame);
     if (!response || unanswered_ == 0) {
-      line_corrupt(response ? invalid("the node sent a response without a request")
-                            : response.error());
+      line_corrupt(response.error_or(invalid("the node sent a response without a request")));
       return;
     }
     actor_->wake();

@@ -41,9 +41,7 @@ std::string Session::open_command(std::uint64_t lifetime) {
 
 Result<Session> Session::from_result(std::string_view result) {
   const auto decoded = session::decode_result(result);
-  if (!decoded) {
-    return decoded.error();
-  }
+  QUORATE_RETURN_IF_ERROR(decoded);
   if (const auto* refused = std::get_if<session::SessionRefused>(&decoded.value())) {
     return refused_as(refused->why);
   }
@@ -62,9 +60,7 @@ Session::NumberedCommand Session::command(std::string_view payload) {
 
 Result<std::string> Session::result(std::uint64_t sequence, std::string_view result) {
   const auto decoded = session::decode_result(result);
-  if (!decoded) {
-    return decoded.error();
-  }
+  QUORATE_RETURN_IF_ERROR(decoded);
   if (const auto* refused = std::get_if<session::SessionRefused>(&decoded.value())) {
     waiting_.erase(sequence);
     return refused_as(refused->why);

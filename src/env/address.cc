@@ -60,7 +60,8 @@ Result<Url> Url::parse(std::string_view text) {
     rest.remove_suffix(1);
   }
   auto address = Address::parse(rest);
-  return address ? Result<Url>{{std::move(*address), scheme == "https"}} : address.error();
+  QUORATE_RETURN_IF_ERROR(address);
+  return Url{std::move(*address), scheme == "https"};
 }
 
 std::string describe(const Url& url) {

@@ -24,7 +24,10 @@ Result<void> remove_all(Files& files, const std::string& path) {
   const auto inside = files.list(path);
   if (!inside) {
     // kNotFound means that the directory is already deleted.
-    return inside.error().code == ErrorCode::kNotFound ? Result<void>{} : inside.error();
+    if (inside.error().code == ErrorCode::kNotFound) {
+      return {};
+    }
+    return inside.error();
   }
   for (const DirectoryEntry& entry : *inside) {
     const std::string below = join(path, entry.name);
@@ -38,42 +41,32 @@ Result<void> remove_all(Files& files, const std::string& path) {
 
 Result<std::string> read_all(Files& files, const std::string& path, std::uint64_t limit) {
   const auto file = files.open(path, OpenMode::kRead);
-  if (!file) {
-    return file.error();
-  }
+  QUORATE_RETURN_IF_ERROR(file);
   const auto size = file.value()->size();
-  if (!size) {
-    return size.error();
-  }
+  QUORATE_RETURN_IF_ERROR(size);
   if (size.value() > limit) {
     return invalid(path + " has " + std::to_string(*size) + " bytes; the limit is " +
                    std::to_string(limit));
   }
   std::string text(*size, '\0');
   const auto read = file.value()->read(0, std::as_writable_bytes(std::span{text}));
-  if (!read) {
-    return read.error();
-  }
+  QUORATE_RETURN_IF_ERROR(read);
   text.resize(*read);
   return text;
 }
 
 Result<void> write_all(Files& files, const std::string& path, std::string_view bytes) {
   const auto file = files.open(path, OpenMode::kOverwrite);
-  if (!file) {
-    return file.error();
-  }
-  auto written = file.value()->write(0, bytes);
-  return written ? file.value()->sync() : written;
+  QUORATE_RETURN_IF_ERROR(file);
+  QUORATE_RETURN_IF_ERROR(file.value()->write(0, bytes));
+  return file.value()->sync();
 }
 
 Result<void> replace(Files& files, const std::string& path, std::string_view bytes) {
   const std::string temporary = path + ".new";
-  auto done = write_all(files, temporary, bytes);
-  if (done) {
-    done = files.rename(temporary, path);
-  }
-  return done ? files.sync_directory(path.substr(0, path.rfind('/'))) : done;
+  QUORATE_RETURN_IF_ERROR(write_all(files, temporary, bytes));
+  QUORATE_RETURN_IF_ERROR(files.rename(temporary, path));
+  return files.sync_directory(path.substr(0, path.rfind('/')));
 }
 
 }  // namespace quorate::env

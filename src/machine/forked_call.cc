@@ -192,8 +192,10 @@ Result<void> ForkedCall::finish(const Receive& receive) {
   // Waits until the child has ended, so that it shares no pages with this process any more.
   socket_ = env::Descriptor{};
   ::waitpid(std::exchange(child_, 0), nullptr, 0);
-  return header.kind == Header::Kind::kEnd ? Result<void>{}
-                                           : invalid("the forked child process threw: " + piece);
+  if (header.kind != Header::Kind::kEnd) {
+    return invalid("the forked child process threw: " + piece);
+  }
+  return {};
 }
 
 // Returns why the child has ended too early. The program may have collected the child's status

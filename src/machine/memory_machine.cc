@@ -137,7 +137,8 @@ Result<StateMachine::FinishSnapshot> MemoryMachine::snapshot(const std::string& 
         }
         return {};
       });
-      return size ? Result<void>{} : size.error();
+      QUORATE_RETURN_IF_ERROR(size);
+      return {};
     }};
   }
   const auto child = ForkedCall::begin(
@@ -163,9 +164,7 @@ Result<StateMachine::FinishSnapshot> MemoryMachine::snapshot(const std::string& 
 Result<void> MemoryMachine::restore(const std::string& folder, std::string_view /*position*/) {
   env::PosixFiles files;
   auto state = read_state(files, folder);
-  if (!state) {
-    return state.error();
-  }
+  QUORATE_RETURN_IF_ERROR(state);
   history_->size = state->size();
   // std::exchange frees the saved bytes before use_huge_pages() would copy them.
   auto loaded = load(std::exchange(*state, {}));

@@ -25,8 +25,8 @@ inline Result<void> write_state_checksum(env::Files& files, const std::string& f
 
 inline Result<void> write_state(env::Files& files, const std::string& folder,
                                 std::string_view state) {
-  const Result<void> written = env::write_all(files, env::join(folder, kStateFile), state);
-  return written ? write_state_checksum(files, folder, wire::checksum_of(state)) : written;
+  QUORATE_RETURN_IF_ERROR(env::write_all(files, env::join(folder, kStateFile), state));
+  return write_state_checksum(files, folder, wire::checksum_of(state));
 }
 
 // Returns the state, or kCorrupt if it does not match its checksum.
@@ -42,7 +42,8 @@ inline Result<std::string> read_state(env::Files& files, const std::string& fold
   if (checksum && *checksum != std::to_string(wire::checksum_of(*state))) {
     return corrupt("the state does not match " + path);
   }
-  return checksum ? std::move(state) : checksum.error();
+  QUORATE_RETURN_IF_ERROR(checksum);
+  return state;
 }
 
 }  // namespace quorate

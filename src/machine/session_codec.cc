@@ -106,14 +106,20 @@ Result<SessionCommand> decode_command(std::string_view bytes) {
         "command: it belongs to no session; in a group with sessions, every command needs one");
   }
   in.expect_end();
-  return in.failed() ? Result<SessionCommand>{in.error()} : command;
+  if (in.failed()) {
+    return in.error();
+  }
+  return command;
 }
 
 Result<SessionResult> decode_result(std::string_view bytes) {
   wire::Decoder in{bytes, "result"};
-  const auto whole = [&in](SessionResult result) {
+  const auto whole = [&in](SessionResult result) -> Result<SessionResult> {
     in.expect_end();
-    return in.failed() ? Result<SessionResult>{in.error()} : result;
+    if (in.failed()) {
+      return in.error();
+    }
+    return result;
   };
   switch (static_cast<char>(in.byte())) {
     case kRan:

@@ -181,7 +181,10 @@ Result<SessionTable> SessionTable::decode(std::string_view bytes) {
     table.sessions_.emplace(id, std::move(session));
   }
   in.expect_end();
-  return in.failed() ? corrupt(in.error().message) : Result<SessionTable>{std::move(table)};
+  if (in.failed()) {
+    return corrupt(in.error().message);
+  }
+  return table;
 }
 
 }  // namespace quorate::session

@@ -112,8 +112,8 @@ class SessionMachine final : public MemoryMachine {
       return Error{ErrorCode::kCorrupt,
                    "sessions: cut short, or saved by a state machine without sessions"};
     }
-    auto loaded = sessions_.load(saved.substr(0, *size));
-    return loaded ? machine_->load(saved.substr(*size)) : loaded;
+    QUORATE_RETURN_IF_ERROR(sessions_.load(saved.substr(0, *size)));
+    return machine_->load(saved.substr(*size));
   }
 
  private:

@@ -32,9 +32,7 @@ Result<SharedNode> open_shared(const Result<NodeOptions>& options, Node::Machine
     return options.error();
   }
   auto node = Node::open(is_known ? *options : NodeOptions{}, std::move(machines), layout);
-  if (!node) {
-    return node.error();
-  }
+  QUORATE_RETURN_IF_ERROR(node);
   return SharedNode{std::make_shared<Node>(std::move(*node)),
                     options->groups.empty() ? kFirstGroup : options->groups.front()};
 }

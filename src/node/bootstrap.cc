@@ -85,7 +85,8 @@ Result<ClusterId> find_cluster(const NodeOptions& options, NodeId self, const Me
                    " belongs to a cluster with another name than '" + options.cluster + "'");
   }
   if (owner || options.start == Start::kAgain || owner.error().code != ErrorCode::kNotFound) {
-    return owner ? Result<ClusterId>{owner->cluster} : owner.error();
+    QUORATE_RETURN_IF_ERROR(owner);
+    return owner->cluster;
   }
   std::vector<env::Address> others;
   for (const Location& member : members.all()) {
@@ -95,9 +96,10 @@ Result<ClusterId> find_cluster(const NodeOptions& options, NodeId self, const Me
   }
   const bool joins = options.start == Start::kJoin;
   if (others.empty()) {
-    return joins ? invalid(
-                       "members: no other member; list at least one member of the cluster to join")
-                 : Result<ClusterId>{planned};
+    if (joins) {
+      return invalid("members: no other member; list at least one member of the cluster to join");
+    }
+    return planned;
   }
   const auto answers = request_reports(env, others, GroupId{}, kDiscoveryTimeout, layer);
   auto cluster = joins ? cluster_to_join(planned, answers) : check_new_cluster(planned, answers);

@@ -163,17 +163,22 @@ Result<std::unique_ptr<ClientPort>> ClientPort::open(env::Env& env, const NodeOp
   }
   const auto address = env::Address::parse(options.client_address);
   auto layer = tls.open("client_tls", options.client_tls, kClientProtocol);
-  if (!address || !layer) {
-    return address ? layer.error() : invalid("client_address: " + address.error().message);
+  if (!address) {
+    return invalid("client_address: " + address.error().message);
   }
+  QUORATE_RETURN_IF_ERROR(layer);
   std::unique_ptr<ClientPort> port{
       new ClientPort{env, node, options, std::move(layer.value()), limits}};
   env::Awaited<Result<void>> listening{env};
   port->start_listening_ = [self = port.get(), done = listening.callback(), at = address.value()] {
     auto opened = self->actor_->listen(
         at, [self](std::unique_ptr<env::Stream> stream) { self->accept(std::move(stream)); });
-    self->listener_ = opened ? std::move(opened.value()) : nullptr;
-    done(opened ? Result<void>{} : invalid("client_address: " + opened.error().message));
+    if (!opened) {
+      done(invalid("client_address: " + opened.error().message));
+      return;
+    }
+    self->listener_ = std::move(*opened);
+    done(Result<void>{});
   };
   port->actor_ = env.start_actor("clients", [self = port.get()] { self->work(); });
   port->actor_->wake();

@@ -99,7 +99,10 @@ Result<Message> decode_client_message(const net::Frame& frame, net::FrameType ex
   wire::Decoder decoder{frame.body.text(), "frame"};
   decoder("body", message);
   decoder.expect_end();
-  return decoder.failed() ? Result<Message>{decoder.error()} : std::move(message);
+  if (decoder.failed()) {
+    return decoder.error();
+  }
+  return message;
 }
 
 }  // namespace quorate

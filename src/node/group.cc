@@ -20,9 +20,8 @@ std::string name_of(NodeId node) { return "n" + std::to_string(node.value()); }
 Result<Configuration> with_learner(const Configuration& now, const Member& member, bool promote) {
   const auto added = locations_of({member});
   auto known = Members::decode(now.context);
-  if (!added || !known) {
-    return !added ? added.error() : known.error();
-  }
+  QUORATE_RETURN_IF_ERROR(added);
+  QUORATE_RETURN_IF_ERROR(known);
   if (now.contains(member.id)) {
     return invalid(name_of(member.id) + " is a member already");
   }
@@ -79,9 +78,8 @@ Result<Configuration> configuration_of(const MembershipTarget& wanted, const Con
   all.insert(all.end(), wanted.learners.begin(), wanted.learners.end());
   auto located = locations_of(all);
   const auto known = Members::decode(now.context);
-  if (!located || !known) {
-    return !located ? located.error() : known.error();
-  }
+  QUORATE_RETURN_IF_ERROR(located);
+  QUORATE_RETURN_IF_ERROR(known);
   for (const Member& member : all) {
     const Location* before = known->find(member.id);
     if (before != nullptr && before->is_witness != member.witness) {
@@ -249,8 +247,10 @@ void Group::status(Callback<Result<GroupStatus>> done) const {
           const bool fenced = !status && node->publisher().trouble_of(id).health == Health::kFenced;
           if (status) {
             *result = node->status_of(id, &*status, runtime.available_version(id));
+          } else if (fenced) {
+            *result = node->status_of(id, nullptr);
           } else {
-            *result = fenced ? Result<GroupStatus>{node->status_of(id, nullptr)} : status.error();
+            *result = status.error();
           }
           answer(done_at({}));
         });

@@ -93,9 +93,7 @@ Node::~Node() {
 Result<std::vector<GroupId>> Node::force_new_cluster(const std::string& directory) {
   env::PosixFiles files;
   const auto forced = quorate::force_new_cluster(files, directory);
-  if (!forced) {
-    return forced.error();
-  }
+  QUORATE_RETURN_IF_ERROR(forced);
   std::vector<GroupId> groups;
   for (const ForcedGroup& each : forced.value()) {
     groups.push_back(each.group);
@@ -146,8 +144,9 @@ Future<Result<std::string>> Node::metrics() const {
   return Future<Result<std::string>>::of([&](const auto& done) {
     const auto& node = node_or_closed(implementation_);
     node->statuses([done, node](const Result<std::vector<GroupStatus>>& all) {
-      done(all ? Result<std::string>{metrics_text(node->id(), node->publisher(), all.value())}
-               : Result<std::string>{all.error()});
+      done(all.transform([&](const std::vector<GroupStatus>& groups) {
+        return metrics_text(node->id(), node->publisher(), groups);
+      }));
     });
   });
 }
@@ -155,9 +154,8 @@ Future<Result<std::string>> Node::metrics() const {
 Future<Result<std::vector<MetricValue>>> Node::metric_values() const {
   using Values = Result<std::vector<MetricValue>>;
   return Future<Values>::of([&](const auto& done) {
-    metrics().then([done](const Result<std::string>& text) {
-      done(text ? Values{parse_metrics(text.value())} : Values{text.error()});
-    });
+    metrics().then(
+        [done](const Result<std::string>& text) { done(text.transform(parse_metrics)); });
   });
 }
 

@@ -21,17 +21,15 @@ Result<std::vector<LoggedCommand>> committed_commands(Runtime& runtime, GroupId 
                                            describe(group)};
   }
   const auto members = Members::decode(status.configuration.context);
-  if (!members) {
-    return members.error();
-  }
+  QUORATE_RETURN_IF_ERROR(members);
   std::vector<LoggedCommand> commands;
   const Index last = std::min(at.committed, at.stable);
   for (Index next = std::max(first, at.base.next()); commands.empty() && next <= last;) {
     const auto read = runtime.read_log(group, next, last);
-    if (!read || read->entries.empty()) {
-      return !read ? read.error()
-                   : corrupt("entry " + std::to_string(next.value()) +
-                             " is corrupt; read it at another member");
+    QUORATE_RETURN_IF_ERROR(read);
+    if (read->entries.empty()) {
+      return corrupt("entry " + std::to_string(next.value()) +
+                     " is corrupt; read it at another member");
     }
     for (const Entry& entry : read->entries) {
       const bool is_skipped =
@@ -93,15 +91,12 @@ Result<void> NodeImplementation::start(const NodeOptions& options, Node::Machine
   client_tls_ = std::make_unique<NodeTls>(env_, log);
   // Opens the client port first, so that an error there leaves the disk unchanged.
   auto port = ClientPort::open(env_, options, *this, *client_tls_);
-  if (!port) {
-    return port.error();
-  }
+  QUORATE_RETURN_IF_ERROR(port);
   client_port_ = std::move(port.value());
   const auto layer = peer_tls_->open("tls", options.tls, kPeerProtocol);
-  auto settings = layer ? runtime_options_of(options, env_, layer.value()) : layer.error();
-  if (!settings) {
-    return settings.error();
-  }
+  QUORATE_RETURN_IF_ERROR(layer);
+  auto settings = runtime_options_of(options, env_, layer.value());
+  QUORATE_RETURN_IF_ERROR(settings);
   settings->core.compaction_tail =
       simulation.compaction_tail.value_or(settings->core.compaction_tail);
   publisher_->set_tracer(simulation.tracer);
@@ -120,9 +115,7 @@ Result<void> NodeImplementation::start(const NodeOptions& options, Node::Machine
     return machine;
   };
   auto opened = Runtime::open(env_, settings.value(), remember_check, publisher_.get());
-  if (!opened) {
-    return opened.error();
-  }
+  QUORATE_RETURN_IF_ERROR(opened);
   runtime_ = std::move(opened.value());
   attached_.store(runtime_.get());
   runtime_->handle<CompareHash>(
@@ -182,9 +175,7 @@ void NodeImplementation::differs(GroupId group, NodeId other, const Difference& 
 
 Result<void> NodeImplementation::begin_groups(const NodeOptions& options) {
   auto members = locations_of(options.members);
-  if (!members) {
-    return members.error();
-  }
+  QUORATE_RETURN_IF_ERROR(members);
   for (const GroupId group : options.groups) {
     if (std::ranges::find(runtime_->groups(), group) != runtime_->groups().end() ||
         runtime_->was_removed(group)) {
@@ -336,7 +327,8 @@ void NodeImplementation::read_log(GroupId group, Index first,
       Error{ErrorCode::kNotFound, "the node was closed"});
   const auto read = [this, group, first, result](const Result<Status>& status) {
     with_runtime([&](Runtime& runtime) {
-      *result = status ? committed_commands(runtime, group, first, status.value()) : status.error();
+      *result = status.and_then(
+          [&](const Status& at) { return committed_commands(runtime, group, first, at); });
     });
   };
   request(

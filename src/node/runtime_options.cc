@@ -248,9 +248,7 @@ Result<Members> locations_of(const std::vector<Member>& members) {
       return invalid(name + " is named twice");
     }
     auto address = parse_address(name, member.address);
-    if (!address) {
-      return address.error();
-    }
+    QUORATE_RETURN_IF_ERROR(address);
     Location location{
         member.id,     std::move(address.value()), false, {}, member.priority, member.data,
         member.witness};
@@ -272,22 +270,14 @@ Result<RuntimeOptions> runtime_options_of(const NodeOptions& options, env::Env& 
   const auto listen = options.listen.empty() && address ? listen_at(address.value(), env)
                                                         : parse_address("listen", options.listen);
   const auto members = locations_of(options.members);
-  for (const Error* wrong :
-       {address ? nullptr : &address.error(), listen ? nullptr : &listen.error(),
-        members ? nullptr : &members.error()}) {
-    if (wrong != nullptr) {
-      return *wrong;
-    }
-  }
+  QUORATE_RETURN_IF_ERROR(address);
+  QUORATE_RETURN_IF_ERROR(listen);
+  QUORATE_RETURN_IF_ERROR(members);
   const auto self = identify(options, address.value(), members.value(), env);
-  if (!self) {
-    return self.error();
-  }
+  QUORATE_RETURN_IF_ERROR(self);
   QUORATE_RETURN_IF_ERROR(check_start(options, self.value(), members.value()));
   const auto cluster = find_cluster(options, self.value(), members.value(), env, peer_layer);
-  if (!cluster) {
-    return cluster.error();
-  }
+  QUORATE_RETURN_IF_ERROR(cluster);
   RuntimeOptions settings;
   settings.cluster = cluster.value();
   settings.id = self.value();

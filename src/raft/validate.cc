@@ -231,14 +231,14 @@ struct CheckBody {
     if (core.leader() != nullptr && message.term == core.term() && m.prev > core.log.last().index) {
       return wrong_index(message, "prev", m.prev);
     }
-    auto result = check_round(m.round);
-    return result ? check_runs(message, m) : result;
+    QUORATE_RETURN_IF_ERROR(check_round(m.round));
+    return check_runs(message, m);
   }
   Result<void> operator()(const HeartbeatAnswer& m) const { return check_round(m.round); }
   Result<void> operator()(const TryLater& m) const { return check_round(m.round); }
   Result<void> operator()(const Quiesce& m) const {
-    auto result = check_position(message, m.last, "last");
-    return result ? check_other_leader(core, message) : result;
+    QUORATE_RETURN_IF_ERROR(check_position(message, m.last, "last"));
+    return check_other_leader(core, message);
   }
   Result<void> operator()(const Removed& m) const {
     return check_position(message, m.as_of, "as_of");
@@ -283,8 +283,8 @@ struct CheckBody {
     if (message.term >= core.term() && contradicts_committed(core.log, m.snapshot.last)) {
       return two_histories(message, "snapshot.last", m.snapshot.last);
     }
-    auto result = m.snapshot.configuration.validate();
-    return result ? check_other_leader(core, message) : result;
+    QUORATE_RETURN_IF_ERROR(m.snapshot.configuration.validate());
+    return check_other_leader(core, message);
   }
   Result<void> operator()(const auto& /*m*/) const { return {}; }
 

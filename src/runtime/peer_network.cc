@@ -17,7 +17,8 @@ void PeerNetwork::begin_turn() {
 void PeerNetwork::open_transport() {
   auto opened = std::exchange(open_, nullptr)();
   if (options_.listening) {
-    options_.listening(opened ? Result<env::Address>{(*opened)->address()} : opened.error());
+    options_.listening(
+        opened.transform([](const auto& transport) { return transport->address(); }));
   }
   if (!opened) {
     log_note(observer_, "cannot connect to other nodes", {{"error", opened.error().message}});

@@ -100,8 +100,8 @@ bool ReplicaStarter::restart_replica(GroupId group) {
       return true;
     }
   }
-  auto started = recovered ? start_group(group, std::move(*recovered), tasks)
-                           : Result<void>{recovered.error()};
+  const auto started = std::move(recovered).and_then(
+      [&](wal::RecoveredGroup&& log) { return start_group(group, std::move(log), tasks); });
   if (!started) {
     const RuntimeEvent::Fields fields{{"error", started.error().message}};
     if (started.error().code != ErrorCode::kCorrupt) {
@@ -150,8 +150,11 @@ void ReplicaStarter::create(GroupId group, Configuration members, Done done) {
     done(std::move(outcome));
   };
   auto machine = make_machine(machines_, group);
-  auto replica = machine ? begin_new_replica(std::move(*machine), members)
-                         : Result<RecoveredReplica>{machine.error()};
+  if (!machine) {
+    done(refused(Refusal::kInvalid, machine.error().message));
+    return;
+  }
+  auto replica = begin_new_replica(std::move(*machine), members);
   if (!replica) {
     done(refused(Refusal::kInvalid, replica.error().message));
     return;

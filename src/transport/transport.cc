@@ -20,9 +20,7 @@ Transport::~Transport() = default;
 
 Result<env::Address> Transport::listen(const env::Address& at) {
   auto listener = context_->actor.listen(at, [this](auto stream) { accept(std::move(stream)); });
-  if (!listener) {
-    return listener.error();
-  }
+  QUORATE_RETURN_IF_ERROR(listener);
   listeners_.push_back(std::move(*listener));
   return listeners_.back()->address();
 }

@@ -59,8 +59,8 @@ constexpr std::string_view kUnfinished = "identity.new";
 
 Result<void> write_unfinished_identity(env::Files& files, const std::string& path,
                                        const Identity& identity) {
-  auto done = write_all(files, env::join(path, kUnfinished), identity_text(identity));
-  return done ? files.sync_directory(path) : done;
+  QUORATE_RETURN_IF_ERROR(write_all(files, env::join(path, kUnfinished), identity_text(identity)));
+  return files.sync_directory(path);
 }
 
 // Returns the name of a file that create() must not delete, or an empty string. `identity.new`
@@ -111,8 +111,8 @@ Result<void> make_first_segment(env::Files& files, const std::string& log, const
   head.sequence = 1;
   head.offset = kFirstBatch;
   const auto parts = checkpoint.finish(head, key_of(identity, 1));
-  const auto started = start_segment(files, log, spare, {identity, 1, 0, 0, 0, size}, parts);
-  return started ? Result<void>{} : started.error();
+  QUORATE_RETURN_IF_ERROR(start_segment(files, log, spare, {identity, 1, 0, 0, 0, size}, parts));
+  return {};
 }
 
 Result<void> make_content(env::Files& files, const std::string& path, const Identity& identity,

@@ -100,11 +100,11 @@ Result<Identity> identify(env::Files& files, const std::string& directory, const
   }
   const std::string log = DataDirectory::log_of(directory);
   const auto names = files.list(log);
-  for (const env::DirectoryEntry& entry :
-       names ? names.value() : std::vector<env::DirectoryEntry>{}) {
-    const auto file = segment_number(entry.name)
-                          ? files.open(env::join(log, entry.name), env::OpenMode::kRead)
-                          : Result<std::unique_ptr<env::File>>{identity.error()};
+  for (const env::DirectoryEntry& entry : names.value_or({})) {
+    if (!segment_number(entry.name)) {
+      continue;
+    }
+    const auto file = files.open(env::join(log, entry.name), env::OpenMode::kRead);
     if (!file) {
       continue;
     }

@@ -78,8 +78,9 @@ Result<Recovery> Recovery::read(env::Files& files, const std::string& log, const
     done = recovery.read_newest(witness);
   }
   if (done) {
-    done = recovery.replay_.finish();
-    done = done ? done : Error{done.error().code, log + ": " + done.error().message};
+    if (const auto finished = recovery.replay_.finish(); !finished) {
+      done = Error{finished.error().code, log + ": " + finished.error().message};
+    }
   }
   // Pages that could not be read were treated as corrupt. If one of them can be read now, the
   // result is wrong, and recovery fails.
@@ -111,12 +112,11 @@ Result<void> Recovery::retry_unreadable_pages() const {
 Result<void> Recovery::open_segments(env::Files& files, const std::string& log,
                                      const Identity& identity, env::OpenMode how) {
   const auto entries = files.list(log);
-  if (!entries) {
-    return files.exists(log)
-               ? entries.error()
-               : corrupt(log + " is missing: the log of the node. Move it back if it was moved, " +
-                         kStartAnew);
+  if (!entries && !files.exists(log)) {
+    return corrupt(log + " is missing: the log of the node. Move it back if it was moved, " +
+                   kStartAnew);
   }
+  QUORATE_RETURN_IF_ERROR(entries);
   std::set<std::uint32_t> numbers;
   for (const env::DirectoryEntry& entry : entries.value()) {
     if (const auto number = segment_number(entry.name)) {
@@ -164,9 +164,8 @@ Result<void> Recovery::read_headers(const Identity& identity, Segment& segment) 
   FileWindow view{*segment.file};
   const auto pages = view.at(0, kFirstBatch);
   const auto size = segment.file->size();
-  if (!pages || !size) {
-    return pages ? size.error() : pages.error();
-  }
+  QUORATE_RETURN_IF_ERROR(pages);
+  QUORATE_RETURN_IF_ERROR(size);
   note_unreadable(segment, view);
   const auto found = decode_header(pages.value());
   const std::uint64_t max_size = std::numeric_limits<std::uint32_t>::max() / kPage * kPage;
@@ -322,7 +321,8 @@ Result<void> Recovery::find_end() {
   if (hidden && (hidden.value() || scanner.view().unreadable(unproved_from_, tip_.offset))) {
     return unreadable_end();
   }
-  return hidden ? Result<void>{} : hidden.error();
+  QUORATE_RETURN_IF_ERROR(hidden);
+  return {};
 }
 
 Error Recovery::unreadable_end() const {
@@ -374,7 +374,10 @@ Result<void> Recovery::read_newest(const Witness& witness) {
   tip_ = end;
   tip_.proved = proved;
   note_unreadable(segment, scanner.view());
-  return scanner.view().unreadable(unproved_from_, tip_.offset) ? unreadable_end() : Result<void>{};
+  if (scanner.view().unreadable(unproved_from_, tip_.offset)) {
+    return unreadable_end();
+  }
+  return {};
 }
 
 // ---- Repairing the log on disk
@@ -393,8 +396,8 @@ Result<void> Recovery::repair_disk() {
       QUORATE_RETURN_IF_ERROR(newest.file->write(each.page, std::string(kPage, '\0')));
     }
   }
-  if (auto wiped = tail_is_proof_ ? Result<void>{} : erase_torn_tail(newest); !wiped) {
-    return wiped;
+  if (!tail_is_proof_) {
+    QUORATE_RETURN_IF_ERROR(erase_torn_tail(newest));
   }
   QUORATE_RETURN_IF_ERROR(rewrite_unproved(newest));
   for (const DamagedCopy& damaged : damaged_copies_) {
@@ -463,8 +466,13 @@ Result<void> Recovery::repair_header(const BrokenHeader& broken) {
     const std::string seal = encode_seal(segments_[at].key);
     page.replace(kSealAt[0], seal.size(), seal);
   }
-  auto written = broken.first ? segments_[at].file->write(0, page) : Result<void>{};
-  return written && broken.second ? segments_[at].file->write(kPage, page) : written;
+  if (broken.first) {
+    QUORATE_RETURN_IF_ERROR(segments_[at].file->write(0, page));
+  }
+  if (broken.second) {
+    QUORATE_RETURN_IF_ERROR(segments_[at].file->write(kPage, page));
+  }
+  return {};
 }
 
 }  // namespace quorate::wal

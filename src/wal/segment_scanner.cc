@@ -109,8 +109,8 @@ Result<bool> SegmentScanner::read_batch_at(std::uint32_t offset) {
     const auto found = control_at(at, at == offset ? Copy::kFirst : Copy::kSecond, candidate_);
     QUORATE_RETURN_IF_ERROR(found);
     if (found.value() && candidate_.head.offset == offset) {
-      const auto checked = check(offset);
-      return checked ? Result<bool>{true} : checked.error();
+      QUORATE_RETURN_IF_ERROR(check(offset));
+      return true;
     }
   }
   return false;

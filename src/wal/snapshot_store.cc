@@ -96,8 +96,10 @@ Result<Manifest> read_manifest(env::Files& files, const std::string& folder) {
   const auto text = read_all(files, path, kMaxManifest);
   QUORATE_RETURN_IF_ERROR(text);
   auto manifest = Manifest::decode(text.value());
-  return manifest ? std::move(manifest)
-                  : Error{manifest.error().code, path + ": " + manifest.error().message};
+  if (!manifest) {
+    return Error{manifest.error().code, path + ": " + manifest.error().message};
+  }
+  return manifest;
 }
 
 }  // namespace
@@ -124,7 +126,10 @@ std::string SnapshotStore::files_of(GroupId group, const LogPosition& last) cons
 
 Result<void> SnapshotStore::may_begin() {
   const MutexLock lock{mutex_};
-  return broken_.empty() ? Result<void>{} : Error{ErrorCode::kIo, broken_};
+  if (!broken_.empty()) {
+    return Error{ErrorCode::kIo, broken_};
+  }
+  return {};
 }
 
 Result<std::string> SnapshotStore::begin(GroupId group, const LogPosition& last) {
@@ -172,7 +177,8 @@ Result<std::string> SnapshotStore::empty_folder(GroupId group, const std::string
       done = files_.make_directory(folder);
     }
   }
-  return done ? Result<std::string>{std::move(inside)} : done.error();
+  QUORATE_RETURN_IF_ERROR(done);
+  return inside;
 }
 
 Result<Manifest> SnapshotStore::seal(GroupId group, const SnapshotMeta& meta) {
@@ -211,7 +217,8 @@ Result<Manifest> SnapshotStore::seal(GroupId group, const SnapshotMeta& meta) {
   if (done) {
     done = finish(manifest, staging);
   }
-  return done ? Result<Manifest>{std::move(manifest)} : done.error();
+  QUORATE_RETURN_IF_ERROR(done);
+  return manifest;
 }
 
 void SnapshotStore::discard(GroupId group, const LogPosition& last) {
@@ -251,7 +258,8 @@ Result<void> SnapshotStore::finish(const Manifest& manifest, const std::string& 
     const MutexLock lock{mutex_};
     marked_corrupt_.erase(path);
   }
-  return done ? sync_names(path, serves ? path : staging) : done;
+  QUORATE_RETURN_IF_ERROR(done);
+  return sync_names(path, serves ? path : staging);
 }
 
 // Makes the final name of a snapshot durable. If this fails, renames the snapshot back to `from`,
@@ -313,7 +321,10 @@ Result<IncomingSnapshot> SnapshotStore::receive(const Manifest& manifest) {
 Result<void> SnapshotStore::remove_unfinished(GroupId group, const std::string& except) {
   const auto entries = files_.list(folder_of(group));
   if (!entries) {
-    return entries.error().code == ErrorCode::kNotFound ? Result<void>{} : entries.error();
+    if (entries.error().code == ErrorCode::kNotFound) {
+      return {};
+    }
+    return entries.error();
   }
   Result<void> done;
   for (const env::DirectoryEntry& entry : entries.value()) {
@@ -417,9 +428,8 @@ Result<OutgoingSnapshot> SnapshotStore::send(GroupId group, const LogPosition& l
     }
   }
   auto found = manifest(group, last);
-  return found
-             ? Result<OutgoingSnapshot>{OutgoingSnapshot{*this, std::move(*found), std::move(hold)}}
-             : found.error();
+  QUORATE_RETURN_IF_ERROR(found);
+  return OutgoingSnapshot{*this, std::move(*found), std::move(hold)};
 }
 
 // Continues the checksum of a file. Returns true at the end of the file. One call reads only a part
@@ -469,8 +479,8 @@ Result<std::string> OutgoingSnapshot::read(std::size_t number, std::uint64_t off
   if (!whole.value()) {
     return std::string{};
   }
-  const auto same = compare(path, {file.name, summed.size, summed.checksum.value()}, file);
-  return same ? Result<std::string>{std::move(bytes)} : same.error();
+  QUORATE_RETURN_IF_ERROR(compare(path, {file.name, summed.size, summed.checksum.value()}, file));
+  return bytes;
 }
 
 // ---- Existing snapshots
@@ -510,9 +520,10 @@ Result<std::vector<LogPosition>> SnapshotStore::list(GroupId group) {
   std::vector<LogPosition> found;
   const auto entries = files_.list(folder_of(group));
   if (!entries) {
-    return entries.error().code == ErrorCode::kNotFound
-               ? Result<std::vector<LogPosition>>{std::move(found)}
-               : entries.error();
+    if (entries.error().code == ErrorCode::kNotFound) {
+      return found;
+    }
+    return entries.error();
   }
   for (const env::DirectoryEntry& entry : entries.value()) {
     if (const auto position = position_of(entry.name); position && entry.directory) {
@@ -541,7 +552,10 @@ Result<Manifest> SnapshotStore::manifest(GroupId group, const LogPosition& last)
 Result<void> SnapshotStore::check_file(const ManifestFile& file, const std::string& folder) {
   const std::string path = env::join(folder, file.name);
   const auto measured = measure(files_, ending_, folder, file.name, false);
-  return measured ? compare(path, measured.value(), file) : cannot_open(path, measured.error());
+  if (!measured) {
+    return cannot_open(path, measured.error());
+  }
+  return compare(path, measured.value(), file);
 }
 
 Result<void> SnapshotStore::check_files(const Manifest& manifest, const std::string& folder) {
@@ -613,7 +627,8 @@ Result<void> SnapshotStore::remove_now(const std::string& path, const std::strin
   if (done) {
     done = files_.sync_directory(path.substr(0, path.rfind('/')));
   }
-  return done ? remove_all(files_, trash) : done;
+  QUORATE_RETURN_IF_ERROR(done);
+  return remove_all(files_, trash);
 }
 
 Result<std::vector<std::string>> SnapshotStore::sweep(

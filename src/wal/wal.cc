@@ -66,7 +66,7 @@ Result<void> Wal::find_spares() {
     }
     if (spare && spares.size() < options_.spare_segments) {
       const auto file = files_.open(path, env::OpenMode::kRead);
-      const auto size = file ? (*file)->size() : Result<std::uint64_t>{file.error()};
+      const auto size = file.and_then([](const auto& opened) { return opened->size(); });
       if (size && size.value() == options_.segment_bytes) {
         next_spare = std::max(next_spare, *spare + 1);
         spares.push_back(path);
@@ -102,7 +102,10 @@ Result<void> Wal::write(std::span<const GroupWrite> writes) {
   for (const GroupWrite& write : writes) {
     add(write);
   }
-  return batch_.empty() ? Result<void>{} : commit();
+  if (batch_.empty()) {
+    return {};
+  }
+  return commit();
 }
 
 void Wal::add(const GroupWrite& write) {
@@ -183,7 +186,10 @@ Result<void> Wal::commit() {
   if (auto written = segment.file->write(tip_.offset, parts); !written) {
     // Some file systems need space even to overwrite a file. The caller may try again, because the
     // next attempt writes to the same place.
-    return written.error().code == ErrorCode::kExhausted ? written : fail(written.error());
+    if (written.error().code == ErrorCode::kExhausted) {
+      return written;
+    }
+    return fail(written.error());
   }
   {
     const MutexLock lock{mutex_};
@@ -304,7 +310,10 @@ Result<void> Wal::repair(GroupId id, const Entry& entry) {
   if (!found->lost) {
     // The disk has returned the intact entry this time.
     corrupt_entry_.reset();
-    return found->entries.front() == entry ? Result<void>{} : invalid(what + " is not corrupt");
+    if (found->entries.front() != entry) {
+      return invalid(what + " is not corrupt");
+    }
+    return {};
   }
   batch_.clear();
   batch_.add(RecordKind::kCopiedEntries, id, Term{}, std::span{&entry, 1});

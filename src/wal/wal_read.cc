@@ -141,7 +141,10 @@ Result<void> Wal::read_piece(const Piece& piece, std::uint64_t& budget, ReadEntr
   }
   const auto places = places_in(extent, table, budget, into.entries.empty());
   if (places.empty()) {
-    return into.entries.empty() ? read_with_control_section(piece, budget, into) : Result<void>{};
+    if (into.entries.empty()) {
+      return read_with_control_section(piece, budget, into);
+    }
+    return {};
   }
   const std::uint32_t start = places.front().offset;
   const std::size_t size = places.back().offset + places.back().line.size - start;
@@ -244,8 +247,8 @@ Result<RecoveredGroup> Wal::recover(GroupId id, std::uint64_t tail_bytes) {
       found.configurations.push_back({at, std::move(*configuration)});
     }
   }
-  auto done = add_tail(id, extents, tail_bytes, found.tail);
-  return done ? Result<RecoveredGroup>{std::move(found)} : done.error();
+  QUORATE_RETURN_IF_ERROR(add_tail(id, extents, tail_bytes, found.tail));
+  return found;
 }
 
 Result<GroupOutline> Wal::outline(GroupId id) {

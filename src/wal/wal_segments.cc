@@ -45,7 +45,10 @@ Result<void> Wal::begin_segment(std::uint64_t room) {
   }
   auto spare = take_spare(static_cast<std::uint32_t>(size));
   if (!spare) {
-    return spare.error().code == ErrorCode::kExhausted ? spare.error() : fail(spare.error());
+    if (spare.error().code == ErrorCode::kExhausted) {
+      return spare.error();
+    }
+    return fail(spare.error());
   }
   SegmentHeader header{directory_.identity(),
                        segments_.rbegin()->first + std::uint64_t{1},
@@ -59,7 +62,10 @@ Result<void> Wal::begin_segment(std::uint64_t room) {
   auto started = start_segment(files_, directory_.log(), spare->path, header, parts);
   if (!started) {
     tip_.offset = here;
-    return started.error().code == ErrorCode::kExhausted ? started.error() : fail(started.error());
+    if (started.error().code == ErrorCode::kExhausted) {
+      return started.error();
+    }
+    return fail(started.error());
   }
   // If the disk is full, the segment stays unsealed. Then recovery does not notice if the next
   // segment is missing.
@@ -161,9 +167,12 @@ Result<void> Wal::recycle_segments() {
         spare = env::join(directory_.log(), spare_name(next_spare_++));
       }
     }
-    auto done = oldest->path.empty() ? Result<void>{}
-                : spare.empty()      ? files_.remove(oldest->path)
-                                     : files_.rename(oldest->path, spare);
+    Result<void> done;
+    if (!oldest->path.empty() && spare.empty()) {
+      done = files_.remove(oldest->path);
+    } else if (!oldest->path.empty()) {
+      done = files_.rename(oldest->path, spare);
+    }
     if (done) {
       done = files_.sync_directory(directory_.log());
       if (!done && done.error().code == ErrorCode::kExhausted) {

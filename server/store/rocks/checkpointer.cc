@@ -30,7 +30,10 @@ std::shared_future<rocksdb::Status> Checkpointer::begin(
   const std::uint64_t switches = switches_.load();
   const MutexLock lock{mutex_};
   last_ = std::async(std::launch::async, [this, &database, folder, status, switches] {
-    return status.ok() ? finish(database, folder, switches) : status;
+    if (!status.ok()) {
+      return status;
+    }
+    return finish(database, folder, switches);
   });
   return last_;
 }

@@ -294,7 +294,10 @@ Result<void> Database::flush() {
   rocksdb::FlushOptions options;
   options.allow_write_stall = true;
   const rocksdb::Status status = database_->Flush(options, families());
-  return status.ok() ? Result<void>{} : failed("cannot flush", status);
+  if (!status.ok()) {
+    return failed("cannot flush", status);
+  }
+  return {};
 }
 
 std::uint64_t Database::file_bytes() const {
@@ -350,10 +353,13 @@ std::function<Result<void>()> Database::checkpoint(const std::string& folder) {
   const MutexLock lock{write_mutex_};
   // RocksDB may waste a quarter of a write buffer, and replaces it before its last block is full.
   checkpoint_headroom_ = write_buffer_bytes_ / 8 * 5;
-  return [result = checkpointer_->begin(*database_, families(), folder), source = folder_] {
+  return [result = checkpointer_->begin(*database_, families(), folder),
+          source = folder_]() -> Result<void> {
     const rocksdb::Status& status = result.get();
-    return status.ok() ? Result<void>{}
-                       : error_of("cannot create a checkpoint of", source, status, true);
+    if (!status.ok()) {
+      return error_of("cannot create a checkpoint of", source, status, true);
+    }
+    return {};
   };
 }
 
@@ -361,7 +367,10 @@ Result<void> Database::verify_checkpoint(const std::string& checkpoint, const st
                                          const std::string& folder,
                                          const std::stop_token& stop_token) {
   const rocksdb::Status status = verify_tables(checkpoint, known, stop_token);
-  return status.ok() ? Result<void>{} : error_of("cannot verify", folder, status, true);
+  if (!status.ok()) {
+    return error_of("cannot verify", folder, status, true);
+  }
+  return {};
 }
 
 Result<std::optional<Bytes>> Database::get(const rocksdb::ReadOptions& options,
@@ -433,9 +442,7 @@ Result<void> Database::scan(const rocksdb::ReadOptions& options, std::string_vie
       continue;
     }
     const auto more = scan_family(part.family, options, part.from, part.to, visit);
-    if (!more) {
-      return more.error();
-    }
+    QUORATE_RETURN_IF_ERROR(more);
     if (!more.value()) {
       break;
     }
@@ -458,7 +465,10 @@ Result<bool> Database::scan_family(rocksdb::ColumnFamilyHandle* family,
       return false;
     }
   }
-  return at->status().ok() ? Result<bool>{true} : read_failed(at->status());
+  if (at->status().ok()) {
+    return true;
+  }
+  return read_failed(at->status());
 }
 
 rocksdb::ColumnFamilyHandle* Database::family_of(std::string_view key) const {

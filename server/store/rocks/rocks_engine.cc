@@ -46,18 +46,14 @@ Result<void> write_live_file(const std::string& folder, std::uint64_t number) {
 Result<void> sync_all(const std::string& folder) {
   env::PosixFiles files;
   const auto entries = files.list(folder);
-  if (!entries) {
-    return entries.error();
-  }
+  QUORATE_RETURN_IF_ERROR(entries);
   for (const env::DirectoryEntry& entry : *entries) {
     if (entry.directory) {
       continue;
     }
     const auto file = files.open(env::join(folder, entry.name), env::OpenMode::kRead);
-    auto synced = file ? file.value()->sync() : file.error();
-    if (!synced) {
-      return synced;
-    }
+    QUORATE_RETURN_IF_ERROR(file);
+    QUORATE_RETURN_IF_ERROR(file.value()->sync());
   }
   return files.sync_directory(folder);
 }
@@ -78,11 +74,12 @@ Result<void> check_free_space(const std::string& from, const std::string& to) {
   if (error) {
     return io_error(to, error);
   }
-  return bytes <= room
-             ? Result<void>{}
-             : Error{ErrorCode::kExhausted, fmt::format("{}: a copy of the store needs {} bytes, "
-                                                        "but the disk has only {} bytes free",
-                                                        to, bytes, room)};
+  if (bytes > room) {
+    return Error{ErrorCode::kExhausted, fmt::format("{}: a copy of the store needs {} bytes, "
+                                                    "but the disk has only {} bytes free",
+                                                    to, bytes, room)};
+  }
+  return {};
 }
 
 Result<void> move_files(const std::string& from, const std::string& to,
@@ -96,7 +93,9 @@ Result<void> move_files(const std::string& from, const std::string& to,
     const fs::path target = fs::path{to} / at->path().filename();
     fs::rename(at->path(), target, error);
     if (error == std::errc::cross_device_link) {
-      QUORATE_RETURN_IF_ERROR(copies ? Result<void>{} : check_free_space(from, to));
+      if (!copies) {
+        QUORATE_RETURN_IF_ERROR(check_free_space(from, to));
+      }
       copies = true;
       error.clear();
       fs::copy_file(at->path(), target, error);
@@ -105,7 +104,10 @@ Result<void> move_files(const std::string& from, const std::string& to,
       break;  // the next step of the loop would reset `error`
     }
   }
-  return error ? Result<void>{io_error(to, error)} : Result<void>{};
+  if (error) {
+    return io_error(to, error);
+  }
+  return {};
 }
 
 class View final : public EngineReader {
@@ -147,9 +149,7 @@ Result<void> RocksEngine::open() {
   QUORATE_RETURN_IF_ERROR(find_live());
   QUORATE_RETURN_IF_ERROR(remove_obsolete_files());
   auto opened = Database::open(path_of(kState, live_), tuning_, false, stop_token_);
-  if (!opened) {
-    return opened.error();
-  }
+  QUORATE_RETURN_IF_ERROR(opened);
   database_ = std::move(*opened);
   return {};
 }
@@ -178,7 +178,10 @@ Result<void> RocksEngine::find_live() {
                                  how_to_rebuild(folder_)));
     }
   }
-  return error ? Result<void>{io_error(folder_, error)} : write_live_file(folder_, live_);
+  if (error) {
+    return io_error(folder_, error);
+  }
+  return write_live_file(folder_, live_);
 }
 
 Result<void> RocksEngine::remove_obsolete_files() {
@@ -197,7 +200,10 @@ Result<void> RocksEngine::remove_obsolete_files() {
       fs::remove_all(orphan, error);
     }
   }
-  return error ? Result<void>{io_error(folder_, error)} : Result<void>{};
+  if (error) {
+    return io_error(folder_, error);
+  }
+  return {};
 }
 
 Result<std::optional<Bytes>> RocksEngine::get(std::string_view key) const {
@@ -249,7 +255,9 @@ Result<std::function<Result<void>()>> RocksEngine::checkpoint(const std::string&
             on_damage(done.error());
           }
         }
-        done = done ? move_files(copy_path, folder, stop_token) : done;
+        if (done) {
+          done = move_files(copy_path, folder, stop_token);
+        }
         std::error_code ignored;
         fs::remove_all(copy_path, ignored);
         return done;
@@ -272,9 +280,7 @@ Result<void> RocksEngine::install(const std::string& folder, const EngineBatch& 
   QUORATE_RETURN_IF_ERROR(env::PosixFiles{}.sync_directory(folder_));
   QUORATE_RETURN_IF_ERROR(write_live_file(folder_, next));
   auto opened = Database::open(path_of(kState, next), tuning_, false, stop_token_);
-  if (!opened) {
-    return opened.error();
-  }
+  QUORATE_RETURN_IF_ERROR(opened);
   database_->delete_on_close();
   database_ = std::move(*opened);
   live_ = next;
@@ -306,13 +312,11 @@ Result<void> RocksEngine::stage(const std::string& from, const std::string& stag
     return io_error(staged, error);
   }
   auto opened = Database::open(staged, tuning_, true, stop_token_);
-  if (!opened) {
-    return opened.error();
-  }
-  auto amended = opened.value()->write(amend);
-  amended = amended ? opened.value()->flush() : amended;
+  QUORATE_RETURN_IF_ERROR(opened);
+  QUORATE_RETURN_IF_ERROR(opened.value()->write(amend));
+  QUORATE_RETURN_IF_ERROR(opened.value()->flush());
   opened->reset();
-  return amended ? sync_all(staged) : amended;
+  return sync_all(staged);
 }
 
 std::string RocksEngine::path_of(std::string_view kind, std::uint64_t number) const {

@@ -163,33 +163,25 @@ Result<void> create_node_directory(env::Env& env, ClusterId cluster, NodeId self
   const wal::WalOptions log;
   auto directory = wal::DataDirectory::create(
       env.files(), path, {cluster, self, Incarnation{env.random() | 1U}}, log.segment_bytes);
-  if (!directory) {
-    return directory.error();
-  }
+  QUORATE_RETURN_IF_ERROR(directory);
   const SnapshotMeta meta{kSnapshotPosition, configuration, kSnapshotPosition.index};
   wal::SnapshotStore snapshots{env.files(), directory->snapshots()};
   const auto folder = snapshots.begin(kStoreGroup, meta.last);
-  if (!folder) {
-    return folder.error();
-  }
+  QUORATE_RETURN_IF_ERROR(folder);
   const auto finish = map.checkpoint(*folder);
-  if (!finish) {
-    return finish.error();
-  }
+  QUORATE_RETURN_IF_ERROR(finish);
   QUORATE_RETURN_IF_ERROR(finish.value()());
   QUORATE_RETURN_IF_ERROR(snapshots.seal(kStoreGroup, meta));
   auto opened = wal::Wal::open(env.files(), std::move(*directory), log);
-  if (!opened) {
-    return opened.error();
-  }
+  QUORATE_RETURN_IF_ERROR(opened);
   wal::GroupWrite write;
   write.group = kStoreGroup;
   write.hard_state = HardState{kSnapshotPosition.term, kNoNode};
   write.received_snapshot = meta;
   wal::Wal& wal = *opened->wal;
-  auto done = wal.write(std::span{&write, 1});
-  done = done ? wal.sync() : done;
-  return done ? wal.append_end_marker() : done;
+  QUORATE_RETURN_IF_ERROR(wal.write(std::span{&write, 1}));
+  QUORATE_RETURN_IF_ERROR(wal.sync());
+  return wal.append_end_marker();
 }
 
 std::unique_ptr<kv::StorageEngine> engine_for_restore(const std::string& folder) {

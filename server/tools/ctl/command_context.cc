@@ -127,7 +127,10 @@ rpc::Status Context::log_in(client::ClusterClient& client) {
   }
   const rpc::Status status = authenticate(client, command_timeout());
   // If authentication is disabled, the client needs no token.
-  return status.message == "etcdserver: authentication is not enabled" ? rpc::Status{} : status;
+  if (status.message == "etcdserver: authentication is not enabled") {
+    return {};
+  }
+  return status;
 }
 
 rpc::Status Context::renew_token(const rpc::Status& refusal, Duration timeout) {
@@ -188,7 +191,10 @@ rpc::Status Context::log_in_and_call(client::ClusterClient& client, const char* 
     }
   }
   const rpc::Status login = log_in(client);
-  return login.ok() ? try_call(client, path, request, answer, kind) : login;
+  if (!login.ok()) {
+    return login;
+  }
+  return try_call(client, path, request, answer, kind);
 }
 
 void Context::print_connection_error(const client::ClusterClient& client) {

@@ -54,7 +54,10 @@ Result<void> compare(const migrationpb::Plan& plan, const Result<server::Content
 Result<void> read_exactly(const SourceFile& source, std::uint64_t at, std::string& into) {
   const auto read = source.pages.file().read(at, std::as_writable_bytes(std::span{into}));
   QUORATE_RETURN_IF_ERROR(read);
-  return *read == into.size() ? Result<void>{} : source.pages.damaged("it is cut short");
+  if (*read != into.size()) {
+    return source.pages.damaged("it is cut short");
+  }
+  return {};
 }
 
 // Copies the database, and adds it to `digest` unless this is null.

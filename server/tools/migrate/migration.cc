@@ -218,7 +218,10 @@ Error needs_migration(const MemberPaths& paths) {
 Result<void> prepare_restored(env::Files& files, Directory& directory, const MemberPaths& paths) {
   QUORATE_RETURN_IF_ERROR(check_has_only(ETCD, files, paths));
   const auto lock = lock_out(ETCD, files, paths);
-  const auto member = lock ? read_etcd_member(files, paths) : lock.error();
+  if (!lock) {
+    return needs_migration(paths);
+  }
+  const auto member = read_etcd_member(files, paths);
   if (!member || !member->is_fresh_restore()) {
     return needs_migration(paths);
   }

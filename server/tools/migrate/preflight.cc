@@ -147,7 +147,11 @@ Result<void> check_space(env::Files& files, Program from, const MemberPaths& pat
   const std::string text =
       fmt::format("the files have {} MB; the move needs about {} MB, and {} MB are free",
                   size / kMegabyte + 1, needed / kMegabyte, *free / kMegabyte);
-  add_result(report, *free >= needed ? Result<void>{} : invalid(text + "; make room first"), text);
+  Result<void> has_room;
+  if (*free < needed) {
+    has_room = invalid(text + "; make room first");
+  }
+  add_result(report, has_room, text);
   return {};
 }
 

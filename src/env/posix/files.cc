@@ -258,9 +258,7 @@ Result<void> done_or_refused(int result, std::string_view what, const std::strin
 Result<std::unique_ptr<File>> PosixFiles::open(const std::string& path, OpenMode how) {
   const bool makes = how == OpenMode::kCreate || how == OpenMode::kOverwrite;
   auto descriptor = open_descriptor(path, flags_of(how), makes ? "create" : "open");
-  if (!descriptor) {
-    return descriptor.error();
-  }
+  QUORATE_RETURN_IF_ERROR(descriptor);
   return std::unique_ptr<File>{std::make_unique<PosixFile>(std::move(*descriptor), path)};
 }
 
@@ -336,9 +334,7 @@ bool PosixFiles::same(const std::string& path, const std::string& other) {
 
 Result<void> PosixFiles::sync_directory(const std::string& path) {
   const auto descriptor = open_descriptor(path, O_RDONLY | O_DIRECTORY, "open the directory");
-  if (!descriptor) {
-    return descriptor.error();
-  }
+  QUORATE_RETURN_IF_ERROR(descriptor);
   if (uninterrupted([&] { return ::fsync(descriptor->number()); }) != 0) {
     // Always kIo, because a retry cannot succeed: the kernel may have dropped the data.
     return Error{ErrorCode::kIo, refused("sync the directory", path, errno).message};
@@ -348,9 +344,7 @@ Result<void> PosixFiles::sync_directory(const std::string& path) {
 
 Result<std::unique_ptr<FileLock>> PosixFiles::lock(const std::string& path) {
   auto descriptor = open_descriptor(path, O_RDWR | O_CREAT | O_NOFOLLOW, "open the lock file");
-  if (!descriptor) {
-    return descriptor.error();
-  }
+  QUORATE_RETURN_IF_ERROR(descriptor);
   const struct flock whole = whole_file(F_WRLCK);
   if (::fcntl(descriptor->number(), F_OFD_SETLK, &whole) != 0) {
     if (errno == EAGAIN || errno == EACCES) {

@@ -187,17 +187,15 @@ Result<Descriptor> open_port(const Address& at, SocketAddress& bound) {
 
 Result<void> can_listen(const Address& at) {
   SocketAddress bound;
-  const auto socket = open_port(at, bound);
-  return socket ? Result<void>{} : socket.error();
+  QUORATE_RETURN_IF_ERROR(open_port(at, bound));
+  return {};
 }
 
 Result<std::unique_ptr<Listener>> listen_at(std::shared_ptr<Reactor> reactor, const Address& at,
                                             Actor::Accept accept) {
   SocketAddress bound;
   auto socket = open_port(at, bound);
-  if (!socket) {
-    return socket.error();
-  }
+  QUORATE_RETURN_IF_ERROR(socket);
   Descriptor clock{::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK)};
   if (!clock.valid()) {
     return cannot_listen(at, errno);

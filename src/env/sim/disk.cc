@@ -250,7 +250,10 @@ Result<void> SimulatedDisk::write(const std::string& path, Inode& inode, std::ui
   std::string_view bytes = parts.size() == 1 ? parts.front() : std::string_view{joined};
   const std::uint64_t number = operations_ + 1;
   const auto begun = begin_operation(Call::kWrite, path);
-  Result<void> outcome = begun ? Result<void>{} : begun.error();
+  Result<void> outcome;
+  if (!begun) {
+    outcome = begun.error();
+  }
   if (!begun && !on_) {
     return outcome;
   }
@@ -305,9 +308,7 @@ Result<void> SimulatedDisk::sync(const std::string& path, Inode& inode) {
 
 Result<void> SimulatedDisk::resize(const std::string& path, Inode& inode, std::uint64_t size) {
   const auto begun = begin_operation(Call::kResize, path);
-  if (!begun) {
-    return begun.error();
-  }
+  QUORATE_RETURN_IF_ERROR(begun);
   if (size > kMaxFile) {
     return Error{ErrorCode::kIo, path + ": the file would be too large"};
   }
@@ -327,9 +328,7 @@ Result<void> SimulatedDisk::resize(const std::string& path, Inode& inode, std::u
 Result<void> SimulatedDisk::change_names(Call call, const std::string& path,
                                          std::vector<DirectoryTree::Change> changes) {
   const auto begun = begin_operation(call, path);
-  if (!begun) {
-    return begun.error();
-  }
+  QUORATE_RETURN_IF_ERROR(begun);
   tree_.change(begun.value(), std::move(changes));
   note(call, path, 0);
   finish(begun.value());

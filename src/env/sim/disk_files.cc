@@ -55,7 +55,10 @@ class DiskFiles::OpenFile final : public env::File {
     if (boot_ != disk_.boot_) {
       return dead(path_);
     }
-    return disk_.behavior().ignores_syncs ? Result<void>{} : disk_.sync(path_, *inode_);
+    if (disk_.behavior().ignores_syncs) {
+      return {};
+    }
+    return disk_.sync(path_, *inode_);
   }
   Result<std::uint64_t> size() override {
     if (boot_ != disk_.boot_) {
@@ -131,9 +134,7 @@ Result<InodePtr> DiskFiles::create(Call call, const std::string& path,
 
 Result<std::unique_ptr<env::File>> DiskFiles::open(const std::string& path, env::OpenMode how) {
   auto found = parent(path);
-  if (!found) {
-    return found.error();
-  }
+  QUORATE_RETURN_IF_ERROR(found);
   InodePtr inode = found.value().inode;
   const bool makes = how == env::OpenMode::kCreate || how == env::OpenMode::kOverwrite;
   if (inode == nullptr && !makes) {
@@ -144,9 +145,7 @@ Result<std::unique_ptr<env::File>> DiskFiles::open(const std::string& path, env:
   }
   if (inode == nullptr) {
     auto made = create(Call::kOpen, path, found.value());
-    if (!made) {
-      return made.error();
-    }
+    QUORATE_RETURN_IF_ERROR(made);
     inode = made.value();
   } else if (how == env::OpenMode::kOverwrite) {
     QUORATE_RETURN_IF_ERROR(disk_.resize(path, *inode, 0));
@@ -159,9 +158,7 @@ Result<std::unique_ptr<env::File>> DiskFiles::open(const std::string& path, env:
 
 Result<std::vector<env::DirectoryEntry>> DiskFiles::list(const std::string& directory) {
   auto place = existing(directory);
-  if (!place) {
-    return place.error();
-  }
+  QUORATE_RETURN_IF_ERROR(place);
   QUORATE_RETURN_IF_ERROR(disk_.begin_query(Call::kList, directory));
   const InodePtr inode = place.value().inode;
   if (!inode->directory) {
@@ -178,30 +175,28 @@ bool DiskFiles::exists(const std::string& path) { return existing(path).has_valu
 
 Result<void> DiskFiles::make_directory(const std::string& path) {
   auto place = disk_.find(path);
-  if (!place) {
-    return place.error();
-  }
+  QUORATE_RETURN_IF_ERROR(place);
   if (const InodePtr& there = place.value().inode; there != nullptr) {
-    return there->directory ? disk_.begin_query(Call::kMakeDirectory, path)
-                            : Result<void>{invalid(path + ": is a file")};
+    if (!there->directory) {
+      return invalid(path + ": is a file");
+    }
+    return disk_.begin_query(Call::kMakeDirectory, path);
   }
   return disk_.change_names(Call::kMakeDirectory, path, {{place.value(), disk_.tree_.make(true)}});
 }
 
 Result<void> DiskFiles::rename(const std::string& from, const std::string& to) {
   auto source = existing(from);
-  if (!source) {
-    return source.error();
-  }
+  QUORATE_RETURN_IF_ERROR(source);
   auto target = parent(to);
-  if (!target) {
-    return target.error();
-  }
+  QUORATE_RETURN_IF_ERROR(target);
   const InodePtr moved = source.value().inode;
   const InodePtr there = target.value().inode;
   if (source.value().directory == nullptr || there == moved) {
-    return source.value().directory == nullptr ? Result<void>{invalid(from + ": is the root")}
-                                               : Result<void>{};
+    if (source.value().directory == nullptr) {
+      return invalid(from + ": is the root");
+    }
+    return {};
   }
   if (there != nullptr && (there->directory || moved->directory)) {
     return invalid(to + ": exists already, and one of the two is a directory");
@@ -215,9 +210,7 @@ Result<void> DiskFiles::rename(const std::string& from, const std::string& to) {
 
 Result<void> DiskFiles::remove(const std::string& path) {
   auto place = existing(path);
-  if (!place) {
-    return place.error();
-  }
+  QUORATE_RETURN_IF_ERROR(place);
   if (place.value().directory == nullptr || !place.value().inode->names.empty()) {
     return invalid(path + ": the directory is not empty");
   }
@@ -226,13 +219,9 @@ Result<void> DiskFiles::remove(const std::string& path) {
 
 Result<void> DiskFiles::link(const std::string& from, const std::string& to) {
   auto source = existing(from);
-  if (!source) {
-    return source.error();
-  }
+  QUORATE_RETURN_IF_ERROR(source);
   auto target = parent(to);
-  if (!target) {
-    return target.error();
-  }
+  QUORATE_RETURN_IF_ERROR(target);
   if (source.value().inode->directory) {
     return invalid(from + ": is a directory");
   }
@@ -250,9 +239,7 @@ bool DiskFiles::same(const std::string& path, const std::string& other) {
 
 Result<void> DiskFiles::sync_directory(const std::string& path) {
   auto place = existing(path);
-  if (!place) {
-    return place.error();
-  }
+  QUORATE_RETURN_IF_ERROR(place);
   if (!place.value().inode->directory) {
     return invalid(path + ": is not a directory");
   }
@@ -261,15 +248,11 @@ Result<void> DiskFiles::sync_directory(const std::string& path) {
 
 Result<std::unique_ptr<env::FileLock>> DiskFiles::lock(const std::string& path) {
   auto place = parent(path);
-  if (!place) {
-    return place.error();
-  }
+  QUORATE_RETURN_IF_ERROR(place);
   InodePtr inode = place.value().inode;
   if (inode == nullptr) {
     auto made = create(Call::kLock, path, place.value());
-    if (!made) {
-      return made.error();
-    }
+    QUORATE_RETURN_IF_ERROR(made);
     inode = made.value();
   } else if (auto begun = disk_.begin_query(Call::kLock, path); !begun) {
     return begun.error();

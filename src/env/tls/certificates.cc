@@ -198,9 +198,10 @@ Result<CertificateReport> examine_certificate(const std::string& path, const std
   if (auto valid = check_dates(certificate.get()); !valid) {
     report.problems.push_back(valid.error().message);
   }
-  if (auto known = ca.empty() ? Result<void>{} : check_signature(certificate.get(), file.get(), ca);
-      !known) {
-    report.problems.push_back(known.error().message);
+  if (!ca.empty()) {
+    if (const auto known = check_signature(certificate.get(), file.get(), ca); !known) {
+      report.problems.push_back(known.error().message);
+    }
   }
   if (!host.empty() && !has_host(certificate.get(), host)) {
     report.problems.push_back("the host " + host + " is not in it");

@@ -39,9 +39,11 @@ using Names = std::unique_ptr<GENERAL_NAMES, Deleter>;
 
 Result<File> open(const std::string& path) {
   File file{std::fopen(path.c_str(), "re")};
-  return file ? Result<File>{std::move(file)}
-              : Error{ErrorCode::kIo,
-                      "cannot read " + path + ": " + std::generic_category().message(errno)};
+  if (!file) {
+    return Error{ErrorCode::kIo,
+                 "cannot read " + path + ": " + std::generic_category().message(errno)};
+  }
+  return file;
 }
 
 std::string date(const ASN1_TIME* time) {
@@ -54,23 +56,22 @@ std::string date(const ASN1_TIME* time) {
 // Checks the dates of the first certificate in a file.
 Result<void> check_dates(const std::string& path) {
   const auto file = open(path);
-  if (!file) {
-    return file.error();
-  }
+  QUORATE_RETURN_IF_ERROR(file);
   const Certificate certificate{PEM_read_X509(file->get(), nullptr, nullptr, nullptr)};
   if (!certificate) {
     return invalid(path + " contains no certificate in PEM format: " + take_openssl_error());
   }
   const auto valid = tls::check_dates(certificate.get());
-  return valid ? valid : invalid(path + ": " + valid.error().message);
+  if (!valid) {
+    return invalid(path + ": " + valid.error().message);
+  }
+  return valid;
 }
 
 // Checks that a file contains at least one CA certificate that is valid now.
 Result<void> check_ca_dates(const std::string& path) {
   const auto file = open(path);
-  if (!file) {
-    return file.error();
-  }
+  QUORATE_RETURN_IF_ERROR(file);
   std::FILE* const from = file->get();
   while (const Certificate ca{PEM_read_X509_AUX(from, nullptr, nullptr, nullptr)}) {
     if (tls::check_dates(ca.get())) {
@@ -127,9 +128,8 @@ Result<void> set_cipher_suites(SSL_CTX* context, const TlsOptions& options) {
   }
   const auto old = cipher_list(options.cipher_suites, false);
   const auto tls13 = cipher_list(options.cipher_suites, true);
-  if (!old || !tls13) {
-    return old ? tls13.error() : old.error();
-  }
+  QUORATE_RETURN_IF_ERROR(old);
+  QUORATE_RETURN_IF_ERROR(tls13);
   if (old->empty() && tls13->empty()) {
     return invalid("OpenSSL has none of the cipher suites, because they are weak; add another one");
   }
@@ -173,9 +173,7 @@ void prefer_fastest_suites(SSL_CTX* context) {
 // Creates a certificate that no CA has signed, and uses it.
 Result<void> use_new_certificate(SSL_CTX* context, const CertificateRequest& request) {
   const auto made = create_self_signed_certificate(request);
-  if (!made) {
-    return made.error();
-  }
+  QUORATE_RETURN_IF_ERROR(made);
   const auto read_from = [](const std::string& text) {
     return std::unique_ptr<BIO, Deleter>{
         BIO_new_mem_buf(text.data(), static_cast<int>(text.size()))};
@@ -186,8 +184,10 @@ Result<void> use_new_certificate(SSL_CTX* context, const CertificateRequest& req
       PEM_read_bio_PrivateKey(read_from(made->key).get(), nullptr, nullptr, nullptr)};
   const bool is_used = SSL_CTX_use_certificate(context, certificate.get()) == 1 &&
                        SSL_CTX_use_PrivateKey(context, key.get()) == 1;
-  return is_used ? Result<void>{}
-                 : invalid("cannot use a new certificate: " + take_openssl_error());
+  if (!is_used) {
+    return invalid("cannot use a new certificate: " + take_openssl_error());
+  }
+  return {};
 }
 
 // Reads a certificate and its key from files, and uses them.
@@ -202,9 +202,7 @@ Result<void> use_certificate(SSL_CTX* context, const std::string& certificate,
     return invalid("cannot use the certificate " + certificate + ": " + take_openssl_error());
   }
   const auto key_file = open(key);
-  if (!key_file) {
-    return key_file.error();
-  }
+  QUORATE_RETURN_IF_ERROR(key_file);
   bool is_encrypted = false;
   const std::unique_ptr<EVP_PKEY, Deleter> private_key{
       PEM_read_PrivateKey(key_file->get(), nullptr, no_password, &is_encrypted)};
@@ -225,10 +223,11 @@ Result<void> use_certificate(SSL_CTX* context, const std::string& certificate,
 Result<void> use_certificate_of(SSL_CTX* context, SSL_CTX* other) {
   STACK_OF(X509)* chain = nullptr;
   SSL_CTX_get0_chain_certs(other, static_cast<void*>(&chain));
-  return SSL_CTX_use_cert_and_key(context, SSL_CTX_get0_certificate(other),
-                                  SSL_CTX_get0_privatekey(other), chain, 1) == 1
-             ? Result<void>{}
-             : invalid("cannot use the previous certificate: " + take_openssl_error());
+  if (SSL_CTX_use_cert_and_key(context, SSL_CTX_get0_certificate(other),
+                               SSL_CTX_get0_privatekey(other), chain, 1) != 1) {
+    return invalid("cannot use the previous certificate: " + take_openssl_error());
+  }
+  return {};
 }
 
 // Returns the IP address without its port. Also removes the prefix `::ffff:`, which the address of
@@ -352,9 +351,10 @@ Result<void> check_dates(const X509* certificate) {
   if (X509_cmp_current_time(begin) > 0) {
     return invalid("the certificate is not valid before " + date(begin) + remedy);
   }
-  return X509_cmp_current_time(end) < 0
-             ? invalid("the certificate has expired at " + date(end) + remedy)
-             : Result<void>{};
+  if (X509_cmp_current_time(end) < 0) {
+    return invalid("the certificate has expired at " + date(end) + remedy);
+  }
+  return {};
 }
 
 int no_password(char* /*buffer*/, int /*size*/, int /*is_writing*/, void* is_encrypted) {
@@ -370,10 +370,11 @@ Result<void> check_key_permissions(const std::string& path) {
     return Error{ErrorCode::kIo,
                  "cannot read " + path + ": " + std::generic_category().message(errno)};
   }
-  return (status.st_mode & S_IRWXO) == 0
-             ? Result<void>{}
-             : invalid("every user of this machine can access the private key " + path +
-                       "; run `chmod o= " + path + "`");
+  if ((status.st_mode & S_IRWXO) != 0) {
+    return invalid("every user of this machine can access the private key " + path +
+                   "; run `chmod o= " + path + "`");
+  }
+  return {};
 }
 
 std::optional<std::int64_t> Credentials::expiry() const {
@@ -423,17 +424,17 @@ Result<std::shared_ptr<const Credentials>> Credentials::load(TlsOptions options)
   const Credentials* const previous = std::exchange(options.keeps_certificates_of, nullptr);
   const std::shared_ptr<Credentials> loaded{new Credentials{std::move(options)}};
   const TlsOptions& from = loaded->options_;
-  const bool checks_ca = !from.trusted_ca.empty() && previous == nullptr;
-  QUORATE_RETURN_IF_ERROR(checks_ca ? check_ca_dates(from.trusted_ca) : Result<void>{});
+  if (!from.trusted_ca.empty() && previous == nullptr) {
+    QUORATE_RETURN_IF_ERROR(check_ca_dates(from.trusted_ca));
+  }
   const bool is_same = from.client_certificate.empty();
   auto accepting = loaded->create_context(
       from.certificate, from.key, previous != nullptr ? previous->accepting_.get() : nullptr);
   auto connecting = loaded->create_context(
       is_same ? from.certificate : from.client_certificate, is_same ? from.key : from.client_key,
       previous != nullptr ? previous->connecting_.get() : nullptr);
-  if (!accepting || !connecting) {
-    return accepting ? connecting.error() : accepting.error();
-  }
+  QUORATE_RETURN_IF_ERROR(accepting);
+  QUORATE_RETURN_IF_ERROR(connecting);
   loaded->accepting_ = std::move(*accepting);
   loaded->connecting_ = std::move(*connecting);
   prefer_fastest_suites(loaded->accepting_.get());
@@ -481,12 +482,12 @@ Result<Credentials::Context> Credentials::create_context(const std::string& cert
   }
   QUORATE_RETURN_IF_ERROR(set_key_exchange_groups(made));
   QUORATE_RETURN_IF_ERROR(set_cipher_suites(made, options_));
-  const auto used = previous != nullptr    ? use_certificate_of(made, previous)
-                    : options_.self_signed ? use_new_certificate(made, *options_.self_signed)
-                    : certificate.empty()  ? Result<void>{}
-                                           : use_certificate(made, certificate, key);
-  if (!used) {
-    return used.error();
+  if (previous != nullptr) {
+    QUORATE_RETURN_IF_ERROR(use_certificate_of(made, previous));
+  } else if (options_.self_signed) {
+    QUORATE_RETURN_IF_ERROR(use_new_certificate(made, *options_.self_signed));
+  } else if (!certificate.empty()) {
+    QUORATE_RETURN_IF_ERROR(use_certificate(made, certificate, key));
   }
   // Like etcd, accepts a chain that ends at a trusted intermediate CA instead of a root CA.
   X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(made), X509_V_FLAG_PARTIAL_CHAIN);
@@ -508,9 +509,7 @@ Result<void> Credentials::load_revoked() {
     return {};
   }
   const auto file = open(options_.revoked);
-  if (!file) {
-    return file.error();
-  }
+  QUORATE_RETURN_IF_ERROR(file);
   std::FILE* const from = file->get();
   ERR_clear_error();
   while (X509_CRL* list = PEM_read_X509_CRL(from, nullptr, nullptr, nullptr)) {
@@ -526,8 +525,10 @@ Result<void> Credentials::load_revoked() {
     revoked_.emplace_back(is_at_start ? d2i_X509_CRL_fp(from, nullptr) : nullptr);
   }
   ERR_clear_error();
-  return revoked_.back() ? Result<void>{}
-                         : invalid(options_.revoked + " contains no certificate revocation list");
+  if (!revoked_.back()) {
+    return invalid(options_.revoked + " contains no certificate revocation list");
+  }
+  return {};
 }
 
 int Credentials::choose_protocol(SSL* /*connection*/, const unsigned char** chosen,
@@ -603,9 +604,11 @@ Result<void> Credentials::check(SSL& connection, X509* certificate,
                           std::ranges::any_of(hosts, [&](const std::string& host) {
                             return has_host(certificate, host);
                           });
-  return is_allowed ? Result<void>{}
-                    : invalid("its certificate " + describe(certificate) +
-                              " contains none of the allowed names");
+  if (!is_allowed) {
+    return invalid("its certificate " + describe(certificate) +
+                   " contains none of the allowed names");
+  }
+  return {};
 }
 
 Result<void> Credentials::check_client_address(SSL& connection, const std::string& peer) const {
@@ -619,9 +622,11 @@ Result<void> Credentials::check_client_address(SSL& connection, const std::strin
   const std::string ip = ip_of(peer);
   const bool is_allowed =
       !names || has_host(certificate, ip) || dns_confirms(certificate, names, ip);
-  return is_allowed ? Result<void>{}
-                    : invalid("its certificate " + describe(certificate) +
-                              " does not contain its address " + ip);
+  if (!is_allowed) {
+    return invalid("its certificate " + describe(certificate) + " does not contain its address " +
+                   ip);
+  }
+  return {};
 }
 
 }  // namespace quorate::tls

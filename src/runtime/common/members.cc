@@ -137,9 +137,7 @@ const Location* Members::find(NodeId id) const {
 Result<Configuration> with_revised_members(const Configuration& now,
                                            const std::function<void(Members&)>& revise) {
   auto members = Members::decode(now.context);
-  if (!members) {
-    return members.error();
-  }
+  QUORATE_RETURN_IF_ERROR(members);
   revise(members.value());
   Configuration target = now.final_form();
   target.context = members->encode();

@@ -25,7 +25,10 @@ Result<GroupId> decode_discovery_request(const Bytes& question) {
   }
   const GroupId group{in.number()};
   in.expect_end();
-  return in.failed() ? Result<GroupId>{in.error()} : Result<GroupId>{group};
+  if (in.failed()) {
+    return in.error();
+  }
+  return group;
 }
 
 std::string encode(const DiscoveryReport& report) {
@@ -48,7 +51,10 @@ Result<DiscoveryReport> decode_discovery_report(const Bytes& bytes) {
   in("configuration", report.configuration);
   in("known_nodes", report.known_nodes);
   in.expect_end();
-  return in.failed() ? Result<DiscoveryReport>{in.error()} : report;
+  if (in.failed()) {
+    return in.error();
+  }
+  return report;
 }
 
 }  // namespace quorate

@@ -38,9 +38,10 @@ Result<KnownPeers> KnownPeers::load(env::Files& files, const std::string& path) 
     return invalid(path + " has an unknown format; use the version of Quorate that wrote it");
   }
   auto known_peers = parse(text.value());
-  return known_peers
-             ? known_peers
-             : corrupt(path + " is corrupt. Delete it if no other member has lost its disk");
+  if (!known_peers) {
+    return corrupt(path + " is corrupt. Delete it if no other member has lost its disk");
+  }
+  return known_peers;
 }
 
 Result<KnownPeers> KnownPeers::parse(std::string_view text) {

@@ -195,7 +195,10 @@ Result<void> decode(const Bytes& body, std::vector<PeerMessage>& received) {
   while (type == kGroupMessages && !decoder.rest().empty()) {
     received.emplace_back(decode_group_message(decoder, body.size()));
   }
-  return decoder.failed() ? Result<void>{decoder.error()} : Result<void>{};
+  if (decoder.failed()) {
+    return decoder.error();
+  }
+  return {};
 }
 
 Bytes encode(const PeerMessage& message) {

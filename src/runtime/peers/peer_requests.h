@@ -126,7 +126,10 @@ class PeerRequests {
     wire::Decoder decoder{in, "message"};
     decoder("body", value);
     decoder.expect_end();
-    return decoder.failed() ? Result<void>{decoder.error()} : Result<void>{};
+    if (decoder.failed()) {
+      return decoder.error();
+    }
+    return {};
   }
   template <class Request, class Answered>
   void send_typed(NodeId member, GroupId group, const Request& request, Answered done) {

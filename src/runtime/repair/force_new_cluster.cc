@@ -117,8 +117,8 @@ Result<std::vector<ForcedGroup>> force_new_cluster(env::Files& files,
   for (const auto& done : {log.write(writes), log.sync(), log.append_end_marker()}) {
     QUORATE_RETURN_IF_ERROR(done);
   }
-  const auto excluded = exclude_others(files, directory, self, forced);
-  return excluded ? Result<std::vector<ForcedGroup>>{std::move(forced)} : excluded.error();
+  QUORATE_RETURN_IF_ERROR(exclude_others(files, directory, self, forced));
+  return forced;
 }
 
 }  // namespace quorate

@@ -52,8 +52,10 @@ Result<RecoveredReplica> recover(GroupId id, std::unique_ptr<StateMachine> machi
       const bool others_have_one = snapshot.configuration.members().size() > 1;
       const bool lost = error.code == ErrorCode::kCorrupt || error.code == ErrorCode::kNotFound ||
                         (unreadable(verified) && others_have_one);
-      return lost ? Result<RecoveredReplica>{RecoveredReplica{{}, {}, error.message}}
-                  : Error{error.code, group + error.message};
+      if (!lost) {
+        return Error{error.code, group + error.message};
+      }
+      return RecoveredReplica{{}, {}, error.message};
     }
     const std::string folder = snapshots.files_of(id, snapshot.last);
     const auto restored = call_user_code(

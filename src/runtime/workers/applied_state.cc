@@ -24,7 +24,10 @@ Result<SnapshotMeta> decode_applied_state(std::string_view bytes) {
   decoder("configuration_index", at.configuration_index);
   decoder("configuration", at.configuration);
   decoder.expect_end();
-  return decoder.failed() ? Result<SnapshotMeta>{decoder.error()} : at;
+  if (decoder.failed()) {
+    return decoder.error();
+  }
+  return at;
 }
 
 }  // namespace quorate

@@ -313,9 +313,11 @@ void Applier::begin_hash(GroupId group, GroupState& state) {
   const Instant since = env_.now();
   auto finish = call_user_code(
       "begin_hash()", [&] { return Result<StateMachine::FinishHash>{machine.begin_hash()}; });
-  HashEnded ended{at, since, finish ? Result<std::uint64_t>{0} : finish.error()};
+  HashEnded ended{at, since, std::uint64_t{0}};
   state.hashing = state.hashes_in_background = finish && finish.value();
-  if (finish && !state.hashing) {
+  if (!finish) {
+    ended.hash = finish.error();
+  } else if (!state.hashing) {
     ended.hash = call_user_code("hash()", [&] { return Result<std::uint64_t>{machine.hash()}; });
   }
   report_work(MachineWork::kPause, since);
@@ -546,7 +548,7 @@ void Applier::flush_if_due(GroupId group, GroupState& state) {
   auto at = persisted_state(machine);
   if (at && (at->last.index <= previous || !knows_members(*at))) {
     const auto flushed = call_user_code("flush()", [&] { return machine.flush(); });
-    at = flushed ? persisted_state(machine) : flushed.error();
+    at = flushed.and_then([&] { return persisted_state(machine); });
   }
   if (!at) {
     fail(group, state,

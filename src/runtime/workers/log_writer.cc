@@ -212,8 +212,8 @@ Result<void> LogWriter::repair(GroupId group, const Repairs::Truncation& cut,
   wal::GroupWrite write;
   write.group = group;
   write.hard_state = HardState{change.term, kNoNode};
-  const auto raised = wal_.write({&write, 1});
-  return raised ? wal_.cut(group, cut.first) : raised;
+  QUORATE_RETURN_IF_ERROR(wal_.write({&write, 1}));
+  return wal_.cut(group, cut.first);
 }
 
 // Replaces the beginning of the log by a snapshot. Entries after the snapshot stay if the log

@@ -68,8 +68,9 @@ void Snapshotter::on_complete_snapshot(const SnapshotterTask& task, CompleteSnap
   }
   Result<void> made = call_user_code("finishing the snapshot", complete.finish);
   if (made) {
-    const auto sealed = snapshots_.seal(task.group, complete.snapshot);
-    made = sealed ? Result<void>{} : Result<void>{sealed.error()};
+    if (const auto sealed = snapshots_.seal(task.group, complete.snapshot); !sealed) {
+      made = sealed.error();
+    }
   }
   if (!made && snapshots_.is_ending()) {
     return;  // the next start deletes the unfinished files
@@ -96,7 +97,10 @@ void Snapshotter::on_complete_hash(const SnapshotterTask& task, CompleteHash& co
 void Snapshotter::on_delete_older_snapshots(const SnapshotterTask& task,
                                             DeleteOlderSnapshots& keep) {
   auto there = snapshots_.list(task.group);
-  Result<void> done = there ? Result<void>{} : Result<void>{there.error()};
+  Result<void> done;
+  if (!there) {
+    done = there.error();
+  }
   for (std::size_t i = 0; done && i < there->size(); ++i) {
     if (there.value()[i].index < keep.last.index) {
       done = snapshots_.remove(task.group, there.value()[i]);
