@@ -4,6 +4,7 @@
 #include <string_view>
 #include <variant>
 
+#include "base/assert.h"
 #include "server/cluster/cluster_version.h"
 
 namespace quorate::server {
@@ -97,6 +98,7 @@ class DelayedCall final : public rpc::Handler, private rpc::ReplyReceiver {
   };
 
   void on_reply(rpc::ReplyPart word) override {
+    QUORATE_ASSERT(handler_ == nullptr);
     const auto& status = std::get<rpc::Status>(word);
     if (!status.ok()) {
       call_.finish(status);
@@ -157,6 +159,7 @@ void CallChecks::guard(rpc::Router& router) {
 }
 
 std::unique_ptr<rpc::Handler> CallChecks::begin(const rpc::Method& method, rpc::Call& call) {
+  loop_.assert_on_loop();
   const rpc::Metadata& metadata = call.metadata();
   count(method, metadata.client_version);
   const bool lacks_leader = metadata.needs_leader && context_.backend.leader() == kNoNode;
@@ -193,6 +196,8 @@ void CallChecks::add_long_call(const LongCall& open) {
 }
 
 void CallChecks::end_all(const rpc::Status& why) {
+  loop_.assert_on_loop();
+  QUORATE_ASSERT(!why.ok());
   for (const LongCall& open : long_calls_) {
     open.reply.finish(why);
   }

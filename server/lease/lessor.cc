@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/assert.h"
 #include "server/api/client_errors.h"
 #include "server/auth/credentials.h"
 
@@ -102,6 +103,7 @@ void Lessor::begin(const LeaseList& leases) {
 // ---- Leadership
 
 void Lessor::resume() {
+  loop_.assert_on_loop();
   if (leading_ && !measuring_) {
     start_measuring(term_);
   }
@@ -123,6 +125,7 @@ void Lessor::leads(bool leads, Term term) {
 // Extends all leases after an election, and starts to measure them. confirm() succeeds only when
 // this member has applied the first entry of its term.
 void Lessor::start_measuring(Term term) {
+  QUORATE_ASSERT(leading_ && term == term_);
   backend_.confirm([this, term](const rpc::Status& status) {
     if (!leading_ || term_ != term || measuring_) {
       return;
@@ -139,6 +142,7 @@ void Lessor::start_measuring(Term term) {
 
 // Makes the times of all leases outdated. A scan extends them, and no lease ends before it is done.
 void Lessor::begin_epoch() {
+  QUORATE_ASSERT(measuring_);
   ++epoch_;
   has_extended_all_ = false;
   is_confirming_ = false;
@@ -154,6 +158,7 @@ void Lessor::extend_if_outdated(std::int64_t id, MeasuredLease& lease, Instant n
 }
 
 void Lessor::extend(std::int64_t id, MeasuredLease& lease, Instant now) {
+  QUORATE_ASSERT(measuring_);
   const std::int64_t seconds = lease.remaining > 0 ? lease.remaining : lease.granted;
   lease.ends = now + std::chrono::seconds{seconds};
   lease.known = now;
@@ -162,6 +167,7 @@ void Lessor::extend(std::int64_t id, MeasuredLease& lease, Instant now) {
 }
 
 void Lessor::schedule_revocation(std::int64_t id, MeasuredLease& lease, Instant at) {
+  QUORATE_ASSERT(at >= lease.ends, "a lease must not end early");
   expiries_.erase({std::exchange(lease.revoke_at, at), id});
   if (at == kNever) {
     return;
@@ -184,6 +190,7 @@ void Lessor::repeat_requests(std::int64_t id) {
 
 void Lessor::confirmed(std::int64_t id, bool renews, const TtlCallback& callback) {
   backend_.confirm([this, id, renews, callback](const rpc::Status& status) {
+    loop_.assert_on_loop();
     if (!status.ok() || !measuring_) {
       callback(std::nullopt);
       return;
@@ -209,6 +216,7 @@ void Lessor::confirmed(std::int64_t id, bool renews, const TtlCallback& callback
 }
 
 LeaseTtl Lessor::time_of(std::int64_t id, MeasuredLease& lease, bool renews) {
+  QUORATE_ASSERT(lease.epoch == epoch_ && !lease.revoking);
   const Instant now = loop_.now();
   if (renews) {
     extend(id, lease, now);
@@ -221,6 +229,7 @@ LeaseTtl Lessor::time_of(std::int64_t id, MeasuredLease& lease, bool renews) {
 // Renews a lease that has a checkpoint. Removes the checkpoint before the client gets the response,
 // because the next leader would otherwise continue with the shorter TTL.
 void Lessor::remove_checkpoint_and_renew(std::int64_t id, const TtlCallback& callback) {
+  QUORATE_ASSERT(measuring_);
   backend_.propose_as_leader(
       {server_caller(), kv::LeaseCheckpointRequest{{{id, 0}}}},
       [this, id, callback](const rpc::Status& status, const kv::StoreOutcome&) {
@@ -318,6 +327,7 @@ void Lessor::end_due(Instant now) {
 
 // Revokes a lease, unless it was renewed or revoked during the confirmation.
 void Lessor::end(std::int64_t id) {
+  QUORATE_ASSERT(has_extended_all_);
   const auto at = leases_.find(id);
   if (at == leases_.end() || at->second.revoke_at > loop_.now()) {
     return;
@@ -343,6 +353,8 @@ void Lessor::end(std::int64_t id) {
 // So renewals and queries of the lease wait until a repeated revocation has a known outcome, or a
 // new term begins. An outcome from an earlier term does not change the lease.
 void Lessor::ended(std::int64_t id, Term term, bool done, bool outcome_unknown) {
+  loop_.assert_on_loop();
+  QUORATE_ASSERT(!(done && outcome_unknown));
   if (done) {
     backend_.stats().count(&ServerStats::Values::leases_ended);
   }

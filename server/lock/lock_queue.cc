@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/text.h"
 #include "server/api/client_errors.h"
 
@@ -82,6 +83,7 @@ LockQueues::QueueEnd LockQueues::read_queue_end(kv::Store& store, const std::str
 // ---- Waiting
 
 LockQueues::WaitNumber LockQueues::wait(std::string prefix, std::int64_t before, OnFirst on_first) {
+  loop_.assert_on_loop();
   const WaitNumber number = ++last_;
   waits_[number] = {std::move(prefix), before, std::move(on_first), {}};
   ++count_;
@@ -133,6 +135,7 @@ void LockQueues::wait_for_key(WaitNumber number, Wait& wait, std::string_view ke
 
 LockQueues::WaitNumber LockQueues::observe(std::string prefix, ClientIdentity identity,
                                            OnValue on_value, EndCallback end) {
+  loop_.assert_on_loop();
   const WaitNumber number = ++last_;
   Observer& observer = observers_[number];
   observer.prefix = std::move(prefix);

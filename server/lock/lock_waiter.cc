@@ -3,6 +3,7 @@
 #include <utility>
 #include <variant>
 
+#include "base/assert.h"
 #include "base/text.h"
 
 namespace quorate::server {
@@ -29,6 +30,7 @@ kv::TxnRequest if_created_at(std::string_view key, std::int64_t created, kv::Req
 }
 
 void LockWaiter::enter() {
+  QUORATE_ASSERT(key_.empty() && !has_key_);
   if (options_.lease != 0) {
     queue();
     return;
@@ -46,6 +48,7 @@ void LockWaiter::enter() {
 }
 
 void LockWaiter::queue() {
+  QUORATE_ASSERT(options_.lease != 0 && !has_key_);
   key_ = queue_prefix(options_.name) + hex_of_number(static_cast<std::uint64_t>(options_.lease));
   kv::PutRequest put;
   put.key = key_;
@@ -123,6 +126,7 @@ bool LockWaiter::take_key() {
 }
 
 void LockWaiter::wait() {
+  QUORATE_ASSERT(has_key_ && !has_ended_);
   std::string{}.swap(options_.value);  // frees the memory
   begin_long_wait(options_.reply, options_.name);
   const LockQueues::WaitNumber turn =
@@ -185,6 +189,7 @@ void LockWaiter::leave() {
 // permission. If another call created the key and the key is the first in the queue, it stays,
 // because the other call may have reported that it holds the lock.
 void LockWaiter::delete_key() {
+  QUORATE_ASSERT(has_key_ && has_ended_);
   const std::string row = queue_prefix(options_.name);
   const std::string row_end = end_of_prefix(row);
   kv::DeleteRangeRequest remove;

@@ -11,6 +11,7 @@
 #include <memory>
 #include <string>
 
+#include "base/assert.h"
 #include "server/calls/service_context.h"
 #include "server/lock/lock_queue.h"
 
@@ -103,6 +104,7 @@ class LockWaiterCall : public rpc::StreamHandler<Request, Response> {
   // Adds the client to the queue. `fill` creates the response when its key is the first. Requires:
   // called once for each call.
   void enter(LockWaiter::LockOptions options, Fill fill) {
+    QUORATE_ASSERT(waiter_ == nullptr);
     const rpc::TypedReply<Response> answer{this->call().reply()};
     auto identity = identify(context_, this->call(), answer);
     if (!identity) {

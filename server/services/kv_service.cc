@@ -3,6 +3,7 @@
 #include <memory>
 #include <utility>
 
+#include "base/assert.h"
 #include "server/api/etcd_conversion.h"
 #include "server/cluster/cluster_version.h"
 #include "server/read/read_call.h"
@@ -33,6 +34,7 @@ void range(ServiceContext& context, LongReads* long_reads, rpc::Call& call,
 void propose_write(ServiceContext& context, LongReads& long_reads,
                    const std::shared_ptr<const ClientIdentity>& identity,
                    const kv::Request& request, const rpc::Reply& reply) {
+  QUORATE_ASSERT(identity != nullptr && identity->status.ok());
   propose_as(context, identity, request,
              [&context, &long_reads, reply](const rpc::Status& status, kv::StoreOutcome outcome) {
                if (outcome.refusal == kv::StoreRefusal::kNoSpace) {

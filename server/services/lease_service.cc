@@ -9,6 +9,7 @@
 
 #include <absl/container/flat_hash_set.h>
 #include <google/protobuf/io/coded_stream.h>
+#include "base/assert.h"
 #include "env/mutex.h"
 #include "server/proto/lease.pb.h"
 
@@ -285,6 +286,7 @@ class KeepAlive final
 
   static void renew(ServiceContext& context, std::int64_t id,
                     const std::shared_ptr<OpenRequests>& open, const rpc::Reply& reply) {
+    QUORATE_ASSERT(open->questions.load() > 0);
     ask_leader(context, id, true,
                [&context, id, open, reply](const rpc::Status& status, LeaseTtl time) {
                  if (status.ok()) {

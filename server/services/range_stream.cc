@@ -11,6 +11,7 @@
 #include <memory>
 #include <utility>
 
+#include "base/assert.h"
 #include "server/api/etcd_conversion.h"
 #include "server/store/request_check.h"
 
@@ -74,6 +75,7 @@ class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
   }
 
   rpc::Status open(const ClientIdentity& identity, kv::Store& store) {
+    QUORATE_ASSERT(reader_ == nullptr);
     auto outcome = store.range(identity.caller(), to_request(request_), kv::kNoBudget);
     if (!outcome) {
       return context_.backend.report_store_failure(outcome.error());
@@ -100,6 +102,7 @@ class RangeCursor : public std::enable_shared_from_this<RangeCursor> {
 
   // Reads as many pairs as fit into a part, and sends them. Runs on the worker.
   void read_part() {
+    QUORATE_ASSERT(reader_ != nullptr && view_ != nullptr);
     while (!reader_->has_found_all() && reader_->unread_pairs() < limits_.part_keys &&
            !reply_.over()) {
       reader_->find();
@@ -152,6 +155,7 @@ class RangeStream final : public rpc::StreamHandler<pb::RangeRequest, pb::RangeS
 
  private:
   void on_request(const pb::RangeRequest& request) override {
+    QUORATE_ASSERT(cursor_ == nullptr);
     auto identity =
         std::make_shared<const ClientIdentity>(context_.tokens.identify(call().metadata()));
     if (!identity->status.ok()) {
@@ -175,6 +179,7 @@ class RangeStream final : public rpc::StreamHandler<pb::RangeRequest, pb::RangeS
   }
 
   void advance() {
+    loop_.assert_on_loop();
     const rpc::Reply reply = call().reply();
     if (reply.over() || !cursor_) {
       return;

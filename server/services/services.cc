@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/assert.h"
 #include "server/monitoring/health_pages.h"
 #include "server/monitoring/metrics_page.h"
 #include "server/monitoring/peer_pages.h"
@@ -62,6 +63,7 @@ Services::Services(env::Env& env, env::Executor& loop, Backend& backend,
 }
 
 void Services::add_to(rpc::Router& router) {
+  QUORATE_ASSERT(router.methods().empty());
   add_kv_service(router, context_, long_reads_);
   add_range_stream(router, context_, loop_, worker_);
   add_maintenance_service(router, context_, hashes_, defragmenter_);
@@ -137,6 +139,7 @@ void Services::end() {
 // event loop. If a snapshot has replaced the store, `applied` does not list the leases, so opened()
 // reads them.
 void Services::applied(kv::AppliedBatch& applied) {
+  QUORATE_ASSERT(store_ != nullptr || !applied.replaced);
   apply_times_.applied();
   if (store_ != nullptr) {
     on_store_change_(*store_);

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "base/assert.h"
 #include "server/proto/maintenance.pb.h"
 
 namespace quorate::server {
@@ -128,6 +129,7 @@ SnapshotStreams::StreamProgress SnapshotStreams::fail(const SnapshotStream& stre
 }
 
 void SnapshotStreams::send(SnapshotStream& stream) {
+  QUORATE_ASSERT(!stream.unsent.empty());
   pb::SnapshotResponse response;
   response.mutable_blob()->assign(stream.unsent.substr(0, limits_.message_bytes));
   stream.unsent.remove_prefix(response.blob().size());

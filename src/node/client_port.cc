@@ -7,6 +7,7 @@
 #include <utility>
 #include <variant>
 
+#include "base/assert.h"
 #include "base/text.h"
 #include "env/notification.h"
 #include "machine/session_codec.h"
@@ -63,6 +64,7 @@ class ClientPort::Caller final : private net::FrameStream::Owner {
   }
 
   void respond(const ClientResponse& response) {
+    QUORATE_ASSERT(running_ > 0);
     --running_;
     last_active_ = ++port_.activity_;
     if (frames_.is_open() && frames_.unsent() > kMaxUnread) {
@@ -115,6 +117,7 @@ class ClientPort::Caller final : private net::FrameStream::Owner {
   // Updates the port's sum of all buffers, which may close this connection or others. Responses
   // count only up to kMaxUnread, so that a single result of any size can be sent.
   void count_buffers() {
+    QUORATE_ASSERT(port_.buffered_bytes_ >= buffered_);
     port_.buffered_bytes_ -= buffered_;
     buffered_ = frames_.reserved() + std::min(frames_.unsent(), kMaxUnread);
     port_.buffered_bytes_ += buffered_;
@@ -196,6 +199,7 @@ void ClientPort::end() {
 }
 
 void ClientPort::accept(std::unique_ptr<env::Stream> stream) {
+  QUORATE_ASSERT(env_.is_on_loop());
   if (is_serving_ && (callers_.size() < max_callers(max_clients_) || make_room())) {
     const std::uint64_t id = ++activity_;
     callers_[id] = std::make_unique<Caller>(*this, id, layer_.accept(std::move(stream)));
@@ -232,6 +236,7 @@ void ClientPort::limit_buffers() {
     const auto largest = std::ranges::max_element(callers_, {}, [](const auto& each) {
       return std::pair{each.second->buffered(), each.first};
     });
+    QUORATE_ASSERT(largest != callers_.end() && largest->second->buffered() > 0);
     largest->second->close();
   }
 }
@@ -252,12 +257,14 @@ void ClientPort::close_late_callers() {
 }
 
 void ClientPort::work() {
+  QUORATE_ASSERT(env_.is_on_loop());
   if (start_listening_) {
     std::exchange(start_listening_, nullptr)();
   }
   std::vector<AddressedResponse> responses;
   responses_.take(responses);
   for (const auto& [caller, response, cost] : responses) {
+    QUORATE_ASSERT(running_bytes_ >= cost);
     running_bytes_ -= cost;
     if (const auto found = callers_.find(caller); found != callers_.end()) {
       found->second->respond(response);

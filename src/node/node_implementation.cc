@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "node/bootstrap.h"
 #include "node/runtime_options.h"
 #include "runtime/common/user_callback.h"
@@ -86,6 +87,7 @@ std::shared_ptr<NodeImplementation> NodeImplementation::make_closed(std::shared_
 // port, so a callback reports the error.
 Result<void> NodeImplementation::start(const NodeOptions& options, Node::Machines machines,
                                        const SimulationSettings& simulation) {
+  QUORATE_ASSERT(runtime_ == nullptr && machines != nullptr);
   const auto log = [this](const std::string& text) { publisher_->note(text); };
   peer_tls_ = std::make_unique<NodeTls>(env_, log);
   client_tls_ = std::make_unique<NodeTls>(env_, log);
@@ -132,6 +134,7 @@ Result<void> NodeImplementation::start(const NodeOptions& options, Node::Machine
 // The state machines may compute hashes before Runtime::open() has returned. These hashes are not
 // compared, because attached_ is still null.
 void NodeImplementation::make_comparison() {
+  QUORATE_ASSERT(runtime_ == nullptr);
   ConsistencyChecker::CheckerCallbacks callbacks;
   callbacks.self = id_;
   callbacks.members = [this](GroupId group, auto done) {
@@ -174,6 +177,7 @@ void NodeImplementation::differs(GroupId group, NodeId other, const Difference& 
 }
 
 Result<void> NodeImplementation::begin_groups(const NodeOptions& options) {
+  QUORATE_ASSERT(runtime_ != nullptr);
   auto members = locations_of(options.members);
   QUORATE_RETURN_IF_ERROR(members);
   for (const GroupId group : options.groups) {
@@ -425,6 +429,7 @@ void NodeImplementation::close() {
 
 GroupStatus NodeImplementation::status_of(GroupId group, const Status* status,
                                           std::uint32_t available_version) const {
+  QUORATE_ASSERT(comparison_ != nullptr);
   GroupStatus result;
   result.group = group;
   EventPublisher::Trouble trouble = publisher_->trouble_of(group);

@@ -5,6 +5,7 @@
 #include <system_error>
 #include <utility>
 
+#include "base/assert.h"
 #include "env/tls/certificates.h"
 
 namespace quorate {
@@ -56,6 +57,7 @@ NodeTls::~NodeTls() {
 
 Result<env::StreamLayer> NodeTls::open(const std::string& field, TlsFiles files,
                                        const std::string& protocol) {
+  QUORATE_ASSERT(reloader_ == nullptr);
   // Makes the paths absolute, because the program may change its working directory.
   for (std::string* path : {&files.certificate, &files.key, &files.trusted_ca}) {
     std::error_code error;
@@ -88,6 +90,7 @@ Result<env::StreamLayer> NodeTls::open(const std::string& field, TlsFiles files,
 
 // Logs at most one rejection per second, so that an attacker cannot fill the log.
 void NodeTls::log_rejection(const std::string& peer, const std::string& why) {
+  loop_.assert_on_loop();
   if (loop_.now() >= next_rejection_log_) {
     next_rejection_log_ = loop_.now() + std::chrono::seconds{1};
     log_(field_ + ": rejected a connection from " + peer + ": " + why);
