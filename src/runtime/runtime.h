@@ -24,9 +24,9 @@
 #include "quorate/state_machine.h"
 #include "runtime/common/members.h"
 #include "runtime/common/request_outcome.h"
+#include "runtime/common/runtime_observer.h"
 #include "runtime/peers/peer_requests.h"
 #include "runtime/runtime_options.h"
-#include "runtime/workers/actor_tasks.h"
 #include "wal/wal.h"
 
 namespace quorate {

@@ -13,9 +13,9 @@
 #include "env/env.h"
 #include "quorate/options.h"
 #include "quorate/raft/options.h"
-#include "runtime/driver/driver_context.h"
+#include "runtime/common/actor_limits.h"
 #include "runtime/peers/peer_transport.h"
-#include "runtime/workers/applier.h"
+#include "runtime/repair/hash_schedule.h"
 #include "wal/wal.h"
 
 namespace quorate {

@@ -7,24 +7,13 @@
 #include <cstdint>
 
 #include "env/env.h"
+#include "runtime/common/actor_limits.h"
 #include "runtime/common/members.h"
 #include "runtime/driver/driver_inbox.h"
 #include "runtime/replica/replica.h"
 #include "runtime/workers/actor_tasks.h"
 
 namespace quorate {
-
-struct DriverLimits {
-  // The highest number of waiting requests. Further requests are refused as busy. The limit
-  // applies separately to the mailbox, to the reads that wait for the applier, and to the
-  // commands of each group that the applier has not received.
-  std::size_t max_requests = 65536;
-  std::uint64_t max_command_bytes = 64U << 20U;  // the limit for all waiting commands together
-  // Timers are rounded up to multiples of this, so that many groups send heartbeats together.
-  Duration timer_precision = std::chrono::milliseconds{5};
-  // The time that a stopping node has to hand leadership over.
-  Duration transfer_timeout = std::chrono::milliseconds{500};
-};
 
 // The other nodes (peer_network.h).
 class DriverPeers {

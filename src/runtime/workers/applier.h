@@ -16,24 +16,13 @@
 #include "env/env.h"
 #include "env/mailbox.h"
 #include "quorate/state_machine.h"
+#include "runtime/common/actor_limits.h"
 #include "runtime/repair/hash_schedule.h"
 #include "runtime/workers/actor_tasks.h"
 #include "wal/snapshot_store.h"
 #include "wal/wal.h"
 
 namespace quorate {
-
-struct SnapshotPolicy {
-  // The bytes of commands between two automatic snapshots. The applier adds a random part of up to
-  // a quarter, so that the members take their snapshots at different times. 0 disables automatic
-  // snapshots.
-  std::uint64_t after_bytes = 64U << 20U;
-  // The bytes of commands between two flushes of the state machine. Only used if automatic
-  // snapshots are disabled. After a flush, the log can delete the entries before it.
-  std::uint64_t flush_after_bytes = 64U << 20U;
-  // The maximum rate at which the snapshotter fetches snapshots. 0 disables the limit.
-  std::uint64_t bytes_per_second = 0;
-};
 
 class Applier {
  public:
