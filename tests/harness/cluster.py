@@ -17,6 +17,8 @@ from lib.ports import free_ports
 
 from .processes import TIMEOUT, output_of, run, until
 
+CRASH_SIGNALS = {signal.SIGABRT, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGSEGV}
+
 
 def encoded(text):
     """Encodes a key or a value for the JSON gateway."""
@@ -54,6 +56,7 @@ class Member(Etcdctl):
         self.prefix = []  # a command that runs the server, such as env or strace
         self.process = None
         self._log_start = 0
+        self._stop_signal = None
 
     def __repr__(self):
         return f"<member {self.name}>"
@@ -85,6 +88,8 @@ class Member(Etcdctl):
     def launch(self, **options):
         """Starts the process, and does not wait. The options are those of Popen."""
         assert not self.is_running(), f"{self.name} runs already"
+        assert not self.has_crashed(), f"{self.name} has crashed"
+        self._stop_signal = None
         with self.log_file.open("ab") as log:
             self._log_start = log.tell()
             self.process = subprocess.Popen(self.command(), **{"stdout": log, "stderr": log, **options})
@@ -107,6 +112,7 @@ class Member(Etcdctl):
 
     def stop(self, how=signal.SIGTERM):
         """Ends the process with a signal, and returns its exit code."""
+        self._stop_signal = how
         self.process.send_signal(how)
         return self.wait_for_exit()
 
@@ -122,6 +128,10 @@ class Member(Etcdctl):
 
     def is_running(self):
         return self.process is not None and self.process.poll() is None
+
+    def has_crashed(self):
+        """Returns whether the process has ended with a signal such as SIGABRT that stop() has not sent."""
+        return self.process is not None and -(self.process.poll() or 0) in CRASH_SIGNALS - {self._stop_signal}
 
     def is_ready(self):
         """Returns whether the member has begun to serve since its last start."""
@@ -228,9 +238,11 @@ class Cluster(Etcdctl):
 
     def __exit__(self, error, *_):
         Cluster.active.remove(self)
-        if error:
+        crashed = [member.name for member in self.members if member.has_crashed()]
+        if error or crashed:
             print(self.logs(), file=sys.stderr)
         self.kill()
+        assert not crashed, f"these members have crashed: {crashed}"
 
     def define(self, names, *flags, **options):
         """Returns members that will found a cluster together. "abc" names three. The options are those of Member."""
