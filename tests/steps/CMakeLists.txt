@@ -231,7 +231,11 @@ release_step(alone chart scripts/with-kubernetes ${night_pytest} tests/release/c
 foreach(test IN ITEMS clients kubernetes rpcs/rpcs random_requests ctl/ctl restore gateway members tls access abuse
                       costly_requests logs operate limits damage full_disk monitoring migrate guide)
   cmake_path(GET test FILENAME name)
-  release_step(alone static_${name} ${pytest} tests/server/${test}_test.py --quorate=build/static/amd64/quorate --etcd=stable
+  set(runner ${pytest})
+  if(name STREQUAL "full_disk")
+    list(PREPEND runner unshare --map-root-user --mount)
+  endif()
+  release_step(alone static_${name} ${runner} tests/server/${test}_test.py --quorate=build/static/amd64/quorate --etcd=stable
     --night -k "not test_a_search and not live_etcd")
   if(NOT memory_is_unusable)
     set_tests_properties(static_${name} PROPERTIES ENVIRONMENT TMPDIR=/dev/shm)
