@@ -8,6 +8,7 @@
 
 #include "server/cluster/cluster_version.h"
 #include "server/cluster/member_attributes.h"
+#include "server/maintenance/space_rules.h"
 #include "server/monitoring/metrics_page.h"
 #include "wire/encoder.h"
 
