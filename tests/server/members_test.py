@@ -146,3 +146,13 @@ def test_a_member_that_has_lost_its_directory_does_not_create_the_cluster_again(
     assert_refused(a, "already been bootstrapped")
     a.initial_members += cluster.define("c")
     assert_refused(a, "began with other members")
+
+
+@pytest.mark.parametrize("cluster", ["quorate", "etcd"], indirect=True)
+def test_a_killed_follower_catches_up(cluster):
+    cluster.start_new("abc")
+    follower = cluster.followers()[0]
+    follower.kill()
+    cluster.leader().put("key", "value")
+    follower.start()
+    assert follower.get("key") == "value"
