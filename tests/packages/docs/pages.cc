@@ -479,6 +479,8 @@ void run() {
   Cluster cluster{"operate"};
   expect(cluster.group().propose("5").get());
   expect(!skip_command(cluster.group(), Index{1}), "no command has failed");
+  // The other two nodes may have committed the command without the one that remains.
+  cluster.group_led_by(2, 3);
   cluster.nodes.clear();
   expect(recover_alone(cluster.directory(2)));
   cluster.open(2, Start::kAgain);
