@@ -343,8 +343,7 @@ void ClusterBackend::on_configuration(GroupId group, const Configuration& config
   for (RuntimeObserver* observer : settings_.observers) {
     observer->on_configuration(group, configuration);
   }
-  const auto members = Members::decode(configuration.context);
-  const auto learners = permanent_learners(configuration, members ? *members : Members{});
+  const auto learners = permanent_learners(configuration, Members::of(configuration));
   is_learner_.store(std::ranges::count(learners, settings_.self) > 0);
   stats_.set_members(configuration.members());
 }

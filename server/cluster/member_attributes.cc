@@ -55,8 +55,7 @@ std::set<NodeId> started_members(const kv::ClusterSettings& settings) {
 std::vector<etcdserverpb::Member> members_of(const Status& status,
                                              const kv::ClusterSettings& settings,
                                              bool peers_use_tls) {
-  const auto decoded = Members::decode(status.configuration.context);
-  const Members located = decoded ? decoded.value() : Members{};
+  const Members located = Members::of(status.configuration);
   const Configuration next = status.configuration.final_form();
   const std::vector<NodeId> learners = permanent_learners(next, located);
   std::vector<etcdserverpb::Member> all;

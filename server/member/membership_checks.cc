@@ -318,10 +318,8 @@ void MembershipChecks::check_membership(
     return;
   }
   leaderless_since_ = now;
-  const auto addresses =
-      known.voters.empty()
-          ? named_others(config_)
-          : addresses_except(config_.self, Members::decode(known.context).value_or({}));
+  const auto addresses = known.voters.empty() ? named_others(config_)
+                                              : addresses_except(config_.self, Members::of(known));
   query(addresses, kStoreGroup, kQueryTimeout, [this, status, done](const auto& answers) {
     if (proves_removal(answers, config_, status)) {
       done(Membership::kRemoved);
