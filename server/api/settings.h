@@ -100,7 +100,7 @@ struct WatchLimits {
   std::size_t encoded_bytes_per_turn = std::size_t{1} << 20U;
   Duration catch_up_per_turn = std::chrono::milliseconds{1};  // for watches that are behind
 
-  // Whether the hub checks the states of all watches after each turn. This is too slow for a real
+  // If true, the hub checks the states of all watches after each turn. This is too slow for a real
   // server, so only the simulator and tests enable it.
   bool checks_invariants = false;
 };

@@ -8,16 +8,16 @@
 
 namespace quorate::rpc {
 
-// What happens to a client without a login while authentication is enabled.
+// Decides how a member treats a client without a login while authentication is enabled.
 enum class LoginRule : std::uint8_t {
   kLoginFirst,     // the call is refused before its request is parsed or proposed
   kHandlerChecks,  // the call reaches the handler, which decides
 };
 
-// Which members serve the method.
+// Decides which members serve the method.
 enum class LearnerRule : std::uint8_t { kVotersOnly, kLearnersToo };
 
-// Which calls the audit log records.
+// Decides which calls the audit log records.
 enum class AuditRule : std::uint8_t {
   kNoAudit,
   kAuditAlways,
@@ -26,8 +26,9 @@ enum class AuditRule : std::uint8_t {
   kAuditAnyKey,  // all calls if --audit-keys is set, because they change keys without naming them
 };
 
-// Whether an overloaded member refuses the calls (server/http/write_queue.h). Ordinary writes are
-// limited. Compactions, revocations and the commands of operators may be needed to end an overload.
+// Decides whether an overloaded member refuses the calls (server/http/write_queue.h). Ordinary
+// writes are limited. Compactions, revocations and the commands of operators may be needed to end
+// an overload.
 enum class OverloadClass : std::uint8_t { kLimited, kExempt };
 
 // A member ends long calls when it stops, and when it has lost a leader that they require.

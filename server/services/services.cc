@@ -10,7 +10,7 @@
 namespace quorate::server {
 namespace {
 
-// Streams that require a leader end when this member has known none for so many election timeouts.
+// After this number of election timeouts without a leader, streams that require a leader end.
 constexpr int kTimeoutsWithoutLeader = 3;
 
 // Returns a function that returns the seconds since 1970.

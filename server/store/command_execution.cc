@@ -176,7 +176,7 @@ namespace {
 // differ between members.
 constexpr std::size_t kAnySize = std::numeric_limits<std::size_t>::max();
 
-// Returns the outcome of a command that has no response, from the verdict of its execution.
+// Returns the outcome of a command that has no response. `verdict` is kNone if it has succeeded.
 StoreOutcome outcome_of(StoreRefusal verdict) {
   return {.refusal = verdict, .revision = 0, .response = {}};
 }

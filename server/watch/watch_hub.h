@@ -75,8 +75,8 @@ class WatchHub {
   [[nodiscard]] Sizes sizes() const;
 
  private:
-  // Whether the store contains all changes from before the restart. The state is kReady only when
-  // all early requests have been handled, so that no new request overtakes them.
+  // Records whether the store contains all changes from before the restart. The state is kReady
+  // only when all early requests have been handled, so that no new request overtakes them.
   enum class StoreState : std::uint8_t { kUnknown, kChecking, kReady };
   using Task = std::function<void()>;
 

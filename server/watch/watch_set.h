@@ -33,7 +33,7 @@ namespace quorate::server {
 using WatchKey = WatchTable::WatchKey;  // unique in the member, and never 0
 using WatchStreamId = std::uint64_t;
 
-// What a client has requested.
+// The keys and the options of a watch, from the client's request.
 struct WatchSpec {
   WatchStreamId stream = 0;
   std::int64_t id = 0;  // unique in the stream
@@ -49,7 +49,7 @@ struct WatchSpec {
   [[nodiscard]] std::size_t key_bytes() const { return key.size() + range_end.size(); }
 };
 
-// Where a watch that has fallen behind first looks for the events that it lacks.
+// A watch that has fallen behind first looks for its missing events in one of these places.
 enum class ResumeFrom : std::uint8_t { kRecentBatches, kHistory };
 
 class Watch {
@@ -138,29 +138,30 @@ class WatchSet {
 
   // ---- Transitions. Each one asserts the state in which it begins.
 
-  // Creating -> Creating
+  // Marks a watch in the state Creating, so that it ends right after its creation.
   static void end_after_creation(Watch& watch, const std::string& reason);
-  // Creating -> AwaitingSnapshot
+  // Records that the client knows of the watch (Creating -> AwaitingSnapshot).
   void announce(Watch& watch) const;
-  // Behind -> AwaitingSnapshot
+  // Lets the watch wait for a new snapshot (Behind -> AwaitingSnapshot).
   static void await_snapshot(Watch& watch);
-  // AwaitingSnapshot -> BetweenChunks, or -> Live if `may_be_live` and the watch lacks nothing. The
-  // watch lacks no change before `next`.
+  // Gives the watch its snapshot (AwaitingSnapshot -> BetweenChunks). If `may_be_live` and the
+  // watch lacks nothing, it becomes live instead. Requires: it lacks no change before `next`.
   void start(Watch& watch, const kv::StoreView& view, kv::Revision next, bool may_be_live);
-  // BetweenChunks -> ReadingChunk
+  // Queues the watch for the worker (BetweenChunks -> ReadingChunk).
   void begin_chunk(Watch& watch);
-  // ReadingChunk -> BetweenChunks, for reading_at(position)
+  // Postpones the read of reading_at(position) (ReadingChunk -> BetweenChunks).
   void postpone_chunk(std::size_t position);
-  // ReadingChunk -> BetweenChunks, or -> Behind after the last chunk
+  // Advances the watch to `next` (ReadingChunk -> BetweenChunks, or Behind after the last chunk).
   void end_chunk(Watch& watch, kv::Revision next, bool is_last);
-  // Behind -> Live. Requires: the watch has received all changes up to revision().
+  // Makes the watch live (Behind -> Live). Requires: it has received all changes up to revision().
   void join(Watch& watch);
-  // Live -> Behind. The watch has received all changes up to `complete_revision`.
+  // Stops the live delivery (Live -> Behind). Requires: the watch has received all changes up to
+  // `complete_revision`.
   void fall_behind(Watch& watch, std::int64_t complete_revision, ResumeFrom from);
   void all_fall_behind(std::int64_t complete_revision, ResumeFrom from);
-  // Behind or BetweenChunks -> Blocked
+  // Pauses the watch of a slow client (Behind or BetweenChunks -> Blocked).
   void block(Watch& watch);
-  // Blocked -> Behind, for all watches of the stream
+  // Resumes all blocked watches of the stream (Blocked -> Behind).
   void unblock(WatchStreamId stream);
 
   // ---- Queues. A removed watch keeps its place, for which these functions return null. A caller

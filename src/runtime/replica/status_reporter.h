@@ -1,4 +1,4 @@
-// StatusReporter: tells the observer what has changed in a group since the previous turn.
+// StatusReporter: reports the changes of a group since the previous turn to the observer.
 #pragma once
 
 #include <span>
