@@ -64,7 +64,7 @@ struct Runtime::Parts {
 
   void work();
   Result<std::unique_ptr<PeerTransport>> open_transport();
-  Result<std::string> answer_discovery(const Bytes& request) const;
+  Result<std::string> answer_discovery(const Bytes& question) const;
   template <class Task>
   void submit(Task task);
   [[nodiscard]] Instant deadline(std::optional<Duration> timeout = {}) {
@@ -147,25 +147,30 @@ Result<std::unique_ptr<PeerTransport>> Runtime::Parts::open_transport() {
   return TcpPeerTransport::open(env, *actor, std::move(settings), storage.known_peers, driver);
 }
 
-Result<std::string> Runtime::Parts::answer_discovery(const Bytes& request) const {
-  const auto group = decode_discovery_request(request);
-  QUORATE_RETURN_IF_ERROR(group);
+Result<std::string> Runtime::Parts::answer_discovery(const Bytes& question) const {
+  const auto request = decode_discovery_request(question);
+  QUORATE_RETURN_IF_ERROR(request);
+  const GroupId group = request->group;
   DiscoveryReport report;
   report.cluster = options.cluster;
   report.sender = options.id;
   report.known_nodes = storage.known_peers.nodes();
-  if (group.value() == GroupId{}) {
+  if (group == GroupId{}) {
     return encode(report);
   }
-  const Replica* replica = driver.find(group.value());
+  const Replica* replica = driver.find(group);
   if (replica == nullptr || replica->poisoned()) {
-    return invalid(node_label(options.id) + " does not run " + describe(group.value()) +
+    return invalid(node_label(options.id) + " does not run " + describe(group) +
                    " now; ask another member");
   }
   const Status status = replica->raft().status();
   report.configuration_index = status.at.configuration_index;
   report.committed = status.at.configuration_index <= status.at.committed;
   report.configuration = status.configuration;
+  report.term = status.at.term;
+  if (!request->data.empty() && options.answer_discovery_data) {
+    report.data = options.answer_discovery_data(request->data);
+  }
   return encode(report);
 }
 

@@ -57,6 +57,9 @@ struct RuntimeOptions {
   // Known addresses of other nodes. They are needed until a configuration lists these nodes. After
   // that, this node tries them in addition to the listed addresses, because a node may have moved.
   std::map<NodeId, env::Address> contacts;
+  // Returns the data for the report, if a discovery request for a running group contains data
+  // (discovery.h). Called on the event loop. May be empty.
+  std::function<std::string(const std::string& data)> answer_discovery_data;
   // Called once, with the address on which the node listens, or with the reason why it cannot.
   std::function<void(Result<env::Address>)> listening;
 };

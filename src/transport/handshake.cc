@@ -118,6 +118,10 @@ std::optional<std::uint64_t> common_version(Versions a, Versions b) {
 }
 
 std::optional<HandshakeRefusal> check_connecting_node(const Hello& mine, const Hello& caller) {
+  if (mine.from == kNoNode) {  // this node only answers discovery requests
+    return HandshakeRefusal{RefusalReason::kWrongNode,
+                            "the node at this address has no data, and is not a member yet"};
+  }
   if (auto refusal = check_cluster(mine, caller)) {
     return refusal;
   }

@@ -8,8 +8,8 @@ using namespace quorate;
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const Bytes input = Bytes::copy_of(fuzz::text_of(data, size));
-  if (const auto group = decode_discovery_request(input)) {
-    fuzz::expect(encode_discovery_request(group.value()) == input.text(),
+  if (const auto request = decode_discovery_request(input)) {
+    fuzz::expect(encode_discovery_request(request->group, request->data) == input.text(),
                  "encoding the decoded value returns the input");
   }
   const auto report = decode_discovery_report(input);

@@ -82,7 +82,8 @@ class Discovery::Request final : private net::FrameStream::Owner {
 };
 
 Discovery::Discovery(env::Env& env, const std::vector<env::Address>& addresses, GroupId group,
-                     Duration timeout, env::StreamLayer layer, OnAnswers done)
+                     Duration timeout, env::StreamLayer layer, OnAnswers done,
+                     const std::string& data)
     : env_(env),
       deadline_(env.now() + timeout),
       layer_(std::move(layer)),
@@ -90,7 +91,7 @@ Discovery::Discovery(env::Env& env, const std::vector<env::Address>& addresses, 
       actor_(env.start_actor("discovery", [this] { work(); })) {
   for (const env::Address& address : addresses) {
     requests_.push_back(
-        std::make_unique<Request>(*actor_, address, encode_discovery_request(group), layer_));
+        std::make_unique<Request>(*actor_, address, encode_discovery_request(group, data), layer_));
   }
   actor_->wake();
 }

@@ -24,12 +24,14 @@ namespace quorate {
 // A node's answer to a discovery request. It contains the members of a group, and all nodes that
 // the sender knows.
 //
-//     request = version group
+//     request = version group data
 //     report  = version cluster sender configuration_index committed configuration known_nodes...
+//               term data
 //
 // The version is one byte, 1. All other numbers are varints. A configuration is its size and the
 // bytes of Configuration::encode(). A request for group 0 concerns only the node itself. The report
-// then has no configuration, and the size of the configuration is 0.
+// then has no configuration, and the size of the configuration is 0. `data` is a size and bytes,
+// which only the programs on both sides interpret (RuntimeOptions::answer_discovery_data).
 struct DiscoveryReport {
   ClusterId cluster;
   NodeId sender;
@@ -37,12 +39,19 @@ struct DiscoveryReport {
   bool committed = false;     // the entry is committed, so the configuration cannot be rolled back
   Configuration configuration;
   std::vector<NodeId> known_nodes;  // all nodes whose incarnation the sender knows
+  Term term;                        // 0 until the sender takes part in an election of the group
+  std::string data;
 
   friend bool operator==(const DiscoveryReport&, const DiscoveryReport&) = default;
 };
 
-std::string encode_discovery_request(GroupId group);
-Result<GroupId> decode_discovery_request(const Bytes& question);
+struct DiscoveryRequest {
+  GroupId group;
+  std::string data;
+};
+
+std::string encode_discovery_request(GroupId group, const std::string& data = {});
+Result<DiscoveryRequest> decode_discovery_request(const Bytes& question);
 std::string encode(const DiscoveryReport& report);
 Result<DiscoveryReport> decode_discovery_report(const Bytes& bytes);
 
@@ -62,7 +71,7 @@ class Discovery {
   // Calls `done` on the event loop when each address has answered or refused, or after `timeout`.
   // `done` must not destroy this object.
   Discovery(env::Env& env, const std::vector<env::Address>& addresses, GroupId group,
-            Duration timeout, env::StreamLayer layer, OnAnswers done);
+            Duration timeout, env::StreamLayer layer, OnAnswers done, const std::string& data = {});
   Discovery(const Discovery&) = delete;
   Discovery& operator=(const Discovery&) = delete;
   // Cancels the requests.

@@ -12,29 +12,31 @@ constexpr char kDiscoveryVersion = 1;
 
 }  // namespace
 
-std::string encode_discovery_request(GroupId group) {
+std::string encode_discovery_request(GroupId group, const std::string& data) {
   std::string out(1, kDiscoveryVersion);
-  wire::append(out, group);
+  wire::append(out, group, data);
   return out;
 }
 
-Result<GroupId> decode_discovery_request(const Bytes& question) {
+Result<DiscoveryRequest> decode_discovery_request(const Bytes& question) {
   wire::Decoder in{question, "enquiry"};
   if (in.byte() != kDiscoveryVersion) {
     in.fail("an unknown version; a newer Quorate is running there");
   }
-  const GroupId group{in.number()};
+  DiscoveryRequest request;
+  in("group", request.group);
+  in("data", request.data);
   in.expect_end();
   if (in.failed()) {
     return in.error();
   }
-  return group;
+  return request;
 }
 
 std::string encode(const DiscoveryReport& report) {
   std::string out(1, kDiscoveryVersion);
   wire::append(out, report.cluster, report.sender, report.configuration_index, report.committed,
-               report.configuration, report.known_nodes);
+               report.configuration, report.known_nodes, report.term, report.data);
   return out;
 }
 
@@ -50,6 +52,8 @@ Result<DiscoveryReport> decode_discovery_report(const Bytes& bytes) {
   in("committed", report.committed);
   in("configuration", report.configuration);
   in("known_nodes", report.known_nodes);
+  in("term", report.term);
+  in("data", report.data);
   in.expect_end();
   if (in.failed()) {
     return in.error();

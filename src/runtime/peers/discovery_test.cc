@@ -29,6 +29,8 @@ DiscoveryReport some_census() {
   report.configuration.voters = {NodeId{1}, NodeId{300}};
   report.configuration.learners = {NodeId{4}};
   report.known_nodes = {NodeId{1}, NodeId{9}};
+  report.term = Term{5};
+  report.data = "data";
   return report;
 }
 
@@ -138,7 +140,7 @@ TEST(DiscoveryTest, ARefusalOrAnOpenConnectionEndsTheAttempts) {
 }
 
 TEST(DiscoveryTest, ARequestIsDecodedAsItWasEncoded) {
-  EXPECT_EQ(decode_discovery_request(bytes_of(encode_discovery_request(GroupId{300}))).value(),
+  EXPECT_EQ(decode_discovery_request(bytes_of(encode_discovery_request(GroupId{300})))->group,
             GroupId{300});
   EXPECT_FALSE(decode_discovery_request(bytes_of("")).has_value());
   EXPECT_FALSE(
