@@ -28,7 +28,7 @@ quorate_module(server
   LINK absl::strings nlohmann_json::nlohmann_json OpenSSL::Crypto quorate_crypt)
 quorate_module(member
   FOLDERS config member
-  DEPS flags server server_log server_http server_grpc store_rocks store runtime wal env_tls env_posix env base
+  DEPS flags server server_log server_http server_grpc store_rocks store runtime wal wire env_tls env_posix env base
   LINK yaml-cpp::yaml-cpp)
 quorate_embed(member console_page console.html)
 

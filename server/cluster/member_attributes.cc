@@ -20,7 +20,15 @@ static void layout(auto& io, Is<MemberAttributes> auto& v) {
   io("commands", v.version.commands);
 }
 
+static void layout(auto& io, Is<Departure> auto& v) {
+  io("id", v.id);
+  io("by_operator", v.by_operator);
+  io("date", v.date);
+  io("addresses", v.addresses);
+}
+
 constexpr std::string_view kPrefix = "member/";
+constexpr std::string_view kDeparturePrefix = "departure/";
 
 std::string attributes_fact(NodeId member) {
   return std::string{kPrefix} + hex_of_number(member.value());
@@ -50,6 +58,27 @@ std::set<NodeId> started_members(const kv::ClusterSettings& settings) {
     }
   }
   return started;
+}
+
+std::string departure_fact(NodeId member) {
+  return std::string{kDeparturePrefix} + hex_of_number(member.value());
+}
+
+std::string encode(const Departure& departure) {
+  std::string out;
+  wire::append(out, departure);
+  return out;
+}
+
+std::vector<Departure> departures_in(const kv::ClusterSettings& settings) {
+  std::vector<Departure> departures;
+  for (const auto& [name, value] : settings.facts()) {
+    if (name.starts_with(kDeparturePrefix)) {
+      wire::Decoder in{value, "departure"};
+      in("member", departures.emplace_back());
+    }
+  }
+  return departures;
 }
 
 std::vector<etcdserverpb::Member> members_of(const Status& status,

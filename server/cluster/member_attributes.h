@@ -32,6 +32,20 @@ MemberAttributes attributes_of(const kv::ClusterSettings& settings, NodeId membe
 // Returns the members that have started. A member publishes its name when it starts.
 std::set<NodeId> started_members(const kv::ClusterSettings& settings);
 
+// Records that a member leaves the cluster. The leader stores this before it changes the
+// configuration, so the member may still be there if the change has failed.
+struct Departure {
+  NodeId id;
+  bool by_operator = false;            // otherwise, the member has lost its data, and is replaced
+  std::int64_t date = 0;               // seconds since 1970
+  std::vector<std::string> addresses;  // of its peer URLs
+};
+
+// These functions return the name and the value of the setting that contains a departure.
+std::string departure_fact(NodeId member);
+std::string encode(const Departure& departure);
+std::vector<Departure> departures_in(const kv::ClusterSettings& settings);
+
 // Returns the members of the configuration as clients see them, sorted by id. During a change,
 // these are the members of the new configuration. With TLS between members, their peer URLs begin
 // with `https://`.

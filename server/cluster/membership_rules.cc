@@ -15,6 +15,21 @@ using ChangeKind = MemberChange::ChangeKind;
 constexpr Duration kHealthy = std::chrono::seconds{5};
 // A learner can be promoted when it has nine tenths of the leader's log.
 constexpr std::uint64_t kReadyTenths = 9;
+// The leader replaces the member at one address at most so often within kRecurrenceTime.
+constexpr std::ptrdiff_t kMaxReplacements = 3;
+constexpr std::chrono::seconds kRecurrenceTime = std::chrono::hours{1};
+
+// A member with an empty directory logs these errors. Clients never see them.
+constexpr Fault kRemovedByOperator{
+    rpc::Code::kFailedPrecondition,
+    "an operator has removed the member at these peer URLs; to bring it back, run `member add`"};
+constexpr Fault kOldMemberAnswers{rpc::Code::kFailedPrecondition,
+                                  "the leader is still connected to the member that has these peer "
+                                  "URLs; if this lasts, look for a second host with these URLs"};
+constexpr Fault kReplacedTooOften{
+    rpc::Code::kFailedPrecondition,
+    "the member at these peer URLs has lost its data for the fourth time within an hour; give it a "
+    "disk that keeps its files, and then run `member remove` and `member add`"};
 
 // The members in the form in which the rules need them.
 struct MembershipView {
@@ -134,7 +149,7 @@ ChangeDecision add(const MemberChange& change, MembershipView view, const Leader
   if (!addresses) {
     return refused_for(fault::kBadMemberUrls);
   }
-  const bool as_voter = change.kind == ChangeKind::kAdd;
+  const bool as_voter = change.kind != ChangeKind::kAddLearner;
   if (const auto fault = check_quorum_to_add(as_voter, view, with);
       fault && settings.strict_reconfig_check) {
     return refused_for(*fault);
@@ -209,6 +224,70 @@ ChangeDecision promote(const MemberChange& change, MembershipView view, const Le
   return {std::nullopt, std::move(view.configuration)};
 }
 
+// ---- The changes for members with an empty directory (ADR 31)
+
+std::vector<env::Address> all_addresses(const Location& member) {
+  std::vector<env::Address> addresses{member.address};
+  addresses.insert(addresses.end(), member.others.begin(), member.others.end());
+  return addresses;
+}
+
+bool was_at_any_of(const Departure& departure, const std::vector<env::Address>& addresses) {
+  return std::ranges::any_of(addresses, [&](const env::Address& address) {
+    return std::ranges::count(departure.addresses, describe(address)) > 0;
+  });
+}
+
+ChangeDecision join(const MemberChange& change, MembershipView view, const LeaderView& with,
+                    const ServiceSettings& settings) {
+  const auto addresses = addresses_of(change.peer_urls).value_or({});
+  const bool was_removed = std::ranges::any_of(with.departures, [&](const Departure& departure) {
+    return departure.by_operator && was_at_any_of(departure, addresses);
+  });
+  if (was_removed) {
+    return refused_for(kRemovedByOperator);
+  }
+  return add(change, std::move(view), with, settings);
+}
+
+bool is_replaced_too_often(const Location& member, const LeaderView& with) {
+  const auto is_recent = [&](const Departure& earlier) {
+    return !earlier.by_operator && earlier.id != member.id &&
+           earlier.date + kRecurrenceTime.count() > with.date &&
+           was_at_any_of(earlier, all_addresses(member));
+  };
+  return with.started.contains(member.id) &&
+         std::ranges::count_if(with.departures, is_recent) >= kMaxReplacements;
+}
+
+// Exchanges the two ids in one change. The size of the quorum stays the same, so the cluster
+// survives every failure that it would have survived without the change.
+ChangeDecision replace(const MemberChange& change, MembershipView view, const LeaderView& with) {
+  const Location* const old =
+      find_member_at(view.members, addresses_of(change.peer_urls).value_or({}));
+  if (old == nullptr) {
+    return refused_for(fault::kMemberNotFound);
+  }
+  if (view.configuration.contains(change.id)) {
+    return refused_for(fault::kMemberExists);
+  }
+  if (!is_down(with, old->id)) {
+    return refused_for(kOldMemberAnswers);
+  }
+  if (is_replaced_too_often(*old, with)) {
+    return refused_for(kReplacedTooOften);
+  }
+  for (std::vector<NodeId>* ids : {&view.configuration.voters, &view.configuration.learners}) {
+    std::ranges::replace(*ids, old->id, change.id);
+    std::ranges::sort(*ids);
+  }
+  Location successor = *old;
+  view.members.remove(std::exchange(successor.id, change.id));
+  view.members.set(std::move(successor));
+  view.configuration.context = view.members.encode();
+  return {std::nullopt, std::move(view.configuration)};
+}
+
 }  // namespace
 
 ChangeDecision decide_change(const MemberChange& change, const Configuration& now,
@@ -227,8 +306,33 @@ ChangeDecision decide_change(const MemberChange& change, const Configuration& no
       return update(change, std::move(*view));
     case ChangeKind::kPromote:
       return promote(change, std::move(*view), leader_view);
+    case ChangeKind::kJoin:
+      return join(change, std::move(*view), leader_view, settings);
+    case ChangeKind::kReplace:
+      return replace(change, std::move(*view), leader_view);
   }
   return refused_for(fault::kBadRequest);
+}
+
+// A member that has never started has lost no data, so its replacement is not recorded.
+std::optional<Departure> departure_for(const MemberChange& change, const Configuration& now,
+                                       const LeaderView& leader_view) {
+  const Members members = Members::of(now);
+  const bool by_operator = change.kind == ChangeKind::kRemove;
+  const Location* leaving = nullptr;
+  if (by_operator) {
+    leaving = members.find(change.id);
+  } else if (change.kind == ChangeKind::kReplace) {
+    leaving = find_member_at(members, addresses_of(change.peer_urls).value_or({}));
+  }
+  if (leaving == nullptr || (!by_operator && !leader_view.started.contains(leaving->id))) {
+    return std::nullopt;
+  }
+  Departure departure{leaving->id, by_operator, leader_view.date, {}};
+  for (const env::Address& address : all_addresses(*leaving)) {
+    departure.addresses.push_back(describe(address));
+  }
+  return departure;
 }
 
 Result<std::vector<env::Address>> addresses_of(std::vector<std::string> peer_urls) {
@@ -266,6 +370,13 @@ Location location_of(NodeId id, std::vector<env::Address> addresses) {
   addresses.erase(addresses.begin());
   location.others = std::move(addresses);
   return location;
+}
+
+const Location* find_member_at(const Members& members, const std::vector<env::Address>& addresses) {
+  const auto found = std::ranges::find_if(members.all(), [&](const Location& member) {
+    return std::ranges::is_permutation(all_addresses(member), addresses);
+  });
+  return found != members.all().end() ? &*found : nullptr;
 }
 
 std::vector<NodeId> permanent_learners(const Configuration& configuration, const Members& members) {

@@ -54,6 +54,7 @@ struct ServeOptions : http::HttpOptions, ServiceSettings {
   std::string initial_cluster;          // default: only this member
   std::string initial_cluster_state = "new";
   bool force_new_cluster = false;
+  bool self_heal = false;
   std::string initial_cluster_token = "etcd-cluster";
   std::chrono::milliseconds heartbeat_interval{50};
   std::string auto_compaction_mode = "periodic";

@@ -557,7 +557,12 @@ Result<ServerConfig> make_server_config(const ServeOptions& options, env::Env& e
   QUORATE_RETURN_IF_ERROR(check_removal(options, env.files()));
   QUORATE_RETURN_IF_ERROR(check_restore_is_complete(options, env.files()));
   const auto planned = resolve_members(options, config);
+  const std::pair founder{config.cluster, config.self};
   QUORATE_RETURN_IF_ERROR(resolve_directories(options, env, config));
+  // After a crash in its first start, a member that was admitted must not found a cluster.
+  if (options.self_heal && founder != std::pair{config.cluster, config.self}) {
+    config.joins = true;
+  }
   QUORATE_RETURN_IF_ERROR(check_rejection(config, env.files()));
   // After the first start, errors in --initial-cluster are ignored: the members may have changed
   // since then.

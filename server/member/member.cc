@@ -14,6 +14,7 @@ namespace {
 // which contains the reason.
 constexpr Duration kExtraDeadline = std::chrono::seconds{1};
 constexpr Duration kCheckInterval = std::chrono::seconds{1};
+constexpr Duration kApplicationInterval = std::chrono::milliseconds{250};
 constexpr Duration kGracePeriod = std::chrono::minutes{1};
 // When the member stops, running calls have this much time to complete.
 constexpr Duration kDrainTimeout = std::chrono::seconds{1};
@@ -64,6 +65,7 @@ Member::Member(env::Env& env, Logger& log, MemberHost& host, ServeOptions option
       host_(host),
       options_(std::move(options)),
       config_(std::move(config)),
+      application_timer_([ask = while_running(&Member::ask_for_admission)](Instant) { ask(); }),
       check_timer_([check = while_running(&Member::on_check_timer)](Instant) { check(); }),
       key_check_timer_(
           [proceed = while_running(&Member::on_key_check_timeout)](Instant) { proceed(); }),
@@ -80,6 +82,7 @@ Member::~Member() {
     services_->end();
   }
   loop_.end([this] {
+    application_timer_.cancel();
     check_timer_.cancel();
     key_check_timer_.cancel();
     drain_timer_.cancel();
@@ -101,8 +104,27 @@ Result<void> Member::discover() {
     QUORATE_RETURN_IF_ERROR(remove_other_members(options_, config_, env_.files(), log_));
     return open();
   }
+  if (options_.self_heal && config_.is_first_start) {
+    QUORATE_RETURN_IF_ERROR(check_ports(config_, env_));
+    applicant_ =
+        std::make_unique<Applicant>(env_, actor_, log_, options_, config_, tls_.peer_layer());
+    return ask_for_admission();
+  }
   membership_.check_start(while_running(&Member::on_discovered));
   return {};
+}
+
+Result<void> Member::ask_for_admission() {
+  return applicant_->ask(while_running(&Member::on_admission_answered));
+}
+
+Result<void> Member::on_admission_answered(const std::optional<ServerConfig>& config) {
+  if (!config) {
+    set_timer(application_timer_, kApplicationInterval);
+    return {};
+  }
+  applicant_.reset();  // the runtime needs the peer port
+  return on_discovered(*config);
 }
 
 Result<void> Member::on_discovered(const Result<ServerConfig>& config) {
@@ -205,6 +227,9 @@ void Member::make_services(const MemberHost::TraceWriter& trace) {
 
 Result<void> Member::open_runtime(RuntimeOptions options) {
   options.peer_layer = services_->add_peer_pages(tls_.peer_layer());
+  admissions_ =
+      std::make_unique<Admissions>(env_, actor_, log_, options_, *backend_, tls_.peer_layer());
+  options.answer_discovery_data = std::bind_front(&Admissions::on_application, admissions_.get());
   options.listening = while_running(&Member::on_listening);
   // The store can call this function while the member's actor still waits in Runtime::open().
   const auto on_disk_full = [this,
@@ -248,7 +273,7 @@ Result<void> Member::on_listening(const Result<env::Address>& address) {
   if (!runtime_->groups().empty()) {
     return check_keys_and_serve();
   }
-  if (config_.joins) {  // an operator has added this member, so the leader will contact it
+  if (config_.joins) {  // this member was added, so the leader will contact it
     runtime_->join(kStoreGroup, while_running(&Member::on_group_created));
   } else {
     runtime_->create(kStoreGroup, config_.members, while_running(&Member::on_group_created));

@@ -26,6 +26,8 @@
 #include "server/config/serve_options.h"
 #include "server/config/server_config.h"
 #include "server/log/logger.h"
+#include "server/member/admissions.h"
+#include "server/member/applicant.h"
 #include "server/member/event_log.h"
 #include "server/member/key_check.h"
 #include "server/member/member_host.h"
@@ -79,6 +81,8 @@ class Member {
 
   // ---- Starting, in this order
   Result<void> discover();
+  Result<void> ask_for_admission();
+  Result<void> on_admission_answered(const std::optional<ServerConfig>& config);
   Result<void> on_discovered(const Result<ServerConfig>& config);
   Result<void> open();
   void make_backend(Duration request_deadline, const MemberHost::TraceWriter& trace);
@@ -139,16 +143,19 @@ class Member {
   // Each of the following fields uses those above it, so they must be destroyed in reverse order.
   env::Worker actor_{env_, "member"};
   env::Executor loop_{env_, "services"};
+  env::CallbackTimer application_timer_;
   env::CallbackTimer check_timer_;
   env::CallbackTimer key_check_timer_;
   env::CallbackTimer drain_timer_;
   MemberTls tls_{env_, loop_, events_, options_, config_};
   MembershipChecks membership_{env_, actor_, options_, config_, tls_.peer_layer()};
+  std::unique_ptr<Applicant> applicant_;  // only while a member without data waits (--self-heal)
   std::unique_ptr<RuntimeLog> runtime_log_;
   StoreLog store_log_{log_};
   rpc::Router router_;
   std::unique_ptr<ClusterBackend> backend_;
   std::unique_ptr<Services> services_;
+  std::unique_ptr<Admissions> admissions_;
   std::unique_ptr<Runtime> runtime_;
   std::unique_ptr<ClientPort> port_;
 };

@@ -73,48 +73,15 @@ std::string text_of_members(const Members& members, bool with_tls) {
   return text;
 }
 
-bool is_found_at(const Location& member, std::vector<env::Address> addresses) {
-  std::vector<env::Address> known = member.others;
-  known.push_back(member.address);
-  std::ranges::sort(known, {}, [](const env::Address& each) { return env::describe(each); });
-  std::ranges::sort(addresses, {}, [](const env::Address& each) { return env::describe(each); });
-  return known == addresses;
-}
-
 // Finds the members that --initial-cluster names by their peer URLs, so that the log can name them.
 void match_names(const ServeOptions& options, const Members& members, ServerConfig& config) {
   auto by_implied_id = std::exchange(config.initial_names, {});
   for (const auto& urls : config.others) {
-    for (const Location& member : members.all()) {
-      if (is_found_at(member, all_of({urls}).value_or({}))) {
-        config.initial_names[member.id] =
-            by_implied_id[initial_member_id(urls, options.initial_cluster_token)];
-      }
+    if (const Location* member = find_member_at(members, all_of({urls}).value_or({}))) {
+      config.initial_names[member->id] =
+          by_implied_id[initial_member_id(urls, options.initial_cluster_token)];
     }
   }
-}
-
-// Returns the addresses of the other members in --initial-cluster.
-std::vector<env::Address> named_others(const ServerConfig& config) {
-  const auto others = all_of(config.others);
-  std::vector<env::Address> addresses = others ? others.value() : std::vector<env::Address>{};
-  for (const Location& member : config.members.all()) {
-    addresses.push_back(member.address);
-  }
-  std::erase_if(addresses, [&](const env::Address& at) {
-    return std::ranges::find(config.advertised, at) != config.advertised.end();
-  });
-  return addresses;
-}
-
-std::vector<env::Address> addresses_except(NodeId self, const Members& members) {
-  std::vector<env::Address> addresses;
-  for (const Location& member : members.all()) {
-    if (member.id != self) {
-      addresses.push_back(member.address);
-    }
-  }
-  return addresses;
 }
 
 // Returns whether the latest configuration lacks this member, and a majority of the voters in this
@@ -138,6 +105,28 @@ bool latest_lacks_member(NodeId self, ClusterId cluster,
 
 }  // namespace
 
+std::vector<env::Address> named_others(const ServerConfig& config) {
+  const auto others = all_of(config.others);
+  std::vector<env::Address> addresses = others ? others.value() : std::vector<env::Address>{};
+  for (const Location& member : config.members.all()) {
+    addresses.push_back(member.address);
+  }
+  std::erase_if(addresses, [&](const env::Address& at) {
+    return std::ranges::find(config.advertised, at) != config.advertised.end();
+  });
+  return addresses;
+}
+
+std::vector<env::Address> addresses_except(NodeId self, const Members& members) {
+  std::vector<env::Address> addresses;
+  for (const Location& member : members.all()) {
+    if (member.id != self) {
+      addresses.push_back(member.address);
+    }
+  }
+  return addresses;
+}
+
 Result<void> identify(const ServeOptions& options, ServerConfig& config,
                       const std::vector<DiscoveryAnswer>& answers) {
   const auto report = latest(answers);
@@ -145,11 +134,10 @@ Result<void> identify(const ServeOptions& options, ServerConfig& config,
   const auto members = Members::decode(report->configuration.context);
   QUORATE_RETURN_IF_ERROR(members);
   const auto& all = members->all();
-  const auto self = std::ranges::find_if(
-      all, [&](const Location& member) { return is_found_at(member, config.advertised); });
+  const Location* const self = find_member_at(*members, config.advertised);
   const std::string member_list =
       fmt::format("; its members are at {}", text_of_members(*members, config.peer_tls != nullptr));
-  if (self == all.end()) {
+  if (self == nullptr) {
     return invalid(
         fmt::format("--initial-advertise-peer-urls: the cluster has no member with these peer URLs "
                     "(error validating peerURLs: unmatched member); add it first (etcdctl member "

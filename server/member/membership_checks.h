@@ -59,6 +59,11 @@ class MembershipChecks {
 Result<void> remove_other_members(const ServeOptions& options, const ServerConfig& config,
                                   env::Files& files, Logger& log);
 
+// Returns the addresses of the other members in --initial-cluster.
+std::vector<env::Address> named_others(const ServerConfig& config);
+// Returns the first address of each member except `self`.
+std::vector<env::Address> addresses_except(NodeId self, const Members& members);
+
 // ---- The rules for the replies
 
 // Finds the id of a member that joins a cluster for the first time, and adds it to `config`. The

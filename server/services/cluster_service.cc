@@ -1,7 +1,6 @@
 #include "server/services/services.h"
 
 #include <algorithm>
-#include <concepts>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -12,22 +11,8 @@
 #include "server/cluster/member_id.h"
 #include "server/cluster/membership_rules.h"
 #include "server/proto/cluster.pb.h"
-#include "wire/encoder.h"
 
 namespace quorate::server {
-
-constexpr std::uint8_t last_of(MemberChange::ChangeKind) { return 4; }
-
-static void layout(auto& io, Is<MemberChange> auto& v) {
-  io("kind", v.kind);
-  io("id", v.id);
-  io("peer_urls", v.peer_urls);
-}
-static void layout(auto& io, Is<MemberChangeResponse> auto& v) {
-  io("code", v.code);
-  io("message", v.message);
-  io("members", v.members);
-}
 
 namespace {
 
@@ -93,6 +78,35 @@ void apply_change(ServiceContext& context, const std::shared_ptr<MembershipReque
       [&context, request](const Outcome& outcome) { finish(context, request, outcome); });
 }
 
+// Stores the departure of a member first, so that no leader finds the member gone without knowing
+// why. A change that the rules refuse writes nothing.
+void record_departure_and_change(ServiceContext& context,
+                                 const std::shared_ptr<MembershipRequest>& request,
+                                 const Configuration& now) {
+  const auto departure = departure_for(request->change, now, request->leader_view);
+  if (!departure) {
+    apply_change(context, request);
+    return;
+  }
+  const ChangeDecision decision =
+      decide_change(request->change, now, request->leader_view, context.settings);
+  if (decision.fault) {
+    request->answer(response_of(status_of(*decision.fault)));
+    return;
+  }
+  const std::string name = departure_fact(departure->id);
+  const std::string value = encode(*departure);
+  context.backend.propose_as_leader(
+      {server_caller(), kv::FactRequest{name, value}},
+      [&context, request](const rpc::Status& status, const kv::StoreOutcome& /*outcome*/) {
+        if (status.ok()) {
+          apply_change(context, request);
+        } else {
+          request->answer(std::nullopt);
+        }
+      });
+}
+
 void collect_leader_view(ServiceContext& context,
                          const std::shared_ptr<MembershipRequest>& request) {
   context.backend.raft_status([&context, request](const Result<Status>& raft_status) {
@@ -107,7 +121,8 @@ void collect_leader_view(ServiceContext& context,
     for (const PeerStatus& peer : raft_status->peers) {
       with.match[peer.id] = peer.match;
     }
-    apply_change(context, request);
+    with.date = context.date();
+    record_departure_and_change(context, request, raft_status->configuration);
   });
 }
 
@@ -277,6 +292,7 @@ void change_members(ServiceContext& context, const MemberChange& change,
                                  return;
                                }
                                request->leader_view.started = started_members(store->settings());
+                               request->leader_view.departures = departures_in(store->settings());
                                collect_leader_view(context, request);
                              });
 }

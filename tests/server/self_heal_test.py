@@ -1,0 +1,82 @@
+"""Tests --self-heal with real processes. The simulator tests its rules under faults (lab/sim/server/lost_volumes_test.cc)."""
+
+import shutil
+
+import pytest
+
+from harness import until
+from harness.certificates import LOCAL, Certificate
+
+pytestmark = pytest.mark.usefixtures("etcd")
+
+
+def empty(member):
+    member.kill()
+    shutil.rmtree(member.data)
+
+
+def test_an_emptied_member_returns_and_its_old_volume_stops(cluster):
+    a, _, c = cluster.start_new("abc", "--self-heal")
+    a.put("key", "value")
+    old_id = cluster.id_of(c)
+    c.kill()
+    old_volume = c.data.rename(c.data.with_name("old"))
+    c.start()
+    assert c.get("key") == "value"
+    assert cluster.id_of(c) not in (old_id, None)
+    assert any("has returned without data" in member.log() for member in cluster.members)
+
+    empty(c)
+    old_volume.rename(c.data)
+    c.run_until_exit()
+    assert "permanently removed" in c.log()
+    until(lambda: a.try_put("key", "later")[0] == 200)
+
+    shutil.rmtree(c.data)
+    c.start()
+    assert c.get("key") == "later"
+
+
+def test_a_new_member_joins_only_with_the_same_token_and_not_after_its_removal(cluster):
+    a, = cluster.start_new("a", "--self-heal")
+    a.put("key", "value")
+    b, = cluster.define("b", "--self-heal", "--initial-cluster-token=other")
+    b.initial_members.append(a)
+    b.launch()
+    b.wait_for_log("the leader has another --initial-cluster-token")
+    assert b.stop() == 0
+    b.flags.pop()
+    b.start()
+    assert b.get("key") == "value"
+
+    cluster.remove(b)
+    empty(b)
+    b.launch()
+    b.wait_for_log("an operator has removed the member at these peer URLs")
+    assert cluster.id_of(b) is None
+
+
+def test_a_leader_without_the_flag_admits_no_member(cluster):
+    _, _, c = cluster.start_new("abc")
+    empty(c)
+    c.flags.append("--self-heal")
+    c.launch()
+    c.wait_for_log("the leader runs without --self-heal")
+
+
+def test_with_peer_tls_only_a_trusted_host_replaces_a_member(cluster):
+    ca, foreign_ca = Certificate(cluster.folder, "ca"), Certificate(cluster.folder, "foreign-ca")
+    a, _, c = cluster.start_new("abc", "--self-heal", *ca.issue("member", hosts=LOCAL).flags(ca, "--peer-"), tls=["peer"])
+    a.put("key", "value")
+    old_id, trusted_flags = cluster.id_of(c), list(c.flags)
+    empty(c)
+    both = cluster.folder / "both.pem"
+    both.write_bytes(ca.pem.read_bytes() + foreign_ca.pem.read_bytes())
+    c.flags += [*foreign_ca.issue("stranger", hosts=LOCAL).flags(prefix="--peer-"), f"--peer-trusted-ca-file={both}"]
+    c.launch()
+    c.wait_for_log("has not confirmed this")
+    c.stop()
+    assert cluster.id_of(c) == old_id
+    c.flags = trusted_flags
+    c.start()
+    assert c.get("key") == "value"
