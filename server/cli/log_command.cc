@@ -12,16 +12,22 @@
 #include "runtime/workers/actor_tasks.h"
 #include "server/cli/command_helpers.h"
 #include "server/cli/commands.h"
+#include "server/config/member_folder.h"
 #include "wal/data_directory.h"
 #include "wal/log_inspection.h"
 
 namespace quorate::cli {
 namespace {
 
-// Returns the subdirectory `node` if `directory` is a server's --data-dir, or else `directory`.
+// Returns the node's directory inside of a server's --data-dir or --wal-dir, or else `directory`.
 std::string node_in(const std::string& directory) {
-  const std::string inner = env::join(directory, "node");
-  return env::PosixFiles{}.exists(wal::DataDirectory::log_of(inner)) ? inner : directory;
+  for (const std::string& inner :
+       {server::node_folder(directory, ""), server::node_folder("", directory)}) {
+    if (env::PosixFiles{}.exists(wal::DataDirectory::log_of(inner))) {
+      return inner;
+    }
+  }
+  return directory;
 }
 
 void print_line(const std::string& line) { std::printf("%s\n", line.c_str()); }

@@ -23,8 +23,8 @@ int exit_code_of_verify(std::string directory) {
 // `quorate log verify` accepts a node's directory, or the --data-dir that contains it.
 TEST(LogVerify, ReportsACorruptedPeersFile) {
   const std::string data = testing::TempDir() + "log_verify_" + std::to_string(::getpid());
-  const std::string path = data + "/node";
-  std::filesystem::create_directory(data);
+  const std::string path = data + "/member/node";
+  std::filesystem::create_directories(data + "/member");
   env::PosixFiles files;
   {
     const auto made = wal::DataDirectory::create(

@@ -68,7 +68,7 @@ int restore(server::RestoreOptions options) {
               static_cast<long long>(restored->revision), restored->data_dir.c_str(),
               hex_of_number(restored->member.value()).c_str(),
               hex_of_number(restored->cluster.value()).c_str());
-  std::puts("Only Quorate can use this directory. If you move it, move all its contents.");
+  std::puts("Only Quorate can use this directory.");
   return 0;
 }
 

@@ -129,9 +129,11 @@ Result<void> resolve_members(const ServeOptions& options, ServerConfig& config) 
 constexpr std::uint64_t kMaxTextBytes = std::uint64_t{1} << 20U;
 
 std::string token_path(const ServeOptions& options) {
-  return env::join(options.data_dir, "cluster-token");
+  return env::join(member_folder(options.data_dir), "cluster-token");
 }
-std::string name_path(const std::string& folder) { return env::join(folder, "name"); }
+std::string name_path(const std::string& data_dir) {
+  return env::join(member_folder(data_dir), "name");
+}
 
 // Refuses a data directory that another cluster has left on this host. Otherwise, clients would
 // read the keys of that cluster.
@@ -172,7 +174,7 @@ Result<void> check_owner(const ServeOptions& options, env::Files& files) {
 // Refuses --wal-dir if the data directory contains a log, for example from a restore, because the
 // server would ignore this log. Accepts a log that is only a leftover copy of the one in --wal-dir.
 Result<void> check_log(const ServeOptions& options, env::Files& files, const ServerConfig& config) {
-  const std::string inside = env::join(options.data_dir, "node");
+  const std::string inside = node_folder(options.data_dir, "");
   if (wal::DataDirectory::is_unused(files, inside)) {
     return {};
   }
@@ -197,10 +199,9 @@ Result<void> check_log(const ServeOptions& options, env::Files& files, const Ser
 // Finds the member's directories. After the first start, reads the ids of the member and its
 // cluster from the log, and ignores the flags that determined them.
 Result<void> resolve_directories(const ServeOptions& options, env::Env& env, ServerConfig& config) {
-  const bool apart = !options.wal_dir.empty();
-  config.node_directory = env::join(apart ? options.wal_dir : options.data_dir, "node");
-  config.store_directory = env::join(options.data_dir, "store");
-  if (apart) {
+  config.node_directory = node_folder(options.data_dir, options.wal_dir);
+  config.store_directory = store_folder(options.data_dir);
+  if (!options.wal_dir.empty()) {
     QUORATE_RETURN_IF_ERROR(check_log(options, env.files(), config));
   }
   // An interrupted first start does not count: the next start is a first start again.
@@ -217,6 +218,7 @@ Result<void> resolve_directories(const ServeOptions& options, env::Env& env, Ser
   QUORATE_RETURN_IF_ERROR(check_token(options, env.files()));
   const auto identity = wal::DataDirectory::read_identity(env.files(), config.node_directory);
   QUORATE_RETURN_IF_ERROR(identity);
+  QUORATE_RETURN_IF_ERROR(check_origin(config.store_directory, config.node_directory, env.files()));
   config.self = identity->node;
   config.cluster = identity->cluster;
   return check_owner(options, env.files());
@@ -224,11 +226,11 @@ Result<void> resolve_directories(const ServeOptions& options, env::Env& env, Ser
 
 // Returns the path of the file that prevents a removed member from starting again.
 std::string removal_marker_path(const ServeOptions& options) {
-  return env::join(options.data_dir, "removed");
+  return env::join(member_folder(options.data_dir), "removed");
 }
 
 Result<void> check_restore_is_complete(const ServeOptions& options, env::Files& files) {
-  if (!files.exists(env::join(options.data_dir, kRestoringFolder))) {
+  if (!files.exists(env::join(member_folder(options.data_dir), kRestoringFolder))) {
     return {};
   }
   return invalid(
@@ -522,8 +524,8 @@ Result<void> make_directories(env::Files& files, const std::string& path) {
   return {};
 }
 
-Result<void> store_peer_scheme(const std::string& folder, bool uses_tls, env::Files& files) {
-  const std::string path = env::join(folder, kPeerTlsMarker);
+Result<void> store_peer_scheme(const std::string& data_dir, bool uses_tls, env::Files& files) {
+  const std::string path = env::join(member_folder(data_dir), kPeerTlsMarker);
   if (files.exists(path) == uses_tls) {
     return {};
   }
@@ -532,7 +534,7 @@ Result<void> store_peer_scheme(const std::string& folder, bool uses_tls, env::Fi
 
 Result<void> create_data_directory(const ServeOptions& options, const ServerConfig& config,
                                    env::Env& env) {
-  QUORATE_RETURN_IF_ERROR(make_directories(env.files(), options.data_dir));
+  QUORATE_RETURN_IF_ERROR(make_directories(env.files(), member_folder(options.data_dir)));
   if (!options.wal_dir.empty()) {
     QUORATE_RETURN_IF_ERROR(make_directories(env.files(), options.wal_dir));
   }
@@ -542,13 +544,13 @@ Result<void> create_data_directory(const ServeOptions& options, const ServerConf
   return env::replace(env.files(), token_path(options), options.initial_cluster_token);
 }
 
-Result<void> store_member_name(const std::string& folder, const std::string& name,
+Result<void> store_member_name(const std::string& data_dir, const std::string& name,
                                env::Files& files) {
-  const auto noted = env::read_all(files, name_path(folder), kMaxTextBytes);
+  const auto noted = env::read_all(files, name_path(data_dir), kMaxTextBytes);
   if (noted && noted.value() == name) {
     return {};
   }
-  return env::replace(files, name_path(folder), name);
+  return env::replace(files, name_path(data_dir), name);
 }
 
 Result<ServerConfig> make_server_config(const ServeOptions& options, env::Env& env) {

@@ -12,6 +12,7 @@
 #include "quorate/types.h"
 #include "runtime/common/members.h"
 #include "runtime/runtime.h"
+#include "server/config/member_folder.h"
 #include "server/config/serve_options.h"
 #include "server/http/options.h"
 
@@ -66,14 +67,14 @@ Result<void> check_ports(const ServerConfig& config, env::Env& env);
 // a killed process may have just created some of them, so this also syncs the existing ones.
 Result<void> make_directories(env::Files& files, const std::string& path);
 
-// A data directory contains this folder until its restore is complete. make_server_config() refuses
-// such a directory.
+// The folder `member` contains this folder until its restore is complete. make_server_config()
+// refuses such a directory.
 inline constexpr const char* kRestoringFolder = "restoring";
 
-// The data directory contains this file if the members connect with TLS. The log contains only
+// The folder `member` contains this file if the members connect with TLS. The log contains only
 // their addresses, but a migration to etcd needs their URLs.
 inline constexpr const char* kPeerTlsMarker = "peers-use-tls";
-Result<void> store_peer_scheme(const std::string& folder, bool uses_tls, env::Files& files);
+Result<void> store_peer_scheme(const std::string& data_dir, bool uses_tls, env::Files& files);
 
 // Creates the data directory for the first start, with its parents, and stores the cluster's token
 // in it.
@@ -82,7 +83,7 @@ Result<void> create_data_directory(const ServeOptions& options, const ServerConf
 
 // Stores the member's name in the data directory. make_server_config() then notices if another
 // member is started with this directory.
-Result<void> store_member_name(const std::string& folder, const std::string& name,
+Result<void> store_member_name(const std::string& data_dir, const std::string& name,
                                env::Files& files);
 
 // Records in the data directory that its member was removed from the cluster. make_server_config()

@@ -22,6 +22,7 @@ class ServerConfigTest : public testing::Test {
   ServerConfigTest() {
     std::string path = (std::filesystem::temp_directory_path() / "quorate-plan-XXXXXX").string();
     folder = ::mkdtemp(path.data());
+    std::filesystem::create_directory(member_folder(folder));
     options.data_dir = folder;
     options.name = "b";
     options.initial_cluster = "a=http://h:1,b=http://h:2";
@@ -35,11 +36,11 @@ class ServerConfigTest : public testing::Test {
 };
 
 TEST_F(ServerConfigTest, AnInterruptedFirstStartIsRepeated) {
-  std::filesystem::create_directories(folder + "/node/log");
+  std::filesystem::create_directories(folder + "/member/node/log");
   const auto somebodys = make_server_config(options, env);
   ASSERT_FALSE(somebodys.has_value());
   EXPECT_THAT(somebodys.error().message, testing::HasSubstr("it has no identity"));
-  std::ofstream{folder + "/node/identity.new"} << "half of";
+  std::ofstream{folder + "/member/node/identity.new"} << "half of";
   const auto again = make_server_config(options, env);
   ASSERT_TRUE(again.has_value()) << again.error().message;
   EXPECT_TRUE(again.value().is_first_start);
@@ -55,8 +56,8 @@ TEST_F(ServerConfigTest, ListsMayHaveSpacesAfterCommas) {
 TEST_F(ServerConfigTest, TheDirectoryOfAnotherMemberIsRefusedButAMemberMayBeRenamed) {
   ASSERT_TRUE(store_member_name(folder, options.name, env.files()).has_value());
   const wal::Identity identity{ClusterId{1}, NodeId{7}, Incarnation{1}};
-  ASSERT_TRUE(
-      wal::DataDirectory::create(env.files(), folder + "/node", identity, 1U << 14U).has_value());
+  ASSERT_TRUE(wal::DataDirectory::create(env.files(), folder + "/member/node", identity, 1U << 14U)
+                  .has_value());
   EXPECT_TRUE(make_server_config(options, env).has_value());
   const std::string first = options.name;
   options.name = "renamed";
@@ -74,9 +75,9 @@ TEST_F(ServerConfigTest, WalDirMustNotHideTheLogInTheDataDirectory) {
     const wal::Identity identity{ClusterId{1}, NodeId{7}, Incarnation{incarnation}};
     return wal::DataDirectory::create(env.files(), path, identity, 1U << 14U).has_value();
   };
-  ASSERT_TRUE(make(folder + "/node", 1));
+  ASSERT_TRUE(make(folder + "/member/node", 1));
   EXPECT_TRUE(make_server_config(options, env).has_value());
-  options.wal_dir = folder + "/.";
+  options.wal_dir = folder + "/member/.";
   EXPECT_TRUE(make_server_config(options, env).has_value()) << "it is the same folder";
   options.wal_dir = folder + "/disk";
   std::filesystem::create_directory(options.wal_dir);
@@ -87,7 +88,7 @@ TEST_F(ServerConfigTest, WalDirMustNotHideTheLogInTheDataDirectory) {
   ASSERT_TRUE(make(options.wal_dir + "/node", 2));
   EXPECT_FALSE(make_server_config(options, env).has_value()) << "it is the log of another member";
   std::filesystem::remove_all(options.wal_dir + "/node");
-  std::filesystem::rename(folder + "/node", options.wal_dir + "/node");
+  std::filesystem::rename(folder + "/member/node", options.wal_dir + "/node");
   EXPECT_TRUE(make_server_config(options, env).has_value());
 }
 

@@ -152,6 +152,8 @@ Result<void> Member::open() {
   make_services(*trace);
   QUORATE_RETURN_IF_ERROR(open_runtime(std::move(runtime)));
   QUORATE_RETURN_IF_ERROR(
+      record_origin(config_.store_directory, config_.node_directory, env_.files()));
+  QUORATE_RETURN_IF_ERROR(
       store_peer_scheme(options_.data_dir, config_.peer_tls != nullptr, env_.files()));
   return store_member_name(options_.data_dir, options_.name, env_.files());
 }
@@ -399,7 +401,7 @@ Result<void> Member::run_checks(const Result<Status>& status) {
 
 void Member::measure_resources() {
   std::map<std::string, std::uint64_t> free_bytes;
-  if (const auto free = env_.files().free_bytes(options_.data_dir)) {
+  if (const auto free = env_.files().free_bytes(member_folder(options_.data_dir))) {
     disk_ = DiskSpace{*free, disk_reserve_};
     free_bytes["store"] = *free;
   }

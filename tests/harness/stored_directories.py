@@ -58,7 +58,7 @@ def save(server, path):
 
 def check(server, path):
     # The store and the snapshot can replace each other, which would hide that one of them is unreadable.
-    for without in None, "store", "node/snapshots/1":
+    for without in None, "member/store", "member/node/snapshots/1":
         with tempfile.TemporaryDirectory() as folder, Cluster(server, folder) as cluster, tarfile.open(path) as archive:
             archive.extractall(folder)
             print(f"{path.name}, deleted: {without}")

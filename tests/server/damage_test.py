@@ -103,11 +103,13 @@ def test_a_member_with_other_keys_does_not_start_and_the_others_do(cluster, fold
     a, b, c = members = cluster.define("abc")
     stores = {}
     while (position := write_and_stop(members, f"value {len(stores)}")) not in stores:
-        stores[position] = (c.data / "store").rename(folder / f"store-{len(stores)}")
+        stores[position] = (c.data / "member/store").rename(folder / f"store-{len(stores)}")
         for name in "abc":
             shutil.rmtree(folder / name)
-    shutil.rmtree(c.data / "store")
-    stores[position].rename(c.data / "store")
+    shutil.rmtree(c.data / "member/store")
+    stores[position].rename(c.data / "member/store")
+    assert c.run_until_exit() == 1 and "different origins" in c.log()
+    (c.data / "member/store/origin").unlink()
     for member in members:
         member.flags.append("--experimental-initial-corrupt-check")
     cluster.start(a, b)
@@ -145,7 +147,7 @@ def damage_a_value(member):
     mark = "abcdefghijklmnopqrstuvwxyz"  # a text that compression does not change
     member.put("k", mark)
     member.call("maintenance/defragment")  # writes the key to a file
-    assert change_a_byte(member.data / "store", mark.encode())
+    assert change_a_byte(member.data / "member/store", mark.encode())
     return mark
 
 

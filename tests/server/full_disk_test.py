@@ -30,7 +30,7 @@ def put_large_value(member):
 def start_with_spare_segments(cluster, disk):
     member = cluster.start_single("--quota-backend-bytes=-1")
     resize(disk, "220m")
-    until(lambda: list(disk.glob("node/log/spare-*")))
+    until(lambda: list(disk.glob("member/node/log/spare-*")))
     return member
 
 

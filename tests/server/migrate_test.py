@@ -86,7 +86,7 @@ def test_no_write_is_lost_if_a_follower_stops_early_under_load(cluster, migratio
             refused(migration.try_step("prepare", late, "--to", new), "is in use")
             for member in (late, leader):
                 member.stop(signal.SIGTERM if old == "etcd" else signal.SIGKILL)
-        parts = ["member"] if old == "etcd" else ["node", "store"]
+        parts = ["member"] if old == "etcd" else ["member/node", "member/store"]
         before = digests(leader.data, *parts)
         cannot_start(migration, new, leader, f"migrate prepare --data-dir {leader.data}`" if old == "etcd" else "")
         states = dict(zip(cluster.members, migration.prepare(new)))
@@ -235,6 +235,38 @@ def test_serve_imports_only_a_fresh_restore(cluster, folder, migration):
     migration.start("etcd", a, b)
     cluster.kill()
     cannot_start(migration, "quorate", a, "quorate migrate prepare")
+
+
+def test_scripts_can_swap_or_delete_the_folder_member(quorate, folder, migration, member):
+    def swap(tool):
+        """Restores the backup into another directory, and moves only its folder `member`."""
+        member.program = tool
+        output_of(*member.restore_command(folder / "backup"), f"--data-dir={folder}/new")
+        shutil.rmtree(member.data / "member")
+        (folder / "new/member").rename(member.data / "member")
+
+    def check_and_ruin(expected):
+        migration.start("quorate")
+        assert keys(member) == expected
+        member.put("ruined", "v")
+        member.stop()
+        cannot_start(migration, "etcd", member)
+
+    migration.export(migration.prepare("quorate"))
+    migration.convert()
+    check_and_ruin({"k"})
+    swap(quorate)
+    refused(migration.try_step("undo", member), "has already run")
+    check_and_ruin({"k"})
+    swap("etcd")
+    check_and_ruin({"k"})
+    shutil.rmtree(member.data / "member")
+    member.program = quorate
+    output_of(*member.restore_command(folder / "backup"))
+    check_and_ruin({"k"})
+    shutil.rmtree(member.data / "member")
+    check_and_ruin(set())
+    assert sorted(os.listdir(member.data)) == ["before-migration-1", "before-migration-2", "member", "migration", "migration.lock"]
 
 
 def test_etcd_does_not_start_empty_on_a_new_member_or_a_fresh_restore_of_quorate(quorate, cluster, folder, migration):

@@ -49,7 +49,7 @@ def test_a_snapshot_of_one_member_is_restored_as_three(cluster, snapshot):
 
     # A member that has lost its store starts from the snapshot in its log.
     z.stop()
-    shutil.rmtree(z.data / "store")
+    shutil.rmtree(z.data / "member/store")
     z.start()
     assert (z.get("new"), z.get("k99")) == ("1", "v" * 500 + "299")
 
@@ -61,6 +61,18 @@ def test_a_restore_supports_wal_dir_and_ignores_flags_for_etcds_database(cluster
     assert member.get("k99") == "v" * 500 + "299"
 
 
+def test_a_restore_that_replaces_only_the_folder_member_needs_its_own_log(cluster, folder, snapshot):
+    member, = cluster.start_new("x", f"--wal-dir={folder}/log")
+    member.stop()
+    shutil.rmtree(member.data / "member")
+    output_of(*member.restore_command(snapshot), f"--wal-dir={folder}/new-log")
+    assert not member.try_start() and "different origins" in member.log()
+    shutil.rmtree(folder / "log")
+    (folder / "new-log").rename(folder / "log")
+    member.start()
+    assert member.get("k99") == "v" * 500 + "299"
+
+
 def test_a_killed_restore_is_either_marked_or_complete(cluster, snapshot):
     """Kills a restore at each of its calls of fsync. Each restore finds the leftovers of the one before."""
     member, = cluster.define("x")
@@ -68,10 +80,10 @@ def test_a_killed_restore_is_either_marked_or_complete(cluster, snapshot):
     for count in itertools.count(1):
         done = run("strace", "-e", "trace=fsync", "-e", f"inject=fsync:signal=KILL:when={count}", *member.restore_command(snapshot))
         assert done.returncode == -signal.SIGKILL, done.stderr
-        if (member.data / "restoring").exists():
+        if (member.data / "member/restoring").exists():
             marked += 1
             assert "has not finished" in run(*member.command()).stderr
-        elif list(member.data.glob("*")):
+        elif list(member.data.glob("member/*")):
             break
     assert marked > 5
     member.start()

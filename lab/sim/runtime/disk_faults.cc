@@ -173,7 +173,8 @@ void DiskFaults::corrupt_recent_entry(Random& random) {
   SimulatedDisk copy{1};
   const auto read_log = [&copy] {
     // A server keeps the directory of its node inside of its data directory.
-    const char* const directory = copy.files().exists("/data/node") ? "/data/node" : "/data";
+    const char* const directory =
+        copy.files().exists("/data/member") ? "/data/member/node" : "/data";
     const auto identity = wal::DataDirectory::read_identity(copy.files(), directory);
     return identity ? wal::Recovery::read(copy.files(), wal::DataDirectory::log_of(directory),
                                           identity.value(), env::OpenMode::kRead, {})

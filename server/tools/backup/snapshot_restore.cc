@@ -11,6 +11,7 @@
 #include "server/config/server_config.h"
 #include "server/store/rocks/rocks_engine.h"
 #include "server/store/store.h"
+#include "server/tools/migrate/directory.h"
 #include "wal/snapshot_store.h"
 #include "wal/wal.h"
 
@@ -25,22 +26,31 @@ constexpr LogPosition kSnapshotPosition{Index{1}, Term{1}};
 // restored files unless commit() was called.
 class RestoreTarget {
  public:
-  RestoreTarget(env::Files& files, std::string path) : files_(files), path_(std::move(path)) {}
+  // The files are written to `path`, which is `directory` or its folder `member`.
+  RestoreTarget(env::Files& files, std::string directory, std::string path)
+      : files_(files), directory_(std::move(directory)), path_(std::move(path)) {}
   RestoreTarget(const RestoreTarget&) = delete;
   RestoreTarget& operator=(const RestoreTarget&) = delete;
   ~RestoreTarget() {
     // If a step fails, the mark stays, and the next restore removes the remaining files.
-    if (lock_ != nullptr && clear() && env::remove_all(files_, mark()) && created_) {
-      (void)files_.remove(path_);
+    if (lock_ != nullptr && clear() && env::remove_all(files_, mark())) {
+      for (const std::string& folder : created_) {
+        (void)files_.remove(folder);
+      }
     }
   }
 
   // Marks and locks the directory, and removes the files of an interrupted restore.
   Result<void> begin(std::string_view flag) {
     if (!files_.exists(mark())) {
-      created_ = !files_.exists(path_);
+      for (const std::string& folder : {path_, directory_}) {
+        if (files_.exists(folder)) {
+          QUORATE_RETURN_IF_ERROR(check_empty(flag, folder));
+        } else {
+          created_.push_back(folder);
+        }
+      }
       QUORATE_RETURN_IF_ERROR(make_directories(files_, path_));
-      QUORATE_RETURN_IF_ERROR(check_empty(flag));
       QUORATE_RETURN_IF_ERROR(files_.make_directory(mark()));
     }
     auto lock = files_.lock(env::join(mark(), "lock"));
@@ -61,15 +71,17 @@ class RestoreTarget {
   [[nodiscard]] std::string store() const { return env::join(path_, "store"); }
 
  private:
-  Result<void> check_empty(std::string_view flag) {
-    const auto entries = files_.list(path_);
+  // Accepts the files of a migration, because a script that deletes `member` does not know them.
+  Result<void> check_empty(std::string_view flag, const std::string& folder) {
+    const auto entries = files_.list(folder);
     QUORATE_RETURN_IF_ERROR(entries);
     for (const env::DirectoryEntry& entry : *entries) {
-      if (entry.name != "lost+found") {
+      if (entry.name != "lost+found" && entry.name != "member" &&
+          !migrate::is_left_by_migration(entry.name)) {
         return invalid(
             fmt::format("{}: {} is not empty, because it contains '{}'; move its content away, or "
                         "give another directory",
-                        flag, path_, entry.name));
+                        flag, folder, entry.name));
       }
     }
     return {};
@@ -78,7 +90,8 @@ class RestoreTarget {
   Result<void> clear() {
     QUORATE_RETURN_IF_ERROR(env::remove_all(files_, scratch()));
     QUORATE_RETURN_IF_ERROR(env::remove_all(files_, node()));
-    for (const char* name : {"name", "name.new", "store"}) {
+    QUORATE_RETURN_IF_ERROR(env::remove_all(files_, store()));
+    for (const char* name : {"name", "name.new"}) {
       if (const std::string file = env::join(path_, name); files_.exists(file)) {
         QUORATE_RETURN_IF_ERROR(files_.remove(file));
       }
@@ -87,8 +100,9 @@ class RestoreTarget {
   }
 
   env::Files& files_;
+  std::string directory_;
   std::string path_;
-  bool created_ = false;
+  std::vector<std::string> created_;
   std::unique_ptr<env::FileLock> lock_;
 };
 
@@ -136,19 +150,22 @@ Result<RestoredMember> restore_node(env::Env& env, const RestoreOptions& options
 }
 
 Result<RestoredMember> restore_directories(env::Env& env, const RestoreOptions& options) {
-  RestoreTarget data{env.files(), options.data_dir};
+  RestoreTarget data{env.files(), options.data_dir, member_folder(options.data_dir)};
   QUORATE_RETURN_IF_ERROR(data.begin("--data-dir"));
   std::optional<RestoreTarget> log;
-  if (!options.wal_dir.empty() && !env.files().same(options.wal_dir, options.data_dir)) {
-    QUORATE_RETURN_IF_ERROR(log.emplace(env.files(), options.wal_dir).begin("--wal-dir"));
+  if (!options.wal_dir.empty() &&
+      !env.files().same(options.wal_dir, member_folder(options.data_dir))) {
+    QUORATE_RETURN_IF_ERROR(
+        log.emplace(env.files(), options.wal_dir, options.wal_dir).begin("--wal-dir"));
   }
-  auto member = restore_node(env, options, data, log ? log->node() : data.node());
+  const std::string node = node_folder(options.data_dir, options.wal_dir);
+  auto member = restore_node(env, options, data, node);
   QUORATE_RETURN_IF_ERROR(member);
+  // The origin makes a server refuse to start without this log.
+  QUORATE_RETURN_IF_ERROR(record_origin(data.store(), node, env.files()));
   QUORATE_RETURN_IF_ERROR(store_member_name(options.data_dir, options.name, env.files()));
   QUORATE_RETURN_IF_ERROR(env::remove_all(env.files(), data.scratch()));
   if (log) {
-    // This folder makes a server refuse to start without --wal-dir, instead of starting empty.
-    QUORATE_RETURN_IF_ERROR(make_directories(env.files(), data.store()));
     QUORATE_RETURN_IF_ERROR(log->commit());
   }
   QUORATE_RETURN_IF_ERROR(data.commit());

@@ -44,9 +44,9 @@ struct RestoredMember {
   std::int64_t revision = 0;
 };
 
-// Fills the data directory, which must be empty or not exist. It is complete and durable when this
-// function returns. After an error, it is as before. After a crash, it contains the folder
-// `restoring`: then `quorate serve` refuses it, and the next restore begins anew.
+// Fills the data directory, which may contain only the files of a migration. It is complete and
+// durable when this function returns. After an error, it is as before. After a crash, it contains
+// the folder `member/restoring`: then `quorate serve` refuses it, and the next restore begins anew.
 Result<RestoredMember> restore_snapshot(env::Env& env, RestoreOptions options);
 
 // Returns an engine that fails when the disk is full. By default it would wait, and the operator

@@ -88,7 +88,7 @@ TEST_F(SnapshotTest, ARestoredDirectoryHoldsTheKeysAndNoFormerMembers) {
   const auto restored = restore_snapshot(env, options());
   ASSERT_TRUE(restored.has_value()) << restored.error().message;
   EXPECT_EQ(restored.value().revision, 2);
-  const std::string node = (folder / "default" / "node").string();
+  const std::string node = (folder / "default/member/node").string();
   const auto identity = wal::DataDirectory::read_identity(env.files(), node);
   ASSERT_TRUE(identity.has_value());
   EXPECT_EQ(identity.value().node, restored.value().member);
@@ -216,7 +216,17 @@ TEST_F(SnapshotTest, AnEmptyMountPointIsFilledButNotOverwritten) {
   std::filesystem::create_directories(folder / "default/lost+found");
   ASSERT_TRUE(restore_snapshot(env, options()).has_value());
   EXPECT_THAT(restore_snapshot(env, options()).error().message, HasSubstr("is not empty"));
-  EXPECT_TRUE(std::filesystem::exists(folder / "default/node/identity"));
+  EXPECT_TRUE(std::filesystem::exists(folder / "default/member/node/identity"));
+}
+
+TEST_F(SnapshotTest, OnlyTheFilesOfAMigrationMayRemainInTheDirectory) {
+  std::filesystem::create_directories(folder / "default/before-migration-1/member");
+  std::ofstream{folder / "default/migration"} << "phase: CONVERTED";
+  std::ofstream{folder / "default/other"} << "text";
+  EXPECT_THAT(restore_snapshot(env, options()).error().message, HasSubstr("contains 'other'"));
+  EXPECT_FALSE(std::filesystem::exists(folder / "default/member"));
+  std::filesystem::remove(folder / "default/other");
+  EXPECT_TRUE(restore_snapshot(env, options()).has_value());
 }
 
 TEST_F(SnapshotTest, ARunningRestoreExcludesServersAndOtherRestores) {
@@ -243,6 +253,14 @@ TEST_F(SnapshotTest, AMemberWithItsLogElsewhereStartsOnlyWithThisLog) {
   EXPECT_THAT(make_server_config(serving, env).error().message, HasSubstr("--wal-dir"));
   serving.wal_dir = apart.wal_dir;
   EXPECT_FALSE(make_server_config(serving, env).value().is_first_start);
+
+  // A second restore has the same ids.
+  std::filesystem::remove_all(folder / "default/member");
+  apart.wal_dir = (folder / "other/second-log").string();
+  ASSERT_TRUE(restore_snapshot(env, apart).has_value());
+  const auto mixed = make_server_config(serving, env);
+  ASSERT_FALSE(mixed.has_value());
+  EXPECT_THAT(mixed.error().message, HasSubstr("different origins"));
 }
 
 }  // namespace

@@ -194,7 +194,7 @@ Result<void> create_quorate_member(env::Env& env, const SourceFile& source,
   QUORATE_RETURN_IF_ERROR(configuration);
   const std::string& folder = member.paths.data_dir;
   const std::string scratch = env::join(folder, "scratch");
-
+  QUORATE_RETURN_IF_ERROR(server::make_directories(env.files(), server::member_folder(folder)));
   {
     const auto engine = server::engine_for_restore(scratch);
     QUORATE_RETURN_IF_ERROR(engine->open());
@@ -209,6 +209,8 @@ Result<void> create_quorate_member(env::Env& env, const SourceFile& source,
   const auto view = store.view();
   QUORATE_RETURN_IF_ERROR(view);
   QUORATE_RETURN_IF_ERROR(compare(plan, server::summarize(*view)));
+  QUORATE_RETURN_IF_ERROR(server::record_origin(member.paths.quorate_store(),
+                                                member.paths.quorate_node(), env.files()));
   const bool uses_tls = env::Url::parse(member.self.peer_urls(0)).value().uses_tls;
   QUORATE_RETURN_IF_ERROR(server::store_peer_scheme(folder, uses_tls, env.files()));
   return server::store_member_name(folder, member.self.name(), env.files());

@@ -6,6 +6,7 @@
 
 #include <cerrno>
 #include <cstring>
+#include <functional>
 
 #include <fmt/format.h>
 #include <google/protobuf/text_format.h>
@@ -17,6 +18,7 @@ namespace quorate::migrate {
 namespace {
 
 constexpr std::string_view kOldFolderPrefix = "before-migration-";
+constexpr std::string_view kLockFile = "migration.lock";
 constexpr std::uint64_t kMaxJournalBytes = std::uint64_t{1} << 20U;
 constexpr std::string_view kEtcdBlocker =
     "Quorate has put this text here, so that etcd cannot start with stale or no data.\n"
@@ -47,7 +49,7 @@ class BoltLock final : public env::FileLock {
 
 // Moves the selected entries of a folder durably.
 Result<void> move_entries(env::Files& files, const std::string& from, const std::string& to,
-                          bool (*is_selected)(const std::string&)) {
+                          const std::function<bool(const std::string&)>& is_selected) {
   if (!files.exists(from)) {
     return {};
   }
@@ -74,14 +76,15 @@ Result<void> move_files(Program program, env::Files& files, const MemberPaths& f
     QUORATE_RETURN_IF_ERROR(move_entries(files, from.etcd_log(), to.etcd_log(), is_of_etcd));
     return move_entries(files, from.etcd_snapshots(), to.etcd_snapshots(), is_of_etcd);
   }
-  const auto is_of_quorate = [](const std::string& name) {
-    return name == "node" || name == "store" || name == "name" || name == "cluster-token" ||
-           name == server::kPeerTlsMarker;
-  };
   if (!from.wal_dir.empty()) {
-    QUORATE_RETURN_IF_ERROR(move_entries(files, from.wal_dir, to.wal_dir, is_of_quorate));
+    const auto is_log = [](const std::string& name) { return name == "node"; };
+    QUORATE_RETURN_IF_ERROR(move_entries(files, from.wal_dir, to.wal_dir, is_log));
   }
-  return move_entries(files, from.data_dir, to.data_dir, is_of_quorate);
+  const std::string member = server::member_folder(from.data_dir);
+  const auto is_of_quorate = [&](const std::string& name) {
+    return name != "snap" && name != "wal" && !files.same(env::join(member, name), from.wal_dir);
+  };
+  return move_entries(files, member, server::member_folder(to.data_dir), is_of_quorate);
 }
 
 Result<void> remove_folders(env::Files& files, const MemberPaths& paths) {
@@ -112,8 +115,8 @@ std::string MemberPaths::etcd_log() const {
   return wal_dir.empty() ? env::join(data_dir, "member/wal") : wal_dir;
 }
 
-std::string MemberPaths::quorate_node() const {
-  return env::join(wal_dir.empty() ? data_dir : wal_dir, "node");
+bool is_left_by_migration(std::string_view name) {
+  return name == kJournalFile || name == kLockFile || is_old_folder(name);
 }
 
 bool has_data_of(Program program, env::Files& files, const MemberPaths& paths) {
@@ -166,7 +169,7 @@ Result<std::optional<Journal>> read_journal(env::Files& files, const std::string
 
 Result<Directory> Directory::open(env::Files& files, const std::string& data_dir) {
   QUORATE_RETURN_IF_ERROR(files.list(data_dir));
-  auto lock = files.lock(env::join(data_dir, "migration.lock"));
+  auto lock = files.lock(env::join(data_dir, kLockFile));
   QUORATE_RETURN_IF_ERROR(lock);
   const auto journal = read_journal(files, data_dir);
   QUORATE_RETURN_IF_ERROR(journal);

@@ -5,6 +5,7 @@
 //       migration            the journal (migration.proto), written before each phase
 //       before-migration-N/  the old files, as a complete data directory
 //       migration-work/      the new files until they are complete, and temporary files
+//       member/              the files of the program that can start (config/member_folder.h)
 //       member/snap/db       etcd's database, or else a short text with which etcd fails to start
 //
 // With --wal-dir, that directory gets the two folders as well. At most one program can start at any
@@ -20,6 +21,7 @@
 
 #include "base/result.h"
 #include "env/files.h"
+#include "server/config/member_folder.h"
 #include "server/proto/migration.pb.h"
 
 namespace quorate::migrate {
@@ -42,10 +44,12 @@ struct MemberPaths {
   [[nodiscard]] std::string etcd_snapshots() const { return env::join(data_dir, "member/snap"); }
   [[nodiscard]] std::string etcd_database() const { return env::join(etcd_snapshots(), "db"); }
   [[nodiscard]] std::string etcd_log() const;
-  [[nodiscard]] std::string quorate_store() const { return env::join(data_dir, "store"); }
-  [[nodiscard]] std::string quorate_node() const;
+  [[nodiscard]] std::string quorate_store() const { return server::store_folder(data_dir); }
+  [[nodiscard]] std::string quorate_node() const { return server::node_folder(data_dir, wal_dir); }
 };
 
+// Returns whether a migration leaves an entry with this name in a --data-dir or --wal-dir.
+bool is_left_by_migration(std::string_view name);
 bool has_data_of(Program program, env::Files& files, const MemberPaths& paths);
 // Makes etcd fail to start with this directory of Quorate, in which it would otherwise begin with
 // an empty store. Never replaces a database.

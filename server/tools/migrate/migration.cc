@@ -39,8 +39,24 @@ Error unfinished(const Journal& journal, const std::string& data_dir) {
                   data_dir, name_of(other_program(journal.from())), next));
 }
 
-// Opens a directory with a journal. Refuses data that something else has put there since the last
-// step, because the next step would overwrite it.
+// Refuses data that something else has put into the directory since the last step, because the next
+// step would overwrite it.
+Result<void> check_no_other_data(env::Files& files, const Directory& directory) {
+  for (const Program program : {ETCD, QUORATE}) {
+    const bool must_be_absent =
+        directory.is_in(Journal::PREPARED) ||
+        (directory.is_in(Journal::CONVERTED) && program == directory.journal().from());
+    if (must_be_absent && has_data_of(program, files, directory.live())) {
+      return invalid(
+          fmt::format("{} has received other data of {} since `quorate migrate prepare`; move this "
+                      "data away first",
+                      directory.live().data_dir, name_of(program)));
+    }
+  }
+  return {};
+}
+
+// Opens a directory with a journal.
 Result<Directory> open_begun(env::Files& files, const std::string& data_dir) {
   auto directory = Directory::open(files, data_dir);
   QUORATE_RETURN_IF_ERROR(directory);
@@ -48,17 +64,7 @@ Result<Directory> open_begun(env::Files& files, const std::string& data_dir) {
     return invalid(fmt::format(
         "no migration of {} has begun; `quorate migrate prepare` is the first step", data_dir));
   }
-  for (const Program program : {ETCD, QUORATE}) {
-    const bool must_be_absent =
-        directory->is_in(Journal::PREPARED) ||
-        (directory->is_in(Journal::CONVERTED) && program == directory->journal().from());
-    if (must_be_absent && has_data_of(program, files, directory->live())) {
-      return invalid(
-          fmt::format("{} has received other data of {} since `quorate migrate prepare`; move this "
-                      "data away first",
-                      data_dir, name_of(program)));
-    }
-  }
+  QUORATE_RETURN_IF_ERROR(check_no_other_data(files, *directory));
   return directory;
 }
 
@@ -194,16 +200,20 @@ Result<void> fill(env::Env& env, Directory& directory, const SourceFile& source,
   return directory.install(member.cluster);
 }
 
-// Returns the last index in the log of a converted member.
-Result<std::uint64_t> last_index_of(Program program, env::Files& files, const MemberPaths& paths) {
-  if (program == ETCD) {
-    return read_etcd_log(files, paths.etcd_log()).transform([](const EtcdLog& log) {
-      return log.last_index();
-    });
+// Returns whether the member is as the conversion has left it. It is not if it has run, or if a
+// restore has replaced the folder `member`.
+Result<bool> is_freshly_converted(env::Files& files, const Directory& directory) {
+  const auto is_fresh = [&](std::uint64_t cluster, std::uint64_t last_index) {
+    return cluster == directory.journal().new_cluster() && last_index <= kFirstSnapshotIndex;
+  };
+  if (directory.journal().from() == QUORATE) {
+    const auto log = read_etcd_log(files, directory.live().etcd_log());
+    QUORATE_RETURN_IF_ERROR(log);
+    return is_fresh(log->identity.cluster(), log->last_index());
   }
-  const auto member = StoppedMember::open(files, paths);
+  const auto member = StoppedMember::open(files, directory.live());
   QUORATE_RETURN_IF_ERROR(member);
-  return member->state().last_index;
+  return is_fresh(member->cluster().value(), member->state().last_index);
 }
 
 // ---- Serving
@@ -213,6 +223,18 @@ Error needs_migration(const MemberPaths& paths) {
       fmt::format("--data-dir: {} is a data directory of etcd. To convert it, stop all members, "
                   "and run `{}` on each host, which prints the next step",
                   paths.data_dir, prepare_command(ETCD, paths)));
+}
+
+// The files of a member are directly in the data directory, and not in its folder `member`.
+Error misplaced_files(env::Files& files, const MemberPaths& paths) {
+  if (files.exists(env::join(paths.data_dir, "snap/db"))) {
+    return invalid(fmt::format("--data-dir: {} is the folder `member`; give the directory above it",
+                               paths.data_dir));
+  }
+  return invalid(fmt::format(
+      "--data-dir: {0} has the layout of a development build; move its entries node, store, name, "
+      "cluster-token, peers-use-tls and removed into {0}/member",
+      paths.data_dir));
 }
 
 Result<void> prepare_restored(env::Files& files, Directory& directory, const MemberPaths& paths) {
@@ -240,6 +262,7 @@ Result<void> import_restored(env::Env& env, const MemberPaths& paths, server::Lo
   if (!directory->is_in(Journal::PREPARED)) {
     return {};
   }
+  QUORATE_RETURN_IF_ERROR(check_no_other_data(env.files(), *directory));
   log.info("importing the snapshot that etcd's tools have restored",
            {{"data-dir", paths.data_dir}, {"old-files", directory->old().data_dir}});
   auto database = SourceFile::open(env.files(), directory->old().etcd_database(),
@@ -261,9 +284,10 @@ Result<void> check_has_only(Program program, env::Files& files, const MemberPath
       return {};
     }
     return invalid(
-        fmt::format("{0} contains data of both etcd and Quorate. To use etcd's, move everything "
-                    "except {0}/member away, including {1}; to use Quorate's, move {0}/member away",
-                    paths.data_dir, paths.quorate_node()));
+        fmt::format("{} contains data of both etcd and Quorate. To use etcd's, move {} and {} "
+                    "away; to use Quorate's, move {} and {}/*.wal away",
+                    paths.data_dir, paths.quorate_store(), paths.quorate_node(),
+                    paths.etcd_snapshots(), paths.etcd_log()));
   }
   if (has_other) {
     return invalid(fmt::format(
@@ -411,9 +435,9 @@ Result<Program> undo(env::Files& files, const std::string& data_dir) {
   if (directory->is_in(Journal::CONVERTED)) {
     lock = lock_out(to, files, directory->live());
     QUORATE_RETURN_IF_ERROR(lock);
-    const auto last = last_index_of(to, files, directory->live());
-    QUORATE_RETURN_IF_ERROR(last);
-    if (*last > kFirstSnapshotIndex) {
+    const auto is_fresh = is_freshly_converted(files, *directory);
+    QUORATE_RETURN_IF_ERROR(is_fresh);
+    if (!*is_fresh) {
       return invalid(fmt::format(
           "{} has already run with {}, and the old files lack its writes; to return to {} with all "
           "writes, begin with `{}` on each host",
@@ -430,6 +454,10 @@ Result<Program> undo(env::Files& files, const std::string& data_dir) {
 }
 
 Result<void> make_servable(env::Env& env, const MemberPaths& paths, server::Logger& log) {
+  if (env.files().exists(env::join(paths.data_dir, "store/live")) ||
+      (paths.wal_dir.empty() && env.files().exists(env::join(paths.data_dir, "node/identity")))) {
+    return misplaced_files(env.files(), paths);
+  }
   const auto journal = read_journal(env.files(), paths.data_dir);
   QUORATE_RETURN_IF_ERROR(journal);
   const bool is_unfinished = *journal && (*journal)->phase() != Journal::CONVERTED;

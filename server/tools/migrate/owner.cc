@@ -65,10 +65,9 @@ struct PathCheck {
 Result<Owner> find_sole_owner(const MemberPaths& paths, uid_t administrator) {
   struct stat file{};
   const auto exists = [&](const std::string& path) { return ::stat(path.c_str(), &file) == 0; };
-  const std::string member = env::join(paths.data_dir, "member");
-  const std::string name = env::join(paths.data_dir, "name");
+  const std::string member = server::member_folder(paths.data_dir);
   // The directory comes last, because it can be a mount point that belongs to root.
-  if (!exists(member) && !exists(name) && !exists(paths.data_dir)) {
+  if (!exists(member) && !exists(paths.data_dir)) {
     return env::refused("examine", paths.data_dir, errno);
   }
   const PathCheck trusted{{file.st_uid, file.st_gid}, administrator};
@@ -76,7 +75,7 @@ Result<Owner> find_sole_owner(const MemberPaths& paths, uid_t administrator) {
   if (!paths.wal_dir.empty()) {
     QUORATE_RETURN_IF_ERROR(trusted.check(paths.wal_dir));
   }
-  for (const std::string& path : {member, name, env::join(paths.data_dir, kJournalFile)}) {
+  for (const std::string& path : {member, env::join(paths.data_dir, kJournalFile)}) {
     if (exists(path)) {
       QUORATE_RETURN_IF_ERROR(trusted.check(path));
     }

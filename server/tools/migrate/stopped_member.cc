@@ -74,7 +74,7 @@ class UnchangedFiles final : public env::Files {
 Result<void> copy_store(const std::string& from, const std::string& to) {
   namespace fs = std::filesystem;
   try {
-    fs::create_directory(to);
+    fs::create_directories(to);
     for (const fs::directory_entry& entry : fs::recursive_directory_iterator{from}) {
       const fs::path copy = to / entry.path().lexically_relative(from);
       if (entry.is_directory()) {
@@ -106,6 +106,7 @@ Result<StoppedMember> StoppedMember::open(env::Files& files, const MemberPaths& 
   member.paths_ = paths;
   const auto identity = wal::DataDirectory::read_identity(files, paths.quorate_node());
   QUORATE_RETURN_IF_ERROR(identity);
+  QUORATE_RETURN_IF_ERROR(server::check_origin(paths.quorate_store(), paths.quorate_node(), files));
   auto directory = wal::DataDirectory::open(*member.files_, paths.quorate_node(), identity->cluster,
                                             identity->node);
   QUORATE_RETURN_IF_ERROR(directory);
@@ -123,7 +124,8 @@ Result<StoppedMember> StoppedMember::open(env::Files& files, const MemberPaths& 
 
 MemberState StoppedMember::state() const {
   constexpr std::uint64_t kMaxNameBytes = 4096;
-  const auto name = env::read_all(*files_, env::join(paths_.data_dir, "name"), kMaxNameBytes);
+  const auto name = env::read_all(
+      *files_, env::join(server::member_folder(paths_.data_dir), "name"), kMaxNameBytes);
   MemberState state;
   state.name = name ? *name : "";
   state.id = log_->directory().identity().node.value();
@@ -183,7 +185,8 @@ Result<void> StoppedMember::apply_log(kv::Store& store, Index after) {
 std::vector<migrationpb::Member> StoppedMember::members(const kv::Store& store) const {
   Status status;
   status.configuration = configuration_;
-  const bool uses_tls = files_->exists(env::join(paths_.data_dir, server::kPeerTlsMarker));
+  const bool uses_tls =
+      files_->exists(env::join(server::member_folder(paths_.data_dir), server::kPeerTlsMarker));
   std::vector<migrationpb::Member> members;
   for (const etcdserverpb::Member& each : server::members_of(status, store.settings(), uses_tls)) {
     migrationpb::Member& member = members.emplace_back();

@@ -1,0 +1,52 @@
+#include "server/config/member_folder.h"
+
+#include <fmt/format.h>
+
+#include "server/config/server_config.h"
+#include "wal/data_directory.h"
+
+namespace quorate::server {
+namespace {
+
+std::string origin_path(const std::string& store) { return env::join(store, "origin"); }
+
+// The ids are not enough: a cluster that is founded or restored again has the same ones.
+Result<std::string> origin_of(const std::string& node, env::Files& files) {
+  const auto identity = wal::DataDirectory::read_identity(files, node);
+  QUORATE_RETURN_IF_ERROR(identity);
+  return fmt::format("member {:x} of cluster {:x}, incarnation {:x}\n", identity->node.value(),
+                     identity->cluster.value(), identity->incarnation.value());
+}
+
+}  // namespace
+
+Result<void> record_origin(const std::string& store, const std::string& node, env::Files& files) {
+  if (files.exists(origin_path(store))) {
+    return {};
+  }
+  const auto origin = origin_of(node, files);
+  QUORATE_RETURN_IF_ERROR(origin);
+  QUORATE_RETURN_IF_ERROR(make_directories(files, store));
+  return env::replace(files, origin_path(store), *origin);
+}
+
+Result<void> check_origin(const std::string& store, const std::string& node, env::Files& files) {
+  constexpr std::uint64_t kMaxOriginBytes = 4096;
+  if (!files.exists(origin_path(store))) {
+    return {};
+  }
+  const auto recorded = env::read_all(files, origin_path(store), kMaxOriginBytes);
+  QUORATE_RETURN_IF_ERROR(recorded);
+  const auto origin = origin_of(node, files);
+  QUORATE_RETURN_IF_ERROR(origin);
+  if (*recorded != *origin) {
+    return invalid(fmt::format(
+        "the store {} and the log {} have different origins. A restore must replace both the "
+        "folder `member` and the contents of --wal-dir. To continue with this log instead, move "
+        "the store away",
+        store, node));
+  }
+  return {};
+}
+
+}  // namespace quorate::server
