@@ -106,14 +106,16 @@ groups:
 
       # A member frees its spare files when the disk is full, so the gauge may soon return to 0.
       - alert: QuorateDiskFull
-        expr: max_over_time(quorate_store_disk_full{job=~"quorate.*"}[5m]) == 1
+        expr: |
+          max_over_time(quorate_store_disk_full{job=~"quorate.*"}[5m]) == 1
+          or max_over_time(quorate_log_disk_full{job=~"quorate.*"}[5m]) == 1
         labels:
           severity: critical
         annotations:
-          summary: "The disk of the store of {{ $labels.instance }} is full."
+          summary: "A disk of {{ $labels.instance }} is full."
           runbook: docs/server/monitoring.md#quoratediskfull
 
-      # By default, the quota follows the fullest disk. A quota of 0 means that the store has no limit.
+      # By default, the quota follows the disks of a majority. A quota of 0 means no limit.
       - alert: QuorateQuotaFillingUp
         expr: |
           max by (job) (
@@ -154,12 +156,15 @@ groups:
           runbook: docs/server/monitoring.md#quoratequotaexhausted
 
       - alert: QuorateDiskSpaceLow
-        expr: quorate_disk_free_bytes{job=~"quorate.*"} < 500e6
+        expr: |
+          quorate_disk_free_bytes{job=~"quorate.*"} < 500e6
+          or quorate_disk_free_bytes{job=~"quorate.*", disk="store"}
+          < on (job, instance) group_left () etcd_mvcc_db_total_size_in_bytes{job=~"quorate.*"}
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: "The disk of the {{ $labels.disk }} of {{ $labels.instance }} has less than 500 MB free."
+          summary: "The disk of the {{ $labels.disk }} of {{ $labels.instance }} has little room."
           runbook: docs/server/monitoring.md#quoratediskspacelow
 
       - alert: QuorateNoSpace

@@ -216,7 +216,9 @@ class MemoryBackend final : public Backend {
         request.done(quorate::refused(Refusal::kNotLeader, {}));
         return;
       }
-      handler->second(backend_.self(), request.body, std::move(request.done));
+      // The other members share their handlers, which receive the id of the asked member.
+      handler->second(is_other ? request.member : backend_.self(), request.body,
+                      std::move(request.done));
     }
 
    private:

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <limits>
 #include <utility>
 #include <variant>
 
@@ -11,7 +12,7 @@
 namespace quorate::server {
 namespace {
 
-// The leader ignores a member that has not reported its limit for this time.
+// The leader forgets the limit of a voter that has not reported it for this time.
 constexpr Duration kLimitLifetime = std::chrono::seconds{10};
 // The old files outlast a rewrite while their snapshot is kept for another member. They do not
 // lower the limit for this time.
@@ -34,6 +35,11 @@ struct LimitRequest {
   static constexpr Duration kTimeout = std::chrono::seconds{2};
 };
 void layout(auto& /*io*/, Is<LimitRequest> auto& /*v*/) {}
+
+// Returns the size that a limit or a quota permits.
+std::uint64_t permitted(std::uint64_t bytes) {
+  return bytes == 0 ? std::numeric_limits<std::uint64_t>::max() : bytes;
+}
 
 }  // namespace
 
@@ -68,6 +74,7 @@ void SpaceMonitor::check(const DiskSpace& disk, const Status& raft_status) {
   if (backend_.leader() == backend_.self()) {
     request_limits(raft_status);
   } else {
+    configuration_ = {};
     reports_.clear();
   }
   if (backend_.stats().store_is_full()) {  // the store answers no reads
@@ -77,24 +84,25 @@ void SpaceMonitor::check(const DiskSpace& disk, const Status& raft_status) {
   if (!backend_.has_caught_up() || std::exchange(is_reading_, true)) {
     return;
   }
-  backend_.read_and_continue(Freshness::kImmediate, [this, disk](const rpc::Status& status,
-                                                                 const kv::Store* store) {
-    const auto stored = status.ok() ? std::optional{read_space(*store)} : std::nullopt;
-    return [this, disk, stored] {
-      is_reading_ = false;
-      if (!stored) {
-        return;
-      }
-      if (!is_rewrite_due_ && !was_rewriting_) {
-        is_rewrite_due_ = schedule_.begin_if_due(loop_.now(), stored->sizes, disk);
-      }
-      update_own_limit(disk, stored->sizes.used);
-      reclaim(disk, *stored);
-      if (backend_.leader() == backend_.self() && !reports_.empty() && pending_proposals_ == 0) {
-        enforce_lowest_limit(*stored);
-      }
-    };
-  });
+  backend_.read_and_continue(
+      Freshness::kImmediate, [this, disk](const rpc::Status& status, const kv::Store* store) {
+        const auto stored = status.ok() ? std::optional{read_space(*store)} : std::nullopt;
+        return [this, disk, stored] {
+          is_reading_ = false;
+          if (!stored) {
+            return;
+          }
+          if (!is_rewrite_due_ && !was_rewriting_) {
+            is_rewrite_due_ = schedule_.begin_if_due(loop_.now(), stored->sizes, disk);
+          }
+          update_own_limit(disk, stored->sizes.used);
+          reclaim(disk, *stored);
+          if (backend_.leader() == backend_.self() && !configuration_.voters.empty() &&
+              pending_proposals_ == 0) {
+            enforce_majority_limit(*stored);
+          }
+        };
+      });
 }
 
 void SpaceMonitor::update_own_limit(const DiskSpace& disk, std::uint64_t used) {
@@ -116,6 +124,7 @@ void SpaceMonitor::update_own_limit(const DiskSpace& disk, std::uint64_t used) {
   const bool is_low =
       is_nearly_full(limit, is_low_ ? used + used / 8 : used) || !has_room_again(limit, used);
   if (std::exchange(is_low_, is_low) != is_low) {
+    backend_.stats().set_disk_low(is_low);
     settings_.on_low_space(is_low, disk);
   }
 }
@@ -165,20 +174,20 @@ void SpaceMonitor::replace_snapshot() {
 // ---- The quota and the alarm
 
 void SpaceMonitor::request_limits(const Status& raft_status) {
-  std::vector<NodeId> members = raft_status.configuration.members();
+  configuration_ = raft_status.configuration;
+  std::vector<NodeId> others = configuration_.members();
+  std::erase_if(others,
+                [&](NodeId id) { return id == backend_.self() || !configuration_.is_voter(id); });
   // A member that receives a snapshot uses the room that its limit has left for this purpose.
   for (const PeerStatus& peer : raft_status.peers) {
     if (peer.pace == ProgressState::kSnapshot) {
-      std::erase(members, peer.id);
+      std::erase(others, peer.id);
     }
   }
-  std::erase_if(reports_,
-                [&](const auto& report) { return std::ranges::count(members, report.first) == 0; });
-  for (const NodeId member : members) {
-    reports_.try_emplace(member, ReportedLimit{loop_.now(), std::nullopt});
-    if (member == backend_.self()) {
-      continue;
-    }
+  std::erase_if(reports_, [&](const auto& report) {
+    return report.second.time + kLimitLifetime <= loop_.now();
+  });
+  for (const NodeId member : others) {
     backend_.peers().ask(member, LimitRequest{},
                          [this, member](const Outcome& outcome, const LimitResponse& response) {
                            if (outcome.done() && response.is_known) {
@@ -190,37 +199,47 @@ void SpaceMonitor::request_limits(const Status& raft_status) {
   }
 }
 
-void SpaceMonitor::enforce_lowest_limit(const StoredSpace& stored) {
-  const auto is_below = [](std::uint64_t a, std::uint64_t b) {
-    return a != 0 && (b == 0 || a < b);
+// Returns the highest limit that a majority of the voters has, and the voter that decides it.
+// `assumed` stands for each unknown limit. A joint configuration needs both majorities.
+SpaceMonitor::VoterLimit SpaceMonitor::majority_limit(const SpaceLimit& assumed) const {
+  const auto size_of = [](const VoterLimit& each) { return permitted(each.limit.bytes); };
+  const auto limit_of = [&](const std::vector<NodeId>& voters) {
+    std::vector<VoterLimit> limits;
+    for (const NodeId voter : voters) {
+      const auto report = reports_.find(voter);
+      limits.push_back({voter, report != reports_.end() ? report->second.limit : assumed});
+    }
+    std::ranges::stable_sort(limits, std::greater{}, size_of);
+    return limits[voters.size() / 2];
   };
-  reports_[backend_.self()] = {loop_.now(), own_limit_};
-  SpaceLimit lowest;
-  NodeId fullest;
-  bool knows_all = true;
-  for (const auto& [member, report] : reports_) {
-    if (report.time + kLimitLifetime <= loop_.now()) {
-      continue;
-    }
-    if (!report.limit) {
-      knows_all = false;
-    } else if (is_below(report.limit->bytes, lowest.bytes)) {
-      lowest = *report.limit;
-      fullest = member;
-    }
+  if (configuration_.joint()) {
+    return std::ranges::min(limit_of(configuration_.voters), limit_of(configuration_.old_voters),
+                            {}, size_of);
   }
+  return limit_of(configuration_.voters);
+}
+
+// The limits of silent voters are unknown, so the majority's limit lies between two bounds. The
+// leader acts only if its decision is right for both. So a voter's restart changes nothing.
+void SpaceMonitor::enforce_majority_limit(const StoredSpace& stored) {
+  constexpr SpaceLimit kNoRoom{.bytes = 1};
+  constexpr SpaceLimit kNoLimit{.bytes = 0};
+  reports_[backend_.self()] = {loop_.now(), *own_limit_};
+  const SpaceLimit at_least = majority_limit(kNoRoom).limit;
+  const auto [deciding_voter, at_most] = majority_limit(kNoLimit);
   const std::uint64_t used = stored.sizes.used;
-  const bool is_outdated = lowest.follows_disk ? is_quota_outdated(stored.quota, lowest.bytes, used)
-                                               : stored.quota != lowest.bytes;
-  if (is_outdated && (knows_all || is_below(lowest.bytes, stored.quota))) {
-    propose(kv::QuotaRequest{lowest.bytes});
+  const auto replaces_quota = [&](const SpaceLimit& limit) {
+    return !limit.follows_disk || is_quota_outdated(stored.quota, limit.bytes, used);
+  };
+  if (permitted(at_most.bytes) < permitted(stored.quota) && replaces_quota(at_most)) {
+    propose(kv::QuotaRequest{at_most.bytes});
+  } else if (permitted(at_least.bytes) > permitted(stored.quota) && replaces_quota(at_least)) {
+    propose(kv::QuotaRequest{at_least.bytes});
   }
-  if (!lowest.follows_disk) {
-    return;  // as in etcd, the operator ends the alarm of a fixed quota
-  }
-  if (used > lowest.bytes && !stored.has_alarm) {
-    propose(kv::AlarmRequest{true, {fullest.value(), kv::AlarmKind::kNoSpace}});
-  } else if (knows_all && has_room_again(lowest.bytes, used)) {
+  // As in etcd, the operator ends the alarm of a fixed quota.
+  if (at_most.follows_disk && used > at_most.bytes && !stored.has_alarm) {
+    propose(kv::AlarmRequest{true, {deciding_voter.value(), kv::AlarmKind::kNoSpace}});
+  } else if (at_least.follows_disk && has_room_again(at_least.bytes, used)) {
     for (const kv::Alarm& alarm : stored.automatic_alarms) {
       propose(kv::AlarmRequest{false, alarm});
     }

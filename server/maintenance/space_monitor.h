@@ -1,11 +1,13 @@
 // SpaceMonitor: lets the quota follow the disks, and returns the space of compacted revisions.
 //
 //     each member:  free space -> its limit      (or --quota-backend-bytes)
-//     the leader:   the lowest limit -> commands that set the quota, and raise or end NOSPACE
+//     the leader:   the highest limit that a majority of the voters has
+//                   -> commands that set the quota, and raise or end NOSPACE
 //     each store:   refuses the puts that would exceed the quota
 //
 // The store never looks at a disk, so all members refuse the same puts. It checks each put, so a
-// fast client cannot exceed the quota between two measurements.
+// fast client cannot exceed the quota between two measurements. A member with a lower limit does
+// not stop the others. It continues until its disk is really full, and then waits for room.
 #pragma once
 
 #include <cstdint>
@@ -53,8 +55,12 @@ class SpaceMonitor {
     bool is_clean = false;                    // all compacted changes are removed
   };
   struct ReportedLimit {
-    Instant time;  // of the last answer, or else of the first request
-    std::optional<SpaceLimit> limit;
+    Instant time;
+    SpaceLimit limit;
+  };
+  struct VoterLimit {
+    NodeId voter;
+    SpaceLimit limit;
   };
   enum class Reclaim : std::uint8_t { kIdle, kRunning, kNeedsSnapshot };
 
@@ -64,7 +70,8 @@ class SpaceMonitor {
   void replace_snapshot();
   // ---- Only on the leader
   void request_limits(const Status& raft_status);
-  void enforce_lowest_limit(const StoredSpace& stored);
+  [[nodiscard]] VoterLimit majority_limit(const SpaceLimit& assumed) const;
+  void enforce_majority_limit(const StoredSpace& stored);
   void propose(const kv::Request& request);
 
   env::Executor& loop_;
@@ -72,6 +79,7 @@ class SpaceMonitor {
   Defragmenter& defragmenter_;
   const SpaceSettings settings_;
   std::optional<SpaceLimit> own_limit_;
+  Configuration configuration_;  // has no voters unless this member leads
   std::map<NodeId, ReportedLimit> reports_;
   ReclaimSchedule schedule_{defragmenter_.limits()};
   Reclaim reclaim_ = Reclaim::kIdle;

@@ -26,15 +26,18 @@ class SpaceTest : public ServiceTest {
       env.pass(std::chrono::seconds{1});
     }
   }
-  // Adds member 8, which reports `other_limit`, or does not answer if this is 0.
-  void add_other_member() {
-    backend.configuration().voters.push_back(NodeId{8});
-    backend.others().handle_kind(kSpaceLimitRequest, [this](NodeId, const auto&, const auto& done) {
-      Outcome outcome = done_at({});
-      wire::append(outcome.result, true, other_limit, true);
-      done(other_limit > 0 ? outcome : quorate::refused(Refusal::kTimedOut, ""));
-    });
+  // Adds members 8 and 9. Each reports its entry of `limits`, or does not answer if this is 0.
+  void add_other_members(std::vector<NodeId>& role) {
+    role.insert(role.end(), {NodeId{8}, NodeId{9}});
+    backend.others().handle_kind(
+        kSpaceLimitRequest, [this](NodeId member, const auto&, const auto& done) {
+          const std::uint64_t limit = limits.at(member.value());
+          Outcome outcome = done_at({});
+          wire::append(outcome.result, true, limit, true);
+          done(limit > 0 ? outcome : quorate::refused(Refusal::kTimedOut, ""));
+        });
   }
+  std::uint64_t quota() { return backend.store().settings().quota(); }
   bool put(const std::string& key, std::size_t size) {
     bool is_ok = false;
     backend.propose({{}, kv::PutRequest{key, std::string(size, 'v')}},
@@ -50,7 +53,7 @@ class SpaceTest : public ServiceTest {
     return call<quoratepb::UsageResponse>("/quoratepb.Console/Usage", request).response;
   }
 
-  std::uint64_t other_limit = 1;
+  std::map<std::uint64_t, std::uint64_t> limits{{8, 1}, {9, 1}};
   ImmediateEnv at_once;
   env::Worker worker{at_once};
   Defragmenter defragmenter{at_once, backend};
@@ -91,30 +94,54 @@ TEST_F(SpaceTest, TheAlarmOfAnOperatorRemains) {
   EXPECT_TRUE(has_alarm());
 }
 
-TEST_F(SpaceTest, AFullMemberKeepsTheAlarmUntilItIsDownOrRemoved) {
+TEST_F(SpaceTest, TheQuotaIsTheHighestLimitOfAMajority) {
   put("a", 1);
-  add_other_member();
-  check(1000 * kMegabyte, 20);
-  EXPECT_EQ(backend.store().settings().alarms().at(0).member, 8U);
-  other_limit = 0;
-  check(1000 * kMegabyte, 5);
-  EXPECT_TRUE(has_alarm());
-  check(1000 * kMegabyte, 7);
-  EXPECT_TRUE(put("a", 1));
-  other_limit = 1;
+  add_other_members(backend.configuration().voters);
+  limits[9] = 500 * kMegabyte;
   check(1000 * kMegabyte);
-  EXPECT_TRUE(has_alarm());
-  backend.configuration().voters.pop_back();
-  check(1000 * kMegabyte);
+  EXPECT_EQ(quota(), 500 * kMegabyte);
   EXPECT_FALSE(has_alarm());
+  limits[8] = 2000 * kMegabyte;
+  check(1);
+  EXPECT_EQ(quota(), 500 * kMegabyte);
+  EXPECT_TRUE(put("b", kMegabyte));
+  EXPECT_TRUE(backend.stats().values().disk_is_low);
 }
 
-TEST_F(SpaceTest, ANewLeaderWaitsForTheOtherMembersBeforeItEndsTheAlarm) {
-  propose(kv::AlarmRequest{true, {8, kv::AlarmKind::kNoSpace}});
-  other_limit = 0;
-  add_other_member();
+TEST_F(SpaceTest, TheLimitsOfLearnersDoNotCount) {
+  add_other_members(backend.configuration().learners);
   check(1000 * kMegabyte);
+  EXPECT_EQ(quota(), 1000 * kMegabyte);
+}
+
+TEST_F(SpaceTest, AJointConfigurationHasTheLowerLimitOfItsMajorities) {
+  add_other_members(backend.configuration().old_voters);
+  limits = {{8, 500 * kMegabyte}, {9, 600 * kMegabyte}};
+  check(1000 * kMegabyte);
+  EXPECT_EQ(quota(), 500 * kMegabyte);
+}
+
+TEST_F(SpaceTest, ASilentVoterBesideAFullOneStopsNoPuts) {
+  put("a", 1);
+  add_other_members(backend.configuration().voters);
+  limits[9] = 1000 * kMegabyte;
+  check(1000 * kMegabyte);
+  limits[9] = 0;
+  check(1000 * kMegabyte, 20);
+  EXPECT_TRUE(put("b", kMegabyte));
+}
+
+TEST_F(SpaceTest, TheAlarmOfAFullMajorityEndsOnlyWhenAMajorityReportsRoom) {
+  put("a", 1);
+  add_other_members(backend.configuration().voters);
+  check(1000 * kMegabyte);
+  EXPECT_EQ(backend.store().settings().alarms().at(0).member, 8U);
+  limits[8] = 0;
+  check(1000 * kMegabyte, 20);
   EXPECT_TRUE(has_alarm());
+  limits[9] = 1000 * kMegabyte;
+  check(1000 * kMegabyte);
+  EXPECT_TRUE(put("b", kMegabyte));
 }
 
 TEST_F(SpaceTest, ALargeCompactionLeadsToOneRewrite) {

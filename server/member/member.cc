@@ -2,6 +2,7 @@
 
 #include "server/member/call_trace.h"
 #include "server/member/publishing.h"
+#include "server/member/repair_history.h"
 
 namespace quorate::web {
 std::string_view console_page();  // quorate_embed() in CMakeLists.txt defines it
@@ -149,6 +150,9 @@ Result<void> Member::open() {
   // store buffers about the size of one segment, because each snapshot flushes it.
   disk_reserve_ = std::uint64_t{5} * runtime.log.segment_bytes + runtime.core.log_window_bytes;
   make_backend(runtime.deadline, *trace);
+  const auto repairs = read_repair_history(env_.files(), config_);
+  QUORATE_RETURN_IF_ERROR(repairs);
+  backend_->stats().set_repairs(*repairs);
   make_services(*trace);
   QUORATE_RETURN_IF_ERROR(open_runtime(std::move(runtime)));
   QUORATE_RETURN_IF_ERROR(

@@ -22,7 +22,7 @@ auto if_ok(const std::function<void()>& next, const OnPublished& done) {
 }
 
 // Sets a fixed quota, or the first quota of a cluster, before this member reports that it is ready.
-// The SpaceMonitor of the leader then keeps the quota at the lowest limit of all members.
+// The SpaceMonitor of the leader then keeps the quota at the limit of a majority of the voters.
 void publish_quota(Backend& backend, const ServeOptions& options, std::optional<DiskSpace> disk,
                    const OnPublished& done) {
   backend.read_store(Freshness::kLocal, [&, disk, done](const rpc::Status& read, kv::Store* store) {

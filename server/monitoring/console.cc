@@ -4,6 +4,7 @@
 #include <chrono>
 #include <map>
 #include <optional>
+#include <span>
 #include <utility>
 
 #include "server/cluster/cluster_version.h"
@@ -136,6 +137,21 @@ void describe_caller(OverviewResponse& overview, const kv::Auth& auth, const kv:
   }
 }
 
+// Adds the state of the store and the latest repairs. `date` is in seconds since 1970.
+void describe_repairs(quoratepb::MemberReport& report, const ServerStats::Values& values,
+                      std::int64_t date) {
+  constexpr std::size_t kListedRepairs = 10;
+  report.set_store_faulty(values.store_is_damaged || values.store_differs);
+  report.set_store_under_repair(values.store_is_under_repair);
+  const std::span repairs{values.repairs};
+  for (const Repair& each : repairs.last(std::min(repairs.size(), kListedRepairs))) {
+    quoratepb::Repair& repair = *report.add_repairs();
+    repair.set_kind(std::string{name_of(each.kind)});
+    repair.set_age(static_cast<double>(std::max<std::int64_t>(date - each.date, 0)));
+    repair.set_reason(each.reason);
+  }
+}
+
 void add_member_problems(OverviewResponse& overview) {
   if (overview.leader() == kNoNode.value()) {
     add_problem(overview, Problem::NO_LEADER);
@@ -147,8 +163,14 @@ void add_member_problems(OverviewResponse& overview) {
       add_problem(overview, has_started ? Problem::UNREACHABLE : Problem::NOT_STARTED, id);
     } else if (each.report().disk_full()) {
       add_problem(overview, Problem::DISK_FULL, id);
+    } else if (each.report().store_under_repair()) {
+      add_problem(overview, Problem::STORE_UNDER_REPAIR, id);
     } else if (each.report().stopped()) {
       add_problem(overview, Problem::STOPPED, id);
+    } else if (each.report().store_faulty()) {
+      add_problem(overview, Problem::STORE_FAULTY, id);
+    } else if (each.report().disk_low()) {
+      add_problem(overview, Problem::DISK_LOW, id);
     }
   }
   auto& problems = *overview.mutable_problems();
@@ -294,6 +316,9 @@ Console::Report Console::report(const Result<Status>& raft_status, std::uint32_t
   own.set_term(backend.term().value());
   own.set_applied(backend.applied_index().value());
   own.set_disk_full(backend.stats().disk_is_full());
+  const ServerStats::Values values = backend.stats().values();
+  own.set_disk_low(values.disk_is_low);
+  describe_repairs(own, values, context_.date());
   own.set_stopped(!raft_status || raft_status->at.stopped);
   if (raft_status) {
     const auto lags = lags_of(*raft_status);

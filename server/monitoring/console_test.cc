@@ -120,6 +120,27 @@ TEST_F(ConsoleTest, TheOverviewListsTheMostUrgentProblemFirst) {
                                                Problem::DISK_FULL));
 }
 
+TEST_F(ConsoleTest, TheOverviewShowsTheTroubleOfASingleMember) {
+  using quoratepb::Problem;
+  backend.stats().set_disk_low(true);
+  EXPECT_THAT(problems(), testing::ElementsAre(Problem::DISK_LOW));
+  backend.stats().set_store_damaged();
+  EXPECT_THAT(problems(), testing::ElementsAre(Problem::STORE_FAULTY));
+  backend.stats().set_store_under_repair(true);
+  EXPECT_THAT(problems(), testing::ElementsAre(Problem::STORE_UNDER_REPAIR));
+}
+
+TEST_F(ConsoleTest, AMemberReportsItsLastTenRepairs) {
+  std::vector<Repair> repairs(10, {RepairKind::kStore, 0, ""});
+  repairs.push_back({RepairKind::kJoined, context.date() - 5, "A reason."});
+  backend.stats().set_repairs(repairs);
+  const auto report = overview(0).members(0).report();
+  ASSERT_EQ(report.repairs_size(), 10);
+  EXPECT_EQ(report.repairs(9).kind(), "joined");
+  EXPECT_EQ(report.repairs(9).age(), 5);
+  EXPECT_EQ(report.repairs(9).reason(), "A reason.");
+}
+
 TEST_F(ConsoleTest, ASearchStopsAfterTenThousandKeys) {
   for (int number = 10'000; number <= 20'000; ++number) {
     propose(kv::PutRequest{std::to_string(number), "v"});

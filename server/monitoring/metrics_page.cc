@@ -103,6 +103,18 @@ void add_resources(PrometheusWriter& text, const ServerStats::Resources& resourc
   }
 }
 
+void add_repairs(PrometheusWriter& text, const ServerStats::Values& values) {
+  text.begin("quorate_repairs_total", MetricKind::kCounter,
+             "Repairs that this member has begun by itself, also before its last start.");
+  for (const std::string_view kind : kRepairKindNames) {
+    const auto count = std::ranges::count(values.repairs, kind,
+                                          [](const Repair& each) { return name_of(each.kind); });
+    text.add(static_cast<double>(count), label("kind", std::string{kind}));
+  }
+  text.gauge("quorate_store_under_repair", "1 while this member replaces its store by a copy.",
+             values.store_is_under_repair);
+}
+
 void add_measures(PrometheusWriter& text, NodeId self, const ServerStats::Values& values) {
   text.begin("etcd_disk_wal_fsync_duration_seconds", MetricKind::kHistogram,
              "Duration of fdatasync calls for the log.");
@@ -117,6 +129,8 @@ void add_measures(PrometheusWriter& text, NodeId self, const ServerStats::Values
   }
   text.gauge("quorate_store_disk_full", "1 while the disk of the store is full.",
              values.store_is_full);
+  text.gauge("quorate_log_disk_full", "1 while the disk of the Raft log is full.",
+             values.log_is_full);
   text.gauge("quorate_store_damaged", "1 if this member could not read a table of its store.",
              values.store_is_damaged);
   text.gauge("quorate_store_differs",
@@ -145,6 +159,7 @@ void add_measures(PrometheusWriter& text, NodeId self, const ServerStats::Values
                "Expired leases that this member has revoked as the leader.", values.leases_ended);
   add_peers(text, self, values);
   add_resources(text, values.resources);
+  add_repairs(text, values);
 }
 
 void add_watches(PrometheusWriter& text, const WatchHub::Sizes& sizes) {
@@ -460,13 +475,13 @@ void show(const Sources& from, const rpc::Reply& reply) {
     return;
   }
   from.context.backend.raft_status([from, reply](Result<Status> raft_status) {
-    if (!raft_status) {
+    const ServerStats& stats = from.context.backend.stats();
+    if (!raft_status && !stats.is_fenced()) {
       show_error(reply, raft_status.error().message);
       return;
     }
-    const ServerStats& stats = from.context.backend.stats();
-    if (stats.store_is_full() || stats.is_fenced()) {
-      show_page(from, reply, *raft_status, {});
+    if (!raft_status || stats.store_is_full() || stats.is_fenced()) {
+      show_page(from, reply, raft_status.value_or(Status{}), {});  // a repair has no status
       return;
     }
     from.context.backend.read_and_continue(

@@ -22,7 +22,7 @@ void check(ServiceContext& context, const Answered& answered) {
     answered(response);
   };
   const ServerStats& stats = context.backend.stats();
-  if (stats.store_is_full() || stats.is_damaged_and_not_alone()) {
+  if (stats.disk_is_full() || stats.is_damaged_and_not_alone()) {
     respond(false);
     return;
   }

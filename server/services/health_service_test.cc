@@ -43,6 +43,11 @@ TEST_F(HealthServiceTest, AServerWithAFullDiskIsNotServing) {
   EXPECT_EQ(first_of_watch(""), HealthCheckResponse::NOT_SERVING);
 }
 
+TEST_F(HealthServiceTest, AServerWithAFullLogIsNotServing) {
+  backend.stats().log_full(true);
+  EXPECT_EQ(first_of_watch(""), HealthCheckResponse::NOT_SERVING);
+}
+
 TEST_F(HealthServiceTest, AWatchReceivesTheStatusAndStaysOpen) {
   EXPECT_EQ(first_of_watch(""), HealthCheckResponse::SERVING);
   EXPECT_EQ(first_of_watch("x"), HealthCheckResponse::SERVICE_UNKNOWN);

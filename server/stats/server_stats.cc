@@ -62,6 +62,21 @@ bool ServerStats::disk_is_full() const {
   return values_.store_is_full || values_.log_is_full;
 }
 
+void ServerStats::set_disk_low(bool is_low) {
+  const MutexLock lock{mutex_};
+  values_.disk_is_low = is_low;
+}
+
+void ServerStats::set_store_under_repair(bool is_under_repair) {
+  const MutexLock lock{mutex_};
+  values_.store_is_under_repair = is_under_repair;
+}
+
+void ServerStats::set_repairs(std::vector<Repair> repairs) {
+  const MutexLock lock{mutex_};
+  values_.repairs = std::move(repairs);
+}
+
 void ServerStats::set_store_differs(bool differs) {
   const MutexLock lock{mutex_};
   values_.store_differs = differs;

@@ -20,6 +20,7 @@
 #include "runtime/common/runtime_observer.h"
 #include "server/grpc/router.h"
 #include "server/stats/leader_history.h"
+#include "server/stats/repair.h"
 
 namespace quorate::server {
 
@@ -80,8 +81,11 @@ class ServerStats {
     std::uint64_t leases_renewed = 0;
     bool store_is_full = false;
     bool log_is_full = false;
+    bool disk_is_low = false;    // the store is near this member's own limit, or above it
     bool store_differs = false;  // from that of another voter, and no majority has decided
     bool store_is_damaged = false;
+    bool store_is_under_repair = false;
+    std::vector<Repair> repairs;  // also those before the start, the oldest first
   };
 
   explicit ServerStats(SlowLimits limits = {}) : limits_(std::move(limits)) {}
@@ -100,7 +104,10 @@ class ServerStats {
   void log_full(bool full);
   // Returns whether the disk of the store or of the log is full.
   [[nodiscard]] bool disk_is_full() const;
+  void set_disk_low(bool is_low);
   void set_store_differs(bool differs);
+  void set_store_under_repair(bool is_under_repair);
+  void set_repairs(std::vector<Repair> repairs);
   // Records that the store is damaged. Returns false if this was known already.
   bool set_store_damaged();
   [[nodiscard]] bool store_is_damaged() const;

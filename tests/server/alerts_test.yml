@@ -231,7 +231,20 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: quorate, instance: a}
             exp_annotations:
-              summary: The disk of the store of a is full.
+              summary: A disk of a is full.
+              runbook: docs/server/monitoring.md#quoratediskfull
+  - name: QuorateDiskFull fires if the disk of the log is full
+    interval: 1m
+    input_series:
+      - {series: 'quorate_store_disk_full{job="quorate", instance="a"}', values: '0x20'}
+      - {series: 'quorate_log_disk_full{job="quorate", instance="a"}', values: '1x20'}
+    alert_rule_test:
+      - alertname: QuorateDiskFull
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: quorate, instance: a}
+            exp_annotations:
+              summary: A disk of a is full.
               runbook: docs/server/monitoring.md#quoratediskfull
   - name: QuorateDiskFull does not fire if a disk has had room for ten minutes
     interval: 1m
@@ -334,7 +347,22 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: quorate, instance: a, disk: log}
             exp_annotations:
-              summary: The disk of the log of a has less than 500 MB free.
+              summary: The disk of the log of a has little room.
+              runbook: docs/server/monitoring.md#quoratediskspacelow
+  - name: QuorateDiskSpaceLow fires if a second copy of the store does not fit
+    interval: 1m
+    input_series:
+      - {series: 'quorate_disk_free_bytes{job="quorate", instance="a", disk="store"}', values: '2000000000x20'}
+      - {series: 'quorate_disk_free_bytes{job="quorate", instance="b", disk="store"}', values: '4000000000x20'}
+      - {series: 'etcd_mvcc_db_total_size_in_bytes{job="quorate", instance="a"}', values: '3000000000x20'}
+      - {series: 'etcd_mvcc_db_total_size_in_bytes{job="quorate", instance="b"}', values: '3000000000x20'}
+    alert_rule_test:
+      - alertname: QuorateDiskSpaceLow
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quorate, instance: a, disk: store}
+            exp_annotations:
+              summary: The disk of the store of a has little room.
               runbook: docs/server/monitoring.md#quoratediskspacelow
   - name: QuorateDiskSpaceLow does not fire if 510 MB are free
     interval: 1m

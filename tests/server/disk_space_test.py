@@ -5,6 +5,7 @@ The tests mount disks, so run them as root or with `unshare --map-root-user --mo
 
 import contextlib
 import json
+import os
 import re
 import secrets
 import shutil
@@ -12,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from harness import output_of, run, until
+from harness import output_of, until
 
 pytestmark = pytest.mark.night
 MIB = 1 << 20
@@ -79,16 +80,17 @@ def test_three_full_members_recover_without_defrag_and_disarm(cluster, quorate):
         assert "an alarm is active" not in log.partition("an alarm was disarmed")[2]
 
 
-def test_the_alarm_for_a_disk_that_others_have_filled_ends_with_room_or_without_the_member(cluster):
-    full = cluster.members[2]
-    ballast = full.data / "ballast"
+def test_the_alarm_needs_a_majority_of_full_disks_and_ends_with_room(cluster):
+    healthy, *others = cluster.members
     assert put(cluster, "k") == ""
-    alarm = f"memberID:{full.status()['header']['member_id']} alarm:NOSPACE"
-    for remedy in ballast.unlink, full.stop:
-        run("dd", "if=/dev/zero", f"of={ballast}", "bs=1M")
-        wait_for_alarms(cluster, alarm)
-        assert full.metric('quorate_disk_free_bytes{disk="store"}') < 20 * MIB
-        assert "database space exceeded" in put(cluster, "k")
-        remedy()
-        wait_for_alarms(cluster, "")
+    for member in others:
+        assert cluster.etcdctl("alarm", "list") == ""
         assert put(cluster, "k") == ""
+        with (member.data / "ballast").open("wb") as ballast:
+            os.posix_fallocate(ballast.fileno(), 0, shutil.disk_usage(member.data).free - 20 * MIB)
+        member.wait_for_log("disk space is low")
+    healthy.wait_for_log("an alarm is active")
+    assert "database space exceeded" in put(cluster, "k")
+    (others[0].data / "ballast").unlink()
+    wait_for_alarms(cluster, "")
+    assert put(cluster, "k") == ""

@@ -1,7 +1,9 @@
-"""Tests a member on a small disk. It has no quota, which would refuse writes before the disk is full."""
+"""Tests a member on a small disk. If it is alone, it has no quota, which would refuse writes before the disk is full."""
 
+import contextlib
 import os
 import secrets
+import urllib.error
 
 import pytest
 
@@ -10,7 +12,7 @@ from harness import encoded, output_of, run, until
 
 @pytest.fixture
 def disk(cluster, folder):
-    """A file system of 5 GiB in memory, as the data directory of the only member."""
+    """A file system of 5 GiB in memory, as the data directory of the member `a`."""
     (folder / "a").mkdir()
     if run("mount", "-t", "tmpfs", "-o", "size=5g,mode=0700", "quorate-test", folder / "a").returncode != 0:
         pytest.skip("mount is not permitted; run pytest with `unshare --map-root-user --mount`")
@@ -34,8 +36,17 @@ def start_with_spare_segments(cluster, disk):
     return member
 
 
-def fill(disk):
-    with (disk / "ballast").open("wb") as ballast:
+def healthy_pages(member, *paths):
+    passed = []
+    for path in paths:
+        with contextlib.suppress(urllib.error.HTTPError):
+            member.page(path)
+            passed.append(path)
+    return passed
+
+
+def fill(disk, name="ballast"):
+    with (disk / name).open("wb") as ballast:
         room = os.statvfs(disk)
         os.posix_fallocate(ballast.fileno(), 0, room.f_bavail * room.f_bsize)
 
@@ -77,6 +88,33 @@ def test_a_member_names_its_full_disk_as_the_cause(cluster, folder, disk):
     assert "has applied nothing for a while" not in member.log()
     resize(disk, "200m")
     until(lambda: member.try_put("k", "v")[0] == 200)
+
+
+@pytest.mark.parametrize("role", ["leader", "follower"])
+def test_one_full_disk_pauses_only_its_member(cluster, disk, role):
+    resize(disk, "60m")
+    full, healthy, _ = cluster.start_new("abc")
+    cluster.move_leader(full if role == "leader" else healthy)
+    fill(disk)
+    full.wait_for_log("disk space is low")
+
+    def has_paused():
+        answer = put_large_value(healthy)  # can fail while the leader changes
+        assert "space exceeded" not in str(answer)
+        if not full.metric("quorate_store_disk_full") + full.metric("quorate_log_disk_full"):
+            with contextlib.suppress(OSError):  # the member frees its spare files, which can be enough to continue
+                fill(disk, f"ballast-{secrets.token_hex()}")
+            return False
+        return answer[0] == 200 and not healthy_pages(full, "/health", "/readyz")
+
+    until(has_paused)
+    until(lambda: healthy.try_put("k", "v")[0] == 200)
+    assert healthy_pages(healthy, "/health", "/readyz") == ["/health", "/readyz"]
+    assert full.page("/livez") == "ok"
+    resize(disk, "1g")
+    until(lambda: full.try_get("k")[0] == 200 and healthy_pages(full, "/health"))
+    assert full.get("k") == "v"
+    assert "an alarm is active" not in healthy.log()
 
 
 def test_a_restore_reports_a_full_disk_and_leaves_nothing(cluster, folder, disk):

@@ -21,6 +21,7 @@ export interface Report {
   applied?: string;
   lags?: Record<string, string>;
   samples?: Sample[];
+  repairs?: { kind: string; age?: number; reason?: string }[];
 }
 export interface LeaderChange {
   term: string;

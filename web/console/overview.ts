@@ -30,15 +30,15 @@ function describeProblem({ kind, member }: Problem): [string, string] {
         "NOSPACE 告警阻止了写入：存储已达到配额。",
       ),
       say(
-        "Delete keys, compact the history, or enlarge the fullest disk. The alarm then ends by itself. With --quota-backend-bytes, you must disarm it.",
-        "请删除一些键并压缩历史，或扩容最满的磁盘，告警随后会自动解除。如果设置了 --quota-backend-bytes，则需要手动解除。",
+        "Delete keys, compact the history, or enlarge the disks. The alarm then ends by itself. With --quota-backend-bytes, you must disarm it.",
+        "请删除一些键并压缩历史，或扩容磁盘，告警随后会自动解除。如果设置了 --quota-backend-bytes，则需要手动解除。",
       ),
     ],
     QUOTA_NEARLY_USED: [
       say("The store uses more than 80\u00a0% of its quota.", "存储已用掉配额的 80% 以上。"),
       say(
-        "Compact the history, enlarge the fullest disk, or raise --quota-backend-bytes if it is set.",
-        "请压缩历史，扩容最满的磁盘，或调高已设置的 --quota-backend-bytes。",
+        "Compact the history, enlarge the disks, or raise --quota-backend-bytes if it is set.",
+        "请压缩历史，扩容磁盘，或调高已设置的 --quota-backend-bytes。",
       ),
     ],
     NOT_STARTED: [
@@ -59,6 +59,24 @@ function describeProblem({ kind, member }: Problem): [string, string] {
     STOPPED: [
       say(`${name} has stopped its replica.`, `${name} 的副本已停止。`),
       say("Its log contains the reason and the remedy.", "它的日志中写明了原因和解决办法。"),
+    ],
+    STORE_FAULTY: [
+      say(
+        `The store of ${name} is damaged, or differs from another one.`,
+        `${name} 的存储已损坏，或与其他成员不一致。`,
+      ),
+      say(
+        "Start all members. If the others form a healthy majority, the faulty member repairs itself.",
+        "请启动所有成员。只要其余成员构成健康的多数，出错的成员就会自动修复。",
+      ),
+    ],
+    STORE_UNDER_REPAIR: [
+      say(`${name} is fetching a new store.`, `${name} 正在获取新的存储。`),
+      say("Keep the other members running.", "请保持其他成员运行。"),
+    ],
+    DISK_LOW: [
+      say(`The disk of ${name} has little room.`, `${name} 的磁盘空间不足。`),
+      say("Enlarge it, or free some space.", "请扩容磁盘，或释放一些空间。"),
     ],
   };
   return texts[kind];
@@ -192,29 +210,28 @@ function describeReason(reason: string | undefined, previous: string): string {
   return texts[reason ?? ""] ?? say("No running member knows the reason.", "正在运行的成员都不知道原因。");
 }
 
+function eventItem(age: number, event: string, reason: string) {
+  return html(
+    "li",
+    {},
+    html(
+      "span",
+      { class: "small", title: formatTime(overviewTime - age) },
+      say(`${formatDuration(age)} ago`, `${formatDuration(age)}前`),
+    ),
+    html("p", {}, html("b", {}, event), reason),
+  );
+}
+
 function leaderSection() {
   const changes = overview.leader_changes ?? [];
   const items = changes.map(({ term, leader, age = 0, reason }, index) => {
     const previous =
       index > 0 ? nameOf(changes[index - 1].leader) : say("the previous leader", "上一任领导者");
-    return html(
-      "li",
-      {},
-      html(
-        "span",
-        { class: "small", title: formatTime(overviewTime - age) },
-        say(`${formatDuration(age)} ago`, `${formatDuration(age)}前`),
-      ),
-      html(
-        "p",
-        {},
-        html(
-          "b",
-          {},
-          say(`${nameOf(leader)} won term\u00a0${term}. `, `${nameOf(leader)} 赢得任期\u00a0${term}。`),
-        ),
-        describeReason(reason, previous),
-      ),
+    return eventItem(
+      age,
+      say(`${nameOf(leader)} won term\u00a0${term}. `, `${nameOf(leader)} 赢得任期\u00a0${term}。`),
+      describeReason(reason, previous),
     );
   });
   const title = say("Leader changes", "领导者变更");
@@ -227,8 +244,28 @@ function leaderSection() {
   );
 }
 
+// Lists the repairs of all members, the newest first.
+function repairSection() {
+  const texts: Record<string, string> = {
+    store: say("began to replace its store. ", "开始替换自己的存储。"),
+    replaced: say("replaced its old identity. ", "替换了自己的旧身份。"),
+    joined: say("joined the cluster. ", "加入了集群。"),
+  };
+  const items = members()
+    .flatMap(({ member, report }) => (report?.repairs ?? []).map((each) => ({ age: 0, ...each, member })))
+    .sort((a, b) => a.age - b.age)
+    .map(({ member, kind, age, reason }) =>
+      eventItem(age, `${nameOf(member.ID)} ${texts[kind] ?? kind}`, reason ?? ""),
+    );
+  const title = say("Repairs", "自动修复");
+  const heading = html("div", { class: "heading" }, html("h2", {}, title));
+  const list = html("ol", { class: "leaders", tabindex: 0, "aria-label": title }, ...items);
+  return items.length > 0 ? [html("section", {}, heading, list)] : [];
+}
+
 export const overviewView: View = () => () => [
   health(),
   html("div", { class: "columns" }, memberSection(), leaderSection()),
+  ...repairSection(),
   charts(),
 ];

@@ -163,7 +163,7 @@ class StoreRun {
     member.uses_tls = setup_.uses_tls;
     member.checks_keys_at_start = setup_.seed % 4 == 0;
     member.draws_settings = true;
-    if (!setup_.disk_faults) {  // otherwise one full disk would stop the puts of all members
+    if (!setup_.disk_faults) {  // otherwise the alarm of two full disks would outlast the faults
       member.quota_bytes = std::nullopt;
     }
     member.segment_bytes = segment_bytes();

@@ -11,6 +11,7 @@
 #include <array>
 #include <cmath>
 #include <cstdio>
+#include <map>
 #include <optional>
 
 #include "base/text.h"
@@ -94,11 +95,11 @@ std::string problem_text(Problem::Kind kind, const std::string& member) {
           member);
     case Problem::NOSPACE:
       return "The alarm NOSPACE blocks all puts: the store has reached its quota. Delete keys, "
-             "and run `quorate ctl compaction`, or enlarge the fullest disk. With "
+             "and run `quorate ctl compaction`, or enlarge the disks. With "
              "--quota-backend-bytes, also run `quorate ctl alarm disarm`.";
     case Problem::QUOTA_NEARLY_USED:
       return "The store uses more than 80 % of its quota. `quorate ctl usage` shows the largest "
-             "prefixes. Run `quorate ctl compaction`, enlarge the fullest disk, or raise "
+             "prefixes. Run `quorate ctl compaction`, enlarge the disks, or raise "
              "--quota-backend-bytes if it is set.";
     case Problem::NOT_STARTED:
       return fmt::format("{} was added, but has not started. Start it, or remove it.", member);
@@ -110,6 +111,15 @@ std::string problem_text(Problem::Kind kind, const std::string& member) {
     case Problem::STOPPED:
       return fmt::format("{} has stopped its replica. Its log contains the reason and the remedy.",
                          member);
+    case Problem::STORE_FAULTY:
+      return fmt::format(
+          "The store of {} is damaged, or differs from another one. Start all members. If the "
+          "others form a healthy majority, the faulty member repairs itself.",
+          member);
+    case Problem::STORE_UNDER_REPAIR:
+      return fmt::format("{} is fetching a new store. Keep the other members running.", member);
+    case Problem::DISK_LOW:
+      return fmt::format("The disk of {} has little room. Enlarge it, or free some space.", member);
     default:
       return "The server reports a problem that this version does not know. Upgrade `quorate`.";
   }
@@ -305,6 +315,32 @@ void add_leader_changes(Screen& screen, const OverviewResponse& overview, std::s
   }
 }
 
+std::string repair_text(const std::string& kind) {
+  if (kind == "store") {
+    return "began to replace its store";
+  }
+  return kind == "replaced" ? "replaced its old identity" : "joined the cluster";
+}
+
+// Adds the repairs of all members, the newest first.
+void add_repairs(Screen& screen, const OverviewResponse& overview, std::size_t width) {
+  std::multimap<double, std::string> by_age;
+  for (const MemberOverview& each : overview.members()) {
+    for (const quoratepb::Repair& repair : each.report().repairs()) {
+      by_age.emplace(repair.age(),
+                     fmt::format("{} ago, {} {}. {}", format_age(repair.age()),
+                                 member_name(overview, each.member().id()),
+                                 repair_text(repair.kind()), printable(repair.reason())));
+    }
+  }
+  if (!by_age.empty()) {
+    screen.insert(screen.end(), {{}, {"REPAIRS", Emphasis::kFaint}});
+  }
+  for (const auto& [age, text] : by_age) {
+    add_paragraph(screen, text, Emphasis::kNone, width);
+  }
+}
+
 Screen screen_of(const OverviewResponse& overview, std::size_t width) {
   Screen screen;
   add_health(screen, overview, width);
@@ -314,6 +350,7 @@ Screen screen_of(const OverviewResponse& overview, std::size_t width) {
   add_charts(screen, overview, width);
   screen.emplace_back();
   add_leader_changes(screen, overview, width);
+  add_repairs(screen, overview, width);
   return screen;
 }
 

@@ -56,7 +56,7 @@ def start_and_fill_a_disk(trial):
     if run("mount", "-t", "tmpfs", "-o", "size=500m,mode=0700", "quorate-battery", disk).returncode:
         pytest.skip("this machine does not permit mount")
     trial.callback(run, "umount", disk)
-    trial.start("--quota-backend-bytes=-1")  # or else the alarm NOSPACE would stop the puts of all members
+    trial.start()
     member, ballast = trial.members[index], disk / "ballast"
     with contextlib.suppress(OSError), ballast.open("wb", buffering=0) as file:
         while True:
