@@ -96,14 +96,16 @@ simenv::RunReport run_server(const Arguments& arguments, std::uint64_t seed) {
   setup.members = arguments.nodes != 0 ? arguments.nodes : (seed % 3 == 0 ? 5 : 3);
   setup.length = arguments.time;
   setup.users = seed % 2 == 0 ? kUsers : 0;
-  setup.replaces_members = (seed % 3 == 1 || arguments.disk_faults) && !arguments.calm;
+  setup.self_heals = seed % 4 == 3 && setup.members >= 3;
+  setup.replaces_members =
+      (seed % 3 == 1 || arguments.disk_faults) && !arguments.calm && !setup.self_heals;
   setup.faults = !arguments.calm;
   setup.pause =
       std::chrono::milliseconds{20 + seed % 4 * 40} * (arguments.quiet ? kQuietPauses : 1);
   setup.uses_tls = arguments.tls;
   Random random{seed};
   setup.delays = simenv::Delays::draw(random, std::chrono::seconds{1}, std::chrono::seconds{1});
-  setup.disk_faults = setup.replaces_members || random.one_in(2);
+  setup.disk_faults = setup.replaces_members || arguments.disk_faults || random.one_in(2);
   setup.long_faults = random.one_in(2);
   setup.only_faults = all_or(arguments.faults);
   setup.trace = arguments.sink;

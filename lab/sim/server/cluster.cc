@@ -11,6 +11,7 @@
 #include "lab/sim/server/clients.h"
 #include "lab/sim/server/draw_limits.h"
 #include "lab/sim/server/life_cycle.h"
+#include "lab/sim/server/lost_volumes.h"
 #include "lab/sim/server/member_replacements.h"
 #include "lab/sim/server/operator_client.h"
 #include "lab/sim/server/operator_script.h"
@@ -64,6 +65,13 @@ class StoreRun {
                   [this](simenv::Faults::Fault& fault) { interrupt_repair(fault); });
       shared_.disks_can_fail = true;
     }
+    if (setup.self_heals) {
+      // A majority survives only one member that loses data.
+      volumes_.add_faults_to(faults_, setup.disk_faults ? std::optional{damaged()} : std::nullopt);
+      shared_.on_identity = [this](const std::string& machine, NodeId id) {
+        std::ranges::find(places_, machine, &MemberMachine::machine)->member = id;
+      };
+    }
     for (std::uint64_t id = 1; id <= setup.members; ++id) {
       places_.push_back({NodeId{id}, "n" + std::to_string(id)});
     }
@@ -91,6 +99,9 @@ class StoreRun {
       report_.note(replacements_.leaving().empty()
                        ? "a membership change does not finish after the faults have ended"
                        : replacements_.leaving() + " was removed, but does not stop");
+    }
+    if (setup_.self_heals && !world_.run_until([this] { return volumes_.idle(); }, kReplaced)) {
+      report_.note("a member with an empty disk is not admitted after the faults have ended");
     }
     clients_.wind_down();
     operator_.wind_down();
@@ -161,6 +172,7 @@ class StoreRun {
     setup_.delays.apply_to(world_, machine);
     MemberSetup member{place.member, place.machine, joins, members(), setup_.snapshot_after_bytes};
     member.uses_tls = setup_.uses_tls;
+    member.self_heals = setup_.self_heals;
     member.checks_keys_at_start = setup_.seed % 4 == 0;
     member.draws_settings = true;
     if (!setup_.disk_faults) {  // otherwise the alarm of two full disks would outlast the faults
@@ -436,6 +448,7 @@ class StoreRun {
     report_.simulated = world_.now() - Instant{};
     report_.faults = faults_.events();
     report_.counts.insert(faults_.counts().begin(), faults_.counts().end());
+    report_.counts.insert(volumes_.counts().begin(), volumes_.counts().end());
     report_.counts.insert(operator_.counts().begin(), operator_.counts().end());
     report_.counts.insert({{"elections", shared_.elections},
                            {"snapshots installed", shared_.snapshots_installed},
@@ -463,6 +476,7 @@ class StoreRun {
   std::vector<MemberMachine> places_;  // the present members and their machines
   MemberReplacements replacements_;
   simenv::DiskFaults disks_;
+  LostVolumes volumes_{world_, shared_};
   simenv::Faults faults_;
   LifeCycle life_cycle_{world_, shared_, cluster(), setup_.delays};
   simenv::LivenessCheck liveness_{world_, recovery_time_, liveness_callbacks(), report_};

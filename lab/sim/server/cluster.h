@@ -27,6 +27,8 @@ struct StoreSetup {
   // The number of users besides root. 0 disables authentication.
   std::size_t users = 0;
   bool replaces_members = false;
+  // The members run with --self-heal, and lose their disks. Requires: !replaces_members.
+  bool self_heals = false;
   bool faults = true;
   // Some faults outlast the time limit of LivenessCheck.
   bool long_faults = false;

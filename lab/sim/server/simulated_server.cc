@@ -91,6 +91,7 @@ server::ServeOptions flags_of(const MemberSetup& setup) {
         (flags.initial_cluster.empty() ? "" : ",") + name + "=" + peer_url(name, setup.uses_tls);
   }
   flags.initial_cluster_state = setup.joins ? "existing" : "new";
+  flags.self_heal = setup.self_heals;
   flags.initial_corrupt_check = setup.checks_keys_at_start;
   flags.corrupt_check_time = std::chrono::seconds{50};
   flags.bcrypt_cost = 4;  // the lowest one, because hashing passwords takes long
@@ -204,7 +205,8 @@ Result<void> SimulatedServer::start_member() {
   }
   auto config = server::make_server_config(flags, env_);
   QUORATE_RETURN_IF_ERROR(config);
-  if (!setup_.joins) {  // traces are easier to read with small ids than with the hashes of URLs
+  // Traces are easier to read with small ids than with the hashes of URLs.
+  if (!setup_.joins && !setup_.self_heals) {
     config->self = setup_.id;
     config->members = setup_.members;
   }
@@ -281,7 +283,14 @@ Result<std::unique_ptr<server::ClientPort>> SimulatedServer::open_port(
 
 void SimulatedServer::adjust(RuntimeOptions& options) {
   needs_identity_ = false;
-  QUORATE_ASSERT(options.id == setup_.id);
+  QUORATE_ASSERT(options.id == setup_.id || setup_.self_heals);
+  setup_.id = options.id;
+  if (setup_.self_heals && options.create && shared_.have_had_a_term.contains(options.id)) {
+    shared_.note(setup_.machine + " has lost its disk, but starts under an id that may have voted");
+  }
+  if (setup_.self_heals && shared_.on_identity) {
+    shared_.on_identity(setup_.machine, options.id);
+  }
   options.log.segment_bytes = setup_.segment_bytes;
   options.snapshots.after_bytes = setup_.snapshot_after_bytes;
   options.core.compaction_tail = 20;
@@ -319,6 +328,9 @@ void SimulatedServer::write(server::Severity severity, std::string_view message,
 // ---- Events of the runtime
 
 void SimulatedServer::on_state_change(GroupId /*group*/, const BasicStatus& at, StateChange what) {
+  if (at.term != Term{}) {
+    shared_.have_had_a_term.insert(at.id);
+  }
   // A member can win an election and learn of a later term in the same turn.
   if (what == StateChange::kBecameLeader && at.role == Role::kLeader) {
     ++shared_.elections;

@@ -42,7 +42,11 @@ struct Shared {
   const simenv::Machine* stalled_store = nullptr;  // the machine whose store applies nothing
   std::set<std::string> may_be_removed;  // machines whose removal an operator has requested
   std::set<std::string> have_left;       // machines whose member has stopped because of its removal
+  std::set<std::string> have_published;  // machines whose member has caught up and published itself
+  std::set<NodeId> have_had_a_term;      // members that may have voted
   std::map<Term, NodeId> leaders;
+  // Receives the id of a member that heals itself, at each start. May be empty.
+  std::function<void(const std::string& machine, NodeId id)> on_identity;
   std::function<void(const std::string&)> trace;  // receives each step of each core; may be empty
   TraceFormat trace_format = TraceFormat::kText;
 
@@ -97,6 +101,7 @@ struct MemberSetup {
   // Shorter than in a real server, so that more requests have an unknown outcome.
   Duration request_deadline = std::chrono::milliseconds{1500};
   bool uses_tls = false;
+  bool self_heals = false;  // the member chooses its id itself
   bool checks_keys_at_start = false;
   bool draws_settings = false;  // each process of the member has other ones (draw_limits.h)
   std::optional<std::uint64_t> quota_bytes = 0;  // see ServeOptions
@@ -136,6 +141,7 @@ class SimulatedServer final : public simenv::Program,
   void adjust(RuntimeOptions& options) override;
   void adjust_settings(server::ServiceSettings& limits) override;
   RuntimeObserver* observer() override { return this; }
+  void on_ready() override { shared_.have_published.insert(setup_.machine); }
   void on_stopping() override { is_stopping_ = true; }
   void on_stopped(const Result<void>& result) override;
 
@@ -153,7 +159,7 @@ class SimulatedServer final : public simenv::Program,
 
   env::Env& env_;
   simenv::World& world_;
-  const MemberSetup setup_;
+  MemberSetup setup_;
   Shared& shared_;
   simenv::Machine& machine_ = world_.machine(setup_.machine);
   const bool disk_can_fail_ = shared_.disks_can_fail;
