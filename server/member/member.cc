@@ -124,6 +124,12 @@ Result<void> Member::on_admission_answered(const std::optional<ServerConfig>& co
     set_timer(application_timer_, kApplicationInterval);
     return {};
   }
+  if (config->joins) {
+    const auto kind = applicant_->has_predecessor() ? RepairKind::kReplaced : RepairKind::kJoined;
+    const std::int64_t date = env_.wall_clock().time_since_epoch() / std::chrono::seconds{1};
+    QUORATE_RETURN_IF_ERROR(create_data_directory(options_, *config, env_));
+    QUORATE_RETURN_IF_ERROR(add_to_repair_history(env_.files(), *config, {kind, date, ""}));
+  }
   applicant_.reset();  // the runtime needs the peer port
   return on_discovered(*config);
 }

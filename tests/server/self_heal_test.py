@@ -24,6 +24,7 @@ def test_an_emptied_member_returns_and_its_old_volume_stops(cluster):
     c.start()
     assert c.get("key") == "value"
     assert cluster.id_of(c) not in (old_id, None)
+    assert c.metric('quorate_repairs_total{kind="replaced"}') == 1
     assert any("has returned without data" in member.log() for member in cluster.members)
 
     empty(c)
@@ -48,6 +49,7 @@ def test_a_new_member_joins_only_with_the_same_token_and_not_after_its_removal(c
     b.flags.pop()
     b.start()
     assert b.get("key") == "value"
+    assert b.metric('quorate_repairs_total{kind="joined"}') == 1
 
     cluster.remove(b)
     empty(b)
