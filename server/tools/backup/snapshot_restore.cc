@@ -11,7 +11,6 @@
 #include "server/config/server_config.h"
 #include "server/store/rocks/rocks_engine.h"
 #include "server/store/store.h"
-#include "server/tools/migrate/directory.h"
 #include "wal/snapshot_store.h"
 #include "wal/wal.h"
 
@@ -20,6 +19,10 @@ namespace {
 
 // The position of the restored snapshot. The log begins after it.
 constexpr LogPosition kSnapshotPosition{Index{1}, Term{1}};
+
+bool is_left_by_migration(std::string_view name) {
+  return name == "migration" || name == "migration.lock" || name.starts_with("before-migration-");
+}
 
 // A directory that a restore fills. It may be a mount point, so it cannot be prepared elsewhere and
 // renamed. Instead, the folder `restoring` marks it as incomplete. The destructor removes the
@@ -77,7 +80,7 @@ class RestoreTarget {
     QUORATE_RETURN_IF_ERROR(entries);
     for (const env::DirectoryEntry& entry : *entries) {
       if (entry.name != "lost+found" && entry.name != "member" &&
-          !migrate::is_left_by_migration(entry.name)) {
+          !is_left_by_migration(entry.name)) {
         return invalid(
             fmt::format("{}: {} is not empty, because it contains '{}'; move its content away, or "
                         "give another directory",

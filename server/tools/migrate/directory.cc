@@ -18,7 +18,6 @@ namespace quorate::migrate {
 namespace {
 
 constexpr std::string_view kOldFolderPrefix = "before-migration-";
-constexpr std::string_view kLockFile = "migration.lock";
 constexpr std::uint64_t kMaxJournalBytes = std::uint64_t{1} << 20U;
 constexpr std::string_view kEtcdBlocker =
     "Quorate has put this text here, so that etcd cannot start with stale or no data.\n"
@@ -115,10 +114,6 @@ std::string MemberPaths::etcd_log() const {
   return wal_dir.empty() ? env::join(data_dir, "member/wal") : wal_dir;
 }
 
-bool is_left_by_migration(std::string_view name) {
-  return name == kJournalFile || name == kLockFile || is_old_folder(name);
-}
-
 bool has_data_of(Program program, env::Files& files, const MemberPaths& paths) {
   if (program == migrationpb::QUORATE) {
     return files.exists(paths.quorate_store()) || files.exists(paths.quorate_node());
@@ -169,7 +164,7 @@ Result<std::optional<Journal>> read_journal(env::Files& files, const std::string
 
 Result<Directory> Directory::open(env::Files& files, const std::string& data_dir) {
   QUORATE_RETURN_IF_ERROR(files.list(data_dir));
-  auto lock = files.lock(env::join(data_dir, kLockFile));
+  auto lock = files.lock(env::join(data_dir, "migration.lock"));
   QUORATE_RETURN_IF_ERROR(lock);
   const auto journal = read_journal(files, data_dir);
   QUORATE_RETURN_IF_ERROR(journal);

@@ -48,8 +48,6 @@ struct MemberPaths {
   [[nodiscard]] std::string quorate_node() const { return server::node_folder(data_dir, wal_dir); }
 };
 
-// Returns whether a migration leaves an entry with this name in a --data-dir or --wal-dir.
-bool is_left_by_migration(std::string_view name);
 bool has_data_of(Program program, env::Files& files, const MemberPaths& paths);
 // Makes etcd fail to start with this directory of Quorate, in which it would otherwise begin with
 // an empty store. Never replaces a database.
