@@ -212,6 +212,8 @@ step(night waits migrate_newest ${pytest} tests/server/migrate_test.py --etcd=ne
 step(night waits migrate_oldest ${pytest} tests/server/migrate_test.py --etcd=oldest --night -k "not interrupted")
 step(night waits bench_migrate env PYTHONPATH=tests:scripts scripts/with-etcd ${python} tests/server/bench_migrate.py 100)
 step(night alone disk_space unshare --map-root-user --mount ${night_pytest} tests/server/disk_space_test.py)
+step(night alone accidents ${with_night_packages} scripts/with-etcd --newest
+  unshare --map-root-user --mount ${night_pytest} tests/server/accidents --etcd=newest -n 10)
 step(night alone stalled_large ${night_pytest} tests/server/stalled_test.py)
 
 # The nightly tests of the files that `make release` puts into dist/. `./dev test -L release` runs only these.

@@ -8,8 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-import namespaces
-from harness import run, until
+from harness import namespaces, run, until
 from lib.rot import change_a_byte
 from trial import Trial, crash, lose_leaders, strace
 

@@ -13,8 +13,8 @@ import time
 from pathlib import Path
 
 from harness import TIMEOUT, background, output_of, run, until
+from harness.namespaces import Namespaces, address_of
 from links import Links
-from namespaces import Namespaces, address_of
 
 # These timeouts prevent elections on a busy machine.
 LONG_TIMEOUTS = ("--heartbeat-interval=50", "--election-timeout=500")

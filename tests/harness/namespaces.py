@@ -1,10 +1,12 @@
-"""Gives each member its own network namespace. Another namespace has a bridge that connects them. So a trial can partition
+"""Gives each member its own network namespace. Another namespace has a bridge that connects them. So a test can partition
 the network without any effect on the network of this machine.
 
 A namespace exists as long as the process in it, which ends with this program."""
 
 import contextlib
+import ctypes
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 
 class Namespace:
@@ -19,6 +21,16 @@ class Namespace:
 
     def ip(self, *words):
         subprocess.run([*self.enter, "ip", *map(str, words)], check=True, capture_output=True)
+
+    def call(self, function):
+        """Calls a function in a new thread inside of this namespace. Its threads and processes are also inside."""
+        def enter_and_call():
+            with open(f"/proc/{self.holder.pid}/ns/net") as namespace:
+                assert ctypes.CDLL(None).setns(namespace.fileno(), 0) == 0, "this machine does not permit setns"
+            return function()
+
+        with ThreadPoolExecutor(1) as thread:
+            return thread.submit(enter_and_call).result()
 
     def close(self):
         self.holder.stdin.close()
@@ -50,8 +62,8 @@ class Namespaces:
         self.hub.ip("link", "set", "hub", "up")
         for member in members:
             home = self.homes[member] = Namespace()
-            self.hub.ip("link", "add", member.name, "type", "veth", "peer", "name", "out", "netns", home.holder.pid)
-            self.hub.ip("link", "set", member.name, "master", "hub", "up")
+            self.hub.ip("link", "add", "name", member.name, "type", "veth", "peer", "name", "out", "netns", home.holder.pid)
+            self.hub.ip("link", "set", "dev", member.name, "master", "hub", "up")
             home.ip("address", "add", f"{member.host}/24", "dev", "out")
             home.ip("link", "set", "out", "up")
             home.ip("link", "set", "lo", "up")
