@@ -60,6 +60,7 @@ struct ServeOptions : http::HttpOptions, ServiceSettings {
   std::string auto_compaction_mode = "periodic";
   std::string auto_compaction_retention;  // is parsed into `auto_compaction`, with the mode
   JwtOptions signed_tokens;               // `method` is empty if tokens are not signed
+  std::string root_password_file;
   bool initial_corrupt_check = false;
   // etcd computes a hash at each compaction, which Kubernetes requests every five minutes. Quorate
   // runs the comparison of --corrupt-check-time instead.

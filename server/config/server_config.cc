@@ -128,6 +128,24 @@ Result<void> resolve_members(const ServeOptions& options, ServerConfig& config) 
 
 constexpr std::uint64_t kMaxTextBytes = std::uint64_t{1} << 20U;
 
+// Reads --root-password-file. A line break at its end is not part of the password.
+Result<void> load_root_password(const ServeOptions& options, env::Files& files,
+                                ServerConfig& config) {
+  if (options.root_password_file.empty()) {
+    return {};
+  }
+  const auto content = env::read_all(files, options.root_password_file, kMaxTextBytes);
+  if (!content) {
+    return invalid(fmt::format("--root-password-file: {}", content.error().message));
+  }
+  config.root_password = content->substr(0, content->find_last_not_of("\r\n") + 1);
+  if (config.root_password.empty()) {
+    return invalid(fmt::format("--root-password-file: {} is empty; write a password into it",
+                               options.root_password_file));
+  }
+  return {};
+}
+
 std::string token_path(const ServeOptions& options) {
   return env::join(member_folder(options.data_dir), "cluster-token");
 }
@@ -556,6 +574,7 @@ Result<void> store_member_name(const std::string& data_dir, const std::string& n
 Result<ServerConfig> make_server_config(const ServeOptions& options, env::Env& env) {
   ServerConfig config;
   QUORATE_RETURN_IF_ERROR(check_hash_functions());
+  QUORATE_RETURN_IF_ERROR(load_root_password(options, env.files(), config));
   QUORATE_RETURN_IF_ERROR(check_removal(options, env.files()));
   QUORATE_RETURN_IF_ERROR(check_restore_is_complete(options, env.files()));
   const auto planned = resolve_members(options, config);

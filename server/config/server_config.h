@@ -45,6 +45,7 @@ struct ServerConfig {
   std::shared_ptr<const tls::Credentials> client_tls;  // null: no listen URL uses TLS
   std::shared_ptr<const tls::Credentials> peer_tls;    // null: members connect without TLS
   std::shared_ptr<const JsonWebTokens> signed_tokens;  // null: tokens are random texts
+  std::string root_password;                           // of --root-password-file; empty: none
   bool peers_permit_plain_text = false;  // --listen-peer-urls has http:// and https://
 };
 

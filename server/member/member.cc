@@ -3,6 +3,7 @@
 #include "server/member/call_trace.h"
 #include "server/member/publishing.h"
 #include "server/member/repair_history.h"
+#include "server/member/root_password.h"
 
 namespace quorate::web {
 std::string_view console_page();  // quorate_embed() in CMakeLists.txt defines it
@@ -302,7 +303,7 @@ Result<void> Member::on_group_created(const Outcome& outcome) {
 
 Result<void> Member::check_keys_and_serve() {
   if (!options_.initial_corrupt_check) {
-    return open_port();
+    return begin_serving();
   }
   enter(State::kCheckingKeys);
   log_.info("InitialCorruptCheck: this member compares its keys with the others before it serves");
@@ -316,7 +317,7 @@ Result<void> Member::check_keys_and_serve() {
 Result<void> Member::on_keys_compared(const KeyComparison& comparison) {
   QUORATE_RETURN_IF_ERROR(key_check_.evaluate(comparison));
   if (state_ == State::kCheckingKeys) {
-    return open_port();
+    return begin_serving();
   }
   return {};
 }
@@ -327,18 +328,25 @@ Result<void> Member::on_key_check_timeout() {
   }
   log_.warn(
       "InitialCorruptCheck: the comparison takes long; this member serves while it continues");
-  return open_port();
+  return begin_serving();
+}
+
+Result<void> Member::begin_serving() {
+  measure_resources();
+  enter(State::kPublishing);
+  if (config_.root_password.empty()) {  // otherwise, clients must first need a login
+    QUORATE_RETURN_IF_ERROR(open_port());
+  }
+  publish();
+  set_timer(check_timer_, kCheckInterval);
+  return {};
 }
 
 Result<void> Member::open_port() {
-  measure_resources();
   auto port = host_.open_port(config_, router_, tls_.client_port());
   QUORATE_RETURN_IF_ERROR(port);
   port_ = std::move(*port);
   is_drained_ = false;
-  enter(State::kPublishing);
-  publish();
-  set_timer(check_timer_, kCheckInterval);
   return {};
 }
 
@@ -348,11 +356,24 @@ void Member::publish() {
   if (std::exchange(is_publishing_, true)) {
     return;
   }
-  if (state_ == State::kPublishing) {
+  if (state_ != State::kPublishing) {
+    publish_cluster_version(*backend_, while_running(&Member::on_published));
+  } else if (port_) {
     publish_member(*backend_, options_, disk_, while_running(&Member::on_published));
   } else {
-    publish_cluster_version(*backend_, while_running(&Member::on_published));
+    publish_root_password(*backend_, actor_, config_.root_password, options_.bcrypt_cost,
+                          while_running(&Member::on_root_password_published));
   }
+}
+
+Result<void> Member::on_root_password_published(const rpc::Status& status) {
+  if (!status.ok()) {
+    return on_published(status);
+  }
+  QUORATE_RETURN_IF_ERROR(open_port());
+  is_publishing_ = false;
+  publish();
+  return {};
 }
 
 Result<void> Member::on_published(const rpc::Status& status) {

@@ -93,8 +93,10 @@ class Member {
   Result<void> check_keys_and_serve();
   Result<void> on_keys_compared(const KeyComparison& comparison);
   Result<void> on_key_check_timeout();
+  Result<void> begin_serving();
   Result<void> open_port();
   void publish();
+  Result<void> on_root_password_published(const rpc::Status& status);
   Result<void> on_published(const rpc::Status& status);
 
   // ---- Running

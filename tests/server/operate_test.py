@@ -242,6 +242,39 @@ def test_ctl_logs_in_if_the_status_needs_a_login(quorate, cluster):
     assert "3.7.1" in printed
 
 
+def test_with_a_root_password_the_port_opens_only_when_a_login_is_required(cluster, folder):
+    (folder / "password").write_text("first-secret\n")
+    first, second = cluster.define("ab", f"--root-password-file={folder}/password", "--bcrypt-cost=4")
+    first.launch()
+    first.wait_for_log("cannot publish this member yet")
+    with socket.socket() as client:
+        assert client.connect_ex((first.host, first.client_port)) != 0
+    second.start()
+    first.wait_until_ready()
+    for member in (first, second):
+        assert "user name is empty" in member.try_put("key", "value")[1]["message"]
+        member.etcdctl("--user=root:first-secret", "put", "key", "value")
+        assert "first-secret" not in member.log()
+
+
+def test_a_start_changes_the_root_password_only_if_its_file_has_changed(cluster, folder):
+    def restart_with(password):
+        member.stop()
+        (folder / "password").write_text(password)
+        member.start()
+        return member.call("auth/status")["authRevision"]
+
+    member = cluster.start_single("--bcrypt-cost=4")
+    member.flags.append(f"--root-password-file={folder}/password")
+    assert restart_with("old") == restart_with("old")
+    restart_with("new")
+    assert [member.try_call("auth/authenticate", name="root", password=each)[0] for each in ("old", "new")] == [400, 200]
+    member.stop()
+    (folder / "password").write_text("\n")
+    assert member.run_until_exit() == 1
+    assert "password is empty" in member.log()
+
+
 def test_slow_requests_are_logged_and_counted(cluster):
     member = cluster.start_single("--experimental-warning-apply-duration", "1us")
     member.put("slow-key", "value")
