@@ -240,8 +240,9 @@ def test_serve_imports_only_a_fresh_restore(cluster, folder, migration):
 def test_scripts_can_swap_or_delete_the_folder_member(quorate, folder, migration, member):
     def swap(tool):
         """Restores the backup into another directory, and moves only its folder `member`."""
-        member.program = tool
-        output_of(*member.restore_command(folder / "backup"), f"--data-dir={folder}/new")
+        live, member.data, member.program = member.data, folder / "new", tool
+        output_of(*member.restore_command(folder / "backup"))
+        member.data = live
         shutil.rmtree(member.data / "member")
         (folder / "new/member").rename(member.data / "member")
 
