@@ -164,7 +164,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The disk of the {{ $labels.disk }} of {{ $labels.instance }} has little room."
+          summary: "A disk of {{ $labels.instance }} has little room."
           runbook: docs/server/monitoring.md#quoratediskspacelow
 
       - alert: QuorateNoSpace

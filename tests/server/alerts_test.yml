@@ -347,7 +347,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: quorate, instance: a, disk: log}
             exp_annotations:
-              summary: The disk of the log of a has little room.
+              summary: A disk of a has little room.
               runbook: docs/server/monitoring.md#quoratediskspacelow
   - name: QuorateDiskSpaceLow fires if a second copy of the store does not fit
     interval: 1m
@@ -362,7 +362,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: quorate, instance: a, disk: store}
             exp_annotations:
-              summary: The disk of the store of a has little room.
+              summary: A disk of a has little room.
               runbook: docs/server/monitoring.md#quoratediskspacelow
   - name: QuorateDiskSpaceLow does not fire if 510 MB are free
     interval: 1m
