@@ -131,6 +131,9 @@ std::uint64_t allow_connections(Logger& log, const ServeOptions& options) {
 }
 
 void warn_of_weak_protection(Logger& log, const ServeOptions& options, const ServerConfig& config) {
+  for (const std::string& warning : key_file_warnings(options)) {
+    log.warn("a private key is not protected", {{"reason", warning}});
+  }
   const tls::TlsOptions& peer = options.peer_tls;
   const auto content_of = [](const std::string& path) {
     constexpr std::size_t kMaxCaFileBytes = std::size_t{16} << 20U;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <string_view>
 #include <utility>
 
@@ -493,14 +494,21 @@ Result<void> load_token_keys(const ServeOptions& options, ServerConfig& config) 
   if (!keys) {
     return invalid(fmt::format("--auth-token: {}", keys.error().message));
   }
-  const std::string& key_file = options.signed_tokens.private_key;
-  if (!key_file.empty()) {
-    if (const auto is_private = tls::check_key_permissions(key_file); !is_private) {
-      return invalid(fmt::format("--auth-token: {}", is_private.error().message));
-    }
-  }
   config.signed_tokens = std::move(*keys);
   return {};
+}
+
+std::vector<std::string> key_file_warnings(const ServeOptions& options) {
+  std::set<std::string> files{options.client_tls.key, options.peer_tls.key,
+                              options.peer_tls.client_key, options.signed_tokens.private_key};
+  files.erase("");
+  std::vector<std::string> warnings;
+  for (const std::string& file : files) {
+    if (const auto is_private = tls::check_key_permissions(file); !is_private) {
+      warnings.push_back(is_private.error().message);
+    }
+  }
+  return warnings;
 }
 
 Result<void> check_ports(const ServerConfig& config, env::Env& env) {

@@ -59,6 +59,9 @@ Result<void> load_peer_certificates(const ServeOptions& options, ServerConfig& c
 Result<void> load_client_certificates(const ServeOptions& options, ServerConfig& config);
 // Loads the keys of signed tokens, if --auth-token names any.
 Result<void> load_token_keys(const ServeOptions& options, ServerConfig& config);
+// Returns a warning for each private key that all users can access. The server uses such keys,
+// because Kubernetes mounts Secrets with this mode.
+std::vector<std::string> key_file_warnings(const ServeOptions& options);
 
 // Checks that the server can listen on all its addresses. Called before anything is written to
 // disk.

@@ -49,9 +49,7 @@ def build(server):
     go = dict(os.environ, GO111MODULE="off", GOPATH=str(sources.parents[2]), CGO_ENABLED="0")
     subprocess.run(["go", "test", "-c", "-vet=off", "-o", BUILD / "suite", "go.etcd.io/etcd/tests/e2e"],
                    env=go, check=True)
-    # The server refuses private keys that every user can read.
-    for file in (sources / "integration/fixtures").iterdir():
-        shutil.copyfile(file, BUILD / "fixtures" / file.name).chmod(0o600)
+    shutil.copytree(sources / "integration/fixtures", BUILD / "fixtures", dirs_exist_ok=True)
     # Some tests compare the version of the server with the version of their own sources.
     version = re.search(r'\sVersion\s+= "(.*)"', (sources / "version/version.go").read_text())[1]
     for name, script in (("etcd", ETCD), ("etcdctl", ETCDCTL)):

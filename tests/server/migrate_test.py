@@ -14,6 +14,7 @@ import threading
 import pytest
 
 from harness import output_of, run, until
+from harness.certificates import Certificate
 from harness.cluster import etcdutl
 from harness.migration import ANOTHER_IS_AHEAD, Migration
 
@@ -210,6 +211,15 @@ def test_the_file_and_the_members_of_an_earlier_attempt_are_refused(cluster, mig
     migration.start("quorate", a, b)
     cannot_start(migration, "quorate", c, "holds a member of cluster")
     assert keys(a) == {"later"}
+
+
+def test_the_check_only_notes_a_readable_key(cluster, folder, migration):
+    ca = Certificate(folder, "ca")
+    peer = ca.issue("peer")
+    peer.key.chmod(0o644)
+    member, = cluster.define("a", *FAST, *peer.flags(ca, "--peer-"), tls=["peer"])
+    migration.start("etcd")
+    assert re.search(f"^note .*chmod o= {peer.key}", migration.step("check", member), re.MULTILINE)
 
 
 def test_serve_imports_only_a_fresh_restore(cluster, folder, migration):

@@ -379,7 +379,8 @@ def test_a_bad_file_does_not_prevent_the_reload_of_others(pki):
     peer = pki.ca.issue("peer")
     with pki.running(*pki.own.flags(pki.ca), f"--client-crl-file={pki.ca.revoke()}",
                      *peer.flags(pki.ca, "--peer-"), tls=("client", "peer")) as member:
-        peer.key.chmod(0o644)
+        key = peer.key.read_bytes()
+        replace_file(peer.key, b"garbage")
         pki.ca.revoke(pki.alice)
         # A client is revoked although a file of the peer port is bad.
         until(lambda: fetch(member.client_port, client_context(pki.alice))[0] is None)
@@ -395,8 +396,8 @@ def test_a_bad_file_does_not_prevent_the_reload_of_others(pki):
         # The member uses a valid new certificate.
         until(lambda: "CN = renewed" in printed_by("openssl", "s_client", f"127.0.0.1:{member.client_port}"))
         before = member.log().count("reloaded the certificates")
-        peer.key.chmod(0o600)
-        # The member notices corrected permissions.
+        replace_file(peer.key, key)
+        # The member notices the corrected file.
         until(lambda: member.log().count("reloaded the certificates") > before)
 
 
@@ -658,8 +659,7 @@ def test_bad_input_prevents_the_start(folder, pki):
     missing, garbage, other_type = folder / "missing", folder / "garbage", folder / "other-type"
     replace_file(garbage, b"garbage")
     replace_file(other_type, pem_of(ed25519.Ed25519PrivateKey.generate()))
-    expired, early, public = ca.issue("expired", days=(-2, -1)), ca.issue("early", days=(1, 2)), ca.issue("public")
-    public.key.chmod(0o644)
+    expired, early = ca.issue("expired", days=(-2, -1)), ca.issue("early", days=(1, 2))
     encrypted = folder / "encrypted"
     replace_file(encrypted, own.private.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, BestAvailableEncryption(b"secret")))
     stranger, old_ca = Certificate(folder, "other-ca"), Certificate(folder, "old-ca", days=(-2, -1))
@@ -681,7 +681,6 @@ def test_bad_input_prevents_the_start(folder, pki):
         check(expired.flags(prefix=prefix), expired.pem, "has expired", "replace it")
         check([f"{prefix}trusted-ca-file={old_ca.pem}"], old_ca.pem, "has expired", "replace it")
         check(early.flags(prefix=prefix), early.pem, "is not valid before", "correct the clock")
-        check(public.flags(prefix=prefix), public.key, "every user", "chmod o=")
     check([f"--peer-trusted-ca-file={stranger.pem}"], own.pem, f"no CA in {stranger.pem} has signed it", "add the CA")
     server_only = ca.issue("server-only", usage=x509.oid.ExtendedKeyUsageOID.SERVER_AUTH)
     check(server_only.flags(prefix="--peer-"), server_only.pem, "lacks the extended key usage clientAuth")
@@ -691,6 +690,17 @@ def test_bad_input_prevents_the_start(folder, pki):
     check([f"--peer-client-key-file={own.key}"], "--peer-client-cert-file and --peer-client-key-file belong together")
     check(["--tls-min-version=TLS1.3", "--tls-max-version=TLS1.2"], "--tls-min-version is higher")
     check(["--tls-min-version=TLS1.3", "--cipher-suites=TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"], "none of the cipher suites")
+
+
+def test_keys_with_the_mode_of_a_kubernetes_secret_cause_only_warnings(pki):
+    peer, signer, private = (pki.ca.issue(name) for name in ("peer", "signer", "private"))
+    for each in pki.own, peer, signer, pki.alice:
+        each.key.chmod(0o644)
+    with pki.running(*pki.own.flags(pki.ca), *peer.flags(pki.ca, "--peer-"), *private.flags(prefix="--peer-client-"),
+                     f"--auth-token=jwt,sign-method=ES256,priv-key={signer.key}", tls=("client", "peer")) as member:
+        assert [f"chmod o= {each.key}" in member.log() for each in (pki.own, peer, signer, private)] == [True, True, True, False]
+        assert pki.ctl(member.client_url, "put", "a", "1", ETCDCTL_CACERT=pki.ca.pem, ETCDCTL_CERT=pki.alice.pem,
+                       ETCDCTL_KEY=pki.alice.key) == "OK\n"
 
 
 def test_a_member_does_not_start_with_less_protection_than_its_flags_promise(pki):

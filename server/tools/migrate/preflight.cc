@@ -103,7 +103,11 @@ Result<void> check_flags(env::Env& env, const std::string& process, MemberPaths&
   config->is_first_start = false;
   QUORATE_RETURN_IF_ERROR(server::load_peer_certificates(*options, *config));
   QUORATE_RETURN_IF_ERROR(server::load_client_certificates(*options, *config));
-  return server::load_token_keys(*options, *config);
+  QUORATE_RETURN_IF_ERROR(server::load_token_keys(*options, *config));
+  for (const std::string& warning : server::key_file_warnings(*options)) {
+    add_line(report, "note", warning);
+  }
+  return {};
 }
 
 // Returns the placeholders for the states of the members.

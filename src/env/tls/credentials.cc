@@ -193,11 +193,7 @@ Result<void> use_new_certificate(SSL_CTX* context, const CertificateRequest& req
 // Reads a certificate and its key from files, and uses them.
 Result<void> use_certificate(SSL_CTX* context, const std::string& certificate,
                              const std::string& key) {
-  for (const auto& checked : {check_dates(certificate), check_key_permissions(key)}) {
-    if (!checked) {
-      return checked;
-    }
-  }
+  QUORATE_RETURN_IF_ERROR(check_dates(certificate));
   if (SSL_CTX_use_certificate_chain_file(context, certificate.c_str()) != 1) {
     return invalid("cannot use the certificate " + certificate + ": " + take_openssl_error());
   }
@@ -371,8 +367,8 @@ Result<void> check_key_permissions(const std::string& path) {
                  "cannot read " + path + ": " + std::generic_category().message(errno)};
   }
   if ((status.st_mode & S_IRWXO) != 0) {
-    return invalid("every user of this machine can access the private key " + path +
-                   "; run `chmod o= " + path + "`");
+    return invalid("every user who can enter its folder can access the private key " + path +
+                   "; run `chmod o= " + path + "`, or set defaultMode for a Kubernetes Secret");
   }
   return {};
 }

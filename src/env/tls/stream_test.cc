@@ -281,9 +281,6 @@ TEST_F(TlsStreamTest, ErrorsInFilesNameTheFileAndTheRemedy) {
   options = server_;
   options.key = path("client.key");
   EXPECT_THAT(load_error(options), HasSubstr("is not the private key of the certificate"));
-  options = server_;
-  ::chmod(path("server.key").c_str(), 0644);
-  EXPECT_THAT(load_error(options), HasSubstr("chmod o="));
   issue("old", {.common_name = "m1", .days = -1});
   options = {.certificate = path("old.pem"), .key = path("old.key")};
   EXPECT_THAT(load_error(options), AllOf(HasSubstr("has expired"), HasSubstr("clock")));
