@@ -48,6 +48,13 @@ Result<std::vector<env::Address>> addresses_of(const char* flag, const Urls& url
   return all;
 }
 
+// Makes `0.0.0.0` include IPv6, as it does in etcd, unless this machine has no IPv6.
+void include_ipv6(env::Address& at, env::Env& env) {
+  if (at.host == "0.0.0.0" && env.can_listen({"::", 0})) {
+    at.host = "::";
+  }
+}
+
 // Parses `name=url,name=url`. A name occurs several times if the member has several URLs.
 Result<std::map<std::string, Urls>> parse_cluster(const std::string& text) {
   std::map<std::string, Urls> members;
@@ -617,6 +624,14 @@ Result<ServerConfig> make_server_config(const ServeOptions& options, env::Env& e
   auto metrics = parse_urls("--listen-metrics-urls", options.listen_metrics_urls);
   QUORATE_RETURN_IF_ERROR(metrics);
   config.listen_metrics = std::move(*metrics);
+  for (env::Address& at : config.listen_peers) {
+    include_ipv6(at, env);
+  }
+  for (auto* urls : {&config.listen_clients, &config.listen_metrics}) {
+    for (ListenUrl& url : *urls) {
+      include_ipv6(url.at, env);
+    }
+  }
   return config;
 }
 

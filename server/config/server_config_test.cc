@@ -46,6 +46,29 @@ TEST_F(ServerConfigTest, AnInterruptedFirstStartIsRepeated) {
   EXPECT_TRUE(again.value().is_first_start);
 }
 
+TEST_F(ServerConfigTest, AllInterfacesIncludeIpv6OnlyIfTheMachineHasIt) {
+  struct Machine final : env::Env {
+    env::Files& files() override { return real.files(); }
+    Instant now() override { return real.now(); }
+    std::uint64_t random() override { return 4; }
+    std::unique_ptr<env::Actor> start_actor(const std::string&, env::Actor::Work) override {
+      return nullptr;
+    }
+    Result<void> can_listen(const env::Address& at) override {
+      if (at.host == "::" && !has_ipv6) {
+        return invalid("Address family not supported by protocol");
+      }
+      return {};
+    }
+    env::PosixEnv real;
+    bool has_ipv6 = true;
+  } machine;
+  options.listen_peer_urls = {"http://0.0.0.0:2"};
+  EXPECT_EQ(make_server_config(options, machine).value().listen_peers.at(0).host, "::");
+  machine.has_ipv6 = false;
+  EXPECT_EQ(make_server_config(options, machine).value().listen_peers.at(0).host, "0.0.0.0");
+}
+
 TEST_F(ServerConfigTest, ListsMayHaveSpacesAfterCommas) {
   options.initial_cluster = "a=http://h:1, b=http://h:2 ";
   EXPECT_TRUE(make_server_config(options, env).has_value());

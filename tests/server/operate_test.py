@@ -6,6 +6,8 @@ import shutil
 import signal
 import socket
 
+import pytest
+
 from harness import TIMEOUT, encoded, free_port, free_ports, output_of, run, until
 from harness.probes import fetch
 
@@ -224,6 +226,22 @@ def test_the_durations_of_requests_are_measured_by_type_and_result(cluster):
     name = "etcd_server_request_duration_seconds_count"
     assert member.metric(name + '{success="true",type="Put"}') == 2
     assert member.metric(name + '{success="false",type="Put"}') == 1
+
+
+def test_all_interfaces_include_ipv6(cluster, folder):
+    try:
+        socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+    except OSError:
+        pytest.skip("this machine has no IPv6")
+    member, = cluster.define("a", f"--audit-log={folder}/audit")
+    ports = {"client": member.client_port, "peer": member.peer_port, "metrics": free_port()}
+    member.flags += [f"--listen-{name}-urls=http://0.0.0.0:{port}" for name, port in ports.items()]
+    member.start()
+    for port in ports.values():
+        for host in "127.0.0.1", "::1":
+            socket.create_connection((host, port), TIMEOUT).close()
+    member.call("auth/role/add", name="r")
+    until(lambda: '"remote-addr":"127.0.0.1:' in (folder / "audit").read_text(), "an IPv4 client has its usual address")
 
 
 def test_the_peer_port_shows_the_version_and_the_members(cluster):

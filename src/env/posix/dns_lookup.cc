@@ -54,7 +54,11 @@ Address address_of(const SocketAddress& address) {
   if (address.family() == AF_INET6) {
     sockaddr_in6 six{};
     std::memcpy(&six, &address.storage, sizeof six);
-    ::inet_ntop(AF_INET6, &six.sin6_addr, text.data(), text.size());
+    if (IN6_IS_ADDR_V4MAPPED(&six.sin6_addr)) {  // an IPv4 client of a socket that listens at `::`
+      ::inet_ntop(AF_INET, &six.sin6_addr.s6_addr[12], text.data(), text.size());
+    } else {
+      ::inet_ntop(AF_INET6, &six.sin6_addr, text.data(), text.size());
+    }
     return {text.data(), ntohs(six.sin6_port)};
   }
   sockaddr_in four{};

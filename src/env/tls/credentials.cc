@@ -226,13 +226,10 @@ Result<void> use_certificate_of(SSL_CTX* context, SSL_CTX* other) {
   return {};
 }
 
-// Returns the IP address without its port. Also removes the prefix `::ffff:`, which the address of
-// an IPv4 client has at an IPv6 socket.
+// Returns the IP address without its port.
 std::string ip_of(const std::string& peer) {
-  constexpr std::string_view kIpv4{"::ffff:"};
   const auto address = env::Address::parse(peer);
-  std::string ip = address ? address.value().host : peer;
-  return ip.starts_with(kIpv4) ? ip.substr(kIpv4.size()) : ip;
+  return address ? address.value().host : peer;
 }
 
 using Addresses = std::unique_ptr<addrinfo, Deleter>;
