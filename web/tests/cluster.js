@@ -138,7 +138,7 @@ export class Cluster {
   leader() {
     return until(async () => {
       const lines = (await this.ctl("endpoint", "status")).split("\n").map((line) => line.split(", "));
-      return this.members.find(({ url }) => lines.some((line) => line[0] === url && line[4] === "true"));
+      return this.members.find(({ url }) => lines.some((line) => line[0] === url && line[8] === "true"));
     });
   }
 }

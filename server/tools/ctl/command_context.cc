@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <cstdio>
 #include <iostream>
+#include <limits>
 
 #include "env/tls/stream.h"
 #include "server/proto/auth.pb.h"
@@ -92,12 +93,26 @@ client::ClientOptions Context::options(const std::vector<std::string>& endpoints
   options.keepalive_time =
       std::max<Duration>(arguments_.duration("keepalive-time"), std::chrono::seconds{10});
   options.keepalive_timeout = arguments_.duration("keepalive-timeout");
+  const std::int64_t max_response = arguments_.number("max-recv-bytes");
+  options.session.max_message_bytes = static_cast<std::size_t>(
+      max_response > 0 ? max_response : std::numeric_limits<std::int32_t>::max());
   return options;
+}
+
+std::unique_ptr<client::ClusterClient> Context::make_client(
+    const std::vector<std::string>& endpoints) {
+  const std::string& token = arguments_.text("auth-jwt-token");
+  if (!token.empty() && !arguments_.text("user").empty()) {
+    throw CommandError{kExitBadArguments, "give either --auth-jwt-token or --user"};
+  }
+  auto made = std::make_unique<client::ClusterClient>(env_, options(endpoints));
+  made->set_token(token);
+  return made;
 }
 
 client::ClusterClient& Context::client() {
   if (!client_) {
-    auto made = std::make_unique<client::ClusterClient>(env_, options(endpoints()));
+    auto made = make_client(endpoints());
     check(*made, log_in(*made), kExitBadConnection);
     client_ = std::move(made);
   }
@@ -105,7 +120,7 @@ client::ClusterClient& Context::client() {
 }
 
 std::unique_ptr<client::ClusterClient> Context::client_of(const std::string& endpoint) {
-  return std::make_unique<client::ClusterClient>(env_, options({endpoint}));
+  return make_client({endpoint});
 }
 
 // ---- Authentication
@@ -162,6 +177,12 @@ rpc::Status Context::try_call(client::ClusterClient& client, const char* path,
   client::CallRequest call;
   call.path = path;
   call.message = request.SerializeAsString();
+  if (const std::int64_t limit = arguments_.number("max-request-bytes");
+      limit > 0 && std::ssize(call.message) > limit) {
+    return {rpc::Code::kResourceExhausted,
+            fmt::format("the request has {} bytes, which exceeds --max-request-bytes",
+                        call.message.size())};
+  }
   call.timeout = timeout.value_or(command_timeout());
   call.may_repeat = kind == CallKind::kRead;
   call.no_token = call.path == kAuthenticate;

@@ -85,6 +85,7 @@ class Context {
 
  private:
   client::ClientOptions options(const std::vector<std::string>& endpoints) const;
+  std::unique_ptr<client::ClusterClient> make_client(const std::vector<std::string>& endpoints);
   rpc::Status log_in(client::ClusterClient& client);
   rpc::Status authenticate(client::ClusterClient& client, Duration timeout);
 

@@ -61,30 +61,60 @@ rpc::Status query_all(Context& context, const char* path, const google::protobuf
 
 Row status_row(const EndpointResponse<pb::StatusResponse>& each) {
   const pb::StatusResponse& status = each.answer;
+  const auto size = [](std::int64_t bytes) {
+    return human_bytes(static_cast<std::uint64_t>(bytes));
+  };
+  const std::int64_t percent_in_use =
+      status.dbsize() == 0 ? 100 : status.dbsizeinuse() * 100 / status.dbsize();
   return {each.endpoint,
           hex_of_number(status.header().member_id()),
           status.version(),
-          human_bytes(static_cast<std::uint64_t>(status.dbsize())),
+          status.storageversion(),
+          size(status.dbsize()),
+          size(status.dbsizeinuse()),
+          fmt::format("{}%", 100 - percent_in_use),
+          size(status.dbsizequota()),
           bool_text(status.leader() == status.header().member_id()),
           bool_text(status.islearner()),
           std::to_string(status.raftterm()),
           std::to_string(status.raftindex()),
           std::to_string(status.raftappliedindex()),
-          absl::StrJoin(status.errors(), ", ")};
+          absl::StrJoin(status.errors(), ", "),
+          status.downgradeinfo().targetversion(),
+          bool_text(status.downgradeinfo().enabled())};
 }
 
 std::string status_fields(const EndpointResponse<pb::StatusResponse>& each) {
   const pb::StatusResponse& status = each.answer;
   return header_fields(status.header()) + field_text("Version", status.version()) +
-         field("DBSize", status.dbsize()) + field("Leader", status.leader()) +
-         field("IsLearner", status.islearner()) + field("RaftIndex", status.raftindex()) +
-         field("RaftTerm", status.raftterm()) +
+         field_text("StorageVersion", status.storageversion()) + field("DBSize", status.dbsize()) +
+         field("DBSizeInUse", status.dbsizeinuse()) + field("DBSizeQuota", status.dbsizequota()) +
+         field("Leader", status.leader()) + field("IsLearner", status.islearner()) +
+         field("RaftIndex", status.raftindex()) + field("RaftTerm", status.raftterm()) +
          field("RaftAppliedIndex", status.raftappliedindex()) +
          field_word("Errors", fmt::format("[{}]", absl::StrJoin(status.errors(), " "))) +
-         field_text("Endpoint", each.endpoint) + "\n";
+         field_text("Endpoint", each.endpoint) +
+         field_text("DowngradeTargetVersion", status.downgradeinfo().targetversion()) +
+         field("DowngradeEnabled", status.downgradeinfo().enabled()) + "\n";
 }
 
 int run_status(Context& context) {
+  const Row head{"endpoint",
+                 "ID",
+                 "version",
+                 "storage version",
+                 "db size",
+                 "in use",
+                 "percentage not in use",
+                 "quota",
+                 "is leader",
+                 "is learner",
+                 "raft term",
+                 "raft index",
+                 "raft applied index",
+                 "errors",
+                 "downgrade target version",
+                 "downgrade enabled"};
   std::vector<EndpointResponse<pb::StatusResponse>> all;
   const rpc::Status wrong =
       query_all(context, "/etcdserverpb.Maintenance/Status", pb::StatusRequest{}, "status", all);
@@ -104,12 +134,7 @@ int run_status(Context& context) {
                            return out;
                          },
                          [&] { return json_of_all(all, "Status"); },
-                         [&] {
-                           return table_of(
-                               {"endpoint", "ID", "version", "db size", "is leader", "is learner",
-                                "raft term", "raft index", "raft applied index", "errors"},
-                               rows());
-                         }});
+                         [&] { return table_of(head, rows()); }});
   return wrong.ok() ? 0 : kExitError;
 }
 
@@ -124,7 +149,8 @@ int run_hashkv(Context& context) {
   const auto rows = [&] {
     std::vector<Row> made;
     for (const auto& each : all) {
-      made.push_back({each.endpoint, std::to_string(each.answer.hash())});
+      made.push_back({each.endpoint, std::to_string(each.answer.hash()),
+                      std::to_string(each.answer.hash_revision())});
     }
     return made;
   };
@@ -132,14 +158,15 @@ int run_hashkv(Context& context) {
                          [&] {
                            std::string out;
                            for (const auto& each : all) {
-                             out += fmt::format("{}{}{}\n", header_fields(each.answer.header()),
+                             out += fmt::format("{}{}{}{}\n", header_fields(each.answer.header()),
                                                 field_text("Endpoint", each.endpoint),
-                                                field("Hash", std::uint64_t{each.answer.hash()}));
+                                                field("Hash", std::uint64_t{each.answer.hash()}),
+                                                field("HashRevision", each.answer.hash_revision()));
                            }
                            return out;
                          },
                          [&] { return json_of_all(all, "HashKV"); },
-                         [&] { return table_of({"endpoint", "hash"}, rows()); }});
+                         [&] { return table_of({"endpoint", "hash", "hash revision"}, rows()); }});
   if (!wrong.ok()) {
     throw CommandError{kExitError, wrong.message};
   }

@@ -297,7 +297,8 @@ std::optional<pb::WatchResponse> ResumingWatch::response_in(const CallEvent& new
       what_.set_start_revision(answer.header().revision() + 1);
     }
   }
-  const bool says_something = answer.canceled() || answer.events_size() > 0;
+  const bool says_something = answer.canceled() || answer.events_size() > 0 ||
+                              (what_.progress_notify() && !answer.created());
   return says_something ? std::optional{std::move(answer)} : std::nullopt;
 }
 

@@ -89,7 +89,28 @@ std::string value_of(const Arguments& arguments) {
   return value;
 }
 
+// Returns the values of --min-KIND-rev and --max-KIND-rev. 0 means that there is no bound.
+std::pair<std::int64_t, std::int64_t> revision_bounds(const Arguments& arguments,
+                                                      std::string_view kind) {
+  const auto min = std::max<std::int64_t>(arguments.number(fmt::format("min-{}-rev", kind)), 0);
+  const auto max = std::max<std::int64_t>(arguments.number(fmt::format("max-{}-rev", kind)), 0);
+  if (max > 0 && min > max) {
+    throw CommandError{kExitBadFeature,
+                       fmt::format("--min-{0}-rev is higher than --max-{0}-rev", kind)};
+  }
+  return {min, max};
+}
+
 }  // namespace
+
+bool is_serializable(const Arguments& arguments) {
+  const std::string& consistency = arguments.text("consistency");
+  if (consistency != "l" && consistency != "s") {
+    throw CommandError{kExitBadFeature,
+                       fmt::format("unknown consistency flag {}", in_quotes(consistency))};
+  }
+  return consistency == "s";
+}
 
 pb::RangeRequest range_request(const Arguments& arguments) {
   if (arguments.words().empty()) {
@@ -103,12 +124,13 @@ pb::RangeRequest range_request(const Arguments& arguments) {
         "`--keys-only` and `--count-only` cannot be set at the same time, choose one"};
   }
   pb::RangeRequest request;
-  const std::string& consistency = arguments.text("consistency");
-  if (consistency != "l" && consistency != "s") {
-    throw CommandError{kExitBadFeature,
-                       fmt::format("unknown consistency flag {}", in_quotes(consistency))};
-  }
-  request.set_serializable(consistency == "s");
+  request.set_serializable(is_serializable(arguments));
+  const auto [min_create, max_create] = revision_bounds(arguments, "create");
+  request.set_min_create_revision(min_create);
+  request.set_max_create_revision(max_create);
+  const auto [min_mod, max_mod] = revision_bounds(arguments, "mod");
+  request.set_min_mod_revision(min_mod);
+  request.set_max_mod_revision(max_mod);
   set_range(arguments, request);
   request.set_limit(arguments.number("limit"));
   request.set_revision(std::max<std::int64_t>(arguments.number("rev"), 0));

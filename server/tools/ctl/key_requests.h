@@ -7,6 +7,9 @@
 
 namespace quorate::ctl {
 
+// Returns whether --consistency permits a read without the leader.
+bool is_serializable(const Arguments& arguments);
+
 // Each function throws CommandError if the arguments are invalid.
 etcdserverpb::RangeRequest range_request(const Arguments& arguments);
 // Reads the value from standard input if the arguments do not contain it.

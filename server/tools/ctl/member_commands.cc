@@ -10,6 +10,7 @@
 #include "server/proto/cluster.pb.h"
 #include "server/proto/maintenance.pb.h"
 #include "server/tools/ctl/ctl_commands.h"
+#include "server/tools/ctl/key_requests.h"
 #include "server/tools/ctl/response_views.h"
 #include "server/tools/ctl/text_helpers.h"
 
@@ -50,15 +51,15 @@ std::string fields_of_members(const pb::MemberListResponse& answer) {
   return out;
 }
 
-pb::MemberListResponse members_of(Context& context) {
+pb::MemberListResponse members_of(Context& context, bool is_linearizable = true) {
   pb::MemberListRequest request;
-  request.set_linearizable(true);
+  request.set_linearizable(is_linearizable);
   return context.call<pb::MemberListResponse>("/etcdserverpb.Cluster/MemberList", request,
                                               CallKind::kRead);
 }
 
 int run_member_list(Context& context) {
-  const auto answer = members_of(context);
+  const auto answer = members_of(context, !is_serializable(context.arguments()));
   context.output().show({&answer,
                          [&] { return comma_lines(rows_of(answer)); },
                          [&] { return fields_of_members(answer); },
@@ -212,7 +213,11 @@ std::vector<std::string> selected_endpoints(Context& context) {
 std::vector<CtlCommand> member_commands() {
   const Flag peer_urls{"peer-urls", 0, FlagKind::kText, "",
                        "The member's peer URLs, separated by commas"};
-  return {{"member list", "", "List the members", {}, run_member_list},
+  return {{"member list",
+           "",
+           "List the members",
+           {{"consistency", 0, FlagKind::kText, "l", "Linearizable (l) or serializable (s)"}},
+           run_member_list},
           {"member add",
            "<name>",
            "Add a member",

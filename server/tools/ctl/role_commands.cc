@@ -1,5 +1,5 @@
 // The commands `role add`, `delete`, `get`, `list`, `grant-permission`, `revoke-permission`, and
-// `auth enable`, `disable`.
+// `auth enable`, `disable`, `status`.
 #include <fmt/format.h>
 
 #include <absl/strings/ascii.h>
@@ -182,6 +182,18 @@ int run_auth_enable(Context& context) {
   return 0;
 }
 
+int run_auth_status(Context& context) {
+  check_argument_count(context, 0, 0, "auth status command does not accept any arguments");
+  const auto answer = context.call<pb::AuthStatusResponse>(
+      "/etcdserverpb.Auth/AuthStatus", pb::AuthStatusRequest{}, CallKind::kRead);
+  const auto simple = [&] {
+    return fmt::format("Authentication Status: {}\nAuthRevision: {}\n", answer.enabled(),
+                       answer.authrevision());
+  };
+  context.output().show({&answer, simple, {}, {}, {}});
+  return 0;
+}
+
 int run_auth_disable(Context& context) {
   check_argument_count(context, 0, 0, "auth disable command does not accept any arguments");
   context.call<pb::AuthDisableResponse>("/etcdserverpb.Auth/AuthDisable", pb::AuthDisableRequest{},
@@ -231,7 +243,8 @@ std::vector<CtlCommand> role_commands() {
           {"role revoke-permission", "<role> <key> [endkey]", "Revoke a permission from a role",
            range, run_revoke_permission},
           {"auth enable", "", "Enable authentication", {}, run_auth_enable},
-          {"auth disable", "", "Disable authentication", {}, run_auth_disable}};
+          {"auth disable", "", "Disable authentication", {}, run_auth_disable},
+          {"auth status", "", "Print whether authentication is enabled", {}, run_auth_status}};
 }
 
 }  // namespace quorate::ctl

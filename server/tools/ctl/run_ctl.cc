@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <iostream>
 #include <optional>
+#include <set>
 
 #include "env/posix/env.h"
 #include "server/tools/ctl/command_context.h"
@@ -20,6 +21,9 @@ const std::vector<Flag>& common_flags() {
       {"hex", 0, FlagKind::kBool, "false", "Print keys and values in hexadecimal"},
       {"user", 0, FlagKind::kText, "", "user[:password]; prompts for a missing password"},
       {"password", 0, FlagKind::kText, "", "The password, if --user does not contain it"},
+      {"auth-jwt-token", 0, FlagKind::kText, "", "A signed token, instead of --user"},
+      {"max-request-bytes", 0, FlagKind::kNumber, "0", "Refuse larger requests; 0: no limit"},
+      {"max-recv-bytes", 0, FlagKind::kNumber, "0", "Refuse larger responses; 0: 2 GiB"},
       {"command-timeout", 0, FlagKind::kDuration, "5s",
        "Time limit of a call, including the connection"},
       {"dial-timeout", 0, FlagKind::kDuration, "2s", "Time limit to connect to an endpoint"},
@@ -43,7 +47,7 @@ const std::vector<Flag>& common_flags() {
 namespace {
 
 int run_version(Context& context) {
-  context.output().write("quorate ctl version: " QUORATE_VERSION "\nAPI version: 3.5\n");
+  context.output().write("quorate ctl version: " QUORATE_VERSION "\nAPI version: 3.7\n");
   return 0;
 }
 
@@ -132,6 +136,18 @@ std::vector<Flag> flags_of(const std::vector<CtlCommand>& commands) {
   return flags;
 }
 
+// Returns the name of the only command or group that begins with `start`, such as `compaction` for
+// `compact`. Returns `start` itself if there is none, or if there are several.
+std::string complete_name(const std::vector<CtlCommand>& commands, const std::string& start) {
+  std::set<std::string_view> names;
+  for (const CtlCommand& command : commands) {
+    if (command.words.starts_with(start)) {
+      names.insert(command.words.substr(0, command.words.find(' ', start.size())));
+    }
+  }
+  return names.size() == 1 ? std::string{*names.begin()} : start;
+}
+
 // Finds the command that `words` name. Flags may stand before its name, including its own flags.
 ParsedCommand find_command(const std::vector<CtlCommand>& commands,
                            const std::vector<std::string>& words) {
@@ -144,7 +160,8 @@ ParsedCommand find_command(const std::vector<CtlCommand>& commands,
       i += flags::takes_next_word(word, flags) ? 1 : 0;
       continue;
     }
-    const std::string name = parsed.group.empty() ? word : fmt::format("{} {}", parsed.group, word);
+    const std::string name = complete_name(
+        commands, parsed.group.empty() ? word : fmt::format("{} {}", parsed.group, word));
     const auto exact =
         std::find_if(commands.begin(), commands.end(),
                      [&](const CtlCommand& command) { return command.words == name; });

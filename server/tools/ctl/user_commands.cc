@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include <iostream>
+#include <sstream>
 
 #include "server/proto/auth.pb.h"
 #include "server/tools/ctl/ctl_commands.h"
@@ -15,8 +16,10 @@ namespace pb = etcdserverpb;
 // Reads the password twice from the terminal, or once from standard input with --interactive=false.
 std::string new_password(const Context& context, const std::string& user) {
   if (!context.arguments().on("interactive")) {
+    std::string line;
+    std::getline(std::cin, line);
     std::string password;
-    std::cin >> password;
+    std::istringstream{line} >> password;  // etcdctl also takes only the first word
     return password;
   }
   const std::string first = ask_password(fmt::format("Password of {}: ", user));

@@ -60,6 +60,7 @@ WatchArguments parse_watch_arguments(const Context& context) {
   }
   parsed.request.set_start_revision(arguments.number("rev"));
   parsed.request.set_prev_kv(arguments.on("prev-kv"));
+  parsed.request.set_progress_notify(arguments.on("progress-notify"));
   return parsed;
 }
 
@@ -146,6 +147,9 @@ int run_watch(Context& context) {
       show(context.output(), *answer);
       throw CommandError{kExitInterrupted, "watch is canceled by the server"};
     }
+    if (answer->events().empty()) {
+      context.output().write(fmt::format("progress notify: {}\n", answer->header().revision()));
+    }
     show(context.output(), *answer);
     if (!parsed.command.empty() && !run_command(parsed.command, *answer)) {
       return kExitError;
@@ -156,18 +160,20 @@ int run_watch(Context& context) {
 }  // namespace
 
 std::vector<CtlCommand> watch_commands() {
-  return {{"watch",
-           "<key> [range_end] [-- command...]",
-           "Print events as they happen",
-           {{"prefix", 0, FlagKind::kBool, "false", "All keys that begin with <key>"},
-            {"rev", 0, FlagKind::kNumber, "0", "Start at this revision; 0: now"},
-            {"prev-kv", 0, FlagKind::kBool, "false", "Print the previous value as well"}},
-           run_watch,
-           "A command after '--' runs for each event, with ETCD_WATCH_REVISION,\n"
-           "ETCD_WATCH_EVENT_TYPE, ETCD_WATCH_KEY and ETCD_WATCH_VALUE in its environment. The\n"
-           "variables ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END can replace the arguments.\n"
-           "SIGINT and SIGTERM end the watch. If a server fails, the watch continues at another "
-           "one.\n"}};
+  return {
+      {"watch",
+       "<key> [range_end] [-- command...]",
+       "Print events as they happen",
+       {{"prefix", 0, FlagKind::kBool, "false", "All keys that begin with <key>"},
+        {"rev", 0, FlagKind::kNumber, "0", "Start at this revision; 0: now"},
+        {"progress-notify", 0, FlagKind::kBool, "false", "Print the revision from time to time"},
+        {"prev-kv", 0, FlagKind::kBool, "false", "Print the previous value as well"}},
+       run_watch,
+       "A command after '--' runs for each event, with ETCD_WATCH_REVISION,\n"
+       "ETCD_WATCH_EVENT_TYPE, ETCD_WATCH_KEY and ETCD_WATCH_VALUE in its environment. The\n"
+       "variables ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END can replace the arguments.\n"
+       "SIGINT and SIGTERM end the watch. If a server fails, the watch continues at another "
+       "one.\n"}};
 }
 
 }  // namespace quorate::ctl

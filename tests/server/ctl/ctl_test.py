@@ -16,7 +16,7 @@ import subprocess
 
 import pytest
 
-from harness import TIMEOUT, free_port
+from harness import TIMEOUT, free_port, output_of, run
 
 HERE = pathlib.Path(__file__).resolve().parent
 NAMES = ("one", "two", "three")
@@ -82,11 +82,8 @@ class Tool:
                 lease.lstrip("0"), f"LEASE{number}").replace(str(int(lease, 16)), f"LEASE{number}")
         text = re.sub(r"^\{\"level\":.*\n", "", text, flags=re.MULTILINE)
         text = re.sub(r"\b\d+ B\b|((?:DB|db)Size(?:InUse)?\"\s?:\s?)\d+", r"\1-", text)
-        if "HASH" in text:  # the width of this column depends on the hash
-            text = re.sub(r"--+", "-", re.sub(r"  +", " ", text))
         text = re.sub(r"remaining\(\d+s\)", "remaining", text)
-        text = re.sub(r"(\"[Hh]ash\"\s?:\s?|^127[.\d]*:\d+, |^\| 127[.\d]*:\d+ \| )\d+", r"\1-", text,
-                      flags=re.MULTILINE)
+        text = re.sub(r'("hash":)\d+', r"\1-", text)
         text = re.sub(r"\"ttl\":\d+", '"ttl":-', text)
         text = re.sub(r"(took = |\"Took\" : |\"took\":\"|[0-9] \|  *true \| *)[0-9.]+[mµn]?s", r"\1-", text)
         return text
@@ -182,6 +179,70 @@ def test_variables_select_the_endpoints_and_the_format(tool, endpoints):
     tool.environment["ETCDCTL_ENDPOINTS"] = endpoint
     tool.environment["QUORATE_CTL_WRITE_OUT"] = "json"
     assert tool.run("get e").startswith('exit 0\n{"header":'), "QUORATE_CTL variables have priority over those of etcdctl"
+
+
+@pytest.fixture
+def ctl(quorate, cluster):
+    """The words that run `quorate ctl` with the only member of a cluster."""
+    member = cluster.start_single("--quota-backend-bytes=2000000000", "--bcrypt-cost=4", "--watch-progress-notify-interval=100ms")
+    return [quorate, "ctl", f"--endpoints={member.client_url}"]
+
+
+def test_endpoints_have_the_columns_of_etcdctl_3_7(etcd, cluster, ctl):
+    """etcdctl 3.5 provides the values of the columns that it has."""
+    def table(*words):
+        lines = output_of(*words, "--cluster", "-w=table").replace("│", "|").splitlines()
+        return dict(zip(*([cell.strip() for cell in line.split("|")[1:-1]] for line in lines if "|" in line)))
+
+    cluster.members[0].put("k", "v")
+    tools = ctl, cluster.etcdctl_command()
+    status = ["ENDPOINT", "ID", "VERSION", "STORAGE VERSION", "DB SIZE", "IN USE", "PERCENTAGE NOT IN USE", "QUOTA", "IS LEADER",
+              "IS LEARNER", "RAFT TERM", "RAFT INDEX", "RAFT APPLIED INDEX", "ERRORS", "DOWNGRADE TARGET VERSION",
+              "DOWNGRADE ENABLED"]
+    for command, head, added in (
+            ("status", status, {"STORAGE VERSION": "3.7.0", "PERCENTAGE NOT IN USE": "0%", "QUOTA": "2.0 GB",
+                                "DOWNGRADE ENABLED": "false"}),
+            ("hashkv", ["ENDPOINT", "HASH", "HASH REVISION"], {"HASH REVISION": "2"})):
+        ours, theirs = (table(*tool, "endpoint", command) for tool in tools)
+        assert list(ours) == head and len(theirs) >= 2
+        assert ours == ours | theirs | added
+        assert output_of(*ctl, "endpoint", command, "--cluster").split(", ") == list(ours.values())
+        ours, theirs = (output_of(*tool, "endpoint", command, "-w=fields").splitlines() for tool in tools)
+        assert [line for line in ours if line in theirs] == theirs
+
+
+def test_flags_of_etcdctl_3_7(cluster, ctl):
+    member, = cluster.members
+    for key in "abca":
+        member.put(key, "v")
+    for flag, keys in (("--min-create-rev=3", "bc"), ("--max-create-rev=3", "ab"),
+                       ("--min-mod-rev=4", "ac"), ("--max-mod-rev=4", "bc")):
+        assert output_of(*ctl, "get", "a", "z", "--keys-only", flag).split() == list(keys)
+    assert run(*ctl, "get", "a", "--min-mod-rev=3", "--max-mod-rev=2").returncode == 4
+    assert "exceeds --max-request-bytes" in run(*ctl, "put", "a", "v" * 100, "--max-request-bytes=100").stderr
+    with subprocess.Popen([*ctl, "watch", "a", "--progress-notify"], stdout=subprocess.PIPE, text=True) as watch:
+        line = watch.stdout.readline()
+        watch.terminate()
+    assert line == "progress notify: 5\n"
+    for command in "user add root:p", "auth enable":
+        output_of(*ctl, *command.split())
+    token = member.call("auth/authenticate", name="root", password="p")["token"]
+    assert output_of(*ctl, "get", "a", f"--auth-jwt-token={token}") == "a\nv"
+
+
+def test_members_can_be_listed_without_a_leader(cluster, tool):
+    for member in cluster.members[1:]:
+        member.kill()
+    assert tool.run("member list --consistency s").count("started") == 3
+    assert tool.run("member list --command-timeout=200ms").startswith("exit 1")
+
+
+def test_only_a_flag_limits_the_size_of_a_response(cluster, ctl):
+    for number in range(70):
+        cluster.members[0].put(f"k{number}", "v" * 1_000_000)
+    get = [*ctl, "get", "--prefix", "k", "--command-timeout=60s"]
+    assert len(output_of(*get)) > 70_000_000
+    assert "larger than the limit of 1000" in run(*get, "--max-recv-bytes=1000").stderr
 
 
 def test_both_tools_print_the_same(etcd, cluster, tool, endpoints, folder):
