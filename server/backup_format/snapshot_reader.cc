@@ -160,7 +160,6 @@ Result<SnapshotStatus> SnapshotReader::status() const {
   const auto on_pair = [&](std::string_view key, std::string_view value) -> Result<void> {
     advance("checking", done, key.size() + value.size());
     status.hash = crc32c(crc32c(status.hash, key), value);
-    ++status.total_keys;
     if (!in_keys) {
       return {};
     }
@@ -170,16 +169,14 @@ Result<SnapshotStatus> SnapshotReader::status() const {
     status.revision = change.revision.main;
     if (change.tombstone) {
       existing.erase(kv::digest_of_key(change.key));
-    } else if (!version_.empty()) {
+    } else {
       existing.insert(kv::digest_of_key(change.key));
     }
     return {};
   };
   QUORATE_RETURN_IF_ERROR(bolt_.scan_all(on_bucket, on_pair));
   advance("checking", done, bolt_.bytes() - done);
-  if (!version_.empty()) {
-    status.total_keys = existing.size();
-  }
+  status.total_keys = existing.size();
   return status;
 }
 

@@ -23,7 +23,7 @@ enum class DigestCheck : std::uint8_t { kRequired, kIfPresent, kSkipped };
 struct SnapshotStatus {
   std::uint32_t hash = 0;        // of all buckets
   std::int64_t revision = 0;     // of the last record
-  std::uint64_t total_keys = 0;  // the pairs of all buckets; with a `version`, the existing keys
+  std::uint64_t total_keys = 0;  // that exist at this revision
   std::uint64_t total_size = 0;  // in bytes
   std::string version = {};      // empty before etcd 3.6
 };

@@ -32,14 +32,20 @@ def restored(cluster, program, name, file, *flags):
     return member
 
 
-def save(server, member, *flags):
+def save(server, member, *flags, is_bumped=False):
     """Saves a snapshot. etcd's `snapshot status` also checks its tree, and that every page is used once."""
     file = member.data.with_suffix(".snap")
     file.unlink(missing_ok=True)
     member.etcdctl(*flags, "snapshot", "save", file)
+    # Before version 3.6, etcdutl counts records instead of keys.
+    records = json.loads(output_of(etcdutl(), "snapshot", "status", file, "-w", "json"))["totalKey"]
+    keys = json.loads(member.etcdctl(*flags, "get", "", "--prefix", "--limit=1", "-w=json")).get("count", 0)
+    keys += is_bumped  # --bump-revision adds a record with an empty key, which etcdutl 3.7 counts, too
+    before_count = r'totalKey":|"Keys" : |^\w+, \d+, |[|│] +\w+ [|│] +\d+ [|│] +'
     for form in ("simple", "json", "table", "fields"):
         ours, theirs = (run(tool, "snapshot", "status", file, "-w", form) for tool in (server, etcdutl()))
         assert theirs.returncode == 0, theirs.stderr
+        theirs.stdout = re.sub(rf"({before_count}){records}\b", rf"\g<1>{keys}", theirs.stdout)
         if form == "table":  # its borders and alignment differ between Debian's builds of etcdutl
             assert re.findall(r"[\w.]+", ours.stdout) == re.findall(r"[\w.]+", theirs.stdout)
         else:
@@ -144,8 +150,8 @@ def check_bump(cluster, history):
     history.compacted = history.revision() + 1000
     theirs, ours = (restored(cluster, program, name, file, "--bump-revision=1000", "--mark-compacted")
                     for program, name in (("etcd", "bumped-etcd"), (server, "bumped-quorate")))
-    history.members = [theirs, ours, restored(cluster, server, "bump-imported", save(server, theirs)),
-                       restored(cluster, "etcd", "bump-exported", save(server, ours))]
+    history.members = [theirs, ours, restored(cluster, server, "bump-imported", save(server, theirs, is_bumped=True)),
+                       restored(cluster, "etcd", "bump-exported", save(server, ours, is_bumped=True))]
     history.write(20)
     history.compare("after --bump-revision")
 
