@@ -59,12 +59,8 @@ rpc::Status fill_status(const ServiceContext& context, const Status& raft_status
   return {};
 }
 
-void status(ServiceContext& context, rpc::Call& call, const pb::StatusRequest& /*message*/,
-            const rpc::TypedReply<pb::StatusResponse>& answer) {
-  const auto identity = identify(context, call, answer);
-  if (!identity) {
-    return;
-  }
+void send_status(ServiceContext& context, const std::shared_ptr<const ClientIdentity>& identity,
+                 const rpc::TypedReply<pb::StatusResponse>& answer) {
   context.backend.raft_status([&context, identity, answer](Result<Status> raft_status) {
     if (!raft_status) {
       answer(status_of(fault::kStoreFailed));
@@ -81,6 +77,14 @@ void status(ServiceContext& context, rpc::Call& call, const pb::StatusRequest& /
                          return fill_status(context, *kept, store, response);
                        });
   });
+}
+
+void status(ServiceContext& context, CatchUpWait& catch_up, rpc::Call& call,
+            const pb::StatusRequest& /*message*/,
+            const rpc::TypedReply<pb::StatusResponse>& answer) {
+  if (const auto identity = identify(context, call, answer)) {
+    catch_up.then([&context, identity, answer] { send_status(context, identity, answer); });
+  }
 }
 
 // ---- Alarms
@@ -228,8 +232,8 @@ void hash_all(ServiceContext& context, env::Worker& worker, rpc::Call& call,
 }  // namespace
 
 void add_maintenance_service(rpc::Router& router, ServiceContext& context, env::Worker& worker,
-                             Defragmenter& defragmenter) {
-  add_unary(router, context, "/etcdserverpb.Maintenance/Status", status);
+                             Defragmenter& defragmenter, CatchUpWait& catch_up) {
+  add_unary(router, context, "/etcdserverpb.Maintenance/Status", status, catch_up);
   add_unary(router, context, "/etcdserverpb.Maintenance/Alarm", alarm);
   add_unary(router, context, "/etcdserverpb.Maintenance/Defragment", defragment, defragmenter);
   add_unary(router, context, "/etcdserverpb.Maintenance/MoveLeader", move_leader);

@@ -6,6 +6,7 @@
 #include "server/proto/kv.pb.h"
 #include "server/proto/maintenance.pb.h"
 #include "tests/support/immediate_env.h"
+#include "tests/support/stepped_env.h"
 
 namespace quorate::server {
 namespace {
@@ -13,7 +14,7 @@ namespace {
 class MaintenanceServiceTest : public ServiceTest {
  protected:
   MaintenanceServiceTest() {
-    add_maintenance_service(router, context, worker, defragmenter);
+    add_maintenance_service(router, context, worker, defragmenter, catch_up);
     add_cluster_service(router, context);
     add_kv_service(router, context, long_reads);
   }
@@ -32,6 +33,9 @@ class MaintenanceServiceTest : public ServiceTest {
   ImmediateEnv env;
   env::Worker worker{env};
   Defragmenter defragmenter{env, backend};
+  SteppedEnv clock;
+  env::Executor loop{clock, "loop"};
+  CatchUpWait catch_up{loop, backend};
 };
 
 TEST_F(MaintenanceServiceTest, StatusContainsTheLeaderAndTheErrors) {
@@ -166,6 +170,29 @@ TEST_F(MaintenanceServiceTest, AfterTheStartStatusSaysThatTheLogIsNotAppliedYet)
   backend.start_without_leader();
   ASSERT_EQ(status().response.errors_size(), 1);
   EXPECT_TRUE(status().response.errors(0).starts_with("this member has not applied its log yet"));
+}
+
+TEST_F(MaintenanceServiceTest, AfterTheStartStatusReadsTheStoreOnlyAfterTheWait) {
+  backend.start_without_leader();
+  backend.before_looking([this] {  // runs during the read that waits for the log
+    backend.before_looking([this] { backend.recover(); });
+  });
+  EXPECT_EQ(status().response.errors_size(), 0);
+}
+
+TEST_F(MaintenanceServiceTest, WithoutALeaderCallsWaitForTheLogOnlyOnce) {
+  backend.start_without_leader();
+  backend.occupy_applier();
+  int answers = 0;
+  const auto ask_after = [&](Duration time) {
+    clock.pass(time);
+    clock.turn();
+    catch_up.then([&answers] { ++answers; });
+    return answers;
+  };
+  EXPECT_EQ(ask_after(Duration{0}), 0);
+  EXPECT_EQ(ask_after(CatchUpWait::kLimit / 2), 0);
+  EXPECT_EQ(ask_after(CatchUpWait::kLimit * 3 / 4), 3);
 }
 
 TEST_F(MaintenanceServiceTest, StatusNeedsALoginButNoRole) {

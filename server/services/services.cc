@@ -66,7 +66,7 @@ void Services::add_to(rpc::Router& router) {
   QUORATE_ASSERT(router.methods().empty());
   add_kv_service(router, context_, long_reads_);
   add_range_stream(router, context_, loop_, worker_);
-  add_maintenance_service(router, context_, hashes_, defragmenter_);
+  add_maintenance_service(router, context_, hashes_, defragmenter_, catch_up_);
   add_downgrade_service(router, context_);
   add_snapshot_service(router, context_, snapshots_);
   add_cluster_service(router, context_);

@@ -14,6 +14,7 @@
 #include "quorate/time.h"
 #include "server/auth/audit_log.h"
 #include "server/calls/call_checks.h"
+#include "server/calls/catch_up_wait.h"
 #include "server/calls/service_context.h"
 #include "server/grpc/router.h"
 #include "server/lease/lessor.h"
@@ -41,7 +42,7 @@ void add_range_stream(rpc::Router& router, ServiceContext& context, env::Executo
                       env::Worker& worker);
 // Maintenance: requests of operators to one member.
 void add_maintenance_service(rpc::Router& router, ServiceContext& context, env::Worker& worker,
-                             Defragmenter& defragmenter);
+                             Defragmenter& defragmenter, CatchUpWait& catch_up);
 // Maintenance.Downgrade: validates, enables and cancels a downgrade by one minor version. Enabling
 // only records the target version, because Quorate's data format does not depend on it.
 void add_downgrade_service(rpc::Router& router, ServiceContext& context);
@@ -147,6 +148,7 @@ class Services final : public kv::ApplyListener {
   CompactionCleaner compaction_cleaner_;
   SnapshotStreams snapshots_;
   CallChecks calls_;
+  CatchUpWait catch_up_{loop_, context_.backend};
   Console console_;
   ApplyTimes apply_times_;
   // ---- Only used by the applier
