@@ -120,13 +120,13 @@ class Host:
         with_name = ["unshare", "--uts", "sh", "-c", 'hostname "$0" && exec "$@"', self.name]
         self.api_server = self._pod("kube-apiserver", [*with_name, "kube-apiserver"])
 
-    def kubeadm(self, phase, etcd, **settings):
+    def kubeadm(self, phase, etcd):
         """Runs a phase of `kubeadm init`. With --dry-run, it writes its manifest into the folder of this host."""
         version = {"apiVersion": "kubeadm.k8s.io/v1beta4"}
         config = self.folder / "kubeadm.yaml"
         config.write_text(yaml.safe_dump_all([
             {**version, "kind": "InitConfiguration", "nodeRegistration": {"name": self.name, "criSocket": "unix:///none"},
-             "localAPIEndpoint": {"advertiseAddress": self.address, "bindPort": self.api_port}, **settings},
+             "localAPIEndpoint": {"advertiseAddress": self.address, "bindPort": self.api_port}},
             {**version, "kind": "ClusterConfiguration", "kubernetesVersion": "v1.34.0", "certificatesDir": str(self.pki),
              "etcd": etcd}]))
         return execute("kubeadm", "init", "phase", *phase.split(), "--config", config, cwd=self.folder,

@@ -22,16 +22,14 @@ def check_backup_job(image, host):
     assert all(ours[field] == theirs[field] for field in ("hash", "revision"))
 
 
-def check_patch(host):
-    """Checks that the patch in the guide changes the image in kubeadm's manifest, and nothing else."""
-    manifest, local = host.folder / "etcd.yaml", {"local": {"dataDir": str(host.data)}}
+def check_settings(image, host):
+    """Checks that the settings in the guide change the image in kubeadm's manifest, and nothing else."""
+    manifest = host.folder / "etcd.yaml"
     expected = yaml.safe_load(manifest.read_text())
-    patch = (ROOT / "docs/server/kubernetes.md").read_text().split("```yaml\n")[1].split("```")[0]
-    expected["spec"]["containers"][0]["image"] = yaml.safe_load(patch)["spec"]["containers"][0]["image"]
-    (host.folder / "patches").mkdir()
-    (host.folder / "patches/etcd.yaml").write_text(patch)
-    host.kubeadm("etcd local --dry-run", local, patches={"directory": "patches"})
-    # The guide's patch changes only the image.
+    version = execute(*image.use_in(host.member), "etcd", "--version").split()[2]
+    expected["spec"]["containers"][0]["image"] = f"REGISTRY/etcd:{version}-quorate.{image.tag}"
+    settings = yaml.safe_load((ROOT / "docs/server/kubernetes.md").read_text().split("```yaml\n")[1].split("```")[0])
+    host.kubeadm("etcd local --dry-run", {"local": {"dataDir": str(host.data), **settings["etcd"]["local"]}})
     assert yaml.safe_load(manifest.read_text()) == expected
 
 
@@ -42,7 +40,7 @@ def test_the_image_works_with_the_manifest_of_kubeadm():
     assert image.config.get("User", "").split(":")[0] in ("", "0")
     with ThreadPoolExecutor() as pool, control_plane("manifest", "quorate", lambda host: image.use_in(host.member)) as hosts:
         check_preflight(hosts)
-        check_patch(hosts[0])
+        check_settings(image, hosts[0])
         check_load(hosts, pool)
         check_backup_job(image, hosts[0])
         # SIGTERM ends a member with exit code 0.
