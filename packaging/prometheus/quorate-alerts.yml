@@ -191,6 +191,14 @@ groups:
           summary: "The store of {{ $labels.instance }} is damaged, or differs from another member's."
           runbook: docs/server/monitoring.md#quoratestorefaulty
 
+      - alert: QuorateMemberRepaired
+        expr: increase(quorate_repairs_total{job=~"quorate.*", kind=~"store|replaced"}[1h]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has repaired itself ({{ $labels.kind }})."
+          runbook: docs/server/monitoring.md#quoratememberrepaired
+
       - alert: QuorateCertificateExpiring
         expr: quorate_certificate_expiry_timestamp_seconds{job=~"quorate.*"} - time() < 14 * 86400
         labels:

@@ -17,6 +17,7 @@
 #include <ctime>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -68,12 +69,15 @@ Result<void> notify(std::string_view socket, std::string_view state) {
 
 namespace {
 
+// Wakes ServerProcess::run(), and has no other effect.
+constexpr int kWakeSignal = SIGURG;
+
 // Blocks the signals for this thread and all threads that it starts, so that only
 // ServerProcess::run() receives them.
 sigset_t block_signals() {
   sigset_t signals;
   ::sigemptyset(&signals);
-  for (const int each : {SIGTERM, SIGINT, SIGUSR1, SIGUSR2, SIGHUP}) {
+  for (const int each : {SIGTERM, SIGINT, SIGUSR1, SIGUSR2, SIGHUP, kWakeSignal}) {
     ::sigaddset(&signals, each);
   }
   ::pthread_sigmask(SIG_BLOCK, &signals, nullptr);
@@ -179,23 +183,27 @@ class ServerProcess final : private MemberHost {
   ServerProcess(env::Env& env, ServerLog& log, const ServeOptions& options)
       : env_(env), log_(log), options_(options) {}
 
-  // Handles signals until the member has stopped. Returns the exit code.
-  int run(const ServerConfig& config, const sigset_t& signals) {
+  // Handles signals until the member has stopped. Returns the exit code, or nullopt if a new member
+  // must start.
+  std::optional<int> run(const ServerConfig& config, const sigset_t& signals) {
     {
       Member member{env_, log_, *this, options_, config};
       while (exit_code_ == kRunning) {
         constexpr timespec kReportInterval{1, 0};
         const int signal = ::sigtimedwait(&signals, nullptr, &kReportInterval);
-        if (signal > 0 && exit_code_ == kRunning) {
+        if (signal > 0 && signal != kWakeSignal && (exit_code_ == kRunning || restarts_)) {
           on_signal(signal, member);
         }
         log_.report_drops(env_.now());
       }
     }
+    if (restarts_ && !has_stop_signal_) {
+      return std::nullopt;
+    }
     if (exit_code_ == 0) {  // otherwise, the error remains the last line
       log_.info("stopped");
     }
-    return exit_code_;
+    return exit_code_.load();
   }
 
  private:
@@ -211,6 +219,7 @@ class ServerProcess final : private MemberHost {
       member.reload_certificates();
     } else {
       log_.info("received a signal to stop");
+      has_stop_signal_ = true;
       member.stop();
     }
   }
@@ -252,10 +261,15 @@ class ServerProcess final : private MemberHost {
   }
 
   void on_ready() override { notify_systemd(log_, "READY=1"); }
-  void on_stopping() override { notify_systemd(log_, "STOPPING=1"); }
+  void will_restart() override { restarts_ = true; }
+  void on_stopping() override {
+    if (!restarts_) {  // otherwise systemd would kill the process after its timeout for a stop
+      notify_systemd(log_, "STOPPING=1");
+    }
+  }
   void on_stopped(const Result<void>& result) override {
     exit_code_ = result ? 0 : 1;
-    ::kill(::getpid(), SIGTERM);  // wakes run()
+    ::kill(::getpid(), kWakeSignal);
   }
 
   env::Env& env_;
@@ -263,12 +277,30 @@ class ServerProcess final : private MemberHost {
   const ServeOptions& options_;
   std::unique_ptr<TraceFile> trace_file_;
   std::atomic<int> exit_code_{kRunning};
+  std::atomic<bool> restarts_ = false;
+  bool has_stop_signal_ = false;
 };
 
 // Logs an error that prevents the start, and returns the exit code.
 int fail(Logger& log, const Error& error) {
   log.error("the member cannot start", {{"error", error.message}});
   return 1;
+}
+
+// Returns the exit code, or nullopt if a new member must start.
+std::optional<int> run_member(env::Env& env, const ServeOptions& options, ServerLog& log,
+                              const sigset_t& signals) {
+  auto config = make_server_config(options, env);
+  if (!config) {
+    return fail(log, config.error());
+  }
+  for (const auto load : {load_peer_certificates, load_client_certificates, load_token_keys}) {
+    if (auto loaded = load(options, *config); !loaded) {
+      return fail(log, loaded.error());
+    }
+  }
+  warn_of_weak_protection(log, options, *config);
+  return ServerProcess{env, log, options}.run(*config, signals);
 }
 
 int serve(ServeOptions options, ServerLog& log) {
@@ -284,17 +316,12 @@ int serve(ServeOptions options, ServerLog& log) {
   if (auto ready = migrate::make_servable(env, {options.data_dir, options.wal_dir}, log); !ready) {
     return fail(log, ready.error());
   }
-  auto config = make_server_config(options, env);
-  if (!config) {
-    return fail(log, config.error());
-  }
-  for (const auto load : {load_peer_certificates, load_client_certificates, load_token_keys}) {
-    if (auto loaded = load(options, *config); !loaded) {
-      return fail(log, loaded.error());
+  while (true) {
+    if (const std::optional<int> exit_code = run_member(env, options, log, signals)) {
+      return *exit_code;
     }
+    options.force_new_cluster = false;
   }
-  warn_of_weak_protection(log, options, *config);
-  return ServerProcess{env, log, options}.run(*config, signals);
 }
 
 Variables environment() {

@@ -276,35 +276,7 @@ Result<void> check_removal(const ServeOptions& options, env::Files& files) {
       options.data_dir));
 }
 
-std::string rejection_path(const ServerConfig& config) {
-  return env::join(config.store_directory, "rejected");
-}
-
-// The member's own snapshots are copies of the store, so they must go, too.
-Error rejection_error(const ServerConfig& config, const std::string& why) {
-  return corrupt(fmt::format(
-      "this member does not use its store, because {}. Move the folders {} and {} away, and start "
-      "the member again: it then copies the data of the other members",
-      why, config.store_directory, wal::DataDirectory::snapshots_of(config.node_directory)));
-}
-
-Result<void> check_rejection(const ServerConfig& config, env::Files& files) {
-  if (!files.exists(rejection_path(config))) {
-    return {};
-  }
-  const auto why = env::read_all(files, rejection_path(config), kMaxTextBytes);
-  QUORATE_RETURN_IF_ERROR(why);
-  return rejection_error(config, *why);
-}
-
 }  // namespace
-
-// If the file cannot be written, the member finds the problem again after its next start.
-Error mark_store_as_rejected(const ServerConfig& config, const std::string& why,
-                             env::Files& files) {
-  static_cast<void>(env::replace(files, rejection_path(config), why));
-  return rejection_error(config, why);
-}
 
 Result<void> store_removal_marker(const ServeOptions& options, const ServerConfig& config,
                                   env::Env& env) {
@@ -599,7 +571,6 @@ Result<ServerConfig> make_server_config(const ServeOptions& options, env::Env& e
   if (options.self_heal && founder != std::pair{config.cluster, config.self}) {
     config.joins = true;
   }
-  QUORATE_RETURN_IF_ERROR(check_rejection(config, env.files()));
   // After the first start, errors in --initial-cluster are ignored: the members may have changed
   // since then.
   if (!planned && config.is_first_start) {

@@ -95,10 +95,6 @@ Result<void> store_member_name(const std::string& data_dir, const std::string& n
 Result<void> store_removal_marker(const ServeOptions& options, const ServerConfig& config,
                                   env::Env& env);
 
-// Records in the folder of the store why it must not be used again. make_server_config() fails
-// until the operator moves this folder away. Returns the error with the remedy.
-Error mark_store_as_rejected(const ServerConfig& config, const std::string& why, env::Files& files);
-
 // Returns whether the member takes regular snapshots. A snapshot consists of hard links to the
 // store's files. With --wal-dir, snapshots are on another disk, so each would need a copy of the
 // whole store.

@@ -65,12 +65,13 @@ struct SharedComparison {
 };
 
 void request_hashes(Backend& backend, const KeyHash& ours, const std::vector<NodeId>& others,
-                    const OnAnswer& on_answer) {
+                    const Configuration& configuration, const OnAnswer& on_answer) {
+  const NodeId self = backend.self();
   const auto shared =
       std::make_shared<SharedComparison>(KeyComparison{.different = {},
                                                        .pending = others.size(),
                                                        .revision = ours.revision,
-                                                       .hashes = {{backend.self(), ours.hash}}});
+                                                       .hashes = {{self, ours.hash}}});
   for (const NodeId other : others) {
     backend.peers().ask(
         other, KeyHashRequest{ours.revision}, [=](const Outcome& outcome, const KeyHash& theirs) {
@@ -88,6 +89,7 @@ void request_hashes(Backend& backend, const KeyHash& ours, const std::vector<Nod
             ++comparison.same;
             comparison.hashes[other] = theirs.hash;
           }
+          comparison.verdict = judge(self, comparison.hashes, configuration);
           on_answer(comparison);
         });
   }
@@ -107,7 +109,7 @@ void compare_keys(Backend& backend, env::Worker& worker, const OnAnswer& on_answ
         on_answer({.different = {}, .is_alone = status.has_value()});
         return;
       }
-      request_hashes(backend, ours, others, on_answer);
+      request_hashes(backend, ours, others, status->configuration, on_answer);
     });
   });
 }

@@ -28,7 +28,8 @@ struct KeyComparison {
   std::size_t pending = 0;  // the members that have not answered yet
   bool is_alone = false;    // the cluster has no other member
   std::int64_t revision = 0;
-  MemberHashes hashes = {};  // of this member, and of those in `same` and `different`
+  MemberHashes hashes = {};           // of this member, and of those in `same` and `different`
+  Verdict verdict = Verdict::kEqual;  // what `hashes` mean for this member
 
   // Returns whether more members have different keys than the same keys. Then this member is
   // probably corrupt.

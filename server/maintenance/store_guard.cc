@@ -70,6 +70,10 @@ Verdict judge(NodeId member, const MemberHashes& hashes, const Configuration& co
   return verdict;
 }
 
+std::string describe_outvoted(const std::string& state) {
+  return fmt::format("The store differs from those of a majority of the voters at {}.", state);
+}
+
 void StoreGuard::start() {
   backend_.peers().handle<StoreReportRequest>(
       [this](NodeId /*from*/, const StoreReportRequest& /*request*/, const auto& respond) {
@@ -195,7 +199,7 @@ void StoreGuard::act(const MemberHashes& hashes, const std::string& state) {
   const Verdict verdict = judge(self, hashes, configuration_);
   backend_.stats().set_store_differs(verdict != Verdict::kEqual);
   if (verdict == Verdict::kOutvoted) {
-    callbacks_.reject_store("it differs from the stores of a majority of the voters at " + state);
+    callbacks_.reject_store(describe_outvoted(state));
     return;
   }
   std::vector<NodeId> others;
@@ -235,7 +239,7 @@ void StoreGuard::handle_damage() {
     }
   }
   if (!configuration_.joint() && is_majority(healthy.size(), configuration_.voters)) {
-    callbacks_.reject_store("one of its tables is damaged");
+    callbacks_.reject_store("A table of the store is damaged.");
   } else if (!healthy.empty() && backend_.leader() == backend_.self()) {
     backend_.transfer(healthy.front(), [](const Outcome& /*outcome*/) {});
   }

@@ -4,13 +4,12 @@
 // Each second, a member requests the recent digests of the other voters, and compares them with its
 // own at the same log positions. This reads nothing from the disk, and writes nothing to the log.
 //
-//     finding                                      action
-//     a majority agrees on another digest          this member stops
-//     the voters differ so that no majority agrees the leader raises the alarm CORRUPT
-//     voters differ, and silent ones would decide  a log line and a metric
-//     a damaged table, and a healthy majority      this member stops
-//     a damaged table, and the member is needed    it serves what it can read, and lets another
-//     lead
+//     finding                                       action
+//     a majority agrees on another digest           this member rejects its store (ADR 32)
+//     the voters differ so that no majority agrees  the leader raises the alarm CORRUPT
+//     voters differ, and silent ones would decide   a log line and a metric
+//     a damaged table, and a healthy majority       this member rejects its store
+//     a damaged table, and the member is needed     it serves what it can read, but does not lead
 #pragma once
 
 #include <cstdint>
@@ -49,6 +48,9 @@ enum class Verdict : std::uint8_t {
 // Requires: `hashes` contains `member`.
 Verdict judge(NodeId member, const MemberHashes& hashes, const Configuration& configuration);
 
+// Returns the sentence that explains kOutvoted. `state` is for example `revision 7`.
+std::string describe_outvoted(const std::string& state);
+
 struct StoreReport {
   std::vector<kv::DigestAt> digests;
   bool is_damaged = false;
@@ -72,9 +74,10 @@ class StoreGuard {
  public:
   // The event loop calls these functions.
   struct Callbacks {
-    // Reports that this member must stop, and must not use its store again.
+    // Reports that this member must not use its store again, and that a healthy majority has the
+    // data. `why` is a sentence.
     std::function<void(const std::string& why)> reject_store = [](const std::string&) {};
-    // Reports a difference from another voter for which this member does not stop.
+    // Reports a difference from another voter for which this member keeps its store.
     std::function<void(Verdict, NodeId other)> on_difference = [](Verdict, NodeId) {};
   };
 

@@ -4,6 +4,7 @@
 #include "server/member/publishing.h"
 #include "server/member/repair_history.h"
 #include "server/member/root_password.h"
+#include "server/member/store_repair.h"
 
 namespace quorate::web {
 std::string_view console_page();  // quorate_embed() in CMakeLists.txt defines it
@@ -151,6 +152,7 @@ Result<void> Member::open() {
     grace_ends_at_ = env_.now() + kGracePeriod;
     QUORATE_RETURN_IF_ERROR(create_data_directory(options_, config_, env_));
   }
+  QUORATE_RETURN_IF_ERROR(set_rejected_store_aside(env_.files(), config_, log_));
   RuntimeOptions runtime = runtime_options_of(options_, config_, env_.files());
   host_.adjust(runtime);
   // The log can grow by about four segments and by the entries that it keeps for slow members. The
@@ -160,8 +162,11 @@ Result<void> Member::open() {
   const auto repairs = read_repair_history(env_.files(), config_);
   QUORATE_RETURN_IF_ERROR(repairs);
   backend_->stats().set_repairs(*repairs);
+  backend_->stats().set_store_under_repair(is_store_under_repair(env_.files(), config_));
   make_services(*trace);
-  QUORATE_RETURN_IF_ERROR(open_runtime(std::move(runtime)));
+  if (const auto opened = open_runtime(runtime); !opened) {
+    return on_open_failed(opened.error(), runtime.log);
+  }
   QUORATE_RETURN_IF_ERROR(
       record_origin(config_.store_directory, config_.node_directory, env_.files()));
   QUORATE_RETURN_IF_ERROR(
@@ -216,7 +221,7 @@ void Member::make_services(const MemberHost::TraceWriter& trace) {
     } else {
       log_.error(
           "the store of another voter differs from this member's; the member that a majority "
-          "contradicts will stop",
+          "contradicts will replace its store",
           {{"member", other}});
     }
   };
@@ -229,7 +234,10 @@ void Member::make_services(const MemberHost::TraceWriter& trace) {
     }
   };
   parts.dropped_log_lines = [this] { return log_.dropped(); };
-  parts.on_store_change = [this](const kv::Store& store) { store_log_.update(store); };
+  parts.on_store_change = [this](const kv::Store& store) {
+    is_store_opening_.store(false, std::memory_order_relaxed);
+    store_log_.update(store);
+  };
   services_ = std::make_unique<Services>(env_, loop_, *backend_, settings, parts);
   services_->add_to(router_);
   events_.observe_calls(router_);
@@ -258,16 +266,16 @@ Result<void> Member::open_runtime(RuntimeOptions options) {
   };
   const auto on_damage = [this](const Error& error) {
     if (backend_->stats().set_store_damaged()) {
-      log_.error(
-          "the store is damaged; this member serves what it can read until the other members can "
-          "continue without it",
-          {{"error", error.message}});
+      log_.error("the store is damaged", {{"error", error.message}});
     }
   };
   const MemberHost::StoreSettings store{
       config_.store_directory,    services_.get(), on_disk_full, on_damage, ending_.get_token(),
       services_->settings().store};
-  const auto make_store = [this, store](GroupId) { return host_.make_store(store); };
+  const auto make_store = [this, store](GroupId) {
+    is_store_opening_ = true;
+    return host_.make_store(store);
+  };
   auto runtime = Runtime::open(env_, options, make_store, backend_.get());
   QUORATE_RETURN_IF_ERROR(runtime);
   runtime_ = std::move(*runtime);
@@ -277,6 +285,17 @@ Result<void> Member::open_runtime(RuntimeOptions options) {
   }
   services_->resume();
   return {};
+}
+
+Result<void> Member::on_open_failed(const Error& error, const wal::WalOptions& log_options) {
+  const bool is_damaged = is_store_opening_ && (error.code == ErrorCode::kCorrupt ||
+                                                backend_->stats().store_is_damaged());
+  if (!is_damaged || !has_other_voters(env_.files(), config_, log_options).value_or(false)) {
+    return error;
+  }
+  log_.error("the store cannot be opened", {{"error", error.message}});
+  return restart_without_store("The store is damaged, and cannot be opened.",
+                               /*is_expendable=*/false);
 }
 
 Result<void> Member::on_listening(const Result<env::Address>& address) {
@@ -315,6 +334,9 @@ Result<void> Member::check_keys_and_serve() {
 // If no other member has answered, this member serves nevertheless, and run_checks() repeats the
 // comparison.
 Result<void> Member::on_keys_compared(const KeyComparison& comparison) {
+  if (comparison.verdict == Verdict::kOutvoted) {
+    return on_store_rejected(describe_outvoted("revision " + std::to_string(comparison.revision)));
+  }
   QUORATE_RETURN_IF_ERROR(key_check_.evaluate(comparison));
   if (state_ == State::kCheckingKeys) {
     return begin_serving();
@@ -383,6 +405,7 @@ Result<void> Member::on_published(const rpc::Status& status) {
   }
   if (status.ok()) {
     enter(State::kServing);
+    finish_repair();
     events_.ready(options_, config_);
     host_.on_ready();
   } else if (!backend_->stats().is_fenced()) {  // otherwise the log already contains the cause
@@ -404,6 +427,11 @@ Result<void> Member::run_checks(const Result<Status>& status) {
   // which has lost entries (rule 12): after a restart, it would vote until a leader notices again
   // that the entries are missing.
   if (status ? status->at.stopped && !backend_->stats().is_fenced() : has_storage_failed_) {
+    if (status && backend_->stats().store_is_damaged() &&
+        status->configuration.voters != std::vector{config_.self}) {
+      return restart_without_store("A command needs a damaged part of the store.",
+                                   /*is_expendable=*/false);
+    }
     return Error{ErrorCode::kIo,
                  "this member no longer takes part in its cluster, and stops; the log contains "
                  "the reason. Start it again"};
@@ -486,10 +514,6 @@ Result<void> Member::check_store_resumes() {
       "member again. If this recurs, make more room, and check the disk's inodes and quotas"};
 }
 
-Result<void> Member::on_store_rejected(const std::string& why) {
-  return mark_store_as_rejected(config_, why, env_.files());
-}
-
 // A member that cannot apply entries must not lead: leases would neither expire nor be renewed.
 void Member::transfer_leadership() {
   if (backend_->leader() == config_.self) {
@@ -507,6 +531,39 @@ Result<void> Member::on_removed() {
   }
   drain();
   return {};
+}
+
+// ---- Repairing the store
+
+// A healthy majority has the data. The old store is still kept, unless the copy needs its room.
+Result<void> Member::on_store_rejected(const std::string& why) {
+  return restart_without_store(why, /*is_expendable=*/backend_->stats().values().disk_is_low);
+}
+
+// If the rejection cannot be written, the member ends, and finds the problem again at its next
+// start.
+Result<void> Member::restart_without_store(const std::string& why, bool is_expendable) {
+  log_.error("this member rejects its store, and restarts to fetch a new one", {{"reason", why}});
+  const std::int64_t date = env_.wall_clock().time_since_epoch() / std::chrono::seconds{1};
+  QUORATE_RETURN_IF_ERROR(
+      reject_store(env_.files(), config_, {RepairKind::kStore, date, why}, is_expendable));
+  host_.will_restart();
+  drain();
+  return {};
+}
+
+// Requires: this member has published itself, so its store has applied the log of a majority.
+void Member::finish_repair() {
+  if (!is_store_under_repair(env_.files(), config_)) {
+    return;
+  }
+  backend_->stats().set_store_under_repair(false);
+  if (const auto deleted = finish_store_repair(env_.files(), config_); deleted) {
+    log_.info("the store is repaired, and the old one is deleted");
+  } else {
+    log_.warn("the store is repaired, but the old one is kept until the next start",
+              {{"error", deleted.error().message}});
+  }
 }
 
 // ---- Stopping

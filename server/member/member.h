@@ -11,8 +11,11 @@
 //                                  stop(), a removal or a failure |
 //                                                                 v
 //                          stopped <- closing <- handing over <- draining
+//
+// A member that rejects its store also stops. The next one continues the repair (store_repair.h).
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <stop_token>
@@ -88,6 +91,7 @@ class Member {
   void make_backend(Duration request_deadline, const MemberHost::TraceWriter& trace);
   void make_services(const MemberHost::TraceWriter& trace);
   Result<void> open_runtime(RuntimeOptions options);
+  Result<void> on_open_failed(const Error& error, const wal::WalOptions& log_options);
   Result<void> on_listening(const Result<env::Address>& address);
   Result<void> on_group_created(const Outcome& outcome);
   Result<void> check_keys_and_serve();
@@ -107,9 +111,13 @@ class Member {
   Result<void> on_runtime_event(const NodeEvent& event);
   Result<void> on_store_disk_full();
   Result<void> check_store_resumes();
-  Result<void> on_store_rejected(const std::string& why);
   Result<void> on_removed();
   void transfer_leadership();
+
+  // ---- Repairing the store
+  Result<void> on_store_rejected(const std::string& why);
+  Result<void> restart_without_store(const std::string& why, bool is_expendable);
+  void finish_repair();
 
   // ---- Stopping, in this order
   void fail(const Error& error);
@@ -124,6 +132,8 @@ class Member {
   MemberHost& host_;
   const ServeOptions options_;
   EventLog events_{env_, log_};
+  // The store was created, but has not been loaded. The runtime's threads set this field.
+  std::atomic<bool> is_store_opening_ = false;
 
   // ---- Only used by the member's actor
   ServerConfig config_;  // does not change after kDiscovering

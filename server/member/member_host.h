@@ -65,6 +65,9 @@ class MemberHost {
   virtual void audit(const AuditRecord& /*record*/) {}
   // Reports that the member serves clients, and has published its name.
   virtual void on_ready() {}
+  // Reports that the member will stop to repair its store. After on_stopped(), the host must start
+  // a new member with the same flags, unless it has received a signal to stop.
+  virtual void will_restart() = 0;
   // Reports that the member begins to stop.
   virtual void on_stopping() {}
   // Reports that another thread may now destroy the member. The member has already logged an error

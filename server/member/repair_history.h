@@ -1,6 +1,6 @@
 // The history of a member's repairs. It is a text file beside the store, with a line for each one:
 //
-//     1767225600 store One of its tables is damaged.
+//     1767225600 store A table of the store is damaged.
 //
 // A repair restarts the member, so the metrics and the console could not show it without this file.
 #pragma once

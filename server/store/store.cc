@@ -50,7 +50,7 @@ Result<void> Store::load() {
   const auto format = engine_->get(kFormatKey);
   QUORATE_RETURN_IF_ERROR(format);
   if (format.value() && format.value()->text() != kStoreFormat) {
-    return corrupt(
+    return invalid(
         fmt::format("the data has format {}, but this member supports only format {}; start it "
                     "with the version of quorate that wrote the data, or a newer one",
                     format.value()->text(), kStoreFormat));

@@ -430,6 +430,26 @@ tests:
     alert_rule_test:
       - {alertname: QuorateStoreFaulty, eval_time: 20m, exp_alerts: []}
 
+  - name: QuorateMemberRepaired fires if a member has replaced its store
+    interval: 1m
+    input_series:
+      - {series: 'quorate_repairs_total{job="quorate", instance="a", kind="store"}', values: '0x9 _ 1x9'}
+    alert_rule_test:
+      - alertname: QuorateMemberRepaired
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quorate, instance: a, kind: store}
+            exp_annotations:
+              summary: a has repaired itself (store).
+              runbook: docs/server/monitoring.md#quoratememberrepaired
+  - name: QuorateMemberRepaired does not fire for an old repair or a new member
+    interval: 1m
+    input_series:
+      - {series: 'quorate_repairs_total{job="quorate", instance="a", kind="store"}', values: '1x20'}
+      - {series: 'quorate_repairs_total{job="quorate", instance="a", kind="joined"}', values: '0x9 1x10'}
+    alert_rule_test:
+      - {alertname: QuorateMemberRepaired, eval_time: 20m, exp_alerts: []}
+
   - name: QuorateCertificateExpiring fires if 13 days remain
     interval: 1m
     input_series:

@@ -1,12 +1,13 @@
 """Tests members whose log or store is damaged, outdated, or different from those of the others."""
 
+import contextlib
 import re
 import shutil
 import urllib.request
 
 import pytest
 
-from harness import TIMEOUT, encoded, until
+from harness import TIMEOUT, encoded, output_of, until
 from lib.rot import change_a_byte
 
 
@@ -86,7 +87,7 @@ def test_a_member_whose_writes_the_cluster_has_lost_stops_serving(cluster, folde
     write(absent, "newer")
 
 
-def test_a_member_with_other_keys_does_not_start_and_the_others_do(cluster, folder):
+def test_a_member_with_other_keys_does_not_start_until_a_majority_repairs_it(cluster, folder):
     def write_and_stop(members, value):
         """Returns the position in the log up to which the last member has written its store."""
         cluster.start(*members)
@@ -112,12 +113,8 @@ def test_a_member_with_other_keys_does_not_start_and_the_others_do(cluster, fold
     (c.data / "member/store/origin").unlink()
     for member in members:
         member.flags.append("--experimental-initial-corrupt-check")
-    cluster.start(a, b)
-    assert not c.try_start() and c.wait_for_exit() == 1
-    assert "found data inconsistency with peers" in c.log()
 
     # If c starts alone, it repeats the comparison later. b starts without the flag, because it would otherwise exit, too.
-    cluster.kill()
     c.launch()
     c.wait_for_log("try again when it knows a leader")
     b.flags.pop()
@@ -125,21 +122,19 @@ def test_a_member_with_other_keys_does_not_start_and_the_others_do(cluster, fold
     assert c.wait_for_exit() == 1
     assert "found data inconsistency with peers" in c.log()
 
-    # Without the flag, c stops as soon as a majority contradicts it.
-    c.flags.pop()
+    # If a majority contradicts c, it serves only with a new store.
     a.start()
-    assert_stops_until_it_is_rebuilt(c, "it differs from the stores of a majority", f"value {len(stores)}")
+    c.start()
+    assert_is_repaired(c, "differs from those of a majority", f"value {len(stores)}")
 
 
-def assert_stops_until_it_is_rebuilt(member, why, value):
-    for _ in range(2):
-        assert member.run_until_exit() == 1
-        assert why in member.log()
-    assert not member.is_ready()
-    for folder in re.search(r"Move the folders (\S+) and (\S+) away", member.log()).groups():
-        shutil.rmtree(folder)
-    member.start()
+def assert_is_repaired(member, why, value):
+    member.wait_for_log("the store is repaired, and the old one is deleted")
+    assert why in member.log()
     assert member.get("k") == value
+    assert member.metric('quorate_repairs_total{kind="store"}') == 1
+    assert member.metric("quorate_store_under_repair") == 0
+    assert not list(member.data.rglob("*rejected"))
 
 
 def damage_a_value(member):
@@ -151,13 +146,53 @@ def damage_a_value(member):
     return mark
 
 
-def test_a_member_with_a_damaged_table_stops_and_the_others_continue(cluster):
+@pytest.mark.parametrize("finder", ["reader", "applier"])
+def test_a_member_with_a_damaged_table_fetches_a_new_store(quorate, cluster, finder):
     a, b, _ = cluster.start_new("abc")
+    identity = a.status()["header"]["member_id"]
     value = damage_a_value(a)
-    assert a.try_get("k")[0] == 503
-    assert a.wait_for_exit() == 1
-    b.put("other", "v")
-    assert_stops_until_it_is_rebuilt(a, "one of its tables is damaged", value)
+    if finder == "reader":
+        assert a.try_get("k")[0] == 503
+    else:
+        compare = {"key": encoded("k"), "target": "VALUE", "value": encoded("v")}
+        b.try_call("kv/txn", compare=[compare], success=[{"request_delete_range": {"key": encoded("k")}}])
+    assert_is_repaired(a, "the store is damaged", value)
+    assert a.status()["header"]["member_id"] == identity
+    assert "a began to replace its store" in output_of(quorate, "top", "--once", f"--endpoints={a.client_url}")
+    assert a.stop() == 0
+
+
+def test_a_member_keeps_a_store_that_it_cannot_open_until_it_has_a_copy(cluster):
+    a, b, _ = cluster.start_new("abc")
+    a.put("k", "v")
+    a.call("maintenance/defragment")
+    a.wait_for_log("a snapshot was taken")
+    assert b.get("k")  # so b has all entries of this snapshot
+    cluster.stop()
+    for manifest in a.data.glob("member/store/state-*/MANIFEST-*"):
+        manifest.unlink()
+    a.launch()
+
+    def is_under_repair():
+        with contextlib.suppress(OSError):  # until the port is open
+            return a.metric("quorate_store_under_repair") == 1
+
+    until(is_under_repair)
+    assert a.page("/livez") == "ok"
+    with pytest.raises(OSError, match="503"):
+        a.page("/readyz")
+    assert list(a.data.glob("member/store.rejected/state-*/*.sst"))
+    b.start()  # a and b are a majority only if a has kept its vote
+    assert_is_repaired(a, "cannot be opened", "v")
+
+
+def test_the_only_member_does_not_touch_a_store_that_it_cannot_open(cluster):
+    member = cluster.start_single()
+    member.stop()
+    (member.data / "member/store/live").write_text("damaged")
+    assert member.run_until_exit() == 1
+    assert "restore a backup" in member.log()
+    assert not list(member.data.rglob("*rejected"))
 
 
 def test_the_only_member_serves_what_it_can_read(cluster):

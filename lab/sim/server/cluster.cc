@@ -16,6 +16,7 @@
 #include "lab/sim/server/operator_client.h"
 #include "lab/sim/server/operator_script.h"
 #include "lab/sim/server/simulated_server.h"
+#include "lab/sim/server/store_faults.h"
 #include "server/proto/maintenance.pb.h"
 #include "server/store/store_hash.h"
 
@@ -64,6 +65,9 @@ class StoreRun {
       faults_.add("restarts during a repair", 2,
                   [this](simenv::Faults::Fault& fault) { interrupt_repair(fault); });
       shared_.disks_can_fail = true;
+    }
+    if (setup.disk_faults && !setup.self_heals) {
+      stores_.add_faults_to(faults_, !setup.replaces_members && setup.members % 2 == 1);
     }
     if (setup.self_heals) {
       // A majority survives only one member that loses data.
@@ -270,7 +274,7 @@ class StoreRun {
     }
   }
 
-  // Returns the index of the only machine whose log becomes corrupt.
+  // Returns the index of the only machine whose log and store become corrupt.
   [[nodiscard]] std::size_t damaged() const { return setup_.seed % setup_.members; }
 
   // Corrupts one of the last entries of a member. While the member repairs it, some of its links
@@ -289,6 +293,7 @@ class StoreRun {
     shared_.disks_can_fail = false;
     world_.heal();
     life_cycle_.heal();
+    stores_.heal();
   }
 
   // ---- Checks
@@ -456,6 +461,9 @@ class StoreRun {
                            {"learners promoted", replacements_.counts().promoted},
                            {"members removed", replacements_.counts().removed},
                            {"membership changes refused", replacements_.counts().refused}});
+    if (setup_.disk_faults) {
+      report_.counts["stores rejected"] = shared_.stores_rejected;
+    }
     Fingerprint hash;
     hash.add(world_.hash());
     for (const auto& [revision, what] : shared_.ledger.revisions()) {
@@ -479,6 +487,7 @@ class StoreRun {
   LostVolumes volumes_{world_, shared_};
   simenv::Faults faults_;
   LifeCycle life_cycle_{world_, shared_, cluster(), setup_.delays};
+  StoreFaults stores_{world_, shared_, damaged(), setup_.delays};
   simenv::LivenessCheck liveness_{world_, recovery_time_, liveness_callbacks(), report_};
 };
 

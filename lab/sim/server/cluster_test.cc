@@ -155,17 +155,45 @@ class StoreMembers : public testing::Test {
     return error == answers->end() ? rpc::Status{} : *error;
   }
 
-  // Lets one member apply a command that is not in the log.
   void diverge(std::size_t i) {
-    member(i)->backend().read_store(
-        server::Freshness::kLocal, [i](const rpc::Status&, kv::Store* store) {
-          const std::string value = std::to_string(i);
-          const std::string command =
-              kv::encode({server::server_caller(), kv::FactRequest{"x", value}});
-          const std::string_view commands[] = {command};
-          std::vector<kv::StoreOutcome> outcomes;
-          EXPECT_TRUE(store->execute_batch(commands, std::string{store->position()}, outcomes));
-        });
+    shared.may_reject_store.insert(machine(i).name());
+    member(i)->apply_outside_of_log();
+  }
+  void damage(std::size_t i) {
+    shared.may_reject_store.insert(machine(i).name());
+    member(i)->backend().stats().set_store_damaged();
+  }
+  void take_snapshot(std::size_t i) {
+    ASSERT_TRUE(put(i, 1).ok());
+    const auto is_taken = std::make_shared<bool>(false);
+    member(i)->backend().snapshot([is_taken](const Outcome& made) { *is_taken = made.done(); });
+    ASSERT_TRUE(until([&] { return *is_taken; }));
+    world.run_for(std::chrono::milliseconds{100});  // until the log has recorded it
+  }
+  // Returns the paths of the member's files that contain `text`.
+  std::vector<std::string> files_of(std::size_t i, const std::string& text) {
+    std::vector<std::string> paths = machine(i).disk().paths();
+    std::erase_if(paths, [&](const auto& path) { return path.find(text) == std::string::npos; });
+    return paths;
+  }
+  void lose_history(std::size_t i) {
+    for (const std::string& path : files_of(i, "/repairs")) {
+      machine(i).disk().lose(path);
+    }
+  }
+  // Expects that the member completes this many repairs, the last one for the reason `why`.
+  void expect_repair(std::size_t i, const std::string& why, std::size_t count = 1) {
+    const auto values = [&] { return member(i)->backend().stats().values(); };
+    ASSERT_TRUE(until([&] {
+      return member(i) && values().repairs.size() >= count && !values().store_is_under_repair;
+    }));
+    EXPECT_THAT(values().repairs.back().reason, testing::HasSubstr(why));
+    EXPECT_TRUE(put(i, 1).ok());
+    world.run_for(std::chrono::seconds{3});  // the comparisons must find no difference
+    ASSERT_NE(member(i), nullptr);
+    EXPECT_EQ(values().repairs.size(), count);
+    EXPECT_THAT(files_of(i, "rejected"), testing::IsEmpty());
+    EXPECT_THAT(files_of(i, "trash"), testing::IsEmpty());
   }
   // Expects that the member stops with an error that contains `why`.
   void expect_failure(std::size_t i, const std::string& why) {
@@ -206,14 +234,15 @@ TEST_F(StoreMembers, ALeaderWithAFullDiskRefusesItsOwnWritesButAcceptsForwardedO
   EXPECT_TRUE(put(follower, 1).ok());
 }
 
-TEST_F(StoreMembers, AnIdleLeaderWithOtherChangesStopsAndTheOthersContinue) {
+TEST_F(StoreMembers, AnIdleLeaderWithOtherChangesFetchesANewStore) {
   ASSERT_TRUE(put(leader, 1).ok());
   diverge(leader);
-  expect_failure(leader, "differs from the stores of a majority");
+  take_snapshot(leader);  // which has the difference, too
+  expect_repair(leader, "differs from those of a majority");
   EXPECT_TRUE(put(follower, 1).ok());
 }
 
-TEST_F(StoreMembers, AFollowerWithOtherChangesStopsAlthoughItAlwaysLags) {
+TEST_F(StoreMembers, AFollowerWithOtherChangesNoticesThemAlthoughItAlwaysLags) {
   world.network().link(machine(leader), machine(follower)).delay = std::chrono::milliseconds{60};
   diverge(follower);
   const auto answers = std::make_shared<std::vector<rpc::Status>>();
@@ -222,7 +251,7 @@ TEST_F(StoreMembers, AFollowerWithOtherChangesStopsAlthoughItAlwaysLags) {
     world.run_for(std::chrono::milliseconds{5});
   }
   EXPECT_EQ(member(follower), nullptr);
-  expect_failure(follower, "differs from the stores of a majority");
+  expect_repair(follower, "differs from those of a majority");
   EXPECT_TRUE(std::ranges::all_of(*answers, &rpc::Status::ok));
 }
 
@@ -236,7 +265,7 @@ TEST_F(StoreMembers, TwoDifferentMembersOnlyAlertUntilTheThirdDecides) {
     EXPECT_TRUE(put(i, 1).ok());
   }
   machine(third()).start();
-  expect_failure(follower, "differs from the stores of a majority");
+  expect_repair(follower, "differs from those of a majority");
   EXPECT_TRUE(until([&] { return !member(leader)->backend().stats().values().store_differs; }));
 }
 
@@ -247,25 +276,101 @@ TEST_F(StoreMembers, ThreeDifferentMembersRaiseTheAlarm) {
   EXPECT_EQ(put(leader, 1), server::status_of(kv::StoreRefusal::kCorrupt));
 }
 
-TEST_F(StoreMembers, AMemberStopsIfTheLeadersScanFindsOtherKeysOnlyThere) {
+TEST_F(StoreMembers, AMemberRepairsItselfIfTheLeadersScanFindsOtherKeysOnlyThere) {
   member(follower)->backend().peers().handle<server::KeyHashRequest>(
       [](NodeId, const server::KeyHashRequest& request, const auto& respond) {
         respond(server::KeyHash{request.revision, kv::kNeverCompacted, 7});
       });
-  world.run_until([&] { return !shared.wrong.empty(); }, std::chrono::minutes{1});
-  expect_failure(follower, "a majority of the voters at revision 1");
+  shared.may_reject_store.insert(machine(follower).name());
+  world.run_until([&] { return shared.stores_rejected > 0; }, std::chrono::minutes{1});
+  expect_repair(follower, "a majority of the voters at revision 1");
   EXPECT_TRUE(put(leader, 1).ok());
 }
 
-TEST_F(StoreMembers, ADamagedLeaderHandsOverAndStopsOnceItIsNotNeeded) {
+TEST_F(StoreMembers, ADamagedLeaderHandsOverAndRepairsItselfOnceItIsNotNeeded) {
   machine(third()).kill();
-  member(leader)->backend().stats().set_store_damaged();
+  damage(leader);
   world.run_for(std::chrono::seconds{20});
   EXPECT_EQ(member(follower)->backend().leader(), member(follower)->backend().self());
   EXPECT_TRUE(put(follower, 1).ok());
-  ASSERT_EQ(shared.wrong, "");
+  ASSERT_EQ(shared.stores_rejected, 0U);
   machine(third()).start();
-  expect_failure(leader, "one of its tables is damaged");
+  expect_repair(leader, "A table of the store is damaged");
+}
+
+TEST_F(StoreMembers, AMemberWhoseApplierFindsDamageRepairsItself) {
+  take_snapshot(follower);
+  shared.may_reject_store.insert(machine(follower).name());
+  shared.failing_store = &machine(follower);
+  ASSERT_TRUE(put(leader, 1).ok());
+  expect_repair(follower, "A command needs");
+}
+
+TEST_F(StoreMembers, AStoreThatCannotBeOpenedIsKeptUntilACopyHasCaughtUp) {
+  take_snapshot(follower);
+  for (const std::size_t i : {leader, follower, third()}) {
+    machine(i).kill();
+  }
+  ASSERT_TRUE(machine(follower).disk().damage_somewhere("/store/image"));
+  shared.may_reject_store.insert(machine(follower).name());
+  machine(follower).start();
+  world.run_for(std::chrono::minutes{1});
+  EXPECT_TRUE(member(follower)->backend().stats().values().store_is_under_repair);
+  EXPECT_THAT(files_of(follower, "/store.rejected/image"), testing::SizeIs(1));
+  EXPECT_THAT(files_of(follower, "/snapshots.rejected/"), testing::Not(testing::IsEmpty()));
+  machine(leader).start();  // it has a majority only with the vote of the repaired member
+  expect_repair(follower, "cannot be opened");
+}
+
+TEST_F(StoreMembers, AMemberWithLittleRoomDeletesItsOldStoreIfAMajorityIsHealthy) {
+  take_snapshot(follower);
+  simenv::SimulatedDisk& disk = machine(follower).disk();
+  disk.set_quota(disk.used_bytes() + (2U << 20U));
+  ASSERT_TRUE(until([&] { return member(follower)->backend().stats().values().disk_is_low; }));
+  damage(follower);
+  ASSERT_TRUE(until([&] { return shared.stores_rejected > 0; }));
+  machine(leader).kill();
+  machine(third()).kill();
+  world.run_for(std::chrono::seconds{10});
+  EXPECT_THAT(files_of(follower, ".rejected/"),
+              testing::ElementsAre(testing::EndsWith("/store.rejected/rejected")));
+  machine(leader).start();
+  machine(third()).start();
+  expect_repair(follower, "damaged");
+}
+
+TEST_F(StoreMembers, ARepairSurvivesAPowerFailureAtEachMoment) {
+  simenv::Machine& crashed = machine(follower);
+  bool was_repaired = false;
+  for (Duration delay{500}; !was_repaired; delay += delay / 8) {
+    lose_history(follower);
+    machine(third()).kill();  // so that no majority contradicts the member before its snapshot
+    diverge(follower);
+    take_snapshot(follower);
+    machine(third()).start();
+    ASSERT_TRUE(until([&] { return member(follower) == nullptr; }));
+    ASSERT_TRUE(until([&] { return crashed.down(); }));
+    ASSERT_TRUE(until([&] { return !crashed.down(); }));
+    world.run_for(delay);
+    was_repaired = files_of(follower, "rejected").empty();
+    crashed.crash();
+    crashed.start();
+    expect_repair(follower, "differs");
+    ASSERT_FALSE(HasFailure()) << delay.count();
+  }
+}
+
+TEST_F(StoreMembers, TheFourthRepairWithinADayNeedsAnOperator) {
+  for (std::size_t count = 1; count <= 3; ++count) {
+    damage(follower);
+    expect_repair(follower, "damaged", count);
+  }
+  damage(follower);
+  expect_failure(follower, "has already replaced its store 3 times");
+  machine(follower).set_wall_clock(machine(follower).wall_clock() + std::chrono::hours{48});
+  expect_failure(follower, "has already replaced its store 3 times");
+  lose_history(follower);
+  expect_repair(follower, "damaged");
 }
 
 TEST_F(StoreMembers, AMemberEndsIfItsStoreStaysBlockedAlthoughTheDiskHasRoom) {

@@ -12,7 +12,6 @@ namespace {
 
 constexpr Duration kPollInterval = std::chrono::milliseconds{10};
 constexpr Duration kRestartDelay = std::chrono::seconds{1};
-constexpr const char* kImageFile = "/store.image";
 constexpr std::uint64_t kMaxImage = std::uint64_t{1} << 30U;
 
 // A view whose reads sometimes take time. So the applier writes, compacts and installs snapshots in
@@ -47,16 +46,38 @@ class SlowView final : public kv::EngineReader {
 
 class SimulatedEngine final : public kv::MemoryEngine {
  public:
-  SimulatedEngine(env::Files& files, simenv::Machine& machine)
-      : MemoryEngine(image_files(files), kImageFile), machine_(machine) {}
+  SimulatedEngine(env::Files& files, server::MemberHost::StoreSettings settings,
+                  simenv::Machine& machine, Shared& shared)
+      : MemoryEngine(image_files(files), env::join(settings.directory, kImageFile)),
+        files_(files),
+        settings_(std::move(settings)),
+        machine_(machine),
+        shared_(shared) {}
 
+  Result<void> open() override {
+    QUORATE_RETURN_IF_ERROR(files_.make_directory(settings_.directory));
+    QUORATE_RETURN_IF_ERROR(files_.sync_directory(env::parent_of(settings_.directory)));
+    return MemoryEngine::open();
+  }
+  Result<void> write(const kv::EngineBatch& batch) override {
+    if (shared_.failing_store != &machine_) {
+      return MemoryEngine::write(batch);
+    }
+    shared_.failing_store = nullptr;
+    const Error damage = corrupt("a simulated table is damaged");
+    settings_.on_damage(damage);
+    return damage;
+  }
   Result<std::shared_ptr<const kv::EngineReader>> view() override {
     return std::shared_ptr<const kv::EngineReader>{
         std::make_shared<SlowView>(MemoryEngine::view().value(), machine_)};
   }
 
  private:
+  env::Files& files_;
+  const server::MemberHost::StoreSettings settings_;
   simenv::Machine& machine_;
+  Shared& shared_;
 };
 
 // Ends the process with the number `life`, and starts the next one `downtime` later, if that is
@@ -226,6 +247,27 @@ void SimulatedServer::restart(Duration downtime) {
   member_->stop();
 }
 
+void SimulatedServer::apply_outside_of_log() {
+  const std::string command =
+      kv::encode({server::server_caller(), kv::FactRequest{"outside", setup_.machine}});
+  backend().read_store(server::Freshness::kImmediate, [command](const rpc::Status& status,
+                                                                kv::Store* store) {
+    const std::string_view commands[] = {command};
+    std::vector<kv::StoreOutcome> outcomes;
+    if (status.ok()) {
+      static_cast<void>(store->execute_batch(commands, std::string{store->position()}, outcomes));
+    }
+  });
+}
+
+void SimulatedServer::will_restart() {
+  downtime_ = downtime_.value_or(kPollInterval);
+  ++shared_.stores_rejected;
+  if (!shared_.may_reject_store.contains(setup_.machine)) {
+    shared_.note(setup_.machine + " rejects an intact store");
+  }
+}
+
 // A member that stops without an error and without a signal believes that it was removed.
 void SimulatedServer::on_stopped(const Result<void>& result) {
   const bool may_be_removed = shared_.may_be_removed.contains(setup_.machine);
@@ -257,9 +299,9 @@ std::unique_ptr<kv::Store> SimulatedServer::make_store(const StoreSettings& sett
   if (!recorder_) {
     recorder_ = std::make_unique<Recorder>(world_, setup_.machine, shared_, *settings.listener);
   }
-  auto store =
-      std::make_unique<kv::Store>(std::make_unique<SimulatedEngine>(env_.files(), machine_),
-                                  recorder_.get(), kv::kCommandVersion, settings.limits);
+  auto store = std::make_unique<kv::Store>(
+      std::make_unique<SimulatedEngine>(env_.files(), settings, machine_, shared_), recorder_.get(),
+      kv::kCommandVersion, settings.limits);
   recorder_->look_at(*store);
   return store;
 }

@@ -40,6 +40,9 @@ struct Shared {
   std::size_t unanswered_calls = 0;  // calls that a stopping member has not answered
   std::map<const simenv::Machine*, SimulatedServer*> servers;  // including those that still start
   const simenv::Machine* stalled_store = nullptr;  // the machine whose store applies nothing
+  const simenv::Machine* failing_store = nullptr;  // the machine whose next write finds damage
+  std::set<std::string> may_reject_store;          // machines whose store may be faulty
+  std::size_t stores_rejected = 0;
   std::set<std::string> may_be_removed;  // machines whose removal an operator has requested
   std::set<std::string> have_left;       // machines whose member has stopped because of its removal
   std::set<std::string> have_published;  // machines whose member has caught up and published itself
@@ -86,6 +89,7 @@ class Recorder final : public kv::ApplyListener {
 };
 
 inline constexpr std::uint16_t kPeerPort = 7000;
+inline constexpr const char* kImageFile = "image";  // in the folder of the store
 
 inline std::string peer_url(const std::string& machine, bool uses_tls) {
   return (uses_tls ? "https://" : "http://") + machine + ":" + std::to_string(kPeerPort);
@@ -122,6 +126,8 @@ class SimulatedServer final : public simenv::Program,
 
   // Stops the member as SIGTERM does. The process starts again `downtime` after its end.
   void restart(Duration downtime);
+  // Lets the store apply a command that is not in the log, and changes no key.
+  void apply_outside_of_log();
   // Returns whether the member accepts requests. connection() and backend() require this.
   [[nodiscard]] bool ready() const { return connection_ != nullptr && !is_stopping_ && !downtime_; }
   [[nodiscard]] SimulatedConnection& connection() { return *connection_; }
@@ -142,6 +148,7 @@ class SimulatedServer final : public simenv::Program,
   void adjust_settings(server::ServiceSettings& limits) override;
   RuntimeObserver* observer() override { return this; }
   void on_ready() override { shared_.have_published.insert(setup_.machine); }
+  void will_restart() override;
   void on_stopping() override { is_stopping_ = true; }
   void on_stopped(const Result<void>& result) override;
 

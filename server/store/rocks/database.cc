@@ -150,9 +150,10 @@ rocksdb::Status verify_tables(const std::string& folder, const std::string& know
 
 std::string how_to_rebuild(const std::string& store) {
   return fmt::format(
-      "; move {} away and start this member again: it rebuilds its state from snapshot and log, or "
-      "copies it from another member. If this is the only member, first save the keys that it can "
-      "still read. If its rebuild fails, move the folder back or restore a backup",
+      "; if the cluster has other voters, this member fetches a new store from them by itself. "
+      "Otherwise, first save the keys that it can still read, then move {} away and start it "
+      "again: it rebuilds its state from snapshot and log. If this fails, move the folder back or "
+      "restore a backup",
       store);
 }
 
