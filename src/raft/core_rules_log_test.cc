@@ -115,15 +115,86 @@ TEST(LogRules, EntriesAfterASnapshotAreAcknowledgedOnlyWhenTheyAreDurable) {
   EXPECT_EQ(match_told(member, 3), 3U);
 }
 
+// ---- Hanging disks
+
+// Returns a leader that has just noticed that its write of entry 2 hangs. Entry 3 tests the disks
+// of its peers.
+Member hanging(InitialState restored = fresh()) {
+  Member member = leading(unwatched(), std::move(restored));
+  member.propose();
+  member.pass(unwatched().persist_timeout - milliseconds{1});
+  EXPECT_EQ(member.basic_status().last.index, Index{2});
+  member.pass(milliseconds{1});
+  EXPECT_EQ(member.basic_status().last.index, Index{3});
+  return member;
+}
+
 TEST(LogRules, ALeaderWithAHangingDiskStepsDown) {
-  const TestOptions options = unwatched();
-  Member member = leading(options);
+  Member member = hanging();
+  member.accept(2, 3);
+  member.accept(3, 3);
+  member.pass(unwatched().heartbeat_interval);
+  EXPECT_TRUE(member.follows());
+  EXPECT_EQ(member.sent<TimeoutNow>(2).size(), 1U);
+}
+
+TEST(LogRules, ALeaderWithAHangingDiskStaysWhileTheOthersNeedItsVote) {
+  Member member = hanging();
+  member.accept(2, 3);
+  member.transfer(7, 2);
+  member.pass(std::chrono::minutes{1});
+  EXPECT_TRUE(member.leads());
+  EXPECT_TRUE(member.sent<TimeoutNow>(2).empty());
+  EXPECT_EQ(member.basic_status().last.index, Index{3});
+  member.read(8);
+  member.beat(3);
+  EXPECT_TRUE(member.ready(8, 1));
+  member.accept(3, 3);
+  member.pass(unwatched().heartbeat_interval);
+  EXPECT_TRUE(member.follows());
+}
+
+TEST(LogRules, ALeaderStaysIfTheOtherDisksBeginToHangAfterItsOwn) {
+  Member member = leading(unwatched());
   member.propose();
   member.accept(2, 2);
-  member.pass(options.persist_timeout - milliseconds{1});
+  member.accept(3, 2);
+  member.pass(unwatched().persist_timeout);
+  member.pass(std::chrono::minutes{1});
   EXPECT_TRUE(member.leads());
-  member.pass(milliseconds{1});
-  EXPECT_TRUE(member.follows());
+  member.read(8);
+  member.beat(3);
+  EXPECT_TRUE(member.ready(8, 2)) << "the read must include the entry that the peers have stored";
+}
+
+TEST(LogRules, EachHangOfTheDiskTestsTheOtherDisksAgain) {
+  Member member = hanging();
+  member.write();
+  member.accept(2, 3);
+  member.accept(3, 3);
+  member.tick_at_deadline();
+  member.propose(2);
+  member.pass(std::chrono::minutes{1});
+  EXPECT_TRUE(member.leads());
+}
+
+TEST(LogRules, TheOnlyMemberAnswersReadsWhileItsDiskHangs) {
+  Member member = hanging(fresh({1}));
+  EXPECT_EQ(member.wake_at(), member.now() + unwatched().heartbeat_interval);
+  member.pass(std::chrono::minutes{1});
+  member.read(8);
+  EXPECT_TRUE(member.ready(8, 1));
+}
+
+TEST(LogRules, AWitnessHelpsToReplaceALeaderWithAHangingDisk) {
+  Member member = leading(unwatched());
+  member.set_witnesses({n(3)});
+  member.propose();
+  member.accept(2, 2);
+  member.pass(unwatched().persist_timeout);
+  EXPECT_TRUE(member.leads());
+  member.accept(2, 3);
+  member.pass(unwatched().heartbeat_interval);
   EXPECT_EQ(member.sent<TimeoutNow>(2).size(), 1U);
 }
 

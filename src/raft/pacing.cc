@@ -39,7 +39,10 @@ Instant leader_wake_at(const Core& core, const Leader& leader) {
       at = std::min(at, peer.sent() + core.options.batch_delay);
     }
   }
-  at = std::min(at, core.persistence.hangs_at(core.options.persist_timeout));
+  if (const Instant hangs_at = core.persistence.hangs_at(core.options.persist_timeout);
+      hangs_at < at) {
+    at = std::min(at, std::max(hangs_at, leader.next_disk_check));
+  }
   if (!leader.reads.empty()) {
     at = std::min(at, leader.reads.front().deadline);
   }

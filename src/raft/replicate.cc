@@ -103,8 +103,37 @@ void check_quorum(Core& core, Leader& leader, Output& output) {
   }
 }
 
+// Returns whether the other voters have stored the entry at `probe`, and can elect one of them
+// without the leader's vote. A witness does not receive this entry (last_for()), so it counts if it
+// has answered its appends.
+bool others_can_succeed(const Core& core, const Leader& leader, Index probe) {
+  const auto stored = [&](const Progress& peer) {
+    const bool is_exempt = core.is_witness(peer.id()) && peer.pace() == ProgressState::kReplicate;
+    return is_exempt ? probe : peer.match();
+  };
+  const auto can_lead = [&](const Progress& peer) {
+    return peer.votes() && !core.is_witness(peer.id()) && peer.match() >= probe;
+  };
+  return reached(core, leader, Index{}, stored) >= probe &&
+         std::ranges::any_of(leader.peers, can_lead);
+}
+
+// Steps down if the leader's disk hangs and the disks of the others work, and returns true in this
+// case. An election needs working disks. Without them, the leader stays, because it can still
+// confirm reads. Earlier acknowledgements prove nothing, since the other disks may have begun to
+// hang a moment later. So the leader tests them with a new entry (ADR 33).
 bool check_disk(Core& core, Leader& leader, Output& output) {
-  if (core.persistence.hangs_at(core.options.persist_timeout) > core.now) {
+  if (!core.disk_hangs()) {
+    leader.disk_probe = {};
+    return false;
+  }
+  if (leader.disk_probe == Index{}) {
+    leader.disk_probe = core.options.empty_entry
+                            ? append_as_leader(core, leader, EntryKind::kEmpty, {})
+                            : core.log.last().index;
+  }
+  if (!others_can_succeed(core, leader, leader.disk_probe)) {
+    leader.next_disk_check = core.now + core.options.heartbeat_interval;
     return false;
   }
   request_election_by_best_peer(core, leader, output);

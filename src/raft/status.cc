@@ -66,6 +66,8 @@ struct AddRole {
     into.add(l.round);
     into.add_deadline(l.quorum_deadline, core.now);
     into.add(static_cast<std::uint64_t>(quorum_timeout(core, l).count()));
+    into.add(l.disk_probe);
+    into.add_deadline(std::max(l.next_disk_check, core.now), core.now);
     into.add(l.lease_ended);
     into.add(l.asleep);
     into.add_deadline(

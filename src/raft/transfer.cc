@@ -39,7 +39,8 @@ void transfer_leadership(Core& core, const TransferLeadership& request, Output& 
 }
 
 // Sends TimeoutNow to the target as soon as the target has all entries. The message is sent only
-// once: if it is lost, the transfer ends at its deadline.
+// once: if it is lost, the transfer ends at its deadline. A leader whose disk hangs cannot vote, so
+// it leaves the decision to check_disk().
 void drive_transfer(Core& core, Leader& leader, Output& output) {
   if (core.transfer->sent) {
     return;
@@ -51,7 +52,7 @@ void drive_transfer(Core& core, Leader& leader, Output& output) {
     refuse(core, output, id, Refusal::kInvalid, "transfer.target: no voter of this group any more");
     return;
   }
-  if (target->match() == core.log.last().index) {
+  if (target->match() == core.log.last().index && !core.disk_hangs()) {
     core.transfer->sent = true;
     leader.lease_ended = true;  // rule 6: the target may be elected at any moment from now on
     send(core, output, core.transfer->target, TimeoutNow{});

@@ -19,7 +19,7 @@ inline bool at_least_as_up_to_date(const LogPosition& mine, const LogPosition& t
 
 // The kind of an entry, which determines its payload.
 enum class EntryKind : std::uint8_t {
-  kEmpty,          // no payload: the first entry of a new leader (Options::empty_entry)
+  kEmpty,          // no payload, like the first entry of a new leader (Options::empty_entry)
   kCommand,        // a command for the state machine
   kConfiguration,  // an encoded Configuration; in effect as soon as it is in the log
 };

@@ -31,9 +31,9 @@ struct QUORATE_API Options {
   // the peer's last answer time if that is longer. Snapshots may take `snapshot_timeout`.
   Duration resend_timeout = std::chrono::milliseconds{250};
   Duration snapshot_timeout = std::chrono::seconds{60};
-  // A leader steps down if a write to its disk takes longer than this time. On a slow disk, the
-  // leader waits longer: four times as long as the slowest recent write took, but at most eight
-  // seconds.
+  // A leader steps down if a write to its disk takes longer than this time, and the other voters
+  // can succeed it. On a slow disk, the leader waits longer: four times as long as the slowest
+  // recent write took, but at most eight seconds.
   Duration persist_timeout = std::chrono::seconds{1};
   // After a message to a peer, the leader may wait for this time, so that the next message contains
   // more entries. It delays only
