@@ -143,6 +143,23 @@ bool is_taken(const std::vector<env::Address>& addresses, NodeId by_another_than
 
 ChangeDecision refused_for(Fault fault) { return {fault, {}}; }
 
+void make_voter(NodeId id, Configuration& configuration) {
+  std::erase(configuration.learners, id);
+  configuration.voters.insert(std::ranges::upper_bound(configuration.voters, id), id);
+}
+
+// Promotes a new member before it has caught up, if the number of voters is even. The quorum then
+// keeps its size, so the new voter can only help. For example, it can elect the last old member
+// that runs. A learner could not be promoted without a leader.
+void promote_if_quorum_stays(MembershipView& view, const LeaderView& with) {
+  std::vector<NodeId> waiting = view.configuration.learners;
+  std::erase_if(waiting, [&](NodeId id) { return std::ranges::count(view.learners, id) > 0; });
+  if (view.configuration.voters.size() % 2 == 0 && !waiting.empty()) {
+    make_voter(std::ranges::min(waiting, {}, [&](NodeId id) { return is_down(with, id); }),
+               view.configuration);
+  }
+}
+
 ChangeDecision add(const MemberChange& change, MembershipView view, const LeaderView& with,
                    const ServiceSettings& settings) {
   auto addresses = addresses_of(change.peer_urls);
@@ -168,6 +185,9 @@ ChangeDecision add(const MemberChange& change, MembershipView view, const Leader
   view.members.set(std::move(location));
   auto& learners = view.configuration.learners;
   learners.insert(std::ranges::upper_bound(learners, change.id), change.id);
+  if (as_voter) {
+    promote_if_quorum_stays(view, with);
+  }
   view.configuration.context = view.members.encode();
   return {std::nullopt, std::move(view.configuration)};
 }
@@ -188,6 +208,7 @@ ChangeDecision remove(const MemberChange& change, MembershipView view, const Lea
     return refused_for(fault::kUnhealthy);
   }
   view.members.remove(change.id);
+  promote_if_quorum_stays(view, with);
   view.configuration.context = view.members.encode();
   return {std::nullopt, std::move(view.configuration)};
 }
@@ -218,9 +239,7 @@ ChangeDecision promote(const MemberChange& change, MembershipView view, const Le
   if (std::ranges::count(view.learners, change.id) == 0) {
     return refused_for(fault::kNotALearner);
   }
-  auto& voters = view.configuration.voters;
-  std::erase(view.configuration.learners, change.id);
-  voters.insert(std::ranges::upper_bound(voters, change.id), change.id);
+  make_voter(change.id, view.configuration);
   return {std::nullopt, std::move(view.configuration)};
 }
 

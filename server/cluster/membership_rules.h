@@ -7,7 +7,8 @@
 //
 // A new voter is first added as a learner. The leader promotes it when it has caught up
 // (runtime/common/members.h). So a new member that never starts does not endanger the quorum.
-// Clients and these rules treat the new member as a voter from the beginning.
+// Clients and these rules treat the new member as a voter from the beginning. If its vote does not
+// enlarge the quorum, as from two voters to three, it becomes a voter immediately.
 #pragma once
 
 #include <cstdint>

@@ -64,6 +64,25 @@ TEST(MembershipTest, ANewVoterBeginsAsALearnerThatIsPromoted) {
   EXPECT_TRUE(permanent_learners(decision.target, members).empty());
 }
 
+TEST(MembershipTest, ANewMemberVotesImmediatelyIfThisDoesNotEnlargeTheQuorum) {
+  for (const std::uint64_t voters : {2U, 3U, 4U, 5U}) {
+    const Cluster cluster{voters};
+    EXPECT_EQ(cluster.asked(ChangeKind::kAdd, 9).target.is_voter(NodeId{9}), voters % 2 == 0);
+    EXPECT_FALSE(cluster.asked(ChangeKind::kAddLearner, 9).target.is_voter(NodeId{9}));
+  }
+}
+
+TEST(MembershipTest, AMemberThatIsCatchingUpTakesTheVoteOfARemovedOne) {
+  Cluster cluster{3};
+  cluster.add_learner(4);
+  EXPECT_THAT(cluster.asked(ChangeKind::kRemove, 3).target.voters,
+              ElementsAre(NodeId{1}, NodeId{2}));
+  cluster.add_learner(5, true);
+  const Configuration target = cluster.asked(ChangeKind::kRemove, 3).target;
+  EXPECT_THAT(target.voters, ElementsAre(NodeId{1}, NodeId{2}, NodeId{5}));
+  EXPECT_THAT(target.learners, ElementsAre(NodeId{4}));
+}
+
 TEST(MembershipTest, ANewLearnerIsNotPromoted) {
   const ChangeDecision decision = Cluster{1}.asked(ChangeKind::kAddLearner, 9);
   ASSERT_EQ(decision.fault, std::nullopt);

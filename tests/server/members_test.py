@@ -135,6 +135,26 @@ def force_new_cluster(cluster):
     assert survivor.get("k") == "z"
 
 
+@pytest.mark.parametrize("order", ["add first", "remove first"])
+def test_a_replacement_survives_the_loss_of_another_member(cluster, order):
+    """The new member starts only after the loss, so it must vote before it has received anything."""
+    a, lost, replaced = cluster.start_new("abc")
+    a.put("key", "value")
+    new = cluster.define_joining("d")
+    new.initial_members.remove(replaced)
+    if order == "add first":
+        cluster.add(new)
+    cluster.remove(replaced)
+    replaced.kill()
+    if order == "remove first":
+        cluster.add(new)
+    a.put("key", "both remaining members know the change")
+    lost.kill()
+    until(lambda: "leader" not in a.status(), "a has no leader")
+    new.start()
+    assert new.get("key") == "both remaining members know the change"
+
+
 def test_force_new_cluster_needs_an_existing_directory(cluster):
     assert_refused(*cluster.define("a", "--force-new-cluster"), "holds no member")
 

@@ -48,9 +48,6 @@ class StoreRun {
                       {[this](const MemberMachine& place) { add_machine(place, /*joins=*/true); },
                        [this](const MemberMachine& place) { will_remove(machine_of(place)); },
                        [this](const MemberMachine& place) { return end(machine_of(place)); },
-                       [this](const MemberMachine& place) {
-                         return setup_.disk_faults && machine_of(place).index() == damaged();
-                       },
                        setup.uses_tls}),
         disks_(world_, damaged()),
         faults_(world_, fault_setup(), cluster()) {

@@ -50,11 +50,8 @@ void MemberReplacements::add() {
   }
   busy_ = true;
   const std::string machine = "n" + std::to_string(machines_ + 1);
-  // Without the promotion of a learner, the old member can leave before the new one votes. If two
-  // voters remain, and one of them loses data, they cannot elect the leader that its repair needs.
-  const bool needs_all_voters =
-      places_.size() <= 3 && std::ranges::any_of(places_, machine_control_.may_lose_data);
-  learns_ = environment_.random().one_in(2) || needs_all_voters;
+  // Without the promotion of a learner, the old member can leave before the new one has caught up.
+  learns_ = environment_.random().one_in(2);
   pb::MemberAddRequest request;
   request.add_peerurls(peer_url(machine, machine_control_.uses_tls));
   request.set_islearner(learns_);

@@ -33,7 +33,6 @@ class MemberReplacements {
     std::function<void(const MemberMachine& place)> will_remove;
     // Switches the machine off forever if its member has stopped. Returns whether it has.
     std::function<bool(const MemberMachine& place)> end;
-    std::function<bool(const MemberMachine& place)> may_lose_data;
     bool uses_tls = false;
   };
 
