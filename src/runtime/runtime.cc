@@ -32,6 +32,7 @@ Result<void> validate_core_options(const RuntimeOptions& options) {
   Options core = options.core;
   core.id = options.id;
   QUORATE_RETURN_IF_ERROR(core.validate());
+  QUORATE_ASSERT(!(options.campaigns_early && core.lease_reads));
   for (const auto& [group, own] : options.group_options) {
     if (auto valid = with_group_options(core, own).validate(); !valid) {
       return invalid("the options of " + describe(group) + ": " + valid.error().message);
@@ -104,7 +105,8 @@ Runtime::Parts::Parts(env::Env& node_env, RuntimeOptions node_options, MachineFa
               .self = options.id,
               .is_witness = options.is_witness,
               .election_timeout = options.core.election_timeout,
-              .limits = options.limits},
+              .limits = options.limits,
+              .campaigns_early = options.campaigns_early},
              first_request_number),
       actor(env.start_actor("loop", [this] { work(); })) {
   options.core.id = options.id;
@@ -289,6 +291,12 @@ void Runtime::read(GroupId group, ReadKind kind, RequestRoute route, ResultCallb
   const Instant deadline = parts_->deadline(conditions.deadline);
   parts_->submit(ReadTask{group, kind, is_here ? RequestRoute::kThisMember : route,
                           std::move(callback), deadline, std::move(conditions)});
+}
+
+void Runtime::confirm_leadership(GroupId group, Done done) {
+  parts_->inbox.post(CallFunction{[&parts = *parts_, group, done = std::move(done)] {
+    parts.driver.admin().confirm_leadership(group, done);
+  }});
 }
 
 void Runtime::change(GroupId group, ReviseConfiguration revise, Done done,

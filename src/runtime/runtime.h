@@ -73,6 +73,9 @@ class Runtime final : public PeerRequests {
   // A local read needs no leader, so it ignores `route`.
   void read(GroupId group, ReadKind kind, RequestRoute route, ResultCallback callback,
             RequestConditions conditions = {});
+  // Confirms with a majority that this member still leads. Unlike a read, this waits neither for a
+  // disk nor for the state machine. Calls `done` on the event loop.
+  void confirm_leadership(GroupId group, Done done);
   // Passes the current configuration to `revise`, and changes the group to the returned one.
   void change(GroupId group, ReviseConfiguration revise, Done done,
               const RequestConditions& conditions = {});

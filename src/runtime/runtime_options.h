@@ -48,6 +48,9 @@ struct RuntimeOptions {
   Options core = core_options();  // for every group; the node sets id, run_id and seed
   std::map<GroupId, GroupOptions> group_options;  // overrides `core` and `snapshots` per group
   bool is_witness = false;                        // see witness.h
+  // Starts an election without waiting for the election timeout, if this node is the only voter, or
+  // if the leader refuses connections (PeerTracker::on_connect_failed). Requires: no read leases.
+  bool campaigns_early = false;
   wal::WalOptions log;
   SnapshotPolicy snapshots;
   HashPolicy hashes;  // after which entries the observer receives the hash of the state machine

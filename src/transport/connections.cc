@@ -326,6 +326,7 @@ Duration OutboundConnection::next_delay() {
 void OutboundConnection::fail(const Error& why) {
   if (state_ != OutboundState::kUp) {
     context_.notice(Problem::kUnreachable, peer_, why.message);
+    context_.events.connect_failed(peer_, channel_);
   }
   lose(why, next_delay());
 }

@@ -100,6 +100,8 @@ class TransportEvents {
   virtual void connected(NodeId peer, Channel channel, Incarnation incarnation) = 0;
   // The channel is interrupted. The last frames may be lost. Called only after connected().
   virtual void disconnected(NodeId peer, Channel channel, const Error& why) = 0;
+  // An attempt to establish the channel has failed. The transport tries again later.
+  virtual void connect_failed(NodeId /*peer*/, Channel /*channel*/) {}
   // A frame of a type that belongs to the owner has arrived. The owner ignores unknown types if the
   // frame is skippable.
   virtual void received(NodeId peer, Channel channel, Frame frame) = 0;

@@ -116,6 +116,19 @@ Outcome AdminRequests::set_durations(GroupId group, const Options& options) {
   return changed ? done_at({}) : refused(Refusal::kInvalid, changed.error().message);
 }
 
+void AdminRequests::confirm_leadership(GroupId group, Done done) {
+  if (const auto rejection = gate_.rejection_for(group)) {
+    done(*rejection);
+    return;
+  }
+  Replica& replica = *groups_.find(group);
+  // The condition on the term prevents that a follower forwards the read.
+  replica.add_request({.event = Read{},
+                       .completion = {without_machine(std::move(done)), kNever, false},
+                       .term = replica.raft().basic_status().term});
+  groups_.schedule(replica);
+}
+
 void AdminRequests::set_paused(GroupId group, bool paused, Done done) {
   if (const auto rejection = gate_.rejection_for(group)) {
     done(*rejection);

@@ -23,6 +23,7 @@ class AdminRequests {
   void on_request_snapshot(RequestSnapshotTask& task);
   // Changes the timeouts and intervals of a group's core (Raft::set_durations).
   Outcome set_durations(GroupId group, const Options& options);
+  void confirm_leadership(GroupId group, Done done);
   // Pauses or resumes a state machine. Calls `done` when the applier has finished its earlier work.
   void set_paused(GroupId group, bool paused, Done done);
 

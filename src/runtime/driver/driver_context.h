@@ -60,6 +60,7 @@ struct DriverContext {
   bool is_witness = false;  // see witness.h
   Duration election_timeout;
   DriverLimits limits;
+  bool campaigns_early = false;  // see RuntimeOptions
 };
 
 }  // namespace quorate

@@ -1,6 +1,7 @@
 #include "runtime/driver/group_lifecycle.h"
 
 #include <utility>
+#include <vector>
 
 #include "base/assert.h"
 
@@ -13,6 +14,10 @@ void GroupLifecycle::start(std::shared_ptr<Replica> replica) {
   peers_.add_members(started.members());
   if (state_.is_stopped()) {
     started.add_event(Stop{});  // the repair has ended after the node had stopped
+  }
+  if (context_.campaigns_early &&
+      started.raft().configuration().voters == std::vector{context_.self}) {
+    started.add_event(Campaign{});
   }
   groups_.schedule(started);
 }

@@ -74,6 +74,27 @@ void PeerTracker::disconnected(NodeId peer, const std::string& why) {
                {{"peer", peer}, {"error", why}}, peer);
 }
 
+// Requests PreVotes if the connection to a leader has just broken and cannot be established again,
+// because the leader's process has probably ended. Members that still follow the leader refuse, so
+// only a majority with the same experience replaces it. They may notice the failure a moment later,
+// so each further failed attempt repeats the request, for up to one election timeout.
+void PeerTracker::on_connect_failed(NodeId peer) {
+  const auto lost_at = unreachable_.find(peer);
+  if (!context_.campaigns_early || lost_at == unreachable_.end() || lost_at->second == kNever) {
+    return;
+  }
+  for (Replica* replica : groups_.all()) {
+    const BasicStatus at = replica->raft().basic_status();
+    const std::pair leadership{peer, at.term};
+    auto& suspected = suspected_leaders_[replica->id()];
+    if (at.leader == peer || (at.role == Role::kPreCandidate && suspected == leadership)) {
+      suspected = leadership;
+      groups_.add_event(*replica, Campaign{});
+    }
+  }
+  context_.inbox.wake();
+}
+
 Instant PeerTracker::find_lost_peers(Instant now) {
   Instant next = kNever;
   for (auto& [peer, lost_at] : unreachable_) {

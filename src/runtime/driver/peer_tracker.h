@@ -5,6 +5,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <utility>
 
 #include "runtime/driver/driver_context.h"
 #include "runtime/driver/group_table.h"
@@ -29,6 +30,7 @@ class PeerTracker {
 
   void connected(NodeId peer);
   void disconnected(NodeId peer, const std::string& why);
+  void on_connect_failed(NodeId peer);
   void on_messages_lost(NodeId peer);
   void on_traffic(NodeId peer, const Traffic& traffic);
   // Wakes the quiescent groups whose leader has been unreachable for an election timeout. Returns
@@ -52,6 +54,8 @@ class PeerTracker {
   std::set<NodeId> connected_;
   // Nodes without a connection, and the time at which they count as lost. kNever: they do already.
   std::map<NodeId, Instant> unreachable_;
+  // The leader and the term against which each group has last campaigned early.
+  std::map<GroupId, std::pair<NodeId, Term>> suspected_leaders_;
   std::set<NodeId> slow_peers_;  // peers for which the warning about long round trips was logged
 };
 

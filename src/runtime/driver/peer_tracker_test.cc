@@ -32,6 +32,34 @@ TEST_F(PeerTrackerTest, AFollowerIsNotifiedOnlyOfInterruptionsOfItsLeader) {
   EXPECT_THAT(run_replicas(), ElementsAre(kOne));
 }
 
+TEST_F(PeerTrackerTest, AFollowerCampaignsEarlyWhileItsLeaderRefusesConnections) {
+  context_.campaigns_early = true;
+  const Replica& replica = add_follower(kOne);
+  peers_.disconnected(kAnother, "reset");
+  peers_.on_connect_failed(kAnother);
+  peers_.disconnected(kOther, "reset");
+  EXPECT_THAT(run_replicas(), IsEmpty());
+  peers_.on_connect_failed(kOther);
+  run_replicas();
+  EXPECT_EQ(replica.raft().basic_status().role, Role::kPreCandidate);
+  EXPECT_EQ(replica.raft().basic_status().term, Term{1});
+
+  peers_.on_connect_failed(kAnother);
+  EXPECT_THAT(run_replicas(), IsEmpty());
+  peers_.on_connect_failed(kOther);
+  EXPECT_THAT(run_replicas(), ElementsAre(kOne));
+  peers_.find_lost_peers(env_.now() + context_.election_timeout);
+  peers_.on_connect_failed(kOther);
+  EXPECT_THAT(run_replicas(), IsEmpty());
+}
+
+TEST_F(PeerTrackerTest, ByDefaultARefusedConnectionStartsNoElection) {
+  add_follower(kOne);
+  peers_.disconnected(kOther, "reset");
+  peers_.on_connect_failed(kOther);
+  EXPECT_THAT(run_replicas(), IsEmpty());
+}
+
 TEST_F(PeerTrackerTest, ANodeOutsideAllGroupsIsRetiredOnce) {
   add_follower(kOne);
   Members members;

@@ -376,6 +376,11 @@ void RaftDriver::disconnected(NodeId peer, const std::string& why) {
   peers_.disconnected(peer, why);
 }
 
+void RaftDriver::on_connect_failed(NodeId peer) {
+  assert_on_loop();
+  peers_.on_connect_failed(peer);
+}
+
 void RaftDriver::on_traffic(NodeId peer, const Traffic& traffic) {
   assert_on_loop();
   peers_.on_traffic(peer, traffic);

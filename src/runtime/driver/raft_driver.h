@@ -61,6 +61,7 @@ class RaftDriver final : public PeerTransportEvents {
   void received(NodeId from, const Bytes& body) override;
   void connected(NodeId peer) override;
   void disconnected(NodeId peer, const std::string& why) override;
+  void on_connect_failed(NodeId peer) override;
   void on_traffic(NodeId peer, const Traffic& traffic) override;
   void on_messages_lost(NodeId peer) override;
 

@@ -33,6 +33,8 @@ class PeerTransportEvents {
   virtual void connected(NodeId peer) = 0;
   // Reports that the node cannot be reached. `why` is a text for operators.
   virtual void disconnected(NodeId peer, const std::string& why) = 0;
+  // Reports that an attempt to connect to the node has failed.
+  virtual void on_connect_failed(NodeId /*peer*/) {}
   // Reports the traffic with a node after a ping. Transports without pings never call this.
   virtual void on_traffic(NodeId /*peer*/, const Traffic& /*traffic*/) {}
   // Reports that a connection to `peer` has broken. Messages to `peer` may be lost.

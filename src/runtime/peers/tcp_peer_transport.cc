@@ -196,6 +196,12 @@ void TcpPeerTransport::disconnected(NodeId peer, Channel channel, const Error& w
   events_.on_messages_lost(peer);
 }
 
+void TcpPeerTransport::connect_failed(NodeId peer, Channel channel) {
+  if (channel == Channel::kControl) {
+    events_.on_connect_failed(peer);
+  }
+}
+
 void TcpPeerTransport::received(NodeId peer, Channel /*channel*/, net::Frame frame) {
   if (frame.type == kMessagesFrame) {
     traffic_[peer].received += frame.body.size();

@@ -57,6 +57,7 @@ class TcpPeerTransport final : public PeerTransport, private net::TransportEvent
   }
   void connected(NodeId peer, Channel channel, Incarnation incarnation) override;
   void disconnected(NodeId peer, Channel channel, const Error& why) override;
+  void connect_failed(NodeId peer, Channel channel) override;
   void received(NodeId peer, Channel channel, net::Frame frame) override;
   void refused(NodeId peer, Channel channel, const net::HandshakeRefusal& why) override;
   void answered(NodeId peer, Channel channel, Duration round_trip) override;

@@ -22,6 +22,7 @@ namespace quorate {
 struct Completion {
   ResultCallback callback;
   Instant deadline;
+  bool needs_machine = true;  // false: a read that ends as soon as the core has confirmed it
 };
 // The member that has forwarded a command, and the number that the response must repeat.
 struct ForwardedBy {

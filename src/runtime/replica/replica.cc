@@ -330,6 +330,9 @@ void Replica::persist(DriverTurn& turn) {
   if (wanted.taken_snapshot) {  // older snapshots are deleted when the write is durable
     pending_work_->snapshot_writes.push_back({wanted.number, wanted.taken_snapshot->last});
   }
+  if (observer_ != nullptr && raft().basic_status().role == Role::kLeader) {
+    observer_->on_leader_entries(id_, wanted.entries);
+  }
   const std::size_t usual = wanted.entries.size();
   Bytes entries = turn.encoded.find(wanted.entries);
   turn.writes.push_back({std::exchange(wanted, Persist{}), id_, std::move(entries)});

@@ -49,7 +49,11 @@ void WaitingRequests::handle_answer(Answer& answer, Completion& completion,
   if (const auto* appended = std::get_if<Appended>(&answer.outcome)) {
     proposals_.wait(appended->position, completion.deadline, std::move(completion.callback));
   } else if (const auto* ready = std::get_if<ReadReady>(&answer.outcome)) {
-    serve_read(std::move(completion), ready->index, turn);
+    if (completion.needs_machine) {
+      serve_read(std::move(completion), ready->index, turn);
+    } else {
+      callback(done_at({}), nullptr);
+    }
   } else if (auto* refusal = std::get_if<Refused>(&answer.outcome)) {
     if (end_reason != nullptr && refusal->why == Refusal::kShutDown) {
       refusal->detail = *end_reason;
