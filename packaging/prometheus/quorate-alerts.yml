@@ -236,7 +236,7 @@ groups:
           summary: "{{ $labels.instance }} answers {{ $labels.type }} requests slowly."
           runbook: docs/server/monitoring.md#quorateslowrequests
 
-      # This limit and the next one are half of the default --election-timeout.
+      # Keep this limit and the next one below half of --election-timeout.
       - alert: QuorateSlowDisk
         expr: |
           histogram_quantile(0.99, sum by (job, instance, le) (

@@ -141,7 +141,7 @@ struct Retention {
 struct ServiceSettings {
   // ---- The cluster
   std::string emulated_etcd_version = "3.7.1";  // the version that clients see
-  std::chrono::milliseconds election_timeout{250};
+  std::chrono::milliseconds election_timeout{1000};
   // If true, the leader refuses to add or remove a member when the cluster could lose its quorum.
   bool strict_reconfig_check = true;
   std::size_t max_learners = 1;

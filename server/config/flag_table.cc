@@ -303,10 +303,10 @@ const ServeFlag kFlags[] = {
      reader::truth<&O::force_new_cluster>},
     {"initial-cluster-token", kSupported, kValue, "distinguishes this cluster from others",
      reader::text<&O::initial_cluster_token>},
-    {"heartbeat-interval", kSupported, kValue, "in milliseconds (etcd: 100)",
+    {"heartbeat-interval", kSupported, kValue, "in milliseconds",
      reader::milliseconds<&O::heartbeat_interval>},
     {"election-timeout", kSupported, kValue,
-     "in milliseconds (etcd: 1000); if omitted, at least ten times a given --heartbeat-interval",
+     "in milliseconds; if omitted, at least ten times --heartbeat-interval",
      reader::milliseconds<&O::election_timeout>},
     {"quota-backend-bytes", kSupported, kValue,
      "logical size at which the NOSPACE alarm is raised; default: the limit follows the free disk "

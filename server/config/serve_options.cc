@@ -60,8 +60,6 @@ constexpr std::array<std::string_view, 2> kPrefixes{"QUORATE_", "ETCD_"};
 constexpr const char* kConfigFile = "config-file";
 // The highest --election-timeout that etcd accepts.
 constexpr std::chrono::milliseconds kMaxElectionTimeout{50'000};
-constexpr std::uint64_t kLargeRequest = std::uint64_t{4} << 20U;
-constexpr std::chrono::milliseconds kForLargeRequests{1000};
 
 Result<Given> read_words(const std::vector<std::string>& words) {
   std::vector<flags::Flag> known;
@@ -160,17 +158,10 @@ Result<void> apply_flags(const Given& given, const Variables& environment,
   return {};
 }
 
-// Chooses the election timeout if no flag sets it. It is at least ten heartbeat intervals, as in
-// etcd, and longer if large requests can keep all members busy.
+// Makes the election timeout at least ten heartbeat intervals, unless a flag sets it.
 void fill_election_timeout(ServeOptions& options) {
-  if (options.given.contains("election-timeout")) {
-    return;
-  }
-  if (options.given.contains("heartbeat-interval")) {
+  if (!options.given.contains("election-timeout")) {
     options.election_timeout = std::max(options.election_timeout, 10 * options.heartbeat_interval);
-  }
-  if (options.max_request_bytes > kLargeRequest) {
-    options.election_timeout = std::max(options.election_timeout, kForLargeRequests);
   }
 }
 

@@ -56,7 +56,7 @@ struct ServeOptions : http::HttpOptions, ServiceSettings {
   bool force_new_cluster = false;
   bool self_heal = false;
   std::string initial_cluster_token = "etcd-cluster";
-  std::chrono::milliseconds heartbeat_interval{50};
+  std::chrono::milliseconds heartbeat_interval{100};
   std::string auto_compaction_mode = "periodic";
   std::string auto_compaction_retention;  // is parsed into `auto_compaction`, with the mode
   JwtOptions signed_tokens;               // `method` is empty if tokens are not signed

@@ -95,9 +95,9 @@ TEST(ServeFlags, TheDefaultElectionTimeoutIsAtLeastTenHeartbeats) {
   const auto timeout = [](const std::vector<std::string>& words) {
     return parse(words).value().election_timeout.count();
   };
-  EXPECT_EQ(timeout({}), 250);
-  EXPECT_EQ(timeout({"--heartbeat-interval=100"}), 1000);
-  EXPECT_EQ(timeout({"--heartbeat-interval=10"}), 250);
+  EXPECT_EQ(timeout({}), 1000);
+  EXPECT_EQ(timeout({"--heartbeat-interval=300"}), 3000);
+  EXPECT_EQ(timeout({"--heartbeat-interval=10"}), 1000);
   EXPECT_EQ(timeout({"--heartbeat-interval=100", "--election-timeout=500"}), 500);
 }
 
@@ -108,17 +108,6 @@ TEST(ServeFlags, CorruptionChecksRunOnlyIfConfigured) {
             std::chrono::hours{12});
   EXPECT_FALSE(parse({"--experimental-corrupt-check-time=often"}).has_value());
   EXPECT_TRUE(parse({"--experimental-initial-corrupt-check"}).value().initial_corrupt_check);
-}
-
-TEST(ServeFlags, LargeRequestsRaiseTheDefaultElectionTimeout) {
-  const Duration usual = parse({"--name=x"}).value().election_timeout;
-  EXPECT_LT(usual, std::chrono::seconds{1});
-  EXPECT_EQ(parse({"--max-request-bytes=4194304"}).value().election_timeout, usual);
-  EXPECT_EQ(parse({"--max-request-bytes=16777216"}).value().election_timeout,
-            std::chrono::seconds{1});
-  EXPECT_EQ(
-      parse({"--max-request-bytes=16777216", "--election-timeout=300"}).value().election_timeout,
-      std::chrono::milliseconds{300});
 }
 
 TEST(ServeFlags, FlagsWithoutAMeaningAreAcceptedWithAWarning) {

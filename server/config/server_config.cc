@@ -630,6 +630,7 @@ RuntimeOptions runtime_options_of(const ServeOptions& options, const ServerConfi
     runtime.advertised = config.advertised.front();
   }
   runtime.core.set_timeouts(options.heartbeat_interval, options.election_timeout);
+  runtime.campaigns_early = true;
   runtime.deadline = std::chrono::seconds{5} + 2 * Duration{options.election_timeout};
   // The client port limits the writes. The runtime's limits are higher, because they also refuse
   // reads and the server's own commands, and because the leader gets the writes of all members.

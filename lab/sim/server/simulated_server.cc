@@ -104,6 +104,9 @@ server::ServeOptions flags_of(const MemberSetup& setup) {
   flags.name = setup.machine;
   flags.data_dir = "/data";
   flags.quota_bytes = setup.quota_bytes;
+  // The library's shorter timing causes more elections, and the time limits of the checks use it.
+  flags.heartbeat_interval = std::chrono::milliseconds{50};
+  flags.election_timeout = std::chrono::milliseconds{250};
   flags.listen_peer_urls = {peer_url(setup.machine, setup.uses_tls)};
   flags.initial_advertise_peer_urls = flags.listen_peer_urls;
   for (const Location& member : setup.members.all()) {

@@ -10,7 +10,7 @@ import pytest
 
 from harness import namespaces, run, until
 from lib.rot import change_a_byte
-from trial import Trial, crash, lose_leaders, strace
+from trial import SHORT_TIMEOUTS, Trial, crash, lose_leaders, strace
 
 # The minimum number of calls that one thread makes while a member starts and serves clients for a moment.
 CALLS = {"fdatasync": 90, "pwrite64,pwritev,pwritev2,writev": 100, "rename,renameat,renameat2": 2, "unlink,unlinkat": 1,
@@ -106,7 +106,7 @@ def test_killed_members_lose_nothing(trial, cluster):
 
 
 def test_elections_succeed_with_slow_links(trial):
-    trial.start(proxies=True, timeouts=())
+    trial.start(proxies=True, timeouts=SHORT_TIMEOUTS)
     trial.proxies.delay_all(0.15)
     lose_leaders(trial, 3)
     trial.finish()
@@ -124,7 +124,7 @@ def test_a_paused_leader_is_replaced(trial):
 
 
 def test_elections_succeed_with_slow_disks(trial, can_trace):
-    trial.start(timeouts=())
+    trial.start(timeouts=SHORT_TIMEOUTS)
     seconds = lose_leaders(trial, 3, sync_delay=0.3)
     assert sorted(seconds)[1] > 0.6, "an election needs two syncs, so the disks were not slow"
     trial.finish()

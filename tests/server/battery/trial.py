@@ -16,6 +16,8 @@ from harness import TIMEOUT, background, output_of, run, until
 from harness.namespaces import Namespaces, address_of
 from links import Links
 
+# Slow links and disks are harder to survive with these timeouts than with the defaults.
+SHORT_TIMEOUTS = ("--heartbeat-interval=50", "--election-timeout=250")
 # These timeouts prevent elections on a busy machine.
 LONG_TIMEOUTS = ("--heartbeat-interval=50", "--election-timeout=500")
 # The member commits this put, and then refuses it because the lease does not exist. So the put changes nothing.
