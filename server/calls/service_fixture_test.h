@@ -109,6 +109,9 @@ class MemoryBackend final : public Backend {
       }
     });
   }
+  void confirm_lease(std::int64_t /*id*/, std::function<void(bool)> confirmed) override {
+    confirmed(!fault_);
+  }
   rpc::Status report_store_failure(const Error& why) override {
     failure_ = why.message;
     return status_of(fault::kStoreFailed);

@@ -76,6 +76,10 @@ class Backend {
           return [confirmed, status] { confirmed(status); };
         });
   }
+  // Confirms that this member still leads, without waiting for a disk or the store. Calls
+  // `confirmed` on the event loop. Its argument is false if the confirmation has failed, or if the
+  // log may contain a revocation of this lease about which the services have no notice yet.
+  virtual void confirm_lease(std::int64_t id, std::function<void(bool)> confirmed) = 0;
   // Logs why the store has failed, and returns the error for the client.
   virtual rpc::Status report_store_failure(const Error& why) = 0;
 

@@ -145,6 +145,17 @@ void ClusterBackend::read_and_continue(Freshness freshness, ContinuingStoreReade
              });
 }
 
+// The applier posts its notices before it reports its progress. So the answer is posted, too, and
+// arrives after the notices about all revocations that on_progress() has removed.
+void ClusterBackend::confirm_lease(std::int64_t id, std::function<void(bool)> confirmed) {
+  runtime().confirm_leadership(
+      kStoreGroup, [this, id, confirmed = std::move(confirmed)](const Outcome& outcome) {
+        loop_.assert_on_loop();
+        const bool is_confirmed = outcome.done() && !revocations_.contains(id);
+        loop_.post([confirmed, is_confirmed] { confirmed(is_confirmed); });
+      });
+}
+
 // Returns the error for a local read that has not reached the store.
 Fault ClusterBackend::local_read_error(const Outcome& outcome) const {
   if (outcome.why == Refusal::kBusy) {
@@ -321,8 +332,20 @@ void ClusterBackend::on_leader_change(GroupId /*group*/, NodeId leader, Term ter
   }
 }
 
+void ClusterBackend::on_leader_entries(GroupId /*group*/, std::span<const Entry> entries) {
+  for (const Entry& entry : entries) {
+    if (entry.kind != EntryKind::kCommand) {
+      continue;
+    }
+    if (const auto id = kv::revoked_lease(entry.payload.text())) {
+      revocations_[*id] = entry.index;
+    }
+  }
+}
+
 void ClusterBackend::on_progress(GroupId /*group*/, Index /*committed*/, Index applied) {
   applied_.store(applied.value());
+  std::erase_if(revocations_, [applied](const auto& each) { return each.second <= applied; });
 }
 
 bool ClusterBackend::traces() const {

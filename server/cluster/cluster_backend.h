@@ -14,6 +14,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -80,6 +81,7 @@ class ClusterBackend final : public Backend, public RuntimeObserver {
   }
   void read_store(Freshness freshness, StoreReader reader) override;
   void read_and_continue(Freshness freshness, ContinuingStoreReader read) override;
+  void confirm_lease(std::int64_t id, std::function<void(bool)> confirmed) override;
   rpc::Status report_store_failure(const Error& why) override;
   [[nodiscard]] NodeId self() const override { return settings_.self; }
   [[nodiscard]] ClusterId cluster() const override { return settings_.cluster; }
@@ -111,6 +113,7 @@ class ClusterBackend final : public Backend, public RuntimeObserver {
   void on_vote_or_rejection(GroupId group, const raft::Message& message) override;
   void on_event(const NodeEvent& event) override;
   void on_leader_change(GroupId group, NodeId leader, Term term) override;
+  void on_leader_entries(GroupId group, std::span<const Entry> entries) override;
   void on_progress(GroupId group, Index committed, Index applied) override;
   void on_configuration(GroupId group, const Configuration& configuration) override;
   [[nodiscard]] bool traces() const override;
@@ -162,6 +165,9 @@ class ClusterBackend final : public Backend, public RuntimeObserver {
   std::size_t commands_ = 0;           // the number of commands without an answer
   env::CallbackTimer deadline_timer_;  // set to the deadline of the first request
   std::map<NodeId, Instant> reached_since_;
+  // For each lease, the index of the last revocation that this member has appended as the leader,
+  // until it is applied.
+  std::map<std::int64_t, Index> revocations_;
 };
 
 }  // namespace quorate::server

@@ -188,31 +188,48 @@ void Lessor::repeat_requests(std::int64_t id) {
   }
 }
 
+// Waits for the store only if it must show whether the lease exists.
+void Lessor::renew(std::int64_t id, const TtlCallback& callback) {
+  backend_.confirm_lease(id, [this, id, callback](bool is_confirmed) {
+    if (is_confirmed && measuring_ && leases_.contains(id)) {
+      answer(id, true, callback);
+    } else {
+      confirmed(id, true, callback);
+    }
+  });
+}
+
+// Answers when the store has applied all commands that were committed before the request.
 void Lessor::confirmed(std::int64_t id, bool renews, const TtlCallback& callback) {
   backend_.confirm([this, id, renews, callback](const rpc::Status& status) {
-    loop_.assert_on_loop();
-    if (!status.ok() || !measuring_) {
+    if (status.ok() && measuring_) {
+      answer(id, renews, callback);
+    } else {
       callback(std::nullopt);
-      return;
     }
-    const auto at = leases_.find(id);
-    if (at == leases_.end()) {
-      callback(LeaseTtl{});
-      return;
-    }
-    extend_if_outdated(id, at->second, loop_.now());
-    if (at->second.revoking) {
-      delayed_requests_[id].emplace_back(
-          [this, id, renews, callback] { confirmed(id, renews, callback); });
-      return;
-    }
-    if (renews && at->second.remaining > 0) {
-      at->second.known = loop_.now();  // prevents a new checkpoint while the old one is removed
-      remove_checkpoint_and_renew(id, callback);
-      return;
-    }
-    callback(time_of(id, at->second, renews));
   });
+}
+
+// Requires: a majority has confirmed this leader since the request arrived.
+void Lessor::answer(std::int64_t id, bool renews, const TtlCallback& callback) {
+  loop_.assert_on_loop();
+  const auto at = leases_.find(id);
+  if (at == leases_.end()) {
+    callback(LeaseTtl{});
+    return;
+  }
+  extend_if_outdated(id, at->second, loop_.now());
+  if (at->second.revoking) {
+    delayed_requests_[id].emplace_back(
+        [this, id, renews, callback] { confirmed(id, renews, callback); });
+    return;
+  }
+  if (renews && at->second.remaining > 0) {
+    at->second.known = loop_.now();  // prevents a new checkpoint while the old one is removed
+    remove_checkpoint_and_renew(id, callback);
+    return;
+  }
+  callback(time_of(id, at->second, renews));
 }
 
 LeaseTtl Lessor::time_of(std::int64_t id, MeasuredLease& lease, bool renews) {

@@ -4,7 +4,8 @@
 // never ends early:
 //
 // - The lessor renews a lease only if this member was confirmed as the leader after the request
-//   arrived.
+//   arrived. This needs neither a disk nor the store, unless the lease is being granted or revoked,
+//   or has a checkpoint (ADR 33).
 // - It ends a lease only by a command, which it proposes after another confirmation.
 // - A new leader extends all leases to their full TTL, or to the TTL of their last checkpoint. It
 //   does so after it has applied the first entry of its term.
@@ -76,7 +77,7 @@ class Lessor {
   // Receives the TTL, or nullopt if this member is not the leader, because only the leader knows
   // it.
   using TtlCallback = std::function<void(std::optional<LeaseTtl>)>;
-  void renew(std::int64_t id, const TtlCallback& callback) { confirmed(id, true, callback); }
+  void renew(std::int64_t id, const TtlCallback& callback);
   void query(std::int64_t id, const TtlCallback& callback) { confirmed(id, false, callback); }
 
  private:
@@ -95,6 +96,7 @@ class Lessor {
 
   void repeat_requests(std::int64_t id);
   void confirmed(std::int64_t id, bool renews, const TtlCallback& callback);
+  void answer(std::int64_t id, bool renews, const TtlCallback& callback);
   LeaseTtl time_of(std::int64_t id, MeasuredLease& lease, bool renews);
   void remove_checkpoint_and_renew(std::int64_t id, const TtlCallback& callback);
   void extend(std::int64_t id, MeasuredLease& lease, Instant now);

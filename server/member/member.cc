@@ -19,6 +19,8 @@ constexpr Duration kExtraDeadline = std::chrono::seconds{1};
 constexpr Duration kCheckInterval = std::chrono::seconds{1};
 constexpr Duration kApplicationInterval = std::chrono::milliseconds{250};
 constexpr Duration kGracePeriod = std::chrono::minutes{1};
+// The member reports that its disk hangs if its log makes no progress for this time.
+constexpr Duration kHangTimeout = std::chrono::seconds{4};
 // When the member stops, running calls have this much time to complete.
 constexpr Duration kDrainTimeout = std::chrono::seconds{1};
 // InitialCorruptCheck delays the start by at most this time, and then continues in the background.
@@ -450,12 +452,29 @@ Result<void> Member::run_checks(const Result<Status>& status) {
     loop_.post([this, disk = *disk_, status] { services_->check_space(disk, *status); });
   }
   if (status) {
+    check_log_progress(status->at);
     loop_.post([this, members = status->configuration] { services_->check_store(members); });
     membership_.check_membership(*status, has_leader,
                                  while_running(&Member::on_membership_checked));
   }
   set_timer(check_timer_, kCheckInterval);
   return {};
+}
+
+// Reports a hanging disk. Reads do not reveal it while no member can commit anything.
+void Member::check_log_progress(const BasicStatus& at) {
+  ServerStats& stats = backend_->stats();
+  if (std::exchange(stable_, at.stable) != at.stable || at.stable >= at.last.index ||
+      stats.disk_is_full()) {
+    log_blocked_since_ = kNever;
+  } else {
+    log_blocked_since_ = std::min(log_blocked_since_, env_.now());
+  }
+  const bool hangs = log_blocked_since_ <= env_.now() - kHangTimeout;
+  if (!stats.set_log_hangs(hangs) && hangs) {
+    log_.warn("a write to the log has not finished for seconds; check the disk",
+              {{"path", config_.node_directory}});
+  }
 }
 
 void Member::measure_resources() {

@@ -106,6 +106,7 @@ class Member {
   // ---- Running
   Result<void> on_check_timer();
   Result<void> run_checks(const Result<Status>& status);
+  void check_log_progress(const BasicStatus& at);
   void measure_resources();
   Result<void> on_membership_checked(const Result<Membership>& membership);
   Result<void> on_runtime_event(const NodeEvent& event);
@@ -149,6 +150,8 @@ class Member {
   std::optional<DiskSpace> disk_;   // nullopt if the free space is unknown
   // Since this time, the store has waited for room although the disk has room.
   Instant store_blocked_since_ = kNever;
+  Index stable_;                        // the last durable entry at the previous check
+  Instant log_blocked_since_ = kNever;  // since this time, entries have waited after `stable_`
   KeyCheck key_check_{log_, options_.data_dir};
   std::stop_source ending_;
 

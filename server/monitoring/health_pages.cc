@@ -72,7 +72,12 @@ void examine(ServiceContext& context, const std::string& query,
 }
 
 void health(ServiceContext& context, const rpc::PageRequest& request, const rpc::Reply& reply) {
-  examine(context, request.query, [&context, reply](std::string why) {
+  const bool needs_log = !has(request.query, "serializable=true");
+  examine(context, request.query, [&context, needs_log, reply](std::string why) {
+    // /readyz still passes, so that a load balancer keeps sending renewals of leases.
+    if (why.empty() && needs_log && context.backend.stats().log_hangs()) {
+      why = "THE DISK HANGS";
+    }
     if (why.empty() && context.backend.stats().store_is_damaged()) {
       why = kDamaged;
     }

@@ -7,10 +7,8 @@
 #include <optional>
 #include <utility>
 
-#include <absl/container/flat_hash_set.h>
 #include <google/protobuf/io/coded_stream.h>
 #include "base/assert.h"
-#include "env/mutex.h"
 #include "server/proto/lease.pb.h"
 
 namespace quorate::server {
@@ -174,46 +172,16 @@ void time_to_live(ServiceContext& context, rpc::Call& call,
              });
 }
 
-// PermittedLeases: the leases that users were permitted to renew at their last check. All streams
-// share it, because some clients open a stream for each renewal. Thread-safe.
-class PermittedLeases {
- public:
-  using UserAndLease = std::pair<std::string, std::int64_t>;
-
-  void set(const UserAndLease& renewal, bool is_permitted, std::int64_t auth_revision) {
-    constexpr std::size_t kMaxLeases = 100'000;
-    const MutexLock lock{mutex_};
-    if (std::exchange(auth_revision_, auth_revision) != auth_revision ||
-        permitted_.size() > kMaxLeases) {
-      permitted_.clear();
-    }
-    if (is_permitted) {
-      permitted_.insert(renewal);
-    } else {
-      permitted_.erase(renewal);
-    }
-  }
-  [[nodiscard]] bool contains(const UserAndLease& renewal, std::int64_t auth_revision) {
-    const MutexLock lock{mutex_};
-    return auth_revision == auth_revision_ && permitted_.contains(renewal);
-  }
-
- private:
-  Mutex mutex_;
-  std::int64_t auth_revision_ QUORATE_GUARDED_BY(mutex_) = 0;
-  absl::flat_hash_set<UserAndLease> permitted_ QUORATE_GUARDED_BY(mutex_);
-};
-
 // Answers each request of the stream. The stream ends when the client has closed its sending side
 // and all requests are answered.
 class KeepAlive final
     : public rpc::StreamHandler<pb::LeaseKeepAliveRequest, pb::LeaseKeepAliveResponse> {
  public:
-  KeepAlive(rpc::Call& call, ServiceContext& context, std::shared_ptr<PermittedLeases> permitted)
+  KeepAlive(rpc::Call& call, ServiceContext& context, RenewalCache& cache)
       : StreamHandler(call),
         context_(context),
-        open_(std::make_shared<OpenRequests>()),
-        permitted_(std::move(permitted)) {}
+        cache_(cache),
+        open_(std::make_shared<OpenRequests>()) {}
 
   // Renews a lease if the user may write all its keys. The token is checked only once, because it
   // may expire between two renewals of a long lease.
@@ -223,9 +191,7 @@ class KeepAlive final
     // Until a restarted member has caught up, it does not know whether authentication is enabled.
     const bool is_auth_disabled = context_.backend.has_caught_up() && !context_.tokens.enabled();
     if (is_auth_disabled || context_.settings.anonymous_member_list_and_keepalive) {
-      // Renews the lease without a read of the store, because the lease could expire during the
-      // read.
-      renew(context_, request.id(), open_, reply);
+      renew(context_, cache_, request.id(), open_, reply);
       return;
     }
     if (identity_->user.empty()) {  // authentication may have been enabled since the stream began
@@ -235,22 +201,19 @@ class KeepAlive final
       reply.finish(identity_->status);
       return;
     }
-    // The lease must not expire while the check waits for a busy applier. So the previous check
-    // permits the renewal, and a failure of this one ends the stream before its response.
-    const bool renews_now =
-        permitted_->contains({identity_->user, request.id()}, context_.tokens.auth_revision());
+    if (cache_.permits(identity_->user, request.id())) {
+      renew(context_, cache_, request.id(), open_, reply);
+      return;
+    }
     context_.backend.read_store(
         Freshness::kLocal,
-        [&context = context_, identity = identity_, id = request.id(), open = open_,
-         permitted = permitted_, renews_now, reply](const rpc::Status& status, kv::Store* store) {
+        [&context = context_, &cache = cache_, identity = identity_, id = request.id(),
+         open = open_, reply](const rpc::Status& status, kv::Store* store) {
           if (!status.ok()) {
             reply.finish(status);
             return;
           }
           const auto refusal = check_lease_keys(*store, *identity, id, kv::PermissionKind::kWrite);
-          permitted->set({identity->user, id},
-                         refusal == kv::StoreRefusal::kNone && store->leases().find(id) != nullptr,
-                         store->auth().revision());
           if (refusal == kv::StoreRefusal::kUserEmpty) {
             context.on_anonymous_refusal();
           }
@@ -258,13 +221,11 @@ class KeepAlive final
             reply.finish(status_of(refusal));
             return;
           }
-          if (!renews_now) {
-            renew(context, id, open, reply);
+          if (store->leases().find(id) != nullptr) {
+            cache.permit(identity->user, id);
           }
+          renew(context, cache, id, open, reply);
         });
-    if (renews_now) {
-      renew(context_, request.id(), open_, reply);
-    }
   }
 
   // Ends the stream through the mailbox, so that the responses in the mailbox are sent first.
@@ -284,41 +245,29 @@ class KeepAlive final
     return std::make_shared<const ClientIdentity>(context_.tokens.identify(call().metadata()));
   }
 
-  static void renew(ServiceContext& context, std::int64_t id,
+  static void renew(ServiceContext& context, const RenewalCache& cache, std::int64_t id,
                     const std::shared_ptr<OpenRequests>& open, const rpc::Reply& reply) {
     QUORATE_ASSERT(open->questions.load() > 0);
     ask_leader(context, id, true,
-               [&context, id, open, reply](const rpc::Status& status, LeaseTtl time) {
-                 if (status.ok()) {
-                   respond(context, id, time, open, reply);
-                 } else {
+               [&context, &cache, id, open, reply](const rpc::Status& status, LeaseTtl time) {
+                 if (!status.ok()) {
                    reply.finish(status);
+                   return;
+                 }
+                 pb::LeaseKeepAliveResponse response;
+                 context.fill(*response.mutable_header(), cache.revision());
+                 response.set_id(id);
+                 response.set_ttl(time.left);
+                 reply.send(rpc::encode(response));
+                 if (open->questions.fetch_sub(1) == 1) {
+                   reply.finish({});
                  }
                });
   }
 
-  static void respond(ServiceContext& context, std::int64_t id, LeaseTtl time,
-                      const std::shared_ptr<OpenRequests>& open, const rpc::Reply& reply) {
-    context.backend.read_store(Freshness::kLocal, [&context, id, time, open, reply](
-                                                      const rpc::Status& status, kv::Store* store) {
-      if (!status.ok()) {
-        reply.finish(status);
-        return;
-      }
-      pb::LeaseKeepAliveResponse response;
-      context.fill(*response.mutable_header(), store->keys().revision());
-      response.set_id(id);
-      response.set_ttl(time.left);
-      reply.send(rpc::encode(response));
-      if (open->questions.fetch_sub(1) == 1) {
-        reply.finish({});
-      }
-    });
-  }
-
   ServiceContext& context_;
+  RenewalCache& cache_;
   std::shared_ptr<OpenRequests> open_;
-  std::shared_ptr<PermittedLeases> permitted_;
   std::shared_ptr<const ClientIdentity> identity_ = identify_client();
 };
 
@@ -341,14 +290,13 @@ void handle_lease_requests(PeerRequests& peers, Lessor& lessor) {
       });
 }
 
-void add_lease_service(rpc::Router& router, ServiceContext& context) {
+void add_lease_service(rpc::Router& router, ServiceContext& context, RenewalCache& cache) {
   add_unary(router, context, "/etcdserverpb.Lease/LeaseGrant", grant);
   add_unary(router, context, "/etcdserverpb.Lease/LeaseRevoke", revoke);
   add_unary(router, context, "/etcdserverpb.Lease/LeaseLeases", leases);
   add_unary(router, context, "/etcdserverpb.Lease/LeaseTimeToLive", time_to_live);
-  router.add({"/etcdserverpb.Lease/LeaseKeepAlive",
-              [&context, permitted = std::make_shared<PermittedLeases>()](rpc::Call& call) {
-                return std::make_unique<KeepAlive>(call, context, permitted);
+  router.add({"/etcdserverpb.Lease/LeaseKeepAlive", [&context, &cache](rpc::Call& call) {
+                return std::make_unique<KeepAlive>(call, context, cache);
               }});
 }
 

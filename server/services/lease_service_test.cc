@@ -11,7 +11,9 @@ namespace {
 class LeaseServiceTest : public ServiceTest {
  protected:
   LeaseServiceTest() {
-    add_lease_service(router, context);
+    add_lease_service(router, context, cache);
+    backend.tell(
+        [this](const kv::AppliedBatch& batch) { cache.applied(batch, backend.store().auth()); });
     backend.peers().handle<LeaseRequest>(
         [](NodeId, const LeaseRequest&, const auto& respond) { respond(LeaseTtl{60, 50}); });
   }
@@ -47,6 +49,8 @@ class LeaseServiceTest : public ServiceTest {
     });
     return call<Response>(path, request, "t").status;
   }
+
+  RenewalCache cache;
 };
 
 TEST_F(LeaseServiceTest, ADeletedUserCannotReadLeases) {
@@ -78,17 +82,11 @@ TEST_F(LeaseServiceTest, IfAnonymousCallsArePermittedKeepalivesNeedNoToken) {
 
 // The lease could expire while the call waits for the store.
 TEST_F(LeaseServiceTest, ALeaseIsRenewedWithoutWaitingForTheStore) {
-  bool renewed = false;
-  backend.peers().handle<LeaseRequest>(
-      [&](NodeId, const LeaseRequest&, const auto&) { renewed = true; });
-  backend.before_looking([&] { EXPECT_TRUE(renewed); });
-  pb::LeaseKeepAliveRequest request;
-  request.set_id(7);
-  TestCall call{""};
-  router.find("/etcdserverpb.Lease/LeaseKeepAlive")
-      ->begin(call)
-      ->on_message(rpc::encode(request).text());
-  EXPECT_TRUE(renewed);
+  propose(kv::PutRequest{"k", "v"});
+  backend.occupy_applier();
+  const auto renewed = keep_alive("").response;
+  EXPECT_EQ(renewed.ttl(), 50);
+  EXPECT_EQ(renewed.header().revision(), 2);
 }
 
 TEST_F(LeaseServiceTest, KeepalivesContinueAfterTheTokenHasExpiredUntilTheUserIsDeleted) {
@@ -204,6 +202,17 @@ TEST_F(LeaseServiceTest, APermittedUserRenewsWithoutTheApplierUntilTheRulesChang
   EXPECT_EQ(renewals_after(8), 3);
   change_rules();
   EXPECT_EQ(renewals_after(7), 3);
+}
+
+TEST_F(LeaseServiceTest, AForeignKeyEndsThePermissionToRenewALease) {
+  attach_key_and_log_in();
+  permit(kv::PermissionKind::kWrite);
+  ASSERT_EQ(keep_alive("t").response.ttl(), 50);
+  backend.occupy_applier();
+  propose(kv::PutRequest{.key = "k", .value = "again", .lease = 7});
+  EXPECT_EQ(keep_alive("t").response.ttl(), 50);
+  propose(kv::PutRequest{.key = "foreign", .value = "v", .lease = 7});
+  EXPECT_EQ(keep_alive("t").response.ttl(), 0);
 }
 
 }  // namespace

@@ -70,7 +70,7 @@ void Services::add_to(rpc::Router& router) {
   add_downgrade_service(router, context_);
   add_snapshot_service(router, context_, snapshots_);
   add_cluster_service(router, context_);
-  add_lease_service(router, context_);
+  add_lease_service(router, context_, renewals_);
   add_watch_service(router, context_, hub_);
   add_lock_service(router, context_, queues_);
   add_election_service(router, context_, queues_);
@@ -99,6 +99,7 @@ void Services::opened(kv::Store& store) {
   store_ = &store;
   on_store_change_(store);
   hub_.begin(store);
+  renewals_.begin(store);
   loop_.post([this, leases = Lessor::all_of(store.leases()), enabled = store.auth().enabled(),
               revision = store.auth().revision()] {
     tokens_.begin(enabled, revision);
@@ -135,14 +136,15 @@ void Services::end() {
 }
 
 // Passes the changes of a batch to the services. The applier calls the watch hub directly, because
-// the hub may read previous values from the store. All other services receive the changes on the
-// event loop. If a snapshot has replaced the store, `applied` does not list the leases, so opened()
-// reads them.
+// the hub may read previous values from the store, and also the cache for renewals. All other
+// services receive the changes on the event loop. If a snapshot has replaced the store, `applied`
+// does not list the leases, so opened() reads them.
 void Services::applied(kv::AppliedBatch& applied) {
   QUORATE_ASSERT(store_ != nullptr || !applied.replaced);
   apply_times_.applied();
   if (store_ != nullptr) {
     on_store_change_(*store_);
+    renewals_.applied(applied, store_->auth());
   }
   const bool replaced = applied.replaced;
   const bool is_awaited = queues_.wants_events();

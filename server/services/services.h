@@ -18,6 +18,7 @@
 #include "server/calls/service_context.h"
 #include "server/grpc/router.h"
 #include "server/lease/lessor.h"
+#include "server/lease/renewal_cache.h"
 #include "server/lock/lock_queue.h"
 #include "server/maintenance/compaction.h"
 #include "server/maintenance/corruption_checker.h"
@@ -53,7 +54,7 @@ void add_cluster_service(rpc::Router& router, ServiceContext& context);
 // Lease: grants, renews and revokes leases. Only the leader knows their remaining TTL (lessor.h),
 // so other members forward renewals and queries to it. If the leader changes before it has
 // answered, the member forwards the request again.
-void add_lease_service(rpc::Router& router, ServiceContext& context);
+void add_lease_service(rpc::Router& router, ServiceContext& context, RenewalCache& cache);
 // Watch: passes the requests of streams to the hub (watch_hub.h), which answers them.
 void add_watch_service(rpc::Router& router, ServiceContext& context, WatchHub& hub);
 // v3lockpb.Lock: locks that are held as long as a lease exists.
@@ -135,6 +136,7 @@ class Services final : public kv::ApplyListener {
   AuditLog audit_log_;
   ServiceContext context_;
   Lessor lessor_;
+  RenewalCache renewals_;
   LockQueues queues_;
   env::Worker histories_;  // reads old events for watches that catch up
   WatchHub hub_;

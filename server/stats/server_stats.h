@@ -105,6 +105,9 @@ class ServerStats {
   // Returns whether the disk of the store or of the log is full.
   [[nodiscard]] bool disk_is_full() const;
   void set_disk_low(bool is_low);
+  // Sets whether a write to the log has been unfinished for seconds. Returns the previous value.
+  bool set_log_hangs(bool hangs) { return log_hangs_.exchange(hangs); }
+  [[nodiscard]] bool log_hangs() const { return log_hangs_; }
   void set_store_differs(bool differs);
   void set_store_under_repair(bool is_under_repair);
   void set_repairs(std::vector<Repair> repairs);
@@ -152,6 +155,7 @@ class ServerStats {
 
   const SlowLimits limits_;
   std::atomic<bool> is_fenced_ = false;
+  std::atomic<bool> log_hangs_ = false;
   mutable Mutex mutex_;
   Values values_ QUORATE_GUARDED_BY(mutex_);
   Histogram recent_syncs_ QUORATE_GUARDED_BY(mutex_) = sample_histogram();

@@ -40,4 +40,17 @@ Result<StoreCommand> decode_command(std::string_view bytes, std::uint8_t newest)
   return command;
 }
 
+std::optional<std::int64_t> revoked_lease(std::string_view command) {
+  wire::Decoder decoder{command, "command"};
+  decoder.byte();  // the version
+  Caller caller;
+  layout(decoder, caller);
+  if (decoder.number() != Request{LeaseRevokeRequest{}}.index()) {
+    return std::nullopt;
+  }
+  LeaseRevokeRequest request;
+  layout(decoder, request);
+  return decoder.failed() ? std::nullopt : std::optional{request.id};
+}
+
 }  // namespace quorate::kv

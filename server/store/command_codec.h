@@ -13,6 +13,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -28,6 +29,8 @@ inline constexpr std::uint8_t kCommandVersion = 1;
 // Returns kCorrupt if this member does not support the command's version, and kInvalid if the bytes
 // are not a valid command. The strings of the command refer to `bytes`.
 Result<StoreCommand> decode_command(std::string_view bytes, std::uint8_t newest = kCommandVersion);
+// Returns the lease that the command revokes, if any. Does not decode other requests.
+[[nodiscard]] std::optional<std::int64_t> revoked_lease(std::string_view command);
 // Returns 0 if the command is empty.
 [[nodiscard]] inline std::uint8_t version_of(std::string_view command) {
   return command.empty() ? 0 : static_cast<std::uint8_t>(command.front());

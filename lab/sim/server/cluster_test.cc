@@ -16,6 +16,7 @@
 #include "lab/sim/server/clients.h"
 #include "lab/sim/server/etcd_messages.h"
 #include "lab/sim/server/simulated_server.h"
+#include "server/lease/lessor.h"
 
 namespace quorate::storesim {
 namespace {
@@ -232,6 +233,89 @@ TEST_F(StoreMembers, ALeaderWithAFullDiskRefusesItsOwnWritesButAcceptsForwardedO
   }
   EXPECT_EQ(put(leader, 1), server::status_of(server::fault::kDiskFull));
   EXPECT_TRUE(put(follower, 1).ok());
+}
+
+// Members with a lease of two seconds.
+class StoreLease : public StoreMembers {
+ protected:
+  static constexpr std::int64_t kLease = 7;
+
+  void SetUp() override {
+    StoreMembers::SetUp();
+    ASSERT_TRUE(until([&] { return member(1) && member(2); }));
+    propose(leader, kv::LeaseGrantRequest{kLease, 2});
+  }
+  void propose(std::size_t i, kv::Request request) {
+    const auto is_done = std::make_shared<bool>();
+    member(i)->backend().propose(
+        {server::server_caller(), std::move(request)},
+        [is_done](const rpc::Status& status, const kv::StoreOutcome&) { *is_done = status.ok(); });
+    ASSERT_TRUE(until([&] { return *is_done; }));
+  }
+  // Returns the TTL after a renewal at a member, or nullopt if the member has not answered soon.
+  std::optional<std::int64_t> renew(std::size_t i) {
+    const auto ttl = std::make_shared<std::optional<std::int64_t>>();
+    member(i)->backend().peers().ask_leader(
+        server::kStoreGroup, server::LeaseRequest{kLease, true},
+        [ttl](const Outcome& outcome, const server::LeaseTtl& time) {
+          *ttl = outcome.done() ? std::optional{time.left} : std::nullopt;
+        });
+    world.run_for(std::chrono::milliseconds{200});
+    return *ttl;
+  }
+  // Lets the disks of these members hang for a minute, while clients write and renew the lease.
+  void expect_renewals_while_disks_hang(const std::vector<std::size_t>& hanging) {
+    for (const std::size_t i : hanging) {
+      machine(i).hang_disk(true);
+    }
+    for (std::size_t i = 0; i < 300; ++i) {
+      send_put(i % 3, server::server_caller(), "v", std::make_shared<std::vector<rpc::Status>>());
+      ASSERT_EQ(renew(i % 3), 2) << "renewal " << i;
+    }
+    EXPECT_TRUE(member(leader)->backend().stats().log_hangs());
+    shared.stalled_store = nullptr;
+    world.heal();
+    world.run_for(std::chrono::seconds{1});
+    EXPECT_EQ(renew(follower), 2);
+    EXPECT_TRUE(put(follower, 1).ok());
+    world.run_for(std::chrono::seconds{4});
+    EXPECT_EQ(renew(follower), 0) << "without renewals, the lease must end";
+    EXPECT_FALSE(member(leader)->backend().stats().log_hangs());
+  }
+};
+
+TEST_F(StoreLease, IsRenewedWhileAllDisksHang) { expect_renewals_while_disks_hang({0, 1, 2}); }
+
+TEST_F(StoreLease, IsRenewedWhileTheDisksOfAMajorityHang) {
+  expect_renewals_while_disks_hang({leader, follower});
+}
+
+TEST_F(StoreLease, IsRenewedWhileTheLeaderCannotApplyACommittedEntry) {
+  machine(leader).hang_disk(true);
+  ASSERT_TRUE(put(follower, 1).ok());
+  expect_renewals_while_disks_hang({0, 1, 2});
+}
+
+TEST_F(StoreLease, IsRenewedWhileTheLeadersStoreIsBlockedToo) {
+  shared.stalled_store = &machine(leader);
+  ASSERT_TRUE(put(follower, 1).ok());
+  expect_renewals_while_disks_hang({0, 1, 2});
+}
+
+TEST_F(StoreLease, IsNotRenewedAfterARevocationThatTheLeaderHasNotApplied) {
+  machine(leader).hang_disk(true);
+  propose(follower, kv::LeaseRevokeRequest{kLease});
+  EXPECT_EQ(renew(follower), std::nullopt);
+  machine(leader).hang_disk(false);
+  EXPECT_EQ(renew(follower), 0);
+}
+
+TEST_F(StoreMembers, AKilledLeaderIsReplacedBeforeTheElectionTimeout) {
+  world.run_for(std::chrono::seconds{1});
+  machine(leader).kill();
+  world.run_for(std::chrono::milliseconds{150});
+  const NodeId successor = member(follower)->backend().leader();
+  EXPECT_THAT(successor, testing::AnyOf(NodeId{follower + 1}, NodeId{third() + 1}));
 }
 
 TEST_F(StoreMembers, AnIdleLeaderWithOtherChangesFetchesANewStore) {

@@ -21,6 +21,14 @@ void LifeCycle::add_faults_to(simenv::Faults& faults) {
   });
   faults.add("rolling restart", 1,
              [this](simenv::Faults::Fault& /*fault*/) { restart_in_turn(cluster_.machines()); });
+  // The disks stop one after the other, so some members may have entries that others lack.
+  faults.add("all disks hang", 1, [this](simenv::Faults::Fault& fault) {
+    for (simenv::Machine* machine : cluster_.machines()) {
+      const Duration delay = fault.random.between(Duration{0}, kShortDowntime);
+      world_.after(delay, [this, machine] { machine->hang_disk(!is_healed_); });
+      world_.after(delay + fault.length, [machine] { machine->hang_disk(false); });
+    }
+  });
   faults.add("stalled store", 1, [this](simenv::Faults::Fault& fault) {
     fault.happened = shared_.stalled_store == nullptr;
     if (fault.happened) {

@@ -1,0 +1,91 @@
+"""Tests hanging disks and early elections. No test measures time: a timeout that must not be needed is very long."""
+
+import contextlib
+import json
+import os
+import urllib.error
+import urllib.request
+from pathlib import Path
+
+import pytest
+
+from harness import TIMEOUT, background, run, until
+
+FOREVER = ["--heartbeat-interval=100", "--election-timeout=50000"]
+
+
+@contextlib.contextmanager
+def hanging_disks(members):
+    """Blocks all syncs of these members."""
+    if run("strace", "-e", "trace=none", "true").returncode:
+        pytest.skip("this machine does not permit strace")
+    with background("strace", "-f", "-qq", "-o", os.devnull, "-e", "trace=fdatasync,fsync",
+                    "-e", "inject=fdatasync,fsync:delay_enter=600s", *(f"-p{each.process.pid}" for each in members)):
+        until(lambda: all(map(is_traced, members)), "strace is attached")
+        yield
+
+
+def is_traced(member):
+    return all("TracerPid:\t0" not in path.read_text() for path in Path(f"/proc/{member.process.pid}/task").glob("*/status"))
+
+
+def reason_of_health(member):
+    try:
+        return json.loads(member.page("/health"))["reason"]
+    except urllib.error.HTTPError as error:
+        return json.load(error)["reason"]
+
+
+def call(member, path, token, **request):
+    posted = urllib.request.Request(f"{member.client_url}/v3/{path}", json.dumps(request).encode(), {"Authorization": token})
+    with urllib.request.urlopen(posted, timeout=TIMEOUT) as response:
+        return json.load(response)
+
+
+@pytest.mark.parametrize("names", ["a", "abc"])
+def test_a_user_renews_a_lease_while_all_disks_hang(cluster, names):
+    """Uses the default timing."""
+    members = cluster.define(names, "--bcrypt-cost=4")
+    for member in members:
+        member.timeouts = []
+    cluster.start()
+    first = members[0]
+    first.call("auth/user/add", name="root", password="secret")
+    first.call("auth/role/add", name="root")
+    first.call("auth/user/grant", user="root", role="root")
+    lease = first.call("lease/grant", TTL=60)["ID"]
+    first.put("session", "held", lease=lease)
+    first.call("auth/enable")
+    token = first.call("auth/authenticate", name="root", password="secret")["token"]
+
+    def renew_everywhere():
+        for member in members:
+            assert call(member, "lease/keepalive", token, ID=lease)["result"]["TTL"] == "60"
+        return True
+
+    renew_everywhere()
+    with hanging_disks(members), background(*first.etcdctl_command("--user=root:secret", "put", "key", "value")):
+        until(lambda: renew_everywhere() and reason_of_health(first) == "THE DISK HANGS", "the member reports its disk")
+        renew_everywhere()
+        for member in members:
+            assert call(member, "kv/range", token, key="c2Vzc2lvbg==")["count"] == "1"
+            assert member.page("/readyz") == "ok"
+    until(lambda: reason_of_health(first) == "", "the member is healthy again")
+    renew_everywhere()
+
+
+def test_the_only_member_does_not_wait_for_the_election_timeout(cluster):
+    member, = cluster.define("a", *FOREVER)
+    for _ in range(2):
+        member.launch()
+        until(member.is_ready, "the member serves", timeout=45)
+        member.kill()
+
+
+def test_a_killed_leader_is_replaced_without_an_election_timeout(cluster):
+    a, b, c = cluster.define("abc")
+    b.timeouts = c.timeouts = FOREVER
+    cluster.start()
+    assert cluster.leader() is a
+    a.kill()
+    until(lambda: b.is_leader() or c.is_leader(), "there is a new leader", timeout=45)
