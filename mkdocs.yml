@@ -44,6 +44,7 @@ nav:
           - "Move from etcd, and back": server/migrate.md
           - Three hosts with TLS: server/three-hosts.md
           - Kubernetes: server/kubernetes.md
+          - Helm chart: server/helm.md
           - Patroni: server/patroni.md
           - Sizing: server/sizing.md
           - Large clusters: server/large-clusters.md

@@ -68,16 +68,15 @@ class Pod:
             self.process.kill()
             self.process.wait()
 
-    def passes(self, name, address=None):
-        """Returns whether the probe with this name succeeds. `address` is that of a pod with its own network."""
+    def passes(self, name):
+        """Returns whether the probe with this name succeeds."""
         if self.process.poll() is not None:
             raise RuntimeError(f"{self.container['name']} has ended: {self.log.read_text()[-1000:]}")
         probe = self.container[name]
         target = probe["httpGet"]
         port = next(each["containerPort"] for each in self.container["ports"] if each["name"] == target["port"])
-        url = f"{target['scheme']}://{address or target['host']}:{port}{target['path']}"
-        source = [] if address else ["--interface", "127.0.0.2"]
-        return execute("curl", "--silent", "--insecure", *source, "--max-time", str(probe["timeoutSeconds"]),
+        url = f"{target['scheme']}://{target['host']}:{port}{target['path']}"
+        return execute("curl", "--silent", "--insecure", "--interface", "127.0.0.2", "--max-time", str(probe["timeoutSeconds"]),
                        "--output", os.devnull, "--write-out", "%{http_code}", url, check=False) == "200"
 
     def wait_for_start(self):

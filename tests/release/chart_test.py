@@ -1,255 +1,394 @@
-"""Installs the chart in dist/ with Helm, and follows docs/server/kubernetes.md. The API server and the controllers
-are real, and enforce the Pod Security Standard `restricted`. kubelet.py runs the pods in the image.
+"""Installs the chart with Helm under a real kubelet, and follows docs/server/helm.md while a client writes. The API
+server enforces the Pod Security Standard `restricted`.
+
+The tests use the chart and the image in dist/. To try a change without `make release`, name a build. They then use the
+chart's sources, and an image with this program:
+
+    scripts/with-kubernetes --node /usr/bin/python3 -m pytest tests/release/chart_test.py --night --quorate=build/quorate
 """
 
+import base64
 import contextlib
+import http.client
+import itertools
 import json
-import os
-import pathlib
 import re
 import shutil
-import subprocess
-import tempfile
+import ssl
 import textwrap
+import threading
 import time
 
 import pytest
+import yaml
 
-from containers import Image, release_file
-from harness import ROOT
-from harness.kubeadm import control_plane, execute, print_logs, wait_until
-from kubelet import Kubelet, daemon
+from containers import release_file
+from harness import ROOT, encoded
+from harness.kubeadm import Client, execute, wait_until
+from kubelet import (STATE, create, folder_of, import_archive, import_program, kubectl, kubernetes, poll, print_pods,
+                     ready_addresses)
 
 pytestmark = pytest.mark.night
-CONTROLLERS = "statefulset,endpoint,disruption,serviceaccount,garbagecollector,pvc-protection"
 # Each bad setting has a part of its error.
 BAD_VALUES = {"replicas=0": "replicas", "replicas=three": "replicas", "replicaCount=3": "replicaCount",
-              "storage.size=8m": "size", "storage.folder=..": "folder", "tls.enabled=true": "enabled",
+              "storage.size=8m": "size", "storage.folder=..": "folder", "auth.password=secret": "password",
               "image.repository=": "Set image.repository", "extraArgs={--data-dir=/tmp}": "Remove --data-dir",
               "extraArgs={--force-new-cluster}": "Remove --force-new-cluster"}
 
 
-def kubectl(words, **how):
-    return execute("kubectl", *words.split(), **how)
+def get(words):
+    return json.loads(kubectl(f"get {words} -o json"))
+
+
+def check_refusal(output, expected):
+    assert expected in output and re.search("error|invalid", output, re.I), output
+
+
+def save_secret(name):
+    """Writes the files of a secret into a folder, and returns it."""
+    folder = STATE / name
+    folder.mkdir(exist_ok=True)
+    for file, content in get(f"secret {name}")["data"].items():
+        (folder / file).write_bytes(base64.b64decode(content))
+    return folder
 
 
 class Release:
-    """An installation of the chart."""
+    """An installation of the chart. Its name contains "quorate", so it is also the name of the StatefulSet."""
 
-    def __init__(self, kubelet, name):
-        self.chart, self.kubelet, self.name = release_file("quorate-*.tgz"), kubelet, name
+    def __init__(self, host, chart, name):
+        self.host, self.chart, self.name = host, chart, name
+        self.client_secret = self.password = None  # what a client needs
 
     def helm(self, verb, *settings, check=True):
-        return execute("helm", *verb.split(), self.name, self.chart, "--set=image.repository=quorate",
-                       *(f"--set={each}" for each in settings), check=check)
+        return execute("helm", *verb.split(), self.name, self.chart, "--set=image.repository=localhost/quorate",
+                       "--set=resources.requests.cpu=10m", *(f"--set={each}" for each in settings), check=check)
 
     def upgrade(self, *settings, check=True):
         return self.helm("upgrade --reuse-values", *settings, check=check)
 
-    def pod(self, number):
-        return self.kubelet.container(f"{self.name}-{number}")
+    def pods(self):
+        return get(f"pods -l app.kubernetes.io/instance={self.name}")["items"]
 
-    def wait(self, what, condition):
-        def after_sync():
-            time.sleep(0.3)
-            self.kubelet.sync()
-            return condition()
-        return wait_until(what, after_sync)
+    def containers(self):
+        """Returns the id of the container of each pod, which changes with each restart."""
+        return [pod["status"]["containerStatuses"][0]["containerID"] for pod in self.pods()]
 
-    def delete(self, words):
-        """Runs `kubectl delete`, which waits for the kubelet."""
-        process = subprocess.Popen(["kubectl", "delete", *words.split()])
-        self.wait(f"{words} is deleted", lambda: process.poll() == 0)
+    def etcdctl(self, number, words, check=True):
+        return kubectl(f"exec {self.name}-{number} -- etcdctl --command-timeout=60s --dial-timeout=60s {words}", check=check)
+
+    def members(self):
+        """Returns the id of each member by its name."""
+        return {name: member for member, name in re.findall(r"(\w+), started, ([\w-]+),", self.etcdctl(0, "member list"))}
 
     def wait_for_rollout(self, count):
         def is_complete():
-            found = json.loads(kubectl(f"get statefulset {self.name} -o json"))
-            return (found["status"].get("observedGeneration") == found["metadata"]["generation"] and
-                    all(found["status"].get(field) == count for field in ("replicas", "readyReplicas", "updatedReplicas")) and
-                    all(self.pod(number) and self.pod(number).is_ready() for number in range(count)))
-        self.wait(f"{count} pods of {self.name} are ready", is_complete)
+            found, pods = get(f"statefulset {self.name}"), self.pods()
+            return (found["status"].get("observedGeneration") == found["metadata"]["generation"] and len(pods) == count and
+                    all(pod["metadata"]["labels"]["controller-revision-hash"] == found["status"]["updateRevision"] and
+                        "deletionTimestamp" not in pod["metadata"] and
+                        any(each["ready"] for each in pod["status"].get("containerStatuses", [])) for pod in pods))
+        poll(f"{count} pods of {self.name} are ready", is_complete)
+        assert sorted(self.members()) == [f"{self.name}-{number}" for number in range(count)]
 
-    def wait_for_exit(self, name):
-        """Returns the exit code and the log of a pod."""
-        container = self.wait(f"{name} starts", lambda: self.kubelet.container(name))
-        self.wait(f"{name} ends", lambda: container.process.poll() is not None)
-        return container.process.returncode, container.log.read_text()
-
-    def values(self, count):
-        return [self.pod(number).execute("etcdctl", "get", "key", "--print-value-only").strip() for number in range(count)]
+    def wait_for_log(self, number, text):
+        poll(f"pod {number} logs '{text}'", lambda: text in kubectl(f"logs {self.name}-{number}", check=False))
 
     def change_members(self, words, success):
         """Repeats a change, because the leader refuses it until the members have been connected for five seconds."""
-        self.wait(f"member {words}", lambda: success in self.pod(0).execute("etcdctl", "member", *words.split(), check=False))
+        poll(f"member {words}", lambda: success in self.etcdctl(0, f"member {words}", check=False))
 
-    def add(self, number, scheme):
-        name = f"{self.name}-{number}"
-        self.change_members(f"add {name} --peer-urls {scheme}://{name}.{self.name}-peers.default.svc:2380", "added to cluster")
+    def delete_volumes(self, *numbers):
+        kubectl("delete", *(f"{kind}{self.name}-{number}" for number in numbers for kind in ("pvc/data-", "pod/")))
 
-    def remove(self, number):
-        listed = re.search(rf"(\w+), started, {self.name}-{number},", self.pod(0).execute("etcdctl", "member", "list"))
-        self.change_members(f"remove {listed[1]}", "removed from cluster")
+    def uninstall(self):
+        execute("helm", "uninstall", "--ignore-not-found", self.name)
+        poll("the pods are deleted", lambda: not self.pods())
 
-
-def check_refusal(what, output, expected):
-    assert expected in output and re.search("error|invalid", output, re.I), f"{what} is not refused as expected: {output}"
-
-
-def check_resizing(release):
-    """Begins with one member, because two new pods would be the majority of a second cluster."""
-    release.helm("install", "replicas=1")
-    release.wait_for_rollout(1)
-    first = release.pod(0)
-    # The chart names the tag of the image.
-    assert first.container["image"] == f"quorate:{release.kubelet.image.tag}"
-    first.execute("etcdctl", "put", "key", "kept")
-    check_refusal("only changing replicas", release.upgrade("replicas=3", check=False), "set initialReplicas=1")
-    check_refusal("the same change through `helm template`",
-                  kubectl("apply --dry-run=server -f -", input=release.helm("template", "replicas=3"), check=False), "Forbidden")
-    check_refusal("adding two members", release.upgrade("replicas=3", "initialReplicas=1", check=False), "at a time")
-    check_refusal("turning TLS on", release.upgrade("tls.secretName=tls", check=False), "Keep tls.secretName")
-    kubectl(f"scale statefulset {release.name} --replicas=2")
-    check_refusal("a pod from `kubectl scale`", release.wait_for_exit(f"{release.name}-1")[1], "--initial-cluster")
-    kubectl(f"scale statefulset {release.name} --replicas=1")
-    release.wait_for_rollout(1)
-    release.add(1, "http")
-    release.helm("upgrade --reuse-values --force-conflicts", "replicas=2", "initialReplicas=1")
-    release.wait_for_rollout(2)
-    # A new member gets the data.
-    assert release.values(2) == ["kept"] * 2
-    release.remove(1)
-    release.upgrade("replicas=1")
-    release.wait_for_rollout(1)
-    # Resizing restarts no other member.
-    assert release.pod(0) is first and release.values(1) == ["kept"]
-    execute("helm", "uninstall", release.name)
-    release.wait("the pod is deleted", lambda: not release.pod(0))
-    check_refusal("a larger cluster on the old volumes", release.helm("install", check=False), "set initialReplicas=1")
-    release.helm("install", "replicas=1")
-    release.wait_for_rollout(1)
-    # The data survives `helm uninstall`.
-    assert release.values(1) == ["kept"]
+    def curl(self, port, secret, *flags, path="/version"):
+        """Sends a request to the first pod, with the certificate in a secret, or with none."""
+        files = secret and save_secret(secret)
+        identity = ["--cert", files / "tls.crt", "--key", files / "tls.key"] if secret else []
+        return execute("curl", "--silent", "--show-error", *identity, *flags, "--connect-to",
+                       f"::{self.pods()[0]['status']['podIP']}:", f"https://{self.name}.default.svc:{port}{path}", check=False)
 
 
-def check_tls(release):
-    certs = release.kubelet.folder / "certs"
-    certs.mkdir()
-    create = [*release.kubelet.image.launcher({"/certs": certs}), "quorate", "cert", "create", "--dir=/certs"]
-    execute(*create, "members", "--host=*.quorate-peers.default.svc", "--host=quorate.default.svc")
-    execute(*create, "app")
-    kubectl("create secret generic quorate-tls --from-file=tls.crt=members.pem --from-file=tls.key=members.key "
-            "--from-file=ca.crt=ca.pem", cwd=certs)
-    release.helm("install", "tls.secretName=quorate-tls")
-    release.wait_for_rollout(3)
-    release.upgrade("initialReplicas=3")
-    release.pod(0).execute("etcdctl", "put", "key", "kept")
-    # Three pods form one cluster.
-    assert release.values(3) == ["kept"] * 3
-    release.pod(0).execute("etcdctl", "endpoint", "status", "--cluster")
-    address = kubectl("get endpoints quorate -o jsonpath={.subsets[0].addresses[0].ip}").split()[-1]
-    for port, name, is_accepted in ((2379, "app", True), (2379, None, False), (2380, "members", True), (2380, "app", False)):
-        identity = ["--cert", f"{name}.pem", "--key", f"{name}.key"] if name else []
-        output = execute("curl", "--cacert", "ca.pem", *identity, "--connect-to", f"::{address}:",
-                         f"https://quorate.default.svc:{port}/version", cwd=certs, check=False)
-        assert ("etcdserver" in output) == is_accepted, (
-            f"expected that port {port} accepts the certificate {name}: {is_accepted}")
+class Writer(threading.Thread):
+    """Writes new keys to the addresses of the service for clients, for the time of a `with` statement."""
+
+    def __init__(self, release):
+        super().__init__()
+        self.release, self.acknowledged, self.ended = release, [], threading.Event()
+        self.headers, self.context = {}, None
+        self.checked = 0  # the number of the last write that check() has seen
+        if release.client_secret:
+            files = save_secret(release.client_secret)
+            self.context = ssl.create_default_context(cafile=files / "ca.crt")
+            self.context.load_cert_chain(files / "tls.crt", files / "tls.key")
+            self.context.check_hostname = False
+
+    def __enter__(self):
+        self.start()
+        return self
+
+    def __exit__(self, *_):
+        self.ended.set()
+        self.join()
+
+    def post(self, address, path, **request):
+        connection = (http.client.HTTPSConnection(address, 2379, context=self.context, timeout=2) if self.context else
+                      http.client.HTTPConnection(address, 2379, timeout=2))
+        with contextlib.closing(connection):
+            connection.request("POST", f"/v3/{path}", json.dumps(request), self.headers)
+            return json.load(connection.getresponse())
+
+    def run(self):
+        api = Client(self.release.host)
+        for number in itertools.count():
+            if self.ended.wait(0.1):
+                return
+            if not (addresses := ready_addresses(api, self.release.name)):
+                continue
+            address, key = addresses[number % len(addresses)]["ip"], f"written/{number}"
+            with contextlib.suppress(OSError, http.client.HTTPException):
+                if "header" in self.post(address, "kv/put", key=encoded(key)):
+                    self.acknowledged.append((key, time.monotonic()))
+                elif self.release.password:
+                    self.headers = {}
+                    login = self.post(address, "auth/authenticate", name="root", password=self.release.password)
+                    self.headers = {"Authorization": login.get("token", "")}
+
+    def check(self, after, count):
+        """Waits for `count` ready pods and further writes. Then checks that each member has all acknowledged writes."""
+        self.release.wait_for_rollout(count)
+        goal = len(self.acknowledged) + 10
+        wait_until(f"writes succeed after {after}", lambda: len(self.acknowledged) >= goal)
+        keys, times = zip(*self.acknowledged)
+        for number in range(count):
+            assert set(keys) <= set(self.release.etcdctl(number, "get --prefix written/ --keys-only").split()), after
+        recent = times[self.checked:]
+        self.checked = len(times) - 1
+        print(f"{after}: {len(keys)} writes are kept; longest pause {max(b - a for a, b in itertools.pairwise(recent)):.1f} s")
 
 
-def check_disruptions(release):
+@pytest.fixture(scope="module")
+def host():
+    """A Kubernetes cluster with one node, which all tests share."""
+    with kubernetes("chart") as host:
+        kubectl("label namespace default pod-security.kubernetes.io/enforce=restricted")
+        yield host
+
+
+@pytest.fixture(scope="module")
+def chart(host, request):
+    """The path of the chart. The node has the image that the chart names."""
+    if not any(word.startswith("--quorate") for word in request.config.invocation_params.args):
+        import_archive(release_file("quorate-*-oci.tar"))
+        return release_file("quorate-*.tgz")
+    sources = ROOT / "packaging/helm/quorate"
+    version = yaml.safe_load((sources / "Chart.yaml").read_text())["appVersion"]
+    import_program(f"localhost/quorate:{version}", request.getfixturevalue("quorate"), ["quorate", "etcdctl"])
+    return sources
+
+
+@pytest.fixture
+def release(host, chart):
+    """The release `quorate`, which is not installed yet."""
+    release = Release(host, chart, "quorate")
+    yield release
+    print_pods()  # pytest shows this output after a failure
+    release.uninstall()
+    kubectl("delete pods,pvc,secrets --all")
+
+
+def test_the_chart_is_valid_and_refuses_bad_values(release):
+    execute("helm", "lint", "--strict", release.chart, "--set=image.repository=quorate")
+    for setting, expected in BAD_VALUES.items():
+        check_refusal(release.helm("install", setting, check=False), expected)
+    check_refusal(Release(release.host, release.chart, "x" * 45).helm("install", check=False), "52 characters")
+
+
+def test_the_network_policy_and_the_service_monitor_select_the_members(release):
+    """The node has no program that acts on these objects, so this test only reads them."""
+    settings = "networkPolicy.enabled=true", "serviceMonitor.enabled=true", "networkPolicy.metrics=null"
+    objects = {(each["kind"], each["metadata"]["name"]): each for each in yaml.safe_load_all(release.helm("template", *settings))}
+    policy, monitor, service = (objects[key] for key in (
+        ("NetworkPolicy", "quorate"), ("ServiceMonitor", "quorate"), ("Service", "quorate-peers")))
+    kubectl("create --dry-run=server -f -", input=json.dumps(policy))
+    members = {"matchLabels": objects["StatefulSet", "quorate"]["spec"]["template"]["metadata"]["labels"]}
+    sources = {port: [source for rule in policy["spec"]["ingress"] if {"port": port} in rule["ports"] for source in rule["from"]]
+               for port in (2379, 2380, 2381)}
+    assert policy["spec"]["podSelector"] == members
+    assert sources == {2379: [{"podSelector": members}, {"podSelector": {}}], 2380: [{"podSelector": members}], 2381: []}
+    assert monitor["spec"]["selector"]["matchLabels"] == service["metadata"]["labels"]
+    assert monitor["spec"]["endpoints"][0]["port"] in [port["name"] for port in service["spec"]["ports"]]
+
+
+def check_disruption_budget():
     def evict(name):
         eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}}
         return kubectl(f"create --raw /api/v1/namespaces/default/pods/{name}/eviction -f -",
                        input=json.dumps(eviction), check=False)
 
-    before = [release.pod(number) for number in range(3)]
-    release.upgrade("extraArgs={--auto-compaction-retention=8}")
-    release.wait_for_rollout(3)
-    # An update restarts each member, and keeps the data.
-    assert all(each.process.poll() == 0 for each in before) and release.values(3) == ["kept"] * 3
-    release.wait("a member is evicted", lambda: "Success" in evict("quorate-1"))
-    check_refusal("a second eviction", evict("quorate-2"), "disruption budget")
-    release.wait_for_rollout(3)
-
-    release.pod(1).kill()
-    release.pod(2).kill()
-    release.delete("pod quorate-0")
-    alone = release.wait("the pod starts again", lambda: release.pod(0))
-    release.wait("a member starts without a majority", lambda: alone.passes("startupProbe", alone.address))
-    # A member without a majority is alive, but not ready.
-    assert alone.passes("livenessProbe", alone.address) and not alone.is_ready()
-    release.delete("pod quorate-1 quorate-2")
-    release.wait_for_rollout(3)
+    poll("a member is evicted", lambda: "Success" in evict("quorate-1"))
+    check_refusal(evict("quorate-2"), "disruption budget")
 
 
-def check_lost_volume(release):
-    release.delete("pvc/data-quorate-2 pod/quorate-2")
-    check_refusal("a member with an empty volume", release.wait_for_exit("quorate-2")[1], "remove the member")
-    release.remove(2)
-    release.delete("pvc/data-quorate-2 pod/quorate-2")
-    check_refusal("a pod that is not a member", release.wait_for_exit("quorate-2")[1], "add it first")
-    release.add(2, "https")
-    release.delete("pod quorate-2")
-    release.wait_for_rollout(3)
-    # A replaced member gets the data.
-    assert release.values(3) == ["kept"] * 3
+def test_the_default_cluster_needs_no_command_after_accidents(release):
+    release.helm("install")
+    with Writer(release) as writer:
+        writer.check("the installation", 3)
+        # Only members can use the peer port.
+        assert "etcdserver" in release.curl(2380, "quorate-peer-tls", "--insecure")
+        assert "etcdserver" not in release.curl(2380, None, "--insecure")
+
+        before = release.members()
+        release.delete_volumes(0)
+        writer.check("the loss of a volume", 3)
+        assert [name for name, member in release.members().items() if member != before[name]] == ["quorate-0"]
+
+        kubectl("delete pods --all")
+        writer.check("the deletion of all pods", 3)
+
+        check_disruption_budget()
+        writer.check("an eviction", 3)
+
+        # Without `lookup`, as under Argo CD, the members get a new CA in the middle of an update.
+        secret = get("secret quorate-peer-tls")["data"]
+        kubectl("apply --server-side --field-manager=helm -f -", input=release.helm("template", "podAnnotations.changed=yes"))
+        writer.check("an update through `helm template`", 3)
+        assert get("secret quorate-peer-tls")["data"] != secret
+
+        release.uninstall()
+        check_refusal(release.helm("install", "replicas=1", check=False), "Set replicas=3")
+        release.helm("install")
+        writer.check("a new installation on the old volumes", 3)
+
+    # Two members with empty volumes do not found a second cluster, and the third stays alive.
+    release.delete_volumes(1, 2)
+    for number in (1, 2):
+        release.wait_for_log(number, "waits for its place")
+    poll("no pod is ready", lambda: not ready_addresses(Client(release.host), "quorate"))
+    assert "written/" in release.etcdctl(0, "get --prefix written/ --keys-only --consistency=s")
 
 
-def check_restore(release):
-    kubectl("create -f -", input=json.dumps({
-        "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "backups"},
-        "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}}))
-    release.pod(0).execute("etcdctl", "snapshot", "save", "/data/backup.db")
-    shutil.move(release.kubelet.volume("data-quorate-0") / "backup.db", release.kubelet.volume("backups"))
-    release.pod(0).execute("etcdctl", "put", "key", "after the backup")
-    release.delete("statefulset quorate --cascade=foreground")
-    manifest = textwrap.dedent((ROOT / "docs/server/kubernetes.md").read_text().split("```yaml\n")[-1].split("```")[0])
+def check_that_shrinking_is_refused(release):
+    """Requires: the release has five members, and its first revision had one."""
+    before = release.containers()
+    check_refusal(release.upgrade("replicas=3", check=False), "The cluster has 5 members")
+    check_refusal(kubectl("apply --server-side --field-manager=helm --dry-run=server -f -",
+                          input=release.helm("template", "replicas=3"), check=False), "Remove the members first")
+    for count in (3, 6):
+        check_refusal(kubectl(f"scale statefulset quorate --replicas={count}", check=False), "Change the value `replicas`")
+    check_refusal(execute("helm", "rollback", "quorate", "1", check=False), "Remove the members first")
+    assert get("configmap quorate")["data"]["ETCD_INITIAL_CLUSTER"].count("=") == 5
+    release.upgrade("replicas=5")
+    assert release.containers() == before
+
+
+def test_more_replicas_add_members_and_fewer_are_refused_until_members_are_removed(release):
+    """Begins with one member, because the new pods could be the majority of a second cluster."""
+    release.helm("install", "replicas=1")
+    with Writer(release) as writer:
+        writer.check("the installation", 1)
+        first, = release.containers()
+        release.upgrade("replicas=5")
+        writer.check("growing to five members", 5)
+        check_that_shrinking_is_refused(release)
+
+        for name in ("quorate-4", "quorate-3"):
+            release.change_members(f"remove {release.members()[name]}", "removed from cluster")
+        kubectl("annotate statefulset,configmap quorate quorate/members-")
+        release.upgrade("replicas=3")
+        kubectl("delete pvc data-quorate-3 data-quorate-4")
+        writer.check("shrinking to three members", 3)
+        check_refusal(release.upgrade("replicas=2", check=False), "The cluster has 3 members")
+
+        release.upgrade("replicas=4")
+        release.wait_for_log(3, "member add")
+        release.change_members("add quorate-3 --peer-urls https://quorate-3.quorate-peers.default.svc:2380", "added to cluster")
+        writer.check("growing again", 4)
+        # Resizing restarts no other member.
+        assert release.containers()[0] == first
+
+        kubectl("scale statefulset quorate --replicas=0")
+        poll("the pods are deleted", lambda: not release.pods())
+        kubectl("scale statefulset quorate --replicas=4")
+        writer.check("a stop of all pods", 4)
+
+
+def set_password(release, password):
+    release.password = password
+    secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "quorate-root"}, "stringData": {"password": password}}
+    kubectl("apply -f -", input=json.dumps(secret))
+
+
+def restore(release, file):
+    """Follows the guide. `file` is a backup."""
+    create({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "backups"},
+            "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}})
+    image = release.pods()[0]["spec"]["containers"][0]["image"]
+    shutil.move(file, folder_of("backups") / "backup.db")
+    kubectl("delete statefulset quorate --cascade=foreground")
+    manifest = textwrap.dedent((ROOT / "docs/server/helm.md").read_text().split("```yaml\n")[-1].split("```")[0])
     for number in range(3):
-        kubectl("create -f -", input=manifest.replace("MEMBER", f"quorate-{number}"))
-        code, log = release.wait_for_exit(f"restore-quorate-{number}")
-        assert code == 0, log
+        kubectl("create -f -", input=re.sub(r"REGISTRY\S+", image, manifest.replace("MEMBER", f"quorate-{number}")))
+        kubectl(f"wait pod/restore-quorate-{number} --for=jsonpath={{.status.phase}}=Succeeded --timeout=4m")
+        kubectl(f"delete pod restore-quorate-{number}")
     release.upgrade("storage.folder=restored-1")
+
+
+def test_a_cluster_with_tls_and_a_password_survives_an_update_a_lost_volume_and_a_restore(release):
+    set_password(release, "first")
+    release.helm("install", "tls.enabled=true", "auth.secretName=quorate-root", "networkPolicy.enabled=true")
+    release.client_secret = "quorate-client-tls"
+    trust = "--cacert", save_secret("quorate-client-tls") / "ca.crt"
+    with Writer(release) as writer:
+        writer.check("the installation", 3)
+        release.etcdctl(0, "endpoint status --cluster")
+        assert "etcdserver" in release.curl(2379, "quorate-client-tls", *trust)
+        assert "etcdserver" not in release.curl(2379, None, *trust)
+        assert "etcdserver" not in release.curl(2380, "quorate-client-tls", "--insecure")
+        assert "user name is empty" in release.curl(2379, "quorate-client-tls", *trust, "--data", '{"key":"YQ=="}',
+                                                    path="/v3/kv/range")
+        release.etcdctl(0, "put key saved")
+        release.etcdctl(0, "snapshot save /data/backup.db")
+        release.etcdctl(0, "put key changed")
+
+        secrets, containers = [each["data"] for each in get("secrets -l app.kubernetes.io/name")["items"]], release.containers()
+        set_password(release, "second")
+        release.upgrade("extraVolumes[0].name=extra", "extraVolumes[0].emptyDir.medium=Memory",
+                        "extraVolumeMounts[0].name=extra", "extraVolumeMounts[0].mountPath=/extra",
+                        "extraArgs={--audit-log=/extra/audit.log}")
+        writer.check("an update with a new password", 3)
+        assert not set(containers) & set(release.containers())
+        assert len(secrets) == 3 and secrets == [each["data"] for each in get("secrets -l app.kubernetes.io/name")["items"]]
+
+        release.delete_volumes(2)
+        writer.check("the loss of a volume", 3)
+
+    restore(release, folder_of("data-quorate-0") / "backup.db")
     release.wait_for_rollout(3)
-    # The cluster has returned to the backup.
-    assert release.values(3) == ["kept"] * 3
+    # The cluster has the data of the backup, and the password of the secret.
+    assert [release.etcdctl(number, "get key --print-value-only") for number in range(3)] == ["saved\n"] * 3
+    release.delete_volumes(1)
+    release.wait_for_rollout(3)
+    assert release.etcdctl(1, "get key --print-value-only") == "saved\n"
 
 
-@pytest.fixture(scope="module")
-def kubelet():
-    """A Kubernetes cluster with one host, which all tests share."""
-    image = Image("chart")
-    with contextlib.ExitStack() as cleanup, pytest.MonkeyPatch.context() as patch:
-        folder = pathlib.Path(cleanup.enter_context(tempfile.TemporaryDirectory(prefix="quorate-chart-")))
-        [host] = cleanup.enter_context(control_plane("chart", "quorate", lambda host: image.use_in(host.member), size=1))
-        patch.setenv("KUBECONFIG", str(host.folder / "super-admin.conf"))
-        patch.setenv("HOME", str(folder))
-        controllers = daemon(host.folder, "controllers", "kube-controller-manager", "--leader-elect=false",
-                             f"--kubeconfig={os.environ['KUBECONFIG']}", f"--controllers={CONTROLLERS}", "--secure-port=0")
-        cleanup.callback(controllers.kill)
-        kubectl("label namespace default pod-security.kubernetes.io/enforce=restricted")
-        yield cleanup.enter_context(contextlib.closing(Kubelet(host, image, folder)))
-
-
-@pytest.fixture(autouse=True)
-def _logs(kubelet):
-    yield
-    print_logs(kubelet.logs)  # pytest shows this output after a failure
-
-
-def test_the_chart_is_valid_and_refuses_bad_values(kubelet):
-    release = Release(kubelet, "quorate")
-    execute("helm", "lint", "--strict", release.chart, "--set=image.repository=quorate")
-    for setting, expected in BAD_VALUES.items():
-        check_refusal(setting, release.helm("install", setting, check=False), expected)
-    check_refusal("a long name", Release(kubelet, "x" * 45).helm("install", check=False), "52 characters")
-
-
-def test_resizing_keeps_the_data(kubelet):
-    check_resizing(Release(kubelet, "small-quorate"))
-
-
-def test_a_cluster_with_tls_survives_disruptions_a_lost_volume_and_a_restore(kubelet):
-    release = Release(kubelet, "quorate")
-    check_tls(release)
-    check_disruptions(release)
-    check_lost_volume(release)
-    check_restore(release)
+def test_with_one_own_ca_a_client_cannot_act_as_a_member(release, quorate):
+    certs = STATE / "certs"
+    execute(quorate, "cert", "create", f"--dir={certs}", "members", "--host=*.quorate-peers.default.svc",
+            "--host=quorate.default.svc")
+    execute(quorate, "cert", "create", f"--dir={certs}", "app")
+    for name in ("members", "app"):
+        kubectl(f"create secret generic {name} --from-file=tls.crt={name}.pem --from-file=tls.key={name}.key "
+                "--from-file=ca.crt=ca.pem", cwd=certs)
+    release.helm("install", "tls.secretName=members", "tls.peerSecretName=members")
+    release.wait_for_rollout(3)
+    assert not get("secrets -l app.kubernetes.io/name")["items"]
+    for port, secret, is_accepted in ((2379, "app", True), (2379, None, False), (2380, "members", True), (2380, "app", False)):
+        assert ("etcdserver" in release.curl(port, secret, "--cacert", certs / "ca.pem")) == is_accepted, (port, secret)
+    release.upgrade("tls.requireClientCertificate=false")
+    release.wait_for_rollout(3)
+    assert "etcdserver" in release.curl(2379, None, "--cacert", certs / "ca.pem")

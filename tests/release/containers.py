@@ -30,10 +30,10 @@ class Image:
         self.root = folder / "root"
         self.config = json.loads(execute("skopeo", "inspect", "--config", "oci:native:image", cwd=folder))["config"]
 
-    def launcher(self, mounts, variables=None, user=0):
+    def launcher(self, mounts):
         """Returns the words that run a following command in the read-only image.
 
-        `mounts` maps paths in the container to paths of this machine. The caller's files appear to belong to `user`.
+        `mounts` maps paths in the container to paths of this machine.
         """
         steps = [["mount", "--bind", "-o", "ro", self.root, self.root]]
         for inside, outside in {"/proc": "/proc", "/dev": "/dev", **mounts}.items():
@@ -46,8 +46,7 @@ class Image:
             steps.append(["mount", "--rbind", outside, target])
         script = "".join(shlex.join(map(str, step)) + " && " for step in steps) + 'exec "$@"'
         return ["unshare", "--mount", "sh", "-c", script, "sh",
-                "env", "-i", *self.config["Env"], *(f"{name}={value}" for name, value in (variables or {}).items()),
-                shutil.which("unshare"), f"--map-user={user}", f"--map-group={user}", f"--root={self.root}",
+                "env", "-i", *self.config["Env"], shutil.which("unshare"), "--map-root-user", f"--root={self.root}",
                 f"--wd={self.config.get('WorkingDir') or '/'}"]
 
     def use_in(self, pod):

@@ -1,155 +1,193 @@
-"""Stands in for the scheduler, the kubelet, the pods' network and DNS, so that real controllers can manage pods."""
+"""Runs Kubernetes on one node, with the real controllers, scheduler, kubelet and containerd.
 
-import base64
-import copy
-import itertools
+It needs the namespaces of `scripts/with-kubernetes --node`, in which /run, /var/lib and /var/log are private and empty.
+Cgroups are read-only there, so no limit of a pod is enforced. Nothing implements the virtual addresses of services or
+network policies, and a thread stands in for CoreDNS.
+"""
+
+import contextlib
+import hashlib
+import io
+import json
 import os
 import re
-import signal
+import shutil
+import socket
+import tarfile
+import threading
+import time
+from pathlib import Path
 
-from harness.kubeadm import Client, Pod, execute
+from harness.kubeadm import Client, Pod, control_plane, execute, wait_until
 
-API = "/api/v1/namespaces/default"
-SUBNET = "198.51.100"
-GATEWAY = f"{SUBNET}.1"
+SUBNET = "198.51.100"  # of the pods; the private network has no link to the outside
+NODE_ADDRESS = f"{SUBNET}.1"
+STATE = Path("/var/lib/node")
+VOLUMES = 40
+DNS_CACHE_SECONDS = 5
+CONTROLLERS = ("statefulset,endpoint,disruption,serviceaccount,garbagecollector,nodelifecycle,persistentvolume-binder,"
+               "pvc-protection")
+CONTAINERD = f"""
+version = 2
+disabled_plugins = ["io.containerd.internal.v1.opt", "io.containerd.snapshotter.v1.aufs", "io.containerd.snapshotter.v1.btrfs",
+                    "io.containerd.snapshotter.v1.devmapper", "io.containerd.snapshotter.v1.zfs"]
+[plugins."io.containerd.grpc.v1.cri"]
+sandbox_image = "localhost/pause:1"
+disable_cgroup = true
+disable_apparmor = true
+restrict_oom_score_adj = true
+cni = {{bin_dir = "{os.environ.get('CONTAINER_ENGINE')}/usr/lib/cni", conf_dir = "{STATE}/cni"}}
+[plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc]
+runtime_type = "io.containerd.runc.v2"
+options = {{BinaryName = "{STATE}/runc"}}
+"""
+# Each new pod gets the next address.
+NETWORK = {"cniVersion": "0.4.0", "name": "pods", "type": "bridge", "bridge": "pods",
+           "ipam": {"type": "host-local", "subnet": f"{SUBNET}.0/24"}}
+KUBELET = {
+    "apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration",
+    "containerRuntimeEndpoint": "unix:///run/containerd/containerd.sock", "volumePluginDir": f"{STATE}/plugins",
+    "clusterDNS": [NODE_ADDRESS], "clusterDomain": "cluster.local", "resolvConf": "",
+    "authentication": {"webhook": {"enabled": False}, "anonymous": {"enabled": True}}, "authorization": {"mode": "AlwaysAllow"},
+    # With these settings, the kubelet changes neither cgroups nor the kernel's settings.
+    "cgroupsPerQOS": False, "enforceNodeAllocatable": [], "protectKernelDefaults": True,
+    "oomScoreAdj": 0, "failSwapOn": False, "makeIPTablesUtilChains": False, "localStorageCapacityIsolation": False,
+    "evictionHard": {"memory.available": "1Mi"}, "imageGCHighThresholdPercent": 100,
+    "syncFrequency": "10s",  # how soon a pod sees a changed secret
+}
+# The kubelet insists on these values. It reads them from ordinary files, which hide those of the kernel.
+KERNEL_SETTINGS = {"vm/overcommit_memory": 1, "vm/panic_on_oom": 0, "kernel/panic": 10, "kernel/panic_on_oops": 1,
+                   "kernel/keys/root_maxkeys": 1000000, "kernel/keys/root_maxbytes": 25000000}
 
 
-def daemon(folder, name, *command):
-    """Starts a program that has no manifest."""
-    pod = Pod(command, {"containers": [{"name": name, "command": []}]}, folder / f"{name}.log")
-    pod.start()
-    return pod
+def kubectl(words, *more, **how):
+    return execute("kubectl", *words.split(), *more, **how)
 
 
-def own_network(number):
-    """Returns the words that run a following command in a new network namespace, which is connected to the bridge."""
-    return ["unshare", "--net", "sh", "-ec", f"""
-        ip link add eth0 type veth peer name pod{number} netns {os.getpid()}
-        nsenter --target {os.getpid()} --net ip link set pod{number} master pods up
-        ip address add {SUBNET}.{number}/24 dev eth0
-        ip link set eth0 up
-        ip link set lo up
-        exec "$@" """, "sh"]
+def poll(what, condition):
+    """Waits for a condition that starts programs, and leaves the processors to the cluster in between."""
+    return wait_until(what, lambda: condition() or time.sleep(2))
 
 
-class Container(Pod):
-    """The process of a pod. Each one gets a new IP address."""
-
-    def __init__(self, name, spec, launcher, number, log):
-        super().__init__([*own_network(number), *launcher, spec["containers"][0]["command"][0]], spec, log)
-        self.name, self.launcher, self.address = name, launcher, f"{SUBNET}.{number}"
-
-    def is_ready(self):
-        try:
-            return "readinessProbe" in self.container and self.passes("readinessProbe", self.address)
-        except RuntimeError:  # the process has ended
-            return False
-
-    def execute(self, *command, check=True):
-        """Runs a command like `kubectl exec`."""
-        return execute("nsenter", f"--target={self.process.pid}", "--net", *self.launcher, *command, check=check)
+def create(*objects):
+    kubectl("create -f -", input=json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}))
 
 
-class Kubelet:
-    """Runs the pods of the namespace `default` in the image. It does not restart a process that has ended."""
+def import_archive(archive):
+    execute("ctr", "--namespace=k8s.io", "images", "import", archive)
 
-    def __init__(self, host, image, folder):
-        self.client, self.image, self.folder = Client(host), image, folder
-        self.logs = host.folder.parent
-        self.containers = {}  # by the UID of the pod
-        self.numbers = itertools.count(2)
-        execute("ip", "link", "add", "pods", "address", "02:00:00:00:00:01", "up", "type", "bridge")
-        execute("ip", "address", "add", f"{GATEWAY}/24", "dev", "pods")
-        (folder / "resolv.conf").write_text(
-            f"nameserver {GATEWAY}\nsearch default.svc.cluster.local svc.cluster.local cluster.local\noptions ndots:5\n")
-        (folder / "records").touch()
-        self.dns = daemon(self.logs, "dns", "/usr/sbin/dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv",
-                          "--no-hosts", "--local=/#/", f"--addn-hosts={folder}/records")
 
-    def close(self):
-        for each in (self.dns, *self.containers.values()):
-            each.kill()
+def import_program(name, program, aliases, entrypoint=()):
+    """Creates the image `name`, which has a program under each of its aliases, and its shared libraries."""
+    layer = io.BytesIO()
+    with tarfile.open(fileobj=layer, mode="w", dereference=True) as files:
+        for library in re.findall(r"(/\S+) \(0x", execute("ldd", program, check=False)):
+            files.add(library)
+        files.add(program, f"bin/{aliases[0]}")
+        for alias in aliases[1:]:
+            link = tarfile.TarInfo(f"bin/{alias}")
+            link.type, link.linkname = tarfile.SYMTYPE, aliases[0]
+            files.addfile(link)
+    config = {"architecture": execute("dpkg", "--print-architecture").strip(), "os": "linux",
+              "config": {"Env": ["PATH=/bin"], "Entrypoint": entrypoint},
+              "rootfs": {"type": "layers", "diff_ids": [f"sha256:{hashlib.sha256(layer.getvalue()).hexdigest()}"]}}
+    manifest = [{"Config": "config.json", "RepoTags": [name], "Layers": ["layer.tar"]}]
+    with tarfile.open(STATE / "image.tar", "w") as archive:
+        for path, content in (("layer.tar", layer.getvalue()), ("config.json", json.dumps(config).encode()),
+                              ("manifest.json", json.dumps(manifest).encode())):
+            entry = tarfile.TarInfo(path)
+            entry.size = len(content)
+            archive.addfile(entry, io.BytesIO(content))
+    import_archive(STATE / "image.tar")
 
-    def container(self, name):
-        return next((each for each in self.containers.values() if each.name == name), None)
 
-    def volume(self, claim):
-        """Returns the folder of a claim. A new claim with the same name gets an empty folder."""
-        folder = self.folder / self._get(f"persistentvolumeclaims/{claim}")["metadata"]["uid"]
-        folder.mkdir(exist_ok=True)
-        return folder
+def ready_addresses(client, service):
+    """Returns the addresses that a service in the namespace `default` publishes, as the API describes them."""
+    found = client.call("GET", f"/api/v1/namespaces/default/endpoints?fieldSelector=metadata.name={service}") or {"items": []}
+    return [address for each in found["items"] for subset in each.get("subsets", []) for address in subset.get("addresses", [])]
 
-    def sync(self):
-        """Stops the deleted pods, starts the new ones, and reports their readiness."""
-        self.client.connection.close()  # the API server may have closed it as idle; the next call connects again
-        pods = {pod["metadata"]["uid"]: pod for pod in self._get("pods")["items"]}
-        for uid, pod in pods.items():
-            name = pod["metadata"]["name"]
-            if "deletionTimestamp" in pod["metadata"]:
-                if uid in self.containers:
-                    self.containers.pop(uid).stop()
-                    self.client.call("DELETE", f"{API}/pods/{name}?gracePeriodSeconds=0")
-                continue
-            if uid not in self.containers:
-                if not self._schedule(pod):
-                    continue
-                self.containers[uid] = self._start(pod)
-            container = self.containers[uid]
-            status = {"phase": "Running", "podIP": container.address,
-                      "conditions": [{"type": "Ready", "status": str(container.is_ready())}]}
-            self.client.call("PATCH", f"{API}/pods/{name}/status?fieldManager=kubelet&force=true",
-                             {"apiVersion": "v1", "kind": "Pod", "metadata": {"uid": uid}, "status": status})
-        self._publish_names()
 
-    def _get(self, path):
-        return self.client.call("GET", f"{API}/{path}")
+def answer_names(server, client):
+    """Answers queries for the names of pods. Like CoreDNS, it caches the answers, so they are outdated for a while."""
+    cache = {}
+    while True:
+        query, sender = server.recvfrom(512)
+        labels, end = [], 12
+        while query[end]:
+            labels.append(query[end + 1:end + 1 + query[end]].decode())
+            end += 1 + query[end]
+        address = None
+        if labels[2:] == ["default", "svc", "cluster", "local"]:
+            host, service = labels[:2]
+            if time.monotonic() >= cache.get(service, (0, None))[0]:
+                cache[service] = time.monotonic() + DNS_CACHE_SECONDS, ready_addresses(client, service)
+            address = next((each["ip"] for each in cache[service][1] if each.get("hostname") == host), None)
+        has_record = address is not None and query[end + 1:end + 3] == b"\0\1"  # a query for an IPv4 address
+        record = bytes.fromhex("c00c 0001 0001 00000000 0004") + socket.inet_aton(address) if has_record else b""
+        header = bytes([0x81, 0x80 if address else 0x83, 0, 1, 0, has_record, 0, 0, 0, 0])
+        server.sendto(query[:2] + header + query[12:end + 5] + record, sender)
 
-    def _schedule(self, pod):
-        """Binds a pod to a node, unless one of its claims is missing or being deleted. Returns whether it has done so."""
-        usable = {claim["metadata"]["name"] for claim in self._get("persistentvolumeclaims")["items"]
-                  if "deletionTimestamp" not in claim["metadata"]}
-        needed = {each["persistentVolumeClaim"]["claimName"] for each in pod["spec"]["volumes"] if "persistentVolumeClaim" in each}
-        binding = {"metadata": {"name": pod["metadata"]["name"]}, "target": {"name": "node"}}
-        return needed <= usable and self.client.call("POST", f"{API}/bindings", binding)
 
-    def _publish_names(self):
-        records = "".join(f"{address['ip']} {address['hostname']}.{service['metadata']['name']}.default.svc.cluster.local\n"
-                          for service in self._get("endpoints")["items"] for subset in service.get("subsets", [])
-                          for address in subset.get("addresses", []) if "hostname" in address)
-        if records != (self.folder / "records").read_text():
-            (self.folder / "records").write_text(records)
-            self.dns.process.send_signal(signal.SIGHUP)
+def create_volumes():
+    """Creates empty volumes. None is used twice, so a new claim never gets old data."""
+    def volume(number):
+        (STATE / f"volume-{number}").mkdir()
+        on_node = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "Exists"}]}
+        return {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": f"volume-{number}"},
+                "spec": {"capacity": {"storage": "8Gi"}, "accessModes": ["ReadWriteOnce"],
+                         "local": {"path": f"{STATE}/volume-{number}"},
+                         "nodeAffinity": {"required": {"nodeSelectorTerms": [on_node]}}}}
+    create(*map(volume, range(VOLUMES)))
 
-    def _start(self, pod):
-        name, spec = pod["metadata"]["name"], copy.deepcopy(pod["spec"])
-        container, variables = spec["containers"][0], {}
 
-        def expand(text):
-            return re.sub(r"\$\((\w+)\)", lambda found: variables[found[1]], text)
+def folder_of(claim):
+    """Waits until a claim has a volume, and returns its folder."""
+    return STATE / poll(f"{claim} is bound", lambda: kubectl(f"get pvc {claim} -o jsonpath={{.spec.volumeName}}"))
 
-        for source in container.get("envFrom", []):
-            variables |= self._get(f"configmaps/{source['configMapRef']['name']}")["data"]
-        for variable in container.get("env", []):
-            if "value" in variable:
-                variables[variable["name"]] = expand(variable["value"])
-            else:
-                section, field = variable["valueFrom"]["fieldRef"]["fieldPath"].split(".")
-                variables[variable["name"]] = pod[section][field]
-        container["command"] = [expand(word) for word in container["command"]]
-        folders = {volume["name"]: self._folder_of(volume, pod) for volume in spec["volumes"]}
-        mounts = {each["mountPath"]: folders[each["name"]] for each in container["volumeMounts"]}
-        launcher = self.image.launcher({**mounts, "/etc/resolv.conf": self.folder / "resolv.conf"}, variables,
-                                       spec["securityContext"]["runAsUser"])
-        started = Container(name, spec, launcher, next(self.numbers), self.logs / f"{name}.log")
-        started.start()
-        return started
 
-    def _folder_of(self, volume, pod):
-        if "persistentVolumeClaim" in volume:
-            return self.volume(volume["persistentVolumeClaim"]["claimName"])
-        folder = self.folder / pod["metadata"]["uid"] / volume["name"]
-        folder.mkdir(parents=True)
-        for name, content in self._get(f"secrets/{volume['secret']['secretName']}")["data"].items():
-            (folder / name).write_bytes(base64.b64decode(content))
-            (folder / name).chmod(volume["secret"]["defaultMode"])
-        return folder
+def print_pods():
+    print(kubectl("get pods,pvc -o wide", check=False), *kubectl("get events", check=False).splitlines()[-20:], sep="\n")
+    for log in sorted(Path("/var/log/pods").glob("*/*/*.log")):
+        print(f"==> {log}", *log.read_text(errors="replace").splitlines()[-25:], sep="\n")
+
+
+def prepare_node():
+    (STATE / "cni").mkdir(parents=True)
+    (STATE / "cni/pods.conf").write_text(json.dumps(NETWORK))
+    (STATE / "containerd.toml").write_text(CONTAINERD)
+    (STATE / "kubelet.json").write_text(json.dumps(KUBELET))
+    (STATE / "runc").write_text('#!/bin/sh\nexec runc --rootless=true "$@"\n')  # tolerates read-only cgroups
+    (STATE / "runc").chmod(0o755)
+    for path, value in KERNEL_SETTINGS.items():
+        file = STATE / Path(path).name
+        file.write_text(str(value))
+        execute("mount", "--bind", file, f"/proc/sys/{path}")
+    execute("ip", "link", "add", "pods", "address", "02:00:00:00:00:01", "up", "type", "bridge")
+    execute("ip", "address", "add", f"{NODE_ADDRESS}/24", "dev", "pods")
+
+
+@contextlib.contextmanager
+def kubernetes(name):
+    """Runs Kubernetes for the time of a `with` statement, and yields its Host. kubectl and Helm then use it."""
+    assert "CONTAINER_ENGINE" in os.environ, "run this test with `scripts/with-kubernetes --node`"
+    prepare_node()
+    with control_plane(name, shutil.which("etcd"), size=1) as [host], contextlib.ExitStack() as cleanup:
+        def start(*command):
+            process = Pod(command, {"containers": [{"name": command[0], "command": []}]}, host.folder / f"{command[0]}.log")
+            process.start()
+            cleanup.callback(process.kill)
+
+        os.environ.update(KUBECONFIG=str(host.folder / "super-admin.conf"), HOME=str(STATE))
+        access = f"--kubeconfig={os.environ['KUBECONFIG']}"
+        start("containerd", f"--config={STATE}/containerd.toml")
+        start("kube-controller-manager", access, "--leader-elect=false", "--secure-port=0", f"--controllers={CONTROLLERS}")
+        start("kube-scheduler", access, "--leader-elect=false", "--secure-port=0")
+        poll("containerd answers", lambda: "Server:" in execute("ctr", "version", check=False))
+        import_program("localhost/pause:1", shutil.which("catatonit"), ["pause"], entrypoint=["pause", "-P"])
+        start("kubelet", access, f"--config={STATE}/kubelet.json", "--hostname-override=node", f"--node-ip={NODE_ADDRESS}")
+        names = socket.socket(type=socket.SOCK_DGRAM)
+        names.bind((NODE_ADDRESS, 53))
+        threading.Thread(target=answer_names, args=(names, Client(host)), daemon=True).start()
+        poll("the node is ready", lambda: " Ready " in kubectl("get nodes"))
+        create_volumes()
+        yield host

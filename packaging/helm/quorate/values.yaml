@@ -1,4 +1,4 @@
-# docs/server/kubernetes.md explains how to install, resize, repair and restore the cluster.
+# docs/server/helm.md explains how to install, resize and restore the cluster.
 
 image:
   # Required: the repository to which you have copied the image.
@@ -7,12 +7,12 @@ image:
   tag: ""
 imagePullSecrets: []
 
-# The number of members. Three members tolerate one failure, and five tolerate two.
+# The number of members. Three members tolerate one failure, and five tolerate two. A higher number
+# adds members. A lower number is refused until you have removed the members.
 replicas: 3
-# Leave this at 0 to create a cluster. Once the cluster runs, set it to the number of members with
-# which the cluster began. A pod with an empty volume can then only join, and never begins a second
-# cluster. Until then, `replicas` cannot change.
-initialReplicas: 0
+# Lets the API server refuse a lower number, too, such as that of `kubectl scale`, `helm rollback`
+# or Argo CD. This needs Kubernetes 1.30, and the right to create a ValidatingAdmissionPolicy.
+guardReplicas: true
 
 storage:
   size: 8Gi
@@ -21,13 +21,41 @@ storage:
   # The data directory on each volume. Change it only to start from a restored backup.
   folder: quorate
 
+# The members always use TLS among themselves. Each secret has tls.crt, tls.key and ca.crt.
 tls:
-  # A secret with tls.crt, tls.key and ca.crt. With it, members and clients need certificates of this
-  # CA. TLS cannot be turned on or off after the installation.
+  # Clients must use TLS. The chart generates the certificates, unless `secretName` is set.
+  enabled: false
+  # Your own certificate for the client port. This implies `enabled`.
   secretName: ""
+  # With TLS, each client needs a certificate from the same CA.
+  requireClientCertificate: true
+  # Your own certificate for the connections between members. By default, the chart generates one.
+  peerSecretName: ""
+
+auth:
+  # A secret with the password of the user root. With it, every client must log in.
+  secretName: ""
+  secretKey: password
+
+networkPolicy:
+  enabled: false
+  # The sources that may reach the client port, as in the list `from` of a NetworkPolicy. The
+  # default is every pod in the namespace of the release. An empty list permits none.
+  clients: [{podSelector: {}}]
+  # The sources that may read the metrics. The default is every pod in every namespace.
+  metrics: [{namespaceSelector: {}}]
+
+# This needs the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  # The labels by which your Prometheus selects its ServiceMonitors.
+  labels: {}
 
 # Further flags of `quorate serve`, such as --auto-compaction-retention=8.
 extraArgs: []
+# Further volumes of the pod, and their mounts, for example for the keys of --auth-token.
+extraVolumes: []
+extraVolumeMounts: []
 
 resources:
   requests:
@@ -49,3 +77,5 @@ nodeSelector: {}
 tolerations: []
 # If this is empty, the members prefer different nodes.
 affinity: {}
+# The generated certificate for clients also contains the names in this domain.
+clusterDomain: cluster.local

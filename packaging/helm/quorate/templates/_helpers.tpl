@@ -8,8 +8,9 @@
 {{ include "quorate.name" . }}-peers.{{ .Release.Namespace }}.svc
 {{- end }}
 
+{{/* Returns the scheme of the client port. */}}
 {{- define "quorate.scheme" -}}
-http{{ if .Values.tls.secretName }}s{{ end }}
+http{{ if or .Values.tls.enabled .Values.tls.secretName }}s{{ end }}
 {{- end }}
 
 {{- define "quorate.labels" -}}
@@ -17,6 +18,7 @@ app.kubernetes.io/name: {{ .Chart.Name }}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
-{{- define "quorate.initialReplicas" -}}
-{{ .Values.initialReplicas | default .Values.replicas }}
+{{/* Returns the rest of the message that refuses fewer replicas than members. */}}
+{{- define "quorate.howToShrink" -}}
+Fewer pods could cost the majority. Remove the members first (etcdctl member remove), and confirm that with `kubectl -n {{ .Release.Namespace }} annotate statefulset,configmap {{ include "quorate.name" . }} quorate/members-`. See docs/server/helm.md.
 {{- end }}

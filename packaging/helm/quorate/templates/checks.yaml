@@ -5,27 +5,22 @@
 {{- end }}
 
 {{- range .Values.extraArgs }}
-  {{- if regexMatch "^--(name|data-dir|wal-dir|config-file|force-new-cluster|initial-cluster.*|[a-z-]+-urls)(=|$)" . }}
+  {{- if regexMatch "^--(name|data-dir|wal-dir|config-file|force-new-cluster|self-heal|initial-cluster.*|[a-z-]+-urls)(=|$)" . }}
     {{- fail (printf "Remove %s from extraArgs. The chart determines the members, their addresses and their directories." .) }}
   {{- end }}
 {{- end }}
 
-{{- /* The volumes remain after `helm uninstall`, so these checks also protect a later installation. */}}
-{{- $claim := lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" $name) }}
-{{- with dig "metadata" "annotations" "quorate/initial-replicas" "" $claim }}
-  {{- if ne . (include "quorate.initialReplicas" $) }}
-    {{- fail (printf "The volumes belong to a cluster that began with replicas=%s. To resize it, set initialReplicas=%s, and follow docs/server/kubernetes.md." . .) }}
-  {{- end }}
-{{- end }}
-{{- with dig "metadata" "annotations" "quorate/scheme" "" $claim }}
-  {{- if ne . (include "quorate.scheme" $) }}
-    {{- fail (printf "The volumes belong to a cluster that uses %s. Keep tls.secretName as it was, or restore a backup into a new release." .) }}
-  {{- end }}
-{{- end }}
-
+{{- /* `helm template` and `helm rollback` look nothing up. guard.yaml covers them. */}}
 {{- with lookup "v1" "ConfigMap" .Release.Namespace $name }}
-  {{- $members := len (splitList "," .data.ETCD_INITIAL_CLUSTER) }}
-  {{- if gt (max (sub $.Values.replicas $members) (sub $members $.Values.replicas)) 1 }}
-    {{- fail (printf "The release has replicas=%d. Add or remove one member at a time, as in docs/server/kubernetes.md." $members) }}
+  {{- $members := int (dig "metadata" "annotations" "quorate/members" "0" .) }}
+  {{- if lt (int $.Values.replicas) $members }}
+    {{- fail (printf "The cluster has %d members. %s" $members (include "quorate.howToShrink" $)) }}
+  {{- end }}
+{{- else }}
+  {{- /* The volumes remain after `helm uninstall`. */}}
+  {{- range untilStep 6 (int (sub .Values.replicas 1)) -1 }}
+    {{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-%d" $name .) }}
+      {{- fail (printf "The claim data-%s-%d remains from a cluster with more members. Set replicas=%d, or delete the claim if you have removed its member." $name . (add1 .)) }}
+    {{- end }}
   {{- end }}
 {{- end }}

@@ -1,6 +1,7 @@
 {{- $name := include "quorate.name" . }}
 {{- $domain := include "quorate.domain" . }}
 {{- $scheme := include "quorate.scheme" . }}
+{{- $tls := eq $scheme "https" }}
 {{- $repository := required "Set image.repository to the repository to which you have copied the image." .Values.image.repository -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -8,6 +9,8 @@ metadata:
   name: {{ $name }}
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "quorate.labels" . | nindent 4 }}
+  annotations:
+    quorate/members: {{ quote .Values.replicas }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-peers
@@ -48,24 +51,31 @@ spec:
             - serve
             - --name=$(POD)
             - --data-dir=/data/{{ .Values.storage.folder }}
+            # With an empty volume, the member founds the cluster, joins it, or replaces itself.
+            - --self-heal
             - --listen-client-urls={{ $scheme }}://0.0.0.0:2379
-            - --listen-peer-urls={{ $scheme }}://0.0.0.0:2380
+            - --listen-peer-urls=https://0.0.0.0:2380
             - --listen-metrics-urls=http://0.0.0.0:2381
             - --advertise-client-urls={{ $scheme }}://$(POD).{{ $domain }}:2379
-            - --initial-advertise-peer-urls={{ $scheme }}://$(POD).{{ $domain }}:2380
-            {{- if .Values.tls.secretName }}
-            - --cert-file=/tls/tls.crt
-            - --key-file=/tls/tls.key
-            - --trusted-ca-file=/tls/ca.crt
-            - --client-cert-auth
-            - --peer-cert-file=/tls/tls.crt
-            - --peer-key-file=/tls/tls.key
-            - --peer-trusted-ca-file=/tls/ca.crt
+            - --initial-advertise-peer-urls=https://$(POD).{{ $domain }}:2380
+            - --peer-cert-file=/peer-tls/tls.crt
+            - --peer-key-file=/peer-tls/tls.key
+            - --peer-trusted-ca-file=/peer-tls/ca.crt
             - --peer-client-cert-auth
-            # The members share one certificate. This name distinguishes it from those of clients.
+            # The members share one certificate. This name distinguishes it from others of its CA.
             - --peer-cert-allowed-hostname={{ $name }}-0.{{ $domain }}
             # DNS learns the new address of a pod only after a delay.
             - --peer-skip-client-san-verification
+            {{- if $tls }}
+            - --cert-file=/tls/tls.crt
+            - --key-file=/tls/tls.key
+            {{- if .Values.tls.requireClientCertificate }}
+            - --trusted-ca-file=/tls/ca.crt
+            - --client-cert-auth
+            {{- end }}
+            {{- end }}
+            {{- if .Values.auth.secretName }}
+            - --root-password-file=/auth/password
             {{- end }}
             {{- range .Values.extraArgs }}
             - {{ quote . }}
@@ -76,12 +86,18 @@ spec:
             - name: POD
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
-            {{- if .Values.tls.secretName }}
-            # With these variables, `kubectl exec POD -- etcdctl` needs no flags.
+            # With the following variables, `kubectl exec POD -- etcdctl` needs no flags.
+            {{- if $tls }}
             - {name: ETCDCTL_ENDPOINTS, value: "https://$(POD).{{ $domain }}:2379"}
             - {name: ETCDCTL_CACERT, value: /tls/ca.crt}
             - {name: ETCDCTL_CERT, value: /tls/tls.crt}
             - {name: ETCDCTL_KEY, value: /tls/tls.key}
+            {{- end }}
+            {{- with .Values.auth.secretName }}
+            - {name: ETCDCTL_USER, value: root}
+            - name: ETCDCTL_PASSWORD
+              valueFrom:
+                secretKeyRef: {name: {{ quote . }}, key: {{ quote $.Values.auth.secretKey }}}
             {{- end }}
           ports:
             - {name: client, containerPort: 2379}
@@ -109,25 +125,43 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /data}
-            {{- if .Values.tls.secretName }}
+            - {name: peer-tls, mountPath: /peer-tls, readOnly: true}
+            {{- if $tls }}
             - {name: tls, mountPath: /tls, readOnly: true}
             {{- end }}
-      {{- with .Values.tls.secretName }}
+            {{- if .Values.auth.secretName }}
+            - {name: auth, mountPath: /auth, readOnly: true}
+            {{- end }}
+            {{- range .Values.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
+      # 288 is the mode 0440, with which other users cannot read the secrets.
       volumes:
+        - name: peer-tls
+          secret:
+            secretName: {{ .Values.tls.peerSecretName | default (printf "%s-peer-tls" $name) | quote }}
+            defaultMode: 288
+        {{- if $tls }}
         - name: tls
-          # 288 is the mode 0440. The server refuses a key that all users can read.
-          secret: {secretName: {{ quote . }}, defaultMode: 288}
-      {{- end }}
+          secret:
+            secretName: {{ .Values.tls.secretName | default (printf "%s-server-tls" $name) | quote }}
+            defaultMode: 288
+        {{- end }}
+        {{- with .Values.auth.secretName }}
+        - name: auth
+          secret:
+            secretName: {{ quote . }}
+            items: [{key: {{ quote $.Values.auth.secretKey }}, path: password}]
+            defaultMode: 288
+        {{- end }}
+        {{- range .Values.extraVolumes }}
+        - {{ toJson . }}
+        {{- end }}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim
       metadata:
         name: data
-        # The API server refuses changes here. This also protects users of `helm template`, which
-        # cannot look up the volumes.
-        annotations:
-          quorate/initial-replicas: {{ include "quorate.initialReplicas" . | quote }}
-          quorate/scheme: {{ $scheme }}
       spec:
         accessModes: [ReadWriteOnce]
         {{- with .Values.storage.className }}
