@@ -201,7 +201,10 @@ void StreamEnd::send(std::span<const Bytes> parts) {
     QUORATE_ASSERT(
         running != nullptr && running->is_loop_actor() && &running->machine() == &actor_->machine(),
         peer_ + ": used outside of the event loop");
-    notify_actor();
+    // The data leaves at the end of the owner's turn, so an idle owner needs one.
+    if (!std::exchange(is_ready_, true)) {
+      actor_->add_event_source(shared_from_this());
+    }
   }
   actor_->count_call();
   for (const Bytes& part : parts) {
