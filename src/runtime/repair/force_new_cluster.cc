@@ -69,22 +69,40 @@ Result<void> exclude_others(env::Files& files, const std::string& directory, Nod
   return KnownPeers::save(files, path, known_peers->text());
 }
 
-}  // namespace
-
-Result<std::vector<ForcedGroup>> force_new_cluster(env::Files& files,
-                                                   const std::string& directory) {
+Result<wal::OpenedWal> open_intact_log(env::Files& files, const std::string& directory) {
   const auto identity = wal::DataDirectory::read_identity(files, directory);
   QUORATE_RETURN_IF_ERROR(identity);
   if (files.exists(env::join(directory, kWitnessFile))) {
     return invalid(directory + " belongs to a witness, which has no commands; use another member");
   }
-  const NodeId self = identity->node;
-  auto taken = wal::DataDirectory::open(files, directory, identity->cluster, self);
+  auto taken = wal::DataDirectory::open(files, directory, identity->cluster, identity->node);
   QUORATE_RETURN_IF_ERROR(taken);
   auto opened = wal::Wal::open(files, std::move(*taken), {});
   QUORATE_RETURN_IF_ERROR(opened);
   QUORATE_RETURN_IF_ERROR(check_log(opened.value(), directory));
+  return opened;
+}
+
+}  // namespace
+
+Result<Configuration> read_configuration(env::Files& files, const std::string& directory,
+                                         GroupId group) {
+  const auto opened = open_intact_log(files, directory);
+  QUORATE_RETURN_IF_ERROR(opened);
+  if (std::ranges::count(opened->groups, group) == 0) {
+    return Configuration{};
+  }
+  const auto held = opened->wal->recover(group, 0);
+  QUORATE_RETURN_IF_ERROR(held);
+  return latest_of(*held);
+}
+
+Result<std::vector<ForcedGroup>> force_new_cluster(env::Files& files,
+                                                   const std::string& directory) {
+  const auto opened = open_intact_log(files, directory);
+  QUORATE_RETURN_IF_ERROR(opened);
   wal::Wal& log = *opened->wal;
+  const NodeId self = log.directory().identity().node;
   std::vector<ForcedGroup> forced;
   std::vector<wal::GroupWrite> writes;
   for (const GroupId group : opened->groups) {
@@ -114,10 +132,11 @@ Result<std::vector<ForcedGroup>> force_new_cluster(env::Files& files,
   if (forced.empty()) {
     return invalid(directory + ": this node is not a member of any group");
   }
+  // The exclusion comes first, because a second attempt finds no other members in the new log.
+  QUORATE_RETURN_IF_ERROR(exclude_others(files, directory, self, forced));
   for (const auto& done : {log.write(writes), log.sync(), log.append_end_marker()}) {
     QUORATE_RETURN_IF_ERROR(done);
   }
-  QUORATE_RETURN_IF_ERROR(exclude_others(files, directory, self, forced));
   return forced;
 }
 

@@ -32,4 +32,9 @@ struct ForcedGroup {
 // this node is a member of no group. So the result is never empty.
 Result<std::vector<ForcedGroup>> force_new_cluster(env::Files& files, const std::string& directory);
 
+// Returns the latest configuration of a group in the directory of a stopped node. Fails if the
+// directory does not exist or is in use, or if a log is corrupt.
+Result<Configuration> read_configuration(env::Files& files, const std::string& directory,
+                                         GroupId group);
+
 }  // namespace quorate
