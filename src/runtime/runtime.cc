@@ -142,6 +142,7 @@ Result<std::unique_ptr<PeerTransport>> Runtime::Parts::open_transport() {
   settings.on_discovery_request = [this](const Bytes& request) {
     return answer_discovery(request);
   };
+  settings.on_refusal = options.on_refusal;
   settings.note = [this](const RuntimeEvent& event) { report_event(observer, event); };
   settings.remember = [this](std::string text) {
     workers.post_to_reader({GroupId{}, SaveKnownPeers{std::move(text)}});
@@ -157,6 +158,8 @@ Result<std::string> Runtime::Parts::answer_discovery(const Bytes& question) cons
   report.cluster = options.cluster;
   report.sender = options.id;
   report.known_nodes = storage.known_peers.nodes();
+  report.incarnation = storage.wal->directory().identity().incarnation;
+  report.excluded_nodes = storage.known_peers.excluded_nodes();
   if (group == GroupId{}) {
     return encode(report);
   }

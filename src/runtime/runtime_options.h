@@ -65,6 +65,9 @@ struct RuntimeOptions {
   std::function<std::string(const std::string& data)> answer_discovery_data;
   // Called once, with the address on which the node listens, or with the reason why it cannot.
   std::function<void(Result<env::Address>)> listening;
+  // Called on the event loop with the address of a node that may belong to another cluster: it has
+  // not admitted this node, or it has called this node with other ids. May be empty.
+  std::function<void(const env::Address&)> on_refusal;
 };
 
 }  // namespace quorate

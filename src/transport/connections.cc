@@ -416,6 +416,7 @@ void InboundConnection::hello(const Frame& frame) {
   caller_ = std::move(*caller);
   if (const auto refusal = check_connecting_node(context_.self, caller_)) {
     refuse(*refusal);
+    context_.events.refused_caller(caller_);
     return;
   }
   if (const auto verdict = context_.events.admit(caller_); !verdict) {

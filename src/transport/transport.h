@@ -107,6 +107,8 @@ class TransportEvents {
   virtual void received(NodeId peer, Channel channel, Frame frame) = 0;
   // This node or the peer has refused the handshake. The transport tries again later.
   virtual void refused(NodeId peer, Channel channel, const HandshakeRefusal& why) = 0;
+  // This node has refused a connecting node, whose hello does not fit (check_connecting_node()).
+  virtual void refused_caller(const Hello& /*caller*/) {}
   // The peer has answered a ping on this channel after `round_trip`. Not every ping is measured.
   virtual void answered(NodeId /*peer*/, Channel /*channel*/, Duration /*round_trip*/) {}
   // Reports a problem and its solution as text for the log. Problems of the same kind are reported

@@ -26,7 +26,7 @@ namespace quorate {
 //
 //     request = version group data
 //     report  = version cluster sender configuration_index committed configuration known_nodes...
-//               term data
+//               term data incarnation excluded_nodes...
 //
 // The version is one byte, 1. All other numbers are varints. A configuration is its size and the
 // bytes of Configuration::encode(). A request for group 0 concerns only the node itself. The report
@@ -41,6 +41,8 @@ struct DiscoveryReport {
   std::vector<NodeId> known_nodes;  // all nodes whose incarnation the sender knows
   Term term;                        // 0 until the sender takes part in an election of the group
   std::string data;
+  Incarnation incarnation;             // of the sender
+  std::vector<NodeId> excluded_nodes;  // the known nodes that force_new_cluster() has removed
 
   friend bool operator==(const DiscoveryReport&, const DiscoveryReport&) = default;
 };

@@ -36,7 +36,8 @@ Result<DiscoveryRequest> decode_discovery_request(const Bytes& question) {
 std::string encode(const DiscoveryReport& report) {
   std::string out(1, kDiscoveryVersion);
   wire::append(out, report.cluster, report.sender, report.configuration_index, report.committed,
-               report.configuration, report.known_nodes, report.term, report.data);
+               report.configuration, report.known_nodes, report.term, report.data,
+               report.incarnation, report.excluded_nodes);
   return out;
 }
 
@@ -54,6 +55,8 @@ Result<DiscoveryReport> decode_discovery_report(const Bytes& bytes) {
   in("known_nodes", report.known_nodes);
   in("term", report.term);
   in("data", report.data);
+  in("incarnation", report.incarnation);
+  in("excluded_nodes", report.excluded_nodes);
   in.expect_end();
   if (in.failed()) {
     return in.error();

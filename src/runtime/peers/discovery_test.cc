@@ -31,6 +31,8 @@ DiscoveryReport some_census() {
   report.known_nodes = {NodeId{1}, NodeId{9}};
   report.term = Term{5};
   report.data = "data";
+  report.incarnation = Incarnation{5};
+  report.excluded_nodes = {NodeId{9}};
   return report;
 }
 

@@ -105,6 +105,17 @@ std::vector<NodeId> KnownPeers::nodes() const {
   return all;
 }
 
+std::vector<NodeId> KnownPeers::excluded_nodes() const {
+  std::vector<NodeId> excluded = nodes();
+  std::erase_if(excluded, [this](NodeId node) { return known_.at(node) != Incarnation{}; });
+  return excluded;
+}
+
+bool KnownPeers::knows(NodeId node, Incarnation incarnation) const {
+  const auto found = known_.find(node);
+  return found != known_.end() && found->second == incarnation;
+}
+
 std::string KnownPeers::text() const {
   std::string text{kTitle};
   for (const auto& [node, incarnation] : known_) {

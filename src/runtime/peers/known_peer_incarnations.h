@@ -41,6 +41,8 @@ class KnownPeers {
   bool merge(const KnownPeers& others);
   [[nodiscard]] std::string text() const;
   [[nodiscard]] std::vector<NodeId> nodes() const;
+  [[nodiscard]] std::vector<NodeId> excluded_nodes() const;
+  [[nodiscard]] bool knows(NodeId node, Incarnation incarnation) const;
 
  private:
   std::map<NodeId, Incarnation> known_;

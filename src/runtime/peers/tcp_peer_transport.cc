@@ -1,6 +1,7 @@
 #include "runtime/peers/tcp_peer_transport.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 #include "base/assert.h"
 #include "base/text.h"
@@ -26,6 +27,17 @@ net::Hello hello_of(const TcpPeerTransport::TcpTransportSettings& settings) {
   hello.versions = net::kThisBuild;
   hello.address = describe(settings.advertised);
   return hello;
+}
+
+// Returns the address that the sender of the hello has reported, if it is usable.
+std::optional<env::Address> reported_address(const net::Hello& hello) {
+  if (const env::Address socket{hello.address}; socket.is_path()) {
+    return socket;
+  }
+  if (const auto parsed = env::Address::parse(hello.address); parsed && parsed->port != 0) {
+    return *parsed;
+  }
+  return std::nullopt;
 }
 
 }  // namespace
@@ -132,11 +144,8 @@ Result<void> TcpPeerTransport::admit(const net::Hello& peer) {
   if (is_new.value()) {
     share_known_peers();
   }
-  if (const env::Address socket{peer.address}; socket.is_path()) {
-    add_reported_address(peer.from, socket);
-  } else if (const auto reported = env::Address::parse(peer.address);
-             reported && reported->port != 0) {
-    add_reported_address(peer.from, reported.value());
+  if (const auto address = reported_address(peer)) {
+    add_reported_address(peer.from, *address);
   }
   return {};
 }
@@ -223,6 +232,15 @@ void TcpPeerTransport::refused(NodeId peer, Channel /*channel*/, const net::Hand
   if (why.reason == net::RefusalReason::kWrongNode && transport_.is_replaced(peer)) {
     traffic_.erase(peer);
     transport_.remove_peer(peer);
+  }
+  if (why.reason == net::RefusalReason::kNotAdmitted && settings_.on_refusal) {
+    std::ranges::for_each(transport_.addresses_of(peer), settings_.on_refusal);
+  }
+}
+
+void TcpPeerTransport::refused_caller(const net::Hello& caller) {
+  if (const auto address = reported_address(caller); address && settings_.on_refusal) {
+    settings_.on_refusal(*address);
   }
 }
 

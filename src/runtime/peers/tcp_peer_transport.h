@@ -29,6 +29,7 @@ class TcpPeerTransport final : public PeerTransport, private net::TransportEvent
     env::Address advertised;                         // the address of this node for others
     // Answers the request of a node that is not a member yet (discovery.h).
     std::function<Result<std::string>(const Bytes& request)> on_discovery_request;
+    std::function<void(const env::Address&)> on_refusal;  // see RuntimeOptions
   };
   // Opens the ports. Requires: called by `actor`. `known_peers` and `events` outlive the result.
   static Result<std::unique_ptr<PeerTransport>> open(env::Env& env, env::Actor& actor,
@@ -60,6 +61,7 @@ class TcpPeerTransport final : public PeerTransport, private net::TransportEvent
   void connect_failed(NodeId peer, Channel channel) override;
   void received(NodeId peer, Channel channel, net::Frame frame) override;
   void refused(NodeId peer, Channel channel, const net::HandshakeRefusal& why) override;
+  void refused_caller(const net::Hello& caller) override;
   void answered(NodeId peer, Channel channel, Duration round_trip) override;
   void on_problem(net::Problem problem, NodeId peer, const std::string& text) override;
 
