@@ -43,6 +43,16 @@ groups:
           summary: "{{ $labels.instance }} knows no leader."
           runbook: docs/server/monitoring.md#quoratenoleader
 
+      # The members are scraped at different moments, so an election can briefly show two leaders.
+      - alert: QuorateTwoLeaders
+        expr: sum by (job) (etcd_server_is_leader{job=~"quorate.*"}) > 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.job }} has several leaders, so its members form several clusters."
+          runbook: docs/server/monitoring.md#quoratetwoleaders
+
       - alert: QuorateMemberRestarting
         expr: changes(process_start_time_seconds{job=~"quorate.*"}[30m]) >= 3
         labels:

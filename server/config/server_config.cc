@@ -13,6 +13,7 @@
 #include "server/cluster/member_id.h"
 #include "server/cluster/membership_rules.h"
 #include "server/config/flag_readers.h"
+#include "server/config/split_markers.h"
 #include "server/services/services.h"
 #include "wal/data_directory.h"
 
@@ -571,6 +572,7 @@ Result<ServerConfig> make_server_config(const ServeOptions& options, env::Env& e
   if (options.self_heal && founder != std::pair{config.cluster, config.self}) {
     config.joins = true;
   }
+  QUORATE_RETURN_IF_ERROR(SplitMarkers(env.files(), config.node_directory).check_stop());
   // After the first start, errors in --initial-cluster are ignored: the members may have changed
   // since then.
   if (!planned && config.is_first_start) {

@@ -105,9 +105,11 @@ Backend& Member::backend() {
 // ---- Starting
 
 Result<void> Member::discover() {
-  if (options_.force_new_cluster) {
-    QUORATE_RETURN_IF_ERROR(remove_other_members(options_, config_, env_.files(), log_));
-    return open();
+  const auto must_force = split_guard_.must_force(options_);
+  QUORATE_RETURN_IF_ERROR(must_force);
+  if (*must_force) {
+    split_guard_.force(while_running(&Member::on_forced));
+    return {};
   }
   if (options_.self_heal && config_.is_first_start) {
     QUORATE_RETURN_IF_ERROR(check_ports(config_, env_));
@@ -141,6 +143,11 @@ Result<void> Member::on_admission_answered(const std::optional<ServerConfig>& co
 Result<void> Member::on_discovered(const Result<ServerConfig>& config) {
   QUORATE_RETURN_IF_ERROR(config);
   config_ = *config;
+  return open();
+}
+
+Result<void> Member::on_forced(const Result<void>& result) {
+  QUORATE_RETURN_IF_ERROR(result);
   return open();
 }
 
@@ -254,6 +261,7 @@ Result<void> Member::open_runtime(RuntimeOptions options) {
       std::make_unique<Admissions>(env_, actor_, log_, options_, *backend_, tls_.peer_layer());
   options.answer_discovery_data = std::bind_front(&Admissions::on_application, admissions_.get());
   options.listening = while_running(&Member::on_listening);
+  options.on_refusal = while_running(&Member::on_refusal);
   // The store can call this function while the member's actor still waits in Runtime::open().
   const auto on_disk_full = [this,
                              react = while_running(&Member::on_store_disk_full)](bool is_full) {
@@ -305,7 +313,7 @@ Result<void> Member::on_listening(const Result<env::Address>& address) {
     return invalid("--listen-peer-urls: " + address.error().message);
   }
   if (!runtime_->groups().empty()) {
-    return check_keys_and_serve();
+    return check_for_second_cluster();
   }
   if (config_.joins) {  // this member was added, so the leader will contact it
     runtime_->join(kStoreGroup, while_running(&Member::on_group_created));
@@ -319,6 +327,17 @@ Result<void> Member::on_group_created(const Outcome& outcome) {
   if (!outcome.done()) {
     return invalid("cannot create or join the cluster: " + describe(outcome));
   }
+  return check_for_second_cluster();
+}
+
+Result<void> Member::check_for_second_cluster() {
+  split_guard_.begin(*backend_, while_running(&Member::on_split_checked));
+  return {};
+}
+
+// An error can also arrive later, while the member serves.
+Result<void> Member::on_split_checked(const Result<void>& result) {
+  QUORATE_RETURN_IF_ERROR(result);
   return check_keys_and_serve();
 }
 
@@ -507,6 +526,11 @@ Result<void> Member::on_runtime_event(const NodeEvent& event) {
       (event.kind == NodeEvent::Kind::kMachineFailed && event.group != GroupId{})) {
     has_storage_failed_ = true;
   }
+  return {};
+}
+
+Result<void> Member::on_refusal(const env::Address& address) {
+  split_guard_.on_refusal(address);
   return {};
 }
 

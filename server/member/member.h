@@ -37,6 +37,7 @@
 #include "server/member/member_tls.h"
 #include "server/member/membership_checks.h"
 #include "server/member/runtime_log.h"
+#include "server/member/split_guard.h"
 #include "server/member/store_log.h"
 #include "server/services/services.h"
 
@@ -87,6 +88,7 @@ class Member {
   Result<void> ask_for_admission();
   Result<void> on_admission_answered(const std::optional<ServerConfig>& config);
   Result<void> on_discovered(const Result<ServerConfig>& config);
+  Result<void> on_forced(const Result<void>& result);
   Result<void> open();
   void make_backend(Duration request_deadline, const MemberHost::TraceWriter& trace);
   void make_services(const MemberHost::TraceWriter& trace);
@@ -94,6 +96,8 @@ class Member {
   Result<void> on_open_failed(const Error& error, const wal::WalOptions& log_options);
   Result<void> on_listening(const Result<env::Address>& address);
   Result<void> on_group_created(const Outcome& outcome);
+  Result<void> check_for_second_cluster();
+  Result<void> on_split_checked(const Result<void>& result);
   Result<void> check_keys_and_serve();
   Result<void> on_keys_compared(const KeyComparison& comparison);
   Result<void> on_key_check_timeout();
@@ -110,6 +114,7 @@ class Member {
   void measure_resources();
   Result<void> on_membership_checked(const Result<Membership>& membership);
   Result<void> on_runtime_event(const NodeEvent& event);
+  Result<void> on_refusal(const env::Address& address);
   Result<void> on_store_disk_full();
   Result<void> check_store_resumes();
   Result<void> on_removed();
@@ -165,6 +170,7 @@ class Member {
   MemberTls tls_{env_, loop_, events_, options_, config_};
   MembershipChecks membership_{env_, actor_, options_, config_, tls_.peer_layer()};
   std::unique_ptr<Applicant> applicant_;  // only while a member without data waits (--self-heal)
+  SplitGuard split_guard_{env_, actor_, log_, config_, tls_.peer_layer()};
   std::unique_ptr<RuntimeLog> runtime_log_;
   StoreLog store_log_{log_};
   rpc::Router router_;

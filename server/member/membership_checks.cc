@@ -9,10 +9,10 @@
 
 #include "base/text.h"
 #include "runtime/common/members.h"
-#include "runtime/repair/force_new_cluster.h"
 #include "server/cluster/cluster_backend.h"
 #include "server/cluster/member_id.h"
 #include "server/cluster/membership_rules.h"
+#include "server/member/split_rules.h"
 
 namespace quorate::server {
 namespace {
@@ -82,6 +82,15 @@ void match_names(const ServeOptions& options, const Members& members, ServerConf
           by_implied_id[initial_member_id(urls, options.initial_cluster_token)];
     }
   }
+}
+
+// Returns the addresses for compare_clusters(). There are none if this member is alone on purpose,
+// as after a restore, because its flags may still name stale hosts.
+std::vector<env::Address> addresses_to_compare(const ServerConfig& config, env::Files& files) {
+  if (SplitMarkers{files, config.node_directory}.is_overruled(config.self)) {
+    return {};
+  }
+  return named_others(config);
 }
 
 // Returns whether the latest configuration lacks this member, and a majority of the voters in this
@@ -169,13 +178,19 @@ Result<void> identify(const ServeOptions& options, ServerConfig& config,
 Result<void> compare_clusters(const ServeOptions& options, const ServerConfig& config,
                               const std::vector<DiscoveryAnswer>& answers) {
   const DiscoveryAnswer* foreign = nullptr;
+  std::size_t foreign_count = 0;
   for (const DiscoveryAnswer& answer : answers) {
     if (answer.report && answer.report.value().cluster == config.cluster) {
       return {};
     }
-    foreign = answer.report ? &answer : foreign;
+    // An applicant has no cluster yet. A lone founder stops when this member calls it.
+    if (answer.report && answer.report->cluster != ClusterId{} &&
+        !is_lone_founder(answer.report->configuration, answer.report->configuration_index)) {
+      foreign = &answer;
+      ++foreign_count;
+    }
   }
-  if (foreign != nullptr) {
+  if (2 * foreign_count > answers.size()) {
     return invalid(fmt::format(
         "--data-dir: {} holds a member of cluster {}, and {} of "
         "--initial-cluster is of cluster {}; give another --data-dir, "
@@ -221,33 +236,9 @@ bool proves_removal(const std::vector<DiscoveryAnswer>& answers, const ServerCon
     return answer.report && answer.report.value().cluster == config.cluster &&
            answer.report.value().committed &&
            answer.report.value().configuration_index > status.at.configuration_index &&
-           !answer.report.value().configuration.contains(config.self);
+           !answer.report.value().configuration.contains(config.self) &&
+           !excludes(answer.report.value(), config.self);
   });
-}
-
-Result<void> remove_other_members(const ServeOptions& options, const ServerConfig& config,
-                                  env::Files& files, Logger& log) {
-  if (config.is_first_start) {
-    return invalid(
-        fmt::format("--force-new-cluster: {} holds no member; to create a new cluster there, leave "
-                    "out the flag",
-                    options.data_dir));
-  }
-  const auto forced = force_new_cluster(files, config.node_directory);
-  if (!forced) {
-    return Error{forced.error().code,
-                 fmt::format("--force-new-cluster: {}", forced.error().message)};
-  }
-  const std::size_t others = forced->front().before.members().size() - 1;
-  if (others == 0) {
-    log.warn("--force-new-cluster: this member was the only one already");
-  } else {
-    log.warn(
-        "--force-new-cluster: this member is the only one from now on; the other members were "
-        "removed, and must not be started again",
-        {{"removed", others}});
-  }
-  return {};
 }
 
 // ---- MembershipChecks
@@ -280,7 +271,7 @@ void MembershipChecks::check_start(const std::function<void(const Result<ServerC
     done(may_start.transform([&config] { return config; }));
   };
   if (!config_.is_first_start) {
-    query(named_others(config_), GroupId{}, kQueryTimeout, evaluate);
+    query(addresses_to_compare(config_, env_.files()), kStoreGroup, kQueryTimeout, evaluate);
   } else if (!config_.joins) {
     query(addresses_except(config_.self, config_.members), GroupId{}, kDiscoveryTimeout, evaluate);
   } else if (const auto others = all_of(config_.others)) {
@@ -321,7 +312,8 @@ void MembershipChecks::check_membership(
 // must reply, because a member that does not reply may belong to the same cluster as this one.
 void MembershipChecks::check_cluster_again(
     const std::function<void(const Result<Membership>&)>& done) {
-  query(named_others(config_), GroupId{}, kQueryTimeout, [this, done](const auto& answers) {
+  const auto addresses = addresses_to_compare(config_, env_.files());
+  query(addresses, kStoreGroup, kQueryTimeout, [this, done](const auto& answers) {
     const auto has_replied = [](const DiscoveryAnswer& each) { return each.report.has_value(); };
     const Result<void> belongs = compare_clusters(options_, config_, answers);
     if (!belongs && std::ranges::all_of(answers, has_replied)) {

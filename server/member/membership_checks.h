@@ -55,10 +55,6 @@ class MembershipChecks {
   std::unique_ptr<Discovery> running_query_;
 };
 
-// Makes this member the only one of its cluster (--force-new-cluster).
-Result<void> remove_other_members(const ServeOptions& options, const ServerConfig& config,
-                                  env::Files& files, Logger& log);
-
 // Returns the addresses of the other members in --initial-cluster.
 std::vector<env::Address> named_others(const ServerConfig& config);
 // Returns the first address of each member except `self`.
@@ -76,14 +72,15 @@ Result<void> identify(const ServeOptions& options, ServerConfig& config,
 Result<void> refuse_second_bootstrap(const ServerConfig& config,
                                      const std::vector<DiscoveryAnswer>& answers);
 
-// Returns an error if there are replies, and none is from the member's own cluster. Its data
-// directory is then a leftover, and its keys would appear in the wrong cluster.
+// Returns an error if no reply is from the member's own cluster, and other clusters hold half of
+// the addresses in --initial-cluster. The member's data directory is then a leftover, and its keys
+// would appear in the wrong cluster. Fewer foreign hosts must not stop a majority (ADR 30).
 Result<void> compare_clusters(const ServeOptions& options, const ServerConfig& config,
                               const std::vector<DiscoveryAnswer>& answers);
 
 // Returns whether the replies prove that this member was removed. They do if they contain a
 // committed configuration that lacks this member, and that is later than every configuration that
-// this member knows.
+// this member knows. An exclusion is no removal, because an operator can overrule it (ADR 30).
 //
 // If this member joins, it may not know the configuration that added it, and the members that reply
 // may not know it either. In this case, a majority of the voters must report the same latest

@@ -63,7 +63,14 @@ TEST_F(ServeJoin, TheDataDirectoryOfAnotherClusterIsRefused) {
   const DiscoveryAnswer stranger{{"a", 1}, cluster_of_three()};
   DiscoveryReport own;
   own.cluster = ClusterId{5};
-  EXPECT_THAT(refusal({silent, stranger}), HasSubstr("a:1 of --initial-cluster is of cluster 4d"));
+  EXPECT_THAT(refusal({stranger}), HasSubstr("a:1 of --initial-cluster is of cluster 4d"));
+  EXPECT_THAT(refusal({stranger, stranger}), HasSubstr("is of cluster 4d"));
+  EXPECT_EQ(refusal({silent, stranger}), "") << "two of three members can still be a majority";
+  EXPECT_EQ(refusal({{{"a", 1}, DiscoveryReport{}}}), "") << "an applicant has no cluster";
+  DiscoveryReport founder = cluster_of_three();
+  founder.configuration_index = Index{};
+  founder.configuration = {.voters = {NodeId{1}}};
+  EXPECT_EQ(refusal({{{"a", 1}, founder}}), "") << "the lone founder must stop instead";
   EXPECT_EQ(refusal({stranger, {{"c", 1}, own}}), "") << "one reply from its own cluster is enough";
   EXPECT_EQ(refusal({silent}), "");
 }
@@ -126,6 +133,8 @@ TEST_F(ServeJoin, OnlyALaterCommittedConfigurationProvesARemoval) {
   report.committed = false;
   EXPECT_FALSE(proves_removal({{{"a", 1}, report}}, config, status_at(Index{4})));
   report.committed = true;
+  report.excluded_nodes = {config.self};
+  EXPECT_FALSE(proves_removal({{{"a", 1}, report}}, config, status_at(Index{4})));
   config.self = NodeId{1};
   EXPECT_FALSE(proves_removal({{{"a", 1}, report}}, config, status_at(Index{4})));
 }

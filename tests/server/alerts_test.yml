@@ -88,6 +88,29 @@ tests:
     alert_rule_test:
       - {alertname: QuorateNoLeader, eval_time: 20m, exp_alerts: []}
 
+  - name: QuorateTwoLeaders fires if two members keep leading
+    interval: 1m
+    input_series:
+      - {series: 'etcd_server_is_leader{job="quorate", instance="a"}', values: '1x20'}
+      - {series: 'etcd_server_is_leader{job="quorate", instance="b"}', values: '1x20'}
+      - {series: 'etcd_server_is_leader{job="quorate", instance="c"}', values: '0x20'}
+    alert_rule_test:
+      - alertname: QuorateTwoLeaders
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: quorate}
+            exp_annotations:
+              summary: quorate has several leaders, so its members form several clusters.
+              runbook: docs/server/monitoring.md#quoratetwoleaders
+  - name: QuorateTwoLeaders does not fire during an election, or for the leader of another job
+    interval: 1m
+    input_series:
+      - {series: 'etcd_server_is_leader{job="quorate", instance="a"}', values: '1x20'}
+      - {series: 'etcd_server_is_leader{job="quorate", instance="b"}', values: '0x19 1'}
+      - {series: 'etcd_server_is_leader{job="quorate-events", instance="c"}', values: '1x20'}
+    alert_rule_test:
+      - {alertname: QuorateTwoLeaders, eval_time: 20m, exp_alerts: []}
+
   - name: QuorateMemberRestarting fires if a member restarts three times
     interval: 1m
     input_series:

@@ -108,6 +108,7 @@ step(ci waits stored_directories ${pytest} tests/server/stored_directories_test.
 step(ci waits snapshots ${pytest} tests/server/snapshots_test.py)
 step(ci waits members ${pytest} tests/server/members_test.py)
 step(ci waits self_heal ${pytest} tests/server/self_heal_test.py)
+step(ci waits second_cluster ${pytest} tests/server/second_cluster_test.py -n 3)
 step(ci waits migrate ${pytest} tests/server/migrate_test.py)
 step(ci waits tls ${pytest} tests/server/tls_test.py -n 3)
 step(ci waits access ${pytest} tests/server/access_test.py)

@@ -117,6 +117,7 @@ server::ServeOptions flags_of(const MemberSetup& setup) {
   flags.initial_cluster_state = setup.joins ? "existing" : "new";
   flags.self_heal = setup.self_heals;
   flags.initial_corrupt_check = setup.checks_keys_at_start;
+  flags.force_new_cluster = setup.forces_new_cluster;
   flags.corrupt_check_time = std::chrono::seconds{50};
   flags.bcrypt_cost = 4;  // the lowest one, because hashing passwords takes long
   return flags;
@@ -282,7 +283,8 @@ void SimulatedServer::on_stopped(const Result<void>& result) {
     }
   } else if (!result) {
     downtime_ = kRestartDelay;
-    if (result.error().message.find("does not use its store") != std::string::npos) {
+    if (result.error().message.find("does not use its store") != std::string::npos ||
+        result.error().message.find("two clusters") != std::string::npos) {
       shared_.note(setup_.machine + ": " + result.error().message);  // no fault excuses this
     } else if (needs_identity_ && may_be_removed) {
       shared_.have_left.insert(setup_.machine);

@@ -107,6 +107,7 @@ struct MemberSetup {
   bool uses_tls = false;
   bool self_heals = false;  // the member chooses its id itself
   bool checks_keys_at_start = false;
+  bool forces_new_cluster = false;
   bool draws_settings = false;  // each process of the member has other ones (draw_limits.h)
   std::optional<std::uint64_t> quota_bytes = 0;  // see ServeOptions
 };
