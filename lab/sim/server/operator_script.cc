@@ -278,13 +278,17 @@ void script_alarms_and_restart(ScriptSession& session) {
   session.get_page("/health", "", R"(200 {"health":"true")");
 }
 
-// The quota follows the smallest disk, and the alarm ends by itself.
-void script_small_disk(ScriptSession& session, simenv::SimulatedDisk& disk) {
-  disk.set_quota(disk.used_bytes() + (std::uint64_t{1} << 20U));
+// The quota follows the disks of a majority, and the alarm ends by itself.
+void script_small_disks(ScriptSession& session, const ScriptTarget& target) {
+  for (simenv::Machine* machine : target.machines) {
+    machine->disk().set_quota(machine->disk().used_bytes() + (std::uint64_t{1} << 20U));
+  }
   session.pass_time(std::chrono::seconds{5});
   session.call("KV.Put", "key: 'b'", "space exceeded");
   session.call("KV.DeleteRange", "key: 'b'", "deleted: 1");
-  disk.set_quota(0);
+  for (simenv::Machine* machine : target.machines) {
+    machine->disk().set_quota(0);
+  }
   session.pass_time(std::chrono::seconds{5});
   session.call("KV.Put", "key: 'b'");
 }
@@ -321,7 +325,7 @@ bool run_operator_script(const ScriptTarget& target) {
   script_alarms_and_restart(session);
   script_permissions(session);
   if (target.quota_follows_disk) {
-    script_small_disk(session, target.machines.back()->disk());
+    script_small_disks(session, target);
   }
   script_members(session, target);
   return !session.has_failed();
