@@ -384,7 +384,9 @@ def test_with_one_own_ca_a_client_cannot_act_as_a_member(release, quorate):
     for name in ("members", "app"):
         kubectl(f"create secret generic {name} --from-file=tls.crt={name}.pem --from-file=tls.key={name}.key "
                 "--from-file=ca.crt=ca.pem", cwd=certs)
-    release.helm("install", "tls.secretName=members", "tls.peerSecretName=members")
+    release.helm("install", "tls.peerSecretName=members")
+    release.wait_for_rollout(3)
+    release.upgrade("tls.secretName=members")  # TLS for clients can be turned on later
     release.wait_for_rollout(3)
     assert not get("secrets -l app.kubernetes.io/name")["items"]
     for port, secret, is_accepted in ((2379, "app", True), (2379, None, False), (2380, "members", True), (2380, "app", False)):
