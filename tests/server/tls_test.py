@@ -96,6 +96,8 @@ def test_the_common_name_is_the_user_unless_the_client_has_a_token(quorate, cert
     assert "permission denied" in client.etcdctl("put", "a", "2"), "the user has only its own permissions"
     assert "can connect as a member" in member.log(), "the log warns that clients and members have one CA"
     assert "OK" in client.etcdctl("--user", "root:secret", "put", "a", "1"), "a login replaces the certificate"
+    stranger = [*client.ca, "--cert", f"{certificates}/member.pem", "--key", f"{certificates}/member.key"]
+    assert "3.7.1" in client.ctl("--user=root:secret", "endpoint", "status", flags=stranger), "also if its user does not exist"
     client.etcdctl("--user", "root:secret", "auth", "disable")
     member.wait_for_log("Auth/AuthDisable")
     log = member.log()

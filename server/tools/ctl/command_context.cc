@@ -204,10 +204,10 @@ rpc::Status Context::log_in_and_call(client::ClusterClient& client, const char* 
                                      const google::protobuf::Message& request,
                                      google::protobuf::Message& answer, CallKind kind) {
   // A member without a leader can report its status, but cannot process a login. So the client logs
-  // in only if the member demands it.
+  // in only if the member demands it, or refuses the user that the client's certificate names.
   if (path == kStatus) {
     rpc::Status status = try_call(client, path, request, answer, kind);
-    if (status.message != "etcdserver: user name is empty") {
+    if (status.code != rpc::Code::kInvalidArgument && status.code != rpc::Code::kPermissionDenied) {
       return status;
     }
   }
