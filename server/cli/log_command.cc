@@ -67,6 +67,12 @@ int force(const std::string& directory, bool confirmed) {
     return 1;
   }
   env::PosixFiles files;
+  if (files.exists(env::join(directory, "snapshots.rejected"))) {  // see member/store_repair.h
+    return print_error("quorate log",
+                       invalid("this member is replacing its store, and needs a copy from the "
+                               "others. Force another member, or first return to the old store "
+                               "(docs/server/troubleshooting.md)"));
+  }
   const auto forced = force_new_cluster(files, directory);
   if (!forced) {
     return print_error("quorate log", forced.error());

@@ -320,7 +320,6 @@ int serve(ServeOptions options, ServerLog& log) {
     if (const std::optional<int> exit_code = run_member(env, options, log, signals)) {
       return *exit_code;
     }
-    options.force_new_cluster = false;
   }
 }
 

@@ -9,6 +9,7 @@
 #include "runtime/repair/force_new_cluster.h"
 #include "server/cluster/cluster_backend.h"
 #include "server/member/split_rules.h"
+#include "server/member/store_repair.h"
 
 namespace quorate::server {
 namespace {
@@ -99,6 +100,13 @@ Result<bool> SplitGuard::must_force(const ServeOptions& options) {
 }
 
 void SplitGuard::force(const Done& done) {
+  if (is_store_under_repair(env_.files(), config_)) {
+    done(invalid(
+        "--force-new-cluster: this member is replacing its store, and needs a copy from the "
+        "others. Force another member, or first return to the old store "
+        "(docs/server/troubleshooting.md)"));
+    return;
+  }
   const auto own = read_configuration(env_.files(), config_.node_directory, kStoreGroup);
   if (!own) {
     done(error_of_force(own.error()));

@@ -5,7 +5,7 @@ import shutil
 
 import pytest
 
-from harness import output_of, until
+from harness import output_of, run, until
 from harness.certificates import LOCAL, Certificate
 from harness.migration import Migration
 
@@ -133,6 +133,42 @@ def test_a_forgotten_flag_does_not_act_again_but_the_command_does(quorate, clust
     a.start()
     assert a.get("k") == "v"
     assert_stops(c, EXCLUDED)
+
+
+def damage_store(member):
+    for manifest in member.data.glob("member/store/state-*/MANIFEST-*"):
+        manifest.unlink()
+
+
+def test_the_repair_of_a_store_does_not_let_a_forgotten_flag_act_again(cluster):
+    a, _ = cluster.start_new("ab")
+    cluster.kill()
+    a.flags.append(FORCE)
+    a.start()
+    c = cluster.define_joining("c")
+    cluster.add(c)
+    c.start()
+    cluster.move_leader(c)  # so c is a voter
+    a.stop()
+    damage_store(a)
+    a.start()
+    assert "rejects its store" in a.log()
+    a.stop()
+    a.start()
+    assert f"{FORCE} is ignored" in a.log()
+
+
+def test_a_member_without_its_store_cannot_be_forced(quorate, cluster):
+    a, _, _ = cluster.start_new("abc")
+    cluster.stop()
+    damage_store(a)
+    a.launch()
+    a.wait_for_log("has set its store aside")
+    a.stop()
+    a.flags.append(FORCE)
+    assert a.run_until_exit() == 1
+    assert "is replacing its store" in a.log()
+    assert "is replacing its store" in run(quorate, "log", "force-new-cluster", a.data, "--i-have-lost-the-majority").stderr
 
 
 def restore(snapshot, *members):
