@@ -9,6 +9,7 @@
 
 #include "base/text.h"
 #include "runtime/common/members.h"
+#include "runtime/peers/known_peer_incarnations.h"
 #include "server/cluster/cluster_backend.h"
 #include "server/cluster/member_id.h"
 #include "server/cluster/membership_rules.h"
@@ -110,6 +111,17 @@ bool latest_lacks_member(NodeId self, ClusterId cluster,
   };
   const std::vector<NodeId>& voters = found->configuration.voters;
   return static_cast<std::size_t>(std::ranges::count_if(voters, agrees)) > voters.size() / 2;
+}
+
+// Keeps only the reports of incarnations that this member knows. A cluster that was founded or
+// restored again has the same ids, and its configurations say nothing about this member.
+void drop_reports_of_strangers(std::vector<DiscoveryAnswer>& answers, const ServerConfig& config,
+                               env::Files& files) {
+  const auto known = KnownPeers::load(files, env::join(config.node_directory, kKnownPeersFile))
+                         .value_or(KnownPeers{});
+  std::erase_if(answers, [&](const DiscoveryAnswer& answer) {
+    return answer.report && !known.knows(answer.report->sender, answer.report->incarnation);
+  });
 }
 
 }  // namespace
@@ -299,7 +311,10 @@ void MembershipChecks::check_membership(
   leaderless_since_ = now;
   const auto addresses = known.voters.empty() ? named_others(config_)
                                               : addresses_except(config_.self, Members::of(known));
-  query(addresses, kStoreGroup, kQueryTimeout, [this, status, done](const auto& answers) {
+  query(addresses, kStoreGroup, kQueryTimeout, [this, status, done](auto answers) {
+    if (status.configuration.contains(config_.self)) {
+      drop_reports_of_strangers(answers, config_, env_.files());
+    }
     if (proves_removal(answers, config_, status)) {
       done(Membership::kRemoved);
     } else {

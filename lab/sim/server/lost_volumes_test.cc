@@ -170,6 +170,27 @@ TEST_F(SelfHealing, TwoEmptiedMembersFoundNothingBesideAThird) {
   expect_waiting(2, "an operator must restore the cluster");
 }
 
+TEST_F(SelfHealing, AClusterThatWasFoundedAgainDoesNotRemoveAMemberOfTheFirstOne) {
+  found_three();
+  machine(1).kill();
+  simenv::SimulatedDisk original{0};
+  original.copy_from(machine(1).disk());
+  shared.have_had_a_term.clear();
+  shared.leaders.clear();
+  shared.ledger = {};
+  for (const std::size_t number : {1U, 2U, 3U}) {
+    empty(number);
+  }
+  ASSERT_TRUE(until_serving(3));
+  empty(1);  // so the second cluster removes the id that both clusters have used
+  ASSERT_TRUE(until_serving(3));
+  machine(1).kill();
+  machine(1).disk().copy_from(original);
+  start({1});
+  world.run_for(std::chrono::seconds{20});
+  EXPECT_THAT(shared.have_left, testing::IsEmpty());
+}
+
 TEST_F(SelfHealing, AnEmptiedMemberReturnsUnderANewIdEvenIfItHasLed) {
   found_three();
   for (const std::size_t number : {1U, 2U, 3U}) {
