@@ -20,11 +20,16 @@ struct RootChanges {
   std::vector<Change> changes;
 };
 
-// Returns the missing changes. A user without a password cannot get one, so it stays as it is.
-std::shared_ptr<const RootChanges> plan_root_changes(const std::optional<kv::Auth::User>& root,
+// Returns the missing changes. A user without a password cannot get one. So such a root is created
+// anew, unless authentication is enabled already, and its certificate is in use.
+std::shared_ptr<const RootChanges> plan_root_changes(std::optional<kv::Auth::User> root,
                                                      bool is_enabled, const std::string& password,
                                                      unsigned bcrypt_cost) {
   const auto plan = std::make_shared<RootChanges>();
+  if (root && root->no_password && !is_enabled) {
+    plan->changes.push_back({"Auth/UserDelete", kv::UserDeleteRequest{kv::kRoot}});
+    root.reset();
+  }
   if (!root) {
     plan->password_hash = hash_password(password, bcrypt_cost);
     plan->changes.push_back({"Auth/UserAdd", kv::UserAddRequest{kv::kRoot, plan->password_hash}});

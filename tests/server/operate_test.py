@@ -275,6 +275,16 @@ def test_with_a_root_password_the_port_opens_only_when_a_login_is_required(clust
         assert "first-secret" not in member.log()
 
 
+def test_a_root_without_a_password_gets_one_before_authentication_is_enabled(cluster, folder):
+    member = cluster.start_single("--bcrypt-cost=4")
+    member.call("auth/user/add", name="root", options={"no_password": True})
+    member.stop()
+    (folder / "password").write_text("secret")
+    member.flags.append(f"--root-password-file={folder}/password")
+    member.start()
+    member.etcdctl("--user=root:secret", "put", "key", "value")
+
+
 def test_a_start_changes_the_root_password_only_if_its_file_has_changed(cluster, folder):
     def restart_with(password):
         member.stop()
