@@ -29,6 +29,19 @@ constexpr Duration kKeyCheckTimeout = std::chrono::seconds{30};
 constexpr Duration kResumeTimeout = std::chrono::seconds{30};
 constexpr std::uint64_t kRoomToResume = std::uint64_t{64} << 20U;
 
+// A member that could not store its new id must not take the place of the old one. Its volume may
+// only be unmounted.
+Result<void> check_directories_are_writable(const ServeOptions& options, env::Files& files) {
+  for (const std::string& directory : {options.data_dir, options.wal_dir}) {
+    if (!directory.empty()) {
+      const std::string probe = env::join(directory, "write-test");
+      QUORATE_RETURN_IF_ERROR(make_directories(files, probe));
+      QUORATE_RETURN_IF_ERROR(env::remove_all(files, probe));
+    }
+  }
+  return {};
+}
+
 }  // namespace
 
 // ---- The actor
@@ -113,6 +126,7 @@ Result<void> Member::discover() {
   }
   if (options_.self_heal && config_.is_first_start) {
     QUORATE_RETURN_IF_ERROR(check_ports(config_, env_));
+    QUORATE_RETURN_IF_ERROR(check_directories_are_writable(options_, env_.files()));
     applicant_ =
         std::make_unique<Applicant>(env_, actor_, log_, options_, config_, tls_.peer_layer());
     return ask_for_admission();

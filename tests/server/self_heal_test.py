@@ -58,6 +58,17 @@ def test_a_new_member_joins_only_with_the_same_token_and_not_after_its_removal(c
     assert cluster.id_of(b) is None
 
 
+def test_a_member_that_cannot_write_leaves_its_place_to_the_old_one(cluster):
+    _, _, c = cluster.start_new("abc", "--self-heal")
+    old_id = cluster.id_of(c)
+    c.stop()
+    c.flags.append("--data-dir=/proc/unmounted")
+    assert c.run_until_exit() == 1
+    c.flags.pop()
+    c.start()
+    assert cluster.id_of(c) == old_id
+
+
 def test_a_leader_without_the_flag_admits_no_member(cluster):
     _, _, c = cluster.start_new("abc")
     empty(c)
