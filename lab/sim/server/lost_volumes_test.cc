@@ -218,6 +218,27 @@ TEST_F(SelfHealing, TheClusterSurvivesAFailureWhileTheNewcomerCatchesUp) {
   EXPECT_TRUE(until_serving(3)) << log;
 }
 
+TEST_F(SelfHealing, TheLeaderKeepsCallingANewcomerAtWhoseAddressTheOldVolumeHasAnswered) {
+  found_three();
+  simenv::SimulatedDisk old_volume{0};
+  simenv::SimulatedDisk new_volume{0};
+  machine(3).kill();
+  old_volume.copy_from(machine(3).disk());
+  empty(3);
+  ASSERT_TRUE(world.run_until([&] { return machine(3).up(); }, std::chrono::minutes{1}));
+  machine(3).kill();  // before it has learned the addresses of the others
+  new_volume.copy_from(machine(3).disk());
+  shared.may_be_removed.insert("n3");
+  machine(3).disk().copy_from(old_volume);
+  start({3});
+  world.run_for(std::chrono::seconds{10});
+  EXPECT_THAT(shared.have_left, testing::ElementsAre("n3"));
+  machine(3).kill();
+  machine(3).disk().copy_from(new_volume);
+  start({3});
+  EXPECT_TRUE(until_serving(3)) << log;
+}
+
 TEST_F(SelfHealing, ASecondHostCannotTakeThePlaceOfARunningMember) {
   found_three();
   const NodeId old = backend(3).self();

@@ -227,9 +227,11 @@ void TcpPeerTransport::answered(NodeId peer, Channel channel, Duration round_tri
   }
 }
 
-// Removes a node if another member has taken over its address.
+// Removes a former member if another node has taken over its address. A present member stays,
+// because it may not know any address to which it could connect itself.
 void TcpPeerTransport::refused(NodeId peer, Channel /*channel*/, const net::HandshakeRefusal& why) {
-  if (why.reason == net::RefusalReason::kWrongNode && transport_.is_replaced(peer)) {
+  if (why.reason == net::RefusalReason::kWrongNode && retired_.contains(peer) &&
+      transport_.is_replaced(peer)) {
     traffic_.erase(peer);
     transport_.remove_peer(peer);
   }
