@@ -9,7 +9,7 @@ def pytest_terminal_summary(terminalreporter, config):
     """Writes build/accidents.md. With --record, a complete run also replaces the page of the guide."""
     rows = [value for outcome in ("passed", "failed") for report in terminalreporter.getreports(outcome)
             for name, value in report.user_properties if name == "row"]
-    paths = [ROOT / "build/accidents.md"] if rows else []
+    paths = [ROOT / "build/accidents.md"] if rows and not hasattr(config, "workerinput") else []
     if config.option.record and len(rows) == 2 * len(ACCIDENTS):
         paths.append(ROOT / "docs/server/accidents.md")
     for path in paths:

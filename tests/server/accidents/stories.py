@@ -177,9 +177,10 @@ def learners_disk_nearly_full(hosts):
 
 
 def fill_the_disk(hosts, member):
-    hosts.leave_free(member, 0)
-    write_megabytes(hosts.others(member)[0], 20)
-    hosts.wait(15)
+    for _ in range(8):  # both servers have reserved 64 MB for the log, and can free further space
+        hosts.leave_free(member, 0)
+        write_megabytes(hosts.others(member)[0], 10)
+    hosts.wait(10)
     hosts.leave_free(member, 10_000)
     if hosts.needs_a_person():
         hosts.replace(member)
@@ -187,13 +188,13 @@ def fill_the_disk(hosts, member):
 
 @accident("A follower's disk is full", "etcd-io/etcd#4220")
 def followers_disk_full(hosts):
-    """Another program fills the disk. Clients write 20 MB, and the space returns 15 s later."""
+    """Another program keeps the disk full while a client writes 80 MB. The space returns 10 s later."""
     fill_the_disk(hosts, hosts.found()[1])
 
 
 @accident("The leader's disk is full", "etcd-io/etcd#3068")
 def leaders_disk_full(hosts):
-    """Another program fills the disk. Clients write 20 MB, and the space returns 15 s later."""
+    """Another program keeps the disk full while a client writes 80 MB. The space returns 10 s later."""
     fill_the_disk(hosts, hosts.found()[0])
 
 
@@ -348,7 +349,7 @@ def first_host_loses_its_data(hosts):
 
 # ---- Lost majorities and backups
 
-@accident("Two of three volumes are deleted", "coreos/etcd-operator#1972", commands=13, self_heal=True)
+@accident("Two of three volumes are deleted", "coreos/etcd-operator#1972", commands=3, self_heal=True)
 def two_volumes_deleted(hosts):
     """Both followers start with their usual flags and empty directories."""
     leader, *followers = hosts.found()
