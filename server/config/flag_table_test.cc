@@ -192,9 +192,9 @@ TEST(EtcdSettings, CompactHashCheckEnablesTheComparisonOfTheMembers) {
   EXPECT_EQ(interval({gate, "--corrupt-check-time=2m"}), std::chrono::minutes{2});
 }
 
-TEST(EtcdSettings, TheHelpStatesTheDefaultTimingOfBothServers) {
-  EXPECT_THAT(serve_help(), HasSubstr("(etcd: 100); default: 50\n"));
-  EXPECT_THAT(serve_help(), testing::ContainsRegex("etcd: 1000[^\n]*; default: 250\n"));
+TEST(EtcdSettings, TheDefaultTimingIsThatOfEtcd) {
+  EXPECT_THAT(serve_help(), testing::ContainsRegex("--heartbeat-interval[^\n]*; default: 100\n"));
+  EXPECT_THAT(serve_help(), testing::ContainsRegex("--election-timeout[^\n]*; default: 1000\n"));
 }
 
 TEST(EtcdSettings, TheHelpTakesTheDefaultsFromTheOptions) {

@@ -230,6 +230,8 @@ class EventWaiterTest : public ::testing::Test {
                                   {"dial-timeout", 0, FlagKind::kDuration, "2m", ""},
                                   {"keepalive-time", 0, FlagKind::kDuration, "2m", ""},
                                   {"keepalive-timeout", 0, FlagKind::kDuration, "2m", ""},
+                                  {"max-request-bytes", 0, FlagKind::kNumber, "0", ""},
+                                  {"max-recv-bytes", 0, FlagKind::kNumber, "0", ""},
                                   {"cacert", 0, FlagKind::kText, "", ""},
                                   {"cert", 0, FlagKind::kText, "", ""},
                                   {"insecure-transport", 0, FlagKind::kBool, "true", ""}};
