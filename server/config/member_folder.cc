@@ -18,10 +18,17 @@ Result<std::string> origin_of(const std::string& node, env::Files& files) {
                      identity->cluster.value(), identity->incarnation.value());
 }
 
+// Returns an empty text if the file is missing or damaged. A damaged store must reach its repair.
+std::string recorded_origin(const std::string& store, env::Files& files) {
+  constexpr std::uint64_t kMaxOriginBytes = 4096;
+  const std::string text = env::read_all(files, origin_path(store), kMaxOriginBytes).value_or("");
+  return text.starts_with("member ") && text.ends_with('\n') ? text : "";
+}
+
 }  // namespace
 
 Result<void> record_origin(const std::string& store, const std::string& node, env::Files& files) {
-  if (files.exists(origin_path(store))) {
+  if (!recorded_origin(store, files).empty()) {
     return {};
   }
   const auto origin = origin_of(node, files);
@@ -31,15 +38,13 @@ Result<void> record_origin(const std::string& store, const std::string& node, en
 }
 
 Result<void> check_origin(const std::string& store, const std::string& node, env::Files& files) {
-  constexpr std::uint64_t kMaxOriginBytes = 4096;
-  if (!files.exists(origin_path(store))) {
+  const std::string recorded = recorded_origin(store, files);
+  if (recorded.empty()) {
     return {};
   }
-  const auto recorded = env::read_all(files, origin_path(store), kMaxOriginBytes);
-  QUORATE_RETURN_IF_ERROR(recorded);
   const auto origin = origin_of(node, files);
   QUORATE_RETURN_IF_ERROR(origin);
-  if (*recorded != *origin) {
+  if (recorded != *origin) {
     return invalid(fmt::format(
         "the store {} and the log {} have different origins. A restore must replace both the "
         "folder `member` and the contents of --wal-dir. To continue with this log instead, move "

@@ -186,6 +186,17 @@ def test_a_member_keeps_a_store_that_it_cannot_open_until_it_has_a_copy(cluster)
     assert_is_repaired(a, "cannot be opened", "v")
 
 
+def test_a_member_repairs_a_store_whose_files_are_all_zeroed(cluster):
+    a, _, _ = cluster.start_new("abc")
+    a.put("k", "v")
+    a.kill()
+    for path in a.data.glob("member/store/**/*"):
+        if path.is_file():
+            path.write_bytes(bytes(min(path.stat().st_size, 8192)))
+    a.start()
+    assert a.get("k") == "v"
+
+
 def test_the_only_member_does_not_touch_a_store_that_it_cannot_open(cluster):
     member = cluster.start_single()
     member.stop()
