@@ -1,7 +1,7 @@
 """Runs every shell command in README.md and docs/. Each page has its own folder, in which its commands run one by one.
 
 Ports are replaced by free ones. A command that runs for a long time is stopped after a second. It passes if it has not
-failed until then. The commands in LONG are not run, because CI and the nightly tests run them (tests/steps).
+failed until then. The commands in LONG take too long here. Except for the benchmark, CI or the nightly tests run them (tests/steps).
 """
 
 import os
@@ -22,7 +22,7 @@ ELSEWHERE = ("docs/library/tutorial.md", "docs/library/c-abi.md")
 # tests/server/guide_test.py runs the commands that need several hosts.
 ELSEWHERE += tuple(f"docs/server/{page}.md" for page in PAGES)
 LISTED = re.compile(r"(\./dev mutants|pytest)\b")
-LONG = re.compile(r"\./dev (fuzz|night|portable|test|transcripts)\b")
+LONG = re.compile(r"\./dev (bench(?= chart)|fuzz|night|portable|test|transcripts)\b")
 CLIENT = re.compile(r"^(etcdctl|quorate ctl|quorate top) ", re.M)
 # When a server has printed one of these lines, it has created its directory and can be restarted.
 BEGUN = re.compile(b"ready to serve client requests|cannot connect to")
