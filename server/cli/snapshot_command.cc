@@ -1,7 +1,6 @@
-// The subcommand `quorate snapshot`: checks a snapshot that a client has saved, or restores a data
-// directory from it.
+// The subcommand `quorate snapshot`: checks a snapshot, restores a data directory from it, or
+// extracts one from the directory of a stopped member.
 #include "server/cli/snapshot_command.h"
-#include "server/tools/migrate/directory.h"
 
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
@@ -18,6 +17,8 @@
 #include "server/tools/ctl/output.h"
 #include "server/tools/ctl/progress_line.h"
 #include "server/tools/ctl/text_helpers.h"
+#include "server/tools/migrate/directory.h"
+#include "server/tools/migrate/extraction.h"
 
 namespace quorate::cli {
 namespace {
@@ -25,6 +26,11 @@ namespace {
 struct StatusArguments {
   std::string file;
   std::string form = "simple";
+};
+
+struct ExtractArguments {
+  migrate::MemberPaths paths;
+  std::string file;
 };
 
 int print(const StatusArguments& words) {
@@ -69,6 +75,46 @@ int restore(server::RestoreOptions options) {
               hex_of_number(restored->member.value()).c_str(),
               hex_of_number(restored->cluster.value()).c_str());
   std::puts("Only Quorate can use this directory.");
+  return 0;
+}
+
+void warn_about(const migrate::Extracted& extracted) {
+  fmt::print(
+      stderr,
+      "WARNING: the snapshot lacks the writes that this member has not received, even if they\n"
+      "were acknowledged. Its last writes may be ones that the cluster has never committed.\n"
+      "If other members remain, use the one with the highest term, and then the highest index.\n");
+  if (!extracted.store_damage.empty()) {
+    fmt::print(
+        stderr,
+        "WARNING: the store is damaged, so the Raft snapshot and the log were used instead: {}\n",
+        extracted.store_damage);
+  }
+  if (!extracted.has_whole_log) {
+    fmt::print(
+        stderr,
+        "WARNING: the log is damaged or outdated, so the snapshot may also lack writes that this\n"
+        "member has received. `quorate log verify` shows the damage.\n");
+  }
+  if (extracted.has_corrupt_alarm) {
+    fmt::print(stderr,
+               "WARNING: the alarm CORRUPT is active, so this member may have wrong data.\n");
+  }
+}
+
+int extract(const ExtractArguments& arguments) {
+  rpc::silence_protobuf_log();
+  env::PosixFiles files;
+  const auto extracted =
+      migrate::extract_snapshot(files, arguments.paths, arguments.file, ctl::ProgressLine{});
+  if (!extracted) {
+    return print_error("quorate snapshot", extracted.error());
+  }
+  warn_about(*extracted);
+  fmt::print(
+      "extracted revision {} with {} {} into {}; its last log entry has term {} and index {}\n",
+      extracted->revision, extracted->keys, extracted->keys == 1 ? "key" : "keys", arguments.file,
+      extracted->last.term.value(), extracted->last.index.value());
   return 0;
 }
 
@@ -118,6 +164,21 @@ void add_restore(CLI::App& command, int& exit_code) {
   subcommand->callback([options, &exit_code] { exit_code = restore(*options); });
 }
 
+void add_extract(CLI::App& command, int& exit_code) {
+  CLI::App* subcommand = command.add_subcommand(
+      "extract", "Write a snapshot of a stopped member, without a majority; it may lack writes");
+  auto arguments = std::make_shared<ExtractArguments>();
+  subcommand
+      ->add_option("DATA_DIR", arguments->paths.data_dir,
+                   "The member's --data-dir, which is only read")
+      ->required();
+  subcommand->add_option("FILE", arguments->file, "The snapshot to create")->required();
+  subcommand->add_option("--wal-dir", arguments->paths.wal_dir, "The member's --wal-dir, if any");
+  subcommand->footer(
+      "Exit code 0: the file is written. 1: it is not. 2: a directory does not exist.");
+  subcommand->callback([arguments, &exit_code] { exit_code = extract(*arguments); });
+}
+
 }  // namespace
 
 Result<std::string> status_text(const server::SnapshotStatus& status, std::string_view form) {
@@ -152,8 +213,8 @@ Result<std::string> status_text(const server::SnapshotStatus& status, std::strin
 }
 
 void add_snapshot_command(CLI::App& app, int& exit_code) {
-  CLI::App* command =
-      app.add_subcommand("snapshot", "Check a snapshot that a client saved, or restore it");
+  CLI::App* command = app.add_subcommand(
+      "snapshot", "Check or restore a snapshot, or extract one from a stopped member");
   command->require_subcommand(1);
   command->footer(
       "Save one with `etcdctl snapshot save FILE`.\n"
@@ -161,6 +222,7 @@ void add_snapshot_command(CLI::App& app, int& exit_code) {
       "exist.");
   add_status(*command, exit_code);
   add_restore(*command, exit_code);
+  add_extract(*command, exit_code);
 }
 
 }  // namespace quorate::cli

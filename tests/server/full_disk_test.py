@@ -132,3 +132,24 @@ def test_a_restore_reports_a_full_disk_and_leaves_nothing(cluster, folder, disk)
     output_of(*member.restore_command(folder / "snapshot"))
     member.start()
     assert member.get("last") == "write"
+
+
+def test_a_snapshot_is_extracted_from_a_read_only_disk_but_not_onto_a_full_one(quorate, cluster, folder, disk):
+    member = cluster.start_single()
+    put_large_value(member)
+    member.call("maintenance/defragment")  # writes the key to a table
+    put_large_value(member)
+    member.kill()
+    output_of("mount", "--options-mode=ignore", "-o", "remount,ro", disk)
+    (small := folder / "small").mkdir()
+    output_of("mount", "-t", "tmpfs", "-o", "size=4k", "quorate-test", small)
+    try:
+        for size in "4k", "40k", "1m":  # too small for the copy of the store, for its first writes, and for the snapshot
+            resize(small, size)
+            done = run(quorate, "snapshot", "extract", disk, small / "saved.snap")
+            assert done.returncode == 1 and "the disk is full; make room" in done.stderr, (size, done.stderr)
+            assert not list(small.iterdir())
+        resize(small, "4m")
+        assert "revision 3 with 1 key" in output_of(quorate, "snapshot", "extract", disk, small / "saved.snap")
+    finally:
+        output_of("umount", small)

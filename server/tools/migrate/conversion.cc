@@ -9,7 +9,6 @@
 
 #include "server/auth/sha256.h"
 #include "server/backup_format/content_summary.h"
-#include "server/backup_format/snapshot_writer.h"
 #include "server/cluster/membership_rules.h"
 #include "server/config/server_config.h"
 #include "server/tools/backup/snapshot_restore.h"
@@ -158,7 +157,15 @@ Result<ExportedData> export_store(kv::Store& store, migrationpb::Plan plan, env:
   QUORATE_RETURN_IF_ERROR(content);
   plan.set_content(*content);
   const std::vector<migrationpb::Member> members{plan.members().begin(), plan.members().end()};
-  server::SnapshotWriter writer{*view, {buckets_of_new_cluster(members), trailer_of(plan)}};
+  const auto bytes =
+      write_snapshot(*view, {buckets_of_new_cluster(members), trailer_of(plan)}, out, progress);
+  QUORATE_RETURN_IF_ERROR(bytes);
+  return ExportedData{std::move(plan), *bytes};
+}
+
+Result<std::uint64_t> write_snapshot(const kv::StoreView& view, server::SnapshotExtras extras,
+                                     env::File& out, const server::OnProgress& progress) {
+  server::SnapshotWriter writer{view, std::move(extras)};
   std::string piece;
   for (std::uint64_t at = 0; !writer.done(); at += piece.size()) {
     QUORATE_RETURN_IF_ERROR(writer.next(piece));
@@ -168,7 +175,7 @@ Result<ExportedData> export_store(kv::Store& store, migrationpb::Plan plan, env:
     }
   }
   QUORATE_RETURN_IF_ERROR(out.sync());
-  return ExportedData{std::move(plan), writer.bytes()};
+  return writer.bytes();
 }
 
 Result<ExportedData> read_exported(const SourceFile& exported) {

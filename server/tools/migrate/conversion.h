@@ -13,6 +13,7 @@
 #include "base/result.h"
 #include "env/env.h"
 #include "server/backup_format/snapshot_reader.h"
+#include "server/backup_format/snapshot_writer.h"
 #include "server/store/store.h"
 #include "server/tools/migrate/directory.h"
 
@@ -40,6 +41,10 @@ Result<ExportedData> export_database(const SourceFile& database, migrationpb::Pl
                                      env::File& out, const server::OnProgress& progress);
 Result<ExportedData> export_store(kv::Store& store, migrationpb::Plan plan, env::File& out,
                                   const server::OnProgress& progress);
+
+// Writes the view as a snapshot, and syncs the file. Returns the size of the database in it.
+Result<std::uint64_t> write_snapshot(const kv::StoreView& view, server::SnapshotExtras extras,
+                                     env::File& out, const server::OnProgress& progress);
 
 Result<ExportedData> read_exported(const SourceFile& exported);
 

@@ -23,19 +23,20 @@ constexpr std::string_view kEtcdBlocker =
     "Quorate has put this text here, so that etcd cannot start with stale or no data.\n"
     "Do not delete it. To return to etcd, see `quorate migrate --help`.\n";
 
-// A lock of flock(2), which bbolt uses. Files::lock() takes another kind of lock.
-class BoltLock final : public env::FileLock {
+// The lock that a reader of the program's files holds. Unlike Files::lock(), it needs no permission
+// to write.
+class ReaderLock final : public env::FileLock {
  public:
-  explicit BoltLock(int descriptor) : descriptor_(descriptor) {}
-  ~BoltLock() override { ::close(descriptor_); }
+  explicit ReaderLock(int descriptor) : descriptor_(descriptor) {}
+  ~ReaderLock() override { ::close(descriptor_); }
 
-  static Result<std::unique_ptr<env::FileLock>> take(const std::string& path) {
+  static Result<std::unique_ptr<env::FileLock>> take(Program program, const std::string& path) {
     const int descriptor = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
     std::unique_ptr<env::FileLock> lock;
     if (descriptor >= 0) {
-      lock = std::make_unique<BoltLock>(descriptor);
+      lock = std::make_unique<ReaderLock>(descriptor);
     }
-    if (!lock || ::flock(descriptor, LOCK_EX | LOCK_NB) != 0) {
+    if (!lock || !try_lock(program, descriptor)) {
       return Error{errno == EWOULDBLOCK ? ErrorCode::kInvalid : ErrorCode::kIo,
                    fmt::format("cannot lock {}: {}", path, std::strerror(errno))};
     }
@@ -43,6 +44,16 @@ class BoltLock final : public env::FileLock {
   }
 
  private:
+  // bbolt locks with flock(2), and Quorate with fcntl(2). The two kinds do not exclude each other.
+  static bool try_lock(Program program, int descriptor) {
+    if (program == migrationpb::ETCD) {
+      return ::flock(descriptor, LOCK_EX | LOCK_NB) == 0;
+    }
+    struct flock whole{};
+    whole.l_type = F_RDLCK;
+    return ::fcntl(descriptor, F_OFD_SETLK, &whole) == 0;
+  }
+
   int descriptor_;
 };
 
@@ -131,13 +142,20 @@ Result<void> block_etcd(env::Files& files, const MemberPaths& paths) {
 }
 
 Result<std::unique_ptr<env::FileLock>> lock_out(Program program, env::Files& files,
-                                                const MemberPaths& paths) {
+                                                const MemberPaths& paths, Access access) {
   if (program == migrationpb::QUORATE && !files.exists(paths.quorate_node())) {
     return invalid(fmt::format("the log of {} is not in {}; give the member's --wal-dir",
                                paths.data_dir, paths.quorate_node()));
   }
-  auto lock = program == migrationpb::ETCD ? BoltLock::take(paths.etcd_database())
-                                           : files.lock(env::join(paths.quorate_node(), "lock"));
+  const std::string node_lock = env::join(paths.quorate_node(), "lock");
+  Result<std::unique_ptr<env::FileLock>> lock = std::make_unique<env::FileLock>();
+  if (program == migrationpb::ETCD) {
+    lock = ReaderLock::take(program, paths.etcd_database());
+  } else if (access == Access::kWrite) {
+    lock = files.lock(node_lock);
+  } else if (files.exists(node_lock)) {
+    lock = ReaderLock::take(program, node_lock);
+  }
   if (!lock && lock.error().code == ErrorCode::kInvalid) {
     return invalid(fmt::format("{} is in use; stop {} first", paths.data_dir, name_of(program)));
   }

@@ -13,6 +13,7 @@
 // crash, each function can be called again.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
@@ -52,9 +53,12 @@ bool has_data_of(Program program, env::Files& files, const MemberPaths& paths);
 // Makes etcd fail to start with this directory of Quorate, in which it would otherwise begin with
 // an empty store. Never replaces a database.
 Result<void> block_etcd(env::Files& files, const MemberPaths& paths);
-// Takes the lock that the running program would hold. Requires: `files` are the real files.
+enum class Access : std::uint8_t { kRead, kWrite };
+// Takes the lock that the running program would hold. With kRead, it creates no file, and works in
+// a read-only directory. Requires: `files` are the real files.
 Result<std::unique_ptr<env::FileLock>> lock_out(Program program, env::Files& files,
-                                                const MemberPaths& paths);
+                                                const MemberPaths& paths,
+                                                Access access = Access::kWrite);
 // Returns nullopt if the directory has no journal.
 Result<std::optional<Journal>> read_journal(env::Files& files, const std::string& data_dir);
 

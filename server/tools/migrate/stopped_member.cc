@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "env/posix/files.h"
 #include "runtime/workers/applied_state.h"
 #include "server/cluster/cluster_backend.h"
 #include "server/cluster/member_attributes.h"
@@ -70,9 +71,12 @@ class UnchangedFiles final : public env::Files {
   env::Files& files_;
 };
 
-// RocksDB never changes a table, so a hard link is a sufficient copy of it.
+// RocksDB never changes a table, so a link is a sufficient copy of it. Unlike a hard link, a
+// symbolic one works across file systems, and does not change the inode of the table.
 Result<void> copy_store(const std::string& from, const std::string& to) {
   namespace fs = std::filesystem;
+  constexpr std::uint64_t kMaxFileBytes = std::uint64_t{1} << 30U;
+  env::PosixFiles files;
   try {
     fs::create_directories(to);
     for (const fs::directory_entry& entry : fs::recursive_directory_iterator{from}) {
@@ -80,13 +84,17 @@ Result<void> copy_store(const std::string& from, const std::string& to) {
       if (entry.is_directory()) {
         fs::create_directory(copy);
       } else if (copy.extension() == ".sst") {
-        fs::create_hard_link(entry, copy);
+        fs::create_symlink(fs::absolute(entry), copy);
       } else {
-        fs::copy_file(entry, copy);
+        // fs::copy_file() would report a full disk as an I/O error.
+        const auto content = env::read_all(files, entry.path(), kMaxFileBytes);
+        QUORATE_RETURN_IF_ERROR(content);
+        QUORATE_RETURN_IF_ERROR(env::write_all(files, copy, *content));
       }
     }
   } catch (const fs::filesystem_error& error) {
-    return Error{ErrorCode::kIo, error.what()};
+    const bool is_full = error.code() == std::errc::no_space_on_device;
+    return Error{is_full ? ErrorCode::kExhausted : ErrorCode::kIo, error.what()};
   }
   return {};
 }
@@ -101,6 +109,17 @@ Error damaged_log(const MemberPaths& paths) {
 }  // namespace
 
 Result<StoppedMember> StoppedMember::open(env::Files& files, const MemberPaths& paths) {
+  auto member = open_despite_losses(files, paths);
+  QUORATE_RETURN_IF_ERROR(member);
+  if (member->has_unknown_losses_) {
+    return damaged_log(paths);
+  }
+  QUORATE_RETURN_IF_ERROR(member->log_->recover(kStoreGroup, 0));  // reads all configurations
+  return member;
+}
+
+Result<StoppedMember> StoppedMember::open_despite_losses(env::Files& files,
+                                                         const MemberPaths& paths) {
   StoppedMember member;
   member.files_ = std::make_unique<UnchangedFiles>(files);
   member.paths_ = paths;
@@ -112,11 +131,9 @@ Result<StoppedMember> StoppedMember::open(env::Files& files, const MemberPaths& 
   QUORATE_RETURN_IF_ERROR(directory);
   auto opened = wal::Wal::open(*member.files_, std::move(*directory), {});
   QUORATE_RETURN_IF_ERROR(opened);
-  if (!opened->unknown.empty()) {
-    return damaged_log(paths);
-  }
+  member.has_unknown_losses_ = !opened->unknown.empty();
   member.log_ = std::move(opened->wal);
-  auto group = member.log_->recover(kStoreGroup, 0);
+  auto group = member.log_->outline(kStoreGroup);
   QUORATE_RETURN_IF_ERROR(group);
   member.group_ = std::move(*group);
   return member;
@@ -136,10 +153,18 @@ MemberState StoppedMember::state() const {
 }
 
 Result<std::unique_ptr<kv::Store>> StoppedMember::complete_store(const std::string& scratch) {
-  if (files_->exists(paths_.quorate_store())) {
+  auto replayed = replay(scratch, ReplayFrom::kStore);
+  QUORATE_RETURN_IF_ERROR(replayed);
+  if (!replayed->has_whole_log) {
+    return damaged_log(paths_);
+  }
+  return std::move(replayed->store);
+}
+
+Result<ReplayedStore> StoppedMember::replay(const std::string& scratch, ReplayFrom from) {
+  if (from == ReplayFrom::kStore && files_->exists(paths_.quorate_store())) {
     QUORATE_RETURN_IF_ERROR(copy_store(paths_.quorate_store(), scratch));
   }
-
   auto store = std::make_unique<kv::Store>(server::engine_for_restore(scratch));
   const auto position = store->open();
   QUORATE_RETURN_IF_ERROR(position);
@@ -147,38 +172,58 @@ Result<std::unique_ptr<kv::Store>> StoppedMember::complete_store(const std::stri
   QUORATE_RETURN_IF_ERROR(applied);
   if (group_.snapshot && applied->last.index < group_.base.index) {
     applied = *group_.snapshot;
-    wal::SnapshotStore snapshots{*files_, log_->directory().snapshots()};
-    QUORATE_RETURN_IF_ERROR(snapshots.verify(kStoreGroup, applied->last));
-    QUORATE_RETURN_IF_ERROR(store->restore(snapshots.files_of(kStoreGroup, applied->last), ""));
+    QUORATE_RETURN_IF_ERROR(install_snapshot(*store, scratch));
   }
   configuration_ = applied->configuration;
   if (group_.snapshot && applied->last.index == Index{}) {
     configuration_ = group_.snapshot->configuration;  // the members with which the cluster began
   }
-  QUORATE_RETURN_IF_ERROR(apply_log(*store, applied->last.index));
-  return store;
+  ReplayedStore replayed{std::move(store), applied->last};
+  QUORATE_RETURN_IF_ERROR(apply_log(replayed));
+  return replayed;
 }
 
-Result<void> StoppedMember::apply_log(kv::Store& store, Index after) {
+// Installs a copy, because the store would create hard links to the snapshot's own files.
+Result<void> StoppedMember::install_snapshot(kv::Store& store, const std::string& scratch) {
+  wal::SnapshotStore snapshots{*files_, log_->directory().snapshots()};
+  if (const auto verified = snapshots.verify(kStoreGroup, group_.snapshot->last); !verified) {
+    // With --wal-dir, a member deletes old entries without writing a snapshot.
+    return invalid(
+        fmt::format("the log begins after entry {}, and the Raft snapshot of the earlier entries "
+                    "cannot be read: {}",
+                    group_.base.index.value(), verified.error().message));
+  }
+  const std::string copy = env::join(scratch, "raft-snapshot");
+  QUORATE_RETURN_IF_ERROR(copy_store(snapshots.files_of(kStoreGroup, group_.snapshot->last), copy));
+  return store.restore(copy, "");
+}
+
+Result<void> StoppedMember::apply_log(ReplayedStore& replayed) {
   constexpr std::uint64_t kBatchBytes = std::uint64_t{4} << 20U;
-  while (after < group_.last) {
-    const auto read = log_->read(kStoreGroup, after.next(), group_.last, kBatchBytes);
+  LogPosition& last = replayed.last;
+  // A damaged or outdated log can lack the store's last entry. Its later entries are then stale.
+  if (log_->term_at(kStoreGroup, last.index) != last.term) {
+    return {};
+  }
+  while (last.index < group_.last) {
+    const auto read = log_->read(kStoreGroup, last.index.next(), group_.last, kBatchBytes);
     QUORATE_RETURN_IF_ERROR(read);
-    if (read->lost) {
-      return damaged_log(paths_);
-    }
     for (const Entry& entry : read->entries) {
       if (entry.kind == EntryKind::kCommand) {
         // A batch of many commands could have changes that do not fit into memory.
         const std::string_view command = entry.payload.text();
         std::vector<kv::StoreOutcome> outcomes;
-        QUORATE_RETURN_IF_ERROR(store.execute_batch({&command, 1}, "", outcomes));
+        QUORATE_RETURN_IF_ERROR(replayed.store->execute_batch({&command, 1}, "", outcomes));
       } else if (entry.kind == EntryKind::kConfiguration) {
         configuration_ = Configuration::decode(entry.payload).value();
       }
-      after = entry.index;
+      last = entry.position();
+    }
+    if (read->lost) {
+      return {};
     }
   }
+  replayed.has_whole_log = !has_unknown_losses_;
   return {};
 }
 

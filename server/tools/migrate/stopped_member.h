@@ -1,6 +1,7 @@
 // StoppedMember: reads the log and the store of a member of Quorate without changing their files.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <vector>
@@ -14,15 +15,30 @@
 
 namespace quorate::migrate {
 
+// The data to which the log is applied. A log that still has its first entry needs no Raft
+// snapshot.
+enum class ReplayFrom : std::uint8_t { kStore, kRaftSnapshot };
+
+struct ReplayedStore {
+  std::unique_ptr<kv::Store> store;
+  LogPosition last;            // the last entry that the store contains
+  bool has_whole_log = false;  // false if damage to the log may hide later entries
+};
+
 class StoppedMember {
  public:
   // Takes no lock. Fails if the log has lost entries.
   static Result<StoppedMember> open(env::Files& files, const MemberPaths& paths);
+  // Does the same, but accepts a log that has lost entries.
+  static Result<StoppedMember> open_despite_losses(env::Files& files, const MemberPaths& paths);
 
   [[nodiscard]] ClusterId cluster() const { return log_->directory().identity().cluster; }
   [[nodiscard]] MemberState state() const;
-  // Copies the store into the new folder `scratch`, mostly with hard links, and applies the rest of
-  // the log to it. This includes entries that are not committed, as after an election.
+  // Copies the data into the new folder `scratch`, mostly with symbolic links, and applies the log
+  // to it, up to its first lost entry. The log does not record which entries are committed, so this
+  // includes uncommitted ones, as after an election.
+  Result<ReplayedStore> replay(const std::string& scratch, ReplayFrom from);
+  // Returns the result of replay() for the store. Fails if an entry is lost.
   Result<std::unique_ptr<kv::Store>> complete_store(const std::string& scratch);
   // Returns the members of the last configuration in the log. Requires: complete_store() has
   // returned `store`.
@@ -30,12 +46,14 @@ class StoppedMember {
 
  private:
   StoppedMember() = default;
-  Result<void> apply_log(kv::Store& store, Index after);
+  Result<void> install_snapshot(kv::Store& store, const std::string& scratch);
+  Result<void> apply_log(ReplayedStore& replayed);
 
   std::unique_ptr<env::Files> files_;
   MemberPaths paths_;
   std::unique_ptr<wal::Wal> log_;
-  wal::RecoveredGroup group_;
+  bool has_unknown_losses_ = false;
+  wal::GroupOutline group_;
   Configuration configuration_;
 };
 

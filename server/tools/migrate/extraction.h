@@ -1,0 +1,31 @@
+// Writes an ordinary snapshot from the files of a stopped member, which stay unchanged. This needs
+// no majority, so the snapshot contains only what this member has received.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+
+#include "base/result.h"
+#include "env/files.h"
+#include "quorate/types.h"
+#include "server/backup_format/progress.h"
+#include "server/tools/migrate/directory.h"
+
+namespace quorate::migrate {
+
+struct Extracted {
+  std::int64_t revision = 0;
+  std::size_t keys = 0;
+  LogPosition last;            // the last entry that the snapshot contains
+  bool has_whole_log = false;  // false if damage to the log may hide later entries
+  bool has_corrupt_alarm = false;
+  std::string store_damage = {};  // why the Raft snapshot was used instead of the store, or empty
+};
+
+// Creates `file`, which is complete and durable when it gets its name. Until then, the temporary
+// files are in the folder `file`.part. Requires: `files` are the real files.
+Result<Extracted> extract_snapshot(env::Files& files, const MemberPaths& paths,
+                                   const std::string& file, const server::OnProgress& progress);
+
+}  // namespace quorate::migrate

@@ -1,0 +1,189 @@
+"""Tests `quorate snapshot extract`. full_disk_test.py tests it with a read-only disk and a full one."""
+
+import hashlib
+import re
+import shutil
+
+import pytest
+
+from harness import encoded, output_of, run, until
+from lib.rot import change_a_byte
+
+ALL_KEYS = {"key": encoded("\0"), "range_end": encoded("\0")}
+MARK = "abcdefghijklmnopqrstuvwxyz"  # a text that compression does not change
+
+
+def fingerprint(*folders):
+    """Returns the content of each file, and the time of the last change to each inode, which also reveals temporary links."""
+    return {path: (path.stat().st_ctime_ns, path.is_file() and hashlib.sha256(path.read_bytes()).digest())
+            for folder in folders for path in (folder, *folder.rglob("*"))}
+
+
+def content(member):
+    found = member.call("kv/range", **ALL_KEYS)
+    return {"revision": found["header"]["revision"], "keys": found.get("kvs"),
+            "hash of the history": member.call("maintenance/hashkv")["hash"],
+            "leases": member.call("lease/leases").get("leases"), "roles": member.call("auth/role/list").get("roles")}
+
+
+def log_contains(member, text):
+    return any(text.encode() in path.read_bytes() for path in member.data.glob("member/node/log/*"))
+
+
+@pytest.fixture
+def file(folder):
+    return folder / "extracted.snap"
+
+
+@pytest.fixture
+def extract(quorate, file):
+    """Runs the command, checks that it has changed nothing and left nothing behind, and returns the CompletedProcess."""
+    def run_command(data, wal=None):
+        folders = [data, wal] if wal else [data]
+        before = fingerprint(*folders)
+        done = run(quorate, "snapshot", "extract", data, file, *([f"--wal-dir={wal}"] if wal else []))
+        assert fingerprint(*folders) == before
+        assert list(file.parent.glob(f"{file.name}*")) == ([file] if done.returncode == 0 else []), done.stderr
+        return done
+
+    return run_command
+
+
+@pytest.fixture
+def restore(cluster, file):
+    """Starts and returns a new member with the extracted snapshot."""
+    def start(program=cluster.program):
+        member, = cluster.define([f"restored{len(cluster.members)}"], "--heartbeat-interval=20", "--election-timeout=100")
+        member.program = program
+        output_of(*member.restore_command(file))
+        member.start()
+        return member
+
+    return start
+
+
+def test_a_killed_member_gives_what_its_cluster_has_answered(etcd, cluster, file, extract, restore):
+    a, *_ = cluster.start_new("abc")
+    a.call("lease/grant", ID=7, TTL=600)
+    for i in range(60):
+        a.put(f"k{i % 25}", str(i), lease=7 * (i % 2))
+        if i == 30:
+            a.call("maintenance/defragment")  # the store has the earlier writes, and only the log has the later ones
+    a.call("kv/deleterange", key=encoded("k1"), range_end=encoded("k2"))
+    a.call("kv/compaction", revision=40)
+    a.call("auth/role/add", name="reader")
+    a.put("last", MARK)
+    expected = content(a)
+    until(lambda: log_contains(a, MARK))  # the other members can commit an entry before this one has written it
+    cluster.kill()
+
+    done = extract(a.data)
+    assert done.stdout.startswith(f"extracted revision {expected['revision']} with {len(expected['keys'])} keys")
+    assert "lacks the writes" in done.stderr and done.stderr.count("WARNING") == 1
+    assert file.stat().st_mode & 0o777 == 0o600
+    assert content(restore()) == expected
+    assert content(restore(etcd)) == expected
+
+
+def test_a_restored_member_gives_its_raft_snapshot_and_its_log(cluster, file, extract, restore):
+    first = cluster.start_single()
+    first.put("k", "1")
+    first.etcdctl("snapshot", "save", file)
+    second = restore()
+    second.put("k", "2")
+    expected = content(second)
+    second.kill()
+    file.unlink()
+    shutil.rmtree(second.data / "member/store")
+    (second.data / "member/node/lock").unlink()
+    assert extract(second.data).stderr.count("WARNING") == 1
+    assert content(restore()) == expected
+
+
+def test_the_log_replaces_a_damaged_store_as_long_as_it_has_all_entries(quorate, cluster, folder, file, extract, restore):
+    member = cluster.start_single(f"--wal-dir={folder}/wal")
+    member.put("k", MARK)
+    member.call("maintenance/defragment")
+    expected = content(member)
+    member.kill()
+    shutil.copytree(member.data, folder / "copy")
+    assert change_a_byte(folder / "copy", MARK.encode())
+    done = extract(folder / "copy", folder / "wal")
+    assert "the store is damaged" in done.stderr and f"{folder}/copy/member/store" in done.stderr and ".part" not in done.stderr
+    assert content(restore()) == expected
+    file.unlink()
+
+    member.start()
+
+    def write_and_find_deleted_entries():
+        for _ in range(40):
+            member.put("large", "v" * 1_000_000)
+        return re.search(r"begins after [1-9]", run(quorate, "log", "dump", folder / "wal").stdout)
+
+    assert any(write_and_find_deleted_entries() for _ in range(25))
+    member.stop()
+    assert extract(member.data, folder / "wal").stderr.count("WARNING") == 1
+    file.unlink()
+    (member.data / "member/store/live").write_text("damaged")
+    done = extract(member.data, folder / "wal")
+    assert done.returncode == 1 and "the store is damaged" in done.stderr and "use another member or a backup" in done.stderr
+
+
+def test_a_snapshot_ends_before_a_damaged_entry(cluster, extract, restore):
+    member = cluster.start_single()
+    member.put("k", "1")
+    expected = content(member)
+    for value in MARK, *"23456":  # damage at the end of the log could also be a torn write
+        member.put("k", value)
+    member.kill()
+    assert change_a_byte(member.data / "member/node/log", MARK.encode())
+    assert "the log is damaged" in extract(member.data).stderr
+    assert content(restore()) == expected
+
+
+def test_a_store_that_is_ahead_of_its_log_is_used_alone(cluster, folder, extract, restore):
+    member = cluster.start_single(f"--wal-dir={folder}/wal")
+    member.stop()
+    shutil.copytree(folder / "wal", folder / "old-wal")
+    member.start()
+    member.put("k", "1")
+    member.call("maintenance/defragment")
+    expected = content(member)
+    member.stop()
+    assert "the log is damaged or outdated" in extract(member.data, folder / "old-wal").stderr
+    assert content(restore()) == expected
+
+
+def test_the_alarm_corrupt_causes_a_warning(cluster, extract):
+    member = cluster.start_single()
+    member.call("maintenance/alarm", action="ACTIVATE", alarm="CORRUPT", memberID=1)
+    member.kill()
+    done = extract(member.data)
+    assert done.returncode == 0 and "the alarm CORRUPT is active" in done.stderr
+
+
+def test_wrong_arguments_are_explained(quorate, etcd, cluster, folder, file):
+    def error_of(data, target=file, *flags):
+        done = run(quorate, "snapshot", "extract", data, target, *flags)
+        assert done.returncode in (1, 2) and not list(folder.rglob("*.snap")), done.stderr
+        return done.stderr
+
+    of_etcd, = cluster.define("e", "--heartbeat-interval=20", "--election-timeout=100")
+    of_etcd.program = etcd
+    of_etcd.start()
+    member = cluster.start_single(wal := f"--wal-dir={folder}/wal")
+    assert "is in use; stop Quorate first" in error_of(member.data, file, wal)
+    cluster.kill()
+    assert "is a data directory of etcd" in error_of(of_etcd.data)
+    assert "No such file" in error_of(folder / "missing")
+    assert "contains no data of Quorate" in error_of(member.data / "member")
+    assert "give the member's --wal-dir" in error_of(member.data)
+    assert "No such file" in error_of(member.data, folder / "missing/x.snap", wal)
+    for inside in member.data / "x.snap", folder / "wal/node/x.snap":
+        assert "must stay unchanged" in error_of(member.data, inside, wal)
+    for name in "old", "other.part":
+        (folder / name).write_text("precious")
+        assert f"{name} already exists" in error_of(member.data, folder / name.removesuffix(".part"), wal)
+        assert (folder / name).read_text() == "precious"
+    (member.data / "member/store/rejected").touch()
+    assert "has rejected its store" in error_of(member.data, file, wal)
