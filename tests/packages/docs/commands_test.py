@@ -1,7 +1,8 @@
 """Runs every shell command in README.md and docs/. Each page has its own folder, in which its commands run one by one.
 
 Ports are replaced by free ones. A command that runs for a long time is stopped after a second. It passes if it has not
-failed until then. The commands in LONG take too long here. Except for the benchmark, CI or the nightly tests run them (tests/steps).
+failed until then. The commands in LONG take too long here. Except for the benchmark, CI or the nightly tests run them
+(tests/steps).
 """
 
 import os
