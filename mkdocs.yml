@@ -64,6 +64,7 @@ nav:
           - server/attacks.md
       - Evaluate:
           - server/differences.md
+          - Accidents: server/accidents.md
           - server/limits.md
           - server/performance.md
   - Library:

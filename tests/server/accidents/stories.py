@@ -259,10 +259,13 @@ def damaged_store_of_the_leader(hosts):
     write_megabytes(leader, 150)
     hosts.wait(5)
     leader, *_ = hosts.leader_first()
+    healthy, = (each for each in hosts.members if each not in (leader, follower))
     flip_a_bit(hosts.store_of(leader), MARK)
     hosts.start(follower)
     hosts.wait(10)
     if hosts.needs_a_person():
+        hosts.note("`move-leader`")  # otherwise, the new follower would receive the damaged value again
+        ask(leader, "maintenance/transfer-leadership", targetID=healthy.status()["header"]["member_id"])
         for member in [each for each in (follower, leader) if not hosts.observer.has_the_data(each)]:
             hosts.replace(member)
 
