@@ -56,6 +56,10 @@ class Context {
   client::ClusterClient& client();
   // Creates a client for a single endpoint, to be used with log_in_and_call().
   std::unique_ptr<client::ClusterClient> client_of(const std::string& endpoint);
+  // Creates a client that has not logged in yet.
+  std::unique_ptr<client::ClusterClient> make_client(const std::vector<std::string>& endpoints);
+  // Logs in if --user is given.
+  rpc::Status log_in(client::ClusterClient& client);
 
   // Sends a unary request and parses the response. `timeout` replaces --command-timeout.
   rpc::Status try_call(client::ClusterClient& client, const char* path,
@@ -85,8 +89,6 @@ class Context {
 
  private:
   client::ClientOptions options(const std::vector<std::string>& endpoints) const;
-  std::unique_ptr<client::ClusterClient> make_client(const std::vector<std::string>& endpoints);
-  rpc::Status log_in(client::ClusterClient& client);
   rpc::Status authenticate(client::ClusterClient& client, Duration timeout);
 
   env::Env& env_;

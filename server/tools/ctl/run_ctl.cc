@@ -92,30 +92,30 @@ std::string command_lines(const std::vector<CtlCommand>& commands, std::string_v
   return out;
 }
 
-std::string help_of_all(const std::vector<CtlCommand>& commands, std::string_view group) {
-  std::string out = "quorate ctl sends requests to Quorate or etcd, like etcdctl.\n\n";
-  out += fmt::format(
-      "  quorate ctl [flags] <command> ...\n\n"
-      "{}\n"
+std::string help_of_all(const CommandSet& program, std::string_view group) {
+  return fmt::format(
+      "{0} {1}.\n\n"
+      "  {0} [flags] <command> ...\n\n"
+      "{2}\n"
       "Flags of all commands:\n"
-      "{}\n"
+      "{3}\n"
       "Each can also be set as an environment variable: --endpoints is\n"
       "QUORATE_CTL_ENDPOINTS or ETCDCTL_ENDPOINTS.\n"
-      "`quorate ctl <command> --help` describes a command.\n",
-      command_lines(commands, group), flag_lines(common_flags()));
-  return out;
+      "`{0} <command> --help` describes a command.\n",
+      program.name, program.purpose, command_lines(program.commands, group),
+      flag_lines(common_flags()));
 }
 
-std::string help_of(const CtlCommand& command) {
+std::string help_of(const CommandSet& program, const CtlCommand& command) {
   std::string out =
-      fmt::format("quorate ctl {} {}\n\n{}.\n", command.words, command.usage, command.summary);
+      fmt::format("{} {} {}\n\n{}.\n", program.name, command.words, command.usage, command.summary);
   if (!command.more.empty()) {
     out += fmt::format("\n{}", command.more);
   }
   if (!command.flags.empty()) {
     out += "\n" + flag_lines(command.flags);
   }
-  return fmt::format("{}\n`quorate ctl --help` lists the flags of all commands.\n", out);
+  return fmt::format("{}\n`{} --help` lists the flags of all commands.\n", out, program.name);
 }
 
 // ---- Finding the command
@@ -189,15 +189,15 @@ int refuse_flags(const Error& why, const std::string& of) {
   return kExitError;
 }
 
-int print_help_or_error(const std::vector<CtlCommand>& commands, const ParsedCommand& parsed) {
+int print_help_or_error(const CommandSet& program, const ParsedCommand& parsed) {
   if (parsed.unknown.empty() || parsed.unknown == "help") {
-    std::cout << help_of_all(commands, parsed.group);
+    std::cout << help_of_all(program, parsed.group);
     return 0;
   }
-  const std::string of =
-      parsed.group.empty() ? "quorate ctl" : fmt::format("quorate ctl {}", parsed.group);
+  const std::string of = parsed.group.empty() ? std::string{program.name}
+                                              : fmt::format("{} {}", program.name, parsed.group);
   // The unknown word may be the value of a misspelled flag. In this case, report the flag.
-  if (const auto known = flags::expect_flags(parsed.words, flags_of(commands)); !known) {
+  if (const auto known = flags::expect_flags(parsed.words, flags_of(program.commands)); !known) {
     return refuse_flags(known.error(), of);
   }
   std::cerr << "Error: unknown command " << in_quotes(parsed.unknown) << " for " << in_quotes(of)
@@ -240,25 +240,32 @@ void check_argument_count(const Context& context, std::size_t minimum, std::size
   }
 }
 
-int run(const std::vector<std::string>& words, const Environment& environment) {
-  const std::vector<CtlCommand> commands = all_commands();
-  const ParsedCommand parsed = find_command(commands, words);
+const CommandSet& ctl_command_set() {
+  static const CommandSet kCommands{
+      "quorate ctl", "sends requests to Quorate or etcd, like etcdctl", all_commands()};
+  return kCommands;
+}
+
+int run(const std::vector<std::string>& words, const Environment& environment,
+        const CommandSet& program) {
+  const ParsedCommand parsed = find_command(program.commands, words);
   if (parsed.command == nullptr) {
-    return print_help_or_error(commands, parsed);
+    return print_help_or_error(program, parsed);
   }
   const std::vector<Flag> flags = flags_of({*parsed.command});
   std::vector<std::string> warnings;
   const auto arguments =
       parse_arguments(parsed.words, flags, common_flags(), environment, warnings);
   if (!arguments) {
-    return refuse_flags(arguments.error(), fmt::format("quorate ctl {}", parsed.command->words));
+    return refuse_flags(arguments.error(),
+                        fmt::format("{} {}", program.name, parsed.command->words));
   }
   if (arguments->on("help")) {
-    std::cout << help_of(*parsed.command);
+    std::cout << help_of(program, *parsed.command);
     return 0;
   }
   for (const std::string& warning : warnings) {
-    std::cerr << "quorate ctl: " << warning << '\n';
+    std::cerr << program.name << ": " << warning << '\n';
   }
   return execute_command(*parsed.command, arguments.value());
 }
