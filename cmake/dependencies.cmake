@@ -23,6 +23,7 @@ if(QUORATE_TOOLS)
   find_package(ZLIB REQUIRED)
   quorate_find_library(nghttp2 nghttp2/nghttp2.h)
   quorate_find_library(crypt crypt.h)
+  quorate_find_library(zstd zstd.h)
   find_library(QUORATE_JEMALLOC_LIBRARY jemalloc)  # optional
 
   find_package(RocksDB REQUIRED)

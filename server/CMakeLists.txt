@@ -39,10 +39,14 @@ quorate_module(migrate
   LINK absl::strings nlohmann_json::nlohmann_json)
 quorate_module(grpc_client FOLDERS tools/grpc_client DEPS server_http server_grpc server_proto env base)
 quorate_module(ctl FOLDERS tools/ctl DEPS flags grpc_client server_proto env_tls env_posix env base)
+quorate_module(continuous_backup
+  FOLDERS tools/continuous_backup
+  DEPS ctl grpc_client server server_log server_http server_proto store wire env base
+  LINK quorate_zstd absl::time)
 
 quorate_module(cli
   FOLDERS cli
-  DEPS migrate member ctl server server_log server_http server_grpc store_rocks flags
+  DEPS continuous_backup migrate member ctl server server_log server_http server_grpc store_rocks flags
        library runtime wal env_tls env_posix env raft wire base
   LINK CLI11::CLI11)
 quorate_binary(quorate cli/main.cc cli)

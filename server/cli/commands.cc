@@ -15,6 +15,7 @@
 #endif
 
 #include "server/cli/run_server.h"
+#include "server/tools/continuous_backup/backup_commands.h"
 #include "server/tools/ctl/run_ctl.h"
 
 namespace quorate::cli {
@@ -33,16 +34,18 @@ void add_serve_command(CLI::App& app, int& exit_code) {
 
 // Passes `first` and the raw arguments to ctl::run(), because CLI11 cannot parse all forms of
 // etcdctl's flags, and because some commands need the position of `--`.
-void pass_to_ctl(CLI::App* command, const std::vector<std::string>& first, int& exit_code) {
+void pass_to_ctl(CLI::App* command, const std::vector<std::string>& first, int& exit_code,
+                 const ctl::CommandSet& (*program)() = ctl::ctl_command_set) {
   command->prefix_command();
   command->set_help_flag();
-  command->callback([command, first, &exit_code] {
+  command->callback([command, first, program, &exit_code] {
     std::vector<std::string> words = command->remaining();
     words.insert(words.begin(), first.begin(), first.end());
-    exit_code = ctl::run(words, [](const std::string& name) {
+    const auto variable = [](const std::string& name) {
       const char* value = std::getenv(name.c_str());
       return value != nullptr ? std::optional<std::string>{value} : std::nullopt;
-    });
+    };
+    exit_code = ctl::run(words, variable, program());
   });
 }
 
@@ -51,6 +54,11 @@ void add_ctl_command(CLI::App& app, int& exit_code) {
               exit_code);
   pass_to_ctl(app.add_subcommand("top", "Show the members, the health and the load of a cluster"),
               {"top"}, exit_code);
+}
+
+void add_backup_command(CLI::App& app, int& exit_code) {
+  pass_to_ctl(app.add_subcommand("backup", "Record every revision, and restore any moment"), {},
+              exit_code, backup::backup_command_set);
 }
 
 // Prints the versions of the loaded libraries that store the data or handle bytes from the network.
@@ -92,6 +100,7 @@ const Program& quorate_program() {
               add_log_command,
               add_serve_command,
               add_ctl_command,
+              add_backup_command,
               add_snapshot_command,
               add_migrate_command,
               add_members_command,

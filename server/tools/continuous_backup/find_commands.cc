@@ -1,0 +1,244 @@
+// `quorate backup list`, `changes` and `deletions`: the commands with which an operator finds the
+// moment to restore.
+#include <algorithm>
+#include <iostream>
+
+#include <absl/strings/escaping.h>
+#include <absl/strings/str_join.h>
+#include <absl/strings/str_replace.h>
+#include <fmt/format.h>
+
+#include "base/text.h"
+#include "server/tools/continuous_backup/backup_commands.h"
+#include "server/tools/continuous_backup/deletion_bursts.h"
+#include "server/tools/ctl/progress_line.h"
+#include "server/tools/ctl/text_helpers.h"
+
+namespace quorate::backup {
+namespace {
+
+bool prints_json(ctl::Context& context) { return context.output().format == ctl::Format::kJson; }
+
+// ---- list
+
+std::string cluster_id_of(env::Files& files, const History& history) {
+  for (const SnapshotFile& snapshot : history.snapshots) {
+    const auto header = read_snapshot_header(files, snapshot);
+    if (header) {
+      return hex_of_number(header->sample().cluster_id());
+    }
+    warn(header.error().message);
+  }
+  return "unknown";
+}
+
+std::string history_as_json(const History& history, const std::string& cluster_id) {
+  std::vector<std::string> intervals;
+  for (const Interval& interval : history.intervals) {
+    intervals.push_back(
+        fmt::format(R"({{"first_revision":{},"last_revision":{},"from":"{}","to":"{}"}})",
+                    interval.first_revision, interval.last_revision, describe(interval.from),
+                    describe(interval.to)));
+  }
+  return fmt::format(R"({{"history":"{}","cluster_id":"{}","intervals":[{}]}})", history.name,
+                     cluster_id, absl::StrJoin(intervals, ","));
+}
+
+std::string history_as_text(const History& history, const std::string& cluster_id) {
+  std::string text = fmt::format("{} (cluster {})\n", history.name, cluster_id);
+  const Interval* previous = nullptr;
+  for (const Interval& interval : history.intervals) {
+    if (previous != nullptr) {
+      text +=
+          fmt::format("  gap         {} to {}\n", describe(previous->to), describe(interval.from));
+    }
+    text += fmt::format("  restorable  {} to {}  revisions {} to {}\n", describe(interval.from),
+                        describe(interval.to), interval.first_revision, interval.last_revision);
+    previous = &interval;
+  }
+  return previous == nullptr ? text + "  nothing is restorable, because it has no snapshot\n"
+                             : text;
+}
+
+int run_list(ctl::Context& context) {
+  ctl::check_argument_count(context, 1, 1, "list expects one argument: the folder");
+  const auto format = prints_json(context) ? history_as_json : history_as_text;
+  std::vector<std::string> parts;
+  for (const History& history : read_backup(context)) {
+    std::ranges::for_each(flaws_of(history), warn);
+    parts.push_back(format(history, cluster_id_of(context.env().files(), history)));
+  }
+  context.output().write(prints_json(context) ? fmt::format("[{}]\n", absl::StrJoin(parts, ","))
+                                              : absl::StrJoin(parts, ""));
+  return 0;
+}
+
+// ---- changes and deletions
+
+using OnChange = std::function<void(const History&, const kv::KeyChange&, Time)>;
+
+// Visits the changes that the arguments select, and calls `on_end` after each interval.
+void visit_selected_changes(ctl::Context& context, const server::OnProgress& progress,
+                            const OnChange& on_change,
+                            const std::function<void(const History&)>& on_end) {
+  ctl::check_argument_count(context, 1, 2, "give the folder, and optionally a prefix");
+  const std::string prefix = context.words().size() > 1 ? context.words()[1] : "";
+  const Moment from = moment_in(context, "from");
+  const Moment to = moment_in(context, "to");
+  const std::vector<History> histories = selected_histories(context, read_backup(context));
+  const Interval* previous = nullptr;
+  for (const Place& place : value_or_fail(find_places(histories, from, to))) {
+    const Interval& interval = *place.interval;
+    if (previous != nullptr || from.is_before(interval.first_revision + 1, interval.from)) {
+      warn(
+          fmt::format("a recording of {} begins at {}; the changes just before revision {} are "
+                      "unknown",
+                      place.history->name, describe(interval.from), interval.first_revision + 1));
+    }
+    previous = &interval;
+    Reached reached{interval.revision_before(from)};
+    const auto visit = [&](const kv::KeyChange& change, Time time) -> Result<void> {
+      if (change.key.starts_with(prefix) && !from.is_after(change.revision.main, time)) {
+        on_change(*place.history, change, time);
+      }
+      return {};
+    };
+    succeed_or_fail(read_changes(context.env().files(), interval, to, reached, {visit}, progress));
+    on_end(*place.history);
+  }
+}
+
+std::string change_as_json(const History& history, const kv::KeyChange& change, Time time,
+                           bool with_value) {
+  std::string json =
+      fmt::format(R"({{"history":"{}","time":"{}","revision":{},"type":"{}","key":"{}")",
+                  history.name, describe(time), change.revision.main,
+                  change.tombstone ? "DELETE" : "PUT", absl::Base64Escape(std::string{change.key}));
+  if (!change.tombstone) {
+    json += fmt::format(R"(,"create_revision":{},"version":{},"lease":{},"value_size":{})",
+                        change.create_revision, change.version, change.lease, change.value_size);
+  }
+  if (!change.tombstone && with_value) {
+    json += fmt::format(R"(,"value":"{}")", absl::Base64Escape(std::string{change.value}));
+  }
+  return json + "}";
+}
+
+std::string change_as_text(const History& /*history*/, const kv::KeyChange& change, Time time,
+                           bool with_value) {
+  std::string text = fmt::format("{}  {}  {:6}  {}", describe(time), change.revision.main,
+                                 change.tombstone ? "DELETE" : "PUT", printable(change.key));
+  if (!change.tombstone) {
+    text += "  " + (with_value ? printable(change.value) : ctl::human_bytes(change.value_size));
+  }
+  return change.lease == 0 ? text : fmt::format("{}  lease {:016x}", text, change.lease);
+}
+
+int run_changes(ctl::Context& context) {
+  const auto format = prints_json(context) ? change_as_json : change_as_text;
+  const bool with_values = context.arguments().on("values");
+  visit_selected_changes(
+      context, {},
+      [&](const History& history, const kv::KeyChange& change, Time time) {
+        if (!(std::cout << format(history, change, time, with_values) << '\n')) {
+          throw ctl::CommandError{ctl::kExitIo, "the output cannot be written"};
+        }
+      },
+      [](const History& /*history*/) { std::cout.flush(); });
+  return 0;
+}
+
+// Returns the text as one word of a shell, which any key can be in bash.
+std::string shell_word(const std::string& text) {
+  if (text.empty() || printable(text) == text) {
+    const bool is_plain = !text.empty() && text.find_first_of("!#$&'()*;<>?[\\]`{|}~") == text.npos;
+    return is_plain ? text : "'" + absl::StrReplaceAll(text, {{"'", "'\\''"}}) + "'";
+  }
+  return "$'" + absl::CEscape(text) + "'";
+}
+
+std::string burst_as_json(const std::string& /*folder*/, const History& history,
+                          const Burst& burst) {
+  return fmt::format(
+      R"({{"history":"{}","from":"{}","to":"{}","first_revision":{},"last_revision":{},)"
+      R"("deletions":{},"prefix":"{}"}})"
+      "\n",
+      history.name, describe(burst.from), describe(burst.to), burst.first_revision,
+      burst.last_revision, burst.deletions, absl::Base64Escape(burst.common_prefix));
+}
+
+std::string burst_as_text(const std::string& folder, const History& history, const Burst& burst) {
+  constexpr std::size_t kShownFolders = 5;
+  const std::string pace =
+      burst.to == burst.from ? "at once" : "within " + ctl::human_duration(burst.to - burst.from);
+  std::string text =
+      fmt::format("{}: {} keys were deleted {}\n", describe(burst.from), burst.deletions, pace);
+  std::vector<std::pair<std::string, std::int64_t>> folders{burst.folders.begin(),
+                                                            burst.folders.end()};
+  std::ranges::stable_sort(folders, std::greater{}, [](const auto& each) { return each.second; });
+  folders.resize(std::min(folders.size(), kShownFolders));
+  for (const auto& [name, count] : folders) {
+    text += fmt::format("  {:>8}  {}\n", count, name.empty() ? "(no folder)" : printable(name));
+  }
+  return text + fmt::format("  quorate backup undo {} {} --from {} --to {} --history {}\n",
+                            shell_word(folder), shell_word(burst.common_prefix),
+                            burst.first_revision, burst.last_revision, history.name);
+}
+
+int run_deletions(ctl::Context& context) {
+  const auto format = prints_json(context) ? burst_as_json : burst_as_text;
+  const std::int64_t at_least = context.arguments().number("at-least");
+  BurstFinder finder{at_least};
+  bool has_found = false;
+  visit_selected_changes(
+      context, ctl::ProgressLine{},
+      [&](const History& /*history*/, const kv::KeyChange& change, Time time) {
+        finder.add(change, time);
+      },
+      [&](const History& history) {
+        for (const Burst& burst : finder.finish()) {
+          context.output().write(format(context.words()[0], history, burst));
+          has_found = true;
+        }
+      });
+  if (!has_found && !prints_json(context)) {
+    context.output().write(
+        fmt::format("The number of keys never fell by {} or more. `quorate backup changes` shows "
+                    "single deletions.\n",
+                    at_least));
+  }
+  return 0;
+}
+
+}  // namespace
+
+ctl::CtlCommand list_command() {
+  return {"list", "<folder>", "List the restorable intervals and the gaps", {}, run_list};
+}
+
+ctl::CtlCommand changes_command() {
+  return {"changes",
+          "<folder> [prefix]",
+          "Show the recorded changes",
+          {kFromFlag,
+           kToFlag,
+           kHistoryFlag,
+           {"values", 0, ctl::FlagKind::kBool, "false", "Show the values instead of their sizes"}},
+          run_changes,
+          kMomentHelp};
+}
+
+ctl::CtlCommand deletions_command() {
+  return {"deletions",
+          "<folder> [prefix]",
+          "Point out mass deletions",
+          {kFromFlag,
+           kToFlag,
+           kHistoryFlag,
+           {"at-least", 0, ctl::FlagKind::kNumber, "20",
+            "Report where the number of keys falls by this many"}},
+          run_deletions,
+          kMomentHelp};
+}
+
+}  // namespace quorate::backup

@@ -1,0 +1,111 @@
+// Recorder: the program behind `quorate backup run` (adr/0035-continuous-backup.md).
+//
+//     connect -> read the folder -> compare -> record changes, and take snapshots beside them
+//                                      |
+//                                      +-> take a snapshot after a gap, or for a new history
+//
+// After every failure, the recorder begins again at `connect`, with the next endpoint. It then
+// reads its position from the folder, exactly as after a crash.
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "server/log/logger.h"
+#include "server/proto/watch.pb.h"
+#include "server/tools/continuous_backup/change_log.h"
+#include "server/tools/continuous_backup/continuity.h"
+#include "server/tools/continuous_backup/snapshot_job.h"
+
+namespace quorate::backup {
+
+struct RecorderOptions {
+  std::string folder;
+  Duration retention{};
+  Duration snapshot_interval{};
+  Duration file_interval{};  // a file is finished this long after its first change
+};
+
+// The values of the metrics. Any thread may read them.
+struct RecorderStatus {
+  std::atomic<Time> complete_until;
+  std::atomic<std::int64_t> revision;
+  std::atomic<Time> last_snapshot;
+  std::atomic<bool> is_snapshot_failing;
+  std::atomic<Time> last_new_history;
+  std::atomic<Time> last_gap;
+  std::atomic<std::uint64_t> folder_bytes;
+};
+
+class Recorder {
+ public:
+  // `queue` receives the signals that end run().
+  Recorder(ctl::Context& context, RecorderOptions options,
+           std::shared_ptr<client::CallEventQueue> queue, server::Logger& log);
+
+  // Creates and locks the folder. Fails if another recorder uses it.
+  Result<void> lock_folder();
+  void run();
+  [[nodiscard]] const RecorderStatus& status() const { return status_; }
+
+ private:
+  struct Session;
+  static constexpr Duration kFirstSnapshotRetryPause = std::chrono::milliseconds{500};
+
+  // ---- Connecting
+  Result<void> follow(const std::string& endpoint);
+  Result<Continuity> resume(Connection& connection, const std::string& endpoint,
+                            const History& history);
+  Result<void> begin_interval(Connection& connection, const Continuity& continuity);
+
+  // ---- Recording
+  Result<void> record(Session& session);
+  Result<void> receive(Session& session, const client::CallEvent& event);
+  Result<void> write_changes(Session& session);
+  Result<void> probe(Session& session);
+  Result<void> finish_file_if_due(Session& session);
+  static Result<void> finish_file(Session& session);
+
+  // ---- Snapshots
+  Result<void> advance_snapshot(Session& session);
+  [[nodiscard]] bool is_snapshot_due(const ClusterStatus& cluster) const;
+  Result<std::unique_ptr<SnapshotJob>> start_snapshot(Connection& connection);
+  Result<TakenSnapshot> end_snapshot(SnapshotJob& job);
+  Result<void> publish(TakenSnapshot& snapshot, const History& history);
+
+  // ---- The folder
+  Result<void> recover_folder();
+  Result<void> expire_files();
+  Result<void> read_finished_files();
+  [[nodiscard]] const History* current_history() const;
+
+  // Returns the next event of a call, or nullopt after the timeout or a signal.
+  std::optional<client::CallEvent> next_event(Duration timeout);
+  void wait_until(Instant time);
+
+  ctl::Context& context_;
+  env::Env& env_;
+  const RecorderOptions options_;
+  const std::shared_ptr<client::CallEventQueue> queue_;
+  server::Logger& log_;
+  RecorderStatus status_;
+  std::unique_ptr<env::FileLock> lock_;
+  bool is_stopping_ = false;
+
+  std::vector<History> histories_;  // without the open file
+  bool has_written_ = false;        // a file may be open
+  Instant next_expiry_;
+  std::optional<recordingpb::SnapshotHeader> last_snapshot_;  // nullopt if it is unreadable
+  Instant snapshot_started_;
+  Instant next_snapshot_allowed_;
+  Duration snapshot_retry_pause_ = kFirstSnapshotRetryPause;
+  std::int64_t unwatchable_revision_ = 0;  // the member refuses to send it
+  std::set<std::int64_t> leases_without_ttl_;
+  std::set<std::string> reported_errors_;  // since the last recording began
+};
+
+}  // namespace quorate::backup

@@ -1,0 +1,54 @@
+// SnapshotJob: downloads, checks and compresses a snapshot in its own thread, so that the recorder
+// can continue to record changes.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <future>
+#include <memory>
+#include <string>
+
+#include "server/tools/continuous_backup/continuity.h"
+#include "server/tools/continuous_backup/snapshot_file.h"
+
+namespace quorate::backup {
+
+// A complete snapshot that is not yet part of a history.
+struct TakenSnapshot {
+  recordingpb::SnapshotHeader header;
+  std::unique_ptr<TemporaryFile> file;
+  std::int64_t raised_to = 0;  // the revision to which a restore has raised the cluster, or 0
+};
+
+class SnapshotJob {
+ public:
+  // Requires: the member of `client` has just answered `probe` and `status`.
+  SnapshotJob(env::Env& env, client::ClusterClient& client, std::string folder, const Probe& probe,
+              const ClusterStatus& status);
+  // Cancels the job, and waits for its thread.
+  ~SnapshotJob() { cancelled_ = true; }
+  SnapshotJob(const SnapshotJob&) = delete;
+  SnapshotJob& operator=(const SnapshotJob&) = delete;
+
+  [[nodiscard]] bool is_done() const {
+    return result_.wait_for(Duration{0}) == std::future_status::ready;
+  }
+  // Requires: is_done(), and this is the first call.
+  Result<TakenSnapshot> take_result() { return result_.get(); }
+
+ private:
+  Result<TakenSnapshot> run(const Probe& probe, const ClusterStatus& status);
+  Result<Time> download(TemporaryFile& to);
+  Result<void> examine(const std::string& path, TakenSnapshot& taken);
+
+  env::Env& env_;
+  client::ClusterClient& client_;
+  const std::string folder_;
+  std::atomic<bool> cancelled_ = false;
+  std::future<Result<TakenSnapshot>> result_;  // declared last, because it waits for the thread
+};
+
+// Deletes the temporary files that a killed job has left.
+Result<void> remove_unfinished_snapshot(env::Files& files, const std::string& folder);
+
+}  // namespace quorate::backup
