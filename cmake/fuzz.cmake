@@ -88,4 +88,8 @@ function(quorate_fuzz_targets)
   list(FILTER snapshot_sources EXCLUDE REGEX "_test\\.cc$")
   quorate_fuzz(snapshot SEALED SOURCES ${snapshot_sources} server/auth/sha256.cc server/grpc/protobuf_log.cc
     MESSAGES mvcc auth_model storage LINK quorate_store fuzz_disk absl::strings OpenSSL::Crypto)
+  set(changes_sources changes_file.cc moment.cc sample.cc snapshot_file.cc zstd_frames.cc)
+  list(TRANSFORM changes_sources PREPEND server/tools/continuous_backup/)
+  quorate_fuzz(changes SOURCES ${changes_sources} server/grpc/protobuf_log.cc
+    MESSAGES mvcc storage recording LINK fuzz_disk quorate_zstd absl::flat_hash_map absl::strings absl::time)
 endfunction()
