@@ -15,7 +15,6 @@ import json
 import re
 import shutil
 import ssl
-import textwrap
 import threading
 import time
 
@@ -33,7 +32,12 @@ pytestmark = pytest.mark.night
 BAD_VALUES = {"replicas=0": "replicas", "replicas=three": "replicas", "replicaCount=3": "replicaCount",
               "storage.size=8m": "size", "storage.folder=..": "folder", "auth.password=secret": "password",
               "image.repository=": "Set image.repository", "extraArgs={--data-dir=/tmp}": "Remove --data-dir",
-              "extraArgs={--force-new-cluster}": "Remove --force-new-cluster"}
+              "extraArgs={--force-new-cluster}": "Remove --force-new-cluster", "backup.retention=7d": "retention",
+              "restore.enabled=true,restore.at=5": "Set storage.folder",
+              "restore.enabled=true,storage.folder=new": "either restore.at or",
+              "restore.enabled=true,storage.folder=new,restore.at=5,restore.snapshot=a.db": "either restore.at or",
+              "restore.enabled=true,storage.folder=new,restore.at=10m": "a fixed moment"}
+REVISION_BUMP = 1_000_000_000
 
 
 def get(words):
@@ -68,7 +72,13 @@ class Release:
         return self.helm("upgrade --reuse-values", *settings, check=check)
 
     def pods(self):
-        return get(f"pods -l app.kubernetes.io/instance={self.name}")["items"]
+        """Returns the pods of the members."""
+        return get(f"pods -l app.kubernetes.io/instance={self.name},app.kubernetes.io/name=quorate")["items"]
+
+    def objects(self, *settings):
+        """Returns the objects that the chart renders, by their kind and name."""
+        rendered = yaml.safe_load_all(self.helm("template", *settings))
+        return {(each["kind"], each["metadata"]["name"]): each for each in rendered if each}
 
     def containers(self):
         """Returns the id of the container of each pod, which changes with each restart."""
@@ -76,6 +86,30 @@ class Release:
 
     def etcdctl(self, number, words, check=True):
         return kubectl(f"exec {self.name}-{number} -- etcdctl --command-timeout=60s --dial-timeout=60s {words}", check=check)
+
+    def put(self, key, value):
+        """Writes a key, and returns the new revision."""
+        return json.loads(self.etcdctl(0, f"put {key} {value} -w json"))["header"]["revision"]
+
+    def values_of(self, key):
+        """Returns the value of a key at each member."""
+        return [self.etcdctl(number, f"get {key} --print-value-only").strip() for number in range(len(self.pods()))]
+
+    def backup(self, command, words="", **how):
+        return kubectl(f"exec -i {self.name}-backup-0 -- quorate backup {command} /backup/quorate {words}", **how)
+
+    def wait_for_backup(self, revision):
+        """Waits until the newest history of the backup has reached a revision, and returns all histories."""
+        def histories():
+            found = json.loads(text) if (text := self.backup("list", "-w json", check=False)).startswith("[") else []
+            return found and any(each["last_revision"] >= revision for each in found[-1]["intervals"]) and found
+        return poll(f"the backup has revision {revision}", histories)
+
+    def restore(self, verb, *settings):
+        """Turns the restore on as the guide does, and returns the output of Helm and of the Job."""
+        output = self.helm(f"{verb} --wait --wait-for-jobs --timeout=4m", "restore.enabled=true", *settings, check=False)
+        poll("the members are stopped", lambda: not self.pods())
+        return output + kubectl("logs -l app.kubernetes.io/name=quorate-restore --all-containers", check=False)
 
     def members(self):
         """Returns the id of each member by its name."""
@@ -103,7 +137,7 @@ class Release:
 
     def uninstall(self):
         execute("helm", "uninstall", "--ignore-not-found", self.name)
-        poll("the pods are deleted", lambda: not self.pods())
+        poll("the pods are deleted", lambda: not get(f"pods -l app.kubernetes.io/instance={self.name}")["items"])
 
     def curl(self, port, secret, *flags, path="/version"):
         """Sends a request to the first pod, with the certificate in a secret, or with none."""
@@ -206,12 +240,13 @@ def test_the_chart_is_valid_and_refuses_bad_values(release):
     for setting, expected in BAD_VALUES.items():
         check_refusal(release.helm("install", setting, check=False), expected)
     check_refusal(Release(release.host, release.chart, "x" * 45).helm("install", check=False), "52 characters")
+    check_refusal(Release(release.host, release.chart, "x" * 38).helm("install", "backup.enabled=true", check=False), "45 char")
 
 
 def test_the_network_policy_and_the_service_monitor_select_the_members(release):
     """The node has no program that acts on these objects, so this test only reads them."""
     settings = "networkPolicy.enabled=true", "serviceMonitor.enabled=true", "networkPolicy.metrics=null"
-    objects = {(each["kind"], each["metadata"]["name"]): each for each in yaml.safe_load_all(release.helm("template", *settings))}
+    objects = release.objects(*settings)
     policy, monitor, service = (objects[key] for key in (
         ("NetworkPolicy", "quorate"), ("ServiceMonitor", "quorate"), ("Service", "quorate-peers")))
     kubectl("create --dry-run=server -f -", input=json.dumps(policy))
@@ -222,6 +257,34 @@ def test_the_network_policy_and_the_service_monitor_select_the_members(release):
     assert sources == {2379: [{"podSelector": members}, {"podSelector": {}}], 2380: [{"podSelector": members}], 2381: []}
     assert monitor["spec"]["selector"]["matchLabels"] == service["metadata"]["labels"]
     assert monitor["spec"]["endpoints"][0]["port"] in [port["name"] for port in service["spec"]["ports"]]
+
+
+def test_the_recorder_reaches_the_members_and_is_not_taken_for_one(release):
+    objects = release.objects("backup.enabled=true", "networkPolicy.enabled=true", "networkPolicy.clients=null",
+                              "serviceMonitor.enabled=true")
+    members, recorder = ({"matchLabels": objects["StatefulSet", name]["spec"]["template"]["metadata"]["labels"]}
+                         for name in ("quorate", "quorate-backup"))
+    assert not members["matchLabels"].items() <= recorder["matchLabels"].items()
+    admitted = objects["NetworkPolicy", "quorate"]["spec"]["ingress"]
+    assert {"ports": [{"port": 2379}], "from": [{"podSelector": recorder}]} in admitted
+    policy, monitor, service = (objects[kind, "quorate-backup"] for kind in ("NetworkPolicy", "ServiceMonitor", "Service"))
+    kubectl("create --dry-run=server -f -", input=json.dumps(policy))
+    assert policy["spec"]["podSelector"] == recorder
+    assert {"ports": [{"port": 2379}], "to": [{"podSelector": members}]} in policy["spec"]["egress"]
+    assert monitor["spec"]["selector"]["matchLabels"] == service["metadata"]["labels"]
+    assert service["spec"]["selector"] == recorder["matchLabels"]
+    assert monitor["spec"]["endpoints"][0]["relabelings"][0]["replacement"] == "backup-quorate/default/quorate"
+
+
+def test_a_release_either_restores_or_runs_pods_whichever_tool_renders_it(release):
+    settings = "backup.enabled=true", "storage.folder=new", "restore.at=1000000007"
+    restoring, running = (release.objects(*settings, f"restore.enabled={each}") for each in ("true", "false"))
+    for objects, replicas in (restoring, [0, 0]), (running, [3, 1]):
+        assert [objects["StatefulSet", name]["spec"]["replicas"] for name in ("quorate", "quorate-backup")] == replicas
+        assert "helm.sh/hook" not in json.dumps(list(objects.values()))
+    assert sorted(kind for kind, _ in restoring.keys() - running.keys()) == ["Job", "PersistentVolumeClaim"]
+    assert "--at=1000000007" in json.dumps(list(restoring.values()))
+    assert '"restore"' not in json.dumps(list(running.values()))
 
 
 def check_disruption_budget():
@@ -323,22 +386,7 @@ def set_password(release, password):
     kubectl("apply -f -", input=json.dumps(secret))
 
 
-def restore(release, file):
-    """Follows the guide. `file` is a backup."""
-    create({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "backups"},
-            "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}})
-    image = release.pods()[0]["spec"]["containers"][0]["image"]
-    shutil.move(file, folder_of("backups") / "backup.db")
-    kubectl("delete statefulset quorate --cascade=foreground")
-    manifest = textwrap.dedent((ROOT / "docs/server/helm.md").read_text().split("```yaml\n")[-1].split("```")[0])
-    for number in range(3):
-        kubectl("create -f -", input=re.sub(r"REGISTRY\S+", image, manifest.replace("MEMBER", f"quorate-{number}")))
-        kubectl(f"wait pod/restore-quorate-{number} --for=jsonpath={{.status.phase}}=Succeeded --timeout=4m")
-        kubectl(f"delete pod restore-quorate-{number}")
-    release.upgrade("storage.folder=restored-1")
-
-
-def test_a_cluster_with_tls_and_a_password_survives_an_update_a_lost_volume_and_a_restore(release):
+def test_a_cluster_with_tls_and_a_password_survives_an_update_and_a_lost_volume(release):
     set_password(release, "first")
     release.helm("install", "tls.enabled=true", "auth.secretName=quorate-root", "networkPolicy.enabled=true")
     release.client_secret = "quorate-client-tls"
@@ -351,9 +399,6 @@ def test_a_cluster_with_tls_and_a_password_survives_an_update_a_lost_volume_and_
         assert "etcdserver" not in release.curl(2380, "quorate-client-tls", "--insecure")
         assert "user name is empty" in release.curl(2379, "quorate-client-tls", *trust, "--data", '{"key":"YQ=="}',
                                                     path="/v3/kv/range")
-        release.etcdctl(0, "put key saved")
-        release.etcdctl(0, "snapshot save /data/backup.db")
-        release.etcdctl(0, "put key changed")
 
         secrets, containers = [each["data"] for each in get("secrets -l app.kubernetes.io/name")["items"]], release.containers()
         set_password(release, "second")
@@ -367,13 +412,87 @@ def test_a_cluster_with_tls_and_a_password_survives_an_update_a_lost_volume_and_
         release.delete_volumes(2)
         writer.check("the loss of a volume", 3)
 
-    restore(release, folder_of("data-quorate-0") / "backup.db")
+
+def check_undo(release):
+    release.put("/app/key", "kept")
+    release.etcdctl(0, "del --prefix /app/")
+    release.wait_for_backup(release.put("other", "value"))
+    release.backup("undo", "/app/ --from 10m", input="yes\n")
+    assert release.values_of("/app/key") == ["kept"] * 3
+
+
+def test_the_backup_undoes_a_deletion_and_is_restored_only_once(release):
+    set_password(release, "first")
+    release.helm("install", "backup.enabled=true", "tls.enabled=true", "auth.secretName=quorate-root")
+    release.wait_for_rollout(3)
+    release.wait_for_backup(1)
+    check_undo(release)
+    saved = release.put("key", "saved")
+    last = release.put("key", "changed")
+    release.wait_for_backup(last)
+    release.backup("verify")
+    assert "quorate_backup_lag_seconds" in execute("curl", f"{get('pod quorate-backup-0')['status']['podIP']}:2381/metrics")
+
+    # A rollback gives up a restore that has failed.
+    output = release.restore("upgrade --reuse-values", "restore.at=2001-01-01T00:00:00Z", "storage.folder=restored-1")
+    assert "UPGRADE FAILED" in output and "2001-01-01" in output, output
+    execute("helm", "rollback", "quorate", "1")
+    release.wait_for_rollout(3)
+    assert release.values_of("key") == ["changed"] * 3
+
+    set_password(release, "second")
+    output = release.restore("upgrade --reuse-values", f"restore.at={saved}", "storage.folder=restored-1")
+    assert "restored revision" in output, output
+    check_refusal(release.upgrade("restore.enabled=false", "storage.folder=quorate", check=False), "Set storage.folder=restored-1")
+    release.upgrade("restore.enabled=false")
     release.wait_for_rollout(3)
     # The cluster has the data of the backup, and the password of the secret.
-    assert [release.etcdctl(number, "get key --print-value-only") for number in range(3)] == ["saved\n"] * 3
-    release.delete_volumes(1)
+    assert release.values_of("key") == ["saved"] * 3
+    revision = release.put("key", "later")
+    assert revision > last + REVISION_BUMP
+    assert "compacted" in release.etcdctl(0, f"get key --rev={saved}", check=False)
+    assert len(release.wait_for_backup(revision)) == 2
+    check_refusal(release.upgrade("restore.enabled=true", check=False), "Set storage.folder to a new name")
+
+    release.delete_volumes(0)
     release.wait_for_rollout(3)
-    assert release.etcdctl(1, "get key --print-value-only") == "saved\n"
+    kubectl("delete pods --all")
+    release.wait_for_rollout(3)
+    assert release.values_of("key") == ["later"] * 3
+
+    # Only the backup remains.
+    release.uninstall()
+    kubectl("delete pvc -l app.kubernetes.io/name=quorate")
+    output = release.restore("install", f"restore.at={revision}", "storage.folder=restored-2", "auth.secretName=quorate-root")
+    assert "restored revision" in output, output
+    release.upgrade("restore.enabled=false")
+    release.wait_for_rollout(3)
+    assert release.values_of("key") == ["later"] * 3
+
+
+def test_a_snapshot_fills_a_new_release_and_a_failed_restore_founds_no_empty_cluster(release):
+    release.helm("install", "replicas=1")
+    release.wait_for_rollout(1)
+    saved = release.put("key", "saved")
+    release.etcdctl(0, "snapshot save /data/saved.db")
+    create({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "files"},
+            "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}})
+    shutil.move(folder_of("data-quorate-0") / "saved.db", folder_of("files"))
+    release.uninstall()
+    kubectl("delete pvc data-quorate-0")
+
+    output = release.restore("install", "restore.claim=files", "restore.snapshot=missing.db", "storage.folder=restored-1")
+    assert "INSTALLATION FAILED" in output and "/backup/missing.db" in output, output
+    release.upgrade("restore.enabled=false")
+    for number in range(3):
+        release.wait_for_log(number, "founds none")
+
+    output = release.restore("upgrade --reuse-values", "restore.snapshot=saved.db", "storage.folder=restored-2")
+    assert "restored revision" in output, output
+    release.upgrade("restore.enabled=false")
+    release.wait_for_rollout(3)
+    assert release.values_of("key") == ["saved"] * 3
+    assert release.put("key", "later") > saved + REVISION_BUMP
 
 
 def test_with_one_own_ca_a_client_cannot_act_as_a_member(release, quorate):

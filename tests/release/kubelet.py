@@ -26,7 +26,7 @@ STATE = Path("/var/lib/node")
 VOLUMES = 40
 DNS_CACHE_SECONDS = 5
 CONTROLLERS = ("statefulset,endpoint,disruption,serviceaccount,garbagecollector,nodelifecycle,persistentvolume-binder,"
-               "pvc-protection")
+               "pvc-protection,job")
 CONTAINERD = f"""
 version = 2
 disabled_plugins = ["io.containerd.internal.v1.opt", "io.containerd.snapshotter.v1.aufs", "io.containerd.snapshotter.v1.btrfs",
@@ -134,7 +134,7 @@ def create_volumes():
         (STATE / f"volume-{number}").mkdir()
         on_node = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "Exists"}]}
         return {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": f"volume-{number}"},
-                "spec": {"capacity": {"storage": "8Gi"}, "accessModes": ["ReadWriteOnce"],
+                "spec": {"capacity": {"storage": "32Gi"}, "accessModes": ["ReadWriteOnce"],
                          "local": {"path": f"{STATE}/volume-{number}"},
                          "nodeAffinity": {"required": {"nodeSelectorTerms": [on_node]}}}}
     create(*map(volume, range(VOLUMES)))

@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from harness import until
+from harness import output_of, until
 from harness.certificates import LOCAL, Certificate
 
 pytestmark = pytest.mark.usefixtures("etcd")
@@ -56,6 +56,26 @@ def test_a_new_member_joins_only_with_the_same_token_and_not_after_its_removal(c
     b.launch()
     b.wait_for_log("an operator has removed the member at these peer URLs")
     assert cluster.id_of(b) is None
+
+
+def test_empty_members_found_no_cluster_and_join_one_that_is_restored(cluster, quorate):
+    """The Helm chart restores a backup in this way."""
+    old, = cluster.start_new("z")
+    old.put("key", "value")
+    old.etcdctl("snapshot", "save", cluster.folder / "snapshot")
+    old.stop()
+    a, b, c = cluster.define("abc", "--self-heal", "--initial-cluster-state=existing", "--initial-cluster-token=restored")
+    for member in a, b, c:
+        member.launch()
+    for member in a, b, c:
+        member.wait_for_log("founds none")
+    a.stop()
+    output_of(quorate, "snapshot", "restore", cluster.folder / "snapshot", "--name=a", f"--data-dir={a.data}",
+              f"--initial-advertise-peer-urls={a.peer_url}")
+    a.start()
+    for member in b, c:
+        member.wait_until_ready()
+        assert member.get("key") == "value"
 
 
 def test_a_member_that_cannot_write_leaves_its_place_to_the_old_one(cluster):

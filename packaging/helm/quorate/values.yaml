@@ -1,4 +1,4 @@
-# docs/server/helm.md explains how to install, resize and restore the cluster.
+# docs/server/helm.md explains how to install, resize, back up and restore the cluster.
 
 image:
   # Required: the repository to which you have copied the image.
@@ -18,8 +18,36 @@ storage:
   size: 8Gi
   # If this is empty, the volumes have the default storage class.
   className: ""
-  # The data directory on each volume. Change it only to start from a restored backup.
+  # The data directory on each volume. Each restore needs a new name, which you then keep. With
+  # another name than `quorate`, the members never found an empty cluster.
   folder: quorate
+
+# Records every change on a volume of its own, which remains after `helm uninstall`.
+backup:
+  enabled: false
+  # You can restore any moment within this time.
+  retention: 168h
+  # A StatefulSet cannot change the size and the storage class later.
+  size: 32Gi
+  className: ""
+  # Further flags of `quorate backup run`, such as --snapshot-interval=6h.
+  extraArgs: []
+  resources:
+    requests:
+      cpu: 50m
+      memory: 128Mi
+
+restore:
+  # Stops all members, and restores a backup into `storage.folder`. Turn this off to start them.
+  enabled: false
+  # The moment to restore: a revision, or a time such as 2026-12-30T18:23:22Z.
+  at: ""
+  # The history from `quorate backup list`, if several histories contain the revision.
+  history: ""
+  # Instead of `at`: the path of a snapshot on the volume, from `etcdctl snapshot save`.
+  snapshot: ""
+  # The claim of the volume with the backup. The default is that of this release.
+  claim: ""
 
 # The members always use TLS among themselves. Each secret has tls.crt, tls.key and ca.crt.
 tls:
@@ -75,7 +103,7 @@ podAnnotations: {}
 priorityClassName: ""
 nodeSelector: {}
 tolerations: []
-# If this is empty, the members prefer different nodes.
+# For the members. If this is empty, they prefer different nodes.
 affinity: {}
 # The generated certificate for clients also contains the names in this domain.
 clusterDomain: cluster.local

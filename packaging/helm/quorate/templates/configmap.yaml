@@ -13,5 +13,7 @@ metadata:
   labels: {{- include "quorate.labels" . | nindent 4 }}
   annotations:
     quorate/members: {{ quote .Values.replicas }}
+    quorate/folder: {{ quote .Values.storage.folder }}
+    quorate/restoring: {{ quote .Values.restore.enabled }}
 data:
   ETCD_INITIAL_CLUSTER: {{ join "," $members }}

@@ -1,8 +1,7 @@
 {{- $name := include "quorate.name" . }}
 {{- $domain := include "quorate.domain" . }}
 {{- $scheme := include "quorate.scheme" . }}
-{{- $tls := eq $scheme "https" }}
-{{- $repository := required "Set image.repository to the repository to which you have copied the image." .Values.image.repository -}}
+{{- $tls := eq $scheme "https" -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -12,7 +11,7 @@ metadata:
   annotations:
     quorate/members: {{ quote .Values.replicas }}
 spec:
-  replicas: {{ .Values.replicas }}
+  replicas: {{ ternary 0 .Values.replicas .Values.restore.enabled }}
   serviceName: {{ $name }}-peers
   # The first pod cannot become ready alone. An update still restarts one pod at a time.
   podManagementPolicy: Parallel
@@ -23,14 +22,7 @@ spec:
       labels: {{- include "quorate.labels" . | nindent 8 }}
       annotations: {{ toJson .Values.podAnnotations }}
     spec:
-      automountServiceAccountToken: false
-      # The server would take the variables of a service named quorate or etcd for its settings.
-      enableServiceLinks: false
-      securityContext: {{ toJson .Values.podSecurityContext }}
-      imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
-      priorityClassName: {{ toJson .Values.priorityClassName }}
-      nodeSelector: {{ toJson .Values.nodeSelector }}
-      tolerations: {{ toJson .Values.tolerations }}
+      {{- include "quorate.pod" . | nindent 6 }}
       {{- if .Values.affinity }}
       affinity: {{ toJson .Values.affinity }}
       {{- else }}
@@ -45,7 +37,7 @@ spec:
       {{- end }}
       containers:
         - name: quorate
-          image: "{{ $repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          {{- include "quorate.container" . | nindent 10 }}
           command:
             - quorate
             - serve
@@ -53,6 +45,11 @@ spec:
             - --data-dir=/data/{{ .Values.storage.folder }}
             # With an empty volume, the member founds the cluster, joins it, or replaces itself.
             - --self-heal
+            {{- if ne .Values.storage.folder "quorate" }}
+            # Only a restore creates this cluster. The token keeps empty members out of the old one.
+            - --initial-cluster-state=existing
+            - --initial-cluster-token={{ .Values.storage.folder }}
+            {{- end }}
             - --listen-client-urls={{ $scheme }}://0.0.0.0:2379
             - --listen-peer-urls=https://0.0.0.0:2380
             - --listen-metrics-urls=http://0.0.0.0:2381
@@ -89,16 +86,8 @@ spec:
             # With the following variables, `kubectl exec POD -- etcdctl` needs no flags.
             {{- if $tls }}
             - {name: ETCDCTL_ENDPOINTS, value: "https://$(POD).{{ $domain }}:2379"}
-            - {name: ETCDCTL_CACERT, value: /tls/ca.crt}
-            - {name: ETCDCTL_CERT, value: /tls/tls.crt}
-            - {name: ETCDCTL_KEY, value: /tls/tls.key}
             {{- end }}
-            {{- with .Values.auth.secretName }}
-            - {name: ETCDCTL_USER, value: root}
-            - name: ETCDCTL_PASSWORD
-              valueFrom:
-                secretKeyRef: {name: {{ quote . }}, key: {{ quote $.Values.auth.secretKey }}}
-            {{- end }}
+            {{- include "quorate.credentials" . | indent 12 }}
           ports:
             - {name: client, containerPort: 2379}
             - {name: peer, containerPort: 2380}
@@ -118,11 +107,6 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 5
           resources: {{ toJson .Values.resources }}
-          terminationMessagePolicy: FallbackToLogsOnError
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: peer-tls, mountPath: /peer-tls, readOnly: true}
@@ -162,10 +146,4 @@ spec:
       kind: PersistentVolumeClaim
       metadata:
         name: data
-      spec:
-        accessModes: [ReadWriteOnce]
-        {{- with .Values.storage.className }}
-        storageClassName: {{ quote . }}
-        {{- end }}
-        resources:
-          requests: {storage: {{ .Values.storage.size }}}
+      spec: {{- include "quorate.claim" .Values.storage | nindent 8 }}
