@@ -1,5 +1,6 @@
 """Checks the Debian packages in dist/ with lintian, and uses them in a fresh Debian 12 under systemd. This needs root."""
 
+import json
 import re
 import shutil
 
@@ -66,6 +67,15 @@ def assert_start_fails(unit, message):
     assert message in run(new_lines)
 
 
+def put_and_wait_for_backup(value, flags=""):
+    revision = json.loads(run(f"quorate ctl put key {value} -w json {flags}"))["header"]["revision"]
+
+    def is_recorded():
+        histories = json.loads(run(f"quorate backup list {BACKUPS} -w json || echo []"))
+        return any(interval["last_revision"] >= revision for each in histories for interval in each["intervals"])
+    until(is_recorded)
+
+
 def test_installation_leaves_etcd_alone_and_no_empty_store_replaces_it(debian):
     run("systemctl start etcd; etcdctl put key value")
     etcd = show("etcd", "MainPID")
@@ -73,7 +83,7 @@ def test_installation_leaves_etcd_alone_and_no_empty_store_replaces_it(debian):
     assert show("etcd", "MainPID") == etcd
     assert run(GET) == "value"
     assert "/etcd" not in run("dpkg --listfiles quorate")
-    for unit in ("quorate.service", "quorate-backup.timer"):
+    for unit in ("quorate.service", "quorate-backup.service"):
         assert (show(unit, "ActiveState"), show(unit, "UnitFileState")) == ("inactive", "disabled")
     run("systemctl stop etcd")
     assert_start_fails("quorate", "does not start with an empty store")
@@ -100,7 +110,8 @@ def test_the_guide_leads_from_etcd_to_quorate_and_back(request, debian):
 
 def test_upgrade_removal_and_purge_keep_the_data(member):
     server = show("quorate", "MainPID")
-    follow_guide("Make daily backups")
+    follow_guide("Back up continuously")
+    put_and_wait_for_backup("value")
     run("""echo ETCD_LOG_LEVEL=warn >>/etc/default/quorate
            dpkg-deb --raw-extract /dist/quorate_*.deb /tmp/next
            sed -i 's/^Version: .*/&+1/' /tmp/next/DEBIAN/control
@@ -110,9 +121,9 @@ def test_upgrade_removal_and_purge_keep_the_data(member):
     assert (show("quorate", "MainPID"), show("quorate", "UnitFileState")) == (server, "enabled")
     assert run(f"systemctl restart quorate; {GET}") == "value"
     run("apt-get remove -y quorate; test -e /etc/default/quorate")
-    for unit in ("quorate.service", "quorate-backup.timer"):
+    for unit in ("quorate.service", "quorate-backup.service"):
         assert show(unit, "ActiveState") == "inactive"
-    run(f"apt-get purge -y quorate; ls {BACKUPS}/*.db")
+    run(f"apt-get purge -y quorate; ls {BACKUPS}/history-*/snapshot-*")
     assert run("find /etc /usr -name '*quorate*'") == ""
     run(f"{INSTALL}; systemctl start quorate")
     assert run(GET) == "value"
@@ -149,79 +160,34 @@ def test_the_manuals_and_the_settings_match_the_program(debian):
             words=(quorate {typed}) CURRENT={count + 1} PREFIX={last}; _quorate'""").split()
 
 
-def back_up():
-    """Makes a backup, and returns the paths of all backups."""
-    return run(f"systemctl reset-failed; systemctl start quorate-backup; ls {BACKUPS}/*.db").split()
-
-
-def test_the_timer_makes_a_backup_that_can_be_restored(member):
-    run(r"""mkdir /etc/systemd/system/quorate-backup.timer.d; cd $_
-            printf '[Timer]\nOnActiveSec=0\nRandomizedDelaySec=0\nAccuracySec=1ms\n' >now.conf
-            systemctl daemon-reload; systemctl enable --now quorate-backup.timer""")
-    backup = until(lambda: run("find /var/backups -name 'quorate-*.db'"))
-    assert run(f"stat -c '%U %a' {backup}") == "root 600"
-    run(f"""systemctl stop quorate; rm -r /var/lib/quorate/default
-            quorate snapshot restore {backup} --name $HOSTNAME --data-dir /var/lib/quorate/default \
-              --initial-cluster $HOSTNAME=http://localhost:2380
+def test_the_recorder_is_confined_and_its_backup_can_be_restored_after_a_crash(member):
+    follow_guide("Back up continuously")
+    put_and_wait_for_backup("before")
+    recorder = show("quorate-backup", "MainPID")
+    assert re.search(rf"(?s)Uid:\t{run('id -u quorate-backup')}\t.*CapBnd:\t0+\n", run(f"cat /proc/{recorder}/status"))
+    assert run(f"stat -c '%U %a' {BACKUPS}") == "quorate-backup 700"
+    run(f"kill -9 {recorder}")
+    put_and_wait_for_backup("after")
+    run("systemctl stop quorate-backup quorate")
+    assert (show("quorate-backup", "NRestarts"), show("quorate-backup", "Result")) == ("1", "success")
+    run(f"""rm -r /var/lib/quorate/default; cd $(mktemp -d)
+            quorate backup restore {BACKUPS} latest.db
+            quorate snapshot restore latest.db --name $HOSTNAME --data-dir /var/lib/quorate/default
             chown -R quorate: /var/lib/quorate; systemctl start quorate""")
-    assert run(GET) == "value"
-
-
-def test_only_the_oldest_backups_of_this_host_are_deleted(member):
-    host.write("/etc/default/quorate-backup", "BACKUP_KEEP=2\n")
-    back_up()
-    _, second = back_up()
-    kept, third = back_up()
-    assert kept == second
-    # The new backup stays although another one seems to be newer.
-    host.write("/etc/default/quorate-backup", "BACKUP_KEEP=1\n")
-    future = re.sub(r"\d{8}T", "99990101T", third)
-    foreign = {f"{BACKUPS}/manual.db", re.sub(r"\d{8}T", "2-20000101T", third)}
-    run(f"touch {future} {' '.join(foreign)}")
-    files = set(back_up())
-    assert foreign < files
-    assert not files & {second, third, future}
-
-
-def test_a_failed_backup_changes_no_file(request, member):
-    run(f"mkdir {BACKUPS}; mount -t tmpfs -o size=8m none {BACKUPS}")
-    request.addfinalizer(lambda: run(f"umount {BACKUPS}; rm -f /usr/local/bin/quorate"))
-    back_up()
-    listing = f"find {BACKUPS} -type f -exec sha256sum {{}} +"
-    before = run(listing)
-    host.write("/etc/default/quorate-backup", "BACKUP_KEEP=0\n")
-    assert_start_fails("quorate-backup", "BACKUP_KEEP is '0'")
-    host.write("/etc/default/quorate-backup", "BACKUP_DIRECTORY=/opt/backups\n")
-    assert_start_fails("quorate-backup", "/opt/backups is not writable")
-    host.write("/etc/default/quorate-backup", "BACKUP_KEEP=1\n")
-    run(f"! cp /dev/zero {BACKUPS}/filler")
-    assert_start_fails("quorate-backup", "could not be saved")
-    # This program damages the snapshot after the download.
-    host.write("/usr/local/bin/quorate", '#!/bin/sh -e\n/usr/bin/quorate "$@"\n'
-               '[ "$3" != save ] || echo damage | dd of="$4" bs=1 seek=100 conv=notrunc\n')
-    run(f"rm {BACKUPS}/filler; chmod +x /usr/local/bin/quorate")
-    assert_start_fails("quorate-backup", "the snapshot is damaged")
-    # A new cluster of two members loses its majority.
-    host.write("/etc/default/quorate", "ETCD_NAME=a\nETCD_DATA_DIR=/var/lib/quorate/a\n"
-               "ETCD_INITIAL_CLUSTER=a=http://localhost:2380,b=http://localhost:2480\n")
-    run("""rm /usr/local/bin/quorate; . /etc/default/quorate; systemctl stop quorate
-           systemd-run --unit b quorate serve --name b --data-dir /var/lib/quorate/b --initial-cluster $ETCD_INITIAL_CLUSTER \
-             --{listen,initial-advertise}-peer-urls=http://localhost:2480 --{listen,advertise}-client-urls=http://localhost:2479
-           systemctl start quorate; systemctl stop b""")
-    assert_start_fails("quorate-backup", "a read failed")
-    assert run(listing) == before
+    assert run(GET) == "after"
 
 
 def test_the_examples_for_tls_and_a_password_work(member):
     run(r"""quorate ctl user add root:secret; quorate ctl user grant-role root root; quorate ctl auth enable
             quorate cert create a --host 127.0.0.1 --dir /etc/quorate; quorate cert create backup --dir /etc/quorate
-            chown -R quorate: /etc/quorate
+            chown -R quorate: /etc/quorate; chown quorate-backup /etc/quorate/backup.key
             sed -Ei 's/^#(ETCD_(CERT|KEY|TRUSTED|CLIENT|\w+_CLIENT_URLS))/\1/; s/10.0.0.1/127.0.0.2/' /etc/default/quorate
             systemctl restart quorate
-            sed -Ei 's/^#(ETCDCTL_[CEK])/\1/' /etc/default/quorate-backup""")
-    assert_start_fails("quorate-backup", "permission denied")
-    run(r"sed -Ei 's/^#(\w)/\1/' /etc/default/quorate-backup")
-    assert len(back_up()) == 1
+            sed -Ei 's/^#(\w)/\1/; s/10\.0\.0\./127.0.0./g' /etc/default/quorate-backup""")
+    follow_guide("Back up continuously")
+    put_and_wait_for_backup("new", "--endpoints https://127.0.0.1:2379 --user root:secret --cacert /etc/quorate/ca.pem "
+                                   "--cert /etc/quorate/backup.pem --key /etc/quorate/backup.key")
+    assert "quorate_backup_lag_seconds" in run("curl -f 127.0.0.1:2382/metrics")
 
 
 def test_programs_compile_with_the_library(debian):
