@@ -1,4 +1,4 @@
-# Scrapes three members with TLS. See docs/server/monitoring.md.
+# Scrapes three members with TLS, and their backup. See docs/server/monitoring.md.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
@@ -13,3 +13,7 @@ scrape_configs:
       key_file: certs/prometheus.key
     static_configs:
       - targets: ["10.0.0.1:2379", "10.0.0.2:2379", "10.0.0.3:2379"]
+  # The recorder of the continuous backup, which runs with --listen-metrics.
+  - job_name: backup-quorate
+    static_configs:
+      - targets: ["10.0.0.4:2382"]

@@ -1,4 +1,4 @@
-# Alerts for `quorate serve`. docs/server/monitoring.md explains each of them.
+# Alerts for `quorate serve` and `quorate backup run`. docs/server/monitoring.md explains each of them.
 # Each cluster must be one job of Prometheus, with a name that begins with "quorate".
 groups:
   - name: quorate
@@ -295,3 +295,52 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has dropped audit records."
           runbook: docs/server/monitoring.md#quorateauditrecordsdropped
+
+  # Each recorder must be one job, with a name that begins with "backup-quorate".
+  - name: quorate-backup
+    rules:
+      # A target of service discovery disappears with its pod, so `up == 0` would not notice this.
+      - alert: QuorateBackupDown
+        expr: |
+          group by (job) (last_over_time(up{job=~"backup-quorate.*"}[1d]))
+          unless on (job) up{job=~"backup-quorate.*"} == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Prometheus cannot scrape the recorder of {{ $labels.job }}."
+          runbook: docs/server/monitoring.md#quoratebackupdown
+
+      - alert: QuorateBackupLagging
+        expr: quorate_backup_lag_seconds{job=~"backup-quorate.*"} > 60
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The backup of {{ $labels.instance }} is more than a minute behind its cluster."
+          runbook: docs/server/monitoring.md#quoratebackuplagging
+
+      - alert: QuorateBackupSnapshotFailing
+        expr: quorate_backup_snapshot_failing{job=~"backup-quorate.*"} == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} cannot save a snapshot."
+          runbook: docs/server/monitoring.md#quoratebackupsnapshotfailing
+
+      - alert: QuorateBackupGap
+        expr: time() - quorate_backup_gap_timestamp_seconds{job=~"backup-quorate.*"} < 3600
+        labels:
+          severity: warning
+        annotations:
+          summary: "The backup of {{ $labels.instance }} has a new gap."
+          runbook: docs/server/monitoring.md#quoratebackupgap
+
+      - alert: QuorateBackupNewHistory
+        expr: time() - quorate_backup_new_history_timestamp_seconds{job=~"backup-quorate.*"} < 3600
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} has noticed that its cluster was restored or replaced."
+          runbook: docs/server/monitoring.md#quoratebackupnewhistory

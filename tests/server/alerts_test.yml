@@ -647,3 +647,112 @@ tests:
       - {series: 'quorate_audit_dropped_records_total{job="quorate", instance="a"}', values: '3x20'}
     alert_rule_test:
       - {alertname: QuorateAuditRecordsDropped, eval_time: 20m, exp_alerts: []}
+
+  - name: QuorateBackupDown fires if the recorder is down, and no alert takes it for a member
+    interval: 1m
+    input_series:
+      - {series: 'up{job="backup-quorate", instance="r"}', values: '0x20'}
+    alert_rule_test:
+      - alertname: QuorateBackupDown
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: backup-quorate}
+            exp_annotations:
+              summary: Prometheus cannot scrape the recorder of backup-quorate.
+              runbook: docs/server/monitoring.md#quoratebackupdown
+      - {alertname: QuorateMemberDown, eval_time: 20m, exp_alerts: []}
+      - {alertname: QuorateMajorityDown, eval_time: 20m, exp_alerts: []}
+  - name: QuorateBackupDown fires if the target has disappeared
+    interval: 1m
+    input_series:
+      - {series: 'up{job="backup-quorate", instance="r"}', values: '1x5 stale'}
+    alert_rule_test:
+      - alertname: QuorateBackupDown
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: backup-quorate}
+            exp_annotations:
+              summary: Prometheus cannot scrape the recorder of backup-quorate.
+              runbook: docs/server/monitoring.md#quoratebackupdown
+  - name: QuorateBackupDown does not fire if the recorder restarts
+    interval: 1m
+    input_series:
+      - {series: 'up{job="backup-quorate", instance="r"}', values: '1x18 0 0'}
+    alert_rule_test:
+      - {alertname: QuorateBackupDown, eval_time: 20m, exp_alerts: []}
+
+  - name: QuorateBackupLagging fires if the recorder has stopped recording
+    interval: 1m
+    input_series:
+      - {series: 'quorate_backup_lag_seconds{job="backup-quorate", instance="r"}', values: '0.5x10 60+60x9'}
+    alert_rule_test:
+      - alertname: QuorateBackupLagging
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: backup-quorate, instance: r}
+            exp_annotations:
+              summary: The backup of r is more than a minute behind its cluster.
+              runbook: docs/server/monitoring.md#quoratebackuplagging
+  - name: QuorateBackupLagging does not fire if the recorder catches up after an outage
+    interval: 1m
+    input_series:
+      - {series: 'quorate_backup_lag_seconds{job="backup-quorate", instance="r"}', values: '0.5x16 60 120 180 0.5'}
+    alert_rule_test:
+      - {alertname: QuorateBackupLagging, eval_time: 20m, exp_alerts: []}
+
+  - name: QuorateBackupSnapshotFailing fires if snapshots keep failing
+    interval: 1m
+    input_series:
+      - {series: 'quorate_backup_snapshot_failing{job="backup-quorate", instance="r"}', values: '1x20'}
+    alert_rule_test:
+      - alertname: QuorateBackupSnapshotFailing
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: backup-quorate, instance: r}
+            exp_annotations:
+              summary: r cannot save a snapshot.
+              runbook: docs/server/monitoring.md#quoratebackupsnapshotfailing
+  - name: QuorateBackupSnapshotFailing does not fire if a snapshot has just failed
+    interval: 1m
+    input_series:
+      - {series: 'quorate_backup_snapshot_failing{job="backup-quorate", instance="r"}', values: '0x17 1x2'}
+    alert_rule_test:
+      - {alertname: QuorateBackupSnapshotFailing, eval_time: 20m, exp_alerts: []}
+
+  - name: QuorateBackupGap fires soon after a gap
+    interval: 1m
+    input_series:
+      - {series: 'quorate_backup_gap_timestamp_seconds{job="backup-quorate", instance="r"}', values: '0x99 6000x20'}
+    alert_rule_test:
+      - alertname: QuorateBackupGap
+        eval_time: 2h
+        exp_alerts:
+          - exp_labels: {severity: warning, job: backup-quorate, instance: r}
+            exp_annotations:
+              summary: The backup of r has a new gap.
+              runbook: docs/server/monitoring.md#quoratebackupgap
+  - name: QuorateBackupGap does not fire long after a gap
+    interval: 1m
+    input_series:
+      - {series: 'quorate_backup_gap_timestamp_seconds{job="backup-quorate", instance="r"}', values: '600x120'}
+    alert_rule_test:
+      - {alertname: QuorateBackupGap, eval_time: 2h, exp_alerts: []}
+
+  - name: QuorateBackupNewHistory fires soon after a restore
+    interval: 1m
+    input_series:
+      - {series: 'quorate_backup_new_history_timestamp_seconds{job="backup-quorate", instance="r"}', values: '0x99 6000x20'}
+    alert_rule_test:
+      - alertname: QuorateBackupNewHistory
+        eval_time: 2h
+        exp_alerts:
+          - exp_labels: {severity: critical, job: backup-quorate, instance: r}
+            exp_annotations:
+              summary: r has noticed that its cluster was restored or replaced.
+              runbook: docs/server/monitoring.md#quoratebackupnewhistory
+  - name: QuorateBackupNewHistory does not fire long after a restore
+    interval: 1m
+    input_series:
+      - {series: 'quorate_backup_new_history_timestamp_seconds{job="backup-quorate", instance="r"}', values: '600x120'}
+    alert_rule_test:
+      - {alertname: QuorateBackupNewHistory, eval_time: 2h, exp_alerts: []}

@@ -1,17 +1,20 @@
 #!/usr/bin/env python3
-"""Generates docs/reference/metrics.md from the page /metrics of a real member. monitoring_test.py checks the file.
+"""Generates docs/reference/metrics.md from the page /metrics of a real member and of its recorder.
+monitoring_test.py checks the file.
 
 usage: metrics_reference.py SERVER
 """
 
+import contextlib
 import pathlib
 import re
 import sys
 import tempfile
+import urllib.request
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path += [str(ROOT / "tests"), str(ROOT / "scripts")]
-from harness import Cluster, until  # noqa: E402
+from harness import TIMEOUT, Cluster, background, free_port, until  # noqa: E402
 
 REFERENCE = ROOT / "docs/reference/metrics.md"
 INTRODUCTION = """\
@@ -32,6 +35,14 @@ how to collect them. Some of them [differ in detail from etcd's](../server/diffe
 | metric | type | labels | meaning |
 |---|---|---|---|
 """
+BACKUP_INTRODUCTION = """
+## Metrics of the backup
+
+`quorate backup run` serves these metrics at the address of [`--listen-metrics`](../server/monitoring.md#watch-the-backup).
+
+| metric | type | labels | meaning |
+|---|---|---|---|
+"""
 
 
 def rows_of(metrics):
@@ -48,6 +59,17 @@ def rows_of(metrics):
     return rows
 
 
+def backup_rows(server, member, folder):
+    address = f"127.0.0.1:{free_port()}"
+
+    def rows():
+        with contextlib.suppress(OSError), urllib.request.urlopen(f"http://{address}/metrics", timeout=TIMEOUT) as page:
+            return rows_of(page.read().decode())
+
+    with background(server, "backup", "run", folder, f"--endpoints={member.client_url}", f"--listen-metrics={address}"):
+        return until(rows, "the recorder serves its metrics")
+
+
 def generate(server):
     """Returns the text of the reference. Starts two members, because some metrics describe a peer."""
     with tempfile.TemporaryDirectory() as folder, Cluster(server, folder) as cluster:
@@ -56,7 +78,7 @@ def generate(server):
         cluster.start()
         until(lambda: a.try_put("k", "v")[0] == 200)
         rows = until(lambda: rows_of(a.page("/metrics")), "each metric has a series; send a request here that creates it")
-        return INTRODUCTION + "".join(rows)
+        return "".join([INTRODUCTION, *rows, BACKUP_INTRODUCTION, *backup_rows(server, a, f"{folder}/backup")])
 
 
 if __name__ == "__main__":

@@ -53,7 +53,7 @@ class Prometheus:
         return [each["metric"] for each in answer["data"]["result"] if math.isfinite(float(each["value"][1]))]
 
     def unknown_parts(self, query, labels=()):
-        """Returns a selector for each metric, label or label value in a query that the members do not have.
+        """Returns a selector for each metric, label or label value in a query that the targets do not have.
 
         The result of the whole query cannot show this, because an alert returns nothing in a healthy cluster.
         Each metric must also have the given labels, and those by which the query groups or joins.
@@ -94,8 +94,25 @@ def test_the_reference_of_the_metrics_is_current(quorate):
         "run tests/server/metrics_reference.py"
 
 
+class Recorder:
+    """`quorate backup run`, whose metrics Prometheus scrapes."""
+
+    def __init__(self, quorate, cluster):
+        self.quorate, self.cluster, self.address = quorate, cluster, f"127.0.0.1:{free_port()}"
+
+    def running(self):
+        """Records the running members during a `with` statement."""
+        return background(self.quorate, "backup", "run", self.cluster.folder / "backup", f"--listen-metrics={self.address}",
+                          f"--endpoints={self.cluster.endpoints}")
+
+
 @pytest.fixture
-def start(quorate, prometheus, cluster, folder):
+def recorder(quorate, cluster):
+    return Recorder(quorate, cluster)
+
+
+@pytest.fixture
+def start(quorate, prometheus, cluster, folder, recorder):
     """A function that starts three members, and Prometheus with a configuration of packaging/. It returns the client."""
     def start(config_name, *flags, job="quorate"):
         certs, client = folder / "certs", Prometheus(free_port())
@@ -106,7 +123,8 @@ def start(quorate, prometheus, cluster, folder):
             member.flags.append(f"--listen-client-urls={member.client_url},https://127.0.0.1:{member.client_port}")
         config = yaml.safe_load((CONFIGS / config_name).read_text())
         config["global"]["scrape_interval"] = "1s"
-        scrape, = config["scrape_configs"]
+        scrape, backup = config["scrape_configs"]
+        backup["static_configs"][0]["targets"] = [recorder.address]
         assert scrape["job_name"] == "quorate"
         scrape["job_name"] = job
         scrape["static_configs"][0]["targets"] = [f"127.0.0.1:{each.client_port}" for each in cluster.members]
@@ -173,10 +191,11 @@ def unknown_parts(client):
     return [part for query, labels in queries for part in client.unknown_parts(query, labels)]
 
 
-def test_all_queries_fit_the_metrics_of_real_members(cluster, start):
+def test_all_queries_fit_the_metrics_of_real_members_and_their_recorder(cluster, start, recorder):
     client = start("prometheus.yml")
-    assert_becomes_empty(lambda: empty_panels(client, cluster.members[0]))
-    assert_becomes_empty(lambda: unknown_parts(client))
+    with recorder.running():
+        assert_becomes_empty(lambda: empty_panels(client, cluster.members[0]))
+        assert_becomes_empty(lambda: unknown_parts(client))
     for mistake in ("missing > 0", "up unless missing", 'up{missing!="a"}', 'up{missing=~".*"}', "sum by (missing) (up)",
                     "up / on (missing, instance) up", 'grpc_server_handled_total{grpc_code=~"OK|Missing"}'):
         assert client.unknown_parts(mistake), f"the check overlooks the mistake in {mistake}"
@@ -210,3 +229,34 @@ def test_the_alerts_detect_real_failures_with_tls(cluster, start):
     assert_detected(client, raise_corruption_alarm, "QuorateCorruption", "QuorateHealthChecksFailing")
     assert_detected(client, c.kill, "QuorateMemberDown", "QuoratePeerDisconnected")
     assert_detected(client, b.kill, "QuorateMajorityDown", "QuorateNoLeader")
+
+
+def test_the_alerts_detect_a_stopped_recorder_a_gap_and_a_replaced_cluster(cluster, start, recorder):
+    client = start("prometheus.yml")
+    a = cluster.members[0]
+
+    def wait_for_recording():
+        revision = a.put("k", "v")["header"]["revision"]
+        until(lambda: client.query(f"quorate_backup_revision == {revision}"), "the recorder has the revision")
+
+    def backup_alerts():
+        return [name for name, rule in RULES.items() if name.startswith("QuorateBackup") and client.query(rule["expr"])]
+
+    with recorder.running():
+        wait_for_recording()
+        assert_becomes_empty(backup_alerts)
+    until(lambda: backup_alerts() == ["QuorateBackupDown"])
+    for _ in range(3):
+        revision = a.put("k", "v")["header"]["revision"]
+    a.call("kv/compaction", revision=revision)
+    for member in cluster.members:
+        member.get("k")  # the member has then applied the compaction
+    with recorder.running():
+        until(lambda: "QuorateBackupGap" in backup_alerts())
+        wait_for_recording()
+        assert "QuorateBackupNewHistory" not in backup_alerts()
+        cluster.kill()
+        for member in cluster.members:
+            shutil.rmtree(member.data)
+        cluster.start()
+        until(lambda: "QuorateBackupNewHistory" in backup_alerts())
