@@ -20,7 +20,7 @@ HEADER_PACKAGES = ["libcli11-dev", "nlohmann-json3-dev", "libxxhash-dev"]
 COMPILED_PACKAGES = {"libfmt-dev": ["format.cc", "os.cc"]}
 PACKAGES = [*HEADER_PACKAGES, *COMPILED_PACKAGES, "libc6-dev", "libstdc++-14-dev", "libabsl-dev", "librocksdb-dev",
             "libnghttp2-dev", "libprotobuf-dev", "libssl-dev", "libcrypt-dev", "libyaml-cpp-dev", "libjemalloc-dev",
-            "zlib1g-dev", "ca-certificates", "libleveldb1d"]  # licenses.py needs a notice from the last one
+            "zlib1g-dev", "libzstd-dev", "ca-certificates", "libleveldb1d"]  # licenses.py needs a notice from the last one
 ROCKSDB_NEEDS = ["libsnappy", "libbz2", "liblz4", "libzstd"]
 
 
