@@ -109,7 +109,7 @@ class Release:
         """Turns the restore on as the guide does, and returns the output of Helm and of the Job."""
         output = self.helm(f"{verb} --wait --wait-for-jobs --timeout=4m", "restore.enabled=true", *settings, check=False)
         poll("the members are stopped", lambda: not self.pods())
-        return output + kubectl("logs -l app.kubernetes.io/name=quorate-restore --all-containers", check=False)
+        return output + kubectl("logs -l app.kubernetes.io/name=quorate-restore --all-containers --ignore-errors", check=False)
 
     def members(self):
         """Returns the id of each member by its name."""
