@@ -1,12 +1,14 @@
-"""Leads the cluster of three Kubernetes hosts through its whole life: etcd, migration, backup, loss of a member, rolling
-restart, restore, and back to etcd. The commands come from the archive in dist/, and the members run in its image.
+"""Leads the cluster of three Kubernetes hosts through its whole life: etcd, migration, snapshot, loss of a member, rolling
+restart, a mistaken deletion, loss of all members, and back to etcd. `quorate backup` records all of it. The commands come from
+the archive in dist/, and the members run in its image.
 
 The API servers and the writers never stop. No acknowledged write and no watch event may be lost, except that the restore
-returns exactly to the backup.
+returns to the last recorded revision.
 """
 
 import json
 import re
+import shlex
 import shutil
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -15,9 +17,8 @@ import pytest
 
 from containers import Image, release_file
 from harness import TIMEOUT
+from harness.backup import Recorder
 from harness.kubeadm import OBJECTS, Client, Host, Load, change_of, control_plane, execute, wait_until, watch
-
-REVISION_BUMP = 1_000_000_000
 
 
 def disable_most_caches(host):
@@ -58,7 +59,7 @@ class History:
 
 
 class Operator:
-    """Performs the procedures of the guide."""
+    """Performs the procedures of the guide. A backup runs for the time of a `with` statement."""
 
     def __init__(self, hosts, load):
         self.hosts, self.load = hosts, load
@@ -68,6 +69,15 @@ class Operator:
                 cwd=self.folder)
         self.quorate, self.backup = self.folder / "quorate", self.folder / "backup.db"
         self.cluster = ",".join(f"{host.name}={host.peer_url}" for host in hosts)
+        self.recorder = Recorder(self.quorate, self.folder)
+        self.recorder.connection = hosts[0].client_flags()[2:]
+
+    def __enter__(self):
+        self.recorder.begin(self.hosts)
+        return self
+
+    def __exit__(self, *_):
+        self.recorder.kill()
 
     def settle(self, step):
         """Waits until all hosts work again, and the writers have made progress."""
@@ -116,16 +126,15 @@ class Operator:
         self.settle(f"move to {target}")
         assert len(before) == 1 and self.hashes(revision) == before, f"expected that the move to {target} keeps the hash"
 
-    def back_up(self):
-        """Saves a snapshot with etcd's tools, and returns its revision."""
+    def save_snapshot(self):
+        """Saves a snapshot with etcd's tools."""
         acknowledged = self.load.acknowledged[-1][0]
         self.hosts[0].objects(acknowledged)  # waits until the member has this revision
         execute("etcdctl", *self.hosts[0].client_flags(), "snapshot", "save", self.backup)
         revision = json.loads(execute("etcdutl", "snapshot", "status", self.backup, "-w", "json"))["revision"]
         # The backup contains the earlier writes.
         assert revision >= acknowledged
-        self.settle("backup")
-        return revision
+        self.settle("snapshot")
 
     def lose_leader(self):
         lost = self.leader()
@@ -147,38 +156,69 @@ class Operator:
             host.member.start()
             self.settle(f"restart of {host.name}")
 
-    def restore(self, revision):
-        """Restores the backup, which has this revision."""
-        saved, seen = self.hosts[0].objects(revision), self.load.acknowledged[-1][0]
+    def undo_deletion(self):
+        """Deletes all objects of a kind in a namespace, and runs the command that `quorate backup deletions` suggests."""
+        def listed(host):
+            return {item["metadata"]["uid"]: item["data"] for item in Client(host).call("GET", path)["items"]}
+
+        client, path = Client(self.hosts[0]), "/api/v1/namespaces/shop/configmaps"
+        assert client.call("POST", "/api/v1/namespaces", {"metadata": {"name": "shop"}})
+        for number in range(50):
+            assert client.call("POST", path, {"metadata": {"name": f"item-{number}"}, "data": {"value": str(number)}})
+        before = listed(self.hosts[0])
+        assert client.call("DELETE", path) and not listed(self.hosts[0])
+        self.recorder.wait_for(self.hosts[0].read("get", "any")["header"]["revision"])
+        for command in re.findall(r"quorate (backup undo .*)", self.recorder.do("deletions", "/registry/configmaps/shop/")):
+            execute(self.quorate, *shlex.split(command), *self.recorder.connection, "--yes")
         for host in self.hosts:
-            host.member.stop()
+            assert listed(host) == before and len(before) == 50, f"expected that the objects are back at {host.name}"
+        assert client.call("DELETE", f"{path}/item-0"), "expected that the API server can change an object that is back"
+        self.settle("undo of a deletion")
+
+    def lose_all_members(self):
+        """Destroys the members while they serve writes, and restores the recorder's folder. Returns the raised revision."""
+        seen = self.load.acknowledged[-1][0]
+        saved = self.hosts[0].objects(seen)
+        self.recorder.wait_for(seen)
+        self.recorder.do("verify")
         for host in self.hosts:
+            host.member.kill()
             shutil.rmtree(host.data)
-            execute(self.quorate, "snapshot", "restore", self.backup, "--data-dir", host.data, "--name", host.name,
-                    "--initial-cluster", self.cluster, "--initial-advertise-peer-urls", host.peer_url,
-                    f"--bump-revision={REVISION_BUMP}", "--mark-compacted")
+        file = self.folder / "restored.db"
+        restored = json.loads(self.recorder.do("restore", file, "-w=json"))
+        expected = saved | {name: revision for revision, name, _ in sorted(self.load.acknowledged)
+                            if seen < revision <= restored["revision"]}
+        for host in self.hosts:
+            execute(self.quorate, "snapshot", "restore", file, "--data-dir", host.data, "--name", host.name,
+                    "--initial-cluster", self.cluster, "--initial-advertise-peer-urls", host.peer_url)
             host.member.start()
         self.settle("restore")
         for host in self.hosts:
-            assert host.objects(revision + REVISION_BUMP) == saved, f"expected that {host.name} has returned to the backup"
+            found = host.objects(restored["raised_revision"])
+            # The backup can also have writes whose answers were lost with the members.
+            assert all(revision <= found[name] <= restored["revision"] for name, revision in expected.items()), (
+                f"expected that {host.name} has each write up to the restored revision")
+        self.recorder.wait_for(restored["raised_revision"], histories=2)
         event = Client(self.hosts[1]).call("GET", f"{OBJECTS}?watch=true&timeoutSeconds=30&resourceVersion={seen}")
         # A watch from before the restore is told to list again.
         assert event["object"].get("code") == 410
+        return restored["raised_revision"]
 
 
 @pytest.mark.night
 def test_no_procedure_of_the_guide_loses_a_write_or_an_event():
     with ThreadPoolExecutor() as pool, control_plane("exercise", "etcd", disable_most_caches) as hosts:
         history = History(hosts, pool, change_of(Client(hosts[0]).write("first", ""))[0])
-        with Load(hosts, writes_per_second=30) as load:
-            operator = Operator(hosts, load)
+        with Load(hosts, writes_per_second=30) as load, Operator(hosts, load) as operator:
             operator.settle("start with etcd")
             operator.migrate("quorate")
-            revision = operator.back_up()
+            operator.save_snapshot()
             operator.lose_leader()
             operator.restart_each()
+            operator.undo_deletion()
             history.check(load, "before the restore")
-            operator.restore(revision)
-            history = History(hosts, pool, revision + REVISION_BUMP)
+            assert [len(each) for each in operator.recorder.intervals()] == [1], "expected that the backup has no gap"
+            history = History(hosts, pool, operator.lose_all_members())
             operator.migrate("etcd")
             history.check(load, "after the return to etcd")
+            operator.recorder.do("verify")

@@ -122,6 +122,7 @@ step(ci waits logs ${pytest} tests/server/logs_test.py)
 step(ci waits operate ${pytest} tests/server/operate_test.py tests/server/limits_test.py tests/server/gateway_test.py)
 step(ci waits damage ${pytest} tests/server/damage_test.py)
 step(ci waits full_disk unshare --map-root-user --mount ${pytest} tests/server/full_disk_test.py)
+step(ci waits backup unshare --map-root-user --mount ${pytest} tests/server/backup_test.py -n 3)
 step(ci waits monitoring ${pytest} tests/server/monitoring_test.py)
 step(ci alone stalled ${pytest} tests/server/stalled_test.py)
 
@@ -214,6 +215,10 @@ step(night waits docs_whole ${pytest} --night tests/packages/docs)
 step(night waits migrate_newest ${pytest} tests/server/migrate_test.py --etcd=newest --night)
 step(night waits migrate_oldest ${pytest} tests/server/migrate_test.py --etcd=oldest --night -k "not interrupted")
 step(night waits bench_migrate env PYTHONPATH=tests:scripts scripts/with-etcd ${python} tests/server/bench_migrate.py 100)
+seeds(runs 3)
+step(night waits backup_newest ${with_night_packages} scripts/with-etcd --newest
+  unshare --map-root-user --mount ${pytest} tests/server/backup_test.py --etcd=newest --night --seeds=${runs})
+step(night alone bench_backup env PYTHONPATH=tests:scripts ${python} tests/server/bench_backup.py 10 1000 --nodes=1000 --pods=1000)
 step(night alone disk_space unshare --map-root-user --mount ${night_pytest} tests/server/disk_space_test.py)
 step(night alone accidents ${with_night_packages} scripts/with-etcd --newest
   unshare --map-root-user --mount ${night_pytest} tests/server/accidents --etcd=newest -n 10)

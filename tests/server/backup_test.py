@@ -1,0 +1,635 @@
+"""Tests `quorate backup` with real members of Quorate and etcd. Each restore is compared with a model."""
+
+import contextlib
+import itertools
+import json
+import os
+import re
+import shlex
+import shutil
+import subprocess
+import time
+
+import pytest
+
+from harness import ROOT, Cluster, background, encoded, namespaces, output_of, run, until
+from harness.backup import Model, Recorder, moment, seconds_of, state_of
+from harness.certificates import LOCAL, Certificate
+
+night = pytest.mark.night
+with_both = pytest.mark.parametrize("cluster", ["quorate", "etcd"], indirect=True)
+with_etcd_at_night = pytest.mark.parametrize("cluster", ["quorate", pytest.param("etcd", marks=night)], indirect=True)
+SHORT_FILES = "--file-interval=100ms"
+LAG, GAP, NEW_HISTORY = (f"quorate_backup_{name}_seconds" for name in ("lag", "gap_timestamp", "new_history_timestamp"))
+
+
+@pytest.fixture
+def other_host(quorate, folder):
+    """Owns the processes that do not belong to the recorded cluster."""
+    with Cluster(quorate, folder / "other") as host:
+        yield host
+
+
+@pytest.fixture
+def backup(quorate, other_host):
+    other_host.members.append(Recorder(quorate, other_host.folder))
+    return other_host.members[-1]
+
+
+@pytest.fixture
+def model(cluster):
+    """The model of a cluster with one member."""
+    return Model(cluster.start_single())
+
+
+class Restores:
+    """Restores the backup into new members."""
+
+    def __init__(self, backup, host):
+        self.backup, self.host, self.numbers = backup, host, itertools.count()
+
+    def file(self, *flags):
+        """Returns a new snapshot, and the description that `restore` has printed."""
+        file = self.host.folder / f"restored-{next(self.numbers)}.db"
+        return file, json.loads(self.backup.do("restore", file, "-w=json", *flags))
+
+    def error(self, *flags):
+        file = self.host.folder / "refused.db"
+        error = self.backup.error_of("restore", file, *flags)
+        assert not list(self.host.folder.glob("refused*"))
+        return error
+
+    @contextlib.contextmanager
+    def member(self, *flags, program=None):
+        """Yields a running member with the restored state, and the description."""
+        file, restored = self.file(*flags)
+        member, = self.host.define([file.stem], "--heartbeat-interval=20", "--election-timeout=100")
+        member.program = program or member.program
+        output_of(*member.restore_command(file))
+        member.start()
+        yield member, restored
+        member.kill()
+        shutil.rmtree(member.data)
+        file.unlink()
+
+    def check(self, states, *flags, program=None):
+        """Compares a restore with the state of its revision, and returns its description."""
+        with self.member(*flags, program=program) as (member, restored):
+            expected = states[restored["revision"]]
+            assert state_of(member) == expected and restored["keys"] == len(expected), flags
+            for lease in {entry.lease for entry in expected.values()} - {0}:
+                keys = member.call("lease/timetolive", ID=lease, keys=True).get("keys", [])
+                assert sorted(keys) == sorted(encoded(key) for key in expected if expected[key].lease == lease)
+        return restored
+
+    def check_at(self, model, *revisions, program=None):
+        for revision in revisions:
+            assert self.check(model.states, f"--at={revision}", program=program)["revision"] == revision
+
+
+@pytest.fixture
+def restores(backup, other_host):
+    return Restores(backup, other_host)
+
+
+def numbers_in(text):
+    return {int(word) for word in re.findall(r"(?<![\w:.-])\d+(?![\w:-])", text)}
+
+
+def replace_data(member, snapshot=None, *flags):
+    """Restarts a single member with a snapshot, or empty. The new cluster has a longer Raft log than the old one."""
+    before = member.status()
+    member.kill()
+    shutil.rmtree(member.data)
+    if snapshot:
+        output_of(*member.restore_command(snapshot), *flags)
+    member.start()
+    if member.is_etcd or not snapshot:  # Quorate gives a restored cluster a new id
+        assert member.status()["header"]["cluster_id"] == before["header"]["cluster_id"]
+    for _ in range(int(before["raftIndex"])):
+        member.call("lease/grant", TTL=5000)
+
+
+# ---- Recording
+
+
+def write_through_leader(cluster, model, count):
+    def answers():
+        model.member = cluster.leader()
+        return model.member.try_get("any")[0] == 200
+
+    until(answers)
+    return model.write(count)
+
+
+def check_random_history(cluster, backup, restores, seed, rounds):
+    model = Model(cluster.start_new("abc")[0], seed)
+    backup.begin(cluster.members, SHORT_FILES, "--snapshot-interval=3s")
+    recorded = {time.time(): 1}  # the revision that the folder had at each time
+    for _ in range(rounds):
+        for victim in model.random.sample(["recorder", "recorder", "leader", "follower"], 4):
+            write_through_leader(cluster, model, model.random.randint(2, 25))
+            process = {"recorder": backup, "leader": cluster.leader(), "follower": cluster.followers()[0]}[victim]
+            process.kill()
+            write_through_leader(cluster, model, model.random.randint(1, 25))
+            process.launch()
+            if process is not backup:
+                process.wait_until_ready()
+        backup.wait_for(model.revision)
+        recorded[time.time()] = model.revision
+        model.compact(model.revision - 1)
+    backup.wait_for(write_through_leader(cluster, model, 10))
+    assert backup.intervals() == [[(1, model.revision)]]
+    backup.do("verify")
+    assert backup.stop() == 0
+    cluster.kill()
+    programs = itertools.cycle([backup.program, "etcd"])
+    assert restores.check(model.states, program=next(programs))["revision"] == model.revision
+    for _ in range(2 * rounds):
+        restores.check_at(model, model.random.randint(1, model.revision), program=next(programs))
+    for _ in range(2 * rounds):
+        at = model.sent[model.random.randint(2, model.revision)]
+        restored = restores.check(model.states, f"--at={moment(at)}", program=next(programs))
+        revision, reached = restored["revision"], seconds_of(restored["reached"])
+        assert model.sent[revision] < at, "the restore contains a later change"
+        assert revision >= max(each for when, each in recorded.items() if when < at - 0.001 or each == 1)
+        assert reached <= at and reached <= model.acknowledged[revision + 1], "the restore claims a change that it lacks"
+
+
+@with_both
+def test_a_restore_has_the_state_of_its_moment_despite_kills(cluster, etcd, backup, restores, seeds, pytestconfig):
+    for seed in seeds or [1]:
+        print(f"seed {seed}")
+        with Cluster(cluster.program, cluster.folder / str(seed)) as recorded:
+            check_random_history(recorded, backup, restores, seed, rounds=5 if pytestconfig.option.night else 1)
+        shutil.rmtree(recorded.folder)
+        shutil.rmtree(backup.data)
+        backup.connection.clear()
+        backup.flags.clear()
+
+
+@with_etcd_at_night
+def test_a_restore_raises_the_revision_and_keeps_the_leases(cluster, model, backup, restores):
+    early = model.grant()
+    model.put("early", "v", early)
+    backup.begin([model.member])
+    late = model.grant()
+    wanted = model.put("late", "v", late)
+    backup.wait_for(model.write(1))
+    with restores.member(f"--at={wanted}", program=cluster.program) as (member, restored):
+        for lease in early, late:
+            assert int(member.call("lease/timetolive", ID=lease)["grantedTTL"]) == model.leases[lease]
+        assert int(member.put("new", "v")["header"]["revision"]) == restored["raised_revision"] + 1 > model.revision + 10**9
+        with member.watch("late", start_revision=model.revision) as messages:  # like a client from before the restore
+            assert int(next(messages)["result"]["compact_revision"]) == restored["raised_revision"]
+    with restores.member(f"--at={wanted}", "--keep-revision", program=cluster.program) as (member, _):
+        assert int(member.put("new", "v")["header"]["revision"]) == wanted + 1
+    file, _ = restores.file()
+    content = file.read_bytes()
+    assert "exists" in backup.error_of("restore", file, f"--at={wanted}")
+    assert file.read_bytes() == content
+
+
+@night
+@with_both
+@pytest.mark.parametrize("fault", ["cut_off", "paused"])
+def test_the_recorder_leaves_a_member_that_misses_the_writes(cluster, backup, restores, fault):
+    if not namespaces.allowed():
+        pytest.skip("this machine does not permit network namespaces")
+    members = cluster.define("abc")
+    for number, member in enumerate(members, 1):
+        member.host = namespaces.address_of(number)
+        member.client_url, member.peer_url = (f"http://{member.host}:{port}" for port in (member.client_port, member.peer_port))
+    model = Model(members[0])
+
+    def record(network):
+        cluster.start()
+        backup.begin(members)
+        for faulty in members:  # the recorder uses at least one of them at the time of its fault
+            others = [member for member in members if member is not faulty]
+            if fault == "cut_off":
+                network.isolate(faulty, others)
+            else:
+                faulty.pause()
+            model.member = until(lambda: next((each for each in others if each.is_leader()), None))
+            backup.wait_for(model.write(10))
+            network.heal()
+            faulty.resume()
+            until(lambda: faulty.try_get("any")[0] == 200)
+
+    with contextlib.closing(namespaces.Namespaces(members)) as network:
+        network.hub.ip("link", "set", "lo", "up")  # for the metrics of the recorder
+        network.hub.call(lambda: record(network))
+    assert backup.intervals() == [[(1, model.revision)]]
+    restores.check_at(model, model.revision)
+
+
+@with_etcd_at_night
+def test_the_lag_grows_while_the_cluster_has_no_majority(cluster, backup):
+    members = cluster.start_new("ab")
+    backup.begin(members)
+    members[1].kill()
+    until(lambda: backup.metric(LAG) > 3)
+    members[1].start()
+    until(lambda: backup.metric(LAG) < 2)
+    assert backup.intervals() == [[(1, 1)]]
+
+
+@with_etcd_at_night
+@pytest.mark.parametrize("is_running", [True, pytest.param(False, marks=night)], ids=["live", "catching_up"])
+def test_a_huge_revision_is_recorded_whole(cluster, model, backup, restores, is_running):
+    backup.begin([model.member])
+    for batch in range(8):  # the deletion will have 10 MB, and a request or a fragment has 1.5 MB
+        before = model.put_all({f"/huge/{batch}/{number}".ljust(10_000, "x"): "v" for number in range(125)})
+    backup.wait_for(before)
+    if not is_running:
+        backup.stop()
+    deletion = model.delete("/huge/")
+    if not is_running:
+        backup.launch()
+    backup.wait_for(deletion)
+    backup.kill()
+    backup.launch()  # it compares the huge revision with that of the cluster
+    backup.wait_for(model.write(1))
+    assert backup.intervals() == [[(1, model.revision)]]
+    restores.check_at(model, before, deletion)
+
+
+@with_etcd_at_night
+@pytest.mark.parametrize("tokens", ["simple", pytest.param("signed", marks=night)])
+def test_the_recorder_logs_in_again_and_saves_changed_users(cluster, backup, restores, folder, tokens):
+    ca = Certificate(folder, "ca")
+    server, client = ca.issue("server", hosts=LOCAL), ca.issue("client")
+    signed = [f"--auth-token=jwt,priv-key={server.key},sign-method=ES256,ttl=3s"] if tokens == "signed" else []
+    member = cluster.start_single(*server.flags(ca), "--auth-token-ttl=2", "--bcrypt-cost=4", *signed, tls=["client"])
+    backup.connection = [f"--cacert={ca.pem}", f"--cert={client.pem}", f"--key={client.key}"]
+
+    def ctl(line):
+        return output_of(backup.program, "ctl", f"--endpoints={member.client_url}", *backup.connection, *line.split())
+
+    for line in "role add root", "user add root:secret", "user grant-role root root", "auth enable":
+        ctl(line)
+    backup.connection.append("--user=root:secret")
+    backup.begin([member])
+    backup.pause()
+    ctl(f"put clock v --lease={ctl('lease grant 4').split()[1]}")
+    until(lambda: not ctl("get clock"), "the lease has expired, and with it the token of the recorder")
+    backup.resume()
+    ctl("put key before")
+    backup.wait_for(4)
+    for line in "role add reader", "role grant-permission reader read key", "user add ann:hers", "user grant-role ann reader":
+        ctl(line)
+    ctl("put key after")
+
+    def knows_ann():
+        with restores.member() as (copy, _):
+            return copy.try_etcdctl("--user=ann:hers", "get", "key").stdout == "key\nafter\n"
+
+    until(knows_ann)
+    assert backup.intervals() == [[(1, 5)]]
+    backup.do("verify")
+    assert "secret" not in backup.log()
+
+
+def test_a_second_recorder_is_refused(model, backup):
+    backup.begin([model.member])
+    assert str(backup.data) in backup.error_of("run", *backup.connection)
+    backup.wait_for(model.write(1))
+    backup.do("verify")
+
+
+# ---- Gaps and histories
+
+
+@with_etcd_at_night
+def test_a_compaction_that_overtakes_the_recorder_leaves_a_listed_gap(cluster, model, backup, restores):
+    backup.begin([model.member])
+    before = model.write(10)
+    backup.wait_for(before)
+    assert backup.metric(GAP) == 0
+    backup.stop()
+    inside = model.write(5)
+    after = model.write(5)
+    model.compact(after)
+    backup.launch()
+    backup.wait_for(after)
+    backup.wait_for(model.write(10))
+    assert backup.intervals() == [[(1, before), (after, model.revision)]]
+    assert backup.metric(GAP) > 0 and backup.metric(NEW_HISTORY) == 0
+    assert "gap" in backup.do("list")
+    for at in inside, moment(model.acknowledged[inside]):
+        assert {before, after} <= numbers_in(restores.error(f"--at={at}"))
+    restores.check_at(model, before, after, model.revision)
+    backup.do("verify")
+
+
+@night
+@with_both
+@pytest.mark.parametrize("compacted", ["the_last_recorded_revision", "the_first_missing_revision"])
+def test_a_compaction_at_a_deletion_hides_nothing(cluster, model, backup, restores, compacted):
+    """A compaction can remove the event of a deletion at the compacted revision itself."""
+    backup.begin([model.member])
+    model.put_all({"first": "v", "second": "v"})
+    recorded = model.delete("first")
+    backup.wait_for(recorded)
+    backup.stop()
+    missing = model.delete("second")
+    model.compact(recorded if compacted == "the_last_recorded_revision" else missing)
+    model.write(1)
+    backup.launch()
+    backup.wait_for(model.revision)
+    intervals, = backup.intervals()
+    restores.check_at(model, *(revision for first, last in intervals for revision in range(first, last + 1)))
+
+
+@with_etcd_at_night
+def test_an_idle_cluster_that_has_compacted_its_last_deletion_continues_the_history(cluster, model, backup):
+    backup.begin([model.member])
+    model.put("kept", "v")
+    model.put_all({f"/deleted/{number}": "v" for number in range(30)})  # the recorder compares only its last puts
+    backup.wait_for(model.delete("/deleted/"))
+    backup.stop()
+    model.compact(model.revision)
+    backup.launch()
+    backup.wait_for_log("recording changes")
+    backup.wait_for(model.write(1))
+    assert backup.intervals() == [[(1, model.revision)]]
+
+
+@pytest.mark.parametrize("cluster", [pytest.param("quorate", marks=night), "etcd"], indirect=True)
+@pytest.mark.parametrize("change", ["same_revision", "raised_revision", *(
+    pytest.param(each, marks=night) for each in ("lower_revision", "higher_revision", "emptied"))])
+def test_a_restored_cluster_begins_a_new_history(cluster, model, backup, restores, change):
+    backup.begin([model.member])
+    saved = model.write(10)
+    backup.wait_for(saved)
+    file, restored = restores.file(*([] if change == "raised_revision" else ["--keep-revision"]))
+    for number in range(5):
+        last = model.put("key", f"old {number}")
+    backup.wait_for(last)
+    assert backup.metric(NEW_HISTORY) == 0
+    old_states = model.states
+    backup.pause()  # so the recorder does not see the cluster with its lower revision
+    replace_data(model.member, None if change == "emptied" else file)
+    model.return_to(1 if change == "emptied" else saved)
+    if change == "raised_revision":
+        model.states[restored["raised_revision"]], model.revision = model.state, restored["raised_revision"]
+    for number in range({"same_revision": 5, "higher_revision": 8}.get(change, 2)):
+        model.put("key", f"new {number}")
+    backup.resume()
+    backup.wait_for(model.revision, histories=2)
+    first = model.revision
+    backup.wait_for(model.put("key", "newest"), histories=2)
+    assert backup.intervals() == [[(1, last)], [(first, model.revision)]]
+    noticed = backup.metric(NEW_HISTORY)
+    assert noticed > 0
+    backup.kill()
+    backup.launch()
+    backup.wait_for(model.put("key", "after a restart"), histories=2)
+    assert backup.metric(NEW_HISTORY) == pytest.approx(noticed, abs=1)
+    newest = restores.check(model.states)
+    assert newest["revision"] == model.revision and newest["raised_revision"] > max(last, model.revision) + 10**9
+    oldest = restores.check(old_states, f"--history={backup.histories()[0]['history']}")
+    assert oldest["revision"] == last and oldest["raised_revision"] == newest["raised_revision"]
+    if change == "same_revision":
+        assert "--history" in restores.error(f"--at={last}")
+    backup.do("verify")
+
+
+@with_etcd_at_night
+def test_verify_notices_a_cluster_with_other_contents(cluster, model, backup):
+    backup.begin([model.member])
+    model.put("differs", "one")
+    backup.wait_for(model.put("equal", "v"))
+    backup.stop()
+    backup.do("verify")
+    replace_data(model.member)
+    model.member.put("differs", "two")
+    model.member.put("equal", "v")
+    assert "differs" in backup.error_of("verify")
+    model.member.kill()
+    backup.error_of("verify", "--command-timeout=1s")  # the named cluster does not answer
+
+
+# ---- The folder
+
+
+def test_retention_keeps_what_its_time_needs_and_the_last_state_of_each_history(model, backup, restores):
+    backup.begin([model.member], SHORT_FILES, "--snapshot-interval=1s", "--retention=2s")
+    backup.wait_for(model.write(10))
+    old_states, last = model.states, model.revision
+    replace_data(model.member)
+    model = Model(model.member, seed=2)
+    backup.wait_for(1, histories=2)
+    begun, contents = backup.histories()[1]["intervals"][0]["from"], {}
+
+    def has_deleted_files():
+        backup.wait_for(model.write(3), histories=2)
+        for file in backup.files("*.zst"):
+            with contextlib.suppress(FileNotFoundError):
+                assert contents.setdefault(file, file.read_bytes()) == file.read_bytes(), f"{file} has changed"
+                assert file.stat().st_mode & 0o777 == 0o600
+        oldest = backup.histories()[1]["intervals"][0]["from"]
+        assert oldest == begun or seconds_of(oldest) <= time.time() - 2
+        return oldest != begun and any(file.name.startswith("changes") and not file.exists() for file in contents
+                                       if file.parent == max(backup.data.glob("history-*")))
+
+    until(has_deleted_files)
+    backup.stop()
+    assert backup.data.stat().st_mode & 0o777 == 0o700
+    (first, newest), = backup.intervals()[1]
+    old, new = (f"--history={each['history']}" for each in backup.histories())
+    for revision in first, newest:
+        assert restores.check(model.states, new, f"--at={revision}")["revision"] == revision
+    assert restores.check(old_states, old)["revision"] == last
+    backup.do("verify")
+
+
+@pytest.fixture
+def disk(backup):
+    """A file system of 50 MB in memory, as the folder of the backup."""
+    backup.data.mkdir()
+    if run("mount", "-t", "tmpfs", "-o", "size=50m,mode=0700", "quorate-test", backup.data).returncode != 0:
+        pytest.skip("mount is not permitted; run pytest with `unshare --map-root-user --mount`")
+    yield backup.data
+    backup.kill()
+    output_of("umount", backup.data)
+
+
+@with_etcd_at_night
+def test_a_full_disk_stops_the_backup_and_loses_nothing(cluster, model, backup, restores, disk):
+    backup.begin([model.member], SHORT_FILES, "--snapshot-interval=1s", "--retention=1s")
+    recorded = model.write(20)
+    backup.wait_for(recorded)
+
+    def has_stopped():
+        with (disk / "ballast").open("ab", buffering=0) as ballast, contextlib.suppress(OSError):
+            while True:  # the recorder frees space when it deletes files
+                ballast.write(bytes(1 << 20))
+        model.put("large", os.urandom(50_000).hex())
+        return backup.metric(LAG) > 3
+
+    until(has_stopped)
+    assert "space" in backup.log() or "full" in backup.log()
+    backup.kill()
+    assert recorded <= restores.check(model.states)["revision"] < model.revision
+    backup.launch()
+    until(lambda: "space" in backup.log() or "full" in backup.log())
+    (disk / "ballast").unlink()
+    backup.wait_for(model.write(5))
+    until(lambda: backup.metric(LAG) < 2 and not backup.metric("quorate_backup_snapshot_failing"))
+    assert backup.metric(GAP) == backup.metric(NEW_HISTORY) == 0
+    backup.stop()
+    restores.check_at(model, model.revision)
+    backup.do("verify")
+
+
+def record_three_files(model, backup):
+    """Returns the finished files of changes, each with its first and its last revision."""
+    backup.begin([model.member], SHORT_FILES)
+    for _ in range(3):
+        last = model.write(5)
+        until(lambda: backup.files(f"changes-*-*{last}-*.zst") and not backup.files("*.open"))
+    backup.stop()
+    return [(file, *map(int, file.name.split("-")[1:3])) for file in backup.files("changes-*.zst")]
+
+
+def test_a_partial_copy_restores_up_to_its_first_missing_file(model, backup, restores):
+    (missing, first, _), (last_file, *_) = record_three_files(model, backup)[-2:]
+    missing.unlink()
+    assert backup.intervals() == [[(1, first - 1)]]
+    assert first - 1 in numbers_in(restores.error(f"--at={model.revision}"))
+    restores.check_at(model, first - 1)
+    assert "missing" in backup.error_of("verify")
+    last_file.unlink()
+    assert restores.check(model.states)["revision"] == first - 1
+    backup.files("snapshot-*")[0].unlink()
+    assert "snapshot" in restores.error()
+
+
+@night
+def test_a_copy_that_rclone_makes_during_the_recording_can_be_restored(model, backup, other_host):
+    command, = re.findall(r"`(rclone copy .*?)`", (ROOT / "docs/server/backup.md").read_text())
+    copy = Recorder(backup.program, other_host.folder, "copy")
+    backup.begin([model.member], SHORT_FILES, "--snapshot-interval=1s")
+    for _ in range(10):
+        last = model.write(20)
+        output_of("sh", "-c", command.replace("remote:bucket", "copy"), cwd=other_host.folder)
+        Restores(copy, other_host).check(model.states)
+    until(lambda: backup.files(f"changes-*-*{last}-*.zst"))
+    output_of("sh", "-c", command.replace("remote:bucket", "copy"), cwd=other_host.folder)
+    assert copy.intervals() == [[(1, last)]]
+
+
+def test_a_damaged_file_is_named_and_never_restored(model, backup, restores):
+    changes, first, _ = record_three_files(model, backup)[-2]
+    for file in changes, backup.files("snapshot-*")[0]:
+        good = file.read_bytes()
+        middle = len(good) // 2
+        for bad in b"", good[:middle], good[:-1], good[:middle] + bytes([good[middle] ^ 1]) + good[middle + 1:]:
+            file.write_bytes(bad)
+            assert file.name in restores.error(f"--at={model.revision}")
+            assert file.name in backup.error_of("verify")
+        if file == changes:
+            restores.check_at(model, first - 1)
+        file.write_bytes(good)
+    backup.do("verify")
+
+
+def test_the_recorder_continues_after_a_torn_write(model, backup, restores):
+    backup.begin([model.member])
+    for _ in range(2):
+        backup.wait_for(model.write(5))
+    backup.kill()
+    file, = backup.files("*.open")
+    os.truncate(file, file.stat().st_size - 30)
+    restores.check(model.states)
+    backup.launch()
+    backup.wait_for(model.write(5))
+    assert backup.intervals() == [[(1, model.revision)]]
+    restores.check_at(model, model.revision)
+    backup.do("verify")
+
+
+# ---- Finding and undoing deletions
+
+
+def values_of(state):
+    return {key: entry.value for key, entry in state.items()}
+
+
+@with_etcd_at_night
+def test_undo_brings_back_only_the_deletions_of_its_prefix_and_interval(cluster, model, backup):
+    member = model.member
+    model.put_all({f"/app/{number}": "in the snapshot" for number in range(30)})
+    backup.begin([member])
+    model.put_all({"/app/1": "changed", "/app/early": "v", "/other": "v"})
+    model.put("/app/leased", "v", alive := model.grant())
+    model.put("/app/expired", "v", ended := model.grant())
+    model.delete("/app/early")
+    expected = values_of(model.state) | {"/app/2": "second life", "/app/3": "written again"}
+    first = model.delete("/app/")
+    model.revoke(ended)
+    model.delete("/other")
+    model.put("/app/2", "second life")
+    last = model.delete("/app/2")
+    model.put_all({"/app/3": "written again", "/app/late": "v"})
+    backup.wait_for(model.delete("/app/late"))
+    undo = "undo", "/app/", f"--from={first}", f"--to={last}"
+    for answer in "", "no\n":
+        assert run(*backup.words(*undo), input=answer).returncode == 1
+        assert state_of(member) == model.state
+    del expected["/other"]
+    backup.do(*undo, input="yes\n")
+    undone = state_of(member)
+    assert values_of(undone) == {key: value for key, value in expected.items() if key not in ("/app/leased", "/app/expired")}
+    backup.do(*undo, "--yes")
+    assert state_of(member) == undone
+    backup.do(*undo, "--yes", "--with-leases")
+    assert values_of(state_of(member)) == expected
+    assert {key: entry.lease for key, entry in state_of(member).items() if entry.lease} == {
+        "/app/leased": alive, "/app/expired": ended}
+
+
+def test_undo_keeps_a_key_that_is_written_after_its_plan(model, backup, folder):
+    backup.begin([model.member])
+    model.put_all({"/app/1": "old", "/app/2": "old"})
+    backup.wait_for(model.delete("/app/"))
+    words = backup.words("undo", "/app/", f"--from={model.revision}")
+    with (folder / "output").open("w") as output, background(*words, stdin=subprocess.PIPE, stdout=output, stderr=output) as undo:
+        until(lambda: "yes" in (folder / "output").read_text())
+        model.member.put("/app/1", "new")
+        undo.communicate("yes\n")
+    assert undo.returncode == 0 and values_of(state_of(model.member)) == {"/app/1": "new", "/app/2": "old"}
+
+
+def test_an_interrupted_undo_can_be_repeated(model, backup):
+    backup.begin([model.member])
+    for batch in range(16):
+        model.put_all({f"/app/{batch:02}/{number:03}": str(number) for number in range(125)})
+    expected = values_of(model.state)
+    backup.wait_for(model.delete("/app/"))
+    undo = "undo", "/app/", f"--from={model.revision}", "--yes"
+    with model.member.watch("/app/", range_end=encoded("/app0")) as messages, background(*backup.words(*undo)):
+        next(messages)
+    backup.do(*undo)
+    undone = state_of(model.member)
+    assert values_of(undone) == expected and {entry.version for entry in undone.values()} == {1}
+
+
+def test_an_operator_finds_a_mass_deletion_and_its_undo_command(model, backup):
+    backup.begin([model.member])
+    model.put_all({f"/app/{number:02}": "v" for number in range(30)} | {"/other": "v"})
+    changed = model.put("/app/00", "last value")
+    expected = values_of(model.state)
+    for number in range(30):  # Kubernetes deletes objects one by one
+        model.delete(f"/app/{number:02}")
+    backup.wait_for(model.revision)
+    listed = backup.do("changes", "/app/0", f"--from={changed}", f"--to={changed + 2}", "-w=json").splitlines()
+    assert [json.loads(line)["revision"] for line in listed] == [changed, changed + 1, changed + 2]
+    assert "last value" in backup.do("changes", "/app/00", "--from=1h", "--values")
+    assert "last value" not in backup.do("changes", "/app/00")
+    assert "backup undo" not in backup.do("deletions", "--at-least=31") + backup.do("deletions", "/other")
+    for command in re.findall(r"quorate (backup undo .*)", backup.do("deletions", "--at-least=1")):
+        output_of(backup.program, *shlex.split(command), *backup.connection, "--yes")
+    assert values_of(state_of(model.member)) == expected
