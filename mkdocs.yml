@@ -51,6 +51,8 @@ nav:
       - Operate:
           - Monitoring: server/monitoring.md
           - Backup: server/backup.md
+          - Undo a deletion: server/undo.md
+          - Back up an etcd: server/back-up-etcd.md
           - Disk space: server/disk-space.md
           - Members: server/members.md
           - Upgrade: server/upgrade.md

@@ -20,6 +20,8 @@ PAGES = {
     "three-hosts": ("quorate ctl member list | grep -c ', started, .*https://'", "3"),
     "permissions": ("quorate ctl --user app:secret get greeting 2>&1 | grep -o 'permission denied' | uniq", "permission denied"),
     "patroni": ("quorate ctl --user patroni:secret put /service/key value", "OK"),
+    "undo": ("quorate ctl get --prefix /shop/ --keys-only | grep -c .", "25"),
+    "backup": ("quorate ctl get greeting -w fields | grep '^.Revision' | cut -d' ' -f3", "2000000000"),
     "tls": ("openssl s_client -connect 10.0.0.1:2379 2>&1 | openssl x509 | cmp - certs/a.pem && echo renewed", "renewed"),
     "upgrade": ("quorate ctl endpoint health 2>&1 | grep -c 'is healthy'", "3"),
     "members": ("quorate ctl member list | cut -d, -f3 | sort | xargs", "a b c"),
@@ -33,7 +35,7 @@ class Hosts:
     """The hosts and the workstation of the guide. A `with` statement ends their servers."""
 
     def __init__(self, server, folder):
-        self.ports = dict(zip(("2379", "2380"), free_ports(2)))
+        self.ports = dict(zip(("2379", "2380", "2381"), free_ports(3)))
         self.folders = {name: folder / ADDRESSES.get(name, name) for name in (*ADDRESSES, "workstation")}
         self.path = f"{pathlib.Path(server).absolute().parent}:{os.environ['PATH']}"
         for host in self.folders.values():
@@ -45,7 +47,7 @@ class Hosts:
         return self
 
     def __exit__(self, error, *_):
-        for name in ADDRESSES:
+        for name in self.folders:
             if error:
                 print(f"==> {name}\n" + self.run(name, "tail -n 40 journal").stdout)
             self.run(name, "stop_server -9")
@@ -53,7 +55,7 @@ class Hosts:
     def localize(self, host, text):
         """Replaces the addresses, ports and paths of the guide."""
         text = text.replace("NAME=a IP=10.0.0.1", f"NAME={host} IP={ADDRESSES.get(host)}").replace("10.0.0.", "127.0.1.")
-        text = re.sub(r"(?<=:)(2379|2380)\b", lambda found: str(self.ports[found[0]]), text)
+        text = re.sub(r"(?<=:)(2379|2380|2381)\b", lambda found: str(self.ports[found[0]]), text)
         return re.sub(r"(?<!:)/(etc|var)/", lambda found: f"{self.folders[host]}{found[0]}", text)
 
     def run(self, host, text):

@@ -21,7 +21,7 @@ from harness.pages import blocks, pages
 # docs_test.py runs the commands on these pages.
 ELSEWHERE = ("docs/library/tutorial.md", "docs/library/c-abi.md")
 # tests/server/guide_test.py runs the commands that need several hosts.
-ELSEWHERE += tuple(f"docs/server/{page}.md" for page in PAGES)
+ELSEWHERE += tuple(f"docs/server/{page}.md" for page in (*PAGES, "back-up-etcd"))
 LISTED = re.compile(r"(\./dev mutants|pytest)\b")
 LONG = re.compile(r"\./dev (bench(?= chart)|fuzz|night|portable|test|transcripts)\b")
 CLIENT = re.compile(r"^(etcdctl|quorate ctl|quorate top) ", re.M)
