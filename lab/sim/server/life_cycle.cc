@@ -107,10 +107,13 @@ void LifeCycle::check_rolling_restart() {
     } else if (shared_.unanswered_calls > 0) {
       shared_.note(machine->name() + " has stopped without answering all calls");
     }
-    world_.run_for(kShortDowntime);  // too short for an election timeout
+    // This time is too short even for the early election that follows a refused connection.
+    constexpr Duration kHandoverTime = std::chrono::milliseconds{15};
+    world_.run_for(kHandoverTime);
     if (is_fast && leads && machine == cluster_.leader()) {
       shared_.note(machine->name() + " has stopped without handing its leadership over");
     }
+    world_.run_for(kShortDowntime - kHandoverTime);
     wait_until_ready();
     world_.run_for(std::chrono::seconds{1});
   }
