@@ -167,7 +167,7 @@ class Operator:
             assert client.call("POST", path, {"metadata": {"name": f"item-{number}"}, "data": {"value": str(number)}})
         before = listed(self.hosts[0])
         assert client.call("DELETE", path) and not listed(self.hosts[0])
-        self.recorder.wait_for(self.hosts[0].read("get", "any")["header"]["revision"])
+        self.recorder.wait_for(self.hosts[0].read("get", "any")["header"]["revision"], histories=2)
         for command in re.findall(r"quorate (backup undo .*)", self.recorder.do("deletions", "/registry/configmaps/shop/")):
             execute(self.quorate, *shlex.split(command), *self.recorder.connection, "--yes")
         for host in self.hosts:
@@ -179,7 +179,7 @@ class Operator:
         """Destroys the members while they serve writes, and restores the recorder's folder. Returns the raised revision."""
         seen = self.load.acknowledged[-1][0]
         saved = self.hosts[0].objects(seen)
-        self.recorder.wait_for(seen)
+        self.recorder.wait_for(seen, histories=2)
         self.recorder.do("verify")
         for host in self.hosts:
             host.member.kill()
@@ -198,7 +198,7 @@ class Operator:
             # The backup can also have writes whose answers were lost with the members.
             assert all(revision <= found[name] <= restored["revision"] for name, revision in expected.items()), (
                 f"expected that {host.name} has each write up to the restored revision")
-        self.recorder.wait_for(restored["raised_revision"], histories=2)
+        self.recorder.wait_for(restored["raised_revision"], histories=3)
         event = Client(self.hosts[1]).call("GET", f"{OBJECTS}?watch=true&timeoutSeconds=30&resourceVersion={seen}")
         # A watch from before the restore is told to list again.
         assert event["object"].get("code") == 410
@@ -217,7 +217,8 @@ def test_no_procedure_of_the_guide_loses_a_write_or_an_event():
             operator.restart_each()
             operator.undo_deletion()
             history.check(load, "before the restore")
-            assert [len(each) for each in operator.recorder.intervals()] == [1], "expected that the backup has no gap"
+            # The migration has begun the second history.
+            assert [len(each) for each in operator.recorder.intervals()] == [1, 1], "expected that the backup has no gap"
             history = History(hosts, pool, operator.lose_all_members())
             operator.migrate("etcd")
             history.check(load, "after the return to etcd")
