@@ -42,7 +42,7 @@ class History:
     def check(self, load, when):
         """Ends the watches, and compares them with the acknowledged writes, the members and the cache."""
         acknowledged = {change for change in load.acknowledged if change[0] > self.revision}
-        last = change_of(wait_until("the last write succeeds", lambda: Client(self.hosts[0]).write("last", "")))
+        last = change_of(wait_until("the last write succeeds", lambda: Client(self.hosts[0]).write("last", when)))
         changes, other = (each.result(4 * TIMEOUT) for each in self.watches)
         print(f"== {when}: {len(acknowledged)} acknowledged writes, {len(changes)} events")
         missing = {*acknowledged, last} - set(changes)
