@@ -40,7 +40,8 @@ TEST(CommandLine, TheValueOfAnUnknownFlagIsNotReportedAsAnUnknownCommand) {
 
 TEST(CommandLine, AnUnknownCommandSuggestsTheNearestOrListsAll) {
   EXPECT_THAT(quorate({"snapshot", "restroe"}).error, HasSubstr("did you mean 'restore'?"));
-  EXPECT_THAT(quorate({"snapshot", "x"}).error, HasSubstr("the subcommands are status, restore\n"));
+  EXPECT_THAT(quorate({"snapshot", "x"}).error,
+              HasSubstr("the subcommands are status, restore, extract\n"));
 }
 
 TEST(CommandLine, InvalidRangesOfSeedsAreRefused) {
