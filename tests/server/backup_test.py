@@ -602,6 +602,39 @@ def test_undo_keeps_a_key_that_is_written_after_its_plan(model, backup, folder):
     assert undo.returncode == 0 and values_of(state_of(model.member)) == {"/app/1": "new", "/app/2": "old"}
 
 
+@night
+def test_a_key_that_is_too_large_for_undo_does_not_hold_up_the_others(model, backup):
+    backup.begin([model.member])
+    model.put("/app/large", "v" * 500_000)
+    model.put("/app/small", "v")
+    backup.wait_for(model.delete("/app/"))
+    model.member.stop()
+    model.member.flags.append("--max-request-bytes=400000")
+    model.member.start()
+    assert "--max-request-bytes" in backup.error_of("undo", "/app/", "--from=1h", "--yes")
+    assert values_of(state_of(model.member)) == {"/app/small": "v"}
+
+
+@night
+def test_the_commands_warn_if_the_recorder_has_stopped(model, backup):
+    backup.begin([model.member])
+    backup.stop()
+    for words in ("deletions",), ("undo", "/app/", "--from=1h"):
+        until(lambda: "the recording ends" in run(*backup.words(*words)).stderr)
+
+
+@night
+def test_a_lease_that_is_granted_again_is_restored_with_its_new_ttl(model, backup, restores):
+    backup.begin([model.member])
+    lease = model.grant()
+    backup.wait_for(model.put("session", "first", lease))
+    model.revoke(lease)
+    model.member.call("lease/grant", ID=lease, TTL=86400)
+    backup.wait_for(model.put("session", "second", lease))
+    with restores.member() as (member, _):
+        assert int(member.call("lease/timetolive", ID=lease)["grantedTTL"]) == 86400
+
+
 def test_an_interrupted_undo_can_be_repeated(model, backup):
     backup.begin([model.member])
     for batch in range(16):

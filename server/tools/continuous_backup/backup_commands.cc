@@ -90,6 +90,15 @@ std::vector<std::string> flaws_of(const History& history) {
   return flaws;
 }
 
+void warn_of_early_end(ctl::Context& context, const Interval& interval, const Moment& to) {
+  constexpr auto kMaxUsualLag = std::chrono::seconds{5};
+  const Moment recently{.time = now_rounded_down(context.env()) - kMaxUsualLag};
+  if ((to.revision || to.time ? to : recently).is_after(interval.last_revision, interval.to)) {
+    warn(fmt::format("the recording ends at {}; the changes after revision {} are unknown",
+                     describe(interval.to), interval.last_revision));
+  }
+}
+
 std::string scratch_path() {
   const char* folder = std::getenv("TMPDIR");  // NOLINT(concurrency-mt-unsafe)
   return env::join(folder != nullptr && *folder != 0 ? folder : "/tmp",

@@ -48,6 +48,8 @@ std::vector<History> selected_histories(ctl::Context& context, std::vector<Histo
 Moment moment_in(ctl::Context& context, std::string_view flag);
 // Returns a sentence for each missing or damaged part that the folder's listing reveals.
 std::vector<std::string> flaws_of(const History& history);
+// Warns if the interval ends before `to`, or without `to` if its recorder has stopped.
+void warn_of_early_end(ctl::Context& context, const Interval& interval, const Moment& to);
 // Returns a path in the folder for temporary files.
 std::string scratch_path();
 // Returns the text unchanged, or in quotes if it has spaces or unprintable characters.

@@ -31,7 +31,9 @@ Result<void> ChangeLog::add(etcdserverpb::WatchResponse& response, Time time) {
     add_to_sample(sample_, change);
     constexpr std::size_t kEventOverheadBytes = 200;
     collected_bytes_ += kEventOverheadBytes + change.key.size() + change.value_size;
-    if (change.lease != 0 && mentioned_leases_.insert(change.lease).second) {
+    // A client can grant an ended lease again with another TTL, and then creates its keys anew.
+    if (change.lease != 0 &&
+        (mentioned_leases_.insert(change.lease).second || change.version == 1)) {
       new_leases_.insert(change.lease);
     }
   }

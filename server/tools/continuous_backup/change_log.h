@@ -31,7 +31,7 @@ class ChangeLog {
   void add_probe(std::int64_t revision, Time time);
   void add_lease(std::int64_t lease, std::int64_t ttl);
   void set_raft_index(std::uint64_t index) { block_.set_raft_index(index); }
-  // Returns the leases of the collected puts that the open file has not mentioned before.
+  // Returns the leases of the collected puts whose TTLs the open file may lack.
   std::set<std::int64_t> take_new_leases() { return std::exchange(new_leases_, {}); }
   [[nodiscard]] std::size_t collected_bytes() const { return collected_bytes_; }
 

@@ -106,6 +106,7 @@ void visit_selected_changes(ctl::Context& context, const server::OnProgress& pro
     succeed_or_fail(read_changes(context.env().files(), interval, to, reached, {visit}, progress));
     on_end(*place.history);
   }
+  warn_of_early_end(context, *previous, to);
 }
 
 std::string change_as_json(const History& history, const kv::KeyChange& change, Time time,

@@ -40,10 +40,6 @@ Place place_of_span(const std::vector<History>& histories, const Moment& from, c
     warn(fmt::format("the recording begins at {}; deletions up to revision {} are unknown",
                      describe(first.from), first.first_revision));
   }
-  if (to.is_after(first.last_revision, first.to)) {
-    warn(fmt::format("the recording ends at {}; deletions after revision {} are unknown",
-                     describe(first.to), first.last_revision));
-  }
   return places.front();
 }
 
@@ -123,7 +119,8 @@ class KeyWriter {
       leases_.insert(put.lease);
     }
     pending_bytes_ += put.value_size;
-    if (requests_.size() < kMaxRequests && pending_bytes_ < kMaxBytes) {
+    if (requests_.size() < kMaxRequests && pending_bytes_ < kMaxBytes &&
+        request.ByteSizeLong() <= kLargeBytes) {
       return {};
     }
     return flush();
@@ -133,8 +130,12 @@ class KeyWriter {
     for (const std::int64_t lease : std::exchange(leases_, {})) {
       QUORATE_RETURN_IF_ERROR(grant(lease));
     }
+    if (!requests_.empty() && requests_.back().ByteSizeLong() > kLargeBytes) {
+      QUORATE_RETURN_IF_ERROR(write_large(requests_.back()));
+      requests_.pop_back();
+    }
     const auto responses =
-        connection_.call_all<pb::TxnResponse>("/etcdserverpb.KV/Txn", std::exchange(requests_, {}));
+        connection_.call_all<pb::TxnResponse>(kTxnPath, std::exchange(requests_, {}));
     QUORATE_RETURN_IF_ERROR(responses);
     written_ +=
         static_cast<std::size_t>(std::ranges::count(*responses, true, &pb::TxnResponse::succeeded));
@@ -144,8 +145,27 @@ class KeyWriter {
   }
 
   [[nodiscard]] std::size_t written() const { return written_; }
+  [[nodiscard]] std::size_t too_large() const { return too_large_; }
 
  private:
+  static constexpr const char* kTxnPath = "/etcdserverpb.KV/Txn";
+  static constexpr std::size_t kLargeBytes = std::size_t{256} << 10U;
+
+  // The transaction is larger than the original put, so it can exceed the cluster's limit. This
+  // must not keep the other keys from coming back.
+  Result<void> write_large(const pb::TxnRequest& request) {
+    const auto response = connection_.call<pb::TxnResponse>(kTxnPath, request);
+    if (!response && response.error().message.find(" large") != std::string::npos) {
+      warn(fmt::format("{} is not back: {}", printable(request.compare(0).key()),
+                       response.error().message));
+      ++too_large_;
+      return {};
+    }
+    QUORATE_RETURN_IF_ERROR(response);
+    written_ += response->succeeded() ? 1 : 0;
+    return {};
+  }
+
   // Grants the lease with its old id, unless it still exists.
   Result<void> grant(std::int64_t lease) {
     pb::LeaseGrantRequest request;
@@ -167,6 +187,7 @@ class KeyWriter {
   std::size_t pending_bytes_ = 0;
   std::uint64_t done_bytes_ = 0;
   std::size_t written_ = 0;
+  std::size_t too_large_ = 0;
   ctl::ProgressLine progress_;
 };
 
@@ -190,6 +211,12 @@ std::size_t bring_back(Connection& connection, const Replay& replay, const Inter
         fmt::format("{}; some keys may be back, and the same command brings back the others",
                     written.error().message)};
   }
+  if (writer.too_large() > 0) {
+    throw ctl::CommandError{
+        ctl::kExitError, fmt::format("{} keys are back, but {} are too large; raise "
+                                     "--max-request-bytes of the members, and repeat the command",
+                                     writer.written(), writer.too_large())};
+  }
   return writer.written();
 }
 
@@ -205,6 +232,7 @@ int run_undo(ctl::Context& context) {
   const Moment to = moment_in(context, "to");
   const std::vector<History> histories = selected_histories(context, read_backup(context));
   const Interval& interval = *place_of_span(histories, from, to).interval;
+  warn_of_early_end(context, interval, to);
   Connection connection = value_or_fail(Connection::open(context, context.endpoints()));
   const Probe cluster = value_or_fail(connection.probe());
 
