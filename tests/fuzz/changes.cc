@@ -49,7 +49,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
 
   env::write_all(disk.files(), "/snapshot", input).value();
   const auto plain = TemporaryFile::create(disk.files(), "/plain").value();
-  const auto header = expand_snapshot(disk.files(), {"/snapshot", 1, time_of(1), size}, *plain, {});
+  const auto header =
+      expand_snapshot(disk.files(), {"/snapshot", 1, time_of(1), size}, plain.get(), {});
   fuzz::expect(!header || header->bytes() == plain->bytes(), "a snapshot has the announced size");
   return 0;
 }

@@ -635,6 +635,30 @@ def test_a_lease_that_is_granted_again_is_restored_with_its_new_ttl(model, backu
         assert int(member.call("lease/timetolive", ID=lease)["grantedTTL"]) == 86400
 
 
+@night
+def test_the_recorder_replaces_a_damaged_snapshot_at_its_start(model, backup, restores):
+    backup.begin([model.member])
+    backup.wait_for(model.write(5))
+    backup.stop()
+    damaged, = backup.files("snapshot-*")
+    os.truncate(damaged, damaged.stat().st_size - 20)
+    (backup.data / "history-20200101T000000.000Z").touch()
+    backup.launch()
+    until(lambda: len(backup.files("snapshot-*")) == 2)
+    assert restores.check(model.states)["revision"] == model.revision
+
+
+@night
+def test_times_in_the_future_begin_a_new_history(model, backup):
+    backup.begin([model.member])
+    backup.wait_for(model.write(5))
+    backup.stop()
+    last = backup.files("changes-*")[-1]
+    last.rename(last.with_name(last.name.rpartition("-")[0] + "-29990101T000000.000Z.zst"))
+    backup.launch()
+    backup.wait_for(model.write(1), histories=2)
+
+
 def test_an_interrupted_undo_can_be_repeated(model, backup):
     backup.begin([model.member])
     for batch in range(16):

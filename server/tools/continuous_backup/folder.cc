@@ -170,6 +170,9 @@ Result<std::vector<History>> read_folder(env::Files& files, const std::string& f
     for (int i = 1; i < kAttempts && !read && read.error().code == ErrorCode::kNotFound; ++i) {
       read = read_history(files, history, open_files);
     }
+    if (!read && !entry.directory) {
+      continue;
+    }
     QUORATE_RETURN_IF_ERROR(read);
     histories.push_back(std::move(history));
   }
@@ -236,6 +239,9 @@ Result<void> read_changes(env::Files& files, const Interval& interval, const Mom
   }
   std::uint64_t done = 0;
   for (const ChangesFile* file : needed) {
+    if (file->first > reached.revision + 1) {  // an earlier file has arrived at `until`
+      break;
+    }
     QUORATE_RETURN_IF_ERROR(read_changes(files, *file, until, reached, visitor));
     done += file->bytes;
     if (progress) {

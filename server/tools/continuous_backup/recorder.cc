@@ -23,6 +23,8 @@ constexpr Duration kStatusInterval = 5s;
 constexpr Duration kRetryPause = 500ms;
 // The recorder leaves a member whose watch is silent this long, although the cluster has changed.
 constexpr Duration kMaxWatchSilence = 1min;
+// If the clock is set back further, a new history begins, because times would become ambiguous.
+constexpr Duration kMaxClockStep = 1min;
 constexpr Duration kMaxFileAge = 1h;
 constexpr std::size_t kMaxBlockBytes = std::size_t{2} << 20U;
 constexpr std::uint64_t kMaxFileBytes = std::uint64_t{64} << 20U;
@@ -101,6 +103,13 @@ void Recorder::run() {
   if (const History* history = current_history()) {
     status_.complete_until = history->intervals.back().to;
     status_.revision = history->intervals.back().last_revision;
+    const SnapshotFile& snapshot = history->snapshots.back();
+    if (const auto checked = expand_snapshot(env_.files(), snapshot, nullptr, {}); !checked) {
+      log_.warn("the last snapshot is unreadable, so a new one will be taken",
+                {{"error", checked.error().message}});
+      unreadable_snapshot_ = snapshot.path;
+      last_snapshot_.reset();
+    }
   }
   for (std::size_t next = 0; !is_stopping_;) {
     const std::string& endpoint = endpoints[next % endpoints.size()];
@@ -144,6 +153,10 @@ Result<void> Recorder::follow(const std::string& endpoint) {
 // Records changes until a signal or a failure, if the cluster continues the history.
 Result<Continuity> Recorder::resume(Connection& connection, const std::string& endpoint,
                                     const History& history) {
+  if (const Time end = history.intervals.back().to; end > now_rounded_up(env_) + kMaxClockStep) {
+    return Continuity{Verdict::kReplaced,
+                      fmt::format("only the recorder's clock was set back from {}", describe(end))};
+  }
   auto sample = read_last_sample(env_.files(), history);
   if (!sample && sample.error().code == ErrorCode::kCorrupt) {
     return Continuity{Verdict::kUnknown, sample.error().message};
@@ -331,6 +344,9 @@ Result<void> Recorder::probe(Session& session) {
     session.is_writable = false;
     return invalid("another cluster answers at the endpoint");
   }
+  if (probe->sent_at + kMaxClockStep < session.changes.written().complete_until) {
+    return invalid("the recorder's clock was set back");
+  }
   session.changes.add_probe(probe->revision, probe->sent_at);
   return {};
 }
@@ -496,7 +512,8 @@ Result<void> Recorder::read_finished_files() {
   if (current == nullptr) {
     return {};
   }
-  if (auto header = read_snapshot_header(env_.files(), current->snapshots.back())) {
+  auto header = read_snapshot_header(env_.files(), current->snapshots.back());
+  if (header && current->snapshots.back().path != unreadable_snapshot_) {
     last_snapshot_ = std::move(*header);
   }
   std::uint64_t bytes = 0;

@@ -100,6 +100,7 @@ class Recorder {
   bool has_written_ = false;        // a file may be open
   Instant next_expiry_;
   std::optional<recordingpb::SnapshotHeader> last_snapshot_;  // nullopt if it is unreadable
+  std::string unreadable_snapshot_;                           // its path
   Instant snapshot_started_;
   Instant next_snapshot_allowed_;
   Duration snapshot_retry_pause_ = kFirstSnapshotRetryPause;

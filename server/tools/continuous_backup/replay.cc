@@ -88,7 +88,7 @@ Result<Replay> Replay::open(env::Files& files, const SnapshotFile& snapshot,
                             const std::string& scratch_path, server::OnProgress progress) {
   const auto scratch = TemporaryFile::create(files, scratch_path);
   QUORATE_RETURN_IF_ERROR(scratch);
-  const auto header = expand_snapshot(files, snapshot, **scratch, progress);
+  const auto header = expand_snapshot(files, snapshot, scratch->get(), progress);
   QUORATE_RETURN_IF_ERROR(header);
   // The recorder has checked the SHA-256, and the checksums of the frames protect the file since.
   auto reader =

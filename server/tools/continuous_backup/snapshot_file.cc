@@ -131,25 +131,29 @@ Result<SnapshotHeader> read_snapshot_header(env::Files& files, const SnapshotFil
 }
 
 Result<SnapshotHeader> expand_snapshot(env::Files& files, const SnapshotFile& snapshot,
-                                       TemporaryFile& to, const server::OnProgress& progress) {
+                                       TemporaryFile* to, const server::OnProgress& progress) {
   auto header = read_snapshot_header(files, snapshot);
   QUORATE_RETURN_IF_ERROR(header);
   const auto file = files.open(snapshot.path, env::OpenMode::kRead);
   QUORATE_RETURN_IF_ERROR(file);
   FrameReader frames{**file, snapshot.bytes};
   std::string content;
+  std::uint64_t bytes = 0;
   Result<bool> more = frames.next(content);
-  for (; more && *more && to.bytes() <= header->bytes(); more = frames.next(content)) {
-    QUORATE_RETURN_IF_ERROR(to.append(content));
+  for (; more && *more && bytes <= header->bytes(); more = frames.next(content)) {
+    bytes += content.size();
+    if (to != nullptr) {
+      QUORATE_RETURN_IF_ERROR(to->append(content));
+    }
     if (progress) {
-      progress("unpacking", to.bytes(), header->bytes());
+      progress("unpacking", bytes, header->bytes());
     }
   }
   if (!more && more.error().code == ErrorCode::kCorrupt) {
     return damaged(snapshot, more.error().message);
   }
   QUORATE_RETURN_IF_ERROR(more);
-  if (to.bytes() != header->bytes()) {
+  if (bytes != header->bytes()) {
     return damaged(snapshot, "it is cut short, or data was added to it");
   }
   return header;

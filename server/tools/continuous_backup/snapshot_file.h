@@ -60,9 +60,9 @@ Result<void> compress_snapshot(const recordingpb::SnapshotHeader& header, env::F
                                TemporaryFile& to, const std::atomic<bool>& cancelled);
 Result<recordingpb::SnapshotHeader> read_snapshot_header(env::Files& files,
                                                          const SnapshotFile& snapshot);
-// Writes the uncompressed snapshot to `to`, and returns the header.
+// Writes the uncompressed snapshot to `to`, and returns the header. Only checks it if `to` is null.
 Result<recordingpb::SnapshotHeader> expand_snapshot(env::Files& files, const SnapshotFile& snapshot,
-                                                    TemporaryFile& to,
+                                                    TemporaryFile* to,
                                                     const server::OnProgress& progress);
 // Returns the error for a damaged snapshot, with the remedy.
 Error damaged(const SnapshotFile& snapshot, std::string_view reason);
