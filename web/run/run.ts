@@ -177,7 +177,7 @@ export class Run {
     const event: RunEvent = {
       id: this.events.length,
       time: this.end,
-      node: replica?.node ?? (record.node || NO_NODE),
+      node: replica?.node ?? (record.line === undefined ? record.node || NO_NODE : (record.node ?? NO_NODE)),
       group: replica?.group ?? 0,
       record,
       effects: NO_EFFECTS,
@@ -429,8 +429,9 @@ export function isFault(event: RunEvent): boolean {
 }
 
 // Returns the nodes that a fault affects, or no nodes if it affects all.
-export function nodesOfFault({ kind, node, peer, links }: TraceRecord): number[] {
-  if (kind === "note") {
+export function nodesOfFault({ kind, node, peer, links, line }: TraceRecord): number[] {
+  // In a foreign trace, 0 is the number of a node.
+  if (kind === "note" || (line !== undefined && node !== undefined)) {
     return [node];
   }
   return links ? [...new Set<number>(links.split(/[ >]/).map(Number))] : [node, peer].filter(Boolean);

@@ -73,7 +73,8 @@ const PROVEN = {
   "role-not-checked-again": [2, /leader of a term that it had not won/],
   "entries-skipped": [2, /applied entries in the wrong order/],
   "leader-deletes-entries": [2, /Leader Append-Only/],
-  "previous-term-not-compared": [2, /has prevLogTerm.*Log Matching/],
+  "previous-term-not-compared": [2, /whose previous entry it lacks.*its entry \d+ has term.*rule 2/],
+  "heartbeats-not-checked": [8, /whose previous entry it lacks.*also for a heartbeat/],
   "wrong-entry-applied": [2, /State Machine Safety/],
 };
 const SUSPECTED = {
@@ -86,7 +87,14 @@ const SUSPECTED = {
   "election-waits-for-every-answer": [2, /seems to wait for the answers of all peers/],
   "no-timer-after-leading": [6, /timer also runs after a leader/],
   "timer-not-reset-by-the-leader": [8, /began an election too early/],
-  "heartbeats-too-rare": [6, /sent no heartbeat/],
+  "heartbeats-too-rare": [8, /sent no heartbeat for a whole election timeout/],
+  "heartbeat-waits-for-the-reply": [2, /sent no heartbeat while it waited for a reply/],
+  "refused-vote-keeps-the-term": [2, /did not adopt the higher term of a RequestVote/],
+  "equal-log-refused": [2, /refused a vote that it should have granted/],
+  "end-of-the-snapshot-rejected": [2, /rejected entries that fit its log/],
+  "heartbeats-without-entries": [4, /did not send the entries that a follower lacks/],
+  "own-copy-not-counted": [2, /did not raise its commitIndex.*count the leader itself/],
+  "heartbeats-do-not-commit": [2, /did not raise its commitIndex.*min\(leaderCommit/],
   "return-without-unlock": [4, /stopped answering requests.*locked in onAppended/],
   "next-index-not-lowered": [2, /lowered nextIndex too slowly/],
   "followers-do-not-apply": [2, /did not apply a committed entry/],
@@ -153,6 +161,9 @@ await test("the violated safety properties follow the first mistake", async () =
   assert.match(await textOf(page, ".lead"), /already voted for n0.*cleared votedFor/);
   await page.getByText("n2 became the second leader").click();
   assert.match(await textOf(page, ".lead"), /Election Safety/);
+  await drop(page, outputWith("previous-term-not-compared"));
+  await page.getByText("stored an entry that does not match").click();
+  assert.match(await textOf(page, ".lead"), /has prevLogTerm.*Log Matching/);
   await drop(page, outputWith("vote-without-log-check"));
   await page.getByText("became the leader without an entry").click();
   assert.match(await textOf(page, ".lead"), /Leader Completeness/);
@@ -262,7 +273,7 @@ await test("the page shows the texts of a trace literally", async () => {
   const page = await open(PAGE);
   const text = "<img src=x></script> pay $1";
   const applies = (server, command) => ["apply", server, { index: 1, command, where: text }];
-  await drop(page, `${traceOf(...STARTS, applies(0, text), applies(1, "y"))}\npanic: ${text}`);
+  await drop(page, `${traceOf(...STARTS, applies(0, text), applies(1, "y"))}\nFatal: ${text}\nexit status 1`);
   assert.equal(await page.locator("img").count(), 0);
   assert.ok((await textOf(page, ".heading")).includes(`has applied “${text}” there (step 1)`));
 });
@@ -301,6 +312,207 @@ await test("quorate-lab saves the output of several tests, and the page opens th
   assert.match(String(stderr), /are from different programs/);
 });
 
+const FAILED = "--- FAIL: TestAgree\n    config.go:605: one(7) failed to reach agreement";
+const ofCommand = (seed, lines, end, run) =>
+  traceOf(
+    ["run", undefined, { test: "TestAgree", seed, repeat: `raftcheck -seed ${seed}`, ...run }],
+    ...lines,
+    ["end", undefined, end],
+  );
+const LOWER_TERM = ["state", 1, state("follower", 0, -1, { where: "onReply, raft.go:7" })];
+
+await test("the title names the cause of the failure, and an earlier mistake is listed apart", async () => {
+  const page = await open(PAGE);
+  const rejections = Array.from({ length: 30 }, (_, i) => {
+    const [id, time] = [10 + i, 100_000 * (i + 1)];
+    const request = { id, time, rpc: "AppendEntries", term: 1, prevLogIndex: 99 - i, prevLogTerm: 1 };
+    return [
+      ["call", 0, { ...request, to: 2 }],
+      ["receive", 2, request],
+      ["state", 2, state("follower", 1, -1, { id, time })],
+      ["reply", 2, { id, time, term: 1, success: false }],
+      ["return", 0, { id, time, term: 1, success: false }],
+    ];
+  });
+  const title = await drop(page, `${traceOf(...ELECTED, LOWER_TERM, ...rejections.flat())}\n${FAILED}`);
+  assert.match(title, /^The run failed. Suspicion: n0 lowered nextIndex too slowly/);
+  assert.match((await textsOf(page, ".findings")).at(-1), /^Other bugs.*n1 went back to an earlier term/);
+  assert.match(
+    await drop(page, `${traceOf(...ELECTED, LOWER_TERM)}\n${FAILED}`),
+    /No broken rule explains it/,
+  );
+});
+
+await test("a conflict is blamed on the mistake with its entry, not on the first mistake", async () => {
+  const page = await open(PAGE);
+  const output = outputWith("commit-past-the-append").split("\n");
+  const { time, test } = JSON.parse(output[2]);
+  const slip = (term) =>
+    JSON.stringify({ raft: "state", time, test, server: 0, ...state("follower", term, -1) });
+  output.splice(3, 0, slip(99), slip(0));
+  assert.match(
+    await drop(page, output.join("\n")),
+    /^The run failed. n\d committed an entry that contradicts/,
+  );
+  assert.match((await textsOf(page, ".findings")).at(-1), /^Other bugs.*went back/);
+});
+
+await test("a panic is the title, with the place in the program and its stack", async () => {
+  const page = await open(PAGE);
+  const stack = `panic: runtime error: index out of range [4] with length 2 [recovered]
+
+goroutine 8 [running]:
+panic({0x5f0, 0xc00})
+\t/usr/lib/go/src/runtime/panic.go:884 +0x212
+6.5840/raft1.(*Raft).termAt(...)
+\t/home/a/raft.go:50
+6.5840/raft1.(*Raft).broadcast.func1.2(0xc0001, {0x1, 0x2})
+\t/home/a/raft.go:714 +0x20c
+created by 6.5840/raft1.Make in goroutine 7
+\t/home/a/raft.go:800 +0x1
+
+goroutine 9 [sleep]:
+6.5840/raft1.(*Raft).ticker(0xc0001)
+\t/home/a/raft.go:9 +0x1
+exit status 2`;
+  const lines = [...replicated([{ term: 1 }]), ["state", 0, state("leader", 1, 0, { nextIndex: [2, 2, 5] })]];
+  assert.match(
+    await drop(page, `${traceOf(...lines)}\n${stack}`),
+    /A server panicked in termAt, raft.go:50: index out of range \[4\] with length 2\.$/,
+  );
+  assert.match(await textOf(page, ".lead"), /The stack: termAt, raft.go:50 ← broadcast, raft.go:714The test/);
+  const end = { kind: "panic", failure: stack.split("\n")[0], server: 0, where: "termAt, raft.go:50" };
+  assert.match(await drop(page, ofCommand(1, lines, end)), /^The run failed. n0 panicked in termAt/);
+  assert.match(
+    await textOf(page, ".lead"),
+    /fits nextIndex\[2\], which has been 5 since step \d.*beyond the end/,
+  );
+  assert.equal(await textOf(page, ".origin"), "raftcheck -seed 1");
+  await screenshot(page, "foreign-panic");
+});
+
+await test("a deadlock is the title, with the holder of the mutex", async () => {
+  const page = await open(PAGE);
+  const end = {
+    kind: "deadlock",
+    failure: "n1 has held its mutex for 10 s",
+    server: 1,
+    where: "applier, raft.go:88",
+    blocked: "chan send",
+    stack: "applier, raft.go:95",
+    waiting: ["Snapshot, raft.go:140"],
+  };
+  assert.match(
+    await drop(page, ofCommand(1, [...ELECTED, LOWER_TERM], end)),
+    /^The run failed. n1 never released the mutex that it locked in applier, raft.go:88/,
+  );
+  assert.match(await textOf(page, ".lead"), /waits in applier, raft.go:95 until.*Snapshot, raft.go:140/);
+});
+
+await test("the summary shows the bugs that are proven although the tests pass", async () => {
+  const page = await open(PAGE);
+  const runs = [
+    ofCommand(1, ELECTED),
+    ofCommand(2, [...ELECTED, LOWER_TERM]),
+    ofCommand(3, [...ELECTED, LOWER_TERM]),
+  ];
+  assert.equal(await drop(page, runs.join("\n")), "All 3 runs passed, but their traces prove mistakes.");
+  assert.match(
+    await textOf(page, ".findings"),
+    /n1 went back.*onReply, raft.go:7 · 2 runs, 2 passed · TestAgree seed 2$/,
+  );
+  await checkAccessibility(page);
+  await page.getByText("n1 went back").click();
+  assert.match(await titleOf(page), /^n1 went back/);
+  const failure = { kind: "test", failure: "too many RPCs" };
+  assert.match(await drop(page, [...runs, ofCommand(4, ELECTED, failure)].join("\n")), /^The run failed/);
+  await page.getByText("All runs").click();
+  assert.equal(await titleOf(page), "1 of 4 runs failed.");
+  assert.match(await textOf(page, ".findings"), /^Why tests failedtoo many RPCs.*\nOther bugs.*n1 went back/);
+});
+
+await test("the page omits the rules that read what the tracer is unsure about, and says so", async () => {
+  const page = await open(PAGE);
+  for (const [mistake, parts] of Object.entries({
+    "vote-not-persisted": ["vote", "term"],
+    "match-from-the-current-log": ["commit", "log", "role"],
+    "late-votes-counted": ["messages"],
+  })) {
+    for (const part of parts) {
+      const run = JSON.stringify({ raft: "run", time: 0, test: "TestSmall", unsure: [part] });
+      await drop(page, `${run}\n${outputWith(mistake)}`);
+      assert.doesNotMatch(
+        await textOf(page, "main"),
+        /forgot its vote|too few nodes|without a majority|defects/,
+      );
+      assert.match(await textOf(page, ".notice"), /unsure about.*omits all rules/);
+    }
+  }
+  for (const part of ["term", "role", "vote", "commit", "log", "messages"]) {
+    const run = JSON.stringify({ raft: "run", time: 0, test: "TestSmall", unsure: [part] });
+    await drop(page, `${run}\n${outputOf("Small", "-seed=2")}`);
+    assert.equal(await textOf(page, ".findings"), "", part);
+  }
+});
+
+await test("a follower that asks for votes has not voted twice", async () => {
+  const page = await open(PAGE);
+  const asks = [
+    ["state", 1, state("follower", 1, -1)],
+    ["call", 1, { id: 9, to: 2, rpc: "RequestVote", term: 1 }],
+  ];
+  assert.equal(
+    await drop(page, traceOf(...STARTS, ...asks, ...election(0, 1, 1))),
+    "n1 asked for votes, but was no candidate.",
+  );
+  assert.equal(await textOf(page, ".findings"), "");
+});
+
+await test("an unchecked heartbeat is only a suspicion while it does no harm", async () => {
+  const page = await open(PAGE);
+  const heartbeat = accepted(2, { rpc: "AppendEntries", prevLogIndex: 1, prevLogTerm: 1 });
+  await checkNoProof(
+    page,
+    traceOf(...ELECTED, ["state", 0, state("leader", 1, 0, { log: [{ term: 1 }] })], ...heartbeat),
+  );
+  assert.match(await textOf(page, ".findings"), /Suspicion: n1 accepted an AppendEntries whose/);
+});
+
+await test("a story says that the test has disconnected the old leader", async () => {
+  const page = await open(PAGE);
+  await drop(page, traceOf(...ELECTED, ["connect", 2], ["disconnect", 0], ["connect", 0], LOWER_TERM));
+  assert.match(await textOf(page, ".steps"), /n0 is cut off from all other nodes.*n0 is connected again/);
+  assert.doesNotMatch(await textOf(page, ".steps"), /n2 is connected/);
+});
+
+await test("tracing by hand works with the testers of 2025 and 2026", async () => {
+  const page = await open(PAGE);
+  const log = [{ term: 1, command: "x" }];
+  const applies = ["apply", 1, { index: 1, command: "x" }];
+  const request = { id: 9, from: 0, rpc: "AppendEntries", term: 1 };
+  // In 2026, a server is killed without a line. In 2025, a killed server still sends.
+  await checkNoProof(
+    page,
+    traceOf(...replicated(log), applies, ["start", 1, state("follower", 1, 0, { log })], applies),
+  );
+  await checkNoProof(
+    page,
+    traceOf(
+      ...ELECTED,
+      ["crash", 0],
+      ["receive", 1, request],
+      ["reply", 1, { id: 9, term: 1, success: true }],
+    ),
+  );
+  const first = traceOf(...ELECTED).replaceAll('"server"', '"test":"","server"');
+  assert.match(
+    await drop(page, `${first}\n  ... Passed --  time 3.1s\n${first}\nPASS`),
+    /^All 2 runs passed, and/,
+  );
+  await drop(page, traceOf(...replicated(log), ...ELECTED));
+  assert.match(await textOf(page, ".notice"), /If this is a new cluster/);
+});
+
 await test("a panic and log.Fatal fail a test, and a cut-off last line is tolerated", async () => {
   const page = await open(PAGE);
   for (const message of ["panic: index out of range", "2026/01/02 apply error: out of order"]) {
@@ -308,7 +520,10 @@ await test("a panic and log.Fatal fail a test, and a cut-off last line is tolera
       page,
       `${traceOf(...STARTS, ...election(0, 1, 1))}\n{"raft":"cra\n${message}\nexit status 2\n`,
     );
-    assert.equal(title, "The run failed. The trace proves no mistake.");
+    assert.match(
+      title,
+      message.startsWith("panic") ? /A server panicked: index/ : /No broken rule explains it/,
+    );
     assert.ok((await textOf(page, ".heading")).endsWith(message));
   }
 });

@@ -5,14 +5,18 @@
 import { say } from "../common/page";
 import { Run, type TraceRecord } from "../run/run";
 import { isOlderLog, parsePosition } from "../run/words";
-import { type Line, type Report, keyOfRequest, parseLines } from "./foreign_lines";
+import { type Line, type Report, type Part, keyOfRequest, parseLines } from "./foreign_lines";
 import type { Entry } from "./logs";
-import type { TextLine } from "./test_output";
+import type { Halt, Test, TextLine } from "./test_output";
 
 export interface ForeignTrace {
   entries: Map<string, Entry>; // by position
   // By the description of a defect: the lines that have it. A trace with defects proves nothing.
   defects: Map<string, TextLine[]>;
+  unsure: Set<Part>; // the page omits the rules that read these parts of the trace
+  halt?: Halt;
+  partial?: Line; // the state in the critical section that a panic has interrupted
+  lastServer?: number; // the server that has printed the last line
 }
 
 interface Server {
@@ -23,6 +27,9 @@ interface Server {
   snapshot: number;
   log: Entry[]; // including the entries in the snapshot
   candidacies: Map<number, string>; // by term: the end of its log when it has asked for votes
+  lastApplied?: number;
+  nextIndex?: number[];
+  matchIndex?: number[];
 }
 
 type Fields = Record<string, any>;
@@ -30,19 +37,33 @@ type Fields = Record<string, any>;
 // A request counts as an effect of the previous event if it follows within this many microseconds.
 const SAME_EVENT = 1000;
 
-export function translate(texts: TextLine[]): { run: Run; foreign: ForeignTrace } {
+export function translate(texts: TextLine[], { failure, halt }: Test): { run: Run; foreign: ForeignTrace } {
   const defects: ForeignTrace["defects"] = new Map();
   const report: Report = (source, english, chinese) => {
     const lines = defects.get(say(english, chinese)) ?? [];
     lines.push(source);
     defects.set(say(english, chinese), lines);
   };
-  const { lines, end } = parseLines(texts, report);
+  const { lines, end, unsure, partial } = parseLines(texts, report);
   findCauses(lines);
-  const translator = new Translator(lines, report);
+  const translator = new Translator(lines, unsure, report);
   lines.forEach((line) => translator.add(line));
   translator.finish(end);
-  return { run: translator.run, foreign: { entries: translator.entries, defects } };
+  const { run, entries } = translator;
+  if (failure) {
+    run.add({ violation: failure } as unknown as TraceRecord);
+  }
+  return {
+    run,
+    foreign: {
+      entries,
+      defects,
+      unsure,
+      halt,
+      partial,
+      lastServer: lines.findLast(({ id, role }) => id || role)?.server,
+    },
+  };
 }
 
 // Links each state line to the message that has caused it (`cause` and `state`). Also lists the peers whose successful
@@ -80,15 +101,24 @@ class Translator {
   private requests = new Map<string, Fields[]>(); // by keyOfRequest(): the last such message of each sender
   private replies = new Set<string>();
   private lastVoteRequests = new Map<string, number>(); // by server and term: a time
+  private campaigns = new Set<string>(); // each server and term in which it has been a candidate
+  private killed = new Set<number>(); // the servers that have ever crashed
+  private faults = new Set<string>(); // the name and the node of each current fault of the network
 
   constructor(
     private lines: Line[],
+    private unsure: Set<Part>,
     private report: Report,
   ) {
     for (const { server, term, time } of lines.filter(
       ({ raft, rpc }) => raft === "call" && rpc === "RequestVote",
     )) {
       this.lastVoteRequests.set(`${server} ${term}`, time);
+    }
+    for (const { server, role, currentTerm, votedFor } of lines) {
+      if (role && (role !== "follower" || votedFor === server)) {
+        this.campaigns.add(`${server} ${currentTerm}`);
+      }
     }
   }
 
@@ -116,7 +146,33 @@ class Translator {
       case "crash":
         this.addEvent(line, { kind: "note", name: "crashed" });
         this.servers.delete(line.server);
+        this.killed.add(line.server);
+        return;
+      case "disconnect":
+      case "connect":
+        return this.setFault(line, "isolated machine", line.raft === "disconnect");
+      case "network":
+        this.setFault(line, "unreliable network", !line.reliable);
+        this.setFault(line, "late answers", line.reordering === true);
     }
+  }
+
+  private setFault(line: Line, name: string, isActive: boolean) {
+    const key = `${name} ${line.server}`;
+    if (this.faults.has(key) === isActive) {
+      return;
+    }
+    if (!this.faults.delete(key)) {
+      this.faults.add(key);
+    }
+    const at = Math.max(this.timeOf(line), this.run.end + 1);
+    this.run.add({
+      at,
+      node: line.server,
+      kind: isActive ? "fault" : "fault-ends",
+      name,
+      line: line.source.number,
+    });
   }
 
   // Adds a last event to each running server, at which the rules can notice what the server has not done.
@@ -159,7 +215,13 @@ class Translator {
     }
     const isProposal = before.role === "leader" && server.log.length > (last?.index ?? 0);
     const fields = isReceived
-      ? { ...message, kind: "received", locked_by: arrival.lockedBy }
+      ? {
+          ...message,
+          kind: "received",
+          locked_by: arrival.lockedBy,
+          numbers: numbersOf(arrival),
+          where: line.where ?? arrival.request?.where,
+        }
       : { kind: "event", name: isProposal ? "propose" : "state" };
     const record = this.addEvent(line, { ...fields, overlaps: state?.overlaps }, before);
     if (server.role !== before.role || server.term !== before.term) {
@@ -190,8 +252,11 @@ class Translator {
       const earlier = server.candidacies.get(line.term) ?? "0/0";
       message.last = isOlderLog(earlier, endOf(server)) ? endOf(server) : earlier;
       server.candidacies.set(line.term, message.last);
+      if (!this.campaigns.has(`${line.server} ${line.term}`)) {
+        message.without_candidacy = true;
+      }
     }
-    if (line.term > server.term && line.rpc !== "PreVote") {
+    if (line.term > server.term && line.rpc !== "PreVote" && !this.unsure.has("term")) {
       this.report(
         line.source,
         "The field “term” is higher than the currentTerm of the sender. Trace each change of the state.",
@@ -221,8 +286,25 @@ class Translator {
     // Many programs leave leaderId at 0, because they do not need it.
     const message =
       sent.find(({ from }) => from === line.from) ??
-      (sent.length === 1 || line.rpc !== "RequestVote" ? sent[0] : undefined);
-    if (!message) {
+      (line.rpc !== "RequestVote" || (sent.length === 1 && !this.killed.has(line.from))
+        ? sent[0]
+        : undefined);
+    // The tester of 2025 reconnects killed servers, which still send requests, but print no more lines.
+    const killed = this.killed.has(line.from)
+      ? line.from
+      : sent.length === 0
+        ? this.killedSender(line)
+        : undefined;
+    if (!message && killed !== undefined) {
+      return { ...messageOfRequest(line), from: killed, from_killed: true };
+    }
+    if (!message && sent.length > 1) {
+      this.report(
+        line.source,
+        "The field “from” of this RequestVote is missing or wrong, and several candidates have sent the same request. In trace.go, add your name for candidateId to traceOtherNames.",
+        "这个 RequestVote 的字段“from”缺失或有误，而多个候选人发出过相同的请求。请把你给 candidateId 起的名字加进 trace.go 的 traceOtherNames。",
+      );
+    } else if (!message) {
       this.report(
         line.source,
         `No earlier “call” line has the arguments and the field “from” of this ${line.rpc}. Trace each request that a server sends (Call in trace.go).`,
@@ -232,13 +314,22 @@ class Translator {
     return message;
   }
 
+  // Returns the killed server that has led the term of a request, or has campaigned in it.
+  private killedSender({ term }: Line): number | undefined {
+    return [...this.killed].find((server) => this.campaigns.has(`${server} ${term}`));
+  }
+
   private returnOf(line: Line): Fields | undefined {
     if (!line.request) {
       return undefined;
     }
     const { to: from, rpc } = line.request;
     const message = messageOfAnswer(line);
-    if (from !== line.server && !this.replies.has([from, line.server, Object.values(message)].join())) {
+    if (
+      from !== line.server &&
+      !this.unsure.has("messages") &&
+      !this.replies.has([from, line.server, Object.values(message)].join())
+    ) {
       this.report(
         line.source,
         `No “reply” line has the results of this ${rpc}. Trace its handler (Handle in trace.go), and use a new reply struct for each call.`,
@@ -265,7 +356,11 @@ class Translator {
       (this.lastVoteRequests.get(`${line.server} ${term}`) ?? -1) < line.time;
     this.checkState(server, line);
     this.updateLog(server, line);
-    if (role === "leader" && commitIndex > Math.max(server.commit, server.log.length)) {
+    if (
+      role === "leader" &&
+      commitIndex > Math.max(server.commit, server.log.length) &&
+      !this.unsure.has("log")
+    ) {
       this.report(
         line.source,
         "The field “commitIndex” of a leader lies beyond its log. Check that the trace has all entries, and how you advance commitIndex.",
@@ -276,6 +371,9 @@ class Translator {
     server.term = term;
     server.vote = votedFor >= 0 ? votedFor : undefined;
     server.commit = commitIndex;
+    server.lastApplied = line.lastApplied;
+    server.nextIndex = line.nextIndex ?? server.nextIndex;
+    server.matchIndex = line.matchIndex ?? server.matchIndex;
     if (role === "candidate" && !server.candidacies.has(term)) {
       server.candidacies.set(term, endOf(server));
     }
@@ -381,6 +479,10 @@ class Translator {
       voted_for: server.vote,
       commit_before: before.commit,
       log_end: endOf(server),
+      snapshot_end: server.snapshot,
+      last_applied: server.lastApplied,
+      next_index: server.nextIndex,
+      match_index: server.matchIndex,
     };
     this.run.add(Object.assign(record, fields));
     return record;
@@ -395,6 +497,17 @@ class Translator {
       ),
     );
   }
+}
+
+// Returns the further fields of a reply, such as "XTerm=3 XIndex=7".
+function numbersOf(arrival: Line): string | undefined {
+  const { numbers } = arrival.answer ?? arrival;
+  return (
+    numbers &&
+    Object.entries(numbers)
+      .map(([name, value]) => `${name}=${value}`)
+      .join(" ")
+  );
 }
 
 const endOf = ({ log }: Server) => log.at(-1)?.position ?? "0/0";

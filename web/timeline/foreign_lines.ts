@@ -43,6 +43,28 @@ const LOG: Type = [
   ),
 ];
 
+const INTEGERS: Type = [
+  (value) => Array.isArray(value) && value.every(Number.isSafeInteger),
+  say("a list of integers", "整数的列表"),
+];
+
+const NUMBERS: Type = [(value) => typeof value === "object", say("an object", "对象")];
+
+// What a tracer may be unsure about, each with the state that the page uses instead.
+const UNSURE = {
+  term: { currentTerm: 0 },
+  role: { role: "follower" },
+  vote: { votedFor: undefined },
+  commit: { commitIndex: 0 },
+  log: { log: undefined, firstIndex: undefined, lastIncludedIndex: undefined },
+  messages: {},
+};
+export type Part = keyof typeof UNSURE;
+const PARTS: Type = [
+  (value) => Array.isArray(value) && value.every((name) => Object.hasOwn(UNSURE, name)),
+  say("a list of some of these names: ", "由这些名字组成的列表：") + Object.keys(UNSURE).join(", "),
+];
+
 // A question mark makes a field optional.
 const STATE = {
   role: oneOf("follower", "candidate", "leader"),
@@ -52,6 +74,9 @@ const STATE = {
   "lastIncludedIndex?": COUNT,
   "firstIndex?": INDEX,
   "log?": LOG,
+  "lastApplied?": INTEGER,
+  "nextIndex?": INTEGERS,
+  "matchIndex?": INTEGERS,
 };
 const ARGUMENTS = [
   "lastLogIndex",
@@ -68,43 +93,69 @@ const REQUEST = {
   term: COUNT,
   ...Object.fromEntries(ARGUMENTS.map((name) => [`${name}?`, INTEGER])),
 };
-const ANSWER = { id: COUNT, term: INTEGER, "success?": BOOLEAN, "voteGranted?": BOOLEAN };
+const ANSWER = {
+  id: COUNT,
+  term: INTEGER,
+  "success?": BOOLEAN,
+  "voteGranted?": BOOLEAN,
+  "numbers?": NUMBERS,
+};
 const KINDS: Record<string, Record<string, Type>> = {
   start: STATE,
-  state: { ...STATE, "id?": COUNT, "until?": COUNT, "unlocked?": BOOLEAN },
-  call: { ...REQUEST, to: SERVER },
+  state: { ...STATE, "id?": COUNT, "until?": COUNT, "unlocked?": BOOLEAN, "partial?": BOOLEAN },
+  call: { ...REQUEST, to: SERVER, "killed?": BOOLEAN },
   receive: { ...REQUEST, "from?": INTEGER, "lockedBy?": TEXT },
   reply: ANSWER,
   return: ANSWER,
   apply: { index: COUNT, "command?": TEXT, "snapshot?": BOOLEAN },
   crash: {},
+  disconnect: {},
+  connect: {},
+  network: { "server?": SERVER, reliable: BOOLEAN, "reordering?": BOOLEAN },
+  run: { "server?": SERVER, "unsure?": PARTS },
+  end: { "server?": SERVER },
 };
-const COMMON = { raft: oneOf(...Object.keys(KINDS)), time: COUNT, server: SERVER, "where?": TEXT };
+const COMMON = { raft: oneOf(...Object.keys(KINDS)), time: COUNT, "where?": TEXT };
 const FIELDS = new Map(
   Object.entries(KINDS).map(([kind, fields]) => [
     kind,
-    Object.entries({ ...COMMON, ...fields }).map(([name, type]) => ({
-      name: name.replace("?", ""),
-      isOptional: name.endsWith("?"),
-      type,
-    })),
+    Object.entries({ ...COMMON, ...("server?" in fields ? {} : { server: SERVER }), ...fields }).map(
+      ([name, type]) => ({
+        name: name.replace("?", ""),
+        isOptional: name.endsWith("?"),
+        type,
+      }),
+    ),
   ]),
 );
 
 // A test kills all servers within this many microseconds when it ends.
 const CLEANUP_TIME = 100_000;
 
-// Returns the valid lines of running servers in the order of their times, and the time at which the test has ended.
-export function parseLines(texts: TextLine[], report: Report): { lines: Line[]; end: number } {
-  const parsed = texts.flatMap(
-    (source, i) => parseLine(source, texts[i + 1]?.file !== source.file, report) ?? [],
+export interface ParsedLines {
+  lines: Line[]; // the valid lines of running servers, in the order of their times
+  end: number; // the time at which the test has ended
+  unsure: Set<Part>;
+  partial?: Line; // the state in the critical section that a panic has interrupted
+}
+
+export function parseLines(texts: TextLine[], report: Report): ParsedLines {
+  const unsure = new Set<Part>(texts.length > 0 ? parseLine(texts[0], true, () => {}, {})?.unsure : []);
+  const replaced = Object.assign({}, ...[...unsure].map((part) => UNSURE[part]));
+  const parsed = texts
+    .flatMap((source, i) => parseLine(source, texts[i + 1]?.file !== source.file, report, replaced) ?? [])
+    .sort((a, b) => a.time - b.time);
+  const steps = parsed.filter(
+    ({ raft, partial, killed }) => raft !== "run" && raft !== "end" && !partial && !killed,
   );
-  const { lines, end } = ofRunningServers(
-    parsed.sort((a, b) => a.time - b.time),
-    report,
-  );
+  const { lines, cleanup } = ofRunningServers(withCrashes(steps, report), report);
   linkRequests(lines, report);
-  return { lines, end };
+  return {
+    lines,
+    end: cleanup ?? parsed.at(-1)?.time ?? 0,
+    unsure,
+    partial: parsed.findLast(({ partial }) => partial),
+  };
 }
 
 // Returns a text that is equal for the `call` and the `receive` of a request.
@@ -112,7 +163,8 @@ export function keyOfRequest(line: Line): string {
   return [line.to ?? line.server, line.rpc, line.term, ARGUMENTS.map((name) => line[name])].join();
 }
 
-function parseLine(source: TextLine, isLast: boolean, report: Report): Line | undefined {
+// `replaced` has the values of the unsure parts of the state.
+function parseLine(source: TextLine, isLast: boolean, report: Report, replaced: object): Line | undefined {
   const { text } = source;
   let json;
   try {
@@ -128,6 +180,9 @@ function parseLine(source: TextLine, isLast: boolean, report: Report): Line | un
     }
     return undefined;
   }
+  if (json.raft === "start" || json.raft === "state") {
+    Object.assign(json, replaced);
+  }
   const line = { source } as Line;
   // Each kind begins with the field `raft`, so any of them rejects an unknown kind.
   for (const { name, isOptional, type } of FIELDS.get(json.raft) ?? FIELDS.get("crash")!) {
@@ -140,20 +195,52 @@ function parseLine(source: TextLine, isLast: boolean, report: Report): Line | un
   return line;
 }
 
-// Removes the lines of killed servers, and the crashes with which the test ends. Makes the ids unique.
+const isOfNetwork = ({ raft }: Line) => raft === "connect" || raft === "disconnect" || raft === "network";
+
+// A killed process cannot print its crash. So a server that starts again has crashed after its last line.
+function withCrashes(all: Line[], report: Report): Line[] {
+  const latest = new Map<number, Line>(); // by running server
+  const terms = new Map<number, number>(); // by server
+  const lastLines = new Set<Line>();
+  for (const line of all.filter((each) => !isOfNetwork(each))) {
+    const { raft, server, source, currentTerm } = line;
+    if (raft === "start" && latest.has(server)) {
+      lastLines.add(latest.get(server)!);
+      if (currentTerm === 0 && terms.get(server)! > 0) {
+        report(
+          source,
+          "A server starts again in term 0, without a “crash” line. If this is a new cluster, give each test its own name in the field “test”. Otherwise, persist currentTerm.",
+          "节点没有“crash”行就再次启动，而且任期是 0。如果这是新的集群，请在字段“test”里给每个测试起不同的名字；否则请持久化 currentTerm。",
+        );
+      }
+    }
+    if (raft === "crash") {
+      latest.delete(server);
+    } else if (raft === "start" || latest.has(server)) {
+      latest.set(server, line);
+    }
+    terms.set(server, currentTerm ?? terms.get(server));
+  }
+  return all.flatMap((line) => {
+    const { time, server, source } = line;
+    return lastLines.has(line) ? [line, { raft: "crash", time, server, source }] : line;
+  });
+}
+
+// Removes the lines of killed servers, and the crashes with which the test ends (at the time `cleanup`). Makes
+// the ids unique.
 function ofRunningServers(all: Line[], report: Report) {
   const starts = new Map<number, Line | undefined>(); // by server; undefined while it is down
   const lines: Line[] = [];
   for (const line of all) {
     const { raft, server, source } = line;
-    if (raft === "start") {
-      if (starts.get(server)) {
-        report(
-          source,
-          `The field “server” names a server that runs already. Trace each crash (Crash in trace.go), and only one cluster in a test.`,
-          `字段“server”所指的节点已经在运行。请记录每次崩溃（trace.go 的 Crash），并且一个测试只记录一个集群。`,
-        );
+    if (isOfNetwork(line)) {
+      if (raft === "network" ? starts.size > 0 : starts.has(server)) {
+        lines.push(line);
       }
+      continue;
+    }
+    if (raft === "start") {
       starts.set(server, line);
     } else if (!starts.has(server)) {
       report(
@@ -169,15 +256,15 @@ function ofRunningServers(all: Line[], report: Report) {
       starts.set(server, raft === "crash" ? undefined : start);
     }
   }
-  const end = lines.at(-1)?.time ?? 0;
+  const end = lines.findLast((line) => !isOfNetwork(line))?.time ?? 0;
   if (lines.length === 0 || [...starts.values()].some(Boolean)) {
-    return { lines, end };
+    return { lines };
   }
   const lastStart = lines.findLastIndex(({ raft }) => raft === "start");
   const cleanup = lines.findIndex(
     ({ raft, time }, i) => i > lastStart && raft === "crash" && time >= end - CLEANUP_TIME,
   );
-  return { lines: lines.slice(0, cleanup), end: lines[cleanup].time };
+  return { lines: lines.slice(0, cleanup), cleanup: lines[cleanup].time };
 }
 
 function linkRequests(lines: Line[], report: Report) {

@@ -156,6 +156,9 @@ export function messagesLeaving(event: RunEvent) {
 }
 
 // Returns the candidate that a message votes for: the sender of a vote request, or the receiver of a granted vote.
-export function candidateOf({ name, granted, node, to }: TraceRecord): number | undefined {
+export function candidateOf({ name, granted, node, to, without_candidacy }: TraceRecord): number | undefined {
+  if (without_candidacy) {
+    return undefined;
+  }
   return name === "request-vote" ? node : name === "vote-answer" && granted ? to : undefined;
 }

@@ -69,6 +69,15 @@ export class Logs {
     }
   }
 
+  // Returns the command of an entry in a foreign log.
+  commandAt(logEnd: string, index: number): string | undefined {
+    let entry = this.entries?.get(logEnd);
+    while (entry && entry.index > index) {
+      entry = entry.previous;
+    }
+    return entry?.index === index ? entry.command : undefined;
+  }
+
   // Returns the state of each node after an event. A stopped node has the state that it had before its crash.
   statesAfter({ id, time }: RunEvent, group = 1): NodeState[] {
     return this.run.nodes.map((node) => {

@@ -6,6 +6,7 @@
 import { say } from "../common/page";
 import { type RunEvent, effectOf, findBack, isCrash, isForeign, isRestart, stateAfter } from "../run/run";
 import { endOfLog, isOlderLog, nameOfEntries, parsePosition, votersOf, votesBefore } from "../run/words";
+import type { Part } from "./foreign_lines";
 import { History, candidateOf, messagesLeaving } from "./history";
 import type { Logs } from "./logs";
 
@@ -17,6 +18,7 @@ export interface Mistake {
   related: RunEvent[];
   index?: number; // the entry that the mistake is about
   paper?: string; // where the Raft paper states the rule
+  where?: string; // the place in the code of another program
   isSuspicion?: boolean; // a correct program could cause the same trace
 }
 
@@ -29,7 +31,17 @@ export type Rule<Context> = [
   paper: string,
   english: string,
   chinese: string,
+  needs?: Part[], // the parts of a foreign trace that the rule reads; by default, TERMS
 ];
+
+export const TERMS: Part[] = ["role", "term", "messages"];
+const VOTES: Part[] = [...TERMS, "vote"];
+export const LOGS: Part[] = [...TERMS, "log"];
+export const COMMITS: Part[] = [...LOGS, "commit"];
+
+export function rulesWithout<Context>(unsure: Set<Part>, rules: Rule<Context>[]): Rule<Context>[] {
+  return rules.filter(([, , , , needs = TERMS]) => !needs.some((field) => unsure.has(field)));
+}
 
 // The shortest election timeout that the paper recommends, in microseconds.
 export const SHORTEST_TIMEOUT = 150_000;
@@ -38,7 +50,7 @@ export const SHORTEST_TIMEOUT = 150_000;
 
 function voteForOlderLog(event: RunEvent, { votes }: History): Finding {
   const { name, last, log_end, from, node, term, lastLogIndex, lastLogTerm } = event.record;
-  if (name !== "request-vote" || !effectOf(event, "sends", "vote-answer")?.granted) {
+  if (name !== "request-vote" || !last || !effectOf(event, "sends", "vote-answer")?.granted) {
     return;
   }
   const [[theirIndex, theirTerm], [ownIndex]] = [last, log_end].map(parsePosition);
@@ -97,6 +109,18 @@ function secondVote(event: RunEvent, { votes }: History): Finding {
       `每个节点在一个任期内只能投一次票，而 n${event.node} 在任期 ${vote.term} 已经投给了 n${first.candidate}（第 $1 步）。`,
     );
     return { text: text + reason, related: [first.event, loss ?? first.event] };
+  }
+}
+
+function requestOfNonCandidate(event: RunEvent): Finding {
+  const request = effectOf(event, "sends", "request-vote");
+  if (request?.without_candidacy) {
+    const text = say(
+      `n${event.node} is never a candidate in term ${request.term}, but sends RequestVote with this term. Check the role and fill in the arguments in the critical section that begins the election.`,
+      `n${event.node} 在任期 ${request.term} 从未成为候选人，却发出了这个任期的 RequestVote。请在发起选举的那个临界区里检查角色并填写参数。`,
+    );
+    const change = findBack(event, (earlier) => effectOf(earlier, "happened") !== undefined);
+    return { text, related: [change ?? event] };
   }
 }
 
@@ -366,6 +390,36 @@ function leaderDeletes(event: RunEvent, { logs }: History): Finding {
   return { text, related: [], index };
 }
 
+function acceptanceWithoutMatch(event: RunEvent, { logs, leaderLogs }: History): Finding {
+  const { name, node, from, term, prev, entries, log_end, log_changes, commit_before } = event.record;
+  if (name !== "append" || !isForeign(event) || !effectOf(event, "sends", "append-accepted")) {
+    return;
+  }
+  const [index, wanted] = parsePosition(prev);
+  const [before, ofLeader] = [event.previous!.record.log_end, leaderLogs.get(term) ?? "0/0"];
+  const own = logs.termAt(before, index);
+  // If the request does not fit the log of its sender, the program numbers its entries in another way.
+  const fitsLeader = logs.termAt(ofLeader, index) === wanted && index + entries <= parsePosition(ofLeader)[0];
+  if (index <= Math.max(commit_before, event.record.snapshot_end) || own === wanted || !fitsLeader) {
+    return;
+  }
+  const [english, chinese] =
+    own === undefined
+      ? [`its log ${endOfLog(before)}`, `它的日志${endOfLog(before)}`]
+      : [`its entry ${index} has term ${own}`, `它的条目 ${index} 属于任期 ${own}`];
+  const text = say(
+    `The request of n${from} has prevLogIndex ${index} and prevLogTerm ${wanted}. n${node} replies with success, although ${english}. A follower must check this for each AppendEntries, also for a heartbeat, before it stores entries or raises commitIndex.`,
+    `n${from} 的请求里 prevLogIndex 是 ${index}，prevLogTerm 是 ${wanted}。n${node} 应答了成功，但${chinese}。跟随者在保存条目或提高 commitIndex 之前，必须对每个 AppendEntries 做这项检查，心跳也不例外。`,
+  );
+  // A program may acknowledge heartbeats without this check, if neither side concludes anything about the logs.
+  const commit = effectOf(event, "commit")?.index;
+  const hasHarmed =
+    (changesLog(event) && entries > 0 && logs.termAt(log_end, index) !== wanted) ||
+    (commit !== undefined &&
+      ![undefined, logs.termAt(ofLeader, commit)].includes(logs.termAt(log_end, commit)));
+  return { text, related: [event.message?.author ?? event], index, isSuspicion: !hasHarmed || log_changes };
+}
+
 // Checks that each entry appears first in the log of the leader of its term, and is the same in all logs.
 function differentLogs(event: RunEvent, history: History): Finding {
   const { node, previous } = event;
@@ -621,7 +675,13 @@ const RULES: Rule<History>[] = [
     "acted on a message of an old term.",
     "采纳了旧任期的消息。",
   ],
-  [lowerTerm, "Figure 2, Persistent state; §5.1", "went back to an earlier term.", "退回到了更早的任期。"],
+  [
+    lowerTerm,
+    "Figure 2, Persistent state; §5.1",
+    "went back to an earlier term.",
+    "退回到了更早的任期。",
+    ["term", "messages"],
+  ],
   [
     leaderCampaigns,
     "Figure 4; §5.2",
@@ -634,12 +694,20 @@ const RULES: Rule<History>[] = [
     "acted as the leader of a term that it had not won.",
     "在没有当选的任期里以领导者的身份行动。",
   ],
-  [forgottenVote, "Figure 2, Persistent state; §5.2", "forgot its vote.", "忘掉了自己投过的票。"],
+  [forgottenVote, "Figure 2, Persistent state; §5.2", "forgot its vote.", "忘掉了自己投过的票。", VOTES],
+  [
+    requestOfNonCandidate,
+    "Figure 2, Candidates; §5.2",
+    "asked for votes, but was no candidate.",
+    "不是候选人，却请求了投票。",
+    VOTES,
+  ],
   [
     voteForOlderLog,
     "Figure 2, RequestVote, rule 2; §5.4.1",
     "voted for a candidate whose log was older than its own.",
     "把票投给了日志比自己旧的候选人。",
+    LOGS,
   ],
   [
     secondVote,
@@ -664,6 +732,7 @@ const RULES: Rule<History>[] = [
     "Figure 3, Leader Completeness; §5.4",
     "became the leader without an entry that was already committed.",
     "缺少一个已提交的条目，却成为了领导者。",
+    COMMITS,
   ],
   [
     answerBeforeWrite,
@@ -682,50 +751,71 @@ const RULES: Rule<History>[] = [
     "Figure 2, Persistent state",
     "lost an entry that it had acknowledged.",
     "丢失了自己确认过的条目。",
+    LOGS,
   ],
   [
     leaderDeletes,
     "Figure 3, Leader Append-Only; §5.3",
     "deleted entries of its own log while it was the leader.",
     "在担任领导者期间删除了自己的条目。",
+    LOGS,
+  ],
+  [
+    acceptanceWithoutMatch,
+    "Figure 2, AppendEntries, rule 2; §5.3",
+    "accepted an AppendEntries whose previous entry it lacks.",
+    "没有 prevLogIndex 处的条目，却接受了 AppendEntries。",
+    COMMITS,
   ],
   [
     differentLogs,
     "Figure 3, Log Matching; §5.3",
     "stored an entry that does not match the log of its leader.",
     "保存的条目与其领导者的日志不匹配。",
+    LOGS,
   ],
   [
     commitOfOlderTerm,
     "Figure 8; §5.4.2",
     "committed an entry of an earlier term, which could still be lost.",
     "提交了一个旧任期的条目，而这个条目仍可能丢失。",
+    COMMITS,
   ],
   [
     commitWithoutMajority,
     "Figure 2, Leaders; §5.3",
     "committed an entry that too few nodes had saved.",
     "提交了一个条目，但保存它的节点太少。",
+    COMMITS,
   ],
   [
     commitOfOtherEntry,
     "Figure 2, AppendEntries, rule 5; §5.3",
     "committed an entry that contradicts an earlier commit.",
     "提交的条目与先前的提交相矛盾。",
+    COMMITS,
   ],
   [
     deletionWithoutConflict,
     "Figure 2, AppendEntries, rule 3; §5.3",
     "deleted entries that it should have kept.",
     "删除了本应保留的条目。",
+    LOGS,
   ],
   [staleRead, "§8", "allowed a read of outdated data.", "允许读取过时的数据。"],
-  [wrongOrder, "Figure 2, All Servers; §5.3", "applied entries in the wrong order.", "没有按顺序执行条目。"],
+  [
+    wrongOrder,
+    "Figure 2, All Servers; §5.3",
+    "applied entries in the wrong order.",
+    "没有按顺序执行条目。",
+    [],
+  ],
   [
     differentCommands,
     "Figure 3, State Machine Safety; §5.4.3",
     "applied another command than its peer at the same index.",
     "在同一索引上执行了与其他节点不同的命令。",
+    [],
   ],
 ];
 
@@ -740,6 +830,7 @@ export function mistakeOf<Context>(
       rule: english,
       paper,
       event,
+      where: event.record.where,
       title: `n${finding.node ?? event.node} ${say(english, chinese)}`,
       ...finding,
     }
@@ -747,14 +838,21 @@ export function mistakeOf<Context>(
 }
 
 // Returns the mistakes in the order of the events. `voters` are the first voters, if they are known.
-export function findMistakes(events: RunEvent[], logs: Logs, voters?: number[]): Mistake[] {
+export function findMistakes(
+  events: RunEvent[],
+  logs: Logs,
+  voters?: number[],
+  unsure = new Set<Part>(),
+): Mistake[] {
+  const rules = rulesWithout(unsure, RULES);
   const history = new History(logs, voters);
   const mistakes: Mistake[] = [];
   for (const event of events.filter(({ group }) => group === 1)) {
-    for (const rule of RULES) {
+    for (const rule of rules) {
       const mistake = mistakeOf(rule, event, history);
       if (mistake) {
-        mistakes.push(mistake);
+        // The trace does not show what a killed server has done before it sent a request.
+        mistakes.push(event.record.from_killed ? { ...mistake, isSuspicion: true } : mistake);
       }
     }
     history.add(event);

@@ -1,7 +1,16 @@
 // Explains a lack of progress: says for each term of an interval why it has brought no commit.
 import { say } from "../common/page";
 import { describeRepeatedFault, groupFaults } from "../run/faults";
-import { type Run, type RunEvent, effectOf, entryOf, isCrash, isFault, stateAfter } from "../run/run";
+import {
+  type Run,
+  type RunEvent,
+  effectOf,
+  entryOf,
+  isCrash,
+  isFault,
+  isForeign,
+  stateAfter,
+} from "../run/run";
 import type { Step } from "../run/steps";
 import {
   describe,
@@ -28,6 +37,7 @@ interface Term {
   received: RunEvent[]; // the arrivals of its messages
 }
 
+const DISCONNECTED = say("The test has disconnected $N.", "测试断开了 $N 的网络。");
 const MICROS: Record<string, number> = { us: 1, ms: 1e3, s: 1e6 };
 
 // Returns the interval that the simulator names in its verdict. The run continues after it.
@@ -43,6 +53,18 @@ const commitsAsLeader = (event: RunEvent) =>
 const nodesOf = (events: RunEvent[], field = "node"): number[] =>
   [...new Set(events.map(({ record }) => record[field]))].sort((a, b) => a - b);
 
+// Returns whether the test of another program has disconnected a node at this time.
+export function isCutOff({ faults }: Run, node: number, time: number): boolean {
+  return faults.some(
+    (fault) =>
+      fault.node === node &&
+      isForeign(fault) &&
+      !isCrash(fault) &&
+      fault.time <= time &&
+      time < (fault.until ?? Infinity),
+  );
+}
+
 // Returns the story of the interval in the verdict, or else of the time since the last commit.
 export function storyOfTerms(run: Run, all: RunEvent[]): Story {
   const events = all.filter(({ group }) => group <= 1);
@@ -51,7 +73,7 @@ export function storyOfTerms(run: Run, all: RunEvent[]): Story {
     from: events.findLast(commitsAsLeader)?.time ?? 0,
     until: events.at(-1)?.time ?? 0,
   };
-  const terms = termsOf(events);
+  const terms = termsOf(events, run);
   const lastLed = terms.findLast(({ elected }) => elected && elected.time <= interval.from);
   const shown = terms.filter(
     (term) => term === lastLed || (term.elected ?? term.campaigns.at(-1)!).time > interval.from,
@@ -88,11 +110,11 @@ export function storyOfTerms(run: Run, all: RunEvent[]): Story {
   };
 }
 
-function termsOf(events: RunEvent[]): Term[] {
+function termsOf(events: RunEvent[], run: Run): Term[] {
   const terms = new Map<number, Term>();
   const termOf = (number: number) => entryOf(terms, number, () => ({ number, campaigns: [], received: [] }));
   for (const event of events) {
-    if (effectOf(event, "happened", "became candidate")) {
+    if (effectOf(event, "happened", "became candidate") && !isCutOff(run, event.node, event.time)) {
       termOf(stateAfter(event).in_term).campaigns.push(event);
     }
     if (effectOf(event, "happened", "became leader")) {
@@ -135,12 +157,15 @@ function describePeers(peers: number[], reasonOf: (peer: number) => string): str
   return [...nodes].map(([reason, some]) => reason.replace("$N", namesOf(some)));
 }
 
-function describeCampaign({ number, received }: Term, { node }: RunEvent, run: Run): string {
+function describeCampaign({ number, received }: Term, { node, time }: RunEvent, run: Run): string {
   const reasonOf = (peer: number) => {
     const find = (name: string, from: number, to: number) =>
       received.find(({ record }) => record.name === name && record.from === from && record.node === to);
     const [request, answer] = [find("request-vote", node, peer), find("vote-answer", peer, node)];
     const reply = request && effectOf(request, "sends", "vote-answer");
+    if (!request && isCutOff(run, peer, time)) {
+      return DISCONNECTED;
+    }
     if (!request) {
       const sent = run.replica(node).links.get(peer)?.tracks.get("elections")?.items ?? [];
       return sent.some(({ term, record }) => term === number && record.name === "request-vote")
@@ -227,7 +252,8 @@ function describeLeadership(term: Term, elected: RunEvent, run: Run, { until }: 
           ),
       ...describePeers(
         run.nodes.filter((peer) => peer !== node),
-        (peer) => describeCopy(term, peer, index, end),
+        (peer) =>
+          isCutOff(run, peer, end?.time ?? until) ? DISCONNECTED : describeCopy(term, peer, index, end),
       ),
     );
   }

@@ -4,10 +4,11 @@ import { describeRepeatedFault, groupFaults } from "../run/faults";
 import { type Run, type RunEvent, effectOf, isFault, isForeign } from "../run/run";
 import { type Step, sourceOfStep } from "../run/steps";
 import { describe, endOfLog, joinSentences, namesOf, parsePosition } from "../run/words";
+import { type Diagnosis, diagnose } from "./diagnosis";
+import type { ForeignTrace } from "./foreign";
 import type { Logs } from "./logs";
-import { type Mistake, findMistakes } from "./mistakes";
+import { COMMITS, type Mistake, findMistakes } from "./mistakes";
 import { type Interval, intervalIn, storyOfTerms } from "./progress";
-import { findSuspicions } from "./suspicions";
 import type { Recording } from "./unpack";
 import { PROGRESS, meaningOf, mistakeOfResult, rejectedCall } from "./violations";
 
@@ -18,8 +19,12 @@ const LONGEST_FOREIGN_STORY = 10;
 const LONGEST_FULL_STORY = 200;
 
 export interface Story {
-  // A story tells a broken rule, a suspicion, the terms without a commit, or only the way to a failed check.
-  kind: "mistake" | "suspicion" | "terms" | "check";
+  // A story tells a broken rule, a suspicion, a panic or deadlock, the terms without a commit, or only the way to a
+  // failed check.
+  kind: "mistake" | "suspicion" | "halt" | "terms" | "check";
+  rule?: string;
+  where?: string; // the place in the code of another program
+  isUnrelated?: boolean; // the mistake does not explain the failure of the test
   title: string;
   lead: Paragraph[];
   steps: Step[]; // the events that matter
@@ -33,11 +38,7 @@ type Paragraph = [label: string, text?: string];
 export function storiesOf(recording: Recording, logs: Logs): Story[] {
   const { run, foreign, clock } = recording;
   if (foreign) {
-    const stories = foreignStories(run, logs, foreign.defects.size === 0);
-    const needsTerms =
-      run.violation !== undefined &&
-      (stories[0]?.kind !== "mistake" || meaningOf(run.violation).promise === PROGRESS);
-    return needsTerms ? [...stories, storyOfTerms(run, run.events)] : stories;
+    return foreignStories(run, foreign, logs);
   }
   if (run.violation === undefined) {
     return [];
@@ -110,49 +111,64 @@ export function storyOf(
   };
 }
 
-// Returns a story for the first violation of each rule, and then one for each suspicion.
-function foreignStories(run: Run, logs: Logs, isComplete: boolean): Story[] {
-  const found = findMistakes(run.events, logs, run.nodes);
-  const firsts = new Map<string, Mistake>();
-  for (const mistake of [
-    ...found.filter(({ isSuspicion }) => !isSuspicion),
-    ...found,
-    ...findSuspicions(run),
-  ]) {
-    firsts.set(mistake.rule, firsts.get(mistake.rule) ?? mistake);
+// Returns the stories that explain the failure of a test, and then one for each other rule that the run breaks.
+function foreignStories(run: Run, foreign: ForeignTrace, logs: Logs): Story[] {
+  const stories = diagnose(run, foreign, logs).map((diagnosis) => storyOfDiagnosis(diagnosis, run, logs));
+  if (run.violation === undefined) {
+    return stories;
   }
-  return [...firsts.values()].map((mistake) => {
-    const isProven = isComplete && !mistake.isSuspicion;
-    const paper = say(
-      `Raft paper, ${mistake.paper}.`,
-      `Raft 论文，${mistake.paper!.replace("Figure", "图").replace("rule", "规则")}。`,
-    );
-    let steps: Step[] | undefined;
-    return {
-      kind: isProven ? "mistake" : "suspicion",
-      title: mistake.title!,
-      lead: [
-        isProven
-          ? [say("The trace proves that this breaks a rule:", "记录证明这违反了规则："), paper]
-          : [
-              say("The trace does not prove this.", "记录不能证明这一点。"),
-              say(
-                "A slow machine, an unusual design or a defective trace could look the same. The rule: ",
-                "机器很慢、设计特殊或记录有缺陷时，也可能出现这种情况。相关规则：",
-              ) + paper,
-            ],
-      ],
-      // The selection reads the whole run, so it waits until the page shows this story.
-      get steps() {
-        const events = run.events.slice(0, mistake.event.id + 1).filter(({ previous }) => previous);
-        return (steps ??= describeEvents(
-          selectEvents(events, [mistake], LONGEST_FOREIGN_STORY),
-          [mistake],
-          logs,
-        ));
-      },
-    };
-  });
+  const causes = stories.filter(({ isUnrelated }) => !isUnrelated);
+  const hasStalled = !foreign.halt && meaningOf(run.violation).promise === PROGRESS;
+  if (hasStalled && !COMMITS.some((part) => foreign.unsure.has(part))) {
+    causes.push(storyOfTerms(run, run.events));
+  } else if (causes.length === 0) {
+    const mistakes = [failedCheck(run.violation, run.events)];
+    const steps = describeEvents(selectEvents(run.events, mistakes, LONGEST_FOREIGN_STORY), mistakes, logs);
+    causes.push({
+      kind: "check",
+      title: say("The last events of the test.", "测试最后的事件。"),
+      lead: [],
+      steps,
+    });
+  }
+  return [...causes, ...stories.filter(({ isUnrelated }) => isUnrelated)];
+}
+
+function storyOfDiagnosis({ mistake, count, isProven, isCause }: Diagnosis, run: Run, logs: Logs): Story {
+  const { rule, title, where, paper = "" } = mistake;
+  const source = joinSentences([
+    say(`Raft paper, ${paper}.`, `Raft 论文，${paper.replace("Figure", "图").replace("rule", "规则")}。`),
+    count > 1 ? say(`This run has ${count} such cases.`, `这次运行里有 ${count} 处这样的情况。`) : "",
+  ]);
+  const certainty: Paragraph = isProven
+    ? [say("The trace proves that this breaks a rule:", "记录证明这违反了规则："), source]
+    : [
+        say("The trace does not prove this.", "记录不能证明这一点。"),
+        say(
+          "A slow machine, an unusual design or a defective trace could look the same. The rule: ",
+          "机器很慢、设计特殊或记录有缺陷时，也可能出现这种情况。相关规则：",
+        ) + source,
+      ];
+  let steps: Step[] | undefined;
+  return {
+    kind: !paper ? "halt" : isProven ? "mistake" : "suspicion",
+    rule,
+    where,
+    title: title!,
+    isUnrelated: run.violation !== undefined && !isCause,
+    lead: paper ? [certainty] : [],
+    // The selection reads the whole run, so it waits until the page shows this story.
+    get steps() {
+      const events = run.events
+        .slice(0, mistake.event.id + 1)
+        .filter(({ previous, group }) => previous || group === 0);
+      return (steps ??= describeEvents(
+        selectEvents(events, [mistake], LONGEST_FOREIGN_STORY),
+        [mistake],
+        logs,
+      ));
+    },
+  };
 }
 
 // Marks the last event of a run in which the page has recognized no mistake.
@@ -282,7 +298,7 @@ function describeEvents(
 function detailOf(event: RunEvent, logs: Logs): string | undefined {
   const { name, role, log_end } = event.record;
   const commit = effectOf(event, "commit");
-  if (isFault(event) || log_end === undefined) {
+  if (isFault(event) || log_end === undefined || logs.entries?.size === 0) {
     return undefined;
   }
   if (commit && role === "leader") {

@@ -3,9 +3,29 @@
 // A trace shows neither timers nor the scheduler, so a slow machine can cause the same symptoms as a bug. The limits
 // come from the trace itself. Quorate's own runs are not checked: their timeouts adapt, and their nodes are paused.
 import { say } from "../common/page";
-import { type Run, type RunEvent, effectOf, entryOf, isCrash, isRestart, stateAfter } from "../run/run";
-import { formatDuration, namesOf } from "../run/words";
-import { type Finding, type Mistake, type Rule, SHORTEST_TIMEOUT, mistakeOf } from "./mistakes";
+import {
+  type Run,
+  type RunEvent,
+  effectOf,
+  entryOf,
+  firstFrom,
+  isCrash,
+  isRestart,
+  stateAfter,
+} from "../run/run";
+import { endOfLog, formatDuration, isOlderLog, namesOf, parsePosition } from "../run/words";
+import type { Part } from "./foreign_lines";
+import type { Logs } from "./logs";
+import {
+  COMMITS,
+  type Finding,
+  LOGS,
+  type Mistake,
+  type Rule,
+  SHORTEST_TIMEOUT,
+  mistakeOf,
+  rulesWithout,
+} from "./mistakes";
 
 // A node should react to a message within this many microseconds, even if it polls.
 const REACTION_TIME = 100_000;
@@ -25,18 +45,27 @@ class Past {
   votes = new Map<number, RunEvent>(); // by voter, in its current campaign
   winner?: RunEvent; // as a candidate, it has heard from the leader of its term
   newerTerm?: RunEvent; // it has heard of a term that it has not adopted
+  newerCandidate?: RunEvent; // it has refused a vote in a term that it has not adopted
   unanswered: RunEvent[] = []; // the requests since its last reply or change
-  unapplied?: RunEvent; // the oldest commit since it has last applied an entry
+  unapplied?: RunEvent; // since this event, it has had a committed entry to apply, and has applied none
   applied = 0;
+  inherited = 0; // the length of its log when it was elected
+  committable?: { event: RunEvent; index: number }; // it could have committed this index since this event
+  confirmed = new Map<number, number>(); // by follower: the last entry that it has confirmed to this leader
+  waiting = new Map<number, RunEvent>(); // by follower: since this confirmation, it has been sent no entry that it lacks
   rejections = new Map<number, RunEvent[]>(); // by follower: one for each round trip since it has accepted entries
 
   // `reset` is the last event at which Figure 2 restarts the election timer.
-  constructor(public reset: RunEvent) {}
+  constructor(
+    public reset: RunEvent,
+    private nodes: number,
+  ) {}
 
   add(event: RunEvent) {
     this.addToElection(event);
     this.addToDuties(event);
     this.addToRejections(event);
+    this.addToReplication(event);
   }
 
   private addToElection(event: RunEvent) {
@@ -73,7 +102,9 @@ class Past {
     const isCurrentReply =
       after.role === "leader" && rpc === "AppendEntries" && request_term === after.in_term;
     if (effectOf(event, "happened")) {
-      this.newerTerm = undefined;
+      this.newerTerm = this.newerCandidate = undefined;
+    } else if (term > after.in_term && name === "request-vote" && effectOf(event, "sends")) {
+      this.newerCandidate ??= event;
     } else if (term > after.in_term && (isCurrentReply || name === "append")) {
       this.newerTerm ??= event;
     }
@@ -84,19 +115,52 @@ class Past {
     }
     if (name === "applied") {
       this.applied = index;
-      this.unapplied = undefined;
+      this.unapplied = event.record.commit_before > index ? event : undefined;
     } else if (effectOf(event, "commit")?.index > this.applied) {
       this.unapplied ??= event;
     }
   }
 
+  private addToReplication(event: RunEvent) {
+    const { name, role, from, term, in_term, match, commit, commit_before, log_end } = event.record;
+    const [last, lastTerm] = parsePosition(log_end);
+    let index = Math.min(commit, effectOf(event, "sends", "append-accepted")?.match, last);
+    if (effectOf(event, "happened", "became leader") || (role === "leader" && effectOf(event, "happened"))) {
+      this.confirmed.clear();
+      this.waiting.clear();
+      this.committable = undefined;
+      this.inherited = last;
+    } else if (role === "leader" && term === in_term && match !== undefined) {
+      this.confirmed.set(from, Math.max(match, this.confirmed.get(from) ?? 0));
+      const ofMajority = [...this.confirmed.values()].sort((a, b) => b - a)[(this.nodes >> 1) - 1];
+      index = ofMajority > this.inherited ? ofMajority : 0;
+      if (this.confirmed.get(from)! >= last || lastTerm !== in_term) {
+        this.waiting.delete(from);
+      } else if (name === "append-accepted") {
+        entryOf(this.waiting, from, () => event);
+      }
+    }
+    for (const { to, name, prev, entries } of event.effects) {
+      if (
+        name === "install-snapshot" ||
+        (entries > 0 && parsePosition(prev)[0] + entries > (this.confirmed.get(to) ?? 0))
+      ) {
+        this.waiting.delete(to);
+      }
+    }
+    const committed = effectOf(event, "commit")?.index ?? commit_before;
+    if (committed >= (this.committable?.index ?? 0)) {
+      this.committable = index > committed ? { event, index } : undefined;
+    }
+  }
+
   private addToRejections(event: RunEvent) {
-    const { name, role, from, term, in_term, match } = event.record;
+    const { name, role, from, term, in_term, match, prev } = event.record;
     if (role !== "leader") {
       this.rejections.clear();
     } else if (match > 0) {
       this.rejections.delete(from);
-    } else if (name === "append-rejected" && term === in_term) {
+    } else if (name === "append-rejected" && term === in_term && prev > 0) {
       const earlier = entryOf(this.rejections, from, () => []);
       if ((event.message?.author.message?.time ?? 0) >= (earlier.at(-1)?.time ?? 0)) {
         earlier.push(event);
@@ -107,9 +171,11 @@ class Past {
 
 interface Context {
   run: Run;
+  logs: Logs;
   past: Past;
   timeout: number; // the typical election timeout
   heartbeat: number; // the typical time between two heartbeats
+  interval: number; // the typical time between two requests of a leader to a follower, if it is longer than a burst
   applied: Set<number>; // the indexes that any node applies
 }
 
@@ -140,7 +206,7 @@ function blocked(event: RunEvent, { past: { unanswered } }: Context): Finding {
         (holder ? `它的锁一直没有释放，加锁的位置是 ${holder}。` : "") +
         "请检查：是否返回前忘了解锁、重复加锁，或者往没有 goroutine 接收的 channel 里发送。",
     );
-    return { text, related: [unanswered[0]] };
+    return { text, related: [unanswered[0]], where: holder };
   }
 }
 
@@ -155,7 +221,18 @@ function newerTermIgnored(event: RunEvent, { past: { newerTerm } }: Context): Fi
       `n${node} has heard of term ${term} in step $1, but ${time} later it is still in term ${in_term}. A higher term in any request or reply must turn a node into a follower of this term. Check that you compare ${field} with currentTerm.`,
       `n${node} 在第 $1 步就得知了任期 ${term}，但 ${time} 之后仍在任期 ${in_term}。任何请求或应答里的任期更高时，节点都必须成为该任期的跟随者。请检查是否比较了 ${field} 和 currentTerm。`,
     );
-    return { text, related: [newerTerm] };
+    return { text, related: [newerTerm], where: newerTerm.record.where };
+  }
+}
+
+function termOfRefusedVote(event: RunEvent, { past: { newerCandidate } }: Context): Finding {
+  if (newerCandidate && event.time - newerCandidate.time > REACTION_TIME) {
+    const { term, node, from, in_term, where } = newerCandidate.record;
+    const text = say(
+      `In step $1, n${node} has answered a RequestVote of n${from} for term ${term}, but it has remained in term ${in_term}. Adopt a higher term first, and only then decide about the vote. Otherwise, a node with a good log stays behind the terms of a candidate that cannot win.`,
+      `n${node} 在第 $1 步应答了 n${from} 任期 ${term} 的 RequestVote，却仍留在任期 ${in_term}。请先采用更高的任期，再决定是否投票。否则日志够新的节点，任期会一直落后于选不上的候选人。`,
+    );
+    return { text, related: [newerCandidate], where };
   }
 }
 
@@ -166,7 +243,7 @@ function winnerIgnored(event: RunEvent, { past: { winner } }: Context): Finding 
       `n${node} has heard in step $1 that n${from} leads term ${term}, but has remained a candidate. AppendEntries must turn a candidate into a follower also if the terms are equal.`,
       `n${node} 在第 $1 步就得知 n${from} 是任期 ${term} 的领导者，却仍是候选人。即使任期相等，AppendEntries 也必须让候选人变回跟随者。`,
     );
-    return { text, related: [winner] };
+    return { text, related: [winner], where: winner.record.where };
   }
 }
 
@@ -181,7 +258,7 @@ function majorityIgnored(event: RunEvent, { past, run }: Context): Finding {
       `n${event.node} has the votes of ${voters}, which has been a majority since step $2. But it has remained a candidate for ${time}. It seems to wait for the answers of all peers. Count each vote when it arrives, including the candidate's own.`,
       `n${event.node} 得到了 ${voters} 的选票，从第 $2 步起就已是多数，却在 ${time} 之后仍是候选人。它似乎在等所有节点的应答。请在每张选票到达时立即计票，并算上自己的一票。`,
     );
-    return { text, related: [past.reset, deciding] };
+    return { text, related: [past.reset, deciding], where: past.reset.record.where };
   }
 }
 
@@ -220,35 +297,56 @@ function earlyElection(event: RunEvent, { past: { reset }, timeout, heartbeat }:
   }
 }
 
-function silentLeader(event: RunEvent, { past: { reset }, run }: Context): Finding {
-  if (
-    !campaigns(event) ||
-    !effectOf(reset, "sends", "append-accepted") ||
-    event.time - reset.time < 2 * REACTION_TIME
-  ) {
-    return;
+// If a node campaigns after its leader has long sent it nothing, returns the leader, and its last request or else
+// its election.
+function silenceBefore(event: RunEvent, { run, interval }: Context) {
+  if (!campaigns(event)) {
+    return undefined;
   }
-  const { from, term } = reset.record;
-  const lastMessage = (a: number, b: number) =>
-    run
-      .replica(a)
-      .links.get(b)
-      ?.messages.findLast(({ time }) => time < event.time);
-  const period = run.replica(from).periods.findLast(({ time }) => time < event.time)!;
-  // A leader may wait for the reply of a follower before it sends the next request to this follower.
-  const answered = lastMessage(event.node, from)?.arrives ?? Infinity;
-  if (
-    period.role === "leader" &&
-    period.term === term &&
-    lastMessage(from, event.node) === reset.message &&
-    answered < event.time - 2 * REACTION_TIME
-  ) {
-    const time = formatDuration(event.time - reset.time);
+  for (const leader of run.nodes.filter((node) => node !== event.node)) {
+    const { periods, links, events } = run.replica(leader);
+    const period = periods[firstFrom(periods, event.time) - 1];
+    if (period?.role !== "leader" || period.term < event.record.in_term) {
+      continue;
+    }
+    const messages = links.get(event.node)?.messages ?? [];
+    const request = messages
+      .slice(firstFrom(messages, period.time), firstFrom(messages, event.time))
+      .findLast(({ record }) => record.name === "append" || record.name === "install-snapshot");
+    const since = request?.author ?? events[firstFrom(events, period.time)];
+    const reply = request?.receiver && run.replica(event.node).links.get(leader)?.messages;
+    const answered = reply?.[firstFrom(reply, request!.arrives!)]?.arrives ?? Infinity;
+    if (event.time - since.time > 2 * REACTION_TIME) {
+      const isWaiting =
+        request !== undefined &&
+        answered > event.time - 2 * REACTION_TIME &&
+        event.time - since.time > 2 * interval;
+      return { leader, since, isWaiting, time: formatDuration(event.time - since.time) };
+    }
+  }
+}
+
+function silentLeader(event: RunEvent, context: Context): Finding {
+  const silence = silenceBefore(event, context);
+  if (silence && !silence.isWaiting) {
+    const { leader, since, time } = silence;
     const text = say(
-      `n${from} still leads, but has sent nothing to n${event.node} in the ${time} since step $1. The heartbeat interval must be much shorter than the election timeout, and a heartbeat must not wait for the reply of another peer.`,
-      `n${from} 仍是领导者，但在第 $1 步之后的 ${time} 里没有给 n${event.node} 发过任何消息。心跳间隔必须远小于选举超时，发送心跳时也不能等待其他节点的应答。`,
+      `n${leader} still leads, but has sent nothing to n${event.node} in the ${time} since step $1. A new leader must send heartbeats at once, their interval must be much shorter than the election timeout, and a heartbeat must not wait for the reply of another peer.`,
+      `n${leader} 仍是领导者，但在第 $1 步之后的 ${time} 里没有给 n${event.node} 发过任何消息。新领导者必须立即发送心跳，心跳间隔必须远小于选举超时，发送心跳时也不能等待其他节点的应答。`,
     );
-    return { text, related: [reset], node: from };
+    return { text, related: [since], node: leader, where: since.record.where };
+  }
+}
+
+function waitingLeader(event: RunEvent, context: Context): Finding {
+  const silence = silenceBefore(event, context);
+  if (silence?.isWaiting) {
+    const { leader, since, time } = silence;
+    const text = say(
+      `n${leader} still leads, but has sent nothing to n${event.node} in the ${time} since step $1. It seems to wait for the reply to that request, which is lost or late. Send each heartbeat in a goroutine of its own, even if the previous call has not returned.`,
+      `n${leader} 仍是领导者，但在第 $1 步之后的 ${time} 里没有给 n${event.node} 发过任何消息。它似乎在等那个请求的应答，而应答丢失或迟到了。请在单独的 goroutine 里发送每个心跳，即使上一次调用还没有返回。`,
+    );
+    return { text, related: [since], node: leader, where: since.record.where };
   }
 }
 
@@ -276,7 +374,11 @@ function timerResetByRefusal(event: RunEvent, context: Context): Finding {
       `Meanwhile, it has refused ${refusals.length} vote requests, the first in step $2. Only a granted vote may restart the timer. Otherwise, a candidate that cannot win holds back the nodes that can.`,
       `其间它拒绝了 ${refusals.length} 个投票请求，第一次在第 $2 步。只有投出选票时才能重置定时器，否则选不上的候选人会一直拖住能选上的节点。`,
     );
-    return { text: overdue.text + text, related: [reset, ...refusals.slice(0, 4)] };
+    return {
+      text: overdue.text + text,
+      related: [reset, ...refusals.slice(0, 4)],
+      where: refusals[0].record.where,
+    };
   }
 }
 
@@ -301,7 +403,7 @@ function missingElection(event: RunEvent, context: Context): Finding {
             "也请确认拒绝投票（第 $2 步）不会重置定时器。",
           )
         : "";
-    return { text: overdue.text + text + other, related: [reset, ...refusals.slice(0, 1)] };
+    return { text: overdue.text + text + other, related: [reset, ...refusals.slice(0, 1)], where: undefined };
   }
 }
 
@@ -309,24 +411,128 @@ function slowRepair({ record, time }: RunEvent, { past }: Context): Finding {
   const { name, node, from, prev } = record;
   const rejections = (name === "append-rejected" && past.rejections.get(from)) || [];
   if (rejections.length >= REPEATED_REJECTIONS && time - rejections[0].time > BLOCKED_TIME) {
-    const first = rejections.at(-REPEATED_REJECTIONS)!;
+    const [first] = rejections;
     const text = say(
-      `n${from} has rejected AppendEntries of n${node} in ${rejections.length} round trips in a row. prevLogIndex was ${first.record.prev} in step $1, and is ${prev} after ${REPEATED_REJECTIONS} more. Each rejection must lower nextIndex, preferably by a whole term. Check the conflict index in the reply, and how the leader uses it.`,
-      `n${from} 连续 ${rejections.length} 次往返都拒绝了 n${node} 的 AppendEntries。prevLogIndex 在第 $1 步是 ${first.record.prev}，再过 ${REPEATED_REJECTIONS} 次往返后是 ${prev}。每次被拒绝都必须减小 nextIndex，最好一次跳过整个任期。请检查应答里的冲突位置，以及领导者怎样使用它。`,
+      `n${from} has rejected AppendEntries of n${node} in ${rejections.length} round trips in a row. prevLogIndex was ${first.record.prev} in step $1, and is ${prev} now. Each rejection must lower nextIndex, preferably by a whole term. Check the conflict index in the reply, and how the leader uses it.`,
+      `n${from} 连续 ${rejections.length} 次往返都拒绝了 n${node} 的 AppendEntries。prevLogIndex 在第 $1 步是 ${first.record.prev}，现在是 ${prev}。每次被拒绝都必须减小 nextIndex，最好一次跳过整个任期。请检查应答里的冲突位置，以及领导者怎样使用它。`,
     );
     return { text, related: [first] };
   }
 }
 
-function missingApply(event: RunEvent, { past: { unapplied }, applied }: Context): Finding {
-  const index = unapplied && effectOf(unapplied, "commit")!.index;
-  if (unapplied && applied.has(index) && event.time - unapplied.time > BLOCKED_TIME) {
+function rejectionOfMatch(event: RunEvent, { logs }: Context): Finding {
+  const {
+    name,
+    node,
+    from,
+    term,
+    in_term,
+    prev,
+    entries,
+    log_end,
+    log_changes,
+    commit_before,
+    snapshot_end,
+  } = event.record;
+  if (
+    name !== "append" ||
+    entries === 0 ||
+    term !== in_term ||
+    !effectOf(event, "sends", "append-rejected")
+  ) {
+    return;
+  }
+  const [index, wanted] = parsePosition(prev);
+  // A follower may reject an old request, whose entries it has committed or stored already.
+  const isOld =
+    index < Math.max(commit_before, snapshot_end) ||
+    (parsePosition(log_end)[1] === term && index < parsePosition(log_end)[0]);
+  const isUnchanged = log_end === event.previous!.record.log_end && !log_changes;
+  if (!isOld && isUnchanged && (index === 0 || logs.termAt(log_end, index) === wanted)) {
+    const text = say(
+      `The request of n${from} has the current term, prevLogIndex ${index} and prevLogTerm ${wanted}, and the log of n${node} matches this. Check the bounds of your comparison, also for an empty log and for the last entry of a snapshot, and that the reply says success.`,
+      `n${from} 的请求属于当前任期，prevLogIndex 是 ${index}，prevLogTerm 是 ${wanted}，与 n${node} 的日志相符。请检查比较时的边界（包括空日志和快照的最后一个条目），以及应答是否设置了 success。`,
+    );
+    return { text, related: [event.message?.author ?? event] };
+  }
+}
+
+function refusalOfGoodCandidate(event: RunEvent): Finding {
+  const { name, node, from, term, in_term, last, log_end, log_changes, lastLogIndex, lastLogTerm } =
+    event.record;
+  const isRefused = name === "request-vote" && effectOf(event, "sends", "vote-answer")?.granted === false;
+  if (
+    isRefused &&
+    term > in_term &&
+    stateAfter(event).in_term === term &&
+    last &&
+    !isOlderLog(last, log_end) &&
+    !log_changes
+  ) {
+    const claim =
+      lastLogIndex === undefined
+        ? ""
+        : say(
+            ` The request has lastLogIndex ${lastLogIndex} and lastLogTerm ${lastLogTerm}.`,
+            `请求里的 lastLogIndex 是 ${lastLogIndex}，lastLogTerm 是 ${lastLogTerm}。`,
+          );
+    const text = say(
+      `Term ${term} is new to n${node}, so its vote is free. The log of n${from} ${endOfLog(last)}, and that of n${node} ${endOfLog(log_end)}.${claim} Clear votedFor in a new term. Compare the last terms first, and the indexes only if the terms are equal.`,
+      `任期 ${term} 对 n${node} 来说是新的，所以它还有票可投。n${from} 的日志${endOfLog(last)}，n${node} 的日志${endOfLog(log_end)}。${claim}进入新任期时请清空 votedFor。先比较最后的任期，任期相同时才比较索引。`,
+    );
+    return { text, related: [event.message?.author ?? event] };
+  }
+}
+
+function unsentEntries({ record, time }: RunEvent, { past: { waiting, confirmed } }: Context): Finding {
+  const { name, node, from, role, log_end, next_index } = record;
+  const since = name === "append-accepted" && role === "leader" && waiting.get(from);
+  if (since && time - since.time > BLOCKED_TIME) {
+    const [wait, next] = [formatDuration(time - since.time), next_index?.[from]];
+    const text = say(
+      `n${from} has confirmed only the entries up to ${confirmed.get(from)}, and the log of n${node} ${endOfLog(log_end)}. But in the ${wait} since step $1, n${node} has sent it none of the others.${next === undefined ? "" : ` nextIndex[${from}] is ${next}.`} Let each heartbeat carry the entries from nextIndex on, so that a lost or rejected request is repeated.`,
+      `n${from} 只确认到条目 ${confirmed.get(from)}，而 n${node} 的日志${endOfLog(log_end)}。但在第 $1 步之后的 ${wait} 里，n${node} 没有给它发过其余的条目。${next === undefined ? "" : `nextIndex[${from}] 是 ${next}。`}请让每个心跳都带上从 nextIndex 开始的条目，这样丢失或被拒绝的请求才会重发。`,
+    );
+    return { text, related: [since] };
+  }
+}
+
+function missingCommit({ node, time, record }: RunEvent, { past: { committable } }: Context): Finding {
+  if (committable && time - committable.event.time > BLOCKED_TIME) {
+    const { event, index } = committable;
+    const [wait, commit] = [formatDuration(time - event.time), record.commit_before];
+    const text =
+      event.record.role === "leader"
+        ? say(
+            `Since step $1, a majority has confirmed entry ${index} of the current term. But ${wait} later, the commitIndex of n${node} is still ${commit}. Check how you set matchIndex, that you count the leader itself, and that an entry of an older term does not end the search.`,
+            `从第 $1 步起，多数节点已确认了本任期的条目 ${index}。但 ${wait} 之后，n${node} 的 commitIndex 仍是 ${commit}。请检查 matchIndex 是怎样设置的、是否算上了领导者自己，以及查找是否在旧任期的条目处提前结束。`,
+          )
+        : say(
+            `In step $1, n${node} has accepted a request which says that entry ${index} is committed. But ${wait} later, its commitIndex is still ${commit}. Each accepted AppendEntries, also a heartbeat, must raise it to min(leaderCommit, the last entry of the request).`,
+            `n${node} 在第 $1 步接受的请求表明条目 ${index} 已提交。但 ${wait} 之后，它的 commitIndex 仍是 ${commit}。每个被接受的 AppendEntries（包括心跳）都必须把它提高到 min(leaderCommit, 请求的最后一个条目)。`,
+          );
+    return { text, related: [event], where: event.record.where };
+  }
+}
+
+function missingApply(
+  event: RunEvent,
+  { past: { unapplied, applied: last }, applied, logs }: Context,
+): Finding {
+  if (!unapplied || event.time - unapplied.time <= BLOCKED_TIME) {
+    return;
+  }
+  const index = effectOf(unapplied, "commit")?.index ?? unapplied.record.commit_before;
+  // No node applies the empty entry of a new leader, and a restarted node need not apply its snapshot.
+  const isCommand =
+    applied.has(index) || (event.record.name === "end" && logs.commandAt(event.record.log_end, index));
+  if (isCommand && index > Math.max(last, event.record.snapshot_end)) {
     const time = formatDuration(event.time - unapplied.time);
     const text = say(
-      `n${event.node} has known since step $1 that entry ${index} is committed, but has applied nothing for ${time}. Check that each increase of commitIndex wakes the code that applies entries.`,
-      `n${event.node} 从第 $1 步起就知道条目 ${index} 已提交，却在 ${time} 里没有执行任何条目。请检查每次 commitIndex 增加时，是否都会唤醒执行条目的代码。`,
+      `n${event.node} has known since step $1 that entry ${index} is committed, but has applied nothing for ${time}. Check that each increase of commitIndex wakes the code that applies entries, and that this code includes the entry at commitIndex.`,
+      `n${event.node} 从第 $1 步起就知道条目 ${index} 已提交，却在 ${time} 里没有执行任何条目。请检查每次 commitIndex 增加时是否都会唤醒执行条目的代码，以及这段代码是否包含 commitIndex 处的条目。`,
     );
-    return { text, related: [unapplied] };
+    return { text, related: [unapplied], where: unapplied.record.where };
   }
 }
 
@@ -346,6 +552,19 @@ const RULES: Rule<Context>[] = [
     "在其他节点当选之后仍是候选人。",
   ],
   [newerTermIgnored, "Figure 2, All Servers; §5.1", "ignored a higher term.", "忽略了更高的任期。"],
+  [
+    termOfRefusedVote,
+    "Figure 2, All Servers; §5.1",
+    "did not adopt the higher term of a RequestVote.",
+    "没有采用 RequestVote 里更高的任期。",
+  ],
+  [
+    rejectionOfMatch,
+    "Figure 2, AppendEntries; §5.3",
+    "rejected entries that fit its log.",
+    "拒绝了与自己的日志相符的条目。",
+    COMMITS,
+  ],
   [equalTimeouts, "§5.2", "used the same election timeout again and again.", "一再使用相同的选举超时。"],
   [
     slowRepair,
@@ -358,6 +577,12 @@ const RULES: Rule<Context>[] = [
     "Figure 2, Leaders; §5.6",
     "sent no heartbeat for a whole election timeout.",
     "在整个选举超时期间没有发送心跳。",
+  ],
+  [
+    waitingLeader,
+    "Figure 2, Leaders; §5.2",
+    "sent no heartbeat while it waited for a reply.",
+    "在等待应答期间没有发送心跳。",
   ],
   [earlyElection, "Figure 2, Followers; §5.2", "began an election too early.", "过早地发起了选举。"],
   [
@@ -372,23 +597,60 @@ const RULES: Rule<Context>[] = [
     "restarted its election timer when it refused a vote.",
     "拒绝投票时也重置了选举定时器。",
   ],
-  [missingApply, "Figure 2, All Servers; §5.3", "did not apply a committed entry.", "没有执行已提交的条目。"],
+  [
+    refusalOfGoodCandidate,
+    "Figure 2, RequestVote, rule 2; §5.4.1",
+    "refused a vote that it should have granted.",
+    "拒绝了本应投出的票。",
+    LOGS,
+  ],
+  [
+    unsentEntries,
+    "Figure 2, Leaders; §5.3",
+    "did not send the entries that a follower lacks.",
+    "没有发送跟随者缺少的条目。",
+    LOGS,
+  ],
+  [
+    missingCommit,
+    "Figure 2, Leaders, AppendEntries, rule 5; §5.3",
+    "did not raise its commitIndex.",
+    "没有提高 commitIndex。",
+    COMMITS,
+  ],
+  [
+    missingApply,
+    "Figure 2, All Servers; §5.3",
+    "did not apply a committed entry.",
+    "没有执行已提交的条目。",
+    ["commit"],
+  ],
 ];
 
 function forEachEvent(run: Run, visit: (event: RunEvent, past: Past) => void) {
   const pasts = new Map<number, Past>();
-  for (const event of run.events.filter((each) => !isCrash(each))) {
+  for (const event of run.events.filter((each) => each.group === 1 && !isCrash(each))) {
     if (isRestart(event)) {
       pasts.delete(event.node);
     }
-    const past = entryOf(pasts, event.node, () => new Past(event));
+    const past = entryOf(pasts, event.node, () => new Past(event, run.nodes.length));
     visit(event, past);
     past.add(event);
   }
 }
 
-// Returns the first event for each rule that the run seems to break.
-export function findSuspicions(run: Run): Mistake[] {
+function intervalOfRequests({ replicas }: Run): number {
+  const pauses = [...replicas.values()]
+    .flatMap(({ links }) => [...links.values()])
+    .map(({ messages }) => messages.filter(({ record }) => record.name === "append"))
+    .flatMap((requests) =>
+      requests.slice(1).map(({ time, term }, i) => (term === requests[i].term ? time - requests[i].time : 0)),
+    );
+  return medianOf(pauses.filter((pause) => pause > RACE_TIME)) ?? 0;
+}
+
+// Returns the suspicions in the order of the rules. If a symptom lasts, the result has its last event.
+export function findSuspicions(run: Run, logs: Logs, unsure: Set<Part>): Mistake[] {
   const [timeouts, heartbeats]: number[][] = [[], []];
   const applied = new Set<number>();
   const hasPreVote = run.events.some((event) => effectOf(event, "sends", "pre-vote"));
@@ -411,12 +673,17 @@ export function findSuspicions(run: Run): Mistake[] {
     }
   });
   const [timeout, heartbeat] = [medianOf(timeouts) ?? BLOCKED_TIME, medianOf(heartbeats) ?? 0];
-  const found: (Mistake | undefined)[] = [];
+  const interval = intervalOfRequests(run);
+  const rules = rulesWithout(unsure, RULES);
+  const found = rules.map(() => new Map<RunEvent, Mistake>()); // by the event at which the symptom begins
   forEachEvent(run, (event, past) => {
-    const context = { run, past, timeout, heartbeat, applied };
-    RULES.forEach((rule, i) => (found[i] ??= mistakeOf(rule, event, context)));
+    const context = { run, logs, past, timeout, heartbeat, interval, applied };
+    rules.forEach((rule, i) => {
+      const mistake = mistakeOf(rule, event, context);
+      if (mistake) {
+        found[i].set(mistake.related[0], { ...mistake, isSuspicion: true });
+      }
+    });
   });
-  return found
-    .filter((mistake) => mistake !== undefined)
-    .map((mistake) => ({ ...mistake, isSuspicion: true }));
+  return found.flatMap((ofRule) => [...ofRule.values()]);
 }

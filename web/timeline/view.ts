@@ -12,9 +12,11 @@ import { type Story, storiesOf, violationOf } from "./story";
 import { type Recording, STEP_MICROS } from "./unpack";
 
 const LISTED_EVENTS = 40;
+const LISTED_FRAMES = 8;
 // The list of events is updated after the view has stood still for this many milliseconds.
 const LIST_DELAY = 150;
 const NO_FINDING = say("The trace proves no mistake.", "记录没有证明任何错误。");
+const NO_CAUSE = say("No broken rule explains it.", "没有哪条被违反的规则能解释它。");
 
 export class Timeline {
   private logs: Logs;
@@ -30,11 +32,12 @@ export class Timeline {
   private listTimer = 0;
   private listedView = "";
 
-  // The page shows `menu` in its header, and `notice` below its title.
+  // The page shows `menu` in its header, and `notice` below its title. It opens the story of `rule`, if there is one.
   constructor(
     private recording: Recording,
-    private menu?: Child,
+    private menu: Child[] = [],
     private notice?: Child,
+    rule?: string,
   ) {
     const { run } = recording;
     this.logs = new Logs(run, recording.foreign?.entries);
@@ -48,8 +51,11 @@ export class Timeline {
     this.render();
     const selected = run.events[Number(new URLSearchParams(location.hash.slice(1)).get("event") ?? NaN)];
     this.chart.showAll();
+    const wanted = rule && this.stories.find((story) => story.rule === rule);
     if (selected) {
       this.showCauses(selected);
+    } else if (wanted) {
+      this.showStory(wanted);
     } else if (
       this.stories.length > 0 &&
       (run.violation !== undefined || this.stories[0].kind === "mistake")
@@ -103,7 +109,7 @@ export class Timeline {
       this.filters.render(),
     );
     document.body.replaceChildren(
-      header([...navigation, this.menu]),
+      header([...navigation, ...this.menu]),
       html(
         "main",
         { class: story && "failed" },
@@ -124,11 +130,21 @@ export class Timeline {
         : say(`Show all ${other?.length} events`, `显示全部 ${other?.length} 个事件`);
     const isFirst = story === this.stories[0];
     const verdict = run.violation !== undefined && isFirst ? say("The run failed. ", "运行失败：") : "";
-    const hasNoFinding = foreign && isFirst && story.kind === "terms";
+    const hasNoFinding = foreign && isFirst && (story.kind === "terms" || story.kind === "check");
     this.setHeading(
-      verdict + (hasNoFinding ? NO_FINDING : titleOf(story)),
-      hasNoFinding && paragraph(say("The progress.", "进展："), story.title),
-      paragraphOfMistake(story, steps, isFirst),
+      verdict + (hasNoFinding ? NO_CAUSE : titleOf(story)),
+      hasNoFinding && story.kind === "terms" && paragraph(say("The progress.", "进展："), story.title),
+      story.isUnrelated &&
+        html(
+          "p",
+          {},
+          say(
+            "The page sees no connection between this and the failure of the test.",
+            "页面没有发现这与测试的失败有关。",
+          ),
+        ),
+      paragraphOfMistake(story, steps, isFirst && !foreign),
+      story.kind === "halt" && stackOf(foreign!.halt!.stack),
       ...story.lead.map(([label, text]) => text && paragraph(label, text)),
       foreign && run.violation && paragraph(say("The test reports:", "测试报告："), run.violation),
     );
@@ -140,8 +156,8 @@ export class Timeline {
             "各个任期和故障。空心的编号是故障，它们是测试故意制造的。",
           )
         : say(
-            "What happened, in order. Red marks the first mistake and its consequences. Hollow numbers are faults, such as crashes, which the test causes on purpose.",
-            "事情的经过。红色表示第一个错误及其后果。空心的编号是崩溃等故障，它们是测试故意制造的。",
+            "What happened, in order. Red marks the mistake and its consequences. Hollow numbers are faults, such as crashes, which the test causes on purpose.",
+            "事情的经过。红色表示错误及其后果。空心的编号是崩溃等故障，它们是测试故意制造的。",
           );
     this.showSteps(
       steps,
@@ -166,24 +182,44 @@ export class Timeline {
 
   // Returns buttons for all stories except the one that is shown.
   private listOfStories(shown?: Story): Child {
-    const items = this.stories
-      .filter((story) => story !== shown)
-      .map((story) =>
-        html(
-          "li",
-          {},
-          button(titleOf(story), () => this.showStory(story)),
-        ),
+    const list = (isUnrelated: boolean, heading: string) => {
+      const items = this.stories
+        .filter((story) => story !== shown && (story.isUnrelated ?? false) === isUnrelated)
+        .map((story) =>
+          html(
+            "li",
+            {},
+            button(titleOf(story), () => this.showStory(story)),
+          ),
+        );
+      return (
+        items.length > 0 &&
+        html("div", { class: "findings" }, html("h2", { class: "small" }, heading), html("ol", {}, ...items))
       );
-    const heading = shown
-      ? say(
-          "Other findings. One mistake can cause several of them.",
-          "其他发现。一个错误可能引起其中的好几项。",
-        )
-      : say("Findings", "检查结果");
-    return (
-      items.length > 0 &&
-      html("div", { class: "findings" }, html("h2", { class: "small" }, heading), html("ol", {}, ...items))
+    };
+    const heading =
+      this.recording.run.violation !== undefined
+        ? say(
+            "More about this failure. One mistake can cause several findings.",
+            "关于这次失败的其他发现。一个错误可能引起其中的好几项。",
+          )
+        : shown
+          ? say(
+              "Other findings. One mistake can cause several of them.",
+              "其他发现。一个错误可能引起其中的好几项。",
+            )
+          : say("Findings", "检查结果");
+    return html(
+      "div",
+      {},
+      list(false, heading),
+      list(
+        true,
+        say(
+          "Other bugs, which probably have not caused this failure.",
+          "其他错误，它们多半不是这次失败的原因。",
+        ),
+      ),
     );
   }
 
@@ -399,21 +435,26 @@ function titleOf({ kind, title }: Story): string {
   return kind === "suspicion" ? say(`Suspicion: ${title}`, `疑似 ${title}`) : title;
 }
 
-function paragraphOfMistake({ kind }: Story, steps: Step[], isFirst: boolean): Child {
+function stackOf(places: string[]): Child {
+  return (
+    places.length > 1 && paragraph(say("The stack:", "调用栈："), places.slice(0, LISTED_FRAMES).join(" ← "))
+  );
+}
+
+function paragraphOfMistake({ kind, where }: Story, steps: Step[], isFirst: boolean): Child {
   const number = steps.findIndex((step) => step.warning) + 1;
   if (kind === "check" || number === 0) {
     return undefined;
   }
   const { event, warning } = steps[number - 1];
-  const where = kind === "mistake" && event.record.where;
   return paragraph(
     kind === "mistake" && isFirst
       ? say(`The first mistake is in step ${number}.`, `第一个错误在第 ${number} 步：`)
       : say(`See step ${number}.`, `见第 ${number} 步：`),
     joinSentences([
-      describe(event).text,
+      event.record.name === "end" ? undefined : describe(event).text,
       warning,
-      where && say(`The code of this step: ${where}.`, `这一步的代码：${where}。`),
+      kind === "halt" ? undefined : where && say(`The code: ${where}.`, `相关代码：${where}。`),
     ]),
   );
 }

@@ -43,7 +43,8 @@ type Raft struct {
 	lastIncludedIndex, commitIndex, lastApplied int
 	next, match                                 map[int]int
 	votes, answers, timer                       int
-	stuck                                       bool // the mutex will never be free
+	calledAt                                    map[int]time.Duration // by peer: the request without a reply
+	stuck                                       bool                  // the mutex will never be free
 }
 
 func TestSmall(t *testing.T) { runSmall(newWorld(t)) }
@@ -61,7 +62,7 @@ func runSmall(w *world) {
 }
 
 func boot(w *world, me int) *Raft {
-	rf := &Raft{w: w, me: me, votedFor: -1, log: []entry{{}}}
+	rf := &Raft{w: w, me: me, votedFor: -1, log: []entry{{}}, calledAt: map[int]time.Duration{}}
 	if old, found := w.servers[me].(*Raft); found {
 		rf.restore(old)
 	}
@@ -192,11 +193,16 @@ func (rf *Raft) RequestVote(args *request, reply *response) {
 	rf.mu.Lock()
 	defer rf.mu.Unlock()
 	reply.Term = rf.currentTerm // Replying with the previous term is common, and harmless.
-	rf.observe(args.Term)
 	lastTerm := rf.at(rf.last()).Term
 	isUpToDate := args.LastLogTerm > lastTerm || args.LastLogTerm == lastTerm && args.LastLogIndex >= rf.last()
 	if makes("vote-by-commit-index") {
 		isUpToDate = args.LastLogIndex >= rf.commitIndex
+	}
+	if makes("equal-log-refused") {
+		isUpToDate = args.LastLogTerm > lastTerm || args.LastLogIndex > rf.last() || rf.last() == 0
+	}
+	if isUpToDate || !makes("refused-vote-keeps-the-term") {
+		rf.observe(args.Term)
 	}
 	isFree := rf.votedFor == -1 || rf.votedFor == args.From
 	if args.Term == rf.currentTerm && isFree && (isUpToDate || makes("vote-without-log-check")) {
@@ -239,7 +245,7 @@ func (rf *Raft) propose(command int) {
 			rf.keepUpTo(rf.commitIndex)
 		}
 		rf.log = append(rf.log, entry{rf.currentTerm, command})
-		rf.broadcast()
+		rf.broadcast(true)
 	}
 }
 
@@ -254,15 +260,19 @@ func (rf *Raft) heartbeat(term int) {
 		interval = 700 * ms
 	}
 	if rf.role == Leader && (rf.currentTerm == term || makes("late-votes-counted")) {
-		rf.broadcast()
+		rf.broadcast(false)
 		rf.w.after(interval, func() { rf.heartbeat(term) })
 	} else if makes("role-not-checked-again") {
-		rf.broadcast()
+		rf.broadcast(false)
 	}
 }
 
-func (rf *Raft) broadcast() {
+func (rf *Raft) broadcast(isProposal bool) {
 	for peer := range rf.w.servers {
+		if at, found := rf.calledAt[peer]; found && rf.w.now < at+3000*ms && makes("heartbeat-waits-for-the-reply") {
+			continue
+		}
+		rf.calledAt[peer] = rf.w.now
 		prev, base := smaller(rf.next[peer]-1, rf.last()), rf.lastIncludedIndex
 		if prev < base {
 			args := request{LastIncludedIndex: base, PrevLogIndex: base, PrevLogTerm: rf.log[0].Term}
@@ -270,6 +280,9 @@ func (rf *Raft) broadcast() {
 			continue
 		}
 		entries := append([]entry{}, rf.log[prev-base+1:smaller(prev+2, rf.last())-base+1]...)
+		if makes("heartbeats-without-entries") && !isProposal {
+			entries = nil
+		}
 		args := request{PrevLogIndex: prev, PrevLogTerm: rf.at(prev).Term, Entries: entries, LeaderCommit: rf.commitIndex}
 		rf.call(peer, "AppendEntries", args, rf.onAppended)
 	}
@@ -282,6 +295,7 @@ func (rf *Raft) onAppended(peer int, args request, reply response) {
 		return
 	}
 	defer rf.mu.Unlock()
+	delete(rf.calledAt, peer)
 	if !makes("answers-terms-not-compared") {
 		rf.observe(reply.Term)
 	}
@@ -302,6 +316,9 @@ func (rf *Raft) onAppended(peer int, args request, reply response) {
 		rf.match[peer] = match
 	}
 	copies := 1
+	if makes("own-copy-not-counted") {
+		copies = 0
+	}
 	for _, each := range rf.match {
 		if each >= match {
 			copies++
@@ -337,7 +354,18 @@ func (rf *Raft) AppendEntries(args *request, reply *response) {
 	defer rf.mu.Unlock()
 	defer rf.mu.Handle("AppendEntries", args, reply)() // The tracer also accepts this order.
 	index := args.PrevLogIndex
-	if !rf.follow(args, reply) || index < rf.lastIncludedIndex || index > rf.last() ||
+	if !rf.follow(args, reply) {
+		return
+	}
+	if len(args.Entries) == 0 && makes("heartbeats-not-checked") {
+		rf.commit(smaller(args.LeaderCommit, rf.last()))
+		reply.Success = true
+		return
+	}
+	if index == rf.lastIncludedIndex && index > 0 && makes("end-of-the-snapshot-rejected") {
+		return
+	}
+	if index < rf.lastIncludedIndex || index > rf.last() ||
 		rf.at(index).Term != args.PrevLogTerm && !makes("previous-term-not-compared") {
 		return
 	}
@@ -353,7 +381,9 @@ func (rf *Raft) AppendEntries(args *request, reply *response) {
 	if makes("commit-past-the-append") {
 		index = rf.last()
 	}
-	rf.commit(smaller(args.LeaderCommit, index))
+	if len(args.Entries) > 0 || !makes("heartbeats-do-not-commit") {
+		rf.commit(smaller(args.LeaderCommit, index))
+	}
 	reply.Success = true
 }
 
