@@ -289,9 +289,28 @@ function describeEvents(
       );
     const text = repeated
       ? describeRepeatedFault(repeated)
-      : joinSentences([describe(event).text, detailOf(event, logs)]);
+      : joinSentences([describe(event).text, detailOf(event, logs), changeOfNextIndex(event)]);
     return { event, text, source: sourceOfStep(event), warning: joinSentences(warnings) || undefined };
   });
+}
+
+// Returns a sentence about a leader of another program that moves one nextIndex back, or beyond its log.
+function changeOfNextIndex({ record, previous }: RunEvent): string | undefined {
+  const [before = [], after = []]: number[][] = [previous?.record.next_index, record.next_index];
+  const peers = [...before.keys()].filter((peer) => before[peer] !== after[peer]);
+  const [peer] = peers;
+  if (
+    peers.length === 1 &&
+    (after[peer] < before[peer] || after[peer] > parsePosition(record.log_end)[0] + 1)
+  ) {
+    const reply = record.numbers
+      ? say(` (the reply has ${record.numbers})`, `（应答里有 ${record.numbers}）`)
+      : "";
+    return say(
+      `It changes nextIndex[${peer}] from ${before[peer]} to ${after[peer]}${reply}.`,
+      `它把 nextIndex[${peer}] 从 ${before[peer]} 改为 ${after[peer]}${reply}。`,
+    );
+  }
 }
 
 // Returns a sentence about the state after an event, if the reader needs it to follow the story.
