@@ -5,6 +5,7 @@
 import { type Run, type RunEvent, effectOf, entryOf, isRestart, stateAfter } from "../run/run";
 import type { ForeignTrace } from "./foreign";
 import { mistakeOfHalt } from "./halts";
+import { mistakeOfLimit } from "./limits";
 import type { Logs } from "./logs";
 import { type Mistake, findMistakes } from "./mistakes";
 import { isCutOff } from "./progress";
@@ -65,6 +66,10 @@ function causesOf(
   if (foreign.halt) {
     return [mistakeOfHalt(run, foreign, foreign.halt)];
   }
+  const limit = mistakeOfLimit(run, foreign);
+  if (limit) {
+    return [limit];
+  }
   const [order, rival] = [/wrong order/, /second leader/].map(find);
   const conflict = find(/another command/) ?? find(/without an entry that was already committed/);
   const ofConflict = conflict ? causesOfConflict(conflict, run, logs, mistakes) : [];
@@ -97,6 +102,7 @@ const termOf = ({ event }: Mistake): number => stateAfter(event).in_term;
 // Returns the mistakes that have led to the loss of a committed entry, or to two commands at its index.
 function causesOfConflict(conflict: Mistake, run: Run, logs: Logs, mistakes: Mistake[]): Mistake[] {
   const index = conflict.index!;
+  // If the logs are unknown, this is empty, and any term may be involved.
   const terms = [...logs.entries!.values()].filter((entry) => entry.index === index).map(({ term }) => term);
   const winners = new Set(
     run.events
@@ -106,14 +112,14 @@ function causesOfConflict(conflict: Mistake, run: Run, logs: Logs, mistakes: Mis
   const isInvolved = (mistake: Mistake) => {
     const { event, rule, isSuspicion } = mistake;
     const { name, from, term, commit_before } = event.record;
-    if (isSuspicion && event.node !== conflict.event.node) {
+    if (isSuspicion && event.node !== conflict.event.node && !isRestart(event)) {
       return false;
     }
     if (name === "applied" || (name === "request-vote" && !winners.has(`${from} ${term}`))) {
       return false;
     }
     if (mistake.index === undefined) {
-      return !isSuspicion && terms.includes(termOf(mistake));
+      return !isSuspicion && (terms.length === 0 || terms.includes(termOf(mistake)));
     }
     if (/^deleted/.test(rule)) {
       const [before, after] = [event.previous!, event].map(({ record }) =>
@@ -131,6 +137,9 @@ function causesOfConflict(conflict: Mistake, run: Run, logs: Logs, mistakes: Mis
 
 // Returns when the test has begun to wait for the result that it has not got. It causes no faults while it waits.
 function beginOfWait(run: Run): number {
+  if (/took longer/.test(run.violation!)) {
+    return 0;
+  }
   const isChange = (event: RunEvent) => event.group === 0 || isRestart(event);
   const change = run.events.findLast((event) => isChange(event) && event.time < run.end - 100_000);
   return Math.max(run.end - LONGEST_WAIT, change?.time ?? 0);

@@ -264,7 +264,9 @@ function ofRunningServers(all: Line[], report: Report) {
   const cleanup = lines.findIndex(
     ({ raft, time }, i) => i > lastStart && raft === "crash" && time >= end - CLEANUP_TIME,
   );
-  return { lines: lines.slice(0, cleanup), cleanup: lines[cleanup].time };
+  // The test also disconnects each server before it kills it.
+  const last = lines.findLastIndex((line, i) => i < cleanup && line.raft !== "disconnect");
+  return { lines: lines.slice(0, last + 1), cleanup: lines[cleanup].time };
 }
 
 function linkRequests(lines: Line[], report: Report) {

@@ -368,6 +368,19 @@ function confirmedEntryLostInCrash(event: RunEvent, { confirmations }: History):
   }
 }
 
+function committedEntryLostInCrash(event: RunEvent): Finding {
+  const crash = isForeign(event) && isRestart(event) && event.previous;
+  const index = crash && Math.min(crash.record.commit_before, parsePosition(crash.record.log_end)[0]);
+  if (index && parsePosition(event.record.log_end)[0] < index) {
+    const text = say(
+      `Before the crash in step $1, n${event.node} had committed entry ${index}. Now its log ${endOfLog(event.record.log_end)}. Persist the log after each change, also in Start, and restore all of it.`,
+      `在第 $1 步崩溃之前，n${event.node} 已经提交了条目 ${index}，而现在它的日志${endOfLog(event.record.log_end)}。请在每次修改日志之后持久化（Start 里也一样），并完整地恢复它。`,
+    );
+    // A leader may commit an entry that only others have saved, and a test takes the disk away before the crash.
+    return { text, related: [crash], index, isSuspicion: true };
+  }
+}
+
 // ---- Logs
 
 function leaderDeletes(event: RunEvent, { logs }: History): Finding {
@@ -753,6 +766,7 @@ const RULES: Rule<History>[] = [
     "丢失了自己确认过的条目。",
     LOGS,
   ],
+  [committedEntryLostInCrash, "Figure 2, Persistent state", "lost a committed entry in a crash.", "在崩溃中丢失了已提交的条目。", COMMITS],
   [
     leaderDeletes,
     "Figure 3, Leader Append-Only; §5.3",

@@ -19,9 +19,9 @@ const LONGEST_FOREIGN_STORY = 10;
 const LONGEST_FULL_STORY = 200;
 
 export interface Story {
-  // A story tells a broken rule, a suspicion, a panic or deadlock, the terms without a commit, or only the way to a
+  // A story tells a broken rule, a suspicion, a fact such as a panic, the terms without a commit, or only the way to a
   // failed check.
-  kind: "mistake" | "suspicion" | "halt" | "terms" | "check";
+  kind: "mistake" | "suspicion" | "fact" | "terms" | "check";
   rule?: string;
   where?: string; // the place in the code of another program
   isUnrelated?: boolean; // the mistake does not explain the failure of the test
@@ -151,7 +151,7 @@ function storyOfDiagnosis({ mistake, count, isProven, isCause }: Diagnosis, run:
       ];
   let steps: Step[] | undefined;
   return {
-    kind: !paper ? "halt" : isProven ? "mistake" : "suspicion",
+    kind: !paper ? "fact" : isProven ? "mistake" : "suspicion",
     rule,
     where,
     title: title!,

@@ -460,7 +460,8 @@ function rejectionOfMatch(event: RunEvent, { logs }: Context): Finding {
 function refusalOfGoodCandidate(event: RunEvent): Finding {
   const { name, node, from, term, in_term, last, log_end, log_changes, lastLogIndex, lastLogTerm } =
     event.record;
-  const isRefused = name === "request-vote" && effectOf(event, "sends", "vote-answer")?.granted === false;
+  const sender = event.message && stateAfter(event.message.author);
+  const isRefused = name === "request-vote" && sender?.in_term === term && effectOf(event, "sends", "vote-answer")?.granted === false;
   if (
     isRefused &&
     term > in_term &&

@@ -144,7 +144,7 @@ export class Timeline {
           ),
         ),
       paragraphOfMistake(story, steps, isFirst && !foreign),
-      story.kind === "halt" && stackOf(foreign!.halt!.stack),
+      story.kind === "fact" && stackOf(foreign?.halt?.stack ?? []),
       ...story.lead.map(([label, text]) => text && paragraph(label, text)),
       foreign && run.violation && paragraph(say("The test reports:", "测试报告："), run.violation),
     );
@@ -454,7 +454,7 @@ function paragraphOfMistake({ kind, where }: Story, steps: Step[], isFirst: bool
     joinSentences([
       event.record.name === "end" ? undefined : describe(event).text,
       warning,
-      kind === "halt" ? undefined : where && say(`The code: ${where}.`, `相关代码：${where}。`),
+      kind === "fact" ? undefined : where && say(`The code: ${where}.`, `相关代码：${where}。`),
     ]),
   );
 }

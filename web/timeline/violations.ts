@@ -165,7 +165,7 @@ const MEANINGS: [RegExp, string, string, string][] = [
     ),
   ],
   [
-    /no write succeeds|no leader|was not applied by|never answered|took longer|does not finish|accepts no command|failed to reach agreement|one leader, got none|test timed out/,
+    /no write succeeds|no leader|was not applied by|never answered|took longer|does not finish|accepts no command|failed to reach agreement|one leader, got none|test timed out|has not ended|only \d+ decided|unable to find a leader/,
     "The cluster stopped making progress.",
     "集群不再有进展。",
     PROGRESS,
