@@ -6,6 +6,9 @@ import type { ForeignTrace } from "./foreign";
 import type { Mistake } from "./mistakes";
 import type { Halt } from "./test_output";
 
+// A server may still be handling a message that has arrived within this many microseconds.
+const HANDLING_TIME = 5000;
+
 export function mistakeOfHalt(run: Run, foreign: ForeignTrace, halt: Halt): Mistake {
   const node = run.nodes.find((each) => each === halt.server) ?? foreign.lastServer!;
   const event = run.replica(node).events.at(-1) ?? run.events.at(-1)!;
@@ -150,7 +153,11 @@ function clueAbout(reason: string, event: RunEvent, foreign: ForeignTrace, arriv
   const { snapshot, end, commit, applied, next, match } = variablesOf(event, foreign);
   const changeOf = (field: string, peer?: number) =>
     findBack(event, (earlier) => changes(earlier, field, peer));
-  const isHandling = arrival?.record.name === "append" && arrival.time > event.time - 1000;
+  const isHandling = arrival?.record.name === "append" && arrival.time > event.time - HANDLING_TIME;
+  const isReply = arrival && arrival.time > event.time - HANDLING_TIME && !effectOf(arrival, "sends");
+  const fieldsOfReply = [
+    ...(isReply ? String(arrival.record.numbers) : "").matchAll(/(\w+)=(-?\d+)/g),
+  ].filter(([, name]) => !/^\w?Term|Term$/.test(name));
   // A variable minus its `shift` is the index of an entry.
   const variables = [
     ...(isHandling
@@ -163,6 +170,12 @@ function clueAbout(reason: string, event: RunEvent, foreign: ForeignTrace, arriv
           },
         ]
       : []),
+    ...fieldsOfReply.map(([, name, value]) => ({
+      name: `reply.${name}`,
+      value: Number(value),
+      change: arrival,
+      shift: 0,
+    })),
     ...next.map((value, peer) => ({
       name: `nextIndex[${peer}]`,
       value,

@@ -766,7 +766,13 @@ const RULES: Rule<History>[] = [
     "丢失了自己确认过的条目。",
     LOGS,
   ],
-  [committedEntryLostInCrash, "Figure 2, Persistent state", "lost a committed entry in a crash.", "在崩溃中丢失了已提交的条目。", COMMITS],
+  [
+    committedEntryLostInCrash,
+    "Figure 2, Persistent state",
+    "lost a committed entry in a crash.",
+    "在崩溃中丢失了已提交的条目。",
+    COMMITS,
+  ],
   [
     leaderDeletes,
     "Figure 3, Leader Append-Only; §5.3",

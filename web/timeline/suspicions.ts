@@ -156,11 +156,10 @@ class Past {
 
   private addToRejections(event: RunEvent) {
     const { name, role, from, term, in_term, match, prev } = event.record;
-    if (role !== "leader") {
-      this.rejections.clear();
-    } else if (match > 0) {
+    // The count continues in a later term, because a follower that is never repaired often deposes its leader.
+    if (match > 0) {
       this.rejections.delete(from);
-    } else if (name === "append-rejected" && term === in_term && prev > 0) {
+    } else if (name === "append-rejected" && role === "leader" && term === in_term && prev > 0) {
       const earlier = entryOf(this.rejections, from, () => []);
       if ((event.message?.author.message?.time ?? 0) >= (earlier.at(-1)?.time ?? 0)) {
         earlier.push(event);
@@ -281,7 +280,8 @@ function equalTimeouts(event: RunEvent, { past }: Context): Finding {
 function earlyElection(event: RunEvent, { past: { reset }, timeout, heartbeat }: Context): Finding {
   const wait = event.time - reset.time;
   const hasAgreed =
-    effectOf(reset, "sends", "append-accepted") ?? effectOf(reset, "sends", "vote-answer")?.granted;
+    (reset.record.name === "append" && effectOf(reset, "sends")) ||
+    effectOf(reset, "sends", "vote-answer")?.granted;
   if (
     campaigns(event) &&
     event.record.role === "follower" &&
@@ -290,8 +290,8 @@ function earlyElection(event: RunEvent, { past: { reset }, timeout, heartbeat }:
     wait < Math.max(heartbeat, timeout / 4)
   ) {
     const text = say(
-      `Only ${formatDuration(wait)} have passed since step $1. An AppendEntries of the leader and a granted vote must restart the election timer. Check that they do, and that no timer of an earlier role or round can still fire.`,
-      `距离第 $1 步只过了 ${formatDuration(wait)}。收到领导者的 AppendEntries 或投出选票时，必须重置选举定时器。请检查是否重置了，以及先前角色或轮次的定时器是否还会触发。`,
+      `Only ${formatDuration(wait)} have passed since step $1. An AppendEntries of the leader, even a rejected one, and a granted vote must restart the election timer. Check that they do, and that no timer of an earlier role or round can still fire.`,
+      `距离第 $1 步只过了 ${formatDuration(wait)}。收到领导者的 AppendEntries（即使拒绝了它）或投出选票时，必须重置选举定时器。请检查是否重置了，以及先前角色或轮次的定时器是否还会触发。`,
     );
     return { text, related: [reset] };
   }
@@ -413,8 +413,8 @@ function slowRepair({ record, time }: RunEvent, { past }: Context): Finding {
   if (rejections.length >= REPEATED_REJECTIONS && time - rejections[0].time > BLOCKED_TIME) {
     const [first] = rejections;
     const text = say(
-      `n${from} has rejected AppendEntries of n${node} in ${rejections.length} round trips in a row. prevLogIndex was ${first.record.prev} in step $1, and is ${prev} now. Each rejection must lower nextIndex, preferably by a whole term. Check the conflict index in the reply, and how the leader uses it.`,
-      `n${from} 连续 ${rejections.length} 次往返都拒绝了 n${node} 的 AppendEntries。prevLogIndex 在第 $1 步是 ${first.record.prev}，现在是 ${prev}。每次被拒绝都必须减小 nextIndex，最好一次跳过整个任期。请检查应答里的冲突位置，以及领导者怎样使用它。`,
+      `n${from} has rejected AppendEntries of n${node} in ${rejections.length} round trips in a row. prevLogIndex was ${first.record.prev} in step $1, and is ${prev} now. Each rejection must lower nextIndex, preferably by a whole term. Check the conflict index in the reply, how the leader uses it, and that it sends its snapshot if it has discarded the entries.`,
+      `n${from} 连续 ${rejections.length} 次往返都拒绝了 n${node} 的 AppendEntries。prevLogIndex 在第 $1 步是 ${first.record.prev}，现在是 ${prev}。每次被拒绝都必须减小 nextIndex，最好一次跳过整个任期。请检查应答里的冲突位置，领导者怎样使用它，以及条目已被丢弃时是否改发快照。`,
     );
     return { text, related: [first] };
   }
@@ -461,7 +461,10 @@ function refusalOfGoodCandidate(event: RunEvent): Finding {
   const { name, node, from, term, in_term, last, log_end, log_changes, lastLogIndex, lastLogTerm } =
     event.record;
   const sender = event.message && stateAfter(event.message.author);
-  const isRefused = name === "request-vote" && sender?.in_term === term && effectOf(event, "sends", "vote-answer")?.granted === false;
+  const isRefused =
+    name === "request-vote" &&
+    sender?.in_term === term &&
+    effectOf(event, "sends", "vote-answer")?.granted === false;
   if (
     isRefused &&
     term > in_term &&
