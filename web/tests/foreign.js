@@ -90,6 +90,7 @@ const SUSPECTED = {
   "heartbeats-too-rare": [8, /sent no heartbeat for a whole election timeout/],
   "heartbeat-waits-for-the-reply": [2, /sent no heartbeat while it waited for a reply/],
   "refused-vote-keeps-the-term": [2, /did not adopt the higher term of a RequestVote/],
+  "snapshot-reply-ignored": [2, /sent the same snapshot again and again/],
   "equal-log-refused": [2, /refused a vote that it should have granted/],
   "end-of-the-snapshot-rejected": [2, /rejected entries that fit its log/],
   "heartbeats-without-entries": [4, /did not send the entries that a follower lacks/],
@@ -389,6 +390,21 @@ exit status 2`;
   );
   assert.equal(await textOf(page, ".origin"), "raftcheck -seed 1");
   await screenshot(page, "foreign-panic");
+});
+
+await test("a failed limit of the course names the server that has exceeded it", async () => {
+  const page = await open(PAGE);
+  const lines = replicated([{ term: 1 }, { term: 1 }], [{ term: 1 }]);
+  for (const [failure, expected] of Object.entries({
+    "Log size too large": /n0 kept 2 entries in its log/,
+    "too many RPCs (99) for 1 second of idleness": /n0 sent 2 requests in the last second/,
+    "too many RPC bytes; got 9, expected 1": /n0 sent each entry 0.5 times/,
+    "snapshot decode error": /gave its service an empty or wrong snapshot/,
+  })) {
+    assert.match(await drop(page, ofCommand(1, lines, { failure })), expected);
+  }
+  const failure = "expected one leader, got none";
+  assert.match(await drop(page, ofCommand(1, STARTS, { failure })), /No server has sent a request/);
 });
 
 await test("a deadlock is the title, with the holder of the mutex", async () => {

@@ -37,6 +37,7 @@ const RACE_TIME = 30_000;
 const OVERDUE_TIMEOUTS = 3;
 const REPEATED_SPLIT_VOTES = 4;
 const REPEATED_REJECTIONS = 20;
+const REPEATED_SNAPSHOTS = 10;
 
 // What a node has done before an event, since its start.
 class Past {
@@ -54,6 +55,7 @@ class Past {
   confirmed = new Map<number, number>(); // by follower: the last entry that it has confirmed to this leader
   waiting = new Map<number, RunEvent>(); // by follower: since this confirmation, it has been sent no entry that it lacks
   rejections = new Map<number, RunEvent[]>(); // by follower: one for each round trip since it has accepted entries
+  snapshots = new Map<number, RunEvent[]>(); // by follower: its confirmations of the same snapshot since it has accepted entries
 
   // `reset` is the last event at which Figure 2 restarts the election timer.
   constructor(
@@ -156,6 +158,12 @@ class Past {
 
   private addToRejections(event: RunEvent) {
     const { name, role, from, term, in_term, match, prev } = event.record;
+    if (name === "snapshot-accepted") {
+      const earlier = this.snapshots.get(from) ?? [];
+      this.snapshots.set(from, earlier[0]?.record.match === match ? [...earlier, event] : [event]);
+    } else if (name === "append-accepted" && match > 0) {
+      this.snapshots.delete(from);
+    }
     // The count continues in a later term, because a follower that is never repaired often deposes its leader.
     if (match > 0) {
       this.rejections.delete(from);
@@ -420,6 +428,22 @@ function slowRepair({ record, time }: RunEvent, { past }: Context): Finding {
   }
 }
 
+function repeatedSnapshot({ record, time }: RunEvent, { past }: Context): Finding {
+  const { name, node, from, match } = record;
+  const earlier = (name === "snapshot-accepted" && past.snapshots.get(from)) || [];
+  if (
+    earlier.length >= REPEATED_SNAPSHOTS &&
+    earlier[0].record.match === match &&
+    time - earlier[0].time > BLOCKED_TIME
+  ) {
+    const text = say(
+      `Since step $1, n${from} has confirmed the snapshot up to index ${match} ${earlier.length} times, and has accepted no entries after it. After the reply, n${node} must set nextIndex to ${match + 1}. Also check that both sides can use the last entry of a snapshot as prevLogIndex.`,
+      `从第 $1 步起，n${from} 已经 ${earlier.length} 次确认了到索引 ${match} 为止的快照，却没有接受过它之后的条目。收到应答后，n${node} 必须把 nextIndex 设为 ${match + 1}。也请检查双方能否把快照的最后一个条目用作 prevLogIndex。`,
+    );
+    return { text, related: [earlier[0]] };
+  }
+}
+
 function rejectionOfMatch(event: RunEvent, { logs }: Context): Finding {
   const {
     name,
@@ -570,6 +594,13 @@ const RULES: Rule<Context>[] = [
     COMMITS,
   ],
   [equalTimeouts, "§5.2", "used the same election timeout again and again.", "一再使用相同的选举超时。"],
+  [
+    repeatedSnapshot,
+    "Figure 13; §7",
+    "sent the same snapshot again and again.",
+    "一再发送同一个快照。",
+    LOGS,
+  ],
   [
     slowRepair,
     "Figure 2, Leaders; §5.3",

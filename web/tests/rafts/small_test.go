@@ -302,6 +302,9 @@ func (rf *Raft) onAppended(peer int, args request, reply response) {
 	if rf.role != Leader || args.Term != rf.currentTerm {
 		return
 	}
+	if args.LastIncludedIndex > 0 && makes("snapshot-reply-ignored") {
+		return
+	}
 	match := args.PrevLogIndex + len(args.Entries)
 	if makes("match-from-the-current-log") {
 		match = rf.last()
