@@ -1,12 +1,13 @@
 // This file writes a trace of your Raft to the standard output. Quorate's timeline reads the trace,
-// and names the first mistake. Copy the file into your package, and change these lines:
+// and names the first mistake. In the labs of the course, the command raftcheck does all this for
+// you. To trace a program by hand, copy only this file into its package, and change these lines:
 //
 //	in the struct Raft:          mu Tracer // instead of sync.Mutex
 //	in Make, after readPersist:  rf.mu.Start(me, func() TraceState { return TraceState{...} })
 //	first in each RPC handler:   defer rf.mu.Handle("RequestVote", args, reply)()
 //	for each RPC that you send:  ok := rf.mu.Call(rf.peers[i].Call, i, "Raft.RequestVote", args, reply)
 //	before each send to applyCh: rf.mu.Apply(msg)
-//	first in Kill:               rf.mu.Crash()
+//	first in Kill:               rf.mu.Crash() // only if there is a Kill
 //
 // Without the call of Start, a Tracer is only a mutex. In Quorate's documentation,
 // learning/course.md has an example, and reference/formats/trace.md describes the output.
@@ -19,6 +20,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/fnv"
+	"os"
 	"path"
 	"reflect"
 	"regexp"
@@ -26,7 +28,9 @@ import (
 	"sort"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
+	"unsafe"
 )
 
 // TraceState is the state of a server, in the words of Figure 2. The first entry has the index 1.
@@ -37,6 +41,10 @@ type TraceState struct {
 	CommitIndex       int
 	LastIncludedIndex int         // the last entry in the snapshot, or 0
 	Log               interface{} // a slice of the entries after the snapshot, without a dummy entry
+
+	// These are optional. The page shows them, but proves nothing with them.
+	LastApplied           int
+	NextIndex, MatchIndex []int
 }
 
 // Tracer is the mutex of a server. It writes the state whenever a critical section has changed it.
@@ -48,12 +56,15 @@ type Tracer struct {
 	server    int
 	test      string
 	crashedAt int64
-	written   TraceState // without Log
-	terms     []int      // the terms of the written log
-	lastID    int
-	requests  map[string]int // by goroutine: the request that it handles
-	replies   map[string]int // by goroutine: the reply that it has got since its last Lock
+	written   TraceState        // without Log
+	terms     []int             // the terms of the written log
+	buffer    []int             // saves an allocation in each critical section
+	requests  map[string]int    // by goroutine: the request that it handles
+	replies   map[string]int    // by goroutine: the reply that it has got since its last Lock
+	readers   map[string]string // by goroutine: the place of its RLock
 	section   traceSection
+	locks     int   // how often the mutex was locked
+	waiting   int32 // the goroutines that wait for the mutex; atomic, and not protected by guard
 }
 
 // traceSection describes the current critical section. It is zero while the mutex is free.
@@ -69,15 +80,20 @@ type traceFields map[string]interface{}
 // Start begins the trace of a new or restarted server. The tracer calls readState with the mutex
 // held. Requires: the persistent state has been read, and the server has no goroutines yet.
 func (t *Tracer) Start(me int, readState func() TraceState) {
-	t.guard.Lock()
-	defer t.guard.Unlock()
-	t.server, t.readState, t.test = me, readState, traceTestName()
-	t.requests, t.replies = map[string]int{}, map[string]int{}
-	fields, _ := t.takeState()
-	t.write("start", traceNow(), fields)
+	t.start(me, traceTestName(), readState)
 }
 
-// Crash ends the trace of this instance, even if its goroutines continue to run.
+func (t *Tracer) start(me int, test string, readState func() TraceState) {
+	t.guard.Lock()
+	defer t.guard.Unlock()
+	t.server, t.readState, t.test = me, readState, test
+	t.requests, t.replies, t.readers = map[string]int{}, map[string]int{}, map[string]string{}
+	fields, _ := t.takeState(true)
+	t.write("start", traceNow(), fields)
+	go t.watchMutex()
+}
+
+// Crash ends the trace of this instance, except for the requests that its goroutines still send.
 func (t *Tracer) Crash() {
 	t.ifStarted(func() {
 		if t.crashedAt == 0 {
@@ -89,12 +105,12 @@ func (t *Tracer) Crash() {
 
 // Lock locks the mutex, and reports a state that has changed while the mutex was free.
 func (t *Tracer) Lock() {
+	atomic.AddInt32(&t.waiting, 1)
 	t.RWMutex.Lock()
+	atomic.AddInt32(&t.waiting, -1)
 	t.ifStarted(func() {
-		if fields, changed := t.takeState(); changed {
-			fields["unlocked"] = true
-			t.write("state", traceNow(), fields)
-		}
+		t.locks++
+		t.writeUnlockedChange()
 		goroutine := traceGoroutine()
 		id, isHandler := t.requests[goroutine]
 		if !isHandler {
@@ -109,7 +125,7 @@ func (t *Tracer) Lock() {
 // because goroutines that were started in between may have sent the new state already.
 func (t *Tracer) Unlock() {
 	t.ifStarted(func() {
-		if fields, changed := t.takeState(); changed {
+		if fields, changed := t.takeState(true); changed {
 			if t.section.since == 0 { // The mutex was locked before Start, or by TryLock.
 				t.section = traceSection{since: traceNow(), where: traceCaller()}
 			}
@@ -117,11 +133,31 @@ func (t *Tracer) Unlock() {
 			if t.section.id != 0 {
 				fields["id"] = t.section.id
 			}
+			if traceCallSite().isPanicking {
+				fields["partial"] = true
+			}
 			t.write("state", t.section.since, fields)
 		}
 		t.section = traceSection{}
 	})
 	t.RWMutex.Unlock()
+}
+
+// RLock locks the mutex for reading.
+func (t *Tracer) RLock() {
+	atomic.AddInt32(&t.waiting, 1)
+	t.RWMutex.RLock()
+	atomic.AddInt32(&t.waiting, -1)
+	t.ifStarted(func() {
+		t.locks++
+		t.readers[traceGoroutine()] = traceCaller()
+	})
+}
+
+// RUnlock undoes RLock.
+func (t *Tracer) RUnlock() {
+	t.ifStarted(func() { delete(t.readers, traceGoroutine()) })
+	t.RWMutex.RUnlock()
 }
 
 // Call returns call(method, args, reply), and traces this RPC to the server `to`.
@@ -140,12 +176,18 @@ func (t *Tracer) Call(call func(string, interface{}, interface{}) bool, to int, 
 func (t *Tracer) Send(to int, method string, args interface{}) func(reply interface{}) {
 	var request traceFields
 	t.ifStarted(func() {
-		request = t.newRequest(method, args)
-		request["to"] = to
+		request = traceRequest(method, args)
+		request["to"], request["where"] = to, traceCaller()
+		if t.crashedAt != 0 {
+			request["killed"] = true
+		}
 		t.write("call", traceNow(), request)
 	})
 	return func(reply interface{}) {
 		t.ifStarted(func() {
+			if request == nil { // The request was sent before Start.
+				return
+			}
 			t.replies[traceGoroutine()] = request["id"].(int)
 			t.write("return", traceNow(), traceReply(request, reply))
 		})
@@ -154,14 +196,21 @@ func (t *Tracer) Send(to int, method string, args interface{}) func(reply interf
 
 // Handle traces the arrival of a request, and returns a function that traces the reply.
 func (t *Tracer) Handle(method string, args, reply interface{}) func() {
+	return t.handle(method, args, reply, traceFields{"where": traceCaller()})
+}
+
+func (t *Tracer) handle(method string, args, reply interface{}, known traceFields) func() {
 	var request traceFields
 	var goroutine string
 	t.ifStarted(func() {
-		request, goroutine = t.newRequest(method, args), traceGoroutine()
+		request, goroutine = traceRequest(method, args), traceGoroutine()
 		request.copyNumbers(args, "from")
-		t.requests[goroutine] = t.lastID
+		for name, value := range known {
+			request[name] = value
+		}
+		t.requests[goroutine] = request["id"].(int)
 		if t.section.goroutine == goroutine {
-			t.section.id = t.lastID
+			t.section.id = request["id"].(int)
 		} else if t.section.since != 0 {
 			request["lockedBy"] = t.section.where
 		}
@@ -178,16 +227,10 @@ func (t *Tracer) Handle(method string, args, reply interface{}) func() {
 // Apply traces an ApplyMsg of the labs, which contains a command or a snapshot.
 func (t *Tracer) Apply(msg interface{}) {
 	t.ifStarted(func() {
-		value, fields := reflect.ValueOf(msg), traceFields{"where": traceCaller()}
-		if traceIsSet(value, "snapshotValid") {
-			fields["index"], fields["snapshot"] = traceInt(traceRequire(value, "snapshotIndex")), true
-		} else if traceRequire(value, "commandValid").Bool() {
-			fields["index"] = traceInt(traceRequire(value, "commandIndex"))
-			fields["command"] = traceCommand(value)
-		} else {
-			return
+		if fields := traceApplied(msg); fields != nil {
+			fields["where"] = traceCaller()
+			t.write("apply", traceNow(), fields)
 		}
-		t.write("apply", traceNow(), fields)
 	})
 }
 
@@ -199,36 +242,53 @@ func (t *Tracer) ifStarted(action func()) {
 	}
 }
 
+// traceOutput returns the file for the trace.
+var traceOutput = func() *os.File { return os.Stdout }
+
 func (t *Tracer) write(kind string, micros int64, fields traceFields) {
-	if t.crashedAt == 0 || micros <= t.crashedAt {
-		text, _ := json.Marshal(fields) // Numbers, texts and booleans cannot fail.
-		fmt.Printf(`{"raft":%q,"time":%d,"test":%q,"server":%d,%s`+"\n", kind, micros, t.test, t.server, text[1:])
+	if t.crashedAt == 0 || micros <= t.crashedAt || kind == "call" {
+		fields["server"] = t.server
+		if t.test != "" {
+			fields["test"] = t.test
+		}
+		traceWrite(kind, micros, fields)
+	}
+}
+
+func traceWrite(kind string, micros int64, fields traceFields) {
+	text, _ := json.Marshal(fields) // Numbers, texts and booleans cannot fail.
+	fmt.Fprintf(traceOutput(), `{"raft":"%s","time":%d,%s`+"\n", kind, micros, text[1:])
+}
+
+func (t *Tracer) writeUnlockedChange() {
+	if fields, changed := t.takeState(false); changed {
+		fields["unlocked"] = true
+		t.write("state", traceNow(), fields)
 	}
 }
 
 // takeState returns the state with the new part of the log, unless the previous call has returned it.
-func (t *Tracer) takeState() (fields traceFields, changed bool) {
-	state := t.readState()
+// A change of nextIndex or matchIndex counts only if withProgress is set.
+func (t *Tracer) takeState(withProgress bool) (fields traceFields, changed bool) {
+	state, old := t.readState(), t.written
 	entries := reflect.ValueOf(state.Log)
-	state.Log = nil
-	terms := traceTerms(entries)
-	shift, same := state.LastIncludedIndex-t.written.LastIncludedIndex, 0
+	t.buffer = traceTerms(entries, t.buffer[:0])
+	terms, shift, same := t.buffer, state.LastIncludedIndex-old.LastIncludedIndex, 0
 	for shift >= 0 && same < len(terms) && same+shift < len(t.terms) && terms[same] == t.terms[same+shift] {
 		same++
 	}
 	hasNewLog := t.terms == nil || shift != 0 || same < len(terms) || same < len(t.terms)
-	if state == t.written && !hasNewLog {
+	hasProgress := withProgress && state.Leader &&
+		!(traceEqual(state.NextIndex, old.NextIndex) && traceEqual(state.MatchIndex, old.MatchIndex))
+	if !hasNewLog && !hasProgress && state.Leader == old.Leader && state.Candidate == old.Candidate &&
+		state.CurrentTerm == old.CurrentTerm && state.VotedFor == old.VotedFor && state.CommitIndex == old.CommitIndex {
 		return nil, false
 	}
-	t.written, t.terms = state, terms
-	fields = traceFields{"role": "follower", "currentTerm": state.CurrentTerm, "votedFor": state.VotedFor,
-		"commitIndex": state.CommitIndex, "lastIncludedIndex": state.LastIncludedIndex}
-	if state.Leader {
-		fields["role"] = "leader"
-	} else if state.Candidate {
-		fields["role"] = "candidate"
-	}
+	state.Log = nil
+	state.NextIndex, state.MatchIndex = append([]int{}, state.NextIndex...), append([]int{}, state.MatchIndex...)
+	t.written, fields = state, traceStateFields(state)
 	if hasNewLog {
+		t.terms = append([]int{}, terms...)
 		added := []traceFields{}
 		for i := same; i < len(terms); i++ {
 			added = append(added, traceFields{"term": terms[i], "command": traceCommand(entries.Index(i))})
@@ -238,10 +298,55 @@ func (t *Tracer) takeState() (fields traceFields, changed bool) {
 	return fields, true
 }
 
-func (t *Tracer) newRequest(method string, args interface{}) traceFields {
-	t.lastID++
+func traceEqual(a, b []int) bool {
+	for i := 0; i < len(a) && i < len(b); i++ {
+		if a[i] != b[i] {
+			return false
+		}
+	}
+	return len(a) == len(b)
+}
+
+// ---- The fields of the lines
+
+func traceStateFields(state TraceState) traceFields {
+	fields := traceFields{"role": "follower", "currentTerm": state.CurrentTerm, "votedFor": state.VotedFor,
+		"commitIndex": state.CommitIndex, "lastIncludedIndex": state.LastIncludedIndex}
+	if state.Leader {
+		fields["role"] = "leader"
+	} else if state.Candidate {
+		fields["role"] = "candidate"
+	}
+	if state.LastApplied > 0 {
+		fields["lastApplied"] = state.LastApplied
+	}
+	if state.Leader && len(state.NextIndex) > 0 {
+		fields["nextIndex"] = state.NextIndex
+	}
+	if state.Leader && len(state.MatchIndex) > 0 {
+		fields["matchIndex"] = state.MatchIndex
+	}
+	return fields
+}
+
+// traceApplied returns nil if the ApplyMsg has neither a command nor a snapshot.
+func traceApplied(msg interface{}) traceFields {
+	value := reflect.ValueOf(msg)
+	if traceIsSet(value, "snapshotValid") {
+		return traceFields{"index": traceInt(traceRequire(value, "snapshotIndex")), "snapshot": true}
+	}
+	if traceIsTrue(traceRequire(value, "commandValid")) {
+		return traceFields{"index": traceInt(traceRequire(value, "commandIndex")), "command": traceCommand(value)}
+	}
+	return nil
+}
+
+// The ids are unique in the process, because a killed server may still send after its restart.
+var traceLastID int64
+
+func traceRequest(method string, args interface{}) traceFields {
 	value, name := reflect.ValueOf(args), strings.ToLower(method)
-	fields := traceFields{"id": t.lastID, "term": traceInt(traceRequire(value, "term"))}
+	fields := traceFields{"id": int(atomic.AddInt64(&traceLastID, 1)), "term": traceInt(traceRequire(value, "term"))}
 	switch {
 	case strings.Contains(name, "prevote") || traceIsSet(value, "preVote"):
 		fields["rpc"] = "PreVote"
@@ -266,30 +371,54 @@ func traceReply(request traceFields, reply interface{}) traceFields {
 	fields := traceFields{"id": request["id"], "term": traceInt(traceRequire(value, "term"))}
 	switch request["rpc"] {
 	case "PreVote", "RequestVote":
-		fields["voteGranted"] = traceRequire(value, "voteGranted").Bool()
+		fields["voteGranted"] = traceIsTrue(traceRequire(value, "voteGranted"))
 	case "AppendEntries":
-		fields["success"] = traceRequire(value, "success").Bool()
+		fields["success"] = traceIsTrue(traceRequire(value, "success"))
+	}
+	if numbers := traceOtherNumbers(traceIndirect(value)); len(numbers) > 0 {
+		fields["numbers"] = numbers
 	}
 	return fields
+}
+
+// traceOtherNumbers returns the numbers and booleans that a reply has beyond Figure 2, except zeros.
+func traceOtherNumbers(reply reflect.Value) traceFields {
+	numbers := traceFields{}
+	if reply.Kind() != reflect.Struct {
+		return numbers
+	}
+	for i := 0; i < reply.NumField(); i++ {
+		if field := reply.Field(i); traceIsTrue(field) {
+			numbers[reply.Type().Field(i).Name] = true
+		} else if traceInt(field) != 0 {
+			numbers[reply.Type().Field(i).Name] = traceInt(field)
+		}
+	}
+	for _, name := range []string{"term", "success", "voteGranted"} {
+		if index := traceFieldIndex(reply.Type(), name); index != nil {
+			delete(numbers, reply.Type().FieldByIndex(index).Name)
+		}
+	}
+	return numbers
 }
 
 // ---- The fields of your structs
 
 // The tracer finds a field by its name in the paper, or else by these patterns. It ignores the case.
 var traceOtherNames = map[string]string{
-	"term":              "(cur|current|leader|candidate|follower|reply|log|entry|command)Term",
-	"from":              "(candidate|leader)(Id)?",
-	"lastLogIndex":      "last(Log)?(Index|Idx)",
-	"lastLogTerm":       "lastTerm",
-	"prevLogIndex":      "prev?(Log)?(Index|Idx|Entry)",
-	"prevLogTerm":       "prev?(Log)?Term",
-	"entries":           "logs?|logEntries",
-	"leaderCommit":      "(leader)?Commit(Index|Idx)",
-	"lastIncludedIndex": "last(Included?|Log)?(Index|Idx)",
-	"voteGranted":       ".*grant.*|success|ok",
-	"success":           ".*succe.*|ok",
+	"term":              "(cur|curr|current|leaders?|candidate|follower|peer|my|reply|log|entry|command)_?Term|term(Num|Number|Id|Received)",
+	"from":              "(candidate|leader)_?(Id|Index|Idx)?",
+	"lastLogIndex":      "last_?(Log)?_?(Index|Idx)",
+	"lastLogTerm":       "last_?(Log_)?Term",
+	"prevLogIndex":      "pre(v|vious)?_?(Log)?_?(Index|Idx|Entry)",
+	"prevLogTerm":       "pre(v|vious)?_?(Log)?_?Term",
+	"entries":           "logs?|(log_?)?Entr(y|ys|ies)",
+	"leaderCommit":      "(leaders?)?_?Commit(ted)?_?(Index|Idx|Id)?",
+	"lastIncludedIndex": "(last_?(Included?|Log|Snapshot)?|snapshot(Last)?)_?(Index|Idx)",
+	"voteGranted":       ".*grant.*|success|ok|voted?|agreed?|accept(ed)?",
+	"success":           ".*succ.*|ok|accept(ed)?",
 	"preVote":           "isPreVote",
-	"command":           "cmd|data",
+	"command":           "cmd|data|value|op|content|.*command",
 }
 
 var traceFieldIndexes sync.Map
@@ -318,27 +447,42 @@ func traceIndirect(value reflect.Value) reflect.Value {
 // traceField returns a field of a struct, or an invalid value.
 func traceField(of reflect.Value, name string) reflect.Value {
 	of = traceIndirect(of)
+	if of.Kind() != reflect.Struct {
+		return reflect.Value{}
+	}
 	if index := traceFieldIndex(of.Type(), name); index != nil {
 		return of.FieldByIndex(index)
 	}
 	return reflect.Value{}
 }
 
+// traceMissing reports a struct that lacks a necessary field.
+var traceMissing = func(of reflect.Type, name string) {
+	panic(fmt.Sprintf("trace.go: %v has no field %q; add your name for it to traceOtherNames", of, name))
+}
+
 func traceRequire(of reflect.Value, name string) reflect.Value {
 	field := traceField(of, name)
-	if !field.IsValid() {
-		panic(fmt.Sprintf("trace.go: %v has no field %q; add your name for it to traceOtherNames", of.Type(), name))
+	if !traceIsInt(field) && field.Kind() != reflect.Bool {
+		traceMissing(of.Type(), name)
 	}
 	return field
 }
 
-func traceIsSet(of reflect.Value, name string) bool {
-	field := traceField(of, name)
-	return field.Kind() == reflect.Bool && field.Bool()
+func traceIsSet(of reflect.Value, name string) bool { return traceIsTrue(traceField(of, name)) }
+
+func traceIsTrue(value reflect.Value) bool { return value.Kind() == reflect.Bool && value.Bool() }
+
+func traceIsInt(value reflect.Value) bool {
+	return value.Kind() >= reflect.Int && value.Kind() <= reflect.Uint64
 }
 
+// traceInt returns 0 for a value that is no integer.
 func traceInt(value reflect.Value) int {
-	if value.Kind() >= reflect.Uint {
+	switch {
+	case !traceIsInt(value):
+		return 0
+	case value.Kind() >= reflect.Uint:
 		return int(value.Uint())
 	}
 	return int(value.Int())
@@ -346,22 +490,38 @@ func traceInt(value reflect.Value) int {
 
 func (fields traceFields) copyNumbers(from interface{}, names ...string) {
 	for _, name := range names {
-		field := traceField(reflect.ValueOf(from), name)
-		if field.Kind() >= reflect.Int && field.Kind() <= reflect.Uint64 {
+		if field := traceField(reflect.ValueOf(from), name); traceIsInt(field) {
 			fields[name] = traceInt(field)
 		}
 	}
 }
 
-func traceTerms(entries reflect.Value) []int {
+// traceTerms appends the terms of a slice of entries.
+func traceTerms(entries reflect.Value, terms []int) []int {
 	if !entries.IsValid() || entries.Len() == 0 {
-		return []int{}
+		return terms
 	}
-	first := traceIndirect(entries.Index(0))
-	traceRequire(first, "term")
-	terms, index := make([]int, entries.Len()), traceFieldIndex(first.Type(), "term")
-	for i := range terms {
-		terms[i] = traceInt(traceIndirect(entries.Index(i)).FieldByIndex(index))
+	first, length := entries.Index(0), entries.Len()
+	term := traceRequire(first, "term")
+	if first.Kind() == reflect.Struct && term.Kind() == reflect.Int && term.UnsafeAddr()-first.UnsafeAddr() < first.Type().Size() {
+		// Each critical section reads the whole log, so reflection would take most of a test's time.
+		address, size := unsafe.Pointer(term.UnsafeAddr()), first.Type().Size()
+		for i := 0; i < length; i++ {
+			terms = append(terms, *(*int)(unsafe.Pointer(uintptr(address) + uintptr(i)*size)))
+		}
+		return terms
+	}
+	var index []int
+	for i := 0; i < length; i++ {
+		entry := traceIndirect(entries.Index(i))
+		if index == nil && entry.IsValid() {
+			index = traceFieldIndex(entry.Type(), "term")
+		}
+		if index == nil || !entry.IsValid() {
+			terms = append(terms, 0)
+		} else {
+			terms = append(terms, traceInt(entry.FieldByIndex(index)))
+		}
 	}
 	return terms
 }
@@ -402,6 +562,79 @@ func traceText(value reflect.Value) string {
 		return fmt.Sprint(value)
 	}
 	return strings.Join(parts, " ")
+}
+
+// ---- Deadlocks
+
+// watchMutex ends the process if goroutines wait for the mutex, and none has got it for ten seconds.
+// A holder that waits for an RPC gets longer, because the labs delay a lost request by up to seven.
+func (t *Tracer) watchMutex() {
+	for locks, seconds, isRunning := 0, 0, true; isRunning; {
+		time.Sleep(time.Second)
+		t.ifStarted(func() {
+			isRunning = t.crashedAt == 0
+			if seconds++; t.locks != locks || atomic.LoadInt32(&t.waiting) == 0 {
+				locks, seconds = t.locks, 0
+			}
+			if !isRunning || seconds != 10 && seconds != 60 {
+				return
+			}
+			if fields, isInRPC := t.describeDeadlock(seconds); !isInRPC || seconds == 60 {
+				t.write("end", traceNow(), fields)
+				os.Exit(1)
+			}
+		})
+	}
+}
+
+func (t *Tracer) describeDeadlock(seconds int) (fields traceFields, isInRPC bool) {
+	holder := t.section
+	for goroutine, where := range t.readers {
+		if holder.since == 0 && where > holder.where {
+			holder.goroutine, holder.where = goroutine, where
+		}
+	}
+	fields = traceFields{"kind": "deadlock", "where": holder.where, "blocked": "returned",
+		"failure": fmt.Sprintf("n%d has held its mutex for %d s", t.server, seconds)}
+	if holder.since != 0 {
+		fields["since"] = holder.since
+	}
+	dump, waiting, isListed := make([]byte, 64<<20), []string{}, map[string]bool{}
+	for _, stack := range strings.Split(string(dump[:runtime.Stack(dump, true)]), "\n\n") {
+		header, frames := traceStackHeader.FindStringSubmatch(stack), TraceFrames(stack, traceFolder)
+		if header == nil || len(frames) == 0 {
+			continue
+		}
+		if header[1] == holder.goroutine {
+			fields["blocked"], fields["stack"] = header[2], strings.Join(frames, "\n")
+			if header[2] == "runnable" || strings.Contains(stack, "(*Loop).") {
+				fields["blocked"] = "running"
+			}
+			isInRPC = strings.Contains(stack, "(*ClientEnd).Call(")
+		} else if traceStackInLock.MatchString(stack) && !isListed[frames[0]] {
+			waiting, isListed[frames[0]] = append(waiting, frames[0]), true
+		}
+	}
+	sort.Strings(waiting)
+	fields["waiting"] = waiting
+	return fields, isInRPC
+}
+
+var (
+	traceStackHeader = regexp.MustCompile(`^goroutine (\d+) \[([^,\]]+)`)
+	traceStackInLock = regexp.MustCompile(`\(\*Tracer\)\.R?Lock\(`)
+	traceStackFrame  = regexp.MustCompile(`(?m)^ *(\S+)\(.*\)\n\s+(.+\.go):(\d+)`)
+)
+
+// TraceFrames returns the frames of a printed stack whose code is in a folder, innermost first.
+func TraceFrames(stack, folder string) []string {
+	var frames []string
+	for _, found := range traceStackFrame.FindAllStringSubmatch(stack, -1) {
+		if traceIsOwnCode(found[2], folder) {
+			frames = append(frames, tracePlace(found[1], found[2], found[3]))
+		}
+	}
+	return frames
 }
 
 // ---- The time, the test and the caller
@@ -453,20 +686,54 @@ func traceTestName() string {
 }
 
 // traceGoroutine returns the number of the calling goroutine.
-func traceGoroutine() string {
+var traceGoroutine = func() string {
 	stack := make([]byte, 32)
 	return strings.Fields(string(stack[:runtime.Stack(stack, false)]))[1]
 }
 
-// traceCaller returns the place in your code that has called the tracer, such as "ticker, raft.go:12".
-func traceCaller() string {
-	callers := make([]uintptr, 6)
-	frames := runtime.CallersFrames(callers[:runtime.Callers(2, callers)])
-	for {
-		frame, more := frames.Next()
-		if !more || !strings.Contains(frame.Function, "(*Tracer)") && !strings.HasPrefix(frame.Function, "sync.") {
-			function := path.Ext(strings.Split(frame.Function, ".func")[0])
-			return fmt.Sprintf("%s, %s:%d", strings.TrimPrefix(function, "."), path.Base(frame.File), frame.Line)
+// traceFolder contains your code.
+var traceFolder = func() string {
+	_, file, _, _ := runtime.Caller(0)
+	return path.Dir(file)
+}()
+
+func traceIsOwnCode(file, folder string) bool {
+	return strings.HasPrefix(file, folder+"/") && path.Base(file) != "trace.go"
+}
+
+// tracePlace returns a text such as "ticker, raft.go:12".
+func tracePlace(function, file string, line interface{}) string {
+	function = path.Ext(traceClosureSuffix.ReplaceAllString(function, ""))
+	return fmt.Sprintf("%s, %s:%v", strings.TrimPrefix(function, "."), path.Base(file), line)
+}
+
+var traceClosureSuffix = regexp.MustCompile(`(\.(func|gowrap|deferwrap)?\d+|\[\.\.\.\])+$`)
+
+// traceSite is the place in your code that has called the tracer.
+type traceSite struct {
+	where       string
+	isPanicking bool // the call is a deferred one, and a panic has interrupted the function
+}
+
+var traceSites sync.Map // by the program counters of a stack
+
+func traceCaller() string { return traceCallSite().where }
+
+func traceCallSite() (site traceSite) {
+	var callers [10]uintptr
+	count := runtime.Callers(3, callers[:])
+	if known, found := traceSites.Load(callers); found {
+		return known.(traceSite)
+	}
+	frames := runtime.CallersFrames(append([]uintptr{}, callers[:count]...))
+	for more := true; more; {
+		var frame runtime.Frame
+		frame, more = frames.Next()
+		site.isPanicking = site.isPanicking || frame.Function == "runtime.gopanic"
+		if site.where == "" && traceIsOwnCode(frame.File, traceFolder) {
+			site.where = tracePlace(frame.Function, frame.File, frame.Line)
 		}
 	}
+	traceSites.Store(callers, site)
+	return site
 }

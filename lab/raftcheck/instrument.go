@@ -1,0 +1,220 @@
+package main
+
+import (
+	"fmt"
+	"go/ast"
+	"go/token"
+	"io/fs"
+	"strings"
+
+	probe "quorate/lab/trace"
+)
+
+// The name and the folder of the probe in the workspace.
+const probePackage = "raftcheck"
+
+// instrument adds the probe to the workspace, and inserts its calls.
+func (w *workspace) instrument() error {
+	if err := w.copyProbe(); err != nil {
+		return err
+	}
+	if err := instrumentNetwork(w.packages[w.sibling("labrpc")]); err != nil {
+		return err
+	}
+	starts, appliers := 0, 0
+	for _, file := range w.packages[w.folder] {
+		if w.owns(file.name()) {
+			starts += instrumentMake(file)
+			appliers += instrumentAppliers(file)
+		}
+		if !w.owns(file.name()) || strings.HasSuffix(file.name(), "_test.go") {
+			replaceMutexes(file) // The student's own tests may build his structs.
+		}
+		if !w.owns(file.name()) {
+			instrumentSolution(file)
+		}
+	}
+	if starts == 0 || appliers == 0 {
+		return unknownFramework("the tester does not call Make or read applyCh as the course's does")
+	}
+	for _, sources := range w.packages {
+		for _, file := range sources {
+			if strings.Contains(file.edited(), probePackage+".") && file.isEdited() {
+				file.addImport(probePackage, w.importPath(probePackage))
+			}
+		}
+	}
+	if w.hasDaemons {
+		if err := w.mergeDaemons(); err != nil {
+			return err
+		}
+	}
+	return w.saveEdits()
+}
+
+func (w *workspace) copyProbe() error {
+	return fs.WalkDir(probe.Sources, ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() || strings.HasSuffix(name, "_test.go") {
+			return err
+		}
+		text, err := probe.Sources.ReadFile(name)
+		if err != nil {
+			return err
+		}
+		return writeFile(w.path(probePackage, name), string(text))
+	})
+}
+
+// instrumentNetwork lets the probe see the RPCs, crashes and disconnections in the package labrpc.
+func instrumentNetwork(labrpc []*source) error {
+	for _, hook := range []struct{ function, call string }{
+		{"Network.DeleteServer", "Crashed(%s)"},
+		{"Network.Enable", "Enabled(%s)"},
+		{"Network.Reliable", `NetworkChanged("reliable", %s)`},
+		{"Network.LongReordering", `NetworkChanged("reordering", %s)`},
+	} {
+		file, function := findFunction(labrpc, hook.function)
+		if function == nil {
+			return unknownFramework("the package labrpc has no " + hook.function)
+		}
+		file.prepend(function.Body, "raftcheck."+fmt.Sprintf(hook.call, strings.Join(parameterNames(function), ", ")))
+	}
+
+	file, call := findFunction(labrpc, "ClientEnd.Call")
+	if call == nil {
+		return unknownFramework("the package labrpc has no ClientEnd.Call")
+	}
+	file.replace(call.Name, "untracedCall")
+	file.suffix += `func (e *ClientEnd) Call(method string, args, reply interface{}) bool {
+		return raftcheck.Call(e.endname, e.untracedCall, method, args, reply)
+	}`
+
+	isFound := false
+	if file, dispatch := findFunction(labrpc, "Service.dispatch"); dispatch != nil {
+		each(dispatch, func(statement *ast.ExprStmt) {
+			if strings.HasPrefix(file.textOf(statement), "function.Call(") {
+				file.insert(statement.Pos(), "handled := raftcheck.Handle(req.endname, svc.rcvr, method, args.Elem(), replyv); ")
+				file.insert(statement.End(), "; handled()")
+				isFound = true
+			}
+		})
+	}
+	if !isFound {
+		return unknownFramework("the package labrpc does not call handlers as the course's does")
+	}
+	return nil
+}
+
+// instrumentMake surrounds each `rf = Make(peers, me, persister, applyCh)`, and returns their number.
+func instrumentMake(tester *source) (count int) {
+	each(tester.File, func(assignment *ast.AssignStmt) {
+		call, ok := assignment.Rhs[0].(*ast.CallExpr)
+		if !ok || identName(call.Fun) != "Make" || len(call.Args) != 4 || identName(call.Args[3]) == "" {
+			return
+		}
+		raft, peers := tester.textOf(assignment.Lhs[0]), tester.textOf(call.Args[0])
+		me, applyCh := tester.textOf(call.Args[1]), tester.textOf(call.Args[3])
+		tester.insert(assignment.Pos(), fmt.Sprintf("raftcheck.BeforeMake(%s, %s); ", me, applyCh))
+		tester.insert(assignment.End(), fmt.Sprintf("; raftcheck.AfterMake(%s, %s, %s)", raft, peers, applyCh))
+		count++
+	})
+	return count
+}
+
+// instrumentAppliers edits each `for m := range applyCh`, and returns their number.
+func instrumentAppliers(tester *source) (count int) {
+	each(tester.File, func(loop *ast.RangeStmt) {
+		if identName(loop.X) == "applyCh" && loop.Key != nil {
+			tester.prepend(loop.Body, fmt.Sprintf("raftcheck.Applied(applyCh, %s)", tester.textOf(loop.Key)))
+			count++
+		}
+	})
+	return count
+}
+
+// replaceMutexes replaces all of them, because the solution may assign one to another.
+func replaceMutexes(file *source) {
+	each(file.File, func(selector *ast.SelectorExpr) {
+		// The second package is github.com/sasha-s/go-deadlock, which many students use.
+		from := identName(selector.X)
+		if (from == "sync" || from == "deadlock") && (selector.Sel.Name == "Mutex" || selector.Sel.Name == "RWMutex") {
+			file.replace(selector.X, probePackage)
+			file.suffix += "var _ " + from + ".Mutex // keeps the import in use\n"
+		}
+	})
+}
+
+func instrumentSolution(file *source) {
+	for _, function := range file.functions() {
+		raft := "nil"
+		if receiverType(function) == "Raft" && firstName(function.Recv) != "" {
+			raft = firstName(function.Recv)
+			instrumentMethod(file, function, raft)
+		}
+		instrumentSends(file, function)
+		each(function, func(loop *ast.ForStmt) {
+			if loop.Init == nil && loop.Post == nil && !strings.Contains(file.text[loop.Pos()-file.base:loop.Body.Pos()-file.base], ";") {
+				file.insert(loop.For+token.Pos(len("for")), " raftcheckLoop := (raftcheck.Loop{}); ")
+				file.insert(loop.Body.Lbrace, "; ")
+				file.prepend(loop.Body, "raftcheckLoop.Next("+raft+")")
+			}
+		})
+	}
+	if file.function("Raft.TraceState") != nil {
+		file.suffix += "type TraceState = raftcheck.TraceState\n"
+	}
+	usesTraceName := false
+	each(file.File, func(call *ast.CallExpr) { usesTraceName = usesTraceName || identName(call.Fun) == "TraceName" })
+	if usesTraceName {
+		file.suffix += "var TraceName = raftcheck.TraceName\n"
+	}
+}
+
+func instrumentMethod(file *source, method *ast.FuncDecl, raft string) {
+	notePanic := "defer raftcheck.NotePanic(" + raft + ")"
+	file.prepend(method.Body, notePanic)
+	each(method, func(statement *ast.GoStmt) {
+		if closure, ok := statement.Call.Fun.(*ast.FuncLit); ok {
+			file.prepend(closure.Body, notePanic)
+		}
+	})
+	if index := firstName(method.Type.Params); method.Name.Name == "Snapshot" && index != "" {
+		file.prepend(method.Body, fmt.Sprintf("raftcheck.Snapshotting(%s, int(%s))", raft, index))
+	}
+}
+
+// instrumentSends tells the probe the place of each send, in case its channel is applyCh.
+func instrumentSends(file *source, function *ast.FuncDecl) {
+	announce := func(statement ast.Stmt, at token.Pos) {
+		send, ok := statement.(*ast.SendStmt)
+		if !ok || !isRepeatable(file, send.Chan) {
+			return
+		}
+		message := "nil"
+		if _, isLiteral := send.Value.(*ast.BasicLit); !isLiteral && isRepeatable(file, send.Value) {
+			message = file.textOf(send.Value)
+		}
+		file.insert(at, fmt.Sprintf("raftcheck.Sending(%s, %s); ", file.textOf(send.Chan), message))
+	}
+	visit := func(statements []ast.Stmt) {
+		for _, statement := range statements {
+			announce(statement, statement.Pos())
+			if choice, ok := statement.(*ast.SelectStmt); ok {
+				for _, clause := range choice.Body.List {
+					announce(clause.(*ast.CommClause).Comm, choice.Pos())
+				}
+			}
+		}
+	}
+	each(function, func(block *ast.BlockStmt) { visit(block.List) })
+	each(function, func(clause *ast.CaseClause) { visit(clause.Body) })
+	each(function, func(clause *ast.CommClause) { visit(clause.Body) })
+}
+
+// isRepeatable reports whether an expression fits in a line, and has no effects.
+func isRepeatable(file *source, expression ast.Expr) bool {
+	repeatable := !strings.Contains(file.textOf(expression), "\n")
+	each(expression, func(*ast.CallExpr) { repeatable = false })
+	each(expression, func(unary *ast.UnaryExpr) { repeatable = repeatable && unary.Op != token.ARROW })
+	return repeatable
+}

@@ -1,0 +1,88 @@
+package main
+
+import (
+	"bytes"
+	"compress/gzip"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"sort"
+	"strings"
+
+	"quorate/web"
+)
+
+// A pageRun is the trace of one run, as docs/reference/formats/trace.md describes it.
+type pageRun struct {
+	Name string `json:"name"`
+	Gzip []byte `json:"gzip"`
+
+	hasFailed bool
+}
+
+func packRun(run *result) pageRun {
+	var unsure []string
+	for _, doubt := range run.doubts {
+		unsure = append(unsure, doubt.Subject)
+	}
+	// Neither the encoding of these values nor a write into memory can fail.
+	var packed bytes.Buffer
+	writer, _ := gzip.NewWriterLevel(&packed, gzip.BestSpeed)
+	lines := json.NewEncoder(writer)
+	lines.Encode(struct {
+		Raft    string   `json:"raft"`
+		Time    int      `json:"time"`
+		Test    string   `json:"test"`
+		Seed    int64    `json:"seed"`
+		Repeat  string   `json:"repeat"`
+		Virtual bool     `json:"virtual"`
+		Unsure  []string `json:"unsure,omitempty"`
+	}{"run", 0, run.test, run.seed, repeatCommand(run, false), run.isVirtual, unsure})
+	writer.Write(run.trace)
+	lines.Encode(struct {
+		Raft string `json:"raft"`
+		verdict
+	}{"end", run.verdict})
+	writer.Close()
+	return pageRun{fmt.Sprintf("%s seed %d", run.test, run.seed), packed.Bytes(), run.hasFailed()}
+}
+
+// savePage writes the timeline with the kept runs, and opens it.
+func savePage(c *campaign, opts options) error {
+	sort.SliceStable(c.kept, func(i, j int) bool { return c.kept[i].hasFailed && !c.kept[j].hasFailed })
+	// Marshal escapes "<", so no text of the student can end the script.
+	data, err := json.Marshal(map[string]any{
+		"command": strings.Join(append([]string{"raftcheck"}, os.Args[1:]...), " "), "tests": c.tests, "outputs": c.kept})
+	if err != nil {
+		return err
+	}
+	path, err := filepath.Abs(opts.html)
+	if err == nil {
+		page := web.Timeline + `<script type="application/json" id="run">` + string(data) + "</script>\n"
+		err = os.WriteFile(path, []byte(page), 0o666)
+	}
+	if err != nil {
+		return fmt.Errorf("the page cannot be saved: %w; name another file with -html", err)
+	}
+	if c.failed > 0 {
+		screen.printf("This page explains the failures, and lists other bugs: %s", path)
+	} else {
+		screen.printf("This page looks for bugs that the tests have missed: %s", path)
+	}
+	if opts.open && screen.isTerminal {
+		openInBrowser(path)
+	}
+	return nil
+}
+
+// openInBrowser ignores a failure, because the user has seen the path.
+func openInBrowser(path string) {
+	if runtime.GOOS == "darwin" {
+		exec.Command("open", path).Start()
+	} else if os.Getenv("DISPLAY") != "" || os.Getenv("WAYLAND_DISPLAY") != "" {
+		exec.Command("xdg-open", path).Start()
+	}
+}

@@ -1,0 +1,8 @@
+//go:build !faketime
+// +build !faketime
+
+package raft
+
+const isVirtual = false
+
+func startClock() {}
