@@ -142,6 +142,9 @@ foreach(test IN ITEMS playground timeline foreign console wasm site)
   set_property(TEST web_${test} APPEND PROPERTY FIXTURES_REQUIRED web)
 endforeach()
 
+# The command for students, with Debian's Go.
+step(ci busy raftcheck scripts/dev/raftcheck)
+
 # Benchmarks. bench_core fails if the core needs too many instructions or allocations.
 step(ci busy bench_core scripts/dev/bench instructions)
 step(ci waits bench_fleet ${pytest} tests/server/bench_fleet_test.py)
@@ -192,6 +195,7 @@ step(night busy check_large ${quorate_lab} check --night --states 4000000 --jobs
 step(night busy repair_model sh -c "scripts/dev/build release repair_model && build/bin/repair_model --night")
 step(night busy web_stories_many env QUORATE_SEEDS=100 ONLY=seeds scripts/dev/web test playground)
 step(night busy web_foreign_others sh -c "scripts/setup night && ONLY=blamed exec scripts/dev/web test foreign others")
+step(night busy raftcheck_current_go scripts/dev/raftcheck 1.25 1.26)
 step(night busy fuzz_long scripts/dev/fuzz 60)
 step(night busy costly_requests_search ${pytest} tests/server/costly_requests_test.py --night -k search -s --seeds=${SEED})
 step(night busy rocks_killed env QUORATE_CRASH_ROUNDS=1000 QUORATE_CRASH_FIRST=${SEED}

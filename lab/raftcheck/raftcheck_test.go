@@ -1,0 +1,199 @@
+package main
+
+import (
+	"bytes"
+	"compress/gzip"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	probe "quorate/lab/trace"
+)
+
+// The tests start this program again as the command.
+func TestMain(m *testing.M) {
+	if os.Getenv("BE_RAFTCHECK") != "" {
+		main()
+		return
+	}
+	os.Exit(m.Run())
+}
+
+// copyCourse returns a copy of the folder src, with replacements in raft.go.
+func copyCourse(t *testing.T, replacements ...string) string {
+	src := filepath.Join(t.TempDir(), "src")
+	must(t, exec.Command("cp", "-R", "testdata/src", src).Run())
+	must(t, writeFile(src+"/raft/raft.go", strings.NewReplacer(replacements...).Replace(read(t, src+"/raft/raft.go"))))
+	return src
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func read(t *testing.T, path string) string {
+	text, err := os.ReadFile(path)
+	must(t, err)
+	return string(text)
+}
+
+// raftcheck runs the command, and checks its exit code and parts of its output.
+func raftcheck(t *testing.T, folder, flags string, exitCode int, parts ...string) string {
+	t.Helper()
+	self, err := os.Executable()
+	must(t, err)
+	command := exec.Command(self, strings.Fields(flags)...)
+	command.Dir, command.Env = folder, append(os.Environ(), "BE_RAFTCHECK=1", "CGO_ENABLED=0")
+	output, _ := command.CombinedOutput()
+	if command.ProcessState.ExitCode() != exitCode {
+		t.Fatalf("raftcheck %s: %v instead of exit code %d:\n%s", flags, command.ProcessState, exitCode, output)
+	}
+	expect(t, string(output), parts...)
+	return string(output)
+}
+
+func expect(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			t.Errorf("%q is missing in:\n%.4000s", part, text)
+		}
+	}
+}
+
+// tracesOf returns the runs in the saved page, by their names.
+func tracesOf(t *testing.T, folder string) map[string]string {
+	page := read(t, folder+"/raftcheck.html")
+	var data struct{ Outputs []pageRun }
+	must(t, json.NewDecoder(strings.NewReader(page[strings.LastIndex(page, `id="run">`)+len(`id="run">`):])).Decode(&data))
+	traces := map[string]string{}
+	for _, run := range data.Outputs {
+		reader, err := gzip.NewReader(bytes.NewReader(run.Gzip))
+		must(t, err)
+		text, err := io.ReadAll(reader)
+		must(t, err)
+		traces[run.Name] = string(text)
+	}
+	return traces
+}
+
+// place returns the line of raft.go that has the comment "at: <mark>".
+func place(t *testing.T, function, mark string) string {
+	before, _, _ := strings.Cut(read(t, "testdata/src/raft/raft.go"), "// at: "+mark+"\n")
+	return fmt.Sprintf("%s, raft.go:%d", function, strings.Count(before, "\n")+1)
+}
+
+func TestACorrectRaftPassesAndEachSeedRepeatsItsTrace(t *testing.T) {
+	src := copyCourse(t)
+	output := raftcheck(t, src, "-run Agree|Snapshot -seeds 5", 0, "in virtual time", "10 runs passed", "term      rf.disk.Epoch",
+		"vote      rf.disk.Voted", `rf.mode (leader: "leader", candidate: "candidate")`, "log       rf.disk.Entries (begins with a dummy",
+		"commit    rf.decided", "snapshot  rf.disk.Cut")
+	if strings.Contains(output, "unsure") {
+		t.Error(output)
+	}
+	traces := tracesOf(t, src)
+	trace := traces["TestFailAgree1 seed 3"]
+	expect(t, trace, `"raft":"disconnect"`, `"raft":"crash"`, `"reliable":false`, `"nextIndex":[`, `"numbers":{"Hint":`, `"where":"tick, raft.go:`)
+	expect(t, traces["TestSnapshotBasic1 seed 1"], `"lastIncludedIndex":15`)
+	if other := traces["TestFailAgree1 seed 4"]; other[strings.Index(other, "\n"):] == trace[strings.Index(trace, "\n"):] {
+		t.Error("two seeds have the same trace")
+	}
+	raftcheck(t, src, "-run Agree|Snapshot -seed 3 -jobs 1", 0)
+	for name, repeated := range tracesOf(t, src) {
+		if repeated != traces[name] {
+			t.Errorf("%s has another trace in its second run", name)
+		}
+	}
+	must(t, os.Remove(src+"/raftcheck.html"))
+	if changes, err := exec.Command("diff", "-r", "testdata/src", src).CombinedOutput(); err != nil {
+		t.Errorf("the student's files have changed: %s", changes)
+	}
+}
+
+func TestEachKindOfFailureNamesItsLine(t *testing.T) {
+	src := copyCourse(t)
+	raftcheck(t, src, "-run Panic|Deadlock|NoCommit|Hang|Polling -seeds 1", 1, "4 of 5 runs failed",
+		": panic: runtime error: index out of range", "in "+place(t, "misbehave", "panic"), "repeat: raftcheck -run TestPanic -seed 1",
+		"locked in "+place(t, "replicate", "lock"), "the holder is blocked (chan send)", "in "+place(t, "misbehave", "deadlock"),
+		"no agreement on 7\n    in config.go:", "has not ended after 3 minutes\n    in "+place(t, "Start", "hang"),
+		"spins without waiting")
+	expect(t, tracesOf(t, src)["TestPanic seed 1"], `"partial":true`, `"kind":"panic"`)
+	raftcheck(t, src, "-run NoUnlock|EndlessLoop -seed 1", 1, "has returned without Unlock",
+		"in an endless loop\n    in "+place(t, "misbehave", "endless loop"))
+}
+
+// skipIfShort keeps CI from compiling Go's library a second time, without the overlay.
+func skipIfShort(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the test builds for real time")
+	}
+}
+
+func TestAStoppedClockLeadsToRealTime(t *testing.T) {
+	skipIfShort(t)
+	raftcheck(t, copyCourse(t), "-run StoppedClock -seeds 1", 0, "No virtual time: a goroutine spins", "run in real time", "1 run passed")
+}
+
+func TestAFieldThatTheMessagesContradictIsNotUsed(t *testing.T) {
+	// The messages count entries from 1, but the tester gets other indexes.
+	src := copyCourse(t, "Command, rf.applied + 1}", "Command, rf.applied + 1001}", "Success", "Fine")
+	raftcheck(t, src, "-run Agree -seeds 1", 0, "is unsure", "log       the messages confirm no field", "func (rf *Raft) TraceState()",
+		`TraceName("success", "YourField")`)
+	header, _, _ := strings.Cut(tracesOf(t, src)["TestFailAgree1 seed 1"], "\n")
+	expect(t, header, `"unsure":[`, `"log"`, `"commit"`, `"messages"`)
+}
+
+func TestTheStudentCanSettleDoubtsInASolutionWithoutAModule(t *testing.T) {
+	src := copyCourse(t, "Success", "Fine", "course.test/labrpc", "../labrpc")
+	must(t, os.Remove(src+"/go.mod"))
+	must(t, writeFile(src+"/raft/config.go", strings.ReplaceAll(read(t, src+"/raft/config.go"), "course.test/", "../")))
+	must(t, writeFile(src+"/raft/raftcheck.go", `//go:build raftcheck
+
+package raft
+
+func init() { TraceName("success", "Fine"); TraceName("voteGranted", "Fine") }
+func (rf *Raft) TraceState() TraceState { return TraceState{CurrentTerm: 77} }
+`))
+	if output := raftcheck(t, src, "-run Agree -seeds 1", 0, "Your method TraceState"); strings.Contains(output, "unsure") {
+		t.Error(output)
+	}
+	expect(t, tracesOf(t, src)["TestFailAgree1 seed 1"], `"currentTerm":77`, `"success":true`)
+}
+
+func TestEachMistakeOfTheUserGetsOneMessage(t *testing.T) {
+	raftcheck(t, t.TempDir(), "", 2, "contains no raft.go")
+	raftcheck(t, copyCourse(t), "-run 9Z", 2, "no test matches")
+	raftcheck(t, copyCourse(t, "func Make(", "func Make(("), "", 2, "does not compile:\nraft.go:")
+	src := copyCourse(t)
+	must(t, os.Remove(src+"/raft/config.go"))
+	raftcheck(t, src, "", 2, "unknown framework")
+	if _, err := writeOverlay("", "go1.99.0", t.TempDir()); err == nil || !strings.Contains(err.Error(), "yours is go1.99.0") {
+		t.Errorf("an untested Go gets %v", err)
+	}
+}
+
+func TestTheCompilersMessagesDoNotMentionTheProbe(t *testing.T) {
+	skipIfShort(t)
+	output := raftcheck(t, copyCourse(t, "rf.isKilled = true", "rf.isKilled = unknown"), "", 2, "does not compile:\n./raft.go:", "undefined: unknown")
+	if strings.Count(output, "raftcheck") != 1 {
+		t.Error(output)
+	}
+}
+
+func TestANameAloneConfirmsNoField(t *testing.T) {
+	all := samples{{Event: "start", Values: map[string]string{"currentTerm": "0", "epoch": "0"}}}
+	for term := 1; term < 5; term++ {
+		all = append(all, probe.Sample{Event: "lead", Term: term, Values: map[string]string{"currentTerm": "1", "epoch": fmt.Sprint(term)}})
+	}
+	if layout, doubts := guessLayout(all); layout.Term != "epoch" || len(doubts) != 4 {
+		t.Errorf("the layout is %+v, and the doubts are %v", layout, doubts)
+	}
+}
