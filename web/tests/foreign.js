@@ -440,11 +440,11 @@ await test("the summary shows the bugs that are proven although the tests pass",
   await checkAccessibility(page);
   await page.getByText("n1 went back").click();
   assert.match(await titleOf(page), /^n1 went back/);
-  const failure = { kind: "test", failure: "too many RPCs" };
+  const failure = { kind: "test", failure: "client failed" };
   assert.match(await drop(page, [...runs, ofCommand(4, ELECTED, failure)].join("\n")), /^The run failed/);
   await page.getByText("All runs").click();
   assert.equal(await titleOf(page), "1 of 4 runs failed.");
-  assert.match(await textOf(page, ".findings"), /^Why tests failedtoo many RPCs.*\nOther bugs.*n1 went back/);
+  assert.match(await textOf(page, ".findings"), /^Why tests failedclient failed.*\nOther bugs.*n1 went back/);
 });
 
 await test("the page omits the rules that read what the tracer is unsure about, and says so", async () => {

@@ -129,10 +129,10 @@ function causesOfConflict(conflict: Mistake, run: Run, logs: Logs, mistakes: Mis
     }
     return mistake.index >= index && (!/^committed/.test(rule) || commit_before < index);
   };
-  return [
-    ...mistakes.filter((mistake) => mistake.event.id < conflict.event.id && isInvolved(mistake)),
-    conflict,
-  ];
+  const involved = mistakes.filter((mistake) => mistake.event.id < conflict.event.id && isInvolved(mistake));
+  // If a restart has lost state, a proof of it is better than an earlier suspicion.
+  const isLossProven = involved.some(({ event, isSuspicion }) => isRestart(event) && !isSuspicion);
+  return [...(isLossProven ? provenFirst(involved) : involved), conflict];
 }
 
 // Returns when the test has begun to wait for the result that it has not got. It causes no faults while it waits.
