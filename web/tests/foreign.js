@@ -292,7 +292,7 @@ await test("the page says for each term why it has brought no commit", async () 
 
 await test("quorate-lab saves the output of several tests, and the page opens the first that has failed", async () => {
   const flags = "-mistake=commit-past-the-append -seed=7 -test.count=2";
-  const unnamed = outputOf("Small", `${flags} -test.v`).replace(/"test":"[^"]*",/g, "");
+  const unnamed = outputOf("Small", `${flags} -test.v`).replace(/,"test":"[^"]*"/g, "");
   for (const output of [outputOf("Small", flags), unnamed]) {
     writeFileSync(`${folder}/test.log`, `</script> {debug} ${output}${outputOf("Small", "-seed=2")}`);
     execFileSync(`${BUILD}/quorate-lab`, ["timeline", "test.log", "--html", "test.html"], { cwd: folder });
