@@ -13,7 +13,7 @@ import (
 // `go test -overlay`. The build tag faketime gives the clock of Go's playground, which jumps to the
 // next timer when all goroutines wait. The changes remove the other causes of differences between runs.
 
-// The minor versions of Go 1 with which the changes were tested.
+// The oldest and the newest minor version of Go 1 with which the changes were tested.
 const oldestTestedGo, newestTestedGo = 19, 26
 
 // A patch prepends a statement to a function, or replaces the callee of its calls.
@@ -30,8 +30,10 @@ var patches = []patch{
 	// One thread runs the goroutines, and nothing preempts them.
 	{file: "runtime/debug.go", function: "GOMAXPROCS", prepend: "n = 0"},
 	{file: "runtime/proc.go", function: "main", callee: "newm", with: "func(func(), *p, int64) {}"},
-	// Before each jump of the clock, the runtime would count all goroutines.
-	{file: "runtime/proc.go", function: "checkdead", callee: "forEachG", with: "func(func(*g)) { grunning = 1 }"},
+	// Before each jump of the clock, the runtime would count all goroutines, which is slow. Instead, it
+	// resets the scheduler's counter, which decides when a goroutine continues after Gosched, and which
+	// the garbage collector advances by an unpredictable amount.
+	{file: "runtime/proc.go", function: "checkdead", callee: "forEachG", with: "func(func(*g)) { grunning, allp[0].schedtick = 1, 1 }"},
 	// The thread that waits for signals would keep the clock from jumping.
 	{file: "os/signal/signal.go", function: "Notify", prepend: "return"},
 	// Many students seed their generators with the time, so no two calls may return the same.
