@@ -659,6 +659,18 @@ def test_times_in_the_future_begin_a_new_history(model, backup):
     backup.wait_for(model.write(1), histories=2)
 
 
+@night
+def test_a_revision_that_the_member_refuses_to_send_leaves_a_gap(cluster, backup, restores):
+    model = Model(cluster.start_single("--max-response-bytes=4200000", "--max-request-bytes=6000000"))
+    backup.begin([model.member])
+    backup.stop()
+    model.put_all({f"/large/{number}": "v" * 1_000_000 for number in range(5)})
+    backup.launch()
+    backup.wait_for(model.revision)
+    assert backup.intervals() == [[(1, 1), (2, 2)]]
+    restores.check_at(model, 2)
+
+
 def test_an_interrupted_undo_can_be_repeated(model, backup):
     backup.begin([model.member])
     for batch in range(16):
