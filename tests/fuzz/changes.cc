@@ -1,5 +1,5 @@
-// Reads a file of `quorate backup` (server/tools/continuous_backup). The input is used as a file
-// of changes, as the content of its second frame, and as a compressed snapshot.
+// Reads a file of `quorate backup` (server/tools/continuous_backup). Each input is tried in three
+// ways: as a whole file of changes, as one block in a valid frame, and as a compressed snapshot.
 #include "env/sim/disk.h"
 #include "harness.h"
 #include "server/grpc/protobuf_log.h"

@@ -21,7 +21,7 @@ struct Continuity {
 };
 Result<Continuity> check_continuity(Connection& connection, const recordingpb::Sample& sample);
 
-// What the recorder asks a member every few seconds.
+// The Raft indexes and the state of authentication, which the recorder reads every few seconds.
 struct ClusterStatus {
   std::uint64_t committed_index = 0;
   std::uint64_t applied_index = 0;

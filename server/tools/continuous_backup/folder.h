@@ -2,8 +2,8 @@
 //
 //     FOLDER/history-<time>/   the snapshots and the files of changes of one cluster
 //
-// A new history begins when the cluster was restored or replaced. The folder has no index: the
-// names of the files say what they contain, so every subset of the files is a valid backup.
+// A new history begins when the cluster was restored or replaced. The folder has no index. The name
+// of each file has its revisions, so an incomplete copy restores up to its first missing file.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// Records random changes on the simulated disk, and compares what is restored with a model.
+// Records random changes on the simulated disk, and compares each restored state with a model.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
