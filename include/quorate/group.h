@@ -7,8 +7,8 @@
 //     auto total = group.read([](const Counter& counter) { return counter.total(); }).get();
 //     if (total) use(*total);
 //
-// Each request has two forms: one returns a Future (future.h), and one calls a callback. The
-// comment on Done in outcome.h has the rules for callbacks.
+// Each request returns a Future (future.h). Commands and reads also accept a callback, which saves
+// an allocation. The comment on Done in outcome.h has the rules for callbacks.
 #pragma once
 
 #include <concepts>
@@ -156,32 +156,24 @@ class QUORATE_API Group {
   // `first` is 0, starts at the oldest entry in the log. Returns ErrorCode::kNotFound if a snapshot
   // has replaced the entry at `first`. The result includes commands that the state machine has
   // rejected, but not those that skip_failed_command() has skipped.
-  void read_log(Index first, Callback<Result<std::vector<LoggedCommand>>> done) const;
   Future<Result<std::vector<LoggedCommand>>> read_log(Index first) const;
 
   // ---- Members. Only the leader accepts changes, one at a time.
 
   // Adds a member: first as a learner, and as a voter as soon as it has caught up.
-  void add(Member member, Callback<Outcome> done, const RequestOptions& options = {}) const;
+  Future<Outcome> add(Member member, const RequestOptions& options = {}) const;
   // Adds a permanent learner, which receives the log, but does not vote.
-  void add_learner(Member member, Callback<Outcome> done, const RequestOptions& options = {}) const;
+  Future<Outcome> add_learner(Member member, const RequestOptions& options = {}) const;
   // Makes a learner a voter. If the learner does not answer, or lacks a large part of the log, the
   // request is refused as Refusal::kNotReady.
-  void promote(NodeId learner, Callback<Outcome> done, const RequestOptions& options = {}) const;
+  Future<Outcome> promote(NodeId learner, const RequestOptions& options = {}) const;
   // Removes a member. If it is the leader, it steps down when the change is committed. Do not stop
   // the member before the outcome is done, because the group may need it for a majority until then.
-  void remove(NodeId member, Callback<Outcome> done, const RequestOptions& options = {}) const;
+  Future<Outcome> remove(NodeId member, const RequestOptions& options = {}) const;
   // Replaces all members in one step, through a joint configuration (Raft dissertation 4.3). The
   // change does not wait until new members have caught up. The group cannot commit anything while a
   // majority of the new voters is not running. GroupStatus::members has the current members with
   // their addresses.
-  void change(MembershipTarget target, Callback<Outcome> done,
-              const RequestOptions& options = {}) const;
-
-  Future<Outcome> add(Member member, const RequestOptions& options = {}) const;
-  Future<Outcome> add_learner(Member member, const RequestOptions& options = {}) const;
-  Future<Outcome> promote(NodeId learner, const RequestOptions& options = {}) const;
-  Future<Outcome> remove(NodeId member, const RequestOptions& options = {}) const;
   Future<Outcome> change(MembershipTarget target, const RequestOptions& options = {}) const;
 
   // ---- Leadership, snapshots and status
@@ -189,7 +181,6 @@ class QUORATE_API Group {
   // Transfers leadership to another voter. Only the leader accepts this request. The outcome is
   // done when the target leads. If this takes too long, the fate is Fate::kUnknown, because the
   // target may still win its election.
-  void transfer(NodeId target, Callback<Outcome> done, const RequestOptions& options = {}) const;
   Future<Outcome> transfer(NodeId target, const RequestOptions& options = {}) const;
   // Switches the read-only mode of the whole group on or off. Only the leader accepts this request.
   // A read-only group serves reads, but refuses all commands as Refusal::kInvalid, and its timers
@@ -197,37 +188,29 @@ class QUORATE_API Group {
   // configuration entry. Outcome::position is the position of this entry. So a member of a
   // read-only group has applied all commands as soon as it has reached this position.
   // This feature is experimental: a minor release may change or remove it.
-  void set_read_only(bool read_only, Callback<Outcome> done,
-                     const RequestOptions& options = {}) const;
   Future<Outcome> set_read_only(bool read_only, const RequestOptions& options = {}) const;
   // Stops passing commands and received snapshots to the state machine of this node, until resume()
   // or a restart. Outcome::position is the last applied entry. The node still votes and replicates
   // the log. Commands that are proposed at this node get their results only after resume(). Reads
   // at this node wait, too, if they need newer entries.
   // This feature is experimental: a minor release may change or remove it.
-  void pause(Callback<Outcome> done) const;
   Future<Outcome> pause() const;
-  void resume(Callback<Outcome> done) const;
   Future<Outcome> resume() const;
   // Takes a snapshot of what this node has applied. Outcome::position is the last entry that the
   // snapshot covers.
-  void snapshot(Callback<Outcome> done) const;
   Future<Outcome> snapshot() const;
   // UNSAFE. Skips the command at this index, at which the state machines have failed. No member
   // executes it any more, not even one that joins later or runs a corrected program. Commands that
   // depend on it may then have other results. Only the leader accepts this request, and only while
   // its own state machine has failed at this command (docs/library/operate.md). If the command of a
   // timer has failed just before this entry, skips only this timer, and keeps the entry.
-  void skip_failed_command(Index index, Callback<Outcome> done) const;
   Future<Outcome> skip_failed_command(Index index) const;
   // Returns the state of the group on this node.
-  void status(Callback<Result<GroupStatus>> done) const;
   Future<Result<GroupStatus>> status() const;
   // Replaces the options of this group on this node, until the node stops. Call it on each member.
   // Fields that are not set return to their values in NodeOptions. Before you raise the heartbeat
   // interval, raise the election timeout on all members, or they will start needless elections.
   // With lease reads, the election timeout cannot change while the group runs.
-  void set_options(GroupOptions options, Callback<Outcome> done) const;
   Future<Outcome> set_options(GroupOptions options) const;
 
  private:

@@ -104,14 +104,20 @@ Result<Configuration> configuration_of(const MembershipTarget& wanted, const Con
   return target;
 }
 
-void change_members(NodeImplementation& node, GroupId group, Done&& done,
-                    const RequestOptions& options, const ReviseConfiguration& revise) {
-  node.request(
-      RequestKind::kOther, std::move(done),
-      [&](Runtime& runtime, Done answer) {
-        runtime.change(group, revise, std::move(answer), conditions_of(options));
-      },
-      options);
+// Calls `start` with the runtime, and with the callback that completes the returned future.
+template <class Start>
+Future<Outcome> request(NodeImplementation& node, const Start& start,
+                        const RequestOptions& options = {}) {
+  return Future<Outcome>::of(
+      [&](Done done) { node.request(RequestKind::kOther, std::move(done), start, options); });
+}
+
+Future<Outcome> change_members(NodeImplementation& node, GroupId group,
+                               const RequestOptions& options, const ReviseConfiguration& revise) {
+  const auto start = [&](Runtime& runtime, Done answer) {
+    runtime.change(group, revise, std::move(answer), conditions_of(options));
+  };
+  return request(node, start, options);
 }
 
 }  // namespace
@@ -127,6 +133,10 @@ void Group::submit(std::string_view command, bool is_timed, const RequestOptions
   node_->propose(id_, command, node_->route(), is_timed, options, std::move(done));
 }
 
+Future<Outcome> Group::propose(std::string_view command, const RequestOptions& options) const {
+  return Future<Outcome>::of([&](auto done) { propose(command, options, std::move(done)); });
+}
+
 void Group::read(ReadKind kind, Query query, const RequestOptions& options) const {
   node_->read(id_, kind, node_->route(), options, std::move(query));
 }
@@ -136,129 +146,123 @@ void Group::read_until(Check check, const RequestOptions& options) const {
                     std::move(check));
 }
 
-void Group::read_log(Index first, Callback<Result<std::vector<LoggedCommand>>> done) const {
-  node_->read_log(id_, first, std::move(done));
+Future<Result<std::vector<LoggedCommand>>> Group::read_log(Index first) const {
+  return Future<Result<std::vector<LoggedCommand>>>::of(
+      [&](auto done) { node_->read_log(id_, first, std::move(done)); });
 }
 
 // ---- Members
 
-void Group::add(Member member, Callback<Outcome> done, const RequestOptions& options) const {
-  change_members(*node_, id_, std::move(done), options,
-                 [member = std::move(member)](const Configuration& now) {
-                   return with_learner(now, member, true);
-                 });
+Future<Outcome> Group::add(Member member, const RequestOptions& options) const {
+  return change_members(*node_, id_, options,
+                        [member = std::move(member)](const Configuration& now) {
+                          return with_learner(now, member, true);
+                        });
 }
 
-void Group::add_learner(Member member, Callback<Outcome> done,
-                        const RequestOptions& options) const {
-  change_members(*node_, id_, std::move(done), options,
-                 [member = std::move(member)](const Configuration& now) {
-                   return with_learner(now, member, false);
-                 });
+Future<Outcome> Group::add_learner(Member member, const RequestOptions& options) const {
+  return change_members(*node_, id_, options,
+                        [member = std::move(member)](const Configuration& now) {
+                          return with_learner(now, member, false);
+                        });
 }
 
-void Group::promote(NodeId learner, Callback<Outcome> done, const RequestOptions& options) const {
-  node_->request(
-      RequestKind::kOther, std::move(done),
-      [&](Runtime& runtime, Done answer) {
-        runtime.status(id_, [&runtime, id = id_, learner, conditions = conditions_of(options),
-                             answer = std::move(answer)](const Result<Status>& status) {
-          // Only a leader knows the progress of its peers. On other members, not_caught_up()
-          // returns nullopt, and change() returns the error.
-          if (const auto early = status ? not_caught_up(status.value(), learner) : std::nullopt) {
-            answer(*early);
-            return;
-          }
-          runtime.change(
-              id, [learner](const Configuration& now) { return with_voter(now, learner); }, answer,
-              conditions);
-        });
-      },
-      options);
+Future<Outcome> Group::promote(NodeId learner, const RequestOptions& options) const {
+  const auto start = [&](Runtime& runtime, Done answer) {
+    runtime.status(id_, [&runtime, id = id_, learner, conditions = conditions_of(options),
+                         answer = std::move(answer)](const Result<Status>& status) {
+      // Only a leader knows the progress of its peers. On other members, not_caught_up() returns
+      // nullopt, and change() returns the error.
+      if (const auto early = status ? not_caught_up(status.value(), learner) : std::nullopt) {
+        answer(*early);
+        return;
+      }
+      runtime.change(
+          id, [learner](const Configuration& now) { return with_voter(now, learner); }, answer,
+          conditions);
+    });
+  };
+  return request(*node_, start, options);
 }
 
-void Group::remove(NodeId member, Callback<Outcome> done, const RequestOptions& options) const {
-  change_members(*node_, id_, std::move(done), options,
-                 [member](const Configuration& now) { return without(now, member); });
+Future<Outcome> Group::remove(NodeId member, const RequestOptions& options) const {
+  return change_members(*node_, id_, options,
+                        [member](const Configuration& now) { return without(now, member); });
 }
 
-void Group::change(MembershipTarget target, Callback<Outcome> done,
-                   const RequestOptions& options) const {
-  change_members(*node_, id_, std::move(done), options,
-                 [target = std::move(target)](const Configuration& now) {
-                   return configuration_of(target, now);
-                 });
+Future<Outcome> Group::change(MembershipTarget target, const RequestOptions& options) const {
+  return change_members(*node_, id_, options,
+                        [target = std::move(target)](const Configuration& now) {
+                          return configuration_of(target, now);
+                        });
 }
 
 // ---- Other requests
 
-void Group::transfer(NodeId target, Callback<Outcome> done, const RequestOptions& options) const {
-  node_->request(
-      RequestKind::kOther, std::move(done),
-      [&](Runtime& runtime, Done answer) {
-        if (target == kNoNode) {  // the runtime would choose a target
-          answer(refused(Refusal::kInvalid, "transfer.target: not a voter of this group"));
-          return;
-        }
-        runtime.transfer(id_, target, std::move(answer), options.term);
-      },
-      options);
+Future<Outcome> Group::transfer(NodeId target, const RequestOptions& options) const {
+  const auto start = [&](Runtime& runtime, Done answer) {
+    if (target == kNoNode) {  // the runtime would choose a target
+      answer(refused(Refusal::kInvalid, "transfer.target: not a voter of this group"));
+      return;
+    }
+    runtime.transfer(id_, target, std::move(answer), options.term);
+  };
+  return request(*node_, start, options);
 }
 
-void Group::set_read_only(bool read_only, Callback<Outcome> done,
-                          const RequestOptions& options) const {
-  change_members(*node_, id_, std::move(done), options, [read_only](const Configuration& now) {
+Future<Outcome> Group::set_read_only(bool read_only, const RequestOptions& options) const {
+  return change_members(*node_, id_, options, [read_only](const Configuration& now) {
     return with_revised_members(now, [&](Members& members) { members.set_read_only(read_only); });
   });
 }
 
-void Group::pause(Callback<Outcome> done) const {
-  node_->request(RequestKind::kOther, std::move(done), [&](Runtime& runtime, Done answer) {
+Future<Outcome> Group::pause() const {
+  return request(*node_, [&](Runtime& runtime, Done answer) {
     runtime.set_paused(id_, true, std::move(answer));
   });
 }
 
-void Group::resume(Callback<Outcome> done) const {
-  node_->request(RequestKind::kOther, std::move(done), [&](Runtime& runtime, Done answer) {
+Future<Outcome> Group::resume() const {
+  return request(*node_, [&](Runtime& runtime, Done answer) {
     runtime.set_paused(id_, false, std::move(answer));
   });
 }
 
-void Group::skip_failed_command(Index index, Callback<Outcome> done) const {
-  node_->request(RequestKind::kOther, std::move(done), [&](Runtime& runtime, Done answer) {
+Future<Outcome> Group::skip_failed_command(Index index) const {
+  return request(*node_, [&](Runtime& runtime, Done answer) {
     runtime.skip_failed_command(id_, index, std::move(answer));
   });
 }
 
-void Group::snapshot(Callback<Outcome> done) const {
-  node_->request(RequestKind::kOther, std::move(done),
+Future<Outcome> Group::snapshot() const {
+  return request(*node_,
                  [&](Runtime& runtime, Done answer) { runtime.snapshot(id_, std::move(answer)); });
 }
 
-void Group::status(Callback<Result<GroupStatus>> done) const {
+Future<Result<GroupStatus>> Group::status() const {
   const auto result = std::make_shared<Result<GroupStatus>>(
       Error{ErrorCode::kNotFound, describe(id_) + ": the node was closed"});
-  node_->request(
-      RequestKind::kOther,
-      [result, done = std::move(done)](const Outcome&) { done(std::move(*result)); },
-      [&](Runtime& runtime, Done answer) {
-        runtime.status(id_, [&runtime, node = node_.get(), id = id_, result,
-                             answer = std::move(answer)](const auto& status) {
-          const bool fenced = !status && node->publisher().trouble_of(id).health == Health::kFenced;
-          if (status) {
-            *result = node->status_of(id, &*status, runtime.available_version(id));
-          } else if (fenced) {
-            *result = node->status_of(id, nullptr);
-          } else {
-            *result = status.error();
-          }
-          answer(done_at({}));
-        });
-      });
+  const auto start = [&](Runtime& runtime, Done answer) {
+    runtime.status(id_, [&runtime, node = node_.get(), id = id_, result,
+                         answer = std::move(answer)](const auto& status) {
+      const bool fenced = !status && node->publisher().trouble_of(id).health == Health::kFenced;
+      if (status) {
+        *result = node->status_of(id, &*status, runtime.available_version(id));
+      } else if (fenced) {
+        *result = node->status_of(id, nullptr);
+      } else {
+        *result = status.error();
+      }
+      answer(done_at({}));
+    });
+  };
+  return Future<Result<GroupStatus>>::of([&](auto done) {
+    request(*node_, start).then([result, done](const Outcome&) { done(std::move(*result)); });
+  });
 }
 
-void Group::set_options(GroupOptions options, Callback<Outcome> done) const {
-  node_->request(RequestKind::kOther, std::move(done), [&](Runtime& runtime, Done answer) {
+Future<Outcome> Group::set_options(GroupOptions options) const {
+  return request(*node_, [&](Runtime& runtime, Done answer) {
     const auto valid = check_group_options(options);
     if (valid) {
       runtime.set_options(id_, options, std::move(answer));
@@ -266,72 +270,6 @@ void Group::set_options(GroupOptions options, Callback<Outcome> done) const {
       answer(refused(Refusal::kInvalid, valid.error().message));
     }
   });
-}
-
-// ---- The same requests with futures
-
-Future<Outcome> Group::propose(std::string_view command, const RequestOptions& options) const {
-  return Future<Outcome>::of([&](auto done) { propose(command, options, std::move(done)); });
-}
-
-Future<Outcome> Group::add(Member member, const RequestOptions& options) const {
-  return Future<Outcome>::of([&](auto done) { add(std::move(member), std::move(done), options); });
-}
-
-Future<Outcome> Group::add_learner(Member member, const RequestOptions& options) const {
-  return Future<Outcome>::of(
-      [&](auto done) { add_learner(std::move(member), std::move(done), options); });
-}
-
-Future<Outcome> Group::promote(NodeId learner, const RequestOptions& options) const {
-  return Future<Outcome>::of([&](auto done) { promote(learner, std::move(done), options); });
-}
-
-Future<Outcome> Group::remove(NodeId member, const RequestOptions& options) const {
-  return Future<Outcome>::of([&](auto done) { remove(member, std::move(done), options); });
-}
-
-Future<Outcome> Group::change(MembershipTarget target, const RequestOptions& options) const {
-  return Future<Outcome>::of(
-      [&](auto done) { change(std::move(target), std::move(done), options); });
-}
-
-Future<Outcome> Group::transfer(NodeId target, const RequestOptions& options) const {
-  return Future<Outcome>::of([&](auto done) { transfer(target, std::move(done), options); });
-}
-
-Future<Result<std::vector<LoggedCommand>>> Group::read_log(Index first) const {
-  return Future<Result<std::vector<LoggedCommand>>>::of(
-      [&](auto done) { read_log(first, std::move(done)); });
-}
-
-Future<Outcome> Group::set_read_only(bool read_only, const RequestOptions& options) const {
-  return Future<Outcome>::of(
-      [&](auto done) { set_read_only(read_only, std::move(done), options); });
-}
-
-Future<Outcome> Group::pause() const {
-  return Future<Outcome>::of([&](auto done) { pause(std::move(done)); });
-}
-
-Future<Outcome> Group::resume() const {
-  return Future<Outcome>::of([&](auto done) { resume(std::move(done)); });
-}
-
-Future<Outcome> Group::snapshot() const {
-  return Future<Outcome>::of([&](auto done) { snapshot(std::move(done)); });
-}
-
-Future<Outcome> Group::skip_failed_command(Index index) const {
-  return Future<Outcome>::of([&](auto done) { skip_failed_command(index, std::move(done)); });
-}
-
-Future<Result<GroupStatus>> Group::status() const {
-  return Future<Result<GroupStatus>>::of([&](auto done) { status(std::move(done)); });
-}
-
-Future<Outcome> Group::set_options(GroupOptions options) const {
-  return Future<Outcome>::of([&](auto done) { set_options(options, std::move(done)); });
 }
 
 // ---- Helpers of the headers

@@ -59,25 +59,25 @@ void carry_out_members_request(const Group& group, const GroupStatus& status,
       done(done_at({}, list_members(status)));
       return;
     case MembersAction::kAdd:
-      group.add(request.member, done);
+      group.add(request.member).then(done);
       return;
     case MembersAction::kAddLearner:
-      group.add_learner(request.member, done);
+      group.add_learner(request.member).then(done);
       return;
     case MembersAction::kPromote:
-      group.promote(request.member.id, done);
+      group.promote(request.member.id).then(done);
       return;
     case MembersAction::kRemove:
-      group.remove(request.member.id, done);
+      group.remove(request.member.id).then(done);
       return;
     case MembersAction::kTransfer:
-      group.transfer(request.member.id, done);
+      group.transfer(request.member.id).then(done);
       return;
     case MembersAction::kAwaitVoter:
       done(check_voter(status, request.member.id));
       return;
     case MembersAction::kSkip:
-      group.skip_failed_command(request.skipped, done);
+      group.skip_failed_command(request.skipped).then(done);
       return;
   }
 }
@@ -101,7 +101,7 @@ void serve_members_request(const Group& group, std::string_view encoded, const D
     done(refused(Refusal::kInvalid, decoder.error().message));
     return;
   }
-  group.status([group, request, done](const Result<GroupStatus>& status) {
+  group.status().then([group, request, done](const Result<GroupStatus>& status) {
     if (!status || status->members.empty()) {
       done(refused(Refusal::kNotReady,
                    status ? "this node has not been added yet" : status.error().message));
