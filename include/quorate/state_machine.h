@@ -135,14 +135,6 @@ class QUORATE_API StateMachine {
   // command can require a version (RequestOptions::min_version, docs/library/upgrades.md).
   [[nodiscard]] virtual std::uint32_t version() const noexcept { return 0; }
 
-  // Internal, for typed state machines (typed.h): returns the time on the leader's clock at which
-  // the next timer expires. The leader then appends a command that contains only this time.
-  [[nodiscard]] virtual std::optional<Timestamp> next_timer() const;
-  // Internal: returns the number of the timer at whose command apply() has failed, or 0.
-  [[nodiscard]] virtual std::uint64_t failed_timer() const { return 0; }
-  // Internal: drops the command of the timer with this number when the timer expires.
-  virtual void skip_timer(std::uint64_t /*number*/) {}
-
   // Returns the state machine that queries receive. A wrapper returns the state machine inside it.
   [[nodiscard]] virtual const StateMachine& query_target() const { return *this; }
 };

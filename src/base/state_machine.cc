@@ -7,6 +7,5 @@ namespace quorate {
 Result<std::string> StateMachine::persisted() { return std::string{}; }
 Result<void> StateMachine::flush() { return {}; }
 StateMachine::FinishHash StateMachine::begin_hash() { return {}; }
-std::optional<Timestamp> StateMachine::next_timer() const { return std::nullopt; }
 
 }  // namespace quorate

@@ -54,11 +54,11 @@ TEST_F(TypedMachineTest, TimeContinuesIfTheClockOfANewLeaderIsBehind) {
 TEST_F(TypedMachineTest, ATimerExpiresOnceBeforeTheFirstLaterCommand) {
   apply(DepositLater{5s, 7}, 10s);
   restart();
-  EXPECT_EQ(machine_->next_timer(), Timestamp{15s});
+  EXPECT_EQ(detail::timers_of(*machine_).next_timer(), Timestamp{15s});
   EXPECT_EQ(apply(Deposit{0}, 14s), 0);
   EXPECT_EQ(apply(Deposit{0}, 15s), 7);
   EXPECT_EQ(apply(Deposit{0}, 99s), 7);
-  EXPECT_EQ(machine_->next_timer(), std::nullopt);
+  EXPECT_EQ(detail::timers_of(*machine_).next_timer(), std::nullopt);
 }
 
 TEST_F(TypedMachineTest, CancelledAndRejectedTimersHaveNoEffect) {

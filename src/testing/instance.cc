@@ -54,7 +54,8 @@ Effect Instance::execute(const Input& input) {
   }
   if (const auto ran = call_user_code("apply()", [&] { return run(input, effect); }); !ran) {
     effect.failure = ran.error().message;
-    effect.timer_has_failed = machine_->failed_timer() != 0 && !effect.timers.empty();
+    effect.timer_has_failed =
+        typed != nullptr && typed->failed_timer() != 0 && !effect.timers.empty();
   }
   if (typed != nullptr) {
     typed->record_timers(nullptr);

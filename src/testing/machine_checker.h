@@ -44,7 +44,7 @@ class MachineChecker {
   [[nodiscard]] const std::map<Index, AppliedEntry>& log() const { return log_; }
   [[nodiscard]] Index last_index() const { return log_.empty() ? Index{} : log_.rbegin()->first; }
   // Returns the state after the last entry, in the tested version.
-  [[nodiscard]] const MemoryMachine& newest_state() const { return copy_.machine(); }
+  [[nodiscard]] MemoryMachine& newest_state() const { return copy_.machine(); }
 
  private:
   void check_new_entry(const AppliedEntry& entry, const Instance& instance);

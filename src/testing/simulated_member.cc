@@ -10,7 +10,7 @@ namespace quorate::testing {
 
 // The state machine that the node sees. It passes each command through the checker, and writes
 // snapshots to the simulated disk.
-class SimulatedMember::CheckedMachine final : public StateMachine {
+class SimulatedMember::CheckedMachine final : public StateMachine, public detail::TimedMachine {
  public:
   CheckedMachine(SimulatedMember& member, env::Files& files)
       : member_(member), files_(files), instance_(*member.version_, Instance::Clock::kReal) {
@@ -54,7 +54,7 @@ class SimulatedMember::CheckedMachine final : public StateMachine {
     return instance_.machine().version();
   }
   [[nodiscard]] std::optional<Timestamp> next_timer() const override {
-    return instance_.machine().next_timer();
+    return detail::timers_of(instance_.machine()).next_timer();
   }
 
  private:

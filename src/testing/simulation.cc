@@ -124,7 +124,7 @@ void Simulation::skip(Duration time) {
 }
 
 std::optional<Duration> Simulation::time_to_next_timer() {
-  const auto due = checker_.newest_state().next_timer();
+  const auto due = detail::timers_of(checker_.newest_state()).next_timer();
   return due ? std::optional{*due - last_leader().machine().wall_clock()} : std::nullopt;
 }
 

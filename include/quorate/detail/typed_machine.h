@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "quorate/detail/encoding.h"
+#include "quorate/detail/timed_machine.h"
 #include "quorate/future.h"
 #include "quorate/memory_machine.h"
 #include "quorate/time.h"
@@ -67,7 +68,7 @@ struct CommandCheck {
 
 // The part of a typed state machine that does not depend on the program's types: the time, the
 // timers and the sessions.
-class QUORATE_API TypedMachineBase : public MemoryMachine {
+class QUORATE_API TypedMachineBase : public MemoryMachine, public TimedMachine {
  public:
   ~TypedMachineBase() override;
 
@@ -87,7 +88,7 @@ class QUORATE_API TypedMachineBase : public MemoryMachine {
   // Returns the check for the commands of clients.
   [[nodiscard]] virtual CommandCheck command_check() const = 0;
 
-  // ---- The functions of MemoryMachine
+  // ---- The functions of MemoryMachine and TimedMachine
 
   Result<void> apply(std::span<const Command> batch, std::string_view position,
                      std::vector<Result<std::string>>& results) final;

@@ -17,6 +17,7 @@
 #include "env/files.h"
 #include "lab/sim/linearizable.h"
 #include "quorate/bytes.h"
+#include "quorate/detail/timed_machine.h"
 #include "quorate/memory_machine.h"
 #include "quorate/session.h"
 
@@ -79,7 +80,7 @@ class Registers : public StateMachine, public Readable {
 
 // MemoryRegisters: registers in a MemoryMachine, as an application would use it. This class writes
 // the snapshots to the simulated disk, because a MemoryMachine would use the real one.
-class MemoryRegisters final : public StateMachine, public Readable {
+class MemoryRegisters final : public StateMachine, public detail::TimedMachine, public Readable {
  public:
   // The key under which typed() reports the number of timers that have not expired yet.
   static constexpr const char* kRunningTimers = "running timers";
@@ -104,7 +105,7 @@ class MemoryRegisters final : public StateMachine, public Readable {
   Result<void> restore(const std::string& folder, std::string_view position) override;
   std::uint64_t hash() override { return machine_->hash(); }
   [[nodiscard]] std::optional<Timestamp> next_timer() const override {
-    return machine_->next_timer();
+    return detail::timers_of(*machine_).next_timer();
   }
 
  private:

@@ -89,7 +89,7 @@ struct RemoveGroupTask {
   Tombstones* tombstones = nullptr;
   std::optional<HardState> recorded = {};  // the term and the vote, once a tombstone has them
 };
-// Reports when the next timer of a state machine expires (StateMachine::next_timer).
+// Reports when the next timer of a state machine expires (TimedMachine::next_timer).
 struct SetCommandTimer {
   GroupId group;
   std::optional<Timestamp> due;

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/overloaded.h"
 #include "base/vector_reuse.h"
+#include "quorate/detail/timed_machine.h"
 #include "runtime/common/members.h"
 #include "runtime/common/user_callback.h"
 #include "runtime/workers/applied_state.h"
@@ -128,7 +129,8 @@ void Applier::on_apply_batch(GroupId group, GroupState& state, ApplyBatch& batch
     return;
   }
   driver_.post(CoreEvent{group, Applied{state.open_machine.at.last.index}});
-  if (const auto timer = state.open_machine.machine->next_timer(); timer != state.timer) {
+  if (const auto timer = detail::timers_of(*state.open_machine.machine).next_timer();
+      timer != state.timer) {
     state.timer = timer;
     driver_.post(SetCommandTimer{group, timer});
   }
@@ -153,7 +155,7 @@ void Applier::set_skipped(GroupState& state, std::vector<CommandId> commands) {
   state.skipped = std::move(commands);
   for (const CommandId& command : state.skipped) {
     if (command.timer != 0 && state.open_machine.machine != nullptr) {
-      state.open_machine.machine->skip_timer(command.timer);
+      detail::timers_of(*state.open_machine.machine).skip_timer(command.timer);
     }
   }
 }
@@ -190,7 +192,7 @@ void Applier::replace_machine(GroupId group, GroupState& state) {
   if (state.failure.empty()) {
     driver_.post(MachineReplaced{group});
     driver_.post(CoreEvent{group, Applied{last.index}});
-    state.timer = state.open_machine.machine->next_timer();
+    state.timer = detail::timers_of(*state.open_machine.machine).next_timer();
     driver_.post(SetCommandTimer{group, state.timer});
   }
 }
@@ -276,7 +278,7 @@ void Applier::report_failed_apply(GroupId group, GroupState& state,
   if (!applied && results_.size() < commands.size()) {
     const Command& command = commands[results_.size()];
     const LogPosition position{command.index, command.term};
-    const std::uint64_t timer = state.open_machine.machine->failed_timer();
+    const std::uint64_t timer = detail::timers_of(*state.open_machine.machine).failed_timer();
     fail(group, state,
          "entry " + describe(position) + " of " + describe(group) + ": " + applied.error().message +
              ". This node applies no more entries before you restart it with a program that can "

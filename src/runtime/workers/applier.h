@@ -60,7 +60,7 @@ class Applier {
     HashSchedule hashes{{}, {}};
     std::uint64_t after_bytes = 0;           // SnapshotPolicy::after_bytes of this group
     std::uint64_t snapshot_after = 0;        // `after_bytes` plus up to a quarter, at random
-    std::optional<Timestamp> timer;          // the last result of StateMachine::next_timer()
+    std::optional<Timestamp> timer;          // the last result of TimedMachine::next_timer()
     std::optional<RemoveGroupTask> removal;  // waits until no snapshot or hash uses the machine
     bool snapshotting = false;
     Instant snapshot_begun;

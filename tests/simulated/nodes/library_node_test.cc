@@ -319,7 +319,7 @@ struct NewTally {
 };
 
 // Stores the snapshots of a MemoryMachine on a simulated disk, instead of the real one.
-class OnSimulatedDisk final : public StateMachine {
+class OnSimulatedDisk final : public StateMachine, public detail::TimedMachine {
  public:
   OnSimulatedDisk(std::unique_ptr<MemoryMachine> inner, env::Files& files)
       : inner_(std::move(inner)), files_(files) {}
@@ -338,9 +338,11 @@ class OnSimulatedDisk final : public StateMachine {
   }
   std::uint64_t hash() override { return inner_->hash(); }
   std::uint32_t version() const noexcept override { return inner_->version(); }
-  std::optional<Timestamp> next_timer() const override { return inner_->next_timer(); }
-  std::uint64_t failed_timer() const override { return inner_->failed_timer(); }
-  void skip_timer(std::uint64_t number) override { inner_->skip_timer(number); }
+  std::optional<Timestamp> next_timer() const override {
+    return detail::timers_of(*inner_).next_timer();
+  }
+  std::uint64_t failed_timer() const override { return detail::timers_of(*inner_).failed_timer(); }
+  void skip_timer(std::uint64_t number) override { detail::timers_of(*inner_).skip_timer(number); }
   const StateMachine& query_target() const override { return *inner_; }
 
  private:
