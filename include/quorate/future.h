@@ -125,23 +125,25 @@ class [[nodiscard]] Future {
                ? std::future_status::ready
                : std::future_status::timeout;
   }
-  // Calls `callback` with the outcome. If the outcome is already there, calls it immediately.
+  // Calls `callback` with the outcome. If the outcome is already there, and on() has not named a
+  // scheduler, calls it immediately.
   void then(Callback<T> callback) {
-    if (!state_->continue_with(callback)) {
-      callback(std::move(*state_->value));
+    const auto state = state_;  // the callback may destroy this object
+    if (scheduler_) {
+      callback = in_task_of(scheduler_, std::move(callback));
+    }
+    if (!state->continue_with(callback)) {
+      callback(std::move(*state->value));
     }
   }
-  // Returns a future whose callback or coroutine continues in a task of `scheduler`.
+  // Returns a future whose callback or coroutine always continues in a task of `scheduler`.
   Future on(Scheduler scheduler) {
-    return of([&](Callback<T> complete) {
-      then([scheduler = std::move(scheduler), complete = std::move(complete)](T value) {
-        scheduler([complete, moved = std::make_shared<T>(std::move(value))] {
-          complete(std::move(*moved));
-        });
-      });
-    });
+    Future scheduled = *this;
+    scheduled.scheduler_ = std::move(scheduler);
+    return scheduled;
   }
   operator std::future<T>() && {  // NOLINT(google-explicit-constructor)
+    scheduler_ = nullptr;         // the waiting thread may be the scheduler's only one
     std::promise<T> promise;
     std::future<T> future = promise.get_future();
     then([promise = std::move(promise)](T value) mutable { promise.set_value(std::move(value)); });
@@ -152,13 +154,17 @@ class [[nodiscard]] Future {
 
   [[nodiscard]] bool await_ready() const { return false; }
   // Suspends the coroutine until the outcome arrives. Returns false if the outcome is already
-  // there.
+  // there, and the coroutine may continue on this thread.
   template <class Coroutine>
   bool await_suspend(Coroutine coroutine) {
     Callback<T> resume = [state = state_.get(), coroutine](T value) mutable {
       state->value.emplace(std::move(value));
       coroutine.resume();
     };
+    if (scheduler_) {
+      then(std::move(resume));
+      return true;
+    }
     const auto state = state_;  // another thread may resume the coroutine, and destroy this object
     return state->continue_with(resume);
   }
@@ -196,6 +202,14 @@ class [[nodiscard]] Future {
   };
 
   Future() = default;
+  // Returns a callback that calls `callback` in a task of `scheduler`.
+  static Callback<T> in_task_of(Scheduler scheduler, Callback<T> callback) {
+    return [scheduler = std::move(scheduler), callback = std::move(callback)](T value) {
+      scheduler([callback, moved = std::make_shared<T>(std::move(value))] {
+        callback(std::move(*moved));
+      });
+    };
+  }
   static T instead(Outcome outcome) {
     if constexpr (std::is_constructible_v<T, Error>) {
       return Error{ErrorCode::kInvalid, std::move(outcome.detail)};
@@ -205,6 +219,7 @@ class [[nodiscard]] Future {
   }
 
   std::shared_ptr<SharedState> state_ = std::make_shared<SharedState>();
+  Scheduler scheduler_;  // empty unless on() has returned this future
 };
 
 }  // namespace quorate

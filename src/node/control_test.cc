@@ -142,11 +142,44 @@ TEST_F(ControlTest, ACoroutineContinuesOnTheSchedulerOfTheProgram) {
   EXPECT_EQ(thread, std::this_thread::get_id());
 }
 
+// A scheduler that runs each task on a new thread, and waits for it. So the task is over before
+// Future::on() returns, if the outcome was ready.
+void run_on_another_thread(std::function<void()> task) { std::thread{std::move(task)}.join(); }
+
+Future<Outcome> ready_future() {
+  return Future<Outcome>::of([](auto done) { done(Outcome{}); });
+}
+
+DetachedCoroutine note_thread_after(Future<Outcome> future, std::thread::id& thread) {
+  co_await future;
+  thread = std::this_thread::get_id();
+}
+
+TEST(Future, ACallbackRunsOnTheSchedulerEvenIfTheOutcomeIsReady) {
+  std::thread::id thread = std::this_thread::get_id();
+  ready_future().on(run_on_another_thread).then([&](const Outcome&) {
+    thread = std::this_thread::get_id();
+  });
+  EXPECT_NE(thread, std::this_thread::get_id());
+}
+
+TEST(Future, ACoroutineContinuesOnTheSchedulerEvenIfTheOutcomeIsReady) {
+  std::thread::id thread = std::this_thread::get_id();
+  note_thread_after(ready_future().on(run_on_another_thread), thread);
+  EXPECT_NE(thread, std::this_thread::get_id());
+}
+
+TEST(Future, WaitingNeedsNoTaskOfTheScheduler) {
+  const Scheduler stopped = [](const std::function<void()>&) { ADD_FAILURE(); };
+  EXPECT_EQ(ready_future().on(stopped).get().fate, Outcome{}.fate);
+  EXPECT_EQ(std::future<Outcome>{ready_future().on(stopped)}.get().fate, Outcome{}.fate);
+}
+
 TEST_F(ControlTest, ACallbackNeedNotBeCopyable) {
   begin_accounts();
   std::promise<bool> promise;
   auto done = promise.get_future();
-  account(0).group().status([promise = std::move(promise)](const auto& status) mutable {
+  account(0).group().status().then([promise = std::move(promise)](const auto& status) mutable {
     promise.set_value(status.has_value());
   });
   EXPECT_TRUE(done.get());
