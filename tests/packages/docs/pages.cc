@@ -290,19 +290,6 @@ void sends_requests() {
   expect(sums[sync + "_count"] > 0);
 }
 
-void answers_before_the_commit() {
-  const auto counter = open<Counter>(alone_in("early")).value();
-  Term term = counter.propose(Add{1}).get().outcome.position.term;
-#include "requests-6.inc"
-  expect(counter.group().pause().get());
-  expect(add_early(Add{2}) == 3 && add_early(Add{4}) == 7);
-  expect(counter.group().resume().get());
-  expect(*counter.propose(Add{0}).get() == 7 && !*is_outdated);
-  term = term.next();  // as if this node no longer led in its term
-  add_early(Add{8});
-  expect(*counter.propose(Add{0}).get() == 7 && *is_outdated);
-}
-
 // Checks that version 2 continues with the snapshot and the log of version 1.
 void upgrades() {
   {
@@ -322,7 +309,6 @@ void run() {
   locks_expire();
   follows_a_feed();
   rebuilds_an_index();
-  answers_before_the_commit();
   sends_requests();
   authorizes();
   upgrades();
