@@ -217,6 +217,10 @@ namespace version_2 {
 #include "upgrades-1.inc"
 }  // namespace version_2
 
+namespace fixed {
+#include "upgrades-2.inc"
+}  // namespace fixed
+
 // Returns the options of a node that is the only member of its cluster.
 NodeOptions alone_in(const std::string& directory) {
   const std::vector<Member> members = {{NodeId{1}, addresses[0]}};
@@ -304,6 +308,16 @@ void upgrades() {
   typed_machine<Counter>()->execute(encode_command<version_2::Counter>(version_2::Add{5}));
 }
 
+// Checks that the corrected program replays the old log unchanged, until the switch.
+void fixes_a_bug() {
+  expect(*open<Counter>(alone_in("fix")).value().propose(Add{-5}).get() == -5);
+  const auto counter = open<fixed::Counter>(alone_in("fix")).value();
+  expect(*counter.propose(Add{-1}).get() == -6);
+  expect(counter.propose(fixed::RejectNegativeTotals{}).get().outcome);
+  expect(counter.propose(Add{-1}).get().outcome.why == Refusal::kRejected);
+  expect(*counter.propose(Add{1}).get() == 1);
+}
+
 void run() {
   expect(counter_conforms());
   locks_expire();
@@ -312,6 +326,7 @@ void run() {
   sends_requests();
   authorizes();
   upgrades();
+  fixes_a_bug();
 }
 
 }  // namespace typed
