@@ -263,8 +263,8 @@ TEST_F(ControlTest, ACommandThatArrivesTogetherWithTheReadOnlyModeIsRefused) {
   const Group group = node(1).group();
   std::promise<Outcome> late;
   // This callback runs on the event loop, so the next turn receives both requests.
-  group.status([&](const auto& /*status*/) {
-    group.set_read_only(true, [](const Outcome&) {});
+  group.propose("0", [&](const Outcome& /*outcome*/) {
+    std::ignore = group.set_read_only(true);
     group.propose("1", [&](Outcome outcome) { late.set_value(std::move(outcome)); });
   });
   EXPECT_EQ(late.get_future().get().detail, "the group is read-only");

@@ -193,8 +193,10 @@ void Simulation::request_change() {
     end_later(false);
     return;
   }
-  last_leader().group().change({locations_of_ids(next_voters_), {}},
-                               [end_later](const Outcome& outcome) { end_later(outcome.done()); });
+  last_leader()
+      .group()
+      .change({locations_of_ids(next_voters_), {}})
+      .then([end_later](const Outcome& outcome) { end_later(outcome.done()); });
 }
 
 void Simulation::on_change_ended(bool is_done) {
