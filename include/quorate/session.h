@@ -21,6 +21,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -30,6 +31,9 @@
 #include "quorate/result.h"
 
 namespace quorate {
+namespace detail {
+class TypedMachineBase;
+}  // namespace detail
 
 // Adds sessions to a state machine. Its snapshots then contain the table of executed commands. All
 // members of a group must use sessions from the first command on, because commands without a
@@ -53,9 +57,6 @@ class QUORATE_API Sessions {
   // Returns the result of the command. Calls `run` only if the command was not executed before and
   // is not refused.
   std::string execute(std::string_view command, const Run& run);
-  // Like execute(), but the lifetimes of sessions are microseconds instead of numbers of commands.
-  // `now` must be the same on all members.
-  std::string execute(std::string_view command, Timestamp now, const Run& run);
   // Returns the table as bytes: about 20 bytes for each open session, and the results that its
   // client has not confirmed yet.
   [[nodiscard]] std::string save() const;
@@ -64,6 +65,12 @@ class QUORATE_API Sessions {
   Result<void> load(std::string_view saved);
 
  private:
+  friend class detail::TypedMachineBase;
+  // Like execute(), but a session belongs to the sender that opened it, and its lifetime is in
+  // microseconds instead of commands. `now` must be the same on all members.
+  std::string execute_for(std::optional<std::string_view> sender, std::string_view command,
+                          Timestamp now, const Run& run);
+
   struct State;
   std::shared_ptr<State> state_;  // never shared; std::unique_ptr would compile more slowly
 };

@@ -63,7 +63,7 @@ struct PutResult {
 };
 
 Result<SessionResult> decode_refused(std::string_view in) {
-  const auto last = static_cast<unsigned char>(SessionRefusal::kOtherCommand);
+  const auto last = static_cast<unsigned char>(SessionRefusal::kResultDropped);
   if (in.size() != 1 || in.front() < 1 || static_cast<unsigned char>(in.front()) > last) {
     return invalid("refused: the reason is unknown; it may come from a newer version of Quorate");
   }
@@ -155,6 +155,9 @@ const char* describe(SessionRefusal why) {
     case SessionRefusal::kOtherCommand:
       return "another command has already used this number: the session was created twice from one "
              "result, or resumed from an outdated save(); open another one";
+    case SessionRefusal::kResultDropped:
+      return "the command was executed, but the group has dropped its result to make room for "
+             "newer ones; keep fewer commands with large results in progress";
   }
   return "the reason is unknown to this version";
 }

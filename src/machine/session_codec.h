@@ -7,7 +7,7 @@
 //     result  = 1 result                              the result of the payload
 //             | 2 session                             the session was opened
 //             | 3                                     the session was closed
-//             | 4 why                                 refused: the command never takes effect
+//             | 4 why                                 refused: this copy takes no effect
 //             | 5 text                                the state machine has rejected the payload
 //             | 6 reason text                         the same, with the number of a reason
 //
@@ -63,11 +63,12 @@ Result<SessionCommand> decode_command(std::string_view in);
 // ---- Results
 
 enum class SessionRefusal : std::uint8_t {
-  kNoSession = 1,     // the session has ended or never existed
-  kSettled = 2,       // the client has confirmed this command's result
-  kTooMany = 3,       // too many unconfirmed results
-  kInvalid = 4,       // the command is invalid
-  kOtherCommand = 5,  // another command has already used this number
+  kNoSession = 1,      // the session has ended or never existed
+  kSettled = 2,        // the client has confirmed this command's result
+  kTooMany = 3,        // too many unconfirmed results
+  kInvalid = 4,        // the command is invalid
+  kOtherCommand = 5,   // another command has already used this number
+  kResultDropped = 6,  // the command was executed, but the group no longer has its result
 };
 const char* describe(SessionRefusal why);
 

@@ -168,6 +168,110 @@ TEST(SessionTable, DamagedBytesAreRefused) {
   EXPECT_FALSE(SessionTable::decode("\x01").has_value());
 }
 
+// ---- Owners
+
+// A session table whose commands come from clients with identities.
+struct SharedTable {
+  SessionTable table;
+  std::uint64_t last = 0;
+  std::size_t executed = 0;
+
+  // The result of a payload has the given size.
+  std::string next(Identity sender, const SessionCommand& command, std::size_t size = 1) {
+    const auto run_payload = [&](std::string_view /*payload*/) {
+      ++executed;
+      return std::string(size, 'r');
+    };
+    return table.execute(Index{++last}, command, run_payload, sender);
+  }
+  SessionId open(Identity sender) {
+    next(sender, OpenSession{1'000'000});
+    return SessionId{last};
+  }
+  std::string run(Identity sender, SessionId session, std::uint64_t sequence,
+                  std::size_t size = 1) {
+    return next(sender, RunInSession{session, sequence, 0, "x"}, size);
+  }
+  void restart() {
+    SessionTable loaded = SessionTable::decode(table.encode()).value();
+    EXPECT_TRUE(loaded == table);
+    table = std::move(loaded);
+  }
+};
+
+const std::string kNoSuchSession =
+    encode(SessionResult{SessionRefused{SessionRefusal::kNoSession}});
+const std::string kDropped = encode(SessionResult{SessionRefused{SessionRefusal::kResultDropped}});
+
+TEST(SessionOwners, OtherIdentitiesCannotReadForgeConfirmOrCloseASession) {
+  const std::vector<Identity> all{"ann", "an", "", std::nullopt};
+  for (const Identity owner : all) {
+    SharedTable shared;
+    const SessionId session = shared.open(owner);
+    shared.run(owner, session, 1);
+    shared.restart();
+    const SessionTable before = shared.table;
+    for (const Identity other : all) {
+      if (other != owner) {
+        EXPECT_EQ(shared.run(other, session, 1), kNoSuchSession);
+        EXPECT_EQ(shared.next(other, RunInSession{session, 2, 1, "x"}), kNoSuchSession);
+        EXPECT_EQ(shared.next(other, CloseSession{session}), kNoSuchSession);
+      }
+    }
+    EXPECT_TRUE(shared.table == before);
+    EXPECT_EQ(shared.run(owner, session, 1), "r");
+    EXPECT_EQ(shared.executed, 1U);
+  }
+}
+
+TEST(SessionOwners, AnIdentityWithTooManySessionsOrCommandsLosesOnlyItsOwnSessions) {
+  SharedTable shared;
+  const SessionId ann = shared.open("ann");
+  const SessionId first = shared.open("eve");
+  for (std::size_t i = 0; i < SessionTable::kMaxSessions; ++i) {
+    shared.open("eve");
+  }
+  EXPECT_EQ(shared.table.sessions(), SessionTable::kMaxSessions + 1);
+  EXPECT_EQ(shared.run("eve", first, 1), kNoSuchSession);
+
+  constexpr std::size_t kFull = SessionTable::kMaxCommandsOfOwner / SessionTable::kMaxUnsettled;
+  for (std::size_t i = 0; i <= kFull; ++i) {
+    const SessionId session = shared.open("eve");
+    for (std::uint64_t sequence = 1; sequence <= SessionTable::kMaxUnsettled; ++sequence) {
+      shared.run("eve", session, sequence);
+    }
+  }
+  EXPECT_EQ(shared.table.sessions(), kFull + 1);
+  EXPECT_EQ(shared.run("ann", ann, 1), "r");
+}
+
+TEST(SessionOwners, AnIdentityLosesItsOldestLargeResultsButNoCommandRunsTwice) {
+  constexpr std::size_t kLarge = SessionTable::kMaxBytesOfOwner / 2 + 1;
+  SharedTable shared;
+  const SessionId ann = shared.open("ann");
+  const SessionId idle = shared.open("");
+  const SessionId busy = shared.open("");
+  shared.run("ann", ann, 1, 1000);
+  shared.run("", idle, 1);
+  shared.run("", idle, 2, kLarge);
+  shared.restart();
+  EXPECT_EQ(shared.run("", busy, 1, kLarge).size(), kLarge);
+  EXPECT_LT(shared.table.encode().size(), SessionTable::kMaxBytesOfOwner);
+  EXPECT_EQ(shared.run("", idle, 2).substr(0, 9), kDropped);
+  EXPECT_EQ(shared.run("", idle, 1), "r");
+  EXPECT_EQ(shared.run("", busy, 1).size(), kLarge);
+  EXPECT_EQ(shared.run("ann", ann, 1).size(), 1000U);
+  EXPECT_EQ(shared.executed, 4U);
+}
+
+TEST(SessionOwners, SessionsWithoutAnOwnerKeepAllTheirResults) {
+  SharedTable shared;
+  const SessionId session = shared.open({});
+  shared.run({}, session, 1, SessionTable::kMaxBytesOfOwner);
+  shared.run({}, session, 2, 1000);
+  EXPECT_EQ(shared.run({}, session, 1).size(), SessionTable::kMaxBytesOfOwner);
+}
+
 // ---- A reference model, which keeps the whole history and searches it for each decision
 
 struct Happened {
@@ -274,6 +378,31 @@ TEST(SessionTableModel, DecidesLikeAModelThatForgetsNothing) {
   }
   EXPECT_GT(ran, 1000U);
   EXPECT_GT(repeated, 300U);
+}
+
+// Ann receives the same answers with and without the commands of Eve, who knows all her sessions.
+// restart() also compares the table's sums for each owner with newly computed ones.
+TEST(SessionTableModel, AnotherIdentityNeverChangesAnAnswer) {
+  for (std::uint64_t seed = 1; seed <= 100; ++seed) {
+    Random random{seed};
+    SharedTable attacked;
+    SharedTable alone;
+    std::vector<std::uint64_t> opened;
+    for (std::uint64_t at = 1; at <= 100; ++at) {
+      const SessionCommand command = random_command(random, at, opened);
+      const std::size_t size = random.below(2 * SessionTable::kMaxSmallResult);
+      if (random.one_in(3)) {
+        attacked.next("eve", command, size);
+        ++alone.last;
+      } else {
+        ASSERT_EQ(attacked.next("ann", command, size), alone.next("ann", command, size))
+            << "seed " << seed << " at " << at;
+      }
+      if (random.one_in(5)) {
+        attacked.restart();
+      }
+    }
+  }
 }
 
 }  // namespace

@@ -36,21 +36,21 @@ std::string run_payload(const Sessions::Run& run, std::string_view payload) {
 
 // Advances the command counter to `now`, so that session lifetimes are measured in microseconds.
 // Each command still increments the counter, so its number is unique.
-std::string Sessions::execute(std::string_view command, Timestamp now, const Run& run) {
+std::string Sessions::execute_for(session::Identity sender, std::string_view command, Timestamp now,
+                                  const Run& run) {
   const auto time = std::max<std::int64_t>(now.time_since_epoch().count(), 0);
   state_->taken = std::max(state_->taken, static_cast<std::uint64_t>(time));
-  return execute(command, run);
-}
-
-std::string Sessions::execute(std::string_view command, const Run& run) {
   ++state_->taken;
   const auto decoded = session::decode_command(command);
   if (!decoded) {
     return encode(session::SessionResult{session::SessionRefused{}});
   }
-  return state_->table.execute(Index{state_->taken}, *decoded, [&run](std::string_view payload) {
-    return run_payload(run, payload);
-  });
+  const auto run_once = [&run](std::string_view payload) { return run_payload(run, payload); };
+  return state_->table.execute(Index{state_->taken}, *decoded, run_once, sender);
+}
+
+std::string Sessions::execute(std::string_view command, const Run& run) {
+  return execute_for(std::nullopt, command, Timestamp{}, run);
 }
 
 // Returns the number of commands, followed by the encoded table.

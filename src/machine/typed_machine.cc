@@ -7,6 +7,7 @@
 #include <stdexcept>
 
 #include "base/result.h"
+#include "base/varint.h"
 #include "quorate/session.h"
 #include "quorate/typed.h"
 #include "runtime/replica/command_timer.h"
@@ -20,6 +21,15 @@ constexpr Duration kMaxTime{std::int64_t{1} << 60U};
 
 static_assert(kTimeOnlyCommand.size() == kTimedHeadBytes &&
               kTimeOnlyCommand.front() == static_cast<char>(TimedKind::kTimeOnly));
+
+// Removes the client's identity from the front of an entry's body, and returns it.
+std::string_view take_sender(std::string_view& body) {
+  const auto size = take_varint(body);
+  if (!size || *size > body.size()) {
+    throw Rejected{"the command is invalid: the name of its client is cut short"};
+  }
+  return std::exchange(body, body.substr(*size)).substr(0, *size);
+}
 
 }  // namespace
 
@@ -68,16 +78,18 @@ Result<void> TypedMachineBase::apply(std::span<const Command> batch, std::string
 std::string TypedMachineBase::execute(std::string_view entry) {
   const auto kind = static_cast<TimedKind>(entry.empty() ? 0 : entry.front());
   if (entry.size() < kTimedHeadBytes || kind < TimedKind::kTimeOnly ||
-      kind > TimedKind::kInSession) {
+      kind > TimedKind::kFromClient) {
     throw Rejected{"this group accepts only typed commands"};
   }
   Duration leader_time{0};
   std::memcpy(&leader_time, entry.data() + 1, sizeof leader_time);
   advance_time(Timestamp{std::clamp(leader_time, Duration{0}, kMaxTime)});
   entry.remove_prefix(kTimedHeadBytes);
-  if (kind == TimedKind::kInSession) {
-    return tables_->sessions.execute(
-        entry, now_, [this](std::string_view command) { return run_or_reject(command); });
+  if (kind == TimedKind::kInSession || kind == TimedKind::kFromClient) {
+    const auto sender =
+        kind == TimedKind::kFromClient ? std::optional{take_sender(entry)} : std::nullopt;
+    return tables_->sessions.execute_for(
+        sender, entry, now_, [this](std::string_view command) { return run_or_reject(command); });
   }
   return kind == TimedKind::kCommand ? run_or_reject(entry) : std::string{};
 }

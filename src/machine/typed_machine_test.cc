@@ -123,6 +123,19 @@ TEST_F(TypedMachineTest, CommandsAndSnapshotsOfFormatOneAreReadable) {
   EXPECT_EQ(apply_bytes("\xa1\x40\x42\x0f\0\0\0\0\0\x01\x00\x31\x0a"s).value(), "\x18");
 }
 
+TEST_F(TypedMachineTest, SessionsWithOwnersAreReadable) {
+  using namespace std::string_literals;
+  const std::string sessions =
+      "\x01\x05\x01\x01\x7f\x01\0\x04"
+      "ann\0"s;
+  ASSERT_TRUE(machine_->load("\x01\0\0\x01\0\0\0\x0c"s + sessions + "\x31\x0a").has_value());
+  const std::string head = "\xa3\0\0\0\0\0\0\0\0\x03"s;
+  const std::string deposit = "\x02\x01\x01\0\0\0\x31\x04"s;
+  EXPECT_EQ(apply_bytes(head + "eve" + deposit).value(), "\x04\x01");
+  EXPECT_EQ(apply_bytes(head + "ann" + deposit).value(), "\x01\x0e");
+  EXPECT_THAT(apply_bytes(head + "an").error().message, HasSubstr("cut short"));
+}
+
 // A later version of Account with a constructor, local data and a new replicated field.
 class ObservedAccount {
  public:

@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/text.h"
+#include "base/varint.h"
 #include "env/notification.h"
 #include "machine/session_codec.h"
 #include "node/member_requests.h"
@@ -19,8 +20,9 @@
 namespace quorate {
 namespace {
 
-// The port closes a connection if more bytes than this wait for the client to read them.
+// While more bytes than this wait for a client to read them, the port sends it no large responses.
 constexpr std::size_t kMaxUnread = std::size_t{64} << 20U;
+constexpr std::size_t kMaxSmallResponse = 1024;
 // An estimate of the memory that a running request needs in addition to its bytes.
 constexpr std::size_t kRequestOverhead = 1024;
 
@@ -52,6 +54,15 @@ Result<std::optional<std::string_view>> typed_command_of(const ClientRequest& re
   return run != nullptr ? std::optional{run->payload} : std::nullopt;
 }
 
+// Returns the entry for a command of a session. The client's identity precedes all bytes that the
+// client has sent, so the client cannot choose it.
+std::string entry_from_client(std::string_view client, std::string_view command) {
+  std::string entry = detail::timed_head(detail::TimedKind::kFromClient);
+  append_varint(entry, client.size());
+  entry.append(client).append(command);
+  return entry;
+}
+
 }  // namespace
 
 // The connection of one client.
@@ -63,16 +74,24 @@ class ClientPort::Caller final : private net::FrameStream::Owner {
     frames_.set_max_body(kMaxClientRequest);
   }
 
-  void respond(const ClientResponse& response) {
+  // Sends a response. Many groups can produce large results faster than the connection carries
+  // them. The client then has to repeat some requests, but keeps its connection.
+  void respond(ClientResponse response) {
     QUORATE_ASSERT(running_ > 0);
     --running_;
     last_active_ = ++port_.activity_;
-    if (frames_.is_open() && frames_.unsent() > kMaxUnread) {
-      close();
-    } else if (frames_.is_open()) {
-      frames_.send_frame(kClientResponseFrame, false, encode_client_message(response));
-      count_buffers();
+    if (!frames_.is_open()) {
+      return;
     }
+    const bool is_behind = frames_.unsent() > kMaxUnread;
+    if (is_behind &&
+        response.outcome.result.size() + response.outcome.detail.size() > kMaxSmallResponse) {
+      response.outcome = unknown("the client has not read its earlier results yet");
+    }
+    const std::string body = encode_client_message(response);
+    sent_while_behind_ = is_behind ? sent_while_behind_ + net::kFrameHead + body.size() : 0;
+    frames_.send_frame(kClientResponseFrame, false, body);
+    count_buffers();
   }
   // Returns the value that ClientPort::activity_ had when this connection was last active, or
   // UINT64_MAX while a request is running. The lower the value, the longer the idle time.
@@ -97,7 +116,7 @@ class ClientPort::Caller final : private net::FrameStream::Owner {
   void line_corrupt(const Error& /*why*/) override { close(); }
   void line_received(net::Frame frame) override {
     const auto request = decode_client_message<ClientRequest>(frame, kClientRequestFrame);
-    if (!request || ++running_ > 2 * kMaxClientRequests) {
+    if (!request) {
       close();
       return;
     }
@@ -106,7 +125,7 @@ class ClientPort::Caller final : private net::FrameStream::Owner {
     }
     is_new_ = false;
     deadline_ = kNever;
-    port_.serve(id_, name_, request.value());
+    port_.serve(id_, name_, request.value(), ++running_);
   }
   void line_consumed() override {
     if (frames_.reserved() > 0 && deadline_ == kNever) {
@@ -114,12 +133,12 @@ class ClientPort::Caller final : private net::FrameStream::Owner {
     }
     count_buffers();
   }
-  // Updates the port's sum of all buffers, which may close this connection or others. Responses
-  // count only up to kMaxUnread, so that a single result of any size can be sent.
+  // Updates the port's sum of all buffers, which may close this connection or others. The response
+  // that exceeds kMaxUnread counts only up to it, so a result can have any size.
   void count_buffers() {
     QUORATE_ASSERT(port_.buffered_bytes_ >= buffered_);
     port_.buffered_bytes_ -= buffered_;
-    buffered_ = frames_.reserved() + std::min(frames_.unsent(), kMaxUnread);
+    buffered_ = frames_.reserved() + std::min(frames_.unsent(), kMaxUnread + sent_while_behind_);
     port_.buffered_bytes_ += buffered_;
     port_.limit_buffers();
   }
@@ -132,6 +151,7 @@ class ClientPort::Caller final : private net::FrameStream::Owner {
   bool is_new_ = true;
   std::string name_;  // ClientCall::client
   std::size_t buffered_ = 0;
+  std::size_t sent_while_behind_ = 0;  // bytes, since the unread ones have exceeded kMaxUnread
   // When the current request must be complete, or kNever between two requests.
   Instant deadline_ = port_.env_.now() + port_.limits_.receive_timeout;
 };
@@ -263,11 +283,14 @@ void ClientPort::work() {
   }
   std::vector<AddressedResponse> responses;
   responses_.take(responses);
-  for (const auto& [caller, response, cost] : responses) {
+  for (auto& [caller, response, cost, waiter] : responses) {
     QUORATE_ASSERT(running_bytes_ >= cost);
     running_bytes_ -= cost;
+    if (waiter) {
+      waits_.end(*waiter);
+    }
     if (const auto found = callers_.find(caller); found != callers_.end()) {
-      found->second->respond(response);
+      found->second->respond(std::move(response));
     }
   }
   close_late_callers();
@@ -318,6 +341,10 @@ std::optional<Outcome> ClientPort::check_command(std::string_view client,
       refusal =
           refused(Refusal::kForbidden,
                   std::string{decoded.name} + " is internal: only timers and members can send it");
+    } else if (decoded.is_query && request.kind == ClientRequestKind::kCommand) {
+      refusal = refused(Refusal::kInvalid, std::string{decoded.name} +
+                                               " is a query, but was sent as a command; compile "
+                                               "the client with the commands of the nodes");
     } else if (decoded.needed_version > min_version) {
       refusal = refused(Refusal::kInvalid, "the client does not declare the version that " +
                                                std::string{decoded.name} +
@@ -342,16 +369,20 @@ std::optional<Outcome> ClientPort::check_command(std::string_view client,
   return refusal;
 }
 
-void ClientPort::serve(std::uint64_t caller, std::string_view client,
-                       const ClientRequest& request) {
+// Starts a request. `running` is the number of running requests of its connection, including it.
+void ClientPort::serve(std::uint64_t caller, std::string_view client, const ClientRequest& request,
+                       std::uint64_t running) {
+  const bool is_wait = request.kind == ClientRequestKind::kQuery && request.known != 0;
+  const auto waiter = is_wait ? waits_.begin(client, request.group) : std::nullopt;
   const std::size_t cost = kRequestOverhead + request.bytes.size();
-  const auto respond = [this, caller, cost, number = request.number](Outcome outcome) {
+  const auto respond = [this, caller, cost, waiter, number = request.number](Outcome outcome) {
     const std::size_t result_size = outcome.result.size();
     running_bytes_ += result_size;
-    responses_.put({caller, {number, node_.id(), std::move(outcome)}, cost + result_size}, *actor_);
+    responses_.put({caller, {number, node_.id(), std::move(outcome)}, cost + result_size, waiter},
+                   *actor_);
   };
   running_bytes_ += cost;
-  if (running_bytes_ > limits_.running_bytes) {
+  if (running_bytes_ > limits_.running_bytes || running > 2 * kMaxRequestsOfConnection) {
     respond(port_is_busy());
     return;
   }
@@ -374,15 +405,16 @@ void ClientPort::serve(std::uint64_t caller, std::string_view client,
   }
   const auto route = request.may_forward ? RequestRoute::kThroughLeader : RequestRoute::kThisMember;
   if (request.kind == ClientRequestKind::kCommand) {
-    const std::string command = detail::timed_head(detail::TimedKind::kInSession) += request.bytes;
-    node_.propose(request.group, command, route, true, {.min_version = min_version}, respond);
+    node_.propose(request.group, entry_from_client(client, request.bytes), route, true,
+                  {.min_version = min_version}, respond);
     return;
   }
-  serve_query(request, route, respond);
+  serve_query(request, route, waiter.has_value(), respond);
 }
 
-// Runs a query as a linearizable read. If the client knows the result, waits for another one.
-void ClientPort::serve_query(const ClientRequest& request, RequestRoute route,
+// Runs a query as a linearizable read. If the client knows the result, waits for another one,
+// or answers that there is none yet.
+void ClientPort::serve_query(const ClientRequest& request, RequestRoute route, bool may_wait,
                              const Done& respond) {
   auto respond_if_new = [this, respond, query = std::string{request.bytes}, known = request.known](
                             const Outcome& read, const StateMachine* machine) {
@@ -393,9 +425,13 @@ void ClientPort::serve_query(const ClientRequest& request, RequestRoute route,
     respond(std::move(outcome));
     return true;
   };
-  auto on_read = [this, respond, respond_if_new = std::move(respond_if_new), group = request.group](
-                     const Outcome& first, const StateMachine* first_machine) {
+  auto on_read = [this, respond, may_wait, respond_if_new = std::move(respond_if_new),
+                  group = request.group](const Outcome& first, const StateMachine* first_machine) {
     if (respond_if_new(first, first_machine)) {
+      return;
+    }
+    if (!may_wait) {
+      respond(done_at(first.position));
       return;
     }
     node_.read_until(group, {.deadline = kMaxWaitAtPort, .min_index = first.position.index.next()},

@@ -7,11 +7,13 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "env/env.h"
 #include "env/mailbox.h"
 #include "node/client_protocol.h"
+#include "node/wait_counts.h"
 #include "quorate/options.h"
 #include "runtime/common/request_outcome.h"
 
@@ -51,7 +53,8 @@ class ClientPort {
   struct AddressedResponse {
     std::uint64_t caller = 0;
     ClientResponse response;
-    std::size_t cost = 0;  // its share of running_bytes_
+    std::size_t cost = 0;                      // its share of running_bytes_
+    std::optional<WaitCounts::Waiter> waiter;  // set if the request counts in waits_
   };
 
   ClientPort(env::Env& env, NodeImplementation& node, const NodeOptions& options,
@@ -66,8 +69,10 @@ class ClientPort {
   [[nodiscard]] std::optional<Outcome> check_command(std::string_view client,
                                                      const ClientRequest& request,
                                                      std::uint32_t& min_version) const;
-  void serve(std::uint64_t caller, std::string_view client, const ClientRequest& request);
-  void serve_query(const ClientRequest& request, RequestRoute route, const Done& respond);
+  void serve(std::uint64_t caller, std::string_view client, const ClientRequest& request,
+             std::uint64_t running);
+  void serve_query(const ClientRequest& request, RequestRoute route, bool may_wait,
+                   const Done& respond);
   [[nodiscard]] Outcome run_query(std::string_view query, const Outcome& read,
                                   const StateMachine* machine) const;
 
@@ -85,6 +90,7 @@ class ClientPort {
   std::atomic<std::size_t> running_bytes_ = 0;
   Instant next_deadline_check_ = Instant::min();
   std::map<std::uint64_t, std::unique_ptr<Caller>> callers_;
+  WaitCounts waits_;
   std::uint64_t activity_ = 0;         // counts the accepted connections and the responses
   std::vector<std::uint64_t> closed_;  // callers that the next turn destroys
   env::Mailbox<AddressedResponse> responses_;

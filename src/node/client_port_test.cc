@@ -2,70 +2,17 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
-#include <netinet/in.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include "env/posix/env.h"
 #include "node/node_implementation.h"
 #include "quorate/session.h"
+#include "tests/support/raw_client.h"
 #include "tests/support/typed_fixture.h"
 
 namespace quorate::testing {
 namespace {
 
 using ::testing::HasSubstr;
-
-std::string request_frame(const std::string& bytes = {}) {
-  const std::string body = encode_client_message(
-      ClientRequest{1, kFirstGroup, ClientRequestKind::kCommand, true, bytes});
-  const auto head = net::frame_head(kClientRequestFrame, false, body);
-  return std::string{head.data(), head.size()} + body;
-}
-
-// A connection to a client port on which a test can send any bytes.
-class RawClient {
- public:
-  explicit RawClient(const std::string& address) {
-    const sockaddr_in port{
-        AF_INET, htons(env::Address::parse(address)->port), {htonl(INADDR_LOOPBACK)}, {}};
-    const timeval timeout{30, 0};  // only a failing test waits this long
-    ::setsockopt(socket_, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
-    EXPECT_EQ(::connect(socket_, reinterpret_cast<const sockaddr*>(&port), sizeof port), 0);
-  }
-  RawClient(const RawClient&) = delete;
-  RawClient& operator=(const RawClient&) = delete;
-  ~RawClient() { ::close(socket_); }
-
-  void send(const std::string& bytes) const {
-    ::send(socket_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
-  }
-  // Sends the bytes, and returns the next response, or nullopt if the connection has ended.
-  [[nodiscard]] std::optional<Outcome> call(const std::string& bytes) const {
-    send(bytes);
-    net::FrameReader reader{kMaxClientRequest};
-    net::Frame frame;
-    for (char byte = 0; ::recv(socket_, &byte, 1, 0) == 1;) {
-      std::string_view input{&byte, 1};
-      if (reader.next(input, frame) == net::FrameReader::FoundFrame::kFrame) {
-        return decode_client_message<ClientResponse>(frame, kClientResponseFrame)->outcome;
-      }
-    }
-    return std::nullopt;
-  }
-  // Discards all responses, and returns whether the port then closes the connection.
-  [[nodiscard]] bool wait_for_close() const {
-    char byte = 0;
-    ssize_t received = 1;
-    while (received > 0) {
-      received = ::recv(socket_, &byte, 1, 0);
-    }
-    return received == 0 || errno == ECONNRESET;
-  }
-
- private:
-  const int socket_ = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-};
 
 class ClientPortTest : public TypedApiTest {
  protected:
@@ -148,6 +95,96 @@ TEST_F(ClientPortTest, SilentConnectionsDoNotPushOutAClient) {
   // Without a silent connection, the client that has been idle for the longest time is replaced.
   EXPECT_TRUE(RawClient{address_}.call(request_frame()));
   EXPECT_TRUE(next.wait_for_close());
+}
+
+TEST(WaitCounts, EachIdentityHasItsOwnLimitsForOneGroupAndForAll) {
+  WaitCounts counts;
+  std::size_t admitted = 0;
+  for (std::uint64_t group = 1; group <= 12; ++group) {
+    for (std::size_t i = 0; i <= WaitCounts::kMaxInGroup; ++i) {
+      admitted += counts.begin("eve", GroupId{group}).has_value() ? 1U : 0U;
+    }
+    EXPECT_EQ(admitted, std::min(group * WaitCounts::kMaxInGroup, WaitCounts::kMaxInAllGroups));
+  }
+  EXPECT_TRUE(counts.begin("ann", kFirstGroup));
+  counts.end({"eve", kFirstGroup});
+  EXPECT_TRUE(counts.begin("eve", kFirstGroup));
+}
+
+struct Fetch {
+  std::size_t size = 0;
+};
+struct Touch {};
+struct Blobs {
+  using Commands = quorate::Commands<Fetch, Touch>;
+  [[nodiscard]] std::string apply(Fetch fetch) const { return std::string(fetch.size, 'x'); }
+  void apply(Touch /*command*/) { ++touches; }
+  int touches = 0;
+};
+
+class ServingPortTest : public TypedApiTest {
+ protected:
+  ServingPortTest() {
+    members_ = {new_member(1)};
+    client_ports_ = {new_member(1).address};
+    blobs_ = quorate::open<Blobs>(account_options(0)).value();
+    EXPECT_TRUE(blobs_->propose(Touch{}).get());
+  }
+  static std::string fetch(std::size_t size) {
+    return encode_command<Blobs>(Fetch{size}).substr(detail::kTimedHeadBytes);
+  }
+
+  std::optional<Replicated<Blobs>> blobs_;
+};
+
+TEST_F(ServingPortTest, AQueryCannotBeSentAsACommand) {
+  const RawClient client{client_ports_[0]};
+  auto session =
+      Session::from_result(client.call(request_frame(Session::open_command(1000)))->result);
+  const Outcome outcome = client.call(request_frame(session->command(fetch(1)).bytes)).value();
+  EXPECT_THAT(outcome.detail, HasSubstr("Fetch is a query"));
+}
+
+TEST_F(ServingPortTest, QueriesAboveTheLimitForWaitsAreAnsweredAfterOneRead) {
+  // No read can end while the group is paused, so all waits are at the port at the same time.
+  const Group& group = blobs_->group();
+  ASSERT_TRUE(group.pause().get().done());
+  const Index last = group.status().get()->last;
+  auto touched = blobs_->propose(Touch{});
+  wait_until([&] { return group.status().get()->committed > last; });
+  const RawClient client{client_ports_[0]};
+  const std::uint64_t known = digest_of_result(detail::encoding_of(std::string{}));
+  constexpr std::size_t kWaits = 3 * WaitCounts::kMaxInGroup;
+  for (std::size_t i = 0; i < kWaits; ++i) {
+    client.send(request_frame({1, kFirstGroup, ClientRequestKind::kQuery, true, fetch(0), known}));
+  }
+  ASSERT_EQ(client.call(request_frame()).value().why, Refusal::kInvalid);
+  ASSERT_TRUE(group.resume().get().done());
+  std::size_t waited = 0;  // the answer to a wait that has timed out has no position
+  for (std::size_t i = 0; i < kWaits; ++i) {
+    const Outcome outcome = client.receive().value();
+    ASSERT_TRUE(outcome.done() && outcome.result.empty()) << describe(outcome);
+    waited += outcome.position.index == Index{} ? 1U : 0U;
+  }
+  EXPECT_EQ(waited, WaitCounts::kMaxInGroup);
+}
+
+TEST_F(ServingPortTest, ABurstOfLargeResultsDoesNotCloseTheConnection) {
+  const RawClient client{client_ports_[0]};
+  const std::string query =
+      request_frame({1, kFirstGroup, ClientRequestKind::kQuery, true, fetch(10'000'000)});
+  std::string burst;
+  for (int i = 0; i < 12; ++i) {
+    burst += query;
+  }
+  client.send(burst);
+  ASSERT_TRUE(blobs_->propose(Touch{}).get());
+  for (int i = 0; i < 12; ++i) {
+    const auto outcome = client.receive();
+    ASSERT_TRUE(outcome);
+    EXPECT_TRUE(outcome->done() || outcome->fate == Fate::kUnknown) << describe(*outcome);
+  }
+  EXPECT_TRUE(client.call(query).value().done());
 }
 
 }  // namespace

@@ -23,9 +23,12 @@ inline constexpr const char* kClientProtocol = "quorate-client";
 inline constexpr auto kClientRequestFrame = static_cast<net::FrameType>(32);
 inline constexpr auto kClientResponseFrame = static_cast<net::FrameType>(33);
 inline constexpr std::size_t kMaxClientRequest = kMaxCommandBytes + 1024;
-// A client keeps at most this many requests unanswered on its connection. The limit is lower than
-// the number of results that a session can keep.
+// A client keeps at most this many requests of one group unanswered on a connection. The limit is
+// lower than the number of results that a session can keep.
 inline constexpr std::uint64_t kMaxClientRequests = 1000;
+// If a connection has this many unanswered requests, a client sends only one at a time for each
+// group. The port accepts twice as many.
+inline constexpr std::uint64_t kMaxRequestsOfConnection = 10'000;
 // The group ends a session that has sent no command for this time. The port refuses longer ones.
 inline constexpr Duration kSessionLifetime = std::chrono::minutes{10};
 // The port answers a waiting query after this time at the latest, so that the client can tell an
@@ -52,7 +55,8 @@ struct ClientRequest {
   // A command of a session (session_codec.h), a query, or a MembersRequest (member_requests.h).
   std::string_view bytes;
   // If this is not 0, a query waits until its result has another digest. If this does not happen
-  // within kMaxWaitAtPort, the outcome is done, but has no result.
+  // within kMaxWaitAtPort, the outcome is done, but has no result. The port gives this answer at
+  // once if the client has too many waits. The client then pauses for the rest of this time.
   std::uint64_t known = 0;
 };
 void layout(auto& io, Is<ClientRequest> auto& v) {

@@ -35,7 +35,12 @@ struct TimerId;
 namespace detail {
 
 // The first byte of a command with a timestamp. The next eight bytes are the leader's time.
-enum class TimedKind : std::uint8_t { kTimeOnly = 0xa0, kCommand = 0xa1, kInSession = 0xa2 };
+enum class TimedKind : std::uint8_t {
+  kTimeOnly = 0xa0,
+  kCommand = 0xa1,
+  kInSession = 0xa2,  // only in old logs: a command of a session without an owner
+  kFromClient = 0xa3,
+};
 inline constexpr std::size_t kTimedHeadBytes = 9;
 // The maximum depth of nested structs in a command.
 inline constexpr std::size_t kMaxCommandDepth = 200;
@@ -57,6 +62,7 @@ struct DecodedCommand {
   std::string_view name;
   std::uint32_t needed_version;
   bool is_internal;
+  bool is_query;
 };
 // What the client port needs to check commands without access to the state machine.
 struct CommandCheck {
@@ -437,7 +443,7 @@ class TypedMachine final : public TypedMachineBase {
     const auto decode = [](std::string_view bytes, const CommandCheck::Inspect& inspect) {
       const auto use = [&]<class Command>(const Command& command) {
         inspect({&command, &typeid(Command), type_name<Command>(), version_needed_by(command),
-                 is_internal<Command>()});
+                 is_internal<Command>(), IsQuery<Machine, Command>});
       };
       take_command<Machine>(bytes, use, kMaxCommandMemory);
     };
