@@ -1,8 +1,9 @@
-// Client: sends typed commands (typed.h) from any machine to a group. Each node of the group needs
+// Client: sends typed commands (typed.h) from any machine to groups. Each node of a group needs
 // a client port (NodeOptions::client_address).
 //
 //     quorate::Client<Counter> counter{{"10.0.0.1:5001", "10.0.0.2:5001", "10.0.0.3:5001"}};
 //     quorate::Response<std::int64_t> total = counter.call(Add{5}).get();
+//     counter.group(quorate::GroupId{7}).call(Add{1});  // the same connections, another group
 //
 // The client finds the leader, and repeats each command until it has the result or the deadline has
 // passed. A session (session.h) ensures that the group executes the command at most once. Commands
@@ -23,7 +24,7 @@ namespace quorate {
 
 // The options of a Client.
 struct ClientSettings {
-  GroupId group = kFirstGroup;
+  GroupId group = kFirstGroup;  // Client::group() returns clients of other groups
   // The time after which a call ends, unless its RequestOptions contain another deadline.
   std::chrono::milliseconds deadline{10'000};
   // The certificate of this client, and the CA of the nodes (NodeOptions::client_tls).
@@ -39,6 +40,9 @@ enum class ClientRequestKind : std::uint8_t { kCommand, kQuery, kMembers };
 class QUORATE_API ClientBase {
  public:
   ClientBase(const std::vector<std::string>& addresses, const ClientSettings& settings);
+  // Shares the connections and the thread of `other`.
+  ClientBase(const ClientBase& other, GroupId group)
+      : connector_(other.connector_), group_(group) {}
 
   // Sends an encoded request. `done` receives the encoded result in Outcome::result.
   void send(std::string request, ClientRequestKind kind, const RequestOptions& options,
@@ -50,12 +54,14 @@ class QUORATE_API ClientBase {
  private:
   class Connector;
   std::shared_ptr<Connector> connector_;
+  GroupId group_;
 };
 
 }  // namespace detail
 
 // A client of the state machine `Machine`. It can be copied, and used by any thread. When the last
-// copy is destroyed, the pending calls end as if their deadline had passed.
+// copy and the last result of group() are destroyed, the pending calls end as if their deadline had
+// passed.
 template <class Machine>
 class Client {
  public:
@@ -64,6 +70,15 @@ class Client {
   // reason.
   explicit Client(const std::vector<std::string>& addresses, const ClientSettings& settings = {})
       : base_(addresses, settings) {}
+
+  // Returns a client of another group, whose state machine is `Other`. It shares the settings, the
+  // connections and the thread of this client, and is as cheap as a copy. The addresses must
+  // include a member of that group. A group without a leader does not delay the calls to other
+  // groups.
+  template <class Other = Machine>
+  [[nodiscard]] Client<Other> group(GroupId id) const {
+    return Client<Other>{base_, id};
+  }
 
   // Sends a command or a query. If the Response has no value, Outcome::fate states whether the
   // command may have taken effect. Of the options, only `deadline` and `cancel` apply.
@@ -114,6 +129,10 @@ class Client {
   }
 
  private:
+  template <class Other>
+  friend class Client;
+  Client(const detail::ClientBase& base, GroupId group) : base_(base, group) {}
+
   detail::ClientBase base_;
 };
 

@@ -9,10 +9,13 @@
 #include <array>
 #include <fstream>
 #include <set>
+#include <sstream>
 
 #include "env/address.h"
 #include "env/tls/certificates.h"
+#include "machine/session_codec.h"
 #include "node/member_requests.h"
+#include "tests/support/raw_client.h"
 #include "tests/support/typed_fixture.h"
 
 namespace quorate::testing {
@@ -200,6 +203,59 @@ TEST_F(RemoteClientTest, APortWithTlsAcceptsOnlyClientsWithACertificate) {
   EXPECT_THAT(quorate::open<Account>(unprotected).error().message, HasSubstr("client_tls: empty"));
 }
 
+// Eve knows every byte that Ann has sent. Her node has no TLS, so that the test can send any bytes.
+TEST_F(RemoteClientTest, AnotherClientCannotUseOrCloseASession) {
+  const TlsFiles files = certificate_of("node");
+  begin_accounts([&](NodeOptions& options, std::size_t i) {
+    options.client_tls = i == 0 ? files : TlsFiles{};
+  });
+  const Client<Account> ann{{client_ports_[0]}, {.deadline = 5min, .tls = certificate_of("ann")}};
+  const Index index = ann.call(Deposit{5}).get().outcome.position.index;
+  wait_until([&] { return status(1).committed >= index; });
+  const std::string body =
+      account(1).group().read_log(index).get()->at(0).bytes.substr(detail::kTimedHeadBytes);
+  ASSERT_EQ(body.substr(0, 4),
+            "\x03"
+            "ann");
+  const std::string command = body.substr(4);
+  auto next = std::get<session::RunInSession>(session::decode_command(command).value());
+  ++next.sequence;
+
+  const RawClient eve{client_ports_[1]};
+  const auto send = [&](const std::string& bytes) {
+    Outcome outcome;
+    while (!outcome.done() && outcome.why != Refusal::kInvalid) {  // an election can interfere
+      outcome = eve.call(request_frame(bytes)).value();
+    }
+    return outcome;
+  };
+  for (const std::string& bytes :
+       {command, session::encode(next), session::encode(session::CloseSession{next.session})}) {
+    EXPECT_EQ(send(bytes).result,
+              session::encode(session::SessionRefused{session::SessionRefusal::kNoSession}));
+  }
+  EXPECT_EQ(send(body).why, Refusal::kInvalid);
+  EXPECT_EQ(*ann.call(Deposit{5}).get(), 10);
+}
+
+TEST_F(RemoteClientTest, WaitsAboveTheLimitOfAnIdentityStillSeeAChange) {
+  const auto node = quorate::open<Account>(single_node()).value();
+  std::vector<Client<Account>> clients;
+  std::vector<Future<Response<std::int64_t>>> waits;
+  for (int i = 0; i < 2; ++i) {
+    const auto& client = clients.emplace_back(client_ports_, kPatient);
+    ASSERT_TRUE(client.call(GetBalance{}).get());
+    for (int j = 0; j < 700; ++j) {
+      waits.push_back(client.wait_for_change(GetBalance{}, 0));
+    }
+    ASSERT_TRUE(client.call(GetBalance{}).get());
+  }
+  ASSERT_TRUE(node.propose(Deposit{3}).get());
+  for (auto& wait : waits) {
+    ASSERT_EQ(wait.get().value, 3);
+  }
+}
+
 enum class SeatProblem : std::uint8_t { kTaken, kFree };
 struct HoldSeat {
   std::string user;
@@ -311,6 +367,132 @@ TEST_F(RemoteClientTest, AProgramAuthorizesRequestsByTheCertificate) {
   EXPECT_EQ(send_members_request(group, {MembersAction::kList, {}}).why, Refusal::kForbidden);
   group.tls = certificate_of("admin");
   EXPECT_TRUE(send_members_request(group, {MembersAction::kList, {}}).done());
+}
+
+// ---- Many groups
+
+// Three nodes, which share the first group. The group kSeatGroup has another state machine.
+class ManyGroupsClientTest : public TypedApiTest {
+ protected:
+  static constexpr GroupId kSeatGroup{1000};
+
+  ManyGroupsClientTest() {
+    for (std::size_t i = 0; i < 3; ++i) {
+      members_.push_back(new_member(i + 1));
+      client_ports_.push_back(new_member(0).address);
+    }
+    const auto machines = [](GroupId group) {
+      return group == kSeatGroup ? typed_machine<Seat>() : typed_machine<Account>();
+    };
+    for (std::size_t i = 0; i < 3; ++i) {
+      nodes_.emplace(members_[i].id, Node::open(account_options(i), machines).value());
+    }
+  }
+
+  // Creates a group whose only member is this node.
+  Future<Outcome> create(GroupId group, std::uint64_t id) {
+    return node(id).create(group, {members_[id - 1]});
+  }
+  // Returns the number of established connections to the client ports.
+  [[nodiscard]] std::size_t connections() const {
+    std::set<std::string> found;  // a line can appear twice while the table changes
+    std::ifstream table{"/proc/net/tcp"};
+    for (std::string line; std::getline(table, line);) {
+      std::array<std::string, 4> field;  // number, local address, remote address, state
+      std::istringstream{line} >> field[0] >> field[1] >> field[2] >> field[3];
+      const auto is_target = [&](const std::string& port) {
+        return std::stoi(field[2].substr(9), nullptr, 16) == env::Address::parse(port)->port;
+      };
+      if (field[3] == "01" && std::ranges::any_of(client_ports_, is_target)) {
+        found.insert(field[1] + field[2]);
+      }
+    }
+    return found.size();
+  }
+  static std::ptrdiff_t threads() {
+    return std::distance(std::filesystem::directory_iterator{"/proc/self/task"}, {});
+  }
+};
+
+TEST_F(ManyGroupsClientTest, HundredsOfGroupsShareOneThreadAndOneConnectionToEachNode) {
+  constexpr std::int64_t kGroups = 300;
+  std::vector<Future<Outcome>> created;
+  created.push_back(create(kSeatGroup, 3));
+  for (std::uint64_t id = 2; id <= kGroups; ++id) {
+    created.push_back(create(GroupId{id}, id % 3 + 1));
+  }
+  for (auto& each : created) {
+    ASSERT_TRUE(each.get().done());
+  }
+  const std::ptrdiff_t threads_before = threads();
+  const Client<Account> client{client_ports_, kPatient};
+  std::vector<Future<Response<std::int64_t>>> waits;
+  std::vector<Future<Response<std::int64_t>>> calls;
+  for (std::int64_t id = 1; id <= kGroups; ++id) {
+    const Client<Account> shard = client.group(GroupId{static_cast<std::uint64_t>(id)});
+    waits.push_back(shard.wait_for_change(GetBalance{}, 0));
+    calls.push_back(shard.call(Deposit{id}));
+  }
+  for (std::size_t i = 0; i < calls.size(); ++i) {
+    ASSERT_EQ(calls[i].get().value, static_cast<std::int64_t>(i + 1));
+    ASSERT_EQ(waits[i].get().value, static_cast<std::int64_t>(i + 1));
+  }
+  const Client<Seat> seat = client.group<Seat>(kSeatGroup);
+  ASSERT_TRUE(seat.call(HoldSeat{"ann"}).get());
+  EXPECT_EQ(*seat.call(GetHolder{}).get(), "ann");
+  EXPECT_THAT(connections(), ::testing::AllOf(::testing::Ge(1U), ::testing::Le(3U)));
+  EXPECT_LT(threads() - threads_before, kGroups / 10) << "the nodes may start a few helpers";
+}
+
+TEST_F(ManyGroupsClientTest, GroupsThatCannotAnswerDoNotBlockTheOthers) {
+  const Client<Account> client{client_ports_, kPatient};
+  constexpr GroupId kLeaderless{50};
+  ASSERT_TRUE(node(1).create(kLeaderless, members_).get().done());
+  auto leaderless = client.group(kLeaderless).call(Deposit{1});
+  // The paused groups together have more requests than their connection takes.
+  constexpr std::uint64_t kLastPaused = 2 + kMaxRequestsOfConnection / kMaxClientRequests;
+  for (GroupId id{2}; id.value() <= kLastPaused; id = GroupId{id.value() + 1}) {
+    ASSERT_TRUE(create(id, 1).get().done());
+    ASSERT_TRUE(client.group(id).call(Deposit{0}).get());
+    ASSERT_TRUE(node(1).group(id).pause().get().done());
+  }
+  std::vector<Future<Response<std::int64_t>>> stuck;
+  for (std::uint64_t id = 2; id <= kLastPaused; ++id) {
+    for (std::uint64_t i = 0; i < kMaxClientRequests; ++i) {
+      stuck.push_back(client.group(GroupId{id}).call(Deposit{1}));
+    }
+  }
+  constexpr GroupId kHealthy{60};
+  ASSERT_TRUE(create(kHealthy, 1).get().done());
+  for (std::int64_t balance = 1; balance <= 20; ++balance) {
+    ASSERT_EQ(client.group(kHealthy).call(Deposit{1}).get().value, balance);
+  }
+
+  ASSERT_TRUE(node(2).create(kLeaderless, members_).get().done());
+  EXPECT_EQ(leaderless.get().value, 1);
+  for (std::uint64_t id = 2; id <= kLastPaused; ++id) {
+    ASSERT_TRUE(node(1).group(GroupId{id}).resume().get().done());
+  }
+  for (auto& call : stuck) {
+    ASSERT_TRUE(call.get());
+  }
+  EXPECT_EQ(*client.group(GroupId{2}).call(GetBalance{}).get(), kMaxClientRequests);
+}
+
+TEST_F(ManyGroupsClientTest, AClientFollowsAGroupThatMovesToAnotherNode) {
+  constexpr GroupId kShard{2};
+  ASSERT_TRUE(create(kShard, 1).get().done());
+  const auto shard = Client<Account>{client_ports_, kPatient}.group(kShard);
+  ASSERT_EQ(shard.call(Deposit{1}).get().value, 1);
+  auto wait = shard.wait_for_change(GetBalance{}, 1);
+  ASSERT_TRUE(node(3).join(kShard).get().done());
+  wait_until([&] {
+    node(1).group(kShard).change({{members_[2]}, {}}).wait();
+    const GroupStatus moved = node(3).group(kShard).status().get().value();
+    return moved.role == Role::kLeader && moved.members.size() == 1;
+  });
+  EXPECT_EQ(shard.call(Deposit{1}).get().value, 2);
+  EXPECT_EQ(wait.get().value, 2);
 }
 
 }  // namespace

@@ -276,6 +276,8 @@ void sends_requests() {
   const auto counter = open<Counter>(options).value();
 #include "requests-5.inc"
   expect(*sum == 5);
+#include "requests-6.inc"
+  expect(!shard.call(Add{1}, {.deadline = 10ms}).get());  // the node has no such group
 #include "requests-1.inc"
   expect(*total == 6 && *standard.get() == 11);
   std::promise<std::function<void()>> task;
