@@ -67,7 +67,7 @@ function(quorate_testing_library)
 
   add_library(quorate_conformance_module MODULE
     $<TARGET_OBJECTS:quorate_conformance> $<TARGET_OBJECTS:quorate_library_extras>)
-  target_link_libraries(quorate_conformance_module PRIVATE quorate_static)
+  target_link_libraries(quorate_conformance_module PRIVATE quorate_static ${CMAKE_DL_LIBS})
   set_target_properties(quorate_conformance_module PROPERTIES OUTPUT_NAME quorate_conformance
     LINKER_LANGUAGE CXX LIBRARY_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
 

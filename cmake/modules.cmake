@@ -141,7 +141,7 @@ function(quorate_benchmarks)
     return()
   endif()
   get_property(modules GLOBAL PROPERTY QUORATE_MODULES)
-  list(REMOVE_ITEM modules quorate_testing)  # it replaces the clocks
+  list(REMOVE_ITEM modules quorate_conformance quorate_testing)  # they replace functions of the C library
   foreach(source IN LISTS sources)
     cmake_path(GET source STEM stem)
     add_executable(bench_${stem} "${source}")

@@ -39,13 +39,17 @@ set_source_files_properties(env/sim/fiber.cc PROPERTIES
   COMPILE_OPTIONS "-U_FORTIFY_SOURCE;-fcf-protection=none" SKIP_UNITY_BUILD_INCLUSION ON)
 quorate_module(diagnosis FOLDERS diagnosis DEPS base)
 quorate_embed(diagnosis timeline_page timeline.html)
-quorate_module(conformance FOLDERS conformance THREADS DEPS library_extras library env_posix env base)
+quorate_module(conformance
+  FOLDERS conformance
+  THREADS
+  DEPS library_extras library env_posix env base
+  LINK ${CMAKE_DL_LIBS})
 quorate_module(testing
   FOLDERS testing
   DEPS diagnosis sim_env library runtime raft wire env base
   LINK ${CMAKE_DL_LIBS})
-# This file replaces functions of the C library. A program that uses only these must not link the whole simulator.
-set_source_files_properties(testing/false_clock.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+# These files replace functions of the C library. A program that uses only these must not link the whole module.
+set_source_files_properties(conformance/file_calls.cc testing/false_clock.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 if(NOT QUORATE_FUZZ)
   quorate_testing_library(sim_env diagnosis conformance testing)
 endif()

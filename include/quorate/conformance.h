@@ -29,9 +29,9 @@ QUORATE_API std::string describe(const Failure& failure);
 
 // A state machine, and the input for its tests.
 struct MachineUnderTest {
-  // Creates a state machine, which may keep its files in `folder`. The folder exists. To simulate a
-  // restart, the suite destroys the state machine and calls this function again with the same
-  // folder.
+  // Creates a state machine, which must keep all its files in `folder` or in its subfolders. The
+  // folder exists. To simulate a restart, the suite destroys the state machine and calls this
+  // function again with the same folder. So the destructor must close all files.
   std::function<std::unique_ptr<StateMachine>(const std::string& folder)> make;
   // At least four commands, in an order in which a client could send them.
   std::vector<std::string> commands;
@@ -59,6 +59,19 @@ struct MachineUnderTest {
 //                                 returns
 //   flush-keeps-the-state         flush() makes the whole state survive a restart
 //   does-not-throw                no function throws or returns an error
+//
+// If these checks pass, and the state is on disk, the suite then simulates a `kill -9` at many
+// points: between the calls of the state machine, and wherever one of them writes, syncs, renames
+// or removes a file. It copies the folder at each point, and later opens each copy.
+//
+//   opens-after-a-crash           open() succeeds, even after another crash during the recovery
+//   position-is-atomic            the state is the one at the position that open() returns
+//   persisted-survives-a-crash    open() returns at least the position that persisted() has
+//   returned flush-survives-a-crash        open() returns at least the position of the last flush()
+//
+// The suite does not simulate a power failure, so it cannot find a missing fsync(). It compares
+// states only by hash() and by the results of commands. docs/library/conformance.md lists all
+// limits.
 [[nodiscard]] QUORATE_API std::vector<Failure> check_state_machine(const MachineUnderTest& tested);
 
 }  // namespace quorate::conformance

@@ -515,9 +515,9 @@ typedef void (*quorate_failure)(void* context, const char* check, const char* se
 
 // Tests a state machine, as conformance::check_state_machine() does. Link with quorate::testing.
 // `commands` are at least four commands of every kind, in an order that makes sense. Only their
-// `bytes` and `size` are used. The state machine is opened for the groups 1, 2 and so on, which
-// must have no data yet. To simulate a restart, it is closed and opened again. `scratch` is a
-// folder for temporary files. Returns QUORATE_INVALID if a check has failed. The error then
+// `bytes` and `size` are used. `scratch` is a folder for temporary files. The state machine is
+// opened several times for the groups 1, 2 and so on, and must keep any files of the group G in the
+// existing folder `SCRATCH/suite/G`. Returns QUORATE_INVALID if a check has failed. The error then
 // describes the first failed check, and `failed`, which may be NULL, receives each of them.
 QUORATE_C_API quorate_status quorate_check_machine(const quorate_machine* machine,
                                                    const quorate_command* commands, size_t count,

@@ -3,142 +3,14 @@
 
 #include <algorithm>
 #include <exception>
-#include <filesystem>
 #include <set>
 #include <span>
-#include <stdexcept>
-#include <utility>
+
+#include "conformance/crash_checks.h"
+#include "conformance/suite.h"
 
 namespace quorate::conformance {
 namespace {
-
-class Findings {
- public:
-  // Adds a failure. Only the first failure of each check is kept, because it is the most useful
-  // one.
-  void add(const std::string& check, std::string seen) {
-    if (std::ranges::find(all_, check, &Failure::check) == all_.end()) {
-      all_.push_back({check, std::move(seen)});
-    }
-  }
-  void expect(bool holds, const char* check, const std::string& seen) {
-    if (!holds) {
-      add(check, seen);
-    }
-  }
-  // Runs one check. An exception ends the check and counts as a failure.
-  template <class Check>
-  void run(const char* name, Check check) {
-    try {
-      check();
-    } catch (const std::exception& thrown) {
-      add("does-not-throw", std::string{"in "} + name + ": " + thrown.what());
-    } catch (...) {
-      add("does-not-throw",
-          std::string{"in "} + name + ": an exception that is not a std::exception");
-    }
-  }
-  std::vector<Failure> take() { return std::move(all_); }
-
- private:
-  std::vector<Failure> all_;
-};
-
-// Returns the value of `result`. If it is an error, throws an exception that names the call.
-template <class T>
-T value_of(const char* call, Result<T>&& result) {
-  if (!result) {
-    throw std::runtime_error{std::string{call} + ": " + result.error().message};
-  }
-  if constexpr (!std::is_void_v<T>) {
-    return std::move(*result);
-  }
-}
-
-// Creates empty folders. The destructor deletes them.
-class Scratch {
- public:
-  explicit Scratch(const std::string& folder) : root_(std::filesystem::path{folder} / "suite") {
-    std::filesystem::remove_all(root_);
-  }
-  Scratch(const Scratch&) = delete;
-  Scratch& operator=(const Scratch&) = delete;
-  ~Scratch() {
-    std::error_code ignored;
-    std::filesystem::remove_all(root_, ignored);
-  }
-  std::string next() {
-    const auto folder = root_ / std::to_string(++made_);
-    std::filesystem::create_directories(folder);
-    return folder.string();
-  }
-
- private:
-  std::filesystem::path root_;
-  int made_ = 0;
-};
-
-std::string position_at(std::size_t applied) { return "position " + std::to_string(applied); }
-
-// A state machine under test, and the number of commands that it has applied.
-class Subject {
- public:
-  Subject(const MachineUnderTest& tested, std::string folder)
-      : tested_(tested), folder_(std::move(folder)) {
-    restart();
-  }
-
-  // Creates the state machine again, like a restart. Sets `opened` to the result of open().
-  void restart() {
-    machine_.reset();
-    machine_ = tested_.make(folder_);
-    if (machine_ == nullptr) {
-      throw std::runtime_error{"make() returned no state machine"};
-    }
-    opened = value_of("open()", machine_->open());
-  }
-
-  // Applies the payloads as one batch, and returns the results, or the messages of the errors.
-  std::vector<std::string> apply(std::span<const std::string> payloads) {
-    std::vector<Command> batch;
-    for (const std::string& payload : payloads) {
-      batch.push_back({Index{++applied}, Term{1}, payload});
-    }
-    std::vector<Result<std::string>> results;
-    value_of("apply()", machine_->apply(batch, position_at(applied), results));
-    std::vector<std::string> texts;
-    for (const Result<std::string>& result : results) {
-      texts.push_back(result ? *result : "rejected: " + result.error().message);
-    }
-    return texts;
-  }
-  std::vector<std::string> apply_one_by_one(std::span<const std::string> payloads) {
-    std::vector<std::string> results;
-    for (std::size_t i = 0; i < payloads.size(); ++i) {
-      for (std::string& result : apply(payloads.subspan(i, 1))) {
-        results.push_back(std::move(result));
-      }
-    }
-    return results;
-  }
-  void restore(const std::string& folder, std::size_t at) {
-    value_of("restore()", machine_->restore(folder, position_at(at)));
-    applied = at;
-  }
-  StateMachine::FinishSnapshot snapshot(const std::string& folder) {
-    return value_of("snapshot()", machine_->snapshot(folder));
-  }
-  StateMachine& machine() { return *machine_; }
-  std::uint64_t hash() { return machine_->hash(); }
-
-  std::string opened;
-  std::size_t applied = 0;
-
- private:
-  const MachineUnderTest& tested_;
-  std::string folder_;
-  std::unique_ptr<StateMachine> machine_;
-};
 
 class MachineSuite {
  public:
@@ -157,6 +29,10 @@ class MachineSuite {
     findings_.run("hash-tells-states-apart", [this] { hash_tells_states_apart(); });
     findings_.run("position-goes-with-the-state", [this] { position_goes_with_the_state(); });
     findings_.run("flush-keeps-the-state", [this] { flush_keeps_the_state(); });
+    // A state machine that fails without crashes would only fail again, under a misleading name.
+    if (findings_.empty()) {
+      findings_.run("the crash checks", [this] { check_crashes(tested_, scratch_, findings_); });
+    }
   }
 
  private:
@@ -165,7 +41,7 @@ class MachineSuite {
   [[nodiscard]] Payloads all() const { return tested_.commands; }
   [[nodiscard]] Payloads first_half() const { return all().first(all().size() / 2); }
   [[nodiscard]] Payloads second_half() const { return all().subspan(all().size() / 2); }
-  Subject fresh() { return {tested_, scratch_.next()}; }
+  Subject fresh() { return {tested_, scratch_.for_machine()}; }
 
   // Checks that two instances are in the same state: they must have the same hash, and return the
   // same results for the commands `next`.
@@ -242,7 +118,7 @@ class MachineSuite {
     const char* const check = over_another ? "restore-replaces" : "snapshot-restores";
     Subject original = fresh();
     original.apply(first_half());
-    const std::string folder = scratch_.next();
+    const std::string folder = scratch_.for_snapshot();
     value_of("finishing a snapshot", original.snapshot(folder)());
     Subject copy = fresh();
     if (over_another) {
@@ -259,7 +135,7 @@ class MachineSuite {
     Subject twin = fresh();
     original.apply(first_half());
     twin.apply(first_half());
-    const std::string folder = scratch_.next();
+    const std::string folder = scratch_.for_snapshot();
     const auto finish = original.snapshot(folder);
     original.apply(second_half());
     original.apply(all());

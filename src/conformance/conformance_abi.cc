@@ -1,5 +1,5 @@
 // The conformance suite for state machines in the C ABI.
-#include <map>
+#include <filesystem>
 #include <memory>
 #include <string>
 
@@ -13,12 +13,12 @@ namespace quorate::abi {
 namespace {
 
 // Prepares a C state machine for the conformance suite. The suite gives each instance its own
-// folder, but the C functions receive a group id. So each folder gets its own group id.
+// folder, but the C functions receive a group id. So the number in the folder's name is the group
+// id.
 conformance::MachineUnderTest tested(const quorate_machine& functions, const char* scratch) {
   conformance::MachineUnderTest tested;
-  tested.make = [functions, groups = std::map<std::string, GroupId>{}](
-                    const std::string& folder) mutable -> std::unique_ptr<StateMachine> {
-    const auto group = groups.emplace(folder, groups.size() + 1).first->second;
+  tested.make = [functions](const std::string& folder) -> std::unique_ptr<StateMachine> {
+    const GroupId group{std::stoull(std::filesystem::path{folder}.filename().string())};
     return std::make_unique<ForeignMachine>(functions, group);
   };
   tested.scratch = scratch;

@@ -113,7 +113,8 @@ class DurableSum : public StateMachine {
 
  protected:
   virtual void write(const std::string& folder) {
-    std::ofstream{folder + "/sum"} << total_ << "\n" << position_;
+    std::ofstream{folder + "/new"} << total_ << "\n" << position_;
+    std::filesystem::rename(folder + "/new", folder + "/sum");
   }
   void read(const std::string& folder) {
     std::ifstream file{folder + "/sum"};
