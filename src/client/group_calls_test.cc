@@ -54,6 +54,7 @@ class GroupCallsTest : public ::testing::Test, private PortConnection::Events {
 
   std::deque<Sent> sent_;  // the unanswered requests
   std::vector<Outcome> outcomes_;
+  ClientNodes nodes_;
 
  private:
   struct RecordingStream final : env::Stream {
@@ -88,7 +89,6 @@ class GroupCallsTest : public ::testing::Test, private PortConnection::Events {
   env::PosixEnv env_;
   Instant now_ = Instant{} + 1h;
   std::vector<RecordingStream*> streams_;
-  ClientNodes nodes_;
   GroupCalls calls_{kFirstGroup, nodes_};
 };
 
@@ -113,6 +113,23 @@ TEST_F(GroupCallsTest, AGroupWithoutALeaderSendsOneRequestAtATime) {
   EXPECT_EQ(answer(done_at({}, "old")).known, 0U) << "this request must not wait";
   EXPECT_EQ(sent_.size(), 3U);
   EXPECT_TRUE(outcomes_.empty());
+}
+
+TEST_F(GroupCallsTest, AGroupCanUseAConnectionThatOtherGroupsHaveFilled) {
+  for (GroupId other{2}; sent_.size() < kMaxRequestsOfConnection;) {
+    if (!nodes_.ports[0].has_room_for(other)) {
+      other = GroupId{other.value() + 1};
+    }
+    nodes_.ports[0].send({}, {other});
+  }
+  sent_.clear();
+  call(ClientRequestKind::kQuery);
+  call(ClientRequestKind::kQuery);
+  for (int i = 0; i < 2; ++i) {
+    ASSERT_EQ(sent_.size(), 1U);
+    EXPECT_EQ(answer(done_at({})).port, 0U);
+  }
+  EXPECT_EQ(outcomes_.size(), 2U);
 }
 
 TEST_F(GroupCallsTest, AWaitThatIsAnsweredEarlyPauses) {
