@@ -229,6 +229,11 @@ struct NodeOptions {
   std::uint32_t segment_bytes = std::uint32_t{16} << 20U;
   // The maximum number of pending requests. Further requests are refused as Refusal::kBusy.
   std::size_t max_waiting_requests = 65536;
+  // The number of groups that can apply commands and answer queries at the same time, at most 256.
+  // With more than one, a slow group delays no other group while a thread is free, but data that
+  // the state machines or callbacks of different groups share needs a lock (state_machine.h). A
+  // node with one group gains nothing, and each request takes a little longer.
+  std::size_t apply_threads = 1;
 
   // Options for individual groups, including groups that Node::create() creates later.
   std::map<GroupId, GroupOptions> group_options = {};

@@ -430,7 +430,7 @@ QUORATE_C_API quorate_status quorate_inspect_state(const void* state, size_t sta
 //
 // Each member of a group has a state machine. All of them receive the same commands in the same
 // order, and must be deterministic. The node calls one function at a time, so a state machine needs
-// no lock. The only exception is `finish_snapshot`.
+// no lock, except for `finish_snapshot` and for data that groups share (docs/library/c-abi.md).
 //
 // A function returns 0 if it succeeds. If it returns another value, this node no longer takes part
 // in the group, and the other members continue. A failed `snapshot` or `finish_snapshot` has no
@@ -600,7 +600,7 @@ typedef struct quorate_node_config {
   // work like QUORATE_READ_LINEARIZABLE.
   uint32_t lease_reads;
   uint32_t forward;                // 1 forwards commands to the leader if another node leads
-  uint32_t reserved;               // 0
+  uint32_t apply_threads;          // how many groups can apply commands at a time; 0 stands for 1
   const quorate_machine* machine;  // copied
 
   // ---- Optional fields

@@ -4,7 +4,14 @@
 //
 // The node calls one function at a time, so a state machine needs no lock. There is one exception:
 // snapshot() and begin_hash() each return a function, which runs on another thread while the node
-// calls the state machine.
+// calls the state machine. Successive calls may come from different threads.
+//
+// Data that the state machines of several groups share needs a lock, because their calls can
+// overlap. Only if NodeOptions::apply_threads is 1, which is the default, the node makes these
+// calls one at a time for all groups: apply(), snapshot(), hash(), begin_hash(), and queries. The
+// calls that may take seconds always run beside those of other groups, so that they delay only
+// their own group: the constructor, open(), restore(), persisted(), flush(), the destructor, and
+// the two returned functions.
 //
 // If a function returns an error or throws, this node no longer takes part in the group, and the
 // other members continue. There are two exceptions. If apply() fails at a command, the node still

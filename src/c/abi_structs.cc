@@ -56,6 +56,9 @@ void set_sizes(const quorate_node_config& config, NodeOptions& options) {
   if (config.segment_bytes != 0) {
     options.segment_bytes = config.segment_bytes;
   }
+  if (config.apply_threads != 0) {
+    options.apply_threads = config.apply_threads;
+  }
   if (config.max_waiting_requests != 0) {
     options.max_waiting_requests = config.max_waiting_requests;
   }
@@ -149,10 +152,6 @@ Result<NodeOptions> node_options(const quorate_node_config& config) {
     return node_field("forward", std::to_string(config.forward) + "; must be 0 or 1");
   }
   options.forward = config.forward == 1;
-  if (config.reserved != 0) {
-    return node_field("reserved", std::to_string(config.reserved) +
-                                      "; must be 0, as quorate_node_config_init sets it");
-  }
   if (config.compare_every != 0) {
     options.compare_every = config.compare_every == QUORATE_NEVER ? 0 : config.compare_every;
   }

@@ -119,8 +119,8 @@ class EventPublisher final : public RuntimeObserver {
   std::array<Counter, kEvents> events_{};
   Counter elections_won_{0};
   std::atomic<bool> reported_missing_hash_;
-  // A pause of this length is reported. Only the applier uses this field.
-  Duration long_pause_ = std::chrono::milliseconds{250};
+  // A pause of this length is reported.
+  std::atomic<Duration> long_pause_{std::chrono::milliseconds{250}};
   mutable Mutex mutex_;
   // The times from requests to their answers, as one histogram for each RequestKind.
   std::vector<Histogram> answers_ QUORATE_GUARDED_BY(mutex_) = std::vector(kRequestKinds,

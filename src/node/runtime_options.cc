@@ -15,6 +15,8 @@ namespace {
 
 // The default number of entries between two comparisons of the members' hashes.
 constexpr std::uint64_t kDefaultHashInterval = 1024;
+// The event loop checks each actor in each round, so their number must stay small.
+constexpr std::size_t kMaxApplyThreads = 256;
 
 Result<env::Address> parse_address(const std::string& field, const std::string& text) {
   if (text.empty()) {
@@ -101,6 +103,10 @@ Result<void> check_numbers(const NodeOptions& options) {
     if (const auto valid = check_group_options(own); !valid) {
       return invalid("the options of " + describe(group) + ": " + valid.error().message);
     }
+  }
+  if (options.apply_threads == 0 || options.apply_threads > kMaxApplyThreads) {
+    return invalid("apply_threads: " + std::to_string(options.apply_threads) +
+                   "; at least 1, and at most " + std::to_string(kMaxApplyThreads));
   }
   if (options.max_waiting_requests == 0) {
     return invalid("max_waiting_requests: 0; must be at least 1, or every request is refused");
@@ -293,6 +299,7 @@ Result<RuntimeOptions> runtime_options_of(const NodeOptions& options, env::Env& 
   settings.snapshots.after_bytes = options.snapshot_after_bytes;
   settings.snapshots.bytes_per_second = options.snapshot_bytes_per_second;
   settings.limits.max_requests = options.max_waiting_requests;
+  settings.apply_threads = options.apply_threads;
   settings.deadline = options.request_deadline;
   settings.core.set_timeouts(options.heartbeat_interval, options.election_timeout);
   settings.core.quiesce_after = options.quiesce_after;

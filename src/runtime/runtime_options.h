@@ -2,6 +2,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstddef>
 #include <functional>
 #include <map>
 #include <memory>
@@ -54,6 +55,7 @@ struct RuntimeOptions {
   wal::WalOptions log;
   SnapshotPolicy snapshots;
   HashPolicy hashes;  // after which entries the observer receives the hash of the state machine
+  std::size_t apply_threads = 1;  // see NodeOptions
   DriverLimits limits;
   // A request ends after this time. Its outcome is unknown if it may have taken effect.
   Duration deadline = std::chrono::seconds{5};

@@ -9,7 +9,7 @@ WorkerActors::WorkerActors(env::Env& env, const RuntimeOptions& options, NodeSto
   snapshotter_ = std::make_unique<Snapshotter>(env, snapshots_, options.snapshots.bytes_per_second,
                                                driver, observer);
   applier_ = std::make_unique<Applier>(env, snapshots_, options.snapshots, options.hashes, driver,
-                                       observer);
+                                       observer, options.apply_threads);
   log_writer_ = std::make_unique<LogWriter>(
       env, *storage.wal, driver, [this] { reader_->put({GroupId{}, MaintainLog{}}); },
       options.core.election_timeout, observer);

@@ -32,7 +32,9 @@ class WorkerActors final : public DriverWorkers {
   void post_to_reader(DiskReaderTask task) override { reader_->put(std::move(task)); }
   void post_to_snapshotter(SnapshotterTask task) override { snapshotter_->put(std::move(task)); }
   void interrupt_transfers(NodeId peer) override { reader_->interrupted(peer); }
-  [[nodiscard]] std::size_t applier_backlog() const override { return applier_->waiting(); }
+  [[nodiscard]] std::size_t applier_backlog(GroupId group) const override {
+    return applier_->backlog(group);
+  }
 
  private:
   wal::SnapshotStore& snapshots_;

@@ -65,7 +65,8 @@ void ClientRequests::on_read(ReadTask& task) {
     end(std::move(task.callback), refused(Refusal::kShutDown, *why));
     return;
   }
-  if (context_.workers.applier_backlog() + turn_.applier.size() >= context_.limits.max_requests) {
+  if (context_.workers.applier_backlog(task.group) + turn_.applier.size() >=
+      context_.limits.max_requests) {
     end(std::move(task.callback),
         refused(Refusal::kBusy, "too many reads wait for the state machines"));
     return;

@@ -46,8 +46,8 @@ class DriverWorkers {
   virtual void post_to_snapshotter(SnapshotterTask task) = 0;
   // Reports that `peer` may lack the latest offer of a snapshot (DiskReader::interrupted).
   virtual void interrupt_transfers(NodeId peer) = 0;
-  // Returns the number of tasks that wait for the applier.
-  [[nodiscard]] virtual std::size_t applier_backlog() const = 0;
+  // Returns the number of tasks that wait for the applier (ApplierQueue::backlog).
+  [[nodiscard]] virtual std::size_t applier_backlog(GroupId group) const = 0;
 };
 
 struct DriverContext {

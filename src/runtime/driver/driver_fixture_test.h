@@ -60,7 +60,7 @@ struct FakeWorkers final : DriverWorkers {
     snapshotter.push_back(std::move(task));
   }
   void interrupt_transfers(NodeId /*peer*/) override {}
-  [[nodiscard]] std::size_t applier_backlog() const override { return backlog; }
+  [[nodiscard]] std::size_t applier_backlog(GroupId /*group*/) const override { return backlog; }
 
   std::vector<DiskReaderTask> reader;
   std::vector<SnapshotterTask> snapshotter;

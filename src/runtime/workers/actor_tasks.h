@@ -290,7 +290,9 @@ struct OfferNewestSnapshot {
 // Prepares new segments of the log, and recycles old ones.
 struct MaintainLog {};
 // Restarts the replica of a group after its repair.
-struct RestartReplica {};
+struct RestartReplica {
+  Instant at = Instant::min();
+};
 // Starts the daily verification of all snapshots.
 struct VerifySnapshots {};
 struct SaveKnownPeers {

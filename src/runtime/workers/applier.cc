@@ -6,7 +6,6 @@
 
 #include "base/assert.h"
 #include "base/overloaded.h"
-#include "base/vector_reuse.h"
 #include "quorate/detail/timed_machine.h"
 #include "runtime/common/members.h"
 #include "runtime/common/user_callback.h"
@@ -22,8 +21,10 @@ constexpr Duration kFlushDelayAfterSnapshot = std::chrono::seconds{20};
 // The pause between a failed snapshot and the next one. If the disk was full, an immediate attempt
 // would fail, too.
 constexpr Duration kSnapshotRetryDelay = std::chrono::seconds{10};
-// replace_machine() applies the log again in batches of this many bytes.
+// replay() applies the log again in batches of this many bytes.
 constexpr std::uint64_t kReplayBytes = 1U << 20U;
+// The number of groups that can restore at the same time, and of those that can flush.
+constexpr std::size_t kMaxLongSteps = 4;
 
 std::string machine_failed(const std::string& why) {
   return "the state machine of this node has failed: " + why;
@@ -53,58 +54,131 @@ Result<SnapshotMeta> persisted_state(StateMachine& machine) {
 }  // namespace
 
 Applier::Applier(env::Env& env, wal::SnapshotStore& snapshots, SnapshotPolicy policy,
-                 HashPolicy hashes, DriverMailbox& driver, RuntimeObserver* observer)
+                 HashPolicy hashes, DriverMailbox& driver, RuntimeObserver* observer,
+                 std::size_t threads)
     : env_(env),
       snapshots_(snapshots),
       policy_(policy),
       hashes_(hashes),
       driver_(driver),
-      observer_(observer) {
-  actor_ = env.start_blocking_actor("machine", [this] { work(); });
-}
+      observer_(observer),
+      // A single applier may run on the thread of the event loop, which saves wake-ups (ADR 23).
+      appliers_(env, "machine", threads,
+                threads == 1 ? ActorPool::Kind::kBlocking : ActorPool::Kind::kLong),
+      restorers_(env, "restore", kMaxLongSteps),
+      flushers_(env, "flush", kMaxLongSteps) {}
 
 void Applier::add_group(GroupId group, OpenMachine open_machine) {
-  new_groups_.put({group, std::move(open_machine)}, *actor_);
+  GroupState state;
+  state.after_bytes = policy_.after_bytes;
+  begin(state, std::move(open_machine));
+  const MutexLock lock{mutex_};
+  const bool is_new = groups_.try_emplace(group, std::move(state)).second;
+  QUORATE_ASSERT(is_new);
 }
 
-void Applier::work() {
-  // Takes the tasks first. A group is added before its first task, so each task finds its group.
-  mailbox_.take(tasks_);
-  std::vector<NewGroup> new_groups;
-  new_groups_.take(new_groups);
-  for (NewGroup& new_group : new_groups) {
-    const auto [state, is_new] = groups_.try_emplace(new_group.group);
-    state->second.after_bytes = is_new ? policy_.after_bytes : state->second.after_bytes;
-    begin(state->second, std::move(new_group.open_machine));
+void Applier::put_all(std::vector<ApplierTask>& tasks) {
+  if (!tasks.empty()) {
+    enqueue(tasks);
+    tasks.clear();
   }
-  for (ApplierTask& task : tasks_) {
-    const auto state = groups_.find(task.group);
-    QUORATE_ASSERT(state != groups_.end());
-    std::visit(
-        Overloaded{[&](ApplyBatch& it) { on_apply_batch(task.group, state->second, it); },
-                   [&](SkipCommands& it) { on_skip_commands(task.group, state->second, it); },
-                   [&](RestoreSnapshot& it) { on_restore_snapshot(task.group, state->second, it); },
-                   [&](RunQuery& it) { on_run_query(task.group, state->second, it); },
-                   [&](SnapshotEnded& it) { on_snapshot_ended(task.group, state->second, it); },
-                   [&](HashEnded& it) { on_hash_ended(task.group, state->second, it); },
-                   [&](TakeSnapshot& it) { on_take_snapshot(task.group, state->second, it); },
-                   [&](SetSnapshotInterval& it) { set_snapshot_interval(state->second, it.bytes); },
-                   [&](RemoveGroupTask& it) { state->second.removal = std::move(it); },
-                   [&](RemakeSnapshot& it) { on_remake_snapshot(task.group, state->second, it); }},
-        task.what);
-    if (state->second.snapshotting || state->second.hashing) {
-      continue;  // another thread may still use the state machine
-    }
-    if (state->second.removal) {
-      RemoveGroupTask removal = std::move(*state->second.removal);
-      groups_.erase(state);
-      finish_({task.group, std::move(removal)});
-    } else if (state->second.is_outdated) {
-      replace_machine(task.group, state->second);
-    }
-  }
-  recycle(tasks_);
 }
+
+void Applier::end() {
+  appliers_.end();
+  restorers_.end();
+  flushers_.end();
+}
+
+// ---- Turns
+
+void Applier::enqueue(std::span<ApplierTask> tasks) {
+  for (const GroupId group : queue_.put(tasks)) {
+    schedule(appliers_, group);
+  }
+}
+
+void Applier::schedule(ActorPool& pool, GroupId group) {
+  pool.run([this, group] { run_turn(group); });
+}
+
+Applier::GroupState& Applier::state_of(GroupId group) {
+  const MutexLock lock{mutex_};
+  const auto state = groups_.find(group);
+  QUORATE_ASSERT(state != groups_.end());
+  return state->second;
+}
+
+// Runs the next step of the group, or handles the tasks that wait now. For further work, the group
+// queues behind the others, so that a busy group cannot starve them.
+void Applier::run_turn(GroupId group) {
+  GroupState& state = state_of(group);
+  if (const std::optional<NextStep> step = std::exchange(state.next_step, std::nullopt)) {
+    step->run();
+    replace_if_outdated(group, state);
+  } else {
+    std::vector<ApplierTask> tasks = queue_.take(group);
+    std::size_t handled = 0;
+    while (handled < tasks.size() && !state.next_step) {
+      handle(tasks[handled++], state);
+      replace_if_outdated(group, state);
+    }
+    queue_.put_back(group, std::move(tasks), handled);
+  }
+  if (state.next_step) {
+    schedule(*state.next_step->pool, group);
+  } else if (state.removal && !is_in_use(state)) {
+    flushers_.run([this, group] { remove_group(group); });
+  } else if (!queue_.end_turn(group)) {
+    schedule(appliers_, group);
+  }
+}
+
+void Applier::handle(ApplierTask& task, GroupState& state) {
+  const GroupId group = task.group;
+  std::visit(Overloaded{[&](ApplyBatch& it) { on_apply_batch(group, state, it); },
+                        [&](SkipCommands& it) { on_skip_commands(group, state, it); },
+                        [&](RestoreSnapshot& it) { on_restore_snapshot(group, state, it); },
+                        [&](RunQuery& it) { on_run_query(group, state, it); },
+                        [&](SnapshotEnded& it) { on_snapshot_ended(group, state, it); },
+                        [&](HashEnded& it) { on_hash_ended(group, state, it); },
+                        [&](TakeSnapshot& it) { on_take_snapshot(group, state, it); },
+                        [&](SetSnapshotInterval& it) { set_snapshot_interval(state, it.bytes); },
+                        [&](RemoveGroupTask& it) { state.removal = std::move(it); },
+                        [&](RemakeSnapshot& it) { on_remake_snapshot(group, state, it); }},
+             task.what);
+}
+
+void Applier::continue_on(ActorPool& pool, GroupState& state, std::function<void()> step) {
+  QUORATE_ASSERT(!state.next_step);
+  state.next_step = NextStep{&pool, std::move(step)};
+}
+
+// Returns whether the next step or the snapshotter still needs the state machine.
+bool Applier::is_in_use(const GroupState& state) {
+  return state.next_step || state.snapshotting || state.hashing;
+}
+
+void Applier::replace_if_outdated(GroupId group, GroupState& state) {
+  if (state.is_outdated && !state.removal && !is_in_use(state)) {
+    continue_on(restorers_, state, [this, group, &state] { replace_machine(group, state); });
+  }
+}
+
+// Destroys the state machine, and lets the snapshotter continue the removal.
+void Applier::remove_group(GroupId group) {
+  GroupState& state = state_of(group);
+  state.open_machine.machine.reset();
+  RemoveGroupTask removal = std::move(*state.removal);
+  MutexLock lock{mutex_};
+  const auto removed = groups_.extract(group);
+  lock.unlock();
+  const bool has_ended = queue_.end_turn(group);
+  QUORATE_ASSERT(has_ended, "a removed group has received a task");
+  finish_({group, std::move(removal)});
+}
+
+// ---- Tasks
 
 void Applier::begin(GroupState& state, OpenMachine open_machine) {
   const std::uint64_t after_bytes = state.after_bytes;
@@ -177,42 +251,50 @@ void Applier::replace_machine(GroupId group, GroupState& state) {
                 : opened.error().message);
     return;
   }
+  continue_on(appliers_, state, [this, group, &state] { replay(group, state); });
+}
+
+// Applies the next batch of the log to a new instance. This runs on an applier like every call of
+// apply(), and other groups get their turns between two batches.
+void Applier::replay(GroupId group, GroupState& state) {
   const LogPosition& last = state.open_machine.at.last;
-  while (state.failure.empty() && last.index < state.delivered) {
-    auto read = log_->read(group, last.index.next(), state.delivered, kReplayBytes);
-    if (!read || read->entries.empty()) {
-      fail(group, state,
-           read ? "the entry after " + describe(last) + " is corrupt; restart this node"
-                : read.error().message);
-      return;
-    }
-    DueProposals none;
-    apply(group, state, {std::move(read->entries), {}}, none);
-  }
-  if (state.failure.empty()) {
+  if (last.index >= state.delivered) {
     driver_.post(MachineReplaced{group});
     driver_.post(CoreEvent{group, Applied{last.index}});
     state.timer = detail::timers_of(*state.open_machine.machine).next_timer();
     driver_.post(SetCommandTimer{group, state.timer});
+    return;
+  }
+  auto read = log_->read(group, last.index.next(), state.delivered, kReplayBytes);
+  if (!read || read->entries.empty()) {
+    fail(group, state,
+         read ? "the entry after " + describe(last) + " is corrupt; restart this node"
+              : read.error().message);
+    return;
+  }
+  DueProposals none;
+  apply(group, state, {std::move(read->entries), {}}, none);
+  if (state.failure.empty()) {
+    continue_on(appliers_, state, [this, group, &state] { replay(group, state); });
   }
 }
 
 void Applier::apply(GroupId group, GroupState& state, const ApplyBatch& batch, DueProposals& due) {
   SnapshotMeta& at = state.open_machine.at;
-  recycle(commands_);
-  recycle(results_);
+  std::vector<Command> commands;
+  commands.reserve(batch.entries.size());
   bool applied = false;
   for (const Entry& entry : batch.entries) {
     QUORATE_ASSERT(entry.index == at.last.index.next());
     // The position after each command of a call must contain the same configuration.
-    if (entry.kind == EntryKind::kConfiguration && !commands_.empty() &&
-        !apply_commands(group, state, due)) {
+    if (entry.kind == EntryKind::kConfiguration && !commands.empty() &&
+        !apply_commands(group, state, commands, due)) {
       return;
     }
     applied = false;
     at.last = entry.position();
     if (entry.kind == EntryKind::kCommand && !contains(state.skipped, {entry.position()})) {
-      commands_.push_back({entry.index, entry.term, entry.payload.text()});
+      commands.push_back({entry.index, entry.term, entry.payload.text()});
       state.open_machine.bytes_since_snapshot += entry.cost();
     } else if (entry.kind == EntryKind::kConfiguration) {
       at.configuration = Configuration::decode(entry.payload).value();
@@ -225,7 +307,7 @@ void Applier::apply(GroupId group, GroupState& state, const ApplyBatch& batch, D
       }
     }
     if (state.hashes.is_due(entry.index)) {
-      if (!apply_commands(group, state, due)) {
+      if (!apply_commands(group, state, commands, due)) {
         return;
       }
       begin_hash(group, state);
@@ -233,15 +315,18 @@ void Applier::apply(GroupId group, GroupState& state, const ApplyBatch& batch, D
     }
   }
   if (!applied) {
-    apply_commands(group, state, due);
+    apply_commands(group, state, commands, due);
   }
 }
 
 // Passes the collected commands to the state machine, in as many calls as it needs. Returns false
 // if the state machine has failed.
-bool Applier::apply_commands(GroupId group, GroupState& state, DueProposals& due) {
+bool Applier::apply_commands(GroupId group, GroupState& state, std::vector<Command>& commands,
+                             DueProposals& due) {
   const SnapshotMeta& at = state.open_machine.at;
-  std::span<const Command> rest{commands_};
+  std::vector<Result<std::string>> results;
+  results.reserve(commands.size());
+  std::span<const Command> rest{commands};
   const StateMachine::PositionAfter position_after = [&at, &rest](std::size_t count) {
     if (count == rest.size()) {
       return encode_applied_state(at);
@@ -252,31 +337,32 @@ bool Applier::apply_commands(GroupId group, GroupState& state, DueProposals& due
     return encode_applied_state(within);
   };
   do {
-    results_.clear();
+    results.clear();
     const Instant since = env_.now();
     const Result<std::size_t> count = call_user_code("apply()", [&] {
-      return state.open_machine.machine->apply_prefix(rest, position_after, results_);
+      return state.open_machine.machine->apply_prefix(rest, position_after, results);
     });
     report_work(MachineWork::kApply, since);
-    if (!count || *count != results_.size()) {
-      report_failed_apply(group, state, rest, count);
+    if (!count || *count != results.size()) {
+      report_failed_apply(group, state, rest, results.size(), count);
       return false;
     }
     QUORATE_ASSERT(*count <= rest.size() && (*count > 0 || rest.empty()));
     const auto executed = rest.first(*count);
     rest = rest.subspan(*count);
-    complete_proposals(state, executed, rest.empty() ? at.last.index : executed.back().index, due);
+    complete_proposals(state, executed, results,
+                       rest.empty() ? at.last.index : executed.back().index, due);
   } while (!rest.empty());
-  commands_.clear();
+  commands.clear();
   return true;
 }
 
 void Applier::report_failed_apply(GroupId group, GroupState& state,
-                                  std::span<const Command> commands,
+                                  std::span<const Command> commands, std::size_t results,
                                   const Result<std::size_t>& applied) {
   const SnapshotMeta& at = state.open_machine.at;
-  if (!applied && results_.size() < commands.size()) {
-    const Command& command = commands[results_.size()];
+  if (!applied && results < commands.size()) {
+    const Command& command = commands[results];
     const LogPosition position{command.index, command.term};
     const std::uint64_t timer = detail::timers_of(*state.open_machine.machine).failed_timer();
     fail(group, state,
@@ -292,7 +378,7 @@ void Applier::report_failed_apply(GroupId group, GroupState& state,
   }
   fail(group, state,
        "applying the entries up to " + describe(at.last) + ": " +
-           (applied ? std::to_string(results_.size()) + " results for " + std::to_string(*applied) +
+           (applied ? std::to_string(results) + " results for " + std::to_string(*applied) +
                           " commands; apply() must add one for each"
                     : applied.error().message));
 }
@@ -360,7 +446,8 @@ void Applier::report_hash(GroupId group, GroupState& state, const HashEnded& end
 
 // Completes the proposals up to the entry `last`. The state machine has just applied `commands`.
 void Applier::complete_proposals(const GroupState& state, std::span<const Command> commands,
-                                 Index last, DueProposals& due) {
+                                 std::span<Result<std::string>> results, Index last,
+                                 DueProposals& due) {
   std::size_t command = 0;
   for (; !due.empty() && due.front().position.index <= last; due = due.subspan(1)) {
     const LogPosition position = due.front().position;
@@ -371,7 +458,7 @@ void Applier::complete_proposals(const GroupState& state, std::span<const Comman
       due.front().callback(failed_at(position, "an operator has skipped the command"), nullptr);
     } else if (command == commands.size() || commands[command].index != position.index) {
       due.front().callback(done_at(position), state.open_machine.machine.get());
-    } else if (Result<std::string>& result = results_[command]; result) {
+    } else if (Result<std::string>& result = results[command]; result) {
       due.front().callback(done_at(position, std::move(*result)), state.open_machine.machine.get());
     } else {
       due.front().callback(rejected_at(position, result.error()), nullptr);
@@ -389,14 +476,20 @@ void Applier::on_restore_snapshot(GroupId group, GroupState& state, RestoreSnaps
     fail(group, state, fits.error().message);
     return;
   }
-  const auto folder = snapshots_.files_of(group, restore.snapshot.last);
+  continue_on(restorers_, state, [this, group, &state, snapshot = std::move(restore.snapshot)] {
+    restore_snapshot(group, state, snapshot);
+  });
+}
+
+void Applier::restore_snapshot(GroupId group, GroupState& state, const SnapshotMeta& snapshot) {
+  const auto folder = snapshots_.files_of(group, snapshot.last);
   // The snapshot was valid when it arrived, but may have become corrupt since then.
-  if (const auto verified = snapshots_.verify(group, restore.snapshot.last); !verified) {
+  if (const auto verified = snapshots_.verify(group, snapshot.last); !verified) {
     fail(group, state, verified.error().message + "; restart this node to fetch another snapshot");
     return;
   }
   const Result<void> restored = call_user_code("restore()", [&] {
-    return state.open_machine.machine->restore(folder, encode_applied_state(restore.snapshot));
+    return state.open_machine.machine->restore(folder, encode_applied_state(snapshot));
   });
   if (!restored) {
     const bool is_corrupt = restored.error().code == ErrorCode::kCorrupt;
@@ -405,8 +498,8 @@ void Applier::on_restore_snapshot(GroupId group, GroupState& state, RestoreSnaps
              (is_corrupt ? "; restart this node to fetch another snapshot" : ""));
     return;
   }
-  finish_({group, DeleteOlderSnapshots{restore.snapshot.last}});
-  state.open_machine.at = std::move(restore.snapshot);
+  finish_({group, DeleteOlderSnapshots{snapshot.last}});
+  state.open_machine.at = snapshot;
   set_skipped(state, skipped_commands(state.open_machine.at));
   state.open_machine.bytes_since_snapshot = 0;
   driver_.post(CoreEvent{group, Applied{state.open_machine.at.last.index}});
@@ -536,15 +629,18 @@ void Applier::snapshot_if_due(GroupId group, GroupState& state) {
 // Flushes the state machine, so that the log can be compacted. The core treats the flushed state
 // like a snapshot, although it has no files. If another member needs the files, the applier takes a
 // real snapshot (RemakeSnapshot).
-//
-// A flush delays all commands. So it is omitted if the state machine has persisted some of the
-// commands since the previous one by itself.
 void Applier::flush_if_due(GroupId group, GroupState& state) {
   const bool is_due = state.open_machine.bytes_since_snapshot >= policy_.flush_after_bytes;
   if (!is_due || state.snapshotting || env_.now() < state.next_flush) {
     return;
   }
   state.open_machine.bytes_since_snapshot = 0;
+  continue_on(flushers_, state, [this, group, &state] { flush(group, state); });
+}
+
+// A flush delays the commands of its group. So it is omitted if the state machine has persisted
+// some of the commands since the previous one by itself.
+void Applier::flush(GroupId group, GroupState& state) {
   StateMachine& machine = *state.open_machine.machine;
   const Index previous = std::exchange(state.last_flush_due, state.open_machine.at.last.index);
   auto at = persisted_state(machine);

@@ -1,9 +1,15 @@
-// Applier: the actor that runs the state machines of all groups. It applies committed entries,
-// completes their proposals, serves reads between two batches, and begins snapshots. The Raft
-// driver never waits for it.
+// Applier: runs the state machines of all groups. It applies committed entries, completes their
+// proposals, serves reads between two batches, and begins snapshots. The Raft driver never waits
+// for it.
+//
+// A group with waiting tasks has a turn (applier_queue.h), which one actor at a time runs. The
+// actors in `appliers_` handle the tasks. For work that may take seconds, the turn moves to an
+// actor of another pool, and the group's later tasks wait until it returns (ADR 37).
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -14,11 +20,13 @@
 #include <vector>
 
 #include "env/env.h"
-#include "env/mailbox.h"
+#include "env/mutex.h"
 #include "quorate/state_machine.h"
 #include "runtime/common/actor_limits.h"
 #include "runtime/repair/hash_schedule.h"
+#include "runtime/workers/actor_pool.h"
 #include "runtime/workers/actor_tasks.h"
+#include "runtime/workers/applier_queue.h"
 #include "wal/snapshot_store.h"
 #include "wal/wal.h"
 
@@ -34,10 +42,11 @@ class Applier {
   };
 
   // `hashes` selects the entries after which the observer receives the hash of the state machine.
+  // `threads` is NodeOptions::apply_threads.
   Applier(env::Env& env, wal::SnapshotStore& snapshots, SnapshotPolicy policy, HashPolicy hashes,
-          DriverMailbox& driver, RuntimeObserver* observer);
+          DriverMailbox& driver, RuntimeObserver* observer, std::size_t threads = 1);
 
-  // Adds or replaces the state machine of a group. Requires: no task of the group is waiting.
+  // Adds the state machine of a group, before its first task. Requires: the group has none.
   void add_group(GroupId group, OpenMachine open_machine);
   // Sets the function that passes a begun snapshot to the snapshotter.
   void set_snapshotter(std::function<void(SnapshotterTask)> finish) { finish_ = std::move(finish); }
@@ -48,14 +57,22 @@ class Applier {
     log_ = &log;
     reopen_ = std::move(reopen);
   }
-  void put(ApplierTask task) { mailbox_.put(std::move(task), *actor_); }
-  void put_all(std::vector<ApplierTask>& tasks) { mailbox_.put_all(tasks, *actor_); }
-  // Returns the number of waiting tasks.
-  [[nodiscard]] std::size_t waiting() const { return mailbox_.size(); }
-  void end() { actor_->end(); }
+  void put(ApplierTask task) { enqueue({&task, 1}); }
+  // Adds all tasks, and empties `tasks`.
+  void put_all(std::vector<ApplierTask>& tasks);
+  [[nodiscard]] std::size_t backlog(GroupId group) const { return queue_.backlog(group); }
+  // Waits for the running calls of state machines. No other call begins afterwards.
+  void end();
 
  private:
+  // Work that continues the turn of a group on an actor of `pool`, before the group's next task.
+  struct NextStep {
+    ActorPool* pool = nullptr;
+    std::function<void()> run;
+  };
+  // Only the actor that runs the group's turn uses this state.
   struct GroupState {
+    std::optional<NextStep> next_step;
     OpenMachine open_machine;
     HashSchedule hashes{{}, {}};
     std::uint64_t after_bytes = 0;           // SnapshotPolicy::after_bytes of this group
@@ -82,18 +99,24 @@ class Applier {
     std::vector<CommandId> skipped;        // the commands that the state machine does not receive
     bool is_outdated = false;  // the state machine has received a skipped command: replace it
   };
-  struct NewGroup {
-    GroupId group;
-    OpenMachine open_machine;
-  };
 
-  void work();
+  void enqueue(std::span<ApplierTask> tasks);
+  void schedule(ActorPool& pool, GroupId group);
+  GroupState& state_of(GroupId group);
+  void run_turn(GroupId group);
+  void handle(ApplierTask& task, GroupState& state);
+  static void continue_on(ActorPool& pool, GroupState& state, std::function<void()> step);
+  static bool is_in_use(const GroupState& state);
+  void replace_if_outdated(GroupId group, GroupState& state);
+  void remove_group(GroupId group);
   void begin(GroupState& state, OpenMachine open_machine);
   void on_apply_batch(GroupId group, GroupState& state, ApplyBatch& batch);
   void on_skip_commands(GroupId group, GroupState& state, SkipCommands& skip);
   static void set_skipped(GroupState& state, std::vector<CommandId> commands);
   void replace_machine(GroupId group, GroupState& state);
+  void replay(GroupId group, GroupState& state);
   void on_restore_snapshot(GroupId group, GroupState& state, RestoreSnapshot& restore);
+  void restore_snapshot(GroupId group, GroupState& state, const SnapshotMeta& snapshot);
   void on_run_query(GroupId group, GroupState& state, RunQuery& query);
   void on_snapshot_ended(GroupId group, GroupState& state, SnapshotEnded& ended);
   void on_hash_ended(GroupId group, GroupState& state, HashEnded& ended);
@@ -101,16 +124,18 @@ class Applier {
   void on_remake_snapshot(GroupId group, GroupState& state, RemakeSnapshot& remake);
   using DueProposals = std::span<const PendingProposals::AppliedProposal>;
   void apply(GroupId group, GroupState& state, const ApplyBatch& batch, DueProposals& due);
-  bool apply_commands(GroupId group, GroupState& state, DueProposals& due);
+  bool apply_commands(GroupId group, GroupState& state, std::vector<Command>& commands,
+                      DueProposals& due);
   void report_failed_apply(GroupId group, GroupState& state, std::span<const Command> commands,
-                           const Result<std::size_t>& applied);
+                           std::size_t results, const Result<std::size_t>& applied);
   void begin_hash(GroupId group, GroupState& state);
   void report_hash(GroupId group, GroupState& state, const HashEnded& ended);
-  void complete_proposals(const GroupState& state, std::span<const Command> commands, Index last,
-                          DueProposals& due);
+  void complete_proposals(const GroupState& state, std::span<const Command> commands,
+                          std::span<Result<std::string>> results, Index last, DueProposals& due);
   void set_snapshot_interval(GroupState& state, std::uint64_t bytes);
   void snapshot_if_due(GroupId group, GroupState& state);
   void flush_if_due(GroupId group, GroupState& state);
+  void flush(GroupId group, GroupState& state);
   Result<void> begin_snapshot(GroupId group, GroupState& state);
   void fail(GroupId group, GroupState& state, const std::string& why, CommandId command = {});
   void report_work(MachineWork what, Instant since);
@@ -124,13 +149,14 @@ class Applier {
   std::function<void(SnapshotterTask)> finish_;
   wal::Wal* log_ = nullptr;
   Reopen reopen_;
-  env::Mailbox<NewGroup> new_groups_;
-  env::Mailbox<ApplierTask> mailbox_;
-  std::vector<ApplierTask> tasks_;
-  std::unordered_map<GroupId, GroupState> groups_;
-  std::vector<Command> commands_;
-  std::vector<Result<std::string>> results_;
-  std::unique_ptr<env::Actor> actor_;
+  ApplierQueue queue_;
+  Mutex mutex_;
+  std::unordered_map<GroupId, GroupState> groups_ QUORATE_GUARDED_BY(mutex_);
+  ActorPool appliers_;
+  ActorPool restorers_;  // restore and reopen state machines
+  // Flush and destroy state machines. A flush delays a healthy group, so it must not wait for the
+  // restores of others.
+  ActorPool flushers_;
 };
 
 }  // namespace quorate

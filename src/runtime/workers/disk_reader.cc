@@ -44,7 +44,12 @@ constexpr Duration kBetweenInspections = std::chrono::hours{24};
 
 DiskReader::DiskReader(env::Env& env, wal::Wal& wal, wal::SnapshotStore& snapshots,
                        DriverMailbox& driver, RuntimeObserver* observer)
-    : env_(env), wal_(wal), snapshots_(snapshots), driver_(driver), observer_(observer) {
+    : env_(env),
+      wal_(wal),
+      snapshots_(snapshots),
+      driver_(driver),
+      observer_(observer),
+      restarter_(env, "restart", 1) {
   actor_ = env.start_long_actor("reader", [this] { work(); });
 }
 
@@ -77,14 +82,17 @@ Instant DiskReader::restart_replicas() {
   const Instant now = env_.now();
   Instant next = kNever;
   for (auto at = restarting_.begin(); at != restarting_.end();) {
-    auto& [group, when] = *at;
-    if (when <= now && restart_(group)) {
-      at = restarting_.erase(at);
+    if (at->second > now) {
+      next = std::min(next, at->second);
+      ++at;
       continue;
     }
-    when = when <= now ? now + kRestartInterval : when;
-    next = std::min(next, when);
-    ++at;
+    restarter_.run([this, group = at->first] {
+      if (!restart_(group)) {
+        put({group, RestartReplica{env_.now() + kRestartInterval}});
+      }
+    });
+    at = restarting_.erase(at);
   }
   return next;
 }
@@ -442,8 +450,8 @@ EntryMissing DiskReader::why_missing(GroupId group, const LogPosition& requested
   return missing;
 }
 
-void DiskReader::on_restart_replica(const DiskReaderTask& task, RestartReplica& /*restart*/) {
-  restarting_[task.group] = Instant::min();
+void DiskReader::on_restart_replica(const DiskReaderTask& task, RestartReplica& restart) {
+  restarting_[task.group] = restart.at;
 }
 
 void DiskReader::on_maintain_log(const DiskReaderTask& /*task*/, MaintainLog& /*maintain*/) {

@@ -22,6 +22,7 @@
 
 #include "env/env.h"
 #include "env/mailbox.h"
+#include "runtime/workers/actor_pool.h"
 #include "runtime/workers/actor_tasks.h"
 #include "wal/snapshot_store.h"
 #include "wal/wal.h"
@@ -43,7 +44,10 @@ class DiskReader {
   // Notifies the disk reader that a peer may lack the latest offer of a snapshot, for example
   // because the connection was lost. Thread-safe.
   void interrupted(NodeId peer) { interrupted_.put(peer, *actor_); }
-  void end() { actor_->end(); }
+  void end() {
+    actor_->end();
+    restarter_.end();
+  }
 
  private:
   struct SnapshotTransfer {
@@ -91,7 +95,7 @@ class DiskReader {
   void on_offer_newest_snapshot(const DiskReaderTask& task, OfferNewestSnapshot& offer);
   [[nodiscard]] EntryMissing why_missing(GroupId group, const LogPosition& requested) const;
   void on_maintain_log(const DiskReaderTask& task, MaintainLog& maintain);
-  void on_restart_replica(const DiskReaderTask& task, RestartReplica& restart_replica);
+  void on_restart_replica(const DiskReaderTask& task, RestartReplica& restart);
   void on_verify_snapshots(const DiskReaderTask& task, VerifySnapshots& inspect);
   void on_save_known_peers(const DiskReaderTask& task, SaveKnownPeers& peers);
   void on_release_memory(const DiskReaderTask& task, ReleaseMemory& release);
@@ -112,6 +116,7 @@ class DiskReader {
   std::map<GroupId, ReadFailures> applier_failures_;  // of entries that the applier needs
   SnapshotInspection inspection_;
   Instant next_maintenance_ = Instant::min();
+  ActorPool restarter_;  // calls `restart_`, which may restore a large snapshot
   std::unique_ptr<env::Actor> actor_;
 };
 

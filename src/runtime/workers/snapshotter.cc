@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "base/assert.h"
 #include "base/overloaded.h"
 #include "base/vector_reuse.h"
 #include "quorate/raft/options.h"
@@ -26,6 +27,20 @@ constexpr Duration kTransferTimeout = std::chrono::seconds{60};
 constexpr Duration kRecentPiece = std::chrono::seconds{10};
 // The interval at which the sender is notified that the received snapshot is still being verified.
 constexpr Duration kProgressInterval = std::chrono::milliseconds{500};
+// The number of snapshots and hashes that can be written or verified at the same time.
+constexpr std::size_t kMaxSnapshotJobs = 4;
+
+// Adds a task to those that wait for a job. Keeps only the last offer of each peer, because peers
+// repeat their offers, and each one can cause the verification of a whole snapshot.
+void hold_task(std::vector<SnapshotterTask>& held, SnapshotterTask task) {
+  if (const auto* offered = std::get_if<SnapshotOffered>(&task.what)) {
+    std::erase_if(held, [&](const SnapshotterTask& each) {
+      const auto* earlier = std::get_if<SnapshotOffered>(&each.what);
+      return earlier != nullptr && earlier->from == offered->from;
+    });
+  }
+  held.push_back(std::move(task));
+}
 
 }  // namespace
 
@@ -36,39 +51,83 @@ Snapshotter::Snapshotter(env::Env& env, wal::SnapshotStore& snapshots,
       snapshots_(snapshots),
       bytes_per_second_(bytes_per_second),
       driver_(driver),
-      observer_(observer) {
+      observer_(observer),
+      pool_(env, "snapshot", kMaxSnapshotJobs) {
   actor_ = env_.start_long_actor("snapshot", [this] { work(); });
 }
 
 void Snapshotter::work() {
+  std::vector<std::function<void()>> ended_jobs;
+  ended_jobs_.take(ended_jobs);
+  for (const auto& resume : ended_jobs) {
+    resume();
+  }
   mailbox_.take(tasks_);
   for (SnapshotterTask& task : tasks_) {
-    if (snapshots_.is_ending()) {
-      break;
-    }
-    std::visit(Overloaded{[&](CompleteSnapshot& it) { on_complete_snapshot(task, it); },
-                          [&](CompleteHash& it) { on_complete_hash(task, it); },
-                          [&](SnapshotOffered& it) { on_snapshot_offered(task, it); },
-                          [&](SnapshotPieceReceived& it) { on_snapshot_piece_received(task, it); },
-                          [&](OfferedSnapshotGone& it) { on_offered_snapshot_gone(task, it); },
-                          [&](CallFunction& it) { it.function(); },
-                          [&](RemoveGroupTask& it) { on_remove_group(task, it); },
-                          [&](DeleteOlderSnapshots& it) { on_delete_older_snapshots(task, it); }},
-               task.what);
+    handle(task);
   }
   recycle(tasks_);
   repeat_requests();
 }
 
+void Snapshotter::handle(SnapshotterTask& task) {
+  const GroupId group = task.group;
+  if (snapshots_.is_ending()) {
+    return;
+  }
+  if (const auto held = held_.find(group); held != held_.end()) {
+    hold_task(held->second, std::move(task));
+    return;
+  }
+  const auto finish_snapshot = [&](CompleteSnapshot& it) {
+    run_in_pool(group,
+                [this, group, it = std::move(it)]() mutable { on_complete_snapshot(group, it); });
+  };
+  const auto finish_hash = [&](CompleteHash& it) {
+    run_in_pool(group,
+                [this, group, it = std::move(it)]() mutable { on_complete_hash(group, it); });
+  };
+  std::visit(Overloaded{finish_snapshot, finish_hash,
+                        [&](SnapshotOffered& it) { on_snapshot_offered(task, it); },
+                        [&](SnapshotPieceReceived& it) { on_snapshot_piece_received(task, it); },
+                        [&](OfferedSnapshotGone& it) { on_offered_snapshot_gone(task, it); },
+                        [&](CallFunction& it) { it.function(); },
+                        [&](RemoveGroupTask& it) { on_remove_group(task, it); },
+                        [&](DeleteOlderSnapshots& it) { on_delete_older_snapshots(task, it); }},
+             task.what);
+}
+
+// Runs `job` on another actor. Afterwards, the snapshotter calls `then`, if it is set, and handles
+// the tasks of the group that have arrived meanwhile. Requires: `job` does not use `transfers_`.
+void Snapshotter::run_in_pool(GroupId group, ActorPool::Job job, std::function<void()> then) {
+  const bool is_only_job = held_.try_emplace(group).second;
+  QUORATE_ASSERT(is_only_job);
+  const auto resume = [this, group, then = std::move(then)] {
+    auto held = held_.extract(group);
+    if (then) {
+      then();
+    }
+    for (SnapshotterTask& task : held.mapped()) {
+      handle(task);
+    }
+  };
+  pool_.run([this, job = std::move(job), resume]() mutable {
+    if (!snapshots_.is_ending()) {
+      std::exchange(job, nullptr)();  // its captures must not outlive the removal of the group
+      ended_jobs_.put(resume, *actor_);
+    }
+  });
+}
+
 // ---- Snapshots of this node
 
-void Snapshotter::on_complete_snapshot(const SnapshotterTask& task, CompleteSnapshot& complete) {
+void Snapshotter::on_complete_snapshot(GroupId group, CompleteSnapshot& complete) {
   if (!complete.without_links) {
-    snapshots_.link_newest(task.group, complete.snapshot.last);
+    snapshots_.link_newest(group, complete.snapshot.last);
   }
   Result<void> made = call_user_code("finishing the snapshot", complete.finish);
   if (made) {
-    if (const auto sealed = snapshots_.seal(task.group, complete.snapshot); !sealed) {
+    if (const auto sealed = snapshots_.seal(group, complete.snapshot); !sealed) {
       made = sealed.error();
     }
   }
@@ -76,8 +135,8 @@ void Snapshotter::on_complete_snapshot(const SnapshotterTask& task, CompleteSnap
     return;  // the next start deletes the unfinished files
   }
   if (!made) {
-    snapshots_.discard(task.group, complete.snapshot.last);
-    log_note(observer_, task.group, "no snapshot could be taken",
+    snapshots_.discard(group, complete.snapshot.last);
+    log_note(observer_, group, "no snapshot could be taken",
              {{"snapshot", describe(complete.snapshot.last)}, {"error", made.error().message}});
   }
   SnapshotEnded ended;
@@ -86,12 +145,12 @@ void Snapshotter::on_complete_snapshot(const SnapshotterTask& task, CompleteSnap
   } else {
     ended.why = made.error().message;
   }
-  to_applier_({task.group, std::move(ended)});
+  to_applier_({group, std::move(ended)});
 }
 
-void Snapshotter::on_complete_hash(const SnapshotterTask& task, CompleteHash& computing) {
+void Snapshotter::on_complete_hash(GroupId group, CompleteHash& computing) {
   auto hash = call_user_code("hash()", [&] { return Result<std::uint64_t>{computing.finish()}; });
-  to_applier_({task.group, HashEnded{computing.applied, computing.begun, std::move(hash)}});
+  to_applier_({group, HashEnded{computing.applied, computing.begun, std::move(hash)}});
 }
 
 void Snapshotter::on_delete_older_snapshots(const SnapshotterTask& task,
@@ -149,17 +208,34 @@ void Snapshotter::on_snapshot_offered(const SnapshotterTask& task, SnapshotOffer
   if (under_way != transfers_.end() && must_continue(under_way->second, offered)) {
     return;
   }
-  const auto& install = std::get<InstallSnapshot>(offered.offer.install.body);
-  const LogPosition last = install.snapshot.last;
-  if (snapshots_.verify(task.group, last)) {  // the snapshot exists already
-    report_all_received(offered.from, {task.group, last});
-    driver_.post(CoreEvent{task.group, Received{std::move(offered.offer.install)}});
+  const GroupId group = task.group;
+  const LogPosition last = std::get<InstallSnapshot>(offered.offer.install.body).snapshot.last;
+  if (!snapshots_.manifest(group, last)) {
+    begin_transfer(group, offered);
     return;
   }
-  auto files = open(task.group, install.snapshot, offered.offer.manifest);
+  // The snapshot exists already, so it is fetched only if it is corrupt.
+  const auto is_intact = std::make_shared<bool>(false);
+  run_in_pool(
+      group,
+      [this, group, last, is_intact] { *is_intact = snapshots_.verify(group, last).has_value(); },
+      [this, group, last, is_intact, offered = std::move(offered)]() mutable {
+        if (!*is_intact) {
+          begin_transfer(group, offered);
+          return;
+        }
+        report_all_received(offered.from, {group, last});
+        driver_.post(CoreEvent{group, Received{std::move(offered.offer.install)}});
+      });
+}
+
+void Snapshotter::begin_transfer(GroupId group, SnapshotOffered& offered) {
+  const auto& install = std::get<InstallSnapshot>(offered.offer.install.body);
+  const LogPosition last = install.snapshot.last;
+  auto files = open(group, install.snapshot, offered.offer.manifest);
   if (!files) {
     log_note(
-        observer_, task.group, "an offered snapshot is refused",
+        observer_, group, "an offered snapshot is refused",
         {{"peer", offered.from}, {"snapshot", describe(last)}, {"error", files.error().message}});
     return;
   }
@@ -167,14 +243,13 @@ void Snapshotter::on_snapshot_offered(const SnapshotterTask& task, SnapshotOffer
   for (const wal::ManifestFile& file : files->manifest().files) {
     bytes += file.size;
   }
-  log_progress(observer_, task.group, "receiving a snapshot",
+  log_progress(observer_, group, "receiving a snapshot",
                {{"peer", offered.from}, {"snapshot", describe(last)}, {"bytes", bytes}});
   const Instant now = env_.now();
-  transfers_.erase(task.group);
+  transfers_.erase(group);
   IncomingTransfer transfer{offered.from, std::move(offered.offer.install), std::move(*files), now,
                             now};
-  request_missing_pieces(task.group,
-                         transfers_.emplace(task.group, std::move(transfer)).first->second);
+  request_missing_pieces(group, transfers_.emplace(group, std::move(transfer)).first->second);
 }
 
 // Prepares the transfer of an offered snapshot. Refuses the manifest of another snapshot.
@@ -295,6 +370,13 @@ void Snapshotter::report_all_received(NodeId from, const SnapshotName& snapshot)
 }
 
 void Snapshotter::complete_transfer(GroupId group, IncomingTransfer& transfer) {
+  const auto complete = std::make_shared<IncomingTransfer>(std::move(transfer));
+  transfers_.erase(group);
+  run_in_pool(group, [this, group, complete] { seal_transfer(group, *complete); });
+}
+
+// Verifies a received snapshot, makes it durable, and passes it to the core.
+void Snapshotter::seal_transfer(GroupId group, IncomingTransfer& transfer) {
   const auto& install = std::get<InstallSnapshot>(transfer.install.body);
   Instant reported_at = Instant::min();
   const auto report_progress = [&] {
@@ -314,7 +396,6 @@ void Snapshotter::complete_transfer(GroupId group, IncomingTransfer& transfer) {
               {"snapshot", describe(install.snapshot.last)},
               {"error", sealed.error().message}});
   }
-  transfers_.erase(group);
 }
 
 void Snapshotter::repeat_requests() {
@@ -323,6 +404,9 @@ void Snapshotter::repeat_requests() {
   for (auto at = transfers_.begin(); at != transfers_.end();) {
     const auto here = at++;  // the transfer may end below
     auto& [group, transfer] = *here;
+    if (held_.contains(group)) {
+      continue;  // the requested pieces may be among the held tasks
+    }
     if (transfer.last_activity + kTransferTimeout <= now) {
       log_note(observer_, group, "the transfer of a snapshot has timed out",
                {{"peer", transfer.from}});

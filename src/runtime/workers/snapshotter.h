@@ -5,8 +5,11 @@
 //
 // The receiver requests each piece, so a transfer can continue after an interruption. Each group
 // has at most one transfer. A newer snapshot is offered when the sender has given up the older one.
+//
+// Work that may take seconds runs in a pool. Only the later tasks of the same group wait for it.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -15,6 +18,7 @@
 
 #include "env/env.h"
 #include "env/mailbox.h"
+#include "runtime/workers/actor_pool.h"
 #include "runtime/workers/actor_tasks.h"
 #include "wal/snapshot_store.h"
 
@@ -32,7 +36,10 @@ class Snapshotter {
   void become_witness() { is_witness_ = true; }
   void put(SnapshotterTask task) { mailbox_.put(std::move(task), *actor_); }
   void put_all(std::vector<SnapshotterTask>& tasks) { mailbox_.put_all(tasks, *actor_); }
-  void end() { actor_->end(); }
+  void end() {
+    actor_->end();
+    pool_.end();
+  }
 
  private:
   struct IncomingTransfer {
@@ -51,13 +58,16 @@ class Snapshotter {
   };
 
   void work();
-  void on_complete_snapshot(const SnapshotterTask& task, CompleteSnapshot& finish);
-  void on_complete_hash(const SnapshotterTask& task, CompleteHash& finish);
+  void handle(SnapshotterTask& task);
+  void run_in_pool(GroupId group, ActorPool::Job job, std::function<void()> then = {});
+  void on_complete_snapshot(GroupId group, CompleteSnapshot& complete);
+  void on_complete_hash(GroupId group, CompleteHash& computing);
   void on_snapshot_offered(const SnapshotterTask& task, SnapshotOffered& offered);
   void on_snapshot_piece_received(const SnapshotterTask& task, SnapshotPieceReceived& received);
   void on_offered_snapshot_gone(const SnapshotterTask& task, OfferedSnapshotGone& gone);
   void on_remove_group(const SnapshotterTask& task, RemoveGroupTask& remove);
   void on_delete_older_snapshots(const SnapshotterTask& task, DeleteOlderSnapshots& keep);
+  void begin_transfer(GroupId group, SnapshotOffered& offered);
   bool must_continue(IncomingTransfer& transfer, SnapshotOffered& offered);
   Result<wal::IncomingSnapshot> open(GroupId group, const SnapshotMeta& wanted, const Bytes& text);
   void request_pieces(GroupId group, IncomingTransfer& transfer);
@@ -65,6 +75,7 @@ class Snapshotter {
   void request_missing_pieces(GroupId group, IncomingTransfer& transfer);
   void report_all_received(NodeId from, const SnapshotName& snapshot);
   void complete_transfer(GroupId group, IncomingTransfer& transfer);
+  void seal_transfer(GroupId group, IncomingTransfer& transfer);
   void repeat_requests();
 
   env::Env& env_;
@@ -78,6 +89,10 @@ class Snapshotter {
   env::Mailbox<SnapshotterTask> mailbox_;
   std::vector<SnapshotterTask> tasks_;
   std::map<GroupId, IncomingTransfer> transfers_;
+  // The groups that have a job in the pool, with the tasks that wait for it.
+  std::map<GroupId, std::vector<SnapshotterTask>> held_;
+  env::Mailbox<std::function<void()>> ended_jobs_;  // each function resumes one of these groups
+  ActorPool pool_;
   std::unique_ptr<env::Actor> actor_;
 };
 

@@ -616,7 +616,7 @@ static void test_wrong_options(void) {
   BROKEN(config.start = QUORATE_START_AGAIN, QUORATE_NOT_FOUND, "wrong-1");
   BROKEN(config.lease_reads = 2, QUORATE_INVALID, "config.lease_reads: 2");
   BROKEN(config.forward = 2, QUORATE_INVALID, "config.forward: 2");
-  BROKEN(config.reserved = 7, QUORATE_INVALID, "config.reserved: 7");
+  BROKEN(config.apply_threads = 257, QUORATE_INVALID, "apply_threads: 257");
   BROKEN(config.heartbeat_ms = UINT64_MAX, QUORATE_INVALID, "config.heartbeat_ms");
   BROKEN(config.lease_reads = 1; config.quiesce_after_ms = 1000, QUORATE_INVALID, "lease_reads");
   BROKEN(config.tls_certificate = "n.pem"; config.tls_key = "n.key";
