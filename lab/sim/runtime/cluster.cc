@@ -11,6 +11,7 @@
 #include "env/sim/tls.h"
 #include "lab/explorer/step.h"
 #include "lab/sim/linearizable.h"
+#include "lab/sim/runtime/checked_machines.h"
 #include "lab/sim/runtime/cluster_observer.h"
 #include "lab/sim/runtime/disk_faults.h"
 #include "lab/sim/runtime/group_faults.h"
@@ -19,6 +20,7 @@
 #include "lab/sim/runtime/membership_faults.h"
 #include "lab/sim/runtime/registers.h"
 #include "lab/sim/runtime/session_client.h"
+#include "lab/sim/runtime/side_groups.h"
 
 namespace quorate::simenv {
 namespace {
@@ -47,7 +49,6 @@ class Run {
                     .address = {name_of_node(id), kPort},
                     .priority = setup.priorities ? static_cast<std::int32_t>(i) : 0,
                     .is_witness = is_witness(i - 1)});
-      apply_delays_.emplace_back();
     }
     for (const Location& member : members_.all()) {
       add_machine(member.id);
@@ -69,6 +70,10 @@ class Run {
     }
     if (!setup_.faults || !is_timeout_too_short(setup_.core, setup_.delays)) {
       liveness_.start(setup_.length);
+    }
+    if (setup_.side_groups) {
+      use_side_groups(
+          world_, [this](std::size_t i) { return node(i); }, world_.now() + setup_.length);
     }
     run_clients(setup_.length);
     heal();
@@ -135,6 +140,10 @@ class Run {
       options.is_witness = is_witness(id.value() - 1);
       options.log.segment_bytes = setup_.segment_bytes;
       options.snapshots.after_bytes = setup_.snapshot_after_bytes;
+      options.apply_threads = setup_.apply_threads;
+      if (setup_.side_groups) {
+        set_side_group_options(options);
+      }
       options.deadline += 5 * setup_.delays.round_trip();
       for (const Location& member : members_.all()) {
         options.contacts[member.id] = member.address;
@@ -152,9 +161,10 @@ class Run {
     if (machine(i).life() > 1) {
       observer_.trace_note(options.id, "restarted");
     }
-    auto node = Runtime::open(
-        env, options, [this, &env, i](GroupId group) { return make_machine(env, i, group); },
-        &observer_);
+    const auto make = [this, &env, i](GroupId group) {
+      return state_machines_.make(machine(i), env.files(), group);
+    };
+    auto node = Runtime::open(env, options, make, &observer_);
     refusals_[i] = node ? "" : node.error().message;
     if (!node) {
       observer_.trace_note(options.id, "crashed: refuses to start: " + refusals_[i]);
@@ -172,30 +182,10 @@ class Run {
     } else if (std::ranges::count(groups, kGroup) == 0) {
       node.value()->create(kGroup, members_, [](const Outcome&) {});
     }
+    if (setup_.side_groups) {
+      create_side_groups(*node.value(), members_);
+    }
     return std::make_unique<NodeProgram>(options.id, std::move(node.value()), observer_);
-  }
-
-  std::unique_ptr<StateMachine> make_machine(env::Env& env, std::size_t i, GroupId group) {
-    if (group != kGroup) {
-      return std::make_unique<Registers>(env.files());
-    }
-    if (setup_.typed) {
-      return MemoryRegisters::typed(env.files(),
-                                    [this](const std::string& bug) { observer_.bug(bug); });
-    }
-    if (setup_.sessions && !setup_.durable_machine) {
-      return MemoryRegisters::in_sessions(env.files());
-    }
-    const auto delay = [this, i] {
-      if (apply_delays_[i] > Duration{0}) {
-        machine(i).busy(apply_delays_[i]);
-      }
-    };
-    return std::make_unique<Registers>(
-        env.files(), Registers::Persistence{.file = setup_.durable_machine ? "/registers" : "",
-                                            .every_batches = 20,
-                                            .sessions = setup_.sessions,
-                                            .before_apply = delay});
   }
 
   // Proposes a command that Registers::command() has encoded.
@@ -391,11 +381,7 @@ class Run {
       for_each_node(
           [target](Runtime& node) { node.transfer(kGroup, target, [](const Outcome&) {}); });
     });
-    faults_.add("slow state machine", 1, [this](Faults::Fault& fault) {
-      Duration& delay = apply_delays_[fault.victim->index()];
-      delay = fault.random.between(Duration{1000}, Duration{50'000});
-      world_.after(fault.length, [&delay] { delay = Duration{0}; });
-    });
+    state_machines_.add_to(faults_, world_);
     if (setup_.corrupt_one_log) {
       if (!setup_.two_voters) {  // only a leader can repair some of this damage
         disks_.add_log_corruption_to(faults_, setup_.segment_bytes);
@@ -444,7 +430,7 @@ class Run {
 
   void heal() {
     faults_.stop();
-    std::ranges::fill(apply_delays_, Duration{0});
+    state_machines_.heal();
     disks_.heal();
     groups_.stop();
     membership_.stop();
@@ -767,7 +753,7 @@ class Run {
   Members members_;
   ClusterObserver observer_;
   std::map<std::size_t, std::string> refusals_;  // by node: why it has refused to start
-  std::vector<Duration> apply_delays_;           // by node: how long it takes to apply a batch
+  CheckedMachines state_machines_{setup_, observer_, report_};
   std::vector<sim::Operation> history_;
   std::vector<bool> is_checked_;  // by operation; false: it had no effect, so it is not checked
   Instant requests_end_;

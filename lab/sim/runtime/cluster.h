@@ -40,6 +40,9 @@ struct ClusterSetup {
   bool priorities = false;
   // The nodes remove groups, join them again, and pause their state machines (group_faults.h).
   bool group_faults = false;
+  // The nodes run more groups, which restore slowly (side_groups.h). Requires: no disk is damaged.
+  bool side_groups = false;
+  std::size_t apply_threads = 1;
   // Any node accepts requests, and forwards them to the leader.
   bool through_leader = false;
   // Bits in the log of one node are flipped during the run, except in the last write, because

@@ -162,6 +162,19 @@ TEST(Cluster, UnderFaultsGroupsAreRemovedJoinedAgainAndPaused) {
   EXPECT_GT(counts["paused state machine"], 0U);
 }
 
+TEST(Cluster, UnderFaultsTheCallsOfAStateMachineNeverOverlap) {
+  Counts counts = run_seeds(12, [](std::uint64_t seed) {
+    ClusterSetup setup = setup_of(seed);
+    setup.side_groups = true;
+    setup.group_faults = seed % 2 == 0;
+    setup.apply_threads = 1 + seed % 3;
+    return setup;
+  });
+  EXPECT_GT(counts["slow restore"], 0U);
+  EXPECT_GT(counts["flushed state machine"], 0U);
+  EXPECT_GT(counts["call beside that of another group"], 0U);
+}
+
 // Tests rule 12.
 TEST(Cluster, CorruptEntriesOfOneLogAreFetchedFromTheOthers) {
   const Counts counts = run_seeds(40, [](std::uint64_t seed) {

@@ -56,6 +56,10 @@ ClusterSetup draw_cluster(std::uint64_t seed, bool needs_disk_faults) {
   // from which to repair its log.
   setup.group_faults = feature == 3 && trouble > 4;
   setup.long_faults = random.one_in(2);
+  // On slow disks and links, side groups would delay the main group beyond its time limits.
+  const bool is_fast = setup.delays.round_trip() == Duration{0} && setup.delays.sync == Duration{0};
+  setup.side_groups = random.one_in(2) && trouble > 4 && is_fast && !setup.witness;
+  setup.apply_threads = random.one_in(2) ? 1 : random.between(2, 3);
   return setup;
 }
 

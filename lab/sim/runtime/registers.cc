@@ -94,9 +94,6 @@ Result<std::string> Registers::open() {
 
 Result<void> Registers::apply(std::span<const Command> batch, std::string_view position,
                               std::vector<Result<std::string>>& results) {
-  if (persistence_.before_apply) {
-    persistence_.before_apply();
-  }
   for (const Command& each : batch) {
     const auto run = [this](std::string_view payload) { return execute(payload).value(); };
     results.push_back(persistence_.sessions

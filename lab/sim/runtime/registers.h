@@ -36,8 +36,6 @@ class Registers : public StateMachine, public Readable {
     std::string file;                  // empty: the values are only in memory
     std::uint64_t every_batches = 10;  // the file is written after this number of batches
     bool sessions = false;             // commands belong to sessions, which are in the same file
-    // Called before each batch, for example to simulate a slow state machine.
-    std::function<void()> before_apply = {};
   };
 
   // The state machine rejects commands whose argument begins with this text.

@@ -1,0 +1,49 @@
+#include "lab/sim/runtime/side_groups.h"
+
+#include <algorithm>
+
+#include "lab/sim/runtime/registers.h"
+
+namespace quorate::simenv {
+namespace {
+
+constexpr Duration kBetweenSideRequests = std::chrono::milliseconds{40};
+constexpr std::uint64_t kSideSnapshotBytes = 1000;
+
+}  // namespace
+
+void set_side_group_options(RuntimeOptions& options) {
+  options.group_options[kSideGroups.front()].snapshot_after_bytes = kSideSnapshotBytes;
+  options.group_options[kFlushedSideGroup].snapshot_after_bytes = 0;
+  options.snapshots.flush_after_bytes = kSideSnapshotBytes;
+}
+
+void create_side_groups(Runtime& node, const Members& members) {
+  for (const GroupId group : kSideGroups) {
+    if (std::ranges::count(node.groups(), group) == 0) {
+      node.create(group, members, [](const Outcome&) {});
+    }
+  }
+}
+
+void use_side_groups(World& world, const GroupFaults::NodeOf& node, Instant end) {
+  const auto query = [](const Outcome&, StateMachine* machine) {
+    if (const auto* registers = dynamic_cast<Readable*>(machine)) {
+      static_cast<void>(registers->get("k"));
+    }
+  };
+  for (std::size_t i = 0; i < world.machines().size(); ++i) {
+    for (const GroupId group : kSideGroups) {
+      if (Runtime* one = node(i)) {
+        one->propose(group, Registers::command(sim::Act::kPut, "k", "v"), RequestRoute::kThisMember,
+                     [](const Outcome&, StateMachine*) {});
+        one->read(group, ReadKind::kLocal, RequestRoute::kThisMember, query);
+      }
+    }
+  }
+  if (world.now() < end) {
+    world.after(kBetweenSideRequests, [&world, node, end] { use_side_groups(world, node, end); });
+  }
+}
+
+}  // namespace quorate::simenv
