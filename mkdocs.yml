@@ -80,6 +80,7 @@ nav:
           - library/guarantees.md
           - library/membership.md
           - library/operate.md
+          - library/backups.md
           - library/upgrades.md
           - library/slow.md
       - Other interfaces:

@@ -199,6 +199,11 @@ class QUORATE_API Group {
   // Takes a snapshot of what this node has applied. Outcome::position is the last entry that the
   // snapshot covers.
   Future<Outcome> snapshot() const;
+  // Takes a snapshot with all commands that were acknowledged before this call, and copies its
+  // files to `folder`, which must not exist. The folder appears only when it is complete and
+  // durable. A new group can start from it (NodeOptions::initial_snapshot). While another snapshot
+  // is being written, the request is refused as Refusal::kBusy.
+  Future<Outcome> backup(const std::string& folder) const;
   // UNSAFE. Skips the command at this index, at which the state machines have failed. No member
   // executes it any more, not even one that joins later or runs a corrected program. Commands that
   // depend on it may then have other results. Only the leader accepts this request, and only while

@@ -104,8 +104,10 @@ class QUORATE_API Node {
 
   // Creates a group with these members as voters. Call this function on each member, with the same
   // list. The group is durable when the outcome is done. Requires: the group has never existed. The
-  // library checks only that it has never existed on this node.
-  Future<Outcome> create(GroupId group, const std::vector<Member>& members);
+  // library checks only that it has never existed on this node. With a folder in
+  // `initial_snapshot`, the group starts from existing data (see NodeOptions::initial_snapshot).
+  Future<Outcome> create(GroupId group, const std::vector<Member>& members,
+                         const std::string& initial_snapshot = {});
   // Prepares this node to join an existing group. After this, the program must call Group::add() at
   // the leader of the group.
   Future<Outcome> join(GroupId group);

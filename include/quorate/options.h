@@ -174,6 +174,11 @@ struct NodeOptions {
   // The groups that this node creates at its first start, or joins with Start::kJoin.
   // Node::create() creates more groups.
   std::vector<GroupId> groups = {kFirstGroup};
+  // A folder with existing data, from which the first of `groups` starts in a new cluster: a backup
+  // (Group::backup), or any files that StateMachine::restore() accepts. All first members,
+  // including witnesses, need the same files, or they refuse each other. The node copies the files,
+  // and never changes the folder. Once the group exists, this option is ignored.
+  std::string initial_snapshot = {};
 
   std::chrono::milliseconds heartbeat_interval{50};
   // A follower starts an election if it receives nothing from a leader for a random time, between
@@ -244,12 +249,13 @@ struct NodeOptions {
 
 // Returns the options for a command line of this form, or an error that explains the form:
 //
-//     PROGRAM DIRECTORY ADDRESS [--new | --join ID] [--listen ADDRESS] [--tls FOLDER NAME]
-//             [--clients ADDRESS [--client-tls FOLDER NAME] [--manage]] MEMBER...
+//     PROGRAM DIRECTORY ADDRESS [--new [--from FOLDER] | --join ID] [--listen ADDRESS]
+//             [--tls FOLDER NAME] [--clients ADDRESS [--client-tls FOLDER NAME] [--manage]]
+//             MEMBER...
 //
 // A member is `ID=ADDRESS`, or only an address, whose id is its position in the list, from 1.
-// `--new` stands for Start::kNewCluster, and `--join` for Start::kJoin with this id.
-// `--tls` and `--client-tls` use the files that
+// `--new` stands for Start::kNewCluster, and `--join` for Start::kJoin with this id. `--from` sets
+// `initial_snapshot`. `--tls` and `--client-tls` use the files that
 // `quorate cert create NAME --dir FOLDER` has created. `--manage` sets `clients_manage_members`.
 // The node forwards commands to the leader.
 QUORATE_API Result<NodeOptions> options_from_arguments(int count, const char* const* arguments);

@@ -4,26 +4,20 @@
 // storage, the network and the clock.
 //
 // A node's acknowledged commands survive the loss of any minority of the members, and a crash or
-// power failure of all members. docs/library/c-abi.md and examples/counter_c show how to run a
-// node.
+// power failure of all members. docs/library/c-abi.md and examples/counter_c show how to run one.
 //
 // ---- The core (experimental: a minor release may change or remove it, and its formats)
 //
 // A `quorate_core` is one member of one Raft group. It has no threads, clocks, callbacks, files or
-// sockets. The program reports events to it: time has passed, a message has arrived, or a client
-// proposes a command. Then quorate_core_take() returns the output, which consists of three steps.
-// Their order is essential for safety:
+// sockets. The program reports events to it, which changes only memory. Then quorate_core_take()
+// returns the output for all new events. It has three steps, whose order is essential for safety:
 //
 //     1. persist   output->state, and output->snapshot with it, before anything else happens
 //     2. send      output->messages
 //     3. apply     output->applies, in order
 //
-// Reporting an event changes only memory. A `take` returns the output for all events since the
-// previous `take`, so that a burst of proposals shares one write and one message to each peer.
-//
-// `take` assumes that step 1 succeeds. If step 1 fails, do not send or apply anything, and destroy
-// the core. The program can create it again from the state that was persisted before. A crash
-// between two of the steps loses nothing.
+// If step 1 fails, do not send or apply anything, and destroy the core. The program can create it
+// again from the state that was persisted before. A crash between two of the steps loses nothing.
 //
 // ---- Rules for all functions
 //
@@ -630,6 +624,9 @@ typedef struct quorate_node_config {
   // block. May be NULL.
   void (*on_event)(void* context, const quorate_event* event);
   void* event_context;
+  // A folder with a backup or other data, from which the first group of a new cluster starts. All
+  // first members need the same files (docs/library/backups.md). A restart ignores this field.
+  const char* initial_snapshot;
 } quorate_node_config;
 
 // Sets `version` and `size`, and all other fields to 0. Programs call quorate_node_config_init()
@@ -745,7 +742,10 @@ QUORATE_C_API quorate_status quorate_node_transfer(quorate_node node, uint64_t g
 // entry that the snapshot covers.
 QUORATE_C_API quorate_status quorate_node_snapshot(quorate_node node, uint64_t group,
                                                    uint64_t* index, quorate_error* error);
-
+// Takes a snapshot with all acknowledged commands, and copies its files to `folder`, which must not
+// exist. A new cluster can start from this folder (quorate_node_config::initial_snapshot).
+QUORATE_C_API quorate_status quorate_node_backup(quorate_node node, uint64_t group,
+                                                 const char* folder, quorate_error* error);
 // UNSAFE. Skips the command at this index, at which the state machines have failed, on all members,
 // now and in the future. Only the leader accepts this request, and only while its own state machine
 // has failed at this command (docs/library/operate.md).

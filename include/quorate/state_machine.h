@@ -111,8 +111,8 @@ class QUORATE_API StateMachine {
 
   // Begins a snapshot of the current state. This call does only what must happen before the next
   // command, such as creating hard links or copying a small state. The returned function then
-  // writes the files into `folder`, which exists and is empty. It must create no subfolders. The
-  // node syncs the files.
+  // writes the files into `folder`, which exists and is empty. It may create subfolders and hard
+  // links, but no symbolic links. The node syncs the files.
   virtual Result<FinishSnapshot> snapshot(const std::string& folder) = 0;
   // Returns true if the files that snapshot() hard-links never change afterwards. The node then
   // neither reads nor syncs the files that the previous snapshot already contains, and the state

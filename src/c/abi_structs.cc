@@ -134,6 +134,7 @@ Result<NodeOptions> node_options(const quorate_node_config& config) {
   options.directory = text_of(config.directory);
   options.address = text_of(config.address);
   options.listen = text_of(config.listen);
+  options.initial_snapshot = text_of(config.initial_snapshot);
   options.id = NodeId{config.id};
   options.tls = {text_of(config.tls_certificate), text_of(config.tls_key),
                  text_of(config.tls_trusted_ca)};

@@ -368,6 +368,16 @@ quorate_status quorate_node_snapshot(quorate_node node, uint64_t group, uint64_t
   });
 }
 
+quorate_status quorate_node_backup(quorate_node node, uint64_t group, const char* folder,
+                                   quorate_error* error) {
+  return waiting_on_node(node, "quorate_node_backup", error, [&](Node& open) {
+    if (folder == nullptr) {
+      return missing("folder");
+    }
+    return outcome_of_request(open.group(GroupId{group}).backup(folder).get());
+  });
+}
+
 quorate_status quorate_node_skip_failed_command(quorate_node node, uint64_t group, uint64_t index,
                                                 quorate_error* error) {
   return waiting_on_node(node, "quorate_node_skip_failed_command", error, [&](Node& open) {

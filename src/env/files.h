@@ -77,6 +77,7 @@ enum class OpenMode : std::uint8_t {
 struct DirectoryEntry {
   std::string name;
   bool directory = false;
+  bool special = false;  // neither a file nor a directory, such as a symbolic link
 };
 
 class Files {

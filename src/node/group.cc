@@ -92,6 +92,7 @@ Result<Configuration> configuration_of(const MembershipTarget& wanted, const Con
   }
   located->set_read_only(known->is_read_only());
   located->set_version(known->version());
+  located->set_origin(known->origin());
   for (const Member& member : wanted.voters) {
     target.voters.push_back(member.id);
   }
@@ -237,6 +238,10 @@ Future<Outcome> Group::skip_failed_command(Index index) const {
 Future<Outcome> Group::snapshot() const {
   return request(*node_,
                  [&](Runtime& runtime, Done answer) { runtime.snapshot(id_, std::move(answer)); });
+}
+
+Future<Outcome> Group::backup(const std::string& folder) const {
+  return Future<Outcome>::of([&](Done done) { node_->backup(id_, folder, std::move(done)); });
 }
 
 Future<Result<GroupStatus>> Group::status() const {

@@ -9,7 +9,6 @@
 #include "env/posix/system.h"
 #include "node/metrics.h"
 #include "node/node_implementation.h"
-#include "node/runtime_options.h"
 #include "runtime/common/user_callback.h"
 #include "runtime/repair/force_new_cluster.h"
 
@@ -105,14 +104,10 @@ NodeId Node::id() const { return node_or_closed(implementation_)->id(); }
 
 Group Node::group(GroupId id) const { return Group{node_or_closed(implementation_), id}; }
 
-Future<Outcome> Node::create(GroupId group, const std::vector<Member>& members) {
-  return future_of_request(implementation_, [&](Runtime& runtime, Done answer) {
-    const auto locations = locations_of(members);
-    if (locations) {
-      runtime.create(group, locations.value(), std::move(answer));
-    } else {
-      answer(refused(Refusal::kInvalid, locations.error().message));
-    }
+Future<Outcome> Node::create(GroupId group, const std::vector<Member>& members,
+                             const std::string& initial_snapshot) {
+  return Future<Outcome>::of([&](Done done) {
+    node_or_closed(implementation_)->create(group, members, initial_snapshot, std::move(done));
   });
 }
 

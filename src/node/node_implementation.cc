@@ -181,8 +181,14 @@ Result<void> NodeImplementation::begin_groups(const NodeOptions& options) {
   auto members = locations_of(options.members);
   QUORATE_RETURN_IF_ERROR(members);
   for (const GroupId group : options.groups) {
+    const std::string folder = group == options.groups.front() ? options.initial_snapshot : "";
     if (std::ranges::find(runtime_->groups(), group) != runtime_->groups().end() ||
         runtime_->was_removed(group)) {
+      if (!folder.empty()) {
+        publisher_->note("initial_snapshot: " + folder + " is not used, because " +
+                         describe(group) +
+                         " was created before; a restore needs an empty directory");
+      }
       continue;
     }
     if (options.start == Start::kAgain) {
@@ -199,7 +205,7 @@ Result<void> NodeImplementation::begin_groups(const NodeOptions& options) {
     }
     env::Awaited<Outcome> outcome{env_};
     if (options.start == Start::kNewCluster) {
-      runtime_->create(group, *members, outcome.callback());
+      runtime_->create_from(group, *members, folder, is_closing_, outcome.callback());
     } else {
       runtime_->join(group, outcome.callback());
     }
@@ -349,6 +355,69 @@ void NodeImplementation::read_log(GroupId group, Index first,
       });
 }
 
+void NodeImplementation::create(GroupId group, const std::vector<Member>& members,
+                                const std::string& initial_snapshot, Done done) {
+  request(EventPublisher::RequestKind::kOther, std::move(done), [&](Runtime& runtime, Done answer) {
+    const auto locations = locations_of(members);
+    if (!locations) {
+      answer(refused(Refusal::kInvalid, locations.error().message));
+    } else if (initial_snapshot.empty()) {
+      runtime.create(group, *locations, std::move(answer));
+    } else {
+      const auto copy = [=, this](Runtime& open, const Done& created) {
+        open.create_from(group, *locations, initial_snapshot, is_closing_, created);
+      };
+      copy_in_background(copy, std::move(answer));
+    }
+  });
+}
+
+// Makes a linearizable read, so that the state contains all acknowledged commands. Then takes a
+// snapshot, and copies it.
+void NodeImplementation::backup(GroupId group, const std::string& folder, Done done) {
+  request(EventPublisher::RequestKind::kOther, std::move(done), [&](Runtime& runtime, Done answer) {
+    const auto on_snapshot = [this, group, folder, answer](const Outcome& taken) {
+      const auto copy = [=, this](Runtime& open, const Done& saved) {
+        const auto copied = open.copy_snapshot(group, taken.position.index, folder, is_closing_);
+        saved(copied ? done_at(*copied) : refused(Refusal::kInvalid, copied.error().message));
+      };
+      if (taken.done()) {
+        copy_in_background(copy, answer);
+      } else {
+        answer(taken);
+      }
+    };
+    const auto on_read = [&runtime, group, on_snapshot, answer](const Outcome& read,
+                                                                StateMachine*) {
+      if (read.done()) {
+        runtime.snapshot(group, on_snapshot);
+      } else {
+        answer(read);
+      }
+    };
+    runtime.read(group, ReadKind::kLinearizable, RequestRoute::kThroughLeader, on_read);
+  });
+}
+
+// Lets the copier call `copy`. If the node closes before that, refuses the request instead.
+void NodeImplementation::copy_in_background(std::function<void(Runtime&, const Done&)> copy,
+                                            Done done) {
+  const bool is_queued = with_runtime([&](Runtime&) {
+    const MutexLock lock{groups_mutex_};
+    if (copier_ == nullptr) {
+      copier_ = std::make_unique<env::Worker>(env_, "copier");
+    }
+    copier_->run([this, copy = std::move(copy), done] {
+      if (!with_runtime([&](Runtime& runtime) { copy(runtime, done); })) {
+        done(closed());
+      }
+    });
+  });
+  if (!is_queued) {
+    done(closed());
+  }
+}
+
 bool NodeImplementation::is_fresh(GroupId group, std::chrono::milliseconds max_staleness) {
   const MutexLock lock{groups_mutex_};
   const auto found = fresh_at_.find(group);
@@ -420,6 +489,12 @@ void NodeImplementation::close() {
   }
   runtime_.reset();
   worker_.reset();
+  std::unique_ptr<env::Worker> copier;
+  {
+    const MutexLock lock{groups_mutex_};
+    copier = std::move(copier_);
+  }
+  copier.reset();
   interrupter_.reset();
   client_port_.reset();
   client_tls_.reset();

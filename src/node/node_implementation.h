@@ -101,6 +101,10 @@ class NodeImplementation : public std::enable_shared_from_this<NodeImplementatio
   void read_until(GroupId group, const RequestOptions& options, Group::Check check);
   void read_log(GroupId group, Index first,
                 std::function<void(Result<std::vector<LoggedCommand>>)> done);
+  // Implement Node::create() and Group::backup().
+  void create(GroupId group, const std::vector<Member>& members,
+              const std::string& initial_snapshot, Done done);
+  void backup(GroupId group, const std::string& folder, Done done);
   // Deletes the information about a group that was removed.
   void forget(GroupId group);
   // Returns the check for the commands of a group. It is empty if the group has no typed
@@ -129,6 +133,7 @@ class NodeImplementation : public std::enable_shared_from_this<NodeImplementatio
                      const SimulationSettings& simulation);
   Result<void> begin_groups(const NodeOptions& options);
   static Outcome closed();
+  void copy_in_background(std::function<void(Runtime&, const Done&)> copy, Done done);
   void continue_wait(const std::shared_ptr<Wait>& wait, Index next);
   bool is_fresh(GroupId group, std::chrono::milliseconds max_staleness);
 
@@ -149,6 +154,8 @@ class NodeImplementation : public std::enable_shared_from_this<NodeImplementatio
   // For each group, the start time of the last `max_staleness` read that contacted the leader.
   std::map<GroupId, Instant> fresh_at_ QUORATE_GUARDED_BY(groups_mutex_);
   std::map<GroupId, detail::CommandCheck> command_checks_ QUORATE_GUARDED_BY(groups_mutex_);
+  // Copies initial snapshots and backups, which can take minutes. The first copy starts it.
+  std::unique_ptr<env::Worker> copier_ QUORATE_GUARDED_BY(groups_mutex_);
   std::unique_ptr<NodeTls> peer_tls_;
   std::unique_ptr<NodeTls> client_tls_;
   std::unique_ptr<ClientPort> client_port_;

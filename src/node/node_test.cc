@@ -232,6 +232,11 @@ TEST_F(ApiTest, ErrorsNameTheInvalidOption) {
   EXPECT_THAT(error_with([](auto& o) { o.start = Start::kJoin; }),
               HasSubstr("members: no other member"));
   EXPECT_THAT(error_with([](auto& o) { o.groups = {GroupId{}}; }), HasSubstr("groups: 0"));
+  EXPECT_THAT(error_with([](auto& o) {
+                o.start = Start::kJoin;
+                o.initial_snapshot = "backup";
+              }),
+              HasSubstr("initial_snapshot: a node that joins"));
   EXPECT_THAT(error_with([](auto& o) { o.groups = {GroupId{1}, GroupId{1}}; }),
               HasSubstr("groups: 1 is named twice"));
   EXPECT_THAT(error_with([](auto& o) { o.start = static_cast<Start>(9); }), HasSubstr("start: 9"));

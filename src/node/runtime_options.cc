@@ -144,6 +144,13 @@ Result<void> check_start(const NodeOptions& options, NodeId self, const Members&
       return right;
     }
   }
+  if (!options.initial_snapshot.empty() && options.start == Start::kJoin) {
+    return invalid(
+        "initial_snapshot: a node that joins receives the data from the leader; omit it");
+  }
+  if (!options.initial_snapshot.empty() && options.groups.empty()) {
+    return invalid("initial_snapshot: `groups` is empty; pass the folder to Node::create()");
+  }
   if (options.lease_reads && options.quiesce_after.count() > 0) {
     return invalid(
         "lease_reads: cannot be combined with quiesce_after; a sleeping leader has no lease");
@@ -185,7 +192,8 @@ Result<NodeOptions> options_from_arguments(int count, const char* const* argumen
       " DIRECTORY ADDRESS [--new | --join ID] [--listen ADDRESS] [--tls FOLDER NAME]\n"
       "         [--clients ADDRESS [--client-tls FOLDER NAME] [--manage]] MEMBER...\n"
       "  ADDRESS is HOST:PORT. A MEMBER is ID=HOST:PORT, or HOST:PORT if its position is its id.\n"
-      "  At the first start, use --new for a new cluster, or --join with an unused id.");
+      "  At the first start, use --new for a new cluster, or --join with an unused id.\n"
+      "  With --new, --from FOLDER starts from a backup or from other existing data.");
   if (words.size() < 4) {
     return usage;
   }
@@ -202,6 +210,8 @@ Result<NodeOptions> options_from_arguments(int count, const char* const* argumen
       QUORATE_RETURN_IF_ERROR(id);
       options.start = Start::kJoin;
       options.id = *id;
+    } else if (words[i] == "--from" && i + 1 < words.size()) {
+      options.initial_snapshot = words[++i];
     } else if (words[i] == "--manage") {
       options.clients_manage_members = true;
     } else if (words[i] == "--listen" && i + 1 < words.size()) {
@@ -304,6 +314,7 @@ Result<RuntimeOptions> runtime_options_of(const NodeOptions& options, env::Env& 
   settings.core.set_timeouts(options.heartbeat_interval, options.election_timeout);
   settings.core.quiesce_after = options.quiesce_after;
   settings.core.lease_reads = options.lease_reads;
+  settings.core.snapshot_for_empty_peers = true;
   settings.group_options = options.group_options;
   const Location* const listed = members->find(settings.id);
   settings.is_witness = listed != nullptr

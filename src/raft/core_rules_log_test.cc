@@ -487,6 +487,26 @@ TEST(LogRules, AnIdleLeaderSendsOneHeartbeatPerInterval) {
 
 // ---- Snapshots
 
+TEST(LogRules, APeerWithoutEntriesCanReceiveTheSnapshotInsteadOfTheWholeLog) {
+  for (const bool is_enabled : {false, true}) {
+    for (const bool has_snapshot : {false, true}) {
+      TestOptions options = plain();
+      options.compaction_tail = 1000;
+      options.snapshot_for_empty_peers = is_enabled;
+      Member member{options, with_terms({1, 1, 1}, 3)};
+      if (has_snapshot) {
+        member.snapshot(2);
+      }
+      member.campaign();
+      member.write();
+      member.grant(2);
+      member.write();
+      member.hear(3, member.term(), AppendRejected{Index{3}, Index{}, {}, member.round_to(3)});
+      EXPECT_EQ(member.sent<InstallSnapshot>(3).size(), is_enabled && has_snapshot ? 1U : 0U);
+    }
+  }
+}
+
 TEST(LogRules, AnOutdatedSnapshotIsNotInstalled) {
   Member member = following(plain(), with_terms({1, 1, 1}, 3));
   member.hear(2, 1, InstallSnapshot{{at(2, 1), voters({1, 2, 3}), Index{}}, Round{1}});

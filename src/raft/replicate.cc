@@ -65,7 +65,9 @@ bool wants_append(const Core& core, const Progress& peer, Index last) {
 bool append_once(Core& core, Leader& leader, Progress& peer, Index last, Output& output) {
   const Index before = peer.next().previous();
   const std::optional<Term> term = core.log.term_at(before);
-  if (!term) {
+  const bool prefers_snapshot =
+      core.options.snapshot_for_empty_peers && before == Index{} && core.log.snapshot() > Index{};
+  if (!term || prefers_snapshot) {
     return send_snapshot(core, leader, peer, output);
   }
   if (peer.next() > last || peer.suspect()) {

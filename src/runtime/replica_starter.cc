@@ -129,7 +129,8 @@ Result<Applier::OpenMachine> ReplicaStarter::reopen_machine(GroupId group) {
   return std::move(replica->open_machine);
 }
 
-void ReplicaStarter::create(GroupId group, Configuration members, Done done) {
+void ReplicaStarter::create(GroupId group, const Configuration& members, Done done,
+                            const InitialSnapshot& initial_snapshot) {
   if (group == GroupId{}) {
     done(refused(Refusal::kInvalid, "group 0 is invalid; the first group is 1"));
     return;
@@ -154,15 +155,20 @@ void ReplicaStarter::create(GroupId group, Configuration members, Done done) {
     done(refused(Refusal::kInvalid, machine.error().message));
     return;
   }
-  auto replica = begin_new_replica(std::move(*machine), members);
+  auto replica = initial_snapshot.folder.empty()
+                     ? begin_new_replica(std::move(*machine), members)
+                     : begin_replica_from(initial_snapshot, group, std::move(*machine), members,
+                                          options_.is_witness, *storage_.snapshots);
   if (!replica) {
     done(refused(Refusal::kInvalid, replica.error().message));
     return;
   }
   const auto initial = std::make_shared<RecoveredReplica>(std::move(*replica));
-  initial->core.hard_state = removed.value_or(Tombstone{}).hard_state;
+  if (removed) {
+    initial->core.hard_state = removed->hard_state;
+  }
   driver_.post(
-      CreateReplica{group, std::move(members),
+      CreateReplica{group, initial->core.snapshot.configuration,
                     [this, group, initial] { return make_replica(group, std::move(*initial)); },
                     std::move(done), removed ? std::optional{removed->hard_state} : std::nullopt});
 }

@@ -40,7 +40,8 @@ class ReplicaStarter {
   // ---- Thread-safe
 
   // Starts a group that is new on this node. `members` is empty if the node joins the group.
-  void create(GroupId group, Configuration members, Done done);
+  void create(GroupId group, const Configuration& members, Done done,
+              const InitialSnapshot& initial_snapshot = {});
   // Permits create() for a group again. Requires: the group has no state machine any more.
   void release_group(GroupId group);
 

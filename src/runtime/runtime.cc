@@ -226,7 +226,12 @@ Runtime::Runtime(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
 Runtime::~Runtime() = default;
 
 void Runtime::create(GroupId group, const Members& members, Done done) {
-  Configuration configuration = configuration_of(members);
+  create_from(group, members, "", false, std::move(done));
+}
+
+void Runtime::create_from(GroupId group, const Members& members, const std::string& folder,
+                          const std::atomic<bool>& cancelled, Done done) {
+  const Configuration configuration = configuration_of(members);
   if (auto valid = configuration.validate(); !valid) {
     done(refused(Refusal::kInvalid, valid.error().message));
     return;
@@ -235,7 +240,7 @@ void Runtime::create(GroupId group, const Members& members, Done done) {
     done(refused(Refusal::kInvalid, "this node is not in the list of members"));
     return;
   }
-  parts_->starter.create(group, std::move(configuration), std::move(done));
+  parts_->starter.create(group, configuration, std::move(done), {folder, &cancelled});
 }
 
 void Runtime::join(GroupId group, Done done) { parts_->starter.create(group, {}, std::move(done)); }
@@ -322,6 +327,26 @@ void Runtime::handle_kind(std::uint64_t kind, RequestHandler handler) {
 
 void Runtime::snapshot(GroupId group, Done done) {
   parts_->inbox.post(RequestSnapshotTask{group, std::move(done)});
+}
+
+Result<LogPosition> Runtime::copy_snapshot(GroupId group, Index reaching, const std::string& to,
+                                           const std::atomic<bool>& cancelled) {
+  if (parts_->options.is_witness) {
+    return invalid("this node is a witness, and stores no state; use another member");
+  }
+  wal::SnapshotStore& snapshots = *parts_->storage.snapshots;
+  const auto all = snapshots.list(group);
+  QUORATE_RETURN_IF_ERROR(all);
+  if (all->empty() || all->back().index < reaching) {
+    return Error{ErrorCode::kNotFound, "the snapshot was deleted before the copy began; try again"};
+  }
+  const auto copied = snapshots.copy_out(group, all->back(), to, cancelled);
+  if (!copied && copied.error().code == ErrorCode::kCorrupt) {
+    parts_->inbox.post(CorruptSnapshotFound{{group, all->back()}});
+    return corrupt(copied.error().message + ", or try again when this node has replaced it");
+  }
+  QUORATE_RETURN_IF_ERROR(copied);
+  return all->back();
 }
 
 void Runtime::delete_spare_segments() {

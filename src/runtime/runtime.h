@@ -11,6 +11,7 @@
 // is lost.
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <string>
@@ -54,6 +55,10 @@ class Runtime final : public PeerRequests {
   // and that all voters receive the same call (rule 13). Refused if this node already has the
   // group. Blocks while the state machine is being opened.
   void create(GroupId group, const Members& members, Done done);
+  // Does the same, but the group starts from the snapshot in `folder`. Blocks until this snapshot
+  // is copied and restored, or until `cancelled` becomes true.
+  void create_from(GroupId group, const Members& members, const std::string& folder,
+                   const std::atomic<bool>& cancelled, Done done);
   // Prepares this node for a group to which a membership change adds it. The replica takes part as
   // soon as the leader sends it a message.
   void join(GroupId group, Done done);
@@ -89,6 +94,10 @@ class Runtime final : public PeerRequests {
   void handle_kind(std::uint64_t kind, RequestHandler handler) override;
   // Takes a snapshot of the current state. Refused as busy while another one is being written.
   void snapshot(GroupId group, Done done);
+  // Copies the newest snapshot to the new folder `to`, and returns its position. Fails if it does
+  // not cover the entry `reaching`. Blocks until the copy is durable, or `cancelled` becomes true.
+  Result<LogPosition> copy_snapshot(GroupId group, Index reaching, const std::string& to,
+                                    const std::atomic<bool>& cancelled);
   void status(GroupId group, std::function<void(Result<Status>)> done);
   // Passes the status of all groups on this node to `done`.
   void statuses(std::function<void(std::vector<std::pair<GroupId, Status>>)> done);

@@ -2,6 +2,7 @@
 
 #include "base/text.h"
 #include "wal/format.h"
+#include "wal/snapshot_files.h"
 #include "wal/snapshot_store.h"
 #include "wire/checksum.h"
 
@@ -21,12 +22,6 @@ std::string_view take(std::string_view& text, char end) {
   const std::string_view taken = text.substr(0, at);
   text.remove_prefix(std::min(at + 1, text.size()));
   return taken;
-}
-
-bool harmless(std::string_view name) {
-  return !name.empty() && name != "." && name != ".." && name.size() <= 255 &&
-         name.find('/') == std::string_view::npos && name.find('\0') == std::string_view::npos &&
-         name.find('\n') == std::string_view::npos;
 }
 
 bool read_line(std::string_view line, Manifest& manifest) {
@@ -86,7 +81,7 @@ Result<Manifest> Manifest::decode(std::string_view text) {
     return corrupt("the manifest is damaged");
   }
   for (const ManifestFile& file : manifest.files) {
-    if (!harmless(file.name)) {
+    if (!is_safe_name(file.name) || (is_empty_folder(file.name) && file.size > 0)) {
       return invalid("the manifest contains the unsafe file name '" + file.name + "'");
     }
   }

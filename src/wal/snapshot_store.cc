@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "wal/snapshot_files.h"
 #include "wire/checksum.h"
 
 namespace quorate::wal {
@@ -39,10 +40,16 @@ std::optional<LogPosition> position_of(std::string_view name) {
 
 Error broken_off() { return {ErrorCode::kIo, "this node is stopping"}; }
 
+using OnPiece = std::function<Result<void>(std::uint64_t offset, std::string_view bytes)>;
+
 // Computes the size and the checksum of a file, and optionally syncs it.
 Result<ManifestFile> measure(env::Files& files, const std::atomic<bool>& ending,
                              const std::string& folder, const std::string& name, bool and_sync,
-                             const std::function<void()>& on_progress = {}) {
+                             const OnPiece& on_piece = {}) {
+  if (is_empty_folder(name)) {
+    QUORATE_RETURN_IF_ERROR(files.list(env::join(folder, name.substr(0, name.size() - 1))));
+    return ManifestFile{name, 0, 0};
+  }
   auto file =
       files.open(env::join(folder, name), and_sync ? env::OpenMode::kWrite : env::OpenMode::kRead);
   QUORATE_RETURN_IF_ERROR(file);
@@ -52,13 +59,14 @@ Result<ManifestFile> measure(env::Files& files, const std::atomic<bool>& ending,
   for (;;) {
     const auto read = (*file)->read(measured.size, std::as_writable_bytes(std::span{piece}));
     QUORATE_RETURN_IF_ERROR(read);
-    if (on_progress) {
-      on_progress();
+    const std::string_view bytes = std::string_view{piece}.substr(0, read.value());
+    if (on_piece) {
+      QUORATE_RETURN_IF_ERROR(on_piece(measured.size, bytes));
     }
     if (ending) {
       return broken_off();
     }
-    checksum.add(std::string_view{piece}.substr(0, read.value()));
+    checksum.add(bytes);
     measured.size += read.value();
     if (read.value() < piece.size()) {
       break;
@@ -69,6 +77,28 @@ Result<ManifestFile> measure(env::Files& files, const std::atomic<bool>& ending,
     QUORATE_RETURN_IF_ERROR((*file)->sync());
   }
   return measured;
+}
+
+// Copies a file durably, and returns its size and its checksum. Syncs in steps, because one large
+// sync would delay the syncs of the log.
+Result<ManifestFile> copy_file(env::Files& files, const std::atomic<bool>& ending,
+                               const std::string& from, const std::string& to,
+                               const std::string& name) {
+  QUORATE_RETURN_IF_ERROR(make_subfolders(files, to, name));
+  if (is_empty_folder(name)) {
+    return measure(files, ending, from, name, false);
+  }
+  const auto copy = files.open(env::join(to, name), env::OpenMode::kCreate);
+  QUORATE_RETURN_IF_ERROR(copy);
+  const auto write = [&copy](std::uint64_t offset, std::string_view bytes) -> Result<void> {
+    QUORATE_RETURN_IF_ERROR((*copy)->write(offset, bytes));
+    const bool is_sync_due = bytes.size() < kPiece || (offset + kPiece) % kMaxUnsynced == 0;
+    if (!is_sync_due) {
+      return {};
+    }
+    return (*copy)->sync();
+  };
+  return measure(files, ending, from, name, false, write);
 }
 
 Error cannot_open(const std::string& path, const Error& why) {
@@ -157,6 +187,9 @@ void SnapshotStore::link_newest(GroupId group, const LogPosition& last) {
   }
   for (const ManifestFile& file : known->files) {
     if (done) {
+      done = make_subfolders(files_, inside, file.name);
+    }
+    if (done && !is_empty_folder(file.name)) {
       done =
           files_.link(env::join(files_of(group, newest), file.name), env::join(inside, file.name));
     }
@@ -184,8 +217,8 @@ Result<std::string> SnapshotStore::empty_folder(GroupId group, const std::string
 Result<Manifest> SnapshotStore::seal(GroupId group, const SnapshotMeta& meta) {
   const std::string staging = staging_of(group, meta.last);
   const std::string inside = env::join(staging, kFiles);
-  const auto entries = files_.list(inside);
-  QUORATE_RETURN_IF_ERROR(entries);
+  const auto names = list_snapshot_files(files_, inside);
+  QUORATE_RETURN_IF_ERROR(names);
   const std::string before = env::join(staging, kBefore);
   const auto known =
       files_.exists(before) ? read_manifest(files_, before) : Result<Manifest>{Manifest{}};
@@ -193,20 +226,15 @@ Result<Manifest> SnapshotStore::seal(GroupId group, const SnapshotMeta& meta) {
     return known.error();  // the state machine may have linked files of the damaged snapshot
   }
   Manifest manifest{group, meta, {}};
-  for (const env::DirectoryEntry& entry : entries.value()) {
-    if (entry.directory) {
-      return invalid(env::join(inside, entry.name) +
-                     " is a folder; a snapshot can only contain files");
-    }
+  for (const std::string& name : *names) {
     const auto& files = known->files;
-    const auto old = std::ranges::lower_bound(files, entry.name, {}, &ManifestFile::name);
-    if (old != files.end() && old->name == entry.name &&
-        files_.same(env::join(env::join(before, kFiles), entry.name),
-                    env::join(inside, entry.name))) {
+    const auto old = std::ranges::lower_bound(files, name, {}, &ManifestFile::name);
+    if (old != files.end() && old->name == name && !is_empty_folder(name) &&
+        files_.same(env::join(env::join(before, kFiles), name), env::join(inside, name))) {
       manifest.files.push_back(*old);
       continue;
     }
-    auto measured = measure(files_, ending_, inside, entry.name, true);
+    auto measured = measure(files_, ending_, inside, name, true);
     QUORATE_RETURN_IF_ERROR(measured);
     manifest.files.push_back(std::move(*measured));
   }
@@ -230,7 +258,7 @@ void SnapshotStore::discard(GroupId group, const LogPosition& last) {
 Result<void> SnapshotStore::finish(const Manifest& manifest, const std::string& staging) {
   const LogPosition& last = manifest.meta.last;
   const std::string path = path_of(manifest.group, last);
-  auto done = files_.sync_directory(env::join(staging, kFiles));
+  auto done = sync_folders(files_, env::join(staging, kFiles));
   if (done) {
     done = files_.sync_directory(staging);
   }
@@ -280,6 +308,69 @@ Result<void> SnapshotStore::sync_names(const std::string& path, const std::strin
   return done;
 }
 
+// ---- Copying a snapshot
+
+Result<Manifest> SnapshotStore::copy_in(GroupId group, const LogPosition& last,
+                                        const std::string& from, bool keeps_files,
+                                        const std::function<SnapshotMeta(std::uint64_t)>& meta_of,
+                                        const std::atomic<bool>& cancelled) {
+  const auto names = list_snapshot_files(files_, from);
+  QUORATE_RETURN_IF_ERROR(names);
+  if (std::ranges::all_of(*names, is_empty_folder)) {
+    return invalid(from + " contains no files; give the folder of a snapshot or of a backup");
+  }
+  QUORATE_RETURN_IF_ERROR(remove_group(group));  // finish() would keep an earlier attempt
+  const auto inside = begin(group, last);
+  QUORATE_RETURN_IF_ERROR(inside);
+  Manifest manifest{group, {}, {}};
+  wire::RunningChecksum checksum;
+  for (const std::string& name : *names) {
+    auto file = keeps_files ? copy_file(files_, cancelled, from, *inside, name)
+                            : measure(files_, cancelled, from, name, false);
+    QUORATE_RETURN_IF_ERROR(file);
+    checksum.add(std::to_string(file->checksum) + " " + name + "\n");
+    if (keeps_files) {
+      manifest.files.push_back(std::move(*file));
+    }
+  }
+  manifest.meta = meta_of(checksum.value() | 1U);
+  QUORATE_RETURN_IF_ERROR(write_manifest(files_, staging_of(group, last), manifest));
+  QUORATE_RETURN_IF_ERROR(finish(manifest, staging_of(group, last)));
+  return manifest;
+}
+
+Result<void> SnapshotStore::copy_out(GroupId group, const LogPosition& last, std::string to,
+                                     const std::atomic<bool>& cancelled) {
+  while (to.size() > 1 && to.ends_with('/')) {
+    to.pop_back();
+  }
+  if (to.empty() || files_.exists(to)) {
+    return invalid("'" + to + "' is not a new name; give a folder that does not exist yet");
+  }
+  const auto held = send(group, last);
+  QUORATE_RETURN_IF_ERROR(held);
+  const std::string from = files_of(group, last);
+  const std::string partial = to + ".partial";
+  const auto copy_all = [&]() -> Result<void> {
+    QUORATE_RETURN_IF_ERROR(remove_all(files_, partial));
+    QUORATE_RETURN_IF_ERROR(files_.make_directory(partial));
+    for (const ManifestFile& file : held->manifest().files) {
+      const auto copied = copy_file(files_, cancelled, from, partial, file.name);
+      if (!copied) {
+        return cannot_open(env::join(from, file.name), copied.error());
+      }
+      QUORATE_RETURN_IF_ERROR(compare(env::join(from, file.name), *copied, file));
+    }
+    QUORATE_RETURN_IF_ERROR(sync_folders(files_, partial));
+    return files_.rename(partial, to);
+  };
+  if (auto copied = copy_all(); !copied) {
+    static_cast<void>(remove_all(files_, partial));
+    return copied;
+  }
+  return files_.sync_directory(env::parent_of(to));
+}
+
 // ---- Receiving a snapshot
 
 Result<IncomingSnapshot> SnapshotStore::receive(const Manifest& manifest) {
@@ -301,6 +392,11 @@ Result<IncomingSnapshot> SnapshotStore::receive(const Manifest& manifest) {
   }
   std::uint64_t missing = 0;
   for (const ManifestFile& file : manifest.files) {
+    QUORATE_RETURN_IF_ERROR(make_subfolders(files_, incoming.folder_, file.name));
+    if (is_empty_folder(file.name)) {
+      incoming.received_.push_back(0);
+      continue;
+    }
     const auto there = files_.open(env::join(incoming.folder_, file.name), env::OpenMode::kRead);
     const auto size = there ? (*there)->size() : Result<std::uint64_t>{0};
     QUORATE_RETURN_IF_ERROR(size);
@@ -399,12 +495,18 @@ Result<void> SnapshotStore::seal(IncomingSnapshot incoming,
 
 Result<void> SnapshotStore::check_arrived(const IncomingSnapshot& incoming,
                                           const std::function<void()>& on_progress) {
+  const auto on_piece = [&on_progress](std::uint64_t /*offset*/, std::string_view /*bytes*/) {
+    if (on_progress) {
+      on_progress();
+    }
+    return Result<void>{};
+  };
   for (const ManifestFile& file : incoming.manifest().files) {
     const std::string path = env::join(incoming.folder_, file.name);
-    if (file.size == 0) {  // empty files have no pieces
+    if (file.size == 0 && !is_empty_folder(file.name)) {  // empty files have no pieces
       QUORATE_RETURN_IF_ERROR(files_.open(path, env::OpenMode::kOverwrite));
     }
-    const auto measured = measure(files_, ending_, incoming.folder_, file.name, true, on_progress);
+    const auto measured = measure(files_, ending_, incoming.folder_, file.name, true, on_piece);
     QUORATE_RETURN_IF_ERROR(measured);
     if (measured.value() != file) {
       return corrupt(path +
@@ -457,6 +559,9 @@ Result<std::string> OutgoingSnapshot::read(std::size_t number, std::uint64_t off
     return invalid("the snapshot has no file " + std::to_string(number));
   }
   const ManifestFile& file = manifest_.files[number];
+  if (is_empty_folder(file.name)) {
+    return std::string{};
+  }
   const std::string path =
       env::join(snapshots_->files_of(manifest_.group, manifest_.meta.last), file.name);
   const auto opened = snapshots_->files_.open(path, env::OpenMode::kRead);

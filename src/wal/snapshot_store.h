@@ -2,7 +2,7 @@
 //
 //     DIR/snapshots/7/300-4/            group 7, last entry: index 300, term 4
 //       manifest                        the list of files, see below
-//       files/...                       the files of the state machine, without subfolders
+//       files/...                       the files of the state machine, also in subfolders
 //     DIR/snapshots/7/staging-300-4/    being written by this node
 //       before/                         hard links to the files of the newest finished snapshot
 //     DIR/snapshots/7/arriving-300-4/   being received from a peer
@@ -18,6 +18,8 @@
 //     group 7
 //     meta 01ac02...                    the encoded SnapshotMeta in hex
 //     file 1048576 9f3c... name         size, and XXH3 in hex
+//     file 20 81ab... index/name        a file in a subfolder
+//     file 0 0 archive/                 an empty subfolder
 //     checksum 1234...
 //
 // Files are processed in pieces, never in memory as a whole. All calls block. For each group, one
@@ -152,6 +154,24 @@ class SnapshotStore {
   Result<Manifest> seal(GroupId group, const SnapshotMeta& meta);
   // Deletes an unfinished snapshot, which may have filled the disk.
   void discard(GroupId group, const LogPosition& last);
+
+  // ---- Copying a snapshot from or to a folder of the user. These calls end early with kIo when
+  // `cancelled` becomes true.
+
+  // Copies the files in `from` to a new snapshot at `last`, and deletes all other snapshots of the
+  // group. `meta_of` receives a checksum of all names and contents, which is never 0. A witness
+  // passes `keeps_files` = false, and only computes this checksum. Requires: the group is not on
+  // this node.
+  Result<Manifest> copy_in(GroupId group, const LogPosition& last, const std::string& from,
+                           bool keeps_files,
+                           const std::function<SnapshotMeta(std::uint64_t checksum)>& meta_of,
+                           const std::atomic<bool>& cancelled);
+  // Copies the files of a snapshot to the new folder `to`, and verifies them. The folder gets its
+  // name only when it is complete and durable.
+  Result<void> copy_out(GroupId group, const LogPosition& last, std::string to,
+                        const std::atomic<bool>& cancelled);
+  // Deletes all snapshots of a group that is not on this node.
+  Result<void> remove_group(GroupId group) { return remove_all(files_, folder_of(group)); }
 
   // ---- Receiving a snapshot
 

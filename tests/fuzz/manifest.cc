@@ -27,8 +27,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   fuzz::expect(manifest.value().encode() == text,
                "encoding the decoded manifest returns the input");
   for (const wal::ManifestFile& file : manifest.value().files) {
-    fuzz::expect(file.name.find('/') == std::string::npos && file.name != ".." && file.name != ".",
-                 "no name refers to another directory");
+    const std::string path = "/" + file.name + "/";
+    fuzz::expect(!file.name.starts_with('/') && path.find("/../") == std::string::npos,
+                 "no name leaves the snapshot's folder");
   }
   return 0;
 }

@@ -84,6 +84,9 @@ struct QUORATE_API Options {
   std::uint64_t max_pending_reads = 65536;
   // The number of entries that remain in the log after a snapshot, for peers that lag a little.
   std::uint64_t compaction_tail = 1000;
+  // Sends the snapshot to a peer without entries, even if the log still begins at index 1. The peer
+  // then also receives data that the state machine had before the first entry.
+  bool snapshot_for_empty_peers = false;
 
   // Must be a new number after each restart. With it, the core ignores answers to reads that it
   // sent before the restart.

@@ -237,13 +237,13 @@ bool is_directory(const std::string& path) {
 }
 
 // Some file systems do not set d_type. For these, fstatat() reads the type.
-bool is_directory(int parent, const dirent& entry) {
-  if (entry.d_type != DT_UNKNOWN) {
-    return entry.d_type == DT_DIR;
-  }
+DirectoryEntry entry_of(int parent, const dirent& entry) {
+  auto type = entry.d_type;
   struct stat status{};
-  return ::fstatat(parent, entry.d_name, &status, AT_SYMLINK_NOFOLLOW) == 0 &&
-         S_ISDIR(status.st_mode);
+  if (type == DT_UNKNOWN && ::fstatat(parent, entry.d_name, &status, AT_SYMLINK_NOFOLLOW) == 0) {
+    type = static_cast<unsigned char>(IFTODT(status.st_mode));
+  }
+  return {entry.d_name, type == DT_DIR, type != DT_DIR && type != DT_REG};
 }
 
 Result<void> done_or_refused(int result, std::string_view what, const std::string& path) {
@@ -272,7 +272,7 @@ Result<std::vector<DirectoryEntry>> PosixFiles::list(const std::string& director
   while (const dirent* entry = ::readdir(stream.get())) {
     const std::string_view name{entry->d_name};
     if (name != "." && name != "..") {
-      entries.push_back({std::string{name}, is_directory(::dirfd(stream.get()), *entry)});
+      entries.push_back(entry_of(::dirfd(stream.get()), *entry));
     }
     errno = 0;
   }

@@ -10,6 +10,7 @@ namespace {
 
 constexpr std::uint8_t kShortMembersFormat = 5;
 constexpr std::uint8_t kLongMembersFormat = 6;
+constexpr std::uint8_t kMembersFormatWithOrigin = 7;
 constexpr std::uint64_t kPromote = 1;
 constexpr std::uint64_t kWitness = 2;
 
@@ -32,7 +33,7 @@ Result<Members> Members::decode(const Bytes& context) {
   }
   wire::Decoder decoder{context, "members"};
   const std::uint8_t format = decoder.byte();
-  if (format != kShortMembersFormat && format != kLongMembersFormat) {
+  if (format < kShortMembersFormat || format > kMembersFormatWithOrigin) {
     decoder.fail("version " + std::to_string(format) +
                  " is unknown; use the version of Quorate that wrote it");
   }
@@ -55,13 +56,16 @@ Result<Members> Members::decode(const Bytes& context) {
   }
   decoder("skipped", members.skipped_);
   decoder("read_only", members.is_read_only_);
-  if (format == kLongMembersFormat) {
+  if (format >= kLongMembersFormat) {
     decoder("version", members.version_);
     for (CommandId& command : members.skipped_) {
       decoder("timer", command.timer);
     }
-    if (!members.needs_long_format()) {
-      decoder.fail("the long format contains no version and no timer");
+    if (format == kMembersFormatWithOrigin) {
+      decoder("origin", members.origin_);
+    }
+    if (format != members.format()) {
+      decoder.fail("the long format contains no version and no timer, or no origin");
     }
   }
   decoder.expect_end();
@@ -71,9 +75,14 @@ Result<Members> Members::decode(const Bytes& context) {
   return members;
 }
 
-bool Members::needs_long_format() const {
-  return version_ != 0 ||
-         std::ranges::any_of(skipped_, [](const CommandId& command) { return command.timer != 0; });
+// Returns the oldest format that can store these members.
+std::uint8_t Members::format() const {
+  if (origin_ != 0) {
+    return kMembersFormatWithOrigin;
+  }
+  const bool has_timer =
+      std::ranges::any_of(skipped_, [](const CommandId& command) { return command.timer != 0; });
+  return version_ != 0 || has_timer ? kLongMembersFormat : kShortMembersFormat;
 }
 
 Members Members::of(const Configuration& configuration) {
@@ -85,8 +94,7 @@ Members Members::of(const Configuration& configuration) {
 }
 
 Bytes Members::encode() const {
-  const bool is_long = needs_long_format();
-  std::string out(1, static_cast<char>(is_long ? kLongMembersFormat : kShortMembersFormat));
+  std::string out(1, static_cast<char>(format()));
   wire::append(out, members_.size());
   for (const Location& member : members_) {
     const std::uint64_t flags =
@@ -97,11 +105,14 @@ Bytes Members::encode() const {
   }
   wire::append(out, skipped_);
   wire::append(out, is_read_only_);
-  if (is_long) {
+  if (format() >= kLongMembersFormat) {
     wire::append(out, version_);
     for (const CommandId& command : skipped_) {
       wire::append(out, command.timer);
     }
+  }
+  if (origin_ != 0) {
+    wire::append(out, origin_);
   }
   return Bytes::copy_of(std::string_view{out});
 }
@@ -132,6 +143,12 @@ void Members::remove(NodeId id) {
 const Location* Members::find(NodeId id) const {
   const auto at = std::ranges::lower_bound(members_, id, {}, &Location::id);
   return at != members_.end() && at->id == id ? &*at : nullptr;
+}
+
+SnapshotMeta first_snapshot_of(Configuration members) {
+  const LogPosition last =
+      Members::of(members).origin() != 0 ? kInitialSnapshotPosition : LogPosition{};
+  return {last, std::move(members), last.index};
 }
 
 Result<Configuration> with_revised_members(const Configuration& now,

@@ -1,15 +1,15 @@
 // Members: the addresses of the members of a configuration, which learners become voters
-// automatically, which commands the group skips, whether it is read-only, and its version. They are
-// stored in Configuration::context, and so replicated with the configuration.
+// automatically, which commands the group skips, whether it is read-only, its version, and its
+// origin. They are stored in Configuration::context, and so replicated with the configuration.
 //
-//     members = format count member... count (index term)... read_only [version timer...]
+//     members = format count member... count (index term)... read_only [version timer...] [origin]
 //     member  = id flags port host count (port host)... priority data
 //
 // Numbers are varints, and read_only is the byte 0 or 1. A host and the data consist of their size
 // and their bytes. Members are sorted by id. Flag 1 means that the learner is promoted when it has
 // caught up, and flag 2 marks a witness. Each skipped command has an index, a term and a timer. The
-// format is the byte 6. If the numbers in brackets are all 0, they are omitted, and the format
-// is 5.
+// format is the byte 7. If the origin is 0, it is omitted, and the format is 6. If all numbers in
+// brackets are 0, they are omitted, and the format is 5.
 #pragma once
 
 #include <functional>
@@ -74,16 +74,28 @@ class Members {
   [[nodiscard]] std::uint32_t version() const { return version_; }
   void set_version(std::uint32_t version) { version_ = version; }
 
+  // Returns the checksum of the snapshot from which the group has started, or 0 if it has started
+  // empty. It never changes. Replicas with different origins ignore each other's messages.
+  [[nodiscard]] std::uint64_t origin() const { return origin_; }
+  void set_origin(std::uint64_t origin) { origin_ = origin; }
+
   friend bool operator==(const Members&, const Members&) = default;
 
  private:
-  [[nodiscard]] bool needs_long_format() const;
+  [[nodiscard]] std::uint8_t format() const;
 
   std::vector<Location> members_;  // sorted by id
   std::vector<CommandId> skipped_;
   bool is_read_only_ = false;
   std::uint32_t version_ = 0;
+  std::uint64_t origin_ = 0;
 };
+
+// The position of the snapshot from which a group with an origin starts. The log begins after it,
+// so a member that joins later always receives a snapshot.
+inline constexpr LogPosition kInitialSnapshotPosition{Index{1}, Term{1}};
+// Returns the state of a new group with these members: at index 0, or at kInitialSnapshotPosition.
+SnapshotMeta first_snapshot_of(Configuration members);
 
 // Returns the final form of `now`, with the changes that `revise` makes to its Members.
 Result<Configuration> with_revised_members(const Configuration& now,

@@ -73,7 +73,7 @@ TEST(MembersTest, ATruncatedContextIsRefused) {
 
 TEST(MembersTest, OtherVersionsAreRefused) {
   std::string bytes{three().encode().text()};
-  for (const int version : {1, 4, 7}) {
+  for (const int version : {1, 4, 8}) {
     bytes.front() = static_cast<char>(version);
     EXPECT_THAT(Members::decode(Bytes::copy_of(bytes)).error().message,
                 HasSubstr("version " + std::to_string(version) + " is unknown"));

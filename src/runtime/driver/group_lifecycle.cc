@@ -32,11 +32,15 @@ void GroupLifecycle::on_create_replica(CreateReplica& task) {
     task.done(refused(Refusal::kInvalid, describe(task.group) + " is on this node already"));
     return;
   }
-  SnapshotMeta initial;
-  initial.configuration = task.members;
+  SnapshotMeta initial = first_snapshot_of(task.members);
   Persist record;
-  record.taken_snapshot = std::move(initial);
-  record.hard_state = task.hard_state;
+  if (initial.last.index == Index{}) {
+    record.taken_snapshot = std::move(initial);
+    record.hard_state = task.hard_state;
+  } else {
+    record.hard_state = HardState{initial.last.term, kNoNode};
+    record.received_snapshot = std::move(initial);
+  }
   turn_.writes.push_back({std::move(record), task.group});
   creating_.emplace(task.group, std::move(task));
 }

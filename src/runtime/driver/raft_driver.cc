@@ -323,6 +323,10 @@ void RaftDriver::on_group_message(NodeId from, GroupMessage& received) {
     repairs_.on_message_from(received.group, from);
     return;
   }
+  if (!replica->check_origin(received.message, received.origin)) {
+    groups_.schedule(*replica);
+    return;
+  }
   if (auto* append = context_.is_witness ? std::get_if<Append>(&received.message.body) : nullptr) {
     std::ranges::for_each(append->entries, remove_command);
     received.entries = {};
@@ -349,6 +353,16 @@ void RaftDriver::on_snapshot_offer(NodeId from, SnapshotOffer& offer) {
     return;
   }
   const GroupId group = offer.group;
+  const SnapshotMeta& snapshot = std::get<InstallSnapshot>(offer.install.body).snapshot;
+  const std::uint64_t origin = Members::of(snapshot.configuration).origin();
+  if (Replica* replica = groups_.find(group);
+      replica != nullptr && !replica->check_origin(offer.install, origin)) {
+    groups_.schedule(*replica);
+    return;
+  }
+  if (repairs_.has_other_origin(group, origin)) {
+    return;
+  }
   context_.workers.post_to_snapshotter({group, SnapshotOffered{from, std::move(offer)}});
 }
 

@@ -40,6 +40,9 @@ class RepairCoordinator {
   [[nodiscard]] bool is_lost_everywhere(GroupId group, Index index) const {
     return repairs_.is_lost_everywhere(group, index);
   }
+  [[nodiscard]] bool has_other_origin(GroupId group, std::uint64_t origin) const {
+    return repairs_.has_other_origin(group, origin);
+  }
 
   // ---- Repairs of this node
 

@@ -156,6 +156,13 @@ GroupMessage decode_group_message(wire::Decoder& decoder, std::size_t body_size)
   GroupMessage received;
   Bytes encoded;
   decoder("group", received.group);
+  if (received.group == GroupId{}) {
+    decoder("origin", received.origin);
+    decoder("group", received.group);
+    if (received.origin == 0) {
+      decoder.fail("the origin 0 must be omitted");
+    }
+  }
   decoder("message", encoded);
   received.message = decode_message(decoder, encoded);
   if (has_entries(received.message)) {
@@ -215,16 +222,22 @@ Bytes encode(const PeerMessage& message) {
   return out.finish();
 }
 
-void FrameBodyBuilder::add(GroupId group, const Message& message) {
+void FrameBodyBuilder::add(GroupId group, const Message& message, std::uint64_t origin) {
   add(group, message,
-      has_entries(message) ? raft::encode(std::get<Append>(message.body).entries) : Bytes{});
+      has_entries(message) ? raft::encode(std::get<Append>(message.body).entries) : Bytes{},
+      origin);
 }
 
-void FrameBodyBuilder::add(GroupId group, const Message& message, const Bytes& entries) {
+void FrameBodyBuilder::add(GroupId group, const Message& message, const Bytes& entries,
+                           std::uint64_t origin) {
   QUORATE_ASSERT(has_entries(message) != entries.empty());
   wire::Writer writer{text_};
   if (text_.empty()) {
     writer.byte(kGroupMessages);
+  }
+  if (origin != 0) {
+    writer.number(0);
+    writer.number(origin);
   }
   writer.number(group.value());
   writer.number(raft::head_size(message) + entries.size());
@@ -256,13 +269,14 @@ Bytes FrameBodyBuilder::take() {
 // Sends all appends on the channel of the log. On another channel, an append without entries could
 // overtake earlier entries. The peer would then reject it, and the leader would send the entries
 // again.
-void Outbox::add(GroupId group, const Message& message, const Bytes& entries) {
+void Outbox::add(GroupId group, const Message& message, const Bytes& entries,
+                 std::uint64_t origin) {
   PeerOutbox& peer = outbox_of(message.to);
   if (!std::holds_alternative<Append>(message.body)) {
-    peer.control.add(group, message, entries);
+    peer.control.add(group, message, entries, origin);
     return;
   }
-  peer.log.add(group, message, entries);
+  peer.log.add(group, message, entries, origin);
   if (peer.log.size() >= kLargeBody) {
     peer.full.push_back(peer.log.take());
   }

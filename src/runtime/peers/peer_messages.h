@@ -2,7 +2,7 @@
 //
 //     frame body = type rest
 //
-//     1 messages   (group size message)...              Raft messages of any number of groups
+//     1 messages   ([0 origin] group size message)...   Raft messages of any number of groups
 //     2 offer      group snapshot manifest              offers a snapshot, and lists its files
 //     3 want       group index term file offset size    requests a piece; size 0: all have arrived
 //     4 piece      group index term file offset bytes   the answer to `want`
@@ -18,7 +18,8 @@
 //    14 versions   count (group version)... reply       versions of the sender's state machines
 //
 // The type is one byte, and numbers are varints. Messages and entries are encoded as in
-// quorate/raft/codec.h. Unknown types are skipped, so that newer versions can add types.
+// quorate/raft/codec.h. Unknown types are skipped, so that newer versions can add types. Only
+// a group that has started from a snapshot sends an origin (Members::origin).
 #pragma once
 
 #include <cstdint>
@@ -127,7 +128,8 @@ struct VersionReport {
 struct GroupMessage {
   GroupId group;
   Message message;
-  Bytes entries = {};  // the encoded entries of an append
+  Bytes entries = {};        // the encoded entries of an append
+  std::uint64_t origin = 0;  // of the sender's replica
 };
 // The type number of a message in a frame is its index in this variant plus 1.
 using PeerMessage =
@@ -138,9 +140,9 @@ using PeerMessage =
 // Collects messages of many groups for one frame.
 class FrameBodyBuilder {
  public:
-  void add(GroupId group, const Message& message);
+  void add(GroupId group, const Message& message, std::uint64_t origin = 0);
   // Adds a message whose entries are already encoded (quorate/raft/codec.h).
-  void add(GroupId group, const Message& message, const Bytes& entries);
+  void add(GroupId group, const Message& message, const Bytes& entries, std::uint64_t origin = 0);
   [[nodiscard]] bool empty() const { return text_.empty(); }
   [[nodiscard]] std::size_t size() const { return text_.size() + entries_size_; }
   // Returns the body of the frame. The builder is then empty.
@@ -166,7 +168,7 @@ class Outbox {
   using Send = std::function<bool(NodeId to, Channel channel, Bytes body)>;
 
   // `entries` contains the encoded entries of the message (quorate/raft/codec.h).
-  void add(GroupId group, const Message& message, const Bytes& entries);
+  void add(GroupId group, const Message& message, const Bytes& entries, std::uint64_t origin = 0);
   void flush(const Send& send);
 
  private:

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
+#include "runtime/common/members.h"
 
 namespace quorate {
 namespace {
@@ -216,6 +217,14 @@ bool Repairs::helps(const GroupRepair& fence, const SnapshotMeta& snapshot) {
   // The snapshot would then replace the log of a running replica.
   return fence.losses.front().what.position.index <= last &&
          !std::ranges::all_of(fence.losses, &LossState::being_written);
+}
+
+bool Repairs::has_other_origin(GroupId group, std::uint64_t origin) const {
+  const auto at = repairs_.find(group);
+  return at != repairs_.end() &&
+         std::ranges::any_of(at->second.replica.configurations, [origin](const auto& known) {
+           return !known.second.voters.empty() && Members::of(known.second).origin() != origin;
+         });
 }
 
 void Repairs::on_snapshot(GroupId group, const SnapshotMeta& snapshot, RepairActions& actions) {

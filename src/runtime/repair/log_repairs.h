@@ -120,6 +120,8 @@ class Repairs {
   // Returns whether this node has lost the entry, and every other member has answered that its log
   // lacks the entry or has compacted it. The entry may have been committed nevertheless.
   [[nodiscard]] bool is_lost_everywhere(GroupId group, Index index) const;
+  // Returns whether the group is under repair, and has started from other data (Members::origin).
+  [[nodiscard]] bool has_other_origin(GroupId group, std::uint64_t origin) const;
   // Describes the repair, for the answer to a request that needs the group.
   [[nodiscard]] std::string describe(GroupId group) const;
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/text.h"
 #include "runtime/replica/output_mark.h"
 
 namespace quorate {
@@ -278,6 +279,39 @@ void Replica::fence(const std::string& why, DriverTurn& turn) {
   end(why);
 }
 
+// Handles a message of a replica that has another origin. A replica that joins has no data yet, so
+// it adopts the origin. A replica that has committed nothing stops if the sender leads, because a
+// majority has then started from the sender's data.
+bool Replica::on_other_origin(const Message& message, std::uint64_t origin) {
+  if (raft().configuration().voters.empty()) {
+    origin_ = origin;
+    return true;
+  }
+  const bool is_from_leader = std::holds_alternative<Append>(message.body) ||
+                              std::holds_alternative<Heartbeat>(message.body) ||
+                              std::holds_alternative<InstallSnapshot>(message.body);
+  if (is_from_leader && !is_fenced_ &&
+      raft().basic_status().committed <= kInitialSnapshotPosition.index) {
+    const std::string why =
+        "this node and the leader " + node_label(message.from) +
+        " have started from different data: their initial snapshots differ, or only one of them "
+        "had one. The replica has stopped. Remove this node from the group, and add it as a new "
+        "one with an empty directory";
+    is_fenced_ = true;
+    report_event(observer_, NodeEvent::Kind::kFenced, id_, "the replica has stopped",
+                 {{"error", why}});
+    add_event(Stop{});
+    end(why);
+  } else if (!is_fenced_ && !std::exchange(has_noted_other_origin_, true)) {
+    log_note(observer_, id_, "a peer has started from different data, and is ignored",
+             {{"peer", message.from},
+              {"advice",
+               "if the group has a leader, replace the member that differs from it; otherwise, "
+               "create the group anew, with the same initial snapshot on all members"}});
+  }
+  return false;
+}
+
 void Replica::handle_answers(ReplicaEvent& pending, RequestId current, DriverTurn& turn) {
   pending_work_->requests.handle_answers(pending, current, end_reason_.get(), turn);
 }
@@ -367,7 +401,8 @@ void Replica::send(Message& message, DriverTurn& turn) {
     return;
   }
   const auto* append = std::get_if<Append>(&message.body);
-  turn.outbox.add(id_, message, append != nullptr ? turn.encoded.encode(append->entries) : Bytes{});
+  turn.outbox.add(id_, message, append != nullptr ? turn.encoded.encode(append->entries) : Bytes{},
+                  origin_);
   turn.output.give_back(std::move(message));
 }
 
@@ -386,6 +421,7 @@ void Replica::update_configuration() {
     log_note(observer_, id_, "the configuration has no valid addresses",
              {{"error", decoded.error().message}});
   }
+  origin_ = members.origin();
   admission_.on_configuration(members);
   feed_.on_configuration(configuration_index_, members);
   duties_.on_configuration(raft(), members);

@@ -58,6 +58,11 @@ class Replica {
     event_queues_->add(events_, {std::move(event), std::move(completion), by, std::move(entries)});
   }
   void add_request(ReplicaEvent&& request) { event_queues_->add(events_, std::move(request)); }
+  // Returns whether the sender of a message has started from the same data (Members::origin). If
+  // not, the caller must drop the message, and schedule the replica, which may have stopped.
+  bool check_origin(const Message& message, std::uint64_t origin) {
+    return origin == origin_ || on_other_origin(message, origin);
+  }
   // Serves a read of this member's state as soon as it has applied the entry at `index`.
   void read_after(Index index, Completion completion, DriverTurn& turn) {
     pending_work().requests.serve_read(std::move(completion), index, turn);
@@ -128,6 +133,7 @@ class Replica {
   Result<std::optional<Refused>> append_configuration(Configuration target, RequestId id,
                                                       DriverTurn& turn);
   void check_own_role(Index leader_commit, DriverTurn& turn);
+  bool on_other_origin(const Message& message, std::uint64_t origin);
   void fence(const std::string& why, DriverTurn& turn);
   void handle_answers(ReplicaEvent& pending, RequestId current, DriverTurn& turn);
   PendingWork& pending_work();
@@ -145,6 +151,8 @@ class Replica {
   bool traced_;
   bool is_witness_;
   bool is_fenced_ = false;
+  bool has_noted_other_origin_ = false;
+  std::uint64_t origin_ = 0;
   std::unique_ptr<const std::string> end_reason_;  // the argument of end(), or null
   CommandId failed_command_;
 

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "runtime/common/members.h"
 #include "runtime/common/runtime_observer.h"
 #include "runtime/common/user_callback.h"
 #include "runtime/workers/applied_state.h"
@@ -24,6 +25,12 @@ Result<wal::Manifest> verify_with_retries(wal::SnapshotStore& snapshots, GroupId
     verified = snapshots.verify(id, last);
   }
   return verified;
+}
+
+Error machine_is_not_empty() {
+  return invalid(
+      "the state machine is not empty, but the group is new; delete its data, or move the data "
+      "away and pass it as an initial snapshot");
 }
 
 }  // namespace
@@ -99,7 +106,7 @@ Result<RecoveredReplica> begin_new_replica(std::unique_ptr<StateMachine> machine
   const auto blob = call_user_code("open()", [&] { return machine->open(); });
   QUORATE_RETURN_IF_ERROR(blob);
   if (!blob->empty()) {
-    return invalid("the state machine is not empty, but the group is new");
+    return machine_is_not_empty();
   }
   RecoveredReplica replica;
   SnapshotMeta at;
@@ -107,6 +114,43 @@ Result<RecoveredReplica> begin_new_replica(std::unique_ptr<StateMachine> machine
   replica.core = InitialState::new_group(std::move(members));
   replica.open_machine = {std::move(machine), std::move(at)};
   return replica;
+}
+
+Result<RecoveredReplica> begin_replica_from(const InitialSnapshot& initial, GroupId group,
+                                            std::unique_ptr<StateMachine> machine,
+                                            const Configuration& members, bool is_witness,
+                                            wal::SnapshotStore& snapshots) {
+  const auto blob = call_user_code("open()", [&] { return machine->open(); });
+  QUORATE_RETURN_IF_ERROR(blob);
+  const auto at = decode_applied_state(*blob);
+  const bool is_interrupted_attempt =
+      at && at->last == kInitialSnapshotPosition && Members::of(at->configuration).origin() != 0;
+  if (!blob->empty() && !is_interrupted_attempt) {
+    return machine_is_not_empty();
+  }
+  const auto with_origin = [&members](std::uint64_t checksum) {
+    const auto set_origin = [checksum](Members& all) { all.set_origin(checksum); };
+    return first_snapshot_of(with_revised_members(members, set_origin).value());
+  };
+  const auto copied = snapshots.copy_in(group, kInitialSnapshotPosition, initial.folder,
+                                        !is_witness, with_origin, *initial.cancelled);
+  const auto restore = [&]() -> Result<void> {
+    QUORATE_RETURN_IF_ERROR(copied);
+    const std::string folder = snapshots.files_of(group, kInitialSnapshotPosition);
+    QUORATE_RETURN_IF_ERROR(call_user_code(
+        "restore()", [&] { return machine->restore(folder, encode_applied_state(copied->meta)); }));
+    // A power failure must not bring back an earlier attempt, which has the same index.
+    return call_user_code("flush()", [&] { return machine->flush(); });
+  };
+  if (const auto restored = restore(); !restored) {
+    static_cast<void>(snapshots.remove_group(group));  // otherwise, the next start deletes it
+    return Error{restored.error().code,
+                 "the initial snapshot " + initial.folder + ": " + restored.error().message};
+  }
+  const SnapshotMeta& meta = copied->meta;
+  auto core =
+      InitialState::from_entries({meta.last.term, kNoNode}, meta, meta.last, {}, meta.last.index);
+  return RecoveredReplica{std::move(core.value()), {std::move(machine), meta}, {}};
 }
 
 }  // namespace quorate

@@ -494,6 +494,64 @@ void run() {
 
 }  // namespace operate
 
+namespace backups {
+
+#include "backups-4.inc"
+
+struct Deposit {
+  int amount;
+};
+struct Savings {
+  using Commands = quorate::Commands<Deposit>;
+  int total = 0;
+  int apply(Deposit deposit) { return total += deposit.amount; }
+};
+
+NodeOptions options_in(const std::string& directory) {
+  return {.directory = directory,
+          .address = addresses[0],
+          .members = {{NodeId{1}, addresses[0]}},
+          .start = Start::kNewCluster,
+          .forward = true};
+}
+
+int deposit_one(const Replicated<Savings>& savings) {
+  for (;;) {
+    const auto total = savings.propose(Deposit{1}).get();
+    if (total.outcome.fate != Fate::kRefused) {
+      expect(total.outcome);
+      return *total;
+    }
+  }
+}
+
+void imports_and_backs_up() {
+  expect(write_initial_snapshot(Savings{40}, "old-savings").has_value());
+  NodeOptions options = options_in("imported");
+  options.initial_snapshot = "old-savings";
+  const auto savings = quorate::open<Savings>(options);
+  expect(deposit_one(savings.value()) == 41, "the import has lost the total");
+  const Group& group = savings->group();
+#include "backups-1.inc"
+  expect(saved);
+}
+
+void run() {
+  imports_and_backs_up();
+  NodeOptions options = options_in("restored");
+#include "backups-2.inc"
+  const auto savings = quorate::open<Savings>(options);
+  expect(deposit_one(savings.value()) == 42, "the new cluster has lost the total");
+  Node& node = *savings->node();
+  const std::vector<Member>& members = options.members;
+#include "backups-3.inc"
+  expect(created);
+  expect(deposit_one(Replicated<Savings>{savings->node(), GroupId{2}}) == 42,
+         "the new group has lost the total");
+}
+
+}  // namespace backups
+
 namespace simulated {
 
 namespace version_1 = typed;
@@ -521,5 +579,6 @@ int main(int count, char** words) {
   membership::move_one();
   sessions::run();
   operate::run();
+  backups::run();
   simulated::run();
 }

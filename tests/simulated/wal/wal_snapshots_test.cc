@@ -4,8 +4,12 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <cstdlib>
+#include <filesystem>
 #include <sstream>
 
+#include "env/posix/files.h"
+#include "wal/snapshot_files.h"
 #include "wal_fixture.h"
 #include "wire/checksum.h"
 
@@ -86,6 +90,95 @@ TEST(Snapshots, ASealedSnapshotSurvivesAPowerFailure) {
   EXPECT_THAT(verified.value().files,
               ::testing::Contains(::testing::Field(&ManifestFile::size, 5000U)));
   EXPECT_THAT(place.snapshots.list(kGroup).value(), ElementsAre(kAt));
+}
+
+// Takes a snapshot whose names sort differently as paths than folder by folder.
+Result<Manifest> take_with_subfolders(SnapshotDisk& place) {
+  const std::string folder = place.snapshots.begin(kGroup, kAt).value();
+  for (const char* name : {"/a", "/a/b", "/a/empty"}) {
+    EXPECT_TRUE(place.disk.files().make_directory(folder + name).has_value());
+  }
+  place.put(folder + "/a/b/deep", std::string(3000, 'd'));
+  place.put(folder + "/a/nothing", "");
+  place.put(folder + "/a.txt", "top");
+  return place.snapshots.seal(kGroup, meta(kAt.index.value(), kAt.term.value()));
+}
+
+TEST(Snapshots, SubfoldersSurviveAPowerFailureAndATransferAndAreRemoved) {
+  SnapshotDisk from;
+  SnapshotDisk to;
+  const auto taken = take_with_subfolders(from);
+  ASSERT_TRUE(taken.has_value()) << error_of(taken);
+  std::vector<std::string> names;
+  std::ranges::transform(taken->files, std::back_inserter(names), &ManifestFile::name);
+  EXPECT_THAT(names, ElementsAre("a.txt", "a/b/deep", "a/empty/", "a/nothing"));
+  from.disk.crash(Survival::kNone);
+  EXPECT_EQ(from.snapshots.send(kGroup, kAt)->read(2, 0, 100).value(), "");
+  ASSERT_TRUE(to.fetch(from, 700, 3).has_value());
+  ASSERT_TRUE(to.fetch(from, 700).has_value());
+  to.disk.crash(Survival::kNone);
+  EXPECT_EQ(to.snapshots.verify(kGroup, kAt).value(), taken.value());
+  ASSERT_TRUE(to.disk.files().remove("/s/7/300-4/files/a/empty").has_value());
+  EXPECT_THAT(error_of(to.snapshots.verify(kGroup, kAt)), HasSubstr("a/empty/ is missing"));
+  ASSERT_TRUE(to.snapshots.remove(kGroup, kAt).has_value());
+  EXPECT_THAT(to.disk.paths(), IsEmpty());
+}
+
+TEST(Snapshots, ALinkedFileInASubfolderIsNotReadAgain) {
+  SnapshotDisk place;
+  const auto first = take_with_subfolders(place);
+  const LogPosition later{Index{400}, Term{4}};
+  const std::string folder = place.snapshots.begin(kGroup, later).value();
+  place.snapshots.link_newest(kGroup, later);
+  ASSERT_TRUE(make_subfolders(place.disk.files(), folder, "a/b/deep").has_value());
+  const std::string old = "/s/7/300-4/files/a/b/deep";
+  ASSERT_TRUE(place.disk.files().link(old, folder + "/a/b/deep").has_value());
+  ASSERT_TRUE(place.disk.damage(old, 0, simenv::DamageKind::kBit));  // a read would notice this
+  EXPECT_THAT(place.snapshots.seal(kGroup, meta(400, 4))->files, ElementsAre(first->files[1]));
+}
+
+TEST(Snapshots, ACrashLeavesACompleteCopyOrNoneAndACorruptSnapshotIsNotCopied) {
+  const std::atomic<bool> cancelled = false;
+  for (std::uint64_t operation = 1;; ++operation) {
+    SnapshotDisk place{operation};
+    const auto taken = take_with_subfolders(place);
+    place.disk.crash_after(place.disk.operations() + operation);
+    bool is_done = true;
+    try {
+      ASSERT_TRUE(place.snapshots.copy_out(kGroup, kAt, "/copy/", cancelled).has_value());
+    } catch (const PowerCut&) {
+      is_done = false;
+    }
+    place.disk.crash(is_done ? Survival::kNone : Survival::kAny);
+    place.disk.crash_before(0);
+    if (!is_done && !place.disk.files().exists("/copy")) {
+      ASSERT_TRUE(place.snapshots.copy_out(kGroup, kAt, "/copy", cancelled).has_value());
+    }
+    const auto copy = place.snapshots.copy_in(
+        GroupId{8}, kAt, "/copy", true, [&](std::uint64_t) { return taken->meta; }, cancelled);
+    ASSERT_TRUE(copy.has_value()) << error_of(copy);
+    EXPECT_EQ(copy->files, taken->files);
+    if (is_done) {
+      ASSERT_TRUE(place.disk.damage("/s/7/300-4/files/a/b/deep", 0, simenv::DamageKind::kBit));
+      EXPECT_THAT(error_of(place.snapshots.copy_out(kGroup, kAt, "/bad", cancelled)),
+                  HasSubstr("a/b/deep is corrupt"));
+      EXPECT_THAT(place.disk.paths(), ::testing::Not(::testing::Contains(HasSubstr("/bad"))));
+      return;
+    }
+  }
+}
+
+TEST(Snapshots, ASymbolicLinkIsRefused) {
+  std::string folder = std::filesystem::temp_directory_path() / "quorate-links-XXXXXX";
+  ASSERT_NE(::mkdtemp(folder.data()), nullptr);
+  env::PosixFiles files;
+  SnapshotStore snapshots{files, folder};
+  const std::string inside = snapshots.begin(kGroup, kAt).value();
+  std::filesystem::create_directory(inside + "/sub");
+  std::filesystem::create_directory_symlink(folder, inside + "/sub/link");
+  EXPECT_THAT(error_of(snapshots.seal(kGroup, meta(300, 4))),
+              HasSubstr("sub/link is a symbolic link"));
+  std::filesystem::remove_all(folder);
 }
 
 TEST(Snapshots, ANewIncomingSnapshotReplacesAnUnfinishedOne) {
@@ -281,7 +374,8 @@ TEST(Snapshots, APieceThatDoesNotFitIsRefused) {
 }
 
 TEST(Snapshots, AManifestWithAFileOutsideTheSnapshotIsRefused) {
-  for (const std::string name : {"..", "a/b", "/etc/passwd", ""}) {
+  for (const std::string name :
+       {"..", "a/../../b", "a//b", "a/./b", "../", "/etc/passwd", "/", ""}) {
     const Manifest manifest{kGroup, meta(300, 4), {{name, 1, 1}}};
     EXPECT_FALSE(Manifest::decode(manifest.encode()).has_value()) << name;
   }
