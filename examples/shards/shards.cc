@@ -1,0 +1,133 @@
+// A sharded map that can be larger than the memory. Each shard is a group with its own members and
+// leader, and all shards of a node share one RocksDB (shard.h). shards_test.cc is the crash test.
+//
+//     shards DIRECTORY ADDRESS [--new | --join ID] MEMBER...
+//
+// A node starts without shards, and reads these lines from standard input:
+//
+//     create SHARD [FOLDER]        on each MEMBER: creates a shard, empty or from a backup
+//     append SHARD KEY TEXT        on any member of the shard
+//     get SHARD KEY
+//     backup SHARD FOLDER
+//
+// Three steps move a shard from node FROM to node TO, while it serves requests:
+//
+//     join SHARD                   on node TO
+//     move SHARD FROM TO ADDRESS   on the shard's leader; ADDRESS is that of node TO
+//     drop SHARD                   on node FROM: deletes the shard's data
+#include <quorate/node.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <iostream>
+#include <sstream>
+#include <thread>
+
+#include "shard.h"
+
+using namespace quorate;
+
+namespace {
+
+std::string text_of(const Outcome& outcome) { return outcome.done() ? "ok" : describe(outcome); }
+
+// Adds the new member, waits until it has the data and votes, and then removes the old one. So the
+// shard never has fewer copies than before. After a failure, the move can be repeated.
+std::string move_shard(const Group& shard, NodeId from, const Member& to) {
+  for (int attempt = 0; attempt < 600; ++attempt) {
+    const Result<GroupStatus> status = shard.status().get();
+    if (!status) {
+      return status.error().message;
+    }
+    if (std::ranges::count(status->members, to.id, &Member::id) == 0) {
+      if (const Outcome added = shard.add(to).get(); !added.done()) {
+        return describe(added);
+      }
+    } else if (std::ranges::count(status->voters, to.id) > 0 && status->old_voters.empty() &&
+               status->configuration_index <= status->committed) {
+      const bool is_moved = std::ranges::count(status->members, from, &Member::id) == 0;
+      return is_moved ? "ok" : text_of(shard.remove(from).get());
+    }
+    std::this_thread::sleep_for(std::chrono::milliseconds{100});
+  }
+  return "the new member has not caught up yet; repeat the move";
+}
+
+// Deletes the data only after the node has removed the group, which it refuses while it is a
+// member. After a crash between these steps, the drop can be repeated.
+std::string drop_shard(Node& node, const Database& db, GroupId id) {
+  if (std::ranges::count(node.status().get().value(), id, &GroupStatus::group) > 0) {
+    if (const Outcome removed = node.remove(id).get(); !removed.done()) {
+      return describe(removed);
+    }
+  }
+  Shard{db, id}.erase();
+  return "ok";
+}
+
+std::string answer(Node& node, const Database& db, const NodeOptions& options,
+                   const std::string& line) {
+  std::istringstream words{line};
+  std::string verb;
+  std::uint64_t number = 0;
+  if (!(words >> verb >> number)) {
+    return "write a command and the number of a shard; see shards.cc";
+  }
+  const Group shard = node.group(GroupId{number});
+  std::string rest;
+  std::getline(words >> std::ws, rest);
+  if (verb == "create") {
+    return text_of(node.create(shard.id(), options.members, rest).get());
+  }
+  if (verb == "append") {
+    const Outcome outcome = shard.propose(rest).get();
+    return outcome.done() ? outcome.result : describe(outcome);
+  }
+  if (verb == "get") {
+    const auto value = shard.read([&rest](const Shard& state) { return state.get(rest); }).get();
+    return value ? *value : describe(value.outcome);
+  }
+  if (verb == "backup") {
+    return text_of(shard.backup(rest).get());
+  }
+  if (verb == "join") {
+    return text_of(node.join(shard.id()).get());
+  }
+  if (verb == "drop") {
+    return drop_shard(node, db, shard.id());
+  }
+  std::uint64_t from = 0;
+  std::uint64_t to = 0;
+  if (std::string address; verb == "move" && std::istringstream{rest} >> from >> to >> address) {
+    return move_shard(shard, NodeId{from}, {NodeId{to}, address});
+  }
+  return "the commands are create, append, get, backup, join, move and drop; see shards.cc";
+}
+
+void run(NodeOptions options) {
+  std::filesystem::create_directories(options.directory);
+  const Database db = open_database(options.directory + "/rocksdb");
+  options.directory += "/raft";
+  options.groups = {};
+  options.snapshot_after_bytes = 0;  // the state is on disk, so flush() can shorten the log
+  options.apply_threads = 4;         // so that a slow shard does not delay the others
+  const auto shards = [db](GroupId id) { return std::make_unique<Shard>(db, id); };
+  Result<Node> node = Node::open(options, shards);
+  if (!node) {
+    throw std::runtime_error{node.error().message};
+  }
+  for (std::string line; std::getline(std::cin, line);) {
+    std::cout << answer(*node, db, options, line) << std::endl;
+  }
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  try {
+    run(options_from_arguments(argc, argv).value());
+  } catch (const std::exception& error) {
+    std::cerr << error.what() << '\n';
+    return 1;
+  }
+}
