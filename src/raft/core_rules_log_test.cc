@@ -501,7 +501,8 @@ TEST(LogRules, APeerWithoutEntriesCanReceiveTheSnapshotInsteadOfTheWholeLog) {
       member.write();
       member.grant(2);
       member.write();
-      member.hear(3, member.term(), AppendRejected{Index{3}, Index{}, {}, member.round_to(3)});
+      member.hear(3, member.term(),
+                  AppendRejected{Index{3}, Index{}, {TermRun{}}, member.round_to(3)});
       EXPECT_EQ(member.sent<InstallSnapshot>(3).size(), is_enabled && has_snapshot ? 1U : 0U);
     }
   }
