@@ -12,7 +12,8 @@
 //     assert(test.run());
 //
 // The state machine is typed (typed.h), or derives from MemoryMachine. docs/library/testing.md
-// lists the checks. Functions throw std::invalid_argument if the test itself has a mistake.
+// lists the checks. Functions throw std::invalid_argument if the test itself has a mistake. If the
+// program aborts or crashes during a simulation, it first prints the seed and the steps.
 #pragma once
 
 #include <chrono>
@@ -134,29 +135,6 @@ class ClusterBase {
   std::unique_ptr<Simulation> simulation_;
 };
 
-}  // namespace quorate::testing
-
-namespace quorate::detail {
-
-// Wraps the function of an invariant.
-template <class Machine, class Function>
-Invariant invariant_of(std::string name, Function holds) {
-  if constexpr (std::is_invocable_r_v<bool, const Function&, const Machine&>) {
-    return {std::move(name), [holds = std::move(holds)](const MemoryMachine& machine) {
-              return std::invoke(holds, state_of<Machine>(machine));
-            }};
-  } else {
-    static_assert(
-        !sizeof(Function),
-        "an invariant must accept a const reference to the state machine, and return bool");
-    return {};
-  }
-}
-
-}  // namespace quorate::detail
-
-namespace quorate::testing {
-
 // A simulated cluster that a test controls step by step. Time passes only within its functions.
 // They return when the members that reach a majority have applied all commands.
 template <class Machine>
@@ -205,7 +183,7 @@ class Cluster : public ClusterBase {
   [[nodiscard]] const Machine& state(NodeId member) const {
     return detail::state_of<Machine>(machine_of(member));
   }
-  // Checks after each further command that `holds` returns true for the state machine.
+  // Checks an invariant after each further command, as RandomTest::invariant() does.
   template <class Function>
   void invariant(std::string name, Function holds) {
     add_invariant(detail::invariant_of<Machine>(std::move(name), std::move(holds)));
@@ -214,11 +192,13 @@ class Cluster : public ClusterBase {
 
 // ---- Random tests
 
-// The random numbers for the generators of commands. They depend only on the seed of the run.
+// The random numbers for the generators of commands. They depend only on the seed of the run. In
+// half of the runs, a draw from up to 16 values usually repeats the previous draw from as many
+// values, so that several commands in a row concern the same item.
 class Random {
  public:
-  // `next` returns 64 random bits.
-  explicit Random(std::function<std::uint64_t()> next) : next_(std::move(next)) {}
+  // `below` returns a random number below its argument, or 64 random bits for the argument 0.
+  explicit Random(std::function<std::uint64_t(std::uint64_t)> below) : below_(std::move(below)) {}
 
   // Returns a number from `low` to `high`, both included. It has the type of `high`.
   template <std::integral Number>
@@ -228,7 +208,7 @@ class Random {
     }
     const auto first = static_cast<std::uint64_t>(low);
     const std::uint64_t count = static_cast<std::uint64_t>(high) - first + 1;
-    return static_cast<Number>(first + (count == 0 ? next_() : next_() % count));
+    return static_cast<Number>(first + below_(count));
   }
   // Returns a duration from `low` to `high`, both included.
   std::chrono::milliseconds between(std::chrono::milliseconds low, std::chrono::milliseconds high) {
@@ -251,7 +231,7 @@ class Random {
   }
 
  private:
-  std::function<std::uint64_t()> next_;
+  std::function<std::uint64_t(std::uint64_t)> below_;
 };
 
 // The size of a random test.
@@ -286,6 +266,7 @@ struct RandomSetup {
   TestedMachine machine;
   std::vector<Generator> generators = {};
   std::vector<Invariant> invariants = {};
+  std::vector<ResultCheck> checks = {};
 };
 // Implements RandomTest::run().
 testing::Report run_random_test(const RandomSetup& setup, const testing::RunOptions& size);
@@ -295,7 +276,8 @@ testing::Report run_random_test(const RandomSetup& setup, const testing::RunOpti
 namespace quorate::testing {
 
 // Sends random commands to simulated clusters, while members crash, lose their connections, take
-// snapshots and are replaced. With ClusterOptions::upgrade_from, each run has a rolling upgrade.
+// snapshots and are replaced. Between commands, the time sometimes skips to a timer. With
+// ClusterOptions::upgrade_from, each run has a rolling upgrade.
 template <class Machine>
 class RandomTest {
  public:
@@ -325,10 +307,20 @@ class RandomTest {
                     "be mutable, because only the seed may determine a run");
     }
   }
-  // Checks after each command that `holds` returns true for the state machine.
+  // Checks after each command that `holds` returns true for the state machine. If the state machine
+  // is typed, `holds` can take the Timestamp of the command as a second parameter.
   template <class Function>
   void invariant(std::string name, Function holds) {
     setup_.invariants.push_back(detail::invariant_of<Machine>(std::move(name), std::move(holds)));
+  }
+  // Checks that `holds(before, command, response, after)` returns true for each generated command
+  // or query of this type, also if it is rejected. `before` and `after` are the states around it,
+  // and `response` is what Cluster::propose() would return. A fifth parameter can take the
+  // Timestamp. For a MemoryMachine, omit the type.
+  template <class Command = std::string, class Function>
+  void check(std::string name, Function holds) {
+    setup_.checks.push_back(
+        detail::result_check_of<Machine, Command>(std::move(name), std::move(holds)));
   }
 
   // Runs one seed after the other, until one fails. Then removes all commands and faults that the

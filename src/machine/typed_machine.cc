@@ -163,6 +163,14 @@ void TypedMachineBase::record_timers(std::vector<std::string>* commands) {
   tables_->recorded_timers = commands;
 }
 
+std::vector<PendingTimer> TypedMachineBase::pending_timers() const {
+  std::vector<PendingTimer> pending;
+  for (const auto& [id, command] : tables_->timers) {
+    pending.push_back({id.first, id.second, command});
+  }
+  return pending;
+}
+
 void TypedMachineBase::skip_timer(std::uint64_t number) { tables_->skipped_timers.insert(number); }
 
 // Older members do not start such a timer, so the states would differ. Failing at once also keeps

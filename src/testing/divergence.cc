@@ -1,6 +1,7 @@
 #include "testing/divergence.h"
 
 #include <algorithm>
+#include <cctype>
 #include <vector>
 
 namespace quorate::testing {
@@ -20,10 +21,21 @@ struct Side {
 struct Disagreement {
   std::size_t position = 0;  // of the input
   std::string text;          // the input, and a line for each side
+  bool is_only_order = false;
 };
 
-std::string name_state(const Instance& instance) {
-  return "has the state " + instance.version().print_state(instance.machine());
+std::vector<std::string> sorted_words(std::string_view text) {
+  std::vector<std::string> words(1);
+  for (const char character : text) {
+    if (std::isalnum(static_cast<unsigned char>(character)) != 0) {
+      words.back() += character;
+    } else {
+      words.emplace_back(1, character);
+      words.emplace_back();
+    }
+  }
+  std::ranges::sort(words);
+  return words;
 }
 
 std::optional<Disagreement> run_experiment(const Side& a, const Side& b,
@@ -43,7 +55,7 @@ std::optional<Disagreement> run_experiment(const Side& a, const Side& b,
     const bool shows_states = have_same_result(one, other);
     const auto left = shows_states ? name_state(first) : name_effect(a.version, inputs[i], one);
     const auto right = shows_states ? name_state(second) : name_effect(b.version, inputs[i], other);
-    const auto at = static_cast<std::size_t>(std::ranges::mismatch(left, right).in1 - left.begin());
+    const std::size_t at = first_difference(left, right);
     std::string text = name_input(b.version, inputs[i], other) + "\n  ";
     if (left == right) {
       text += std::string{a.name} + " and " + b.name + " differ in their timers or their hash()\n";
@@ -51,7 +63,7 @@ std::optional<Disagreement> run_experiment(const Side& a, const Side& b,
       text +=
           a.name + (" " + excerpt(left, at)) + "\n  " + b.name + " " + excerpt(right, at) + "\n";
     }
-    return Disagreement{i, text};
+    return Disagreement{i, text, differ_only_in_order(left, right)};
   }
   return std::nullopt;
 }
@@ -90,10 +102,13 @@ std::optional<std::string> explain_divergence(const TestedMachine& tested, const
   if (const auto found = run_experiment(
           {"the original", tested},
           {.name = "a restored copy", .version = tested, .restores = true}, inputs, random)) {
+    if (found->is_only_order) {
+      return explain_order(found->text);
+    }
     return "A snapshot omits state, which shows first at " + found->text +
            (tested.is_typed ? "List the data in fields(), or rebuild it in after_load()."
                             : "Write the data in save(), or rebuild it in load().") +
-           " A restore also changes addresses.";
+           " A restore also changes addresses, and the order of hash tables.";
   }
   if (old == nullptr) {
     return std::nullopt;
@@ -107,6 +122,16 @@ std::optional<std::string> explain_divergence(const TestedMachine& tested, const
            "Keep the behaviour of old commands, and let new commands declare their version.";
   }
   return std::nullopt;
+}
+
+bool differ_only_in_order(std::string_view a, std::string_view b) {
+  return a != b && sorted_words(a) == sorted_words(b);
+}
+
+std::string explain_order(const std::string& seen) {
+  return "An order changes after a snapshot, first at " + seen +
+         "A restore changes addresses, and the order of hash tables. Sort the elements, or store "
+         "their order in the state.";
 }
 
 void shuffle_heap(quorate::Random& random) {

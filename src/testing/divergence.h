@@ -23,6 +23,11 @@ inline constexpr const char* kDeterminismAdvice =
 std::optional<std::string> explain_divergence(const TestedMachine& tested, const TestedMachine* old,
                                               std::span<const Input> inputs);
 
+// Returns true if two different texts consist of the same words and numbers.
+bool differ_only_in_order(std::string_view a, std::string_view b);
+// Returns the report for such a difference after a snapshot. `seen` names the input and both texts.
+std::string explain_order(const std::string& seen);
+
 // Frees small blocks of memory in a random order, which changes the addresses of the next objects.
 void shuffle_heap(quorate::Random& random);
 

@@ -1,5 +1,6 @@
 #include "testing/instance.h"
 
+#include <algorithm>
 #include <optional>
 
 #include "runtime/common/user_callback.h"
@@ -14,16 +15,6 @@ std::optional<FalseClock> use_clock(Instance::Clock clock) {
     return std::nullopt;
   }
   return std::optional<FalseClock>{std::in_place};
-}
-
-// Returns the decoded command of a timer. An old version may have started a timer that the tested
-// version cannot decode.
-std::string name_command(const TestedMachine& version, std::string_view command) {
-  try {
-    return excerpt(version.print_command(command));
-  } catch (const detail::DecodingError&) {
-    return excerpt(detail::print_bytes(command));
-  }
 }
 
 }  // namespace
@@ -94,6 +85,25 @@ Result<void> Instance::restore_from(const Instance& original) {
   });
 }
 
+Result<void> Instance::load_from(const Instance& original) {
+  const auto scope = use_clock(clock_);
+  return call_user_code("saving or loading the state",
+                        [&] { return machine_->load(original.machine_->save()); });
+}
+
+void Instance::expire_timers_before(const Input& input) {
+  if (version_->is_typed) {
+    std::string time = input.payload.substr(0, detail::kTimedHeadBytes);
+    time.front() = static_cast<char>(detail::TimedKind::kTimeOnly);
+    execute({input.index, input.term, std::move(time)});
+  }
+}
+
+std::vector<detail::PendingTimer> Instance::timers() const {
+  const auto* const typed = dynamic_cast<const detail::TypedMachineBase*>(machine_.get());
+  return typed != nullptr ? typed->pending_timers() : std::vector<detail::PendingTimer>{};
+}
+
 std::uint64_t Instance::hash() {
   const std::uint64_t own = machine_->hash();
   return own != 0 ? own : wire::checksum_of(machine_->save());
@@ -105,6 +115,14 @@ std::string_view command_in(const TestedMachine& version, const Input& input) {
 }
 
 // ---- Texts for reports
+
+std::string name_command(const TestedMachine& version, std::string_view command) {
+  try {
+    return excerpt(version.print_command(command));
+  } catch (const detail::DecodingError&) {
+    return excerpt(detail::print_bytes(command));
+  }
+}
 
 std::string name_input(const TestedMachine& version, const Input& input, const Effect& effect) {
   const std::string entry = "entry " + std::to_string(input.index.value());
@@ -142,6 +160,14 @@ std::string name_effect(const TestedMachine& version, const Input& input, const 
            (error.reason ? " (reason " + std::to_string(*error.reason) + ")" : "");
   }
   return "returns " + name_result(version, command_in(version, input), *effect.result);
+}
+
+std::string name_state(const Instance& instance) {
+  return "has the state " + instance.version().print_state(instance.machine());
+}
+
+std::size_t first_difference(std::string_view a, std::string_view b) {
+  return static_cast<std::size_t>(std::ranges::mismatch(a, b).in1 - a.begin());
 }
 
 std::string excerpt(const std::string& text, std::size_t position) {

@@ -44,7 +44,12 @@ class Instance {
   Effect execute(const Input& input);
   // Replaces this instance by a new one, which loads a snapshot of `original`.
   Result<void> restore_from(const Instance& original);
+  // Loads a snapshot of `original` over the present state, like a member that has fallen behind.
+  Result<void> load_from(const Instance& original);
+  // Advances the time to that of the entry, and executes the expired timers, but not the command.
+  void expire_timers_before(const Input& input);
   std::uint64_t hash();
+  [[nodiscard]] std::vector<detail::PendingTimer> timers() const;
 
   [[nodiscard]] const TestedMachine& version() const { return *version_; }
   [[nodiscard]] MemoryMachine& machine() const { return *machine_; }
@@ -62,6 +67,9 @@ std::string_view command_in(const TestedMachine& version, const Input& input);
 
 // ---- Texts for reports
 
+// Returns the decoded command, or its bytes if this version cannot decode them. An old version may
+// have started a timer with such a command.
+std::string name_command(const TestedMachine& version, std::string_view command);
 // Returns a text such as `Buy{3} (entry 7, after the timer Expire{3})`.
 std::string name_input(const TestedMachine& version, const Input& input, const Effect& effect);
 // Returns the decoded result of a command, or its bytes if this version cannot decode them.
@@ -69,6 +77,10 @@ std::string name_result(const TestedMachine& version, std::string_view command,
                         std::string_view result);
 // Returns a text such as `returns 5` or `rejects it: sold`.
 std::string name_effect(const TestedMachine& version, const Input& input, const Effect& effect);
+// Returns a text such as `has the state Counter{5}`.
+std::string name_state(const Instance& instance);
+// Returns the position of the first character in which the texts differ.
+std::size_t first_difference(std::string_view a, std::string_view b);
 // Returns the part of a long text that surrounds this position.
 std::string excerpt(const std::string& text, std::size_t position = 0);
 

@@ -15,8 +15,15 @@ namespace {
 // A quarter of the commands follow the previous one at once, and the others within this time.
 constexpr Duration kMaxPause = std::chrono::milliseconds{250};
 constexpr Duration kUpgradeDowntime = std::chrono::milliseconds{100};
+// Skips between commands end at most this far from a timer. Closer timers expire without help.
+constexpr Duration kTimerDistance = std::chrono::seconds{1};
+// A timer with a longer delay stands for "never", and only the end of a run skips to it.
+constexpr Duration kMaxSkip = std::chrono::years{1};
+// A skip follows only a pause of this length, so that earlier commands usually have their time.
+constexpr Duration kPauseBeforeSkip = std::chrono::milliseconds{50};
 // The end of a run skips to the next timer at most this often, because timers can be periodic.
 constexpr int kTimerRounds = 20;
+constexpr std::uint64_t kMaxRepeatedRange = 16;
 constexpr int kMaxShrinkRuns = 1000;
 // A state machine that is not deterministic can need several runs to fail again.
 constexpr int kTimelineAttempts = 30;
@@ -24,6 +31,15 @@ constexpr int kTimelineAttempts = 30;
 // The commands of a seed, by their numbers. Generators see the state, so a run with fewer commands
 // must not call them again.
 using GeneratedCommands = std::map<std::uint64_t, detail::TestedCommand>;
+
+// A Selection numbers the commands and the skips before them together.
+constexpr std::uint64_t command_step(std::uint64_t number) { return 2 * number; }
+constexpr std::uint64_t skip_step(std::uint64_t number) { return 2 * number - 1; }
+constexpr bool is_command_step(std::uint64_t step) { return step % 2 == 0; }
+
+std::string in_milliseconds(Duration time) {
+  return detail::print_duration(std::chrono::round<std::chrono::milliseconds>(time));
+}
 
 // Everything that determines the runs of one seed.
 struct SeedPlan {
@@ -41,9 +57,12 @@ class RandomRun {
       : plan_(plan),
         only_(only),
         simulation_(plan.options, plan.setup.machine, records_timeline),
-        faults_(simulation_.world(), fault_setup(), fault_targets()) {
+        faults_(simulation_.add_faults(fault_setup(), fault_targets())) {
     for (const detail::Invariant& invariant : plan.setup.invariants) {
       simulation_.checker().add_invariant(invariant);
+    }
+    for (const detail::ResultCheck& check : plan.setup.checks) {
+      simulation_.checker().add_check(check);
     }
     faults_.add("change of voters", 2, [this](auto& fault) { replace_member(fault); });
     faults_.start();
@@ -53,7 +72,6 @@ class RandomRun {
     }
     for (const simenv::Faults::Event& fault : faults_.events()) {
       selection_.faults.push_back(fault.number);
-      simulation_.add_step(fault.at, fault.what);
     }
   }
 
@@ -97,22 +115,66 @@ class RandomRun {
     }
   }
 
-  // The time and the receiver of a command do not depend on which other commands are sent.
+  // The time and the receiver of a command do not depend on which other steps are taken.
   void send_commands() {
     quorate::Random schedule{~plan_.options.seed};
+    // Skips cut short what happens while a timer is pending, so half of the seeds have none.
+    quorate::Random skips{plan_.options.seed};
+    const std::uint64_t skip_percent = skips.one_in(2) ? 0 : 10 * skips.between(1, 2);
     for (std::uint64_t number = 1; number <= plan_.length; ++number) {
-      const Duration pause = schedule.between(Duration{0}, kMaxPause);
-      simulation_.run_for(schedule.one_in(4) ? Duration{0} : pause);
+      const Duration drawn = schedule.between(Duration{0}, kMaxPause);
+      const Duration pause = schedule.one_in(4) ? Duration{0} : drawn;
+      simulation_.run_for(pause);
       check_starts();
       if (has_failed()) {
         return;
       }
       upgrade_if_due(number);
+      quorate::Random skip{skips.next()};
+      if (skip.below(100) < skip_percent && pause >= kPauseBeforeSkip &&
+          is_selected(skip_step(number))) {
+        skip_to_timer(number, skip);
+      }
       quorate::Random random{schedule.next()};
-      if (only_ == nullptr || std::ranges::binary_search(only_->requests, number)) {
+      if (is_selected(command_step(number))) {
         send(number, random);
       }
     }
+  }
+
+  [[nodiscard]] bool is_selected(std::uint64_t step) const {
+    return only_ == nullptr || std::ranges::binary_search(only_->requests, step);
+  }
+
+  // Skips to just before or just after a timer. This is usually the next one. Sometimes it is any
+  // timer, because a periodic timer would otherwise hide all later ones.
+  void skip_to_timer(std::uint64_t number, quorate::Random& random) {
+    std::vector<detail::PendingTimer> timers = simulation_.checker().newest_timers();
+    if (timers.empty()) {
+      return;
+    }
+    const Timestamp now = timers.front().due - simulation_.time_to_next_timer().value();
+    std::erase_if(timers, [now](const detail::PendingTimer& timer) {
+      return timer.due - now <= kTimerDistance || timer.due - now > kMaxSkip;
+    });
+    if (timers.empty()) {
+      return;
+    }
+    const bool is_before = random.one_in(2);
+    const Duration distance = random.between(std::chrono::milliseconds{1}, kTimerDistance);
+    const detail::PendingTimer& timer = timers[random.one_in(4) ? random.below(timers.size()) : 0];
+    selection_.requests.push_back(skip_step(number));
+    skip(timer.due - now + (is_before ? -distance : distance),
+         ", to " + in_milliseconds(distance) + (is_before ? " before" : " after") + " the timer " +
+             name_command(simulation_.tested(), timer.command));
+  }
+
+  void skip(Duration time, const std::string& target) {
+    simulation_.add_step(
+        simulation_.world().now(),
+        "the clocks skip " +
+            detail::print_duration(std::chrono::round<std::chrono::seconds>(time)) + target);
+    simulation_.skip(time);
   }
 
   void send(std::uint64_t number, quorate::Random& random) {
@@ -125,21 +187,34 @@ class RandomRun {
     if (only_ == nullptr) {
       plan_.commands[number] = generate(random);
     }
-    selection_.requests.push_back(number);
+    selection_.requests.push_back(command_step(number));
     simulation_.send(receiver, plan_.commands.at(number));
   }
 
   detail::TestedCommand generate(quorate::Random& bits) {
-    Random random{[&bits] { return bits.next(); }};
+    Random random{[&](std::uint64_t count) { return draw(bits, count); }};
     std::int64_t weights = 0;
     for (const auto& generator : plan_.setup.generators) {
       weights += generator.weight;
     }
     auto chosen = plan_.setup.generators.begin();
-    for (std::int64_t drawn = random.between(1, weights); drawn > chosen->weight; ++chosen) {
+    auto drawn = static_cast<std::int64_t>(1 + bits.next() % static_cast<std::uint64_t>(weights));
+    for (; drawn > chosen->weight; ++chosen) {
       drawn -= chosen->weight;
     }
     return chosen->generate(random, simulation_.checker().newest_state());
+  }
+
+  // Returns a number below `count` for a generator. Many mistakes need several commands for the
+  // same item, so even seeds usually repeat their draws from small ranges.
+  std::uint64_t draw(quorate::Random& bits, std::uint64_t count) {
+    const std::uint64_t fresh = count == 0 ? bits.next() : bits.next() % count;
+    if (count == 0 || count > kMaxRepeatedRange || plan_.options.seed % 2 != 0) {
+      return fresh;
+    }
+    std::uint64_t& last = last_draws_.emplace(count, fresh).first->second;
+    last = bits.one_in(10) ? fresh : last;
+    return last;
   }
 
   // Upgrades the first members at even distances during the first 60 % of the commands. Members
@@ -193,7 +268,7 @@ class RandomRun {
         return;
       }
       const Index last = checker.last_index();
-      simulation_.skip(std::max<Duration>(*next, std::chrono::seconds{1 << round}));
+      skip(std::max<Duration>(*next, std::chrono::seconds{1 << round}), "");
       simulation_.run_until([&] { return checker.last_index() > last; });
     }
   }
@@ -202,8 +277,9 @@ class RandomRun {
   const sim::Selection* only_;
   sim::Selection selection_;
   std::size_t upgraded_ = 0;
+  std::map<std::uint64_t, std::uint64_t> last_draws_;  // by the size of the range
   Simulation simulation_;
-  simenv::Faults faults_;
+  simenv::Faults& faults_;
 };
 
 // Returns a small part of `all` with which the run still has this kind of failure.
@@ -232,8 +308,10 @@ sim::Selection shrink_run(SeedPlan& plan, const sim::Selection& all, const std::
 // Replaces the failure in the report by that of a shorter run, and prints it.
 void shrink_and_print(SeedPlan& plan, const sim::Selection& all, const std::string& kind,
                       Report& report) {
+  const auto commands =
+      static_cast<std::size_t>(std::ranges::count_if(all.requests, is_command_step));
   std::fprintf(stderr, "Seed %s fails (commands: %zu, faults: %zu). Searching for a shorter run.\n",
-               std::to_string(report.seed).c_str(), all.requests.size(), all.faults.size());
+               std::to_string(report.seed).c_str(), commands, all.faults.size());
   const sim::Selection few = shrink_run(plan, all, kind);
   quorate::Random random{report.seed};
   for (int attempt = 1; attempt <= kTimelineAttempts; ++attempt) {
@@ -264,6 +342,17 @@ void check_setup(const detail::RandomSetup& setup, const RunOptions& size) {
   }
 }
 
+// Throws if a check has never run, because the test would then pass without testing anything.
+void require_that_checks_ran(const detail::RandomSetup& setup, Report& report) {
+  for (const detail::ResultCheck& check : setup.checks) {
+    if (report.counts["check: " + check.name] == 0) {
+      throw std::invalid_argument{
+          "the check \"" + check.name +
+          "\" has never run; generate() its command. For the command of a timer, use invariant()"};
+    }
+  }
+}
+
 }  // namespace
 }  // namespace quorate::testing
 
@@ -285,6 +374,9 @@ quorate::testing::Report quorate::detail::run_random_test(const RandomSetup& set
       run.reset();  // its suspended threads would influence the next run (UserCallbackScope)
       testing::shrink_and_print(plan, all, kind, report);
     }
+  }
+  if (report) {
+    testing::require_that_checks_ran(setup, report);
   }
   return report;
 }

@@ -7,7 +7,6 @@
 #include "base/assert.h"
 #include "base/text.h"
 #include "base/trace_record.h"
-#include "env/sim/faults.h"
 
 namespace quorate::testing {
 namespace {
@@ -82,6 +81,7 @@ NodeOptions Simulation::node_options() const {
 // ---- Time
 
 bool Simulation::run_until(const std::function<bool()>& condition, Duration limit) {
+  signal_report_.activate();
   const bool holds = world_.run_until([&] { return checker_.has_failed() || condition(); }, limit);
   for (const simenv::Violation& violation : world_.violations()) {
     checker_.fail("crash", violation.machine + " has crashed: " + violation.what);
@@ -257,6 +257,11 @@ std::function<void(const std::string&)> Simulation::trace() {
 
 std::vector<std::string> Simulation::steps() const {
   std::multimap<Instant, std::string> all = actions_;
+  if (faults_) {
+    for (const simenv::Faults::Event& fault : faults_->events()) {
+      all.emplace(fault.at, fault.what);
+    }
+  }
   for (const SentRequest& request : requests_) {
     const std::string& bytes = request.command.bytes;
     all.emplace(
@@ -275,6 +280,9 @@ std::vector<std::string> Simulation::steps() const {
 void Simulation::add_counts(std::map<std::string, std::size_t>& counts) const {
   counts["snapshot taken"] += snapshots_taken_;
   counts["snapshot installed"] += snapshots_installed_;
+  for (const auto& [name, count] : checker_.check_counts()) {
+    counts["check: " + name] += count;
+  }
   for (const SentRequest& request : requests_) {
     const Outcome outcome = request.outcome.value_or(Outcome{});
     ++counts[request.command.name + ": " +
@@ -288,13 +296,23 @@ Result<void> Simulation::save_timeline(const std::string& path, const std::strin
   return timeline_->write(path);
 }
 
-std::string Simulation::publish_failure(const std::string& failure,
-                                        const std::vector<std::string>& steps) const {
-  std::string text =
-      failure + "\nThe steps with the option {.seed = " + std::to_string(options_.seed) + "}:\n";
+std::string Simulation::name_steps(const std::vector<std::string>& steps) const {
+  std::string text = "The steps with the option {.seed = " + std::to_string(options_.seed) + "}:\n";
   for (const std::string& step : steps) {
     text += "  " + step + "\n";
   }
+  return text;
+}
+
+std::string Simulation::explain_fatal_signal() const {
+  const std::string input = checker_.name_current_input();
+  return (input.empty() ? "" : "The state machine is executing " + input + ".\n") +
+         name_steps(steps());
+}
+
+std::string Simulation::publish_failure(const std::string& failure,
+                                        const std::vector<std::string>& steps) const {
+  std::string text = failure + "\n" + name_steps(steps);
   if (options_.timeline.empty()) {
     return text;
   }

@@ -13,8 +13,10 @@
 #include <vector>
 
 #include "diagnosis/timeline_page.h"
+#include "env/sim/faults.h"
 #include "env/sim/world.h"
 #include "quorate/testing.h"
+#include "testing/fatal_signals.h"
 #include "testing/machine_checker.h"
 #include "testing/requests.h"
 #include "testing/simulated_member.h"
@@ -29,6 +31,10 @@ class Simulation {
   Simulation& operator=(const Simulation&) = delete;
 
   simenv::World& world() { return world_; }
+  // Creates the random faults of this run, which then appear among the steps.
+  simenv::Faults& add_faults(simenv::Faults::Setup setup, simenv::Faults::Cluster targets) {
+    return faults_.emplace(world_, std::move(setup), std::move(targets));
+  }
   MachineChecker& checker() { return checker_; }
   [[nodiscard]] const TestedMachine& tested() const { return tested_; }
   // Returns the version with which the members have begun, or null if there is no upgrade.
@@ -84,7 +90,7 @@ class Simulation {
   void add_step(Instant at, const std::string& text) { actions_.emplace(at, text); }
   // Returns a function that adds a line to the timeline. It is empty if there is no timeline.
   std::function<void(const std::string&)> trace();
-  // Returns the actions and requests in the order of their times.
+  // Returns the actions, faults and requests in the order of their times.
   [[nodiscard]] std::vector<std::string> steps() const;
   // Adds the outcomes of the requests and the snapshots to Report::counts.
   void add_counts(std::map<std::string, std::size_t>& counts) const;
@@ -103,11 +109,13 @@ class Simulation {
   void request_change();
   void on_change_ended(bool is_done);
   bool reaches_majority(NodeId id);
+  [[nodiscard]] std::string name_steps(const std::vector<std::string>& steps) const;
+  [[nodiscard]] std::string explain_fatal_signal() const;
 
   const ClusterOptions options_;
   const TestedMachine tested_;
   const NodeOptions node_options_ = node_options();
-  MachineChecker checker_{tested_, old()};
+  MachineChecker checker_{tested_, old(), options_.seed};
   std::unique_ptr<sim::TimelinePage> timeline_;
   Timestamp origin_ = std::chrono::sys_days{std::chrono::year{2020} / 1 / 1};
   std::deque<SimulatedMember> members_;  // including the retired ones
@@ -120,7 +128,9 @@ class Simulation {
   std::multimap<Instant, std::string> actions_;
   std::deque<SentRequest> requests_;
   Index acknowledged_;
-  simenv::World world_{options_.seed};  // destroyed first, because its processes use the rest
+  simenv::World world_{options_.seed};  // its processes use the fields above
+  std::optional<simenv::Faults> faults_;
+  FatalSignalReport signal_report_{options_.seed, [this] { return explain_fatal_signal(); }};
 };
 
 }  // namespace quorate::testing

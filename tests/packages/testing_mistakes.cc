@@ -21,6 +21,10 @@ void use(RandomTest<Counter>& test, Cluster<Last>& cluster) {
   test.generate([](Random&) { return 1; });
 #elif defined(INVARIANT_WITHOUT_RESULT)  // and return bool
   test.invariant("", [](const Counter&) {});
+#elif defined(CHECK_WITHOUT_TYPE)        // check<Command>(name, function)
+  test.check("", [](const Counter&, Add, const auto&, const Counter&) { return true; });
+#elif defined(CHECK_WITHOUT_RESPONSE)    // a check must accept (const Machine& before
+  test.check<Add>("", [](const Counter&, Add, const Counter&) { return true; });
 #elif defined(WRONG_ARGUMENTS)           // no constructor for copies of these arguments
   Cluster<Counter> other{{}, "a", "b"};
 #elif defined(MACHINE_ON_DISK)           // use quorate/conformance.h

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -39,6 +40,20 @@ struct Invariant {
   std::function<bool(const MemoryMachine&)> holds;
 };
 
+// The execution of a command or a query. `before` already contains the effects of expired timers.
+struct Execution {
+  const MemoryMachine& before;
+  std::string_view command;
+  Outcome outcome;
+  const MemoryMachine& after;
+};
+
+// A condition that each execution of one type of command must meet.
+struct ResultCheck {
+  std::string name;
+  std::function<std::optional<bool>(const Execution&)> holds;  // returns nothing for other types
+};
+
 // True for a state machine that is not typed.
 template <class Machine>
 concept HasOwnFormat = std::is_base_of_v<StateMachine, Machine>;
@@ -64,6 +79,68 @@ const Machine& state_of(const StateMachine& machine) {
   } else {
     return dynamic_cast<const TypedMachine<Machine>&>(machine).state();
   }
+}
+
+// Calls the function of an invariant or a check. If it has one more parameter, and the state
+// machine is typed, also passes the time of `machine`.
+template <class Machine, class Function, class... Argument>
+auto call_condition(const Function& holds, const MemoryMachine& machine,
+                    const Argument&... arguments) {
+  if constexpr (std::is_invocable_r_v<bool, const Function&, const Argument&...>) {
+    return static_cast<bool>(std::invoke(holds, arguments...));
+  } else if constexpr (!HasOwnFormat<Machine> &&
+                       std::is_invocable_r_v<bool, const Function&, const Argument&...,
+                                             Timestamp>) {
+    return static_cast<bool>(
+        holds(arguments..., dynamic_cast<const TypedMachineBase&>(machine).now()));
+  } else {
+    static_assert(
+        sizeof...(Argument) != 1,
+        "an invariant must accept (const Machine&), optionally a Timestamp, and return bool");
+    static_assert(
+        sizeof...(Argument) == 1,
+        "a check must accept (const Machine& before, const Command&, const auto& response, "
+        "const Machine& after), optionally a Timestamp, and return bool");
+    return false;
+  }
+}
+
+// Wraps the function of an invariant.
+template <class Machine, class Function>
+Invariant invariant_of(std::string name, Function holds) {
+  return {std::move(name), [holds = std::move(holds)](const MemoryMachine& machine) {
+            return call_condition<Machine>(holds, machine, state_of<Machine>(machine));
+          }};
+}
+
+// Wraps the function of a check.
+template <class Machine, class Command, class Function>
+ResultCheck result_check_of(std::string name, Function holds) {
+  auto run = [holds = std::move(holds)](const Execution& execution) {
+    std::optional<bool> result;
+    [[maybe_unused]] const auto check = [&](const auto& command, const auto& response) {
+      result = call_condition<Machine>(holds, execution.after, state_of<Machine>(execution.before),
+                                       command, response, state_of<Machine>(execution.after));
+    };
+    if constexpr (HasOwnFormat<Machine>) {
+      check(std::string{execution.command}, execution.outcome);
+    } else if constexpr (!can_be_simulated<Machine>()) {
+      return result;
+    } else if constexpr ([]<class... Listed>(Commands<Listed...>* /*list*/) {
+                           return (std::is_same_v<Command, Listed> || ...);
+                         }(static_cast<typename Machine::Commands*>(nullptr))) {
+      take_command<Machine>(execution.command, [&]<class Decoded>(const Decoded& command) {
+        if constexpr (std::is_same_v<Decoded, Command>) {
+          check(command, decode_response<ResultOf<Machine, Command>>(Outcome{execution.outcome}));
+        }
+      });
+    } else {
+      static_assert(!sizeof(Function),
+                    "name one of the state machine's Commands: check<Command>(name, function)");
+    }
+    return result;
+  };
+  return {std::move(name), std::move(run)};
 }
 
 // Describes a state machine. Each instance is constructed from copies of the arguments.

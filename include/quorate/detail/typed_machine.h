@@ -72,6 +72,13 @@ struct CommandCheck {
   void (*decode)(std::string_view command, const Inspect& inspect) = nullptr;
 };
 
+// A timer that has neither expired nor been cancelled.
+struct PendingTimer {
+  Timestamp due;
+  std::uint64_t number = 0;
+  std::string command;
+};
+
 // The part of a typed state machine that does not depend on the program's types: the time, the
 // timers and the sessions.
 class QUORATE_API TypedMachineBase : public MemoryMachine, public TimedMachine {
@@ -89,6 +96,8 @@ class QUORATE_API TypedMachineBase : public MemoryMachine, public TimedMachine {
   // Lets each timer that expires append its command to `commands`, unless this is null. The
   // simulator names these commands in its reports.
   void record_timers(std::vector<std::string>* commands);
+  // Returns the timers in the order in which they expire, for the simulator.
+  [[nodiscard]] std::vector<PendingTimer> pending_timers() const;
   // Executes a command whose apply() is const. Returns the encoded result.
   [[nodiscard]] virtual std::string query(std::string_view command) const = 0;
   // Returns the check for the commands of clients.
