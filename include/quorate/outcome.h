@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <iosfwd>
 #include <optional>
 #include <string>
 #include <type_traits>
@@ -66,6 +67,11 @@ struct Outcome {
 };
 // Returns a text for logs, such as `refused: not leader, n2 leads`.
 QUORATE_API std::string describe(const Outcome& outcome);
+// Prints this text.
+template <class Char, class Traits>
+auto& operator<<(std::basic_ostream<Char, Traits>& out, const Outcome& outcome) {
+  return out << describe(outcome);
+}
 
 // Receives the outcome of a request. The node calls this function exactly once, on one of its
 // threads. If the node refuses a request immediately, for example because too many are pending, the

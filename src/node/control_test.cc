@@ -185,6 +185,12 @@ TEST_F(ControlTest, ACallbackNeedNotBeCopyable) {
   EXPECT_TRUE(done.get());
 }
 
+TEST_F(ControlTest, AStreamPrintsAnOutcome) {
+  std::ostringstream text;
+  text << Outcome{} << '.';
+  EXPECT_EQ(text.str(), describe(Outcome{}) + '.');
+}
+
 TEST_F(ControlTest, IdsAndMetricsAreValues) {
   std::ostringstream text;
   text << NodeId{3} << Index{4};
