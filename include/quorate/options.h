@@ -224,12 +224,21 @@ struct NodeOptions {
   // doubles N. State machines without a hash are not compared. If N was set for such a state
   // machine, the node reports NodeEvent::kNote.
   std::optional<std::uint64_t> compare_every = {};
-  // The node takes a snapshot after it has applied commands of this total size, or up to a quarter
-  // more, so that the members take their snapshots at different times. 0 disables this.
+  // The node takes a snapshot of a group after it has applied commands of this total size, or up to
+  // a quarter more, so that the members take their snapshots at different times. `log_bytes` can
+  // cause earlier snapshots. With 0, the node flushes the state machine instead.
   std::uint64_t snapshot_after_bytes = std::uint64_t{64} << 20U;
   // The maximum rate at which this node fetches snapshots from other members, for all groups
   // together. 0 disables the limit.
   std::uint64_t snapshot_bytes_per_second = 0;
+  // The memory for the newest entries of all groups together. The groups that have been idle
+  // longest lose their entries first. One group keeps at most 8 MiB of committed entries.
+  std::uint64_t cache_bytes = std::uint64_t{32} << 20U;
+  // The disk space for the log of all groups together. At three quarters of it, the groups with the
+  // oldest entries take snapshots or flush. The log never deletes entries that a recovery needs, so
+  // it can exceed this size (docs/library/operate.md). It has room for at least four segments. 0
+  // stands for four times the largest `snapshot_after_bytes`, but at least 256 MiB.
+  std::uint64_t log_bytes = 0;
   // The size of the files that contain the log. At most 1 GiB.
   std::uint32_t segment_bytes = std::uint32_t{16} << 20U;
   // The maximum number of pending requests. Further requests are refused as Refusal::kBusy.

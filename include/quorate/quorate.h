@@ -585,8 +585,7 @@ typedef struct quorate_node_config {
   // The address at which other nodes reach this one, `host:port`. The node also listens there, or
   // on all interfaces if the host is a name. `listen` overrides this.
   const char* address;
-  // The first members of the cluster. After the first start, the replicated configuration
-  // determines the members.
+  // The first members of the cluster. Later, the replicated configuration determines the members.
   const quorate_member* members;
   size_t member_count;
   uint32_t start;  // a quorate_start
@@ -607,9 +606,8 @@ typedef struct quorate_node_config {
   uint64_t election_timeout_ms;  // default: 250
   uint64_t request_deadline_ms;  // default: 5000; after it, a command's outcome is unknown
   uint64_t quiesce_after_ms;     // idle time until a group stops its heartbeats; default: never
-  // The number of entries between two comparisons of the members' states. With 1, the members find
-  // the command that caused a difference. QUORATE_NEVER: no comparison. Default: 1024, or more if
-  // hashing is slow.
+  // The number of entries between two comparisons of the members' states; default: 1024, or more if
+  // hashing is slow. 1 finds the command that caused a difference. QUORATE_NEVER: no comparison.
   uint64_t compare_every;
   uint64_t snapshot_after_bytes;  // default: 64 MiB of commands; QUORATE_NEVER: only on request
   uint32_t segment_bytes;         // default: 16 MiB; the size of a file of the log, at most 1 GiB
@@ -627,6 +625,8 @@ typedef struct quorate_node_config {
   // A folder with a backup or other data, from which the first group of a new cluster starts. All
   // first members need the same files (docs/library/backups.md). A restart ignores this field.
   const char* initial_snapshot;
+  uint64_t cache_bytes;  // default: 32 MiB; the memory for the newest entries of all groups
+  uint64_t log_bytes;    // default: 256 MiB or more; the disk space for the log of all groups
 } quorate_node_config;
 
 // Sets `version` and `size`, and all other fields to 0. Programs call quorate_node_config_init()

@@ -53,6 +53,10 @@ void set_sizes(const quorate_node_config& config, NodeOptions& options) {
     options.snapshot_after_bytes =
         config.snapshot_after_bytes == QUORATE_NEVER ? 0 : config.snapshot_after_bytes;
   }
+  if (config.cache_bytes != 0) {
+    options.cache_bytes = config.cache_bytes;
+  }
+  options.log_bytes = config.log_bytes;
   if (config.segment_bytes != 0) {
     options.segment_bytes = config.segment_bytes;
   }

@@ -119,6 +119,20 @@ Result<void> check_numbers(const NodeOptions& options) {
   return {};
 }
 
+// Returns the budget of the log in segments. With the default, a single group reaches its own
+// `snapshot_after_bytes` first.
+std::uint32_t max_segments_of(const NodeOptions& options) {
+  constexpr std::uint64_t kMinSegments = 4;
+  std::uint64_t interval =
+      std::max(options.snapshot_after_bytes, NodeOptions{}.snapshot_after_bytes);
+  for (const auto& [group, own] : options.group_options) {
+    interval = std::max(interval, own.snapshot_after_bytes.value_or(0));
+  }
+  const std::uint64_t segments = options.log_bytes != 0 ? options.log_bytes / options.segment_bytes
+                                                        : interval / (options.segment_bytes / 4);
+  return static_cast<std::uint32_t>(std::clamp<std::uint64_t>(segments, kMinSegments, UINT32_MAX));
+}
+
 // Checks that the list of members contains this node with its address. Only a new cluster requires
 // this, because the list may be outdated later.
 Result<void> check_new(const NodeOptions& options, NodeId self, const Members& members) {
@@ -304,6 +318,8 @@ Result<RuntimeOptions> runtime_options_of(const NodeOptions& options, env::Env& 
   settings.advertised = address.value();
   settings.peer_layer = std::move(peer_layer);
   settings.log.segment_bytes = options.segment_bytes;
+  settings.log.max_segments = max_segments_of(options);
+  settings.limits.budgets.cache_bytes = options.cache_bytes;
   settings.hashes = options.compare_every ? HashPolicy{*options.compare_every, false}
                                           : HashPolicy{kDefaultHashInterval, true};
   settings.snapshots.after_bytes = options.snapshot_after_bytes;

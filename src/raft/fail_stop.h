@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "quorate/raft/raft.h"
+#include "raft/group_share.h"
 
 namespace quorate::raft {
 
@@ -58,6 +59,8 @@ class FailStopRaft {
   void collect(Instant now, Output& output);
   void set_witnesses(std::vector<NodeId> witnesses) { raft_.set_witnesses(std::move(witnesses)); }
   Result<void> set_durations(const Options& options) { return raft_.set_durations(options); }
+  // Requires: the member is not poisoned.
+  [[nodiscard]] GroupShare share() { return GroupShare{raft_}; }
 
   [[nodiscard]] bool poisoned() const { return report_ != nullptr; }
   // Returns a description of the bug: the failed assertion, the state of the member, and its last

@@ -67,14 +67,27 @@ void Log::drop_beyond_window(Index may_leave) {
   }
 }
 
+void Log::evict_through(Index last) {
+  QUORATE_ASSERT(last <= committed_);
+  QUORATE_ASSERT(last <= stable_);
+  drop_through(last);
+  if (entries_.size() * 4 <= entries_.capacity()) {
+    shrink();
+  }
+}
+
 void Log::release_memory() {
   drop_through(std::min(applied_, stable_));
+  shrink();
+  runs_.release_memory();
+}
+
+void Log::shrink() {
   Ring<Entry> rest;
   for (std::size_t i = 0; i < entries_.size(); ++i) {
     rest.push_back(std::move(entries_[i]));
   }
   entries_ = std::move(rest);
-  runs_.release_memory();
 }
 
 void Log::fingerprint(Fingerprint& into) const {

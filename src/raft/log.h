@@ -56,6 +56,9 @@ class Log {
   // Returns the first index that is in memory, or last + 1 if there is none.
   [[nodiscard]] Index window_first() const { return last().index + 1 - entries_.size(); }
   [[nodiscard]] std::uint64_t window_bytes() const { return bytes_; }
+  [[nodiscard]] std::uint64_t memory_bytes() const {
+    return bytes_ + entries_.capacity() * sizeof(Entry);
+  }
 
   // Appends an entry. Requires: its index is last + 1, and its term is not lower than the last one.
   void append(const Entry& entry) {
@@ -130,6 +133,8 @@ class Log {
       drop_beyond_window(std::min(committed_, stable_));
     }
   }
+  // Drops the entries up to `last` from memory. Requires: they are committed and stable.
+  void evict_through(Index last);
   // Frees all memory except for entries that are not applied or not stable. This is for quiescent
   // groups.
   void release_memory();
@@ -143,6 +148,7 @@ class Log {
     runs_.append(entry.term);
     bytes_ += entry.cost();
   }
+  void shrink();
   void drop_front();
   void drop_through(Index index);
   void drop_beyond_window(Index may_leave);

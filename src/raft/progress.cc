@@ -41,7 +41,7 @@ bool Progress::accepted(Index match, Instant now, Duration timeout) {
       return news;
     }
     do {
-      inflight_bytes_ -= inflight_.front().bytes;
+      unacknowledged_[inflight_.front().kind] -= inflight_.front().bytes;
       inflight_.pop_front();
     } while (!inflight_.empty() && inflight_.front().last <= match_);
     if (inflight_.empty()) {
@@ -106,7 +106,9 @@ void Progress::replicate_from_match() {
 void Progress::unanswered() {
   unanswered_since_ = std::min(unanswered_since_, sent_);
   suspect_ = true;
+  const SendAmounts late = unacknowledged_;
   probe_from(next_);
+  unacknowledged_ = late;
 }
 
 void Progress::lost() {
@@ -139,7 +141,7 @@ void Progress::probe_from(Index next) {
 
 void Progress::drop_inflight() {
   inflight_.clear();
-  inflight_bytes_ = 0;
+  unacknowledged_ = {};
   reading_ = false;
 }
 

@@ -11,6 +11,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <utility>
 
 #include "base/assert.h"
@@ -19,6 +20,7 @@
 #include "quorate/raft/status.h"
 #include "quorate/time.h"
 #include "quorate/types.h"
+#include "raft/group_share.h"
 
 namespace quorate::raft {
 
@@ -60,22 +62,42 @@ class Progress {
     const std::uint64_t lacks = last.value() - match_.value();
     return std::exchange(lacked_, lacks < lacked_ ? lacks : 0) > lacks;
   }
+  // Returns false if the next call of is_catching_up() would certainly return false.
+  [[nodiscard]] bool may_be_catching_up() const { return lacked_ > 0; }
 
   // ---- Sending
 
   // Returns whether the leader may send an append now. While probing, it sends one at a time.
   [[nodiscard]] bool may_append(Window window) const {
-    const bool open = inflight_.size() < window.messages && inflight_bytes_ < window.bytes;
+    const bool open = inflight_.size() < window.messages && inflight_bytes() < window.bytes;
     return !reading_ && ((pace_ == ProgressState::kReplicate && open) ||
                          (pace_ == ProgressState::kProbe && !probing_));
   }
+  // Returns whether the node's limit (group_share.h) lets the leader send this kind now. If not,
+  // waits_for() returns this kind until the next set_limits().
+  bool request_room(SendKind kind) {
+    if (unacknowledged_[kind] >= limits_[kind]) {
+      waits_for_ = kind;
+      return false;
+    }
+    return true;
+  }
+  void set_limits(const SendAmounts& limits) {
+    limits_ = limits;
+    waits_for_.reset();
+  }
+  [[nodiscard]] std::optional<SendKind> waits_for() const { return waits_for_; }
+  // Returns the bytes of the entries in flight, including those that have missed their deadline.
+  [[nodiscard]] const SendAmounts& unacknowledged() const { return unacknowledged_; }
   // Returns whether messages in flight were lost or late, and no probe was answered since then.
   // Until one is answered, the leader sends no entries, because they could be lost or arrive twice.
   [[nodiscard]] bool suspect() const { return suspect_; }
   // Records that an append was sent. It counts as lost after `timeout`, or after twice the last
   // answer time of the peer if this is longer.
-  void append_sent(Index last, std::uint64_t bytes, Instant now, Duration timeout) {
+  void append_sent(Index last, std::uint64_t bytes, Instant now, Duration timeout,
+                   SendKind kind = kNewEntries) {
     sent_ = now;
+    unacknowledged_[kind] += bytes;
     if (pace_ == ProgressState::kProbe) {
       unanswered_since_ = std::min(unanswered_since_, now);
       probing_ = true;
@@ -88,8 +110,7 @@ class Progress {
     if (inflight_.empty()) {
       deadline_ = now + adapted_timeout(timeout);
     }
-    inflight_.push_back({last, bytes});
-    inflight_bytes_ += bytes;
+    inflight_.push_back({last, bytes, kind});
     next_ = last.next();
   }
   [[nodiscard]] Duration answer_time() const { return answer_time_; }
@@ -160,8 +181,12 @@ class Progress {
   struct Flight {
     Index last;
     std::uint64_t bytes = 0;
+    SendKind kind = kNewEntries;
   };
 
+  [[nodiscard]] std::uint64_t inflight_bytes() const {
+    return unacknowledged_[kNewEntries] + unacknowledged_[kMissedEntries];
+  }
   [[nodiscard]] Duration adapted_timeout(Duration timeout) const {
     return std::max(timeout, 2 * answer_time_);
   }
@@ -176,6 +201,7 @@ class Progress {
   bool votes_ = false;
   bool votes_in_old_ = false;
   bool reading_ = false;
+  std::optional<SendKind> waits_for_;
   Index match_;
   Index next_;
   Index snapshot_;
@@ -194,7 +220,8 @@ class Progress {
   Duration answer_time_{0};
   Instant unanswered_since_ = kNever;  // while probing: when the first unanswered append was sent
   Ring<Flight> inflight_;
-  std::uint64_t inflight_bytes_ = 0;
+  SendAmounts unacknowledged_{};
+  SendAmounts limits_{UINT64_MAX, UINT64_MAX, UINT64_MAX};
   // For a peer that has received a snapshot and is catching up: the number of entries that it
   // lacked at the last compaction. Otherwise 0.
   std::uint64_t lacked_ = 0;

@@ -24,6 +24,12 @@ std::uint64_t cost_of(const std::vector<Entry>& entries) {
   return cost;
 }
 
+SendKind next_entries_for(const Core& core, const Progress& peer) {
+  const bool has_missed =
+      peer.next() <= core.log.committed() || peer.next() < core.log.window_first();
+  return has_missed ? kMissedEntries : kNewEntries;
+}
+
 // Sends an append. `fill` adds the entries to the message, and returns the sum of their cost().
 template <class Fill>
 void send_append(Core& core, const Leader& leader, Progress& peer, LogPosition prev, Output& output,
@@ -32,7 +38,7 @@ void send_append(Core& core, const Leader& leader, Progress& peer, LogPosition p
                         Append{prev, core.log.committed(), leader.round, output.take_spare()});
   const std::uint64_t cost = fill(append.entries);
   const Index last = prev.index + append.entries.size();
-  peer.append_sent(last, cost, core.now, core.options.resend_timeout);
+  peer.append_sent(last, cost, core.now, core.options.resend_timeout, next_entries_for(core, peer));
   peer.set_sent_commit(std::min(last, append.commit));
 }
 
@@ -60,18 +66,22 @@ bool wants_append(const Core& core, const Progress& peer, Index last) {
 }
 
 // Sends the next entries or a snapshot to the peer, and returns true. Returns false if neither is
-// available yet, or if it has sent an append without entries. Such an append does not replace a
-// heartbeat, because the peer may answer it only after a write to its disk.
+// available yet, if the node's limit for this peer is reached, or if it has sent an append without
+// entries. Such an append does not replace a heartbeat, because the peer may answer it only after a
+// write to its disk.
 bool append_once(Core& core, Leader& leader, Progress& peer, Index last, Output& output) {
   const Index before = peer.next().previous();
   const std::optional<Term> term = core.log.term_at(before);
   const bool prefers_snapshot =
       core.options.snapshot_for_empty_peers && before == Index{} && core.log.snapshot() > Index{};
   if (!term || prefers_snapshot) {
-    return send_snapshot(core, leader, peer, output);
+    return peer.request_room(kSnapshots) && send_snapshot(core, leader, peer, output);
   }
   if (peer.next() > last || peer.suspect()) {
     return send_append_without_entries(core, leader, peer, {before, *term}, output);
+  }
+  if (!peer.request_room(next_entries_for(core, peer))) {
+    return false;
   }
   if (peer.next() < core.log.window_first()) {
     load_entries_for(core, peer, output);

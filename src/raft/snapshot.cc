@@ -10,7 +10,8 @@ namespace {
 
 // Returns the index up to which the log can be compacted after a snapshot. Three kinds of entries
 // remain:
-//   - Options::compaction_tail entries for peers that lag a little, if they are still in memory.
+//   - Options::compaction_tail entries for peers that lag a little, if they are still in memory,
+//     and the node does not need their disk space.
 //   - The entries after a snapshot that a peer is receiving. Otherwise the peer would need another
 //     snapshot when it has installed this one, and so on (scenario 15).
 //   - The entries that a peer lacks after it has installed a snapshot, as long as it catches up.
@@ -18,6 +19,7 @@ Index compaction_point(Core& core, Index snapshot) {
   const std::uint64_t tail = core.options.compaction_tail;
   Index point = snapshot.value() > tail ? snapshot - tail : Index{};
   point = std::min(snapshot, std::max(point, core.log.window_first().previous()));
+  point = std::max(point, std::min(snapshot, core.unwanted_through));
   if (Leader* leader = core.leader()) {
     for (Progress& peer : leader->peers) {
       if (peer.pace() == ProgressState::kSnapshot) {
@@ -28,6 +30,12 @@ Index compaction_point(Core& core, Index snapshot) {
     }
   }
   return std::max(point, core.log.base().index);
+}
+
+void compact_to(Core& core, Index point) {
+  core.log.compact(point);
+  core.membership.compacted_to(point);
+  core.persistence.snapshot_taken(core.snapshot, point);
 }
 
 }  // namespace
@@ -42,10 +50,29 @@ void snapshot_taken(Core& core, Index index) {
   core.snapshot = {
       {index, *core.log.term_at(index)}, configuration.configuration, configuration.index};
   core.log.snapshot_at(index);
-  const Index point = compaction_point(core, index);
-  core.log.compact(point);
-  core.membership.compacted_to(point);
-  core.persistence.snapshot_taken(core.snapshot, point);
+  compact_to(core, compaction_point(core, index));
+}
+
+// Compacts the log without a new snapshot, because the node needs the disk space. Only
+// compaction_point() judges whether a peer catches up, so that frequent calls do not shorten the
+// time that the peer has for this.
+void compact_unwanted_entries(Core& core) {
+  if (core.installing || core.applying.restoring) {
+    return;
+  }
+  Index point = std::min(core.unwanted_through, core.log.snapshot());
+  if (const Leader* leader = core.leader()) {
+    for (const Progress& peer : leader->peers) {
+      if (peer.pace() == ProgressState::kSnapshot) {
+        point = std::min(peer.pending_snapshot(), point);
+      } else if (peer.may_be_catching_up() && peer.match() >= core.log.base().index) {
+        point = std::min(peer.match(), point);
+      }
+    }
+  }
+  if (point > core.log.base().index) {
+    compact_to(core, point);
+  }
 }
 
 // Sends a snapshot to the peer. Returns false if there is no snapshot yet.

@@ -1,5 +1,6 @@
 #include "runtime/replica_starter.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -16,7 +17,7 @@ namespace {
 // How many events of all groups are kept for a bug report.
 constexpr std::size_t kRememberedEvents = 512;
 // How many bytes of the newest entries of each group are loaded at the start. Peers need these
-// entries most often.
+// entries most often. With many groups, each one loads only its part of the cache.
 constexpr std::uint64_t kTailBytes = 1U << 20U;
 
 }  // namespace
@@ -51,7 +52,8 @@ Result<void> ReplicaStarter::start_all() {
       tasks.emplace_back(std::move(fence->task));
       continue;
     }
-    auto recovered = storage_.wal->recover(group, kTailBytes);
+    const std::uint64_t part = options_.limits.budgets.cache_bytes / 2 / storage_.groups.size();
+    auto recovered = storage_.wal->recover(group, std::min(kTailBytes, part));
     QUORATE_RETURN_IF_ERROR(recovered);
     if (recovered->snapshot) {
       recorded[group] = recovered->snapshot->last;

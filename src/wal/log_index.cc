@@ -50,11 +50,16 @@ std::uint64_t LiveEntries::of(std::uint32_t segment) const {
   return found == segments_.end() ? 0 : found->second.live;
 }
 
-LiveEntries::Count LiveEntries::all() const {
+LiveEntries::Count LiveEntries::up_to(std::uint32_t last_segment) const {
   Count sum;
   for (const auto& [segment, count] : segments_) {
+    if (segment > last_segment) {
+      break;
+    }
     sum.live += count.live;
     sum.ever += count.ever;
+    sum.live_bytes += count.live_bytes;
+    sum.ever_bytes += count.ever_bytes;
   }
   return sum;
 }

@@ -2,6 +2,7 @@
 // updates it for each record of the log. It does not access files.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -40,6 +41,8 @@ class LiveEntries {
   struct Count {
     std::uint64_t live = 0;
     std::uint64_t ever = 0;
+    std::uint64_t live_bytes = 0;  // approximate
+    std::uint64_t ever_bytes = 0;
   };
 
   void add(const Extent& extent) {
@@ -47,16 +50,22 @@ class LiveEntries {
       Count& count = segments_[extent.segment];
       count.live += extent.count;
       count.ever += extent.count;
+      count.live_bytes += extent.bytes;
+      count.ever_bytes += extent.bytes;
     }
   }
   void remove(const Extent& extent, std::uint32_t entries) {
     if (!extent.missing()) {
-      segments_[extent.segment].live -= entries;
+      Count& count = segments_[extent.segment];
+      count.live -= entries;
+      const std::uint64_t bytes = std::uint64_t{extent.bytes} * entries / extent.count;
+      count.live_bytes -= count.live == 0 ? count.live_bytes : std::min(bytes, count.live_bytes);
     }
   }
   void drop(std::uint32_t segment) { segments_.erase(segment); }
   [[nodiscard]] std::uint64_t of(std::uint32_t segment) const;
-  [[nodiscard]] Count all() const;
+  // Returns the sum for all segments up to this one.
+  [[nodiscard]] Count up_to(std::uint32_t last_segment) const;
 
  private:
   std::map<std::uint32_t, Count> segments_;

@@ -26,6 +26,7 @@
 // Disk space. Segments have a fixed size, and are reused when no group needs them. Each segment
 // begins with the state of all groups, so older ones are only needed for their entries. If there
 // are more than `max_segments`, the needed entries of the oldest one are copied to the newest one.
+// Before that, take_old_entries() names the groups that should compact their logs.
 #pragma once
 
 #include <cstdint>
@@ -56,9 +57,10 @@ namespace quorate::wal {
 struct WalOptions {
   // The size of a new segment: a multiple of 4096. A segment is larger if a single batch needs it.
   std::uint32_t segment_bytes = 64U << 20U;
-  // If the log has more segments, sync() copies the needed entries of the oldest one to the newest
-  // one. It copies nothing if most entries in the log are needed, because this would free little
-  // space.
+  // The budget of the log. Segments beyond three quarters of it count as old (OldEntries). If the
+  // log exceeds the budget, sync() copies the needed entries of the oldest segment to the newest
+  // one. It copies nothing if most bytes are needed, also in the old segments, because this would
+  // free little space.
   std::uint32_t max_segments = 16;
   // The maximum number of unused segments that are kept for later use.
   std::uint32_t spare_segments = 2;
@@ -114,6 +116,14 @@ struct ReadEntries {
   std::optional<LostEntry> lost;  // the next entry, if it is corrupt
 };
 
+// The entries of one group that keep old segments from being reused.
+struct OldEntries {
+  GroupId group;
+  Index last;                      // the newest entry in an old segment
+  std::uint64_t bytes = 0;         // of all entries of the group that no snapshot covers
+  bool is_worth_snapshot = false;  // otherwise, these entries are so few that copying costs less
+};
+
 class Wal;
 struct OpenedWal {
   std::unique_ptr<Wal> wal;
@@ -153,6 +163,9 @@ class Wal {
   std::optional<LostEntry> take_corrupt_entry() {
     return std::exchange(has_new_corrupt_entry_, false) ? corrupt_entry_ : std::nullopt;
   }
+  // Returns the groups with entries in old segments. Returns them once for each new segment, and
+  // otherwise none.
+  std::vector<OldEntries> take_old_entries();
   // Returns whether a write or a sync has failed permanently.
   [[nodiscard]] bool failed() const { return failed_.has_value(); }
 
@@ -243,6 +256,8 @@ class Wal {
   void end_maintenance();
   void retire();
   Result<void> recycle_segments();
+  [[nodiscard]] std::uint32_t last_old_segment() const;
+  [[nodiscard]] bool is_worth_copying() const;
   void rewrite_oldest();
   [[nodiscard]] bool needs(const LostEntry& lost) const;
   Result<bool> rewrite_some(const SegmentPointer& oldest, GroupId id, std::uint64_t& budget);
@@ -280,6 +295,7 @@ class Wal {
   bool is_in_checkpoint_ = false;
   // The number of a segment that sync() could not copy, or 0. Reset when a new segment begins.
   std::uint32_t skipped_segment_ = 0;
+  std::uint32_t reported_segment_ = 0;  // the newest segment at the last take_old_entries()
 
   // ---- Guarded by the mutex, which is never locked during file operations
   mutable Mutex mutex_;

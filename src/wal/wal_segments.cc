@@ -252,15 +252,58 @@ std::size_t Wal::segments() const {
   return segments_.size();
 }
 
+// Returns the newest segment that would be beyond three quarters of the budget, or 0.
+std::uint32_t Wal::last_old_segment() const {
+  const std::uint32_t young = options_.max_segments - options_.max_segments / 4;
+  const std::uint32_t newest = segments_.rbegin()->first;
+  return newest - std::min(newest, young);
+}
+
+// A group is worth a snapshot if it has at least a quarter of an equal part of the log. So all
+// other groups together have at most a quarter of the log, which is little enough for
+// rewrite_oldest().
+std::vector<OldEntries> Wal::take_old_entries() {
+  const std::uint32_t newest = segments_.rbegin()->first;
+  const std::uint32_t last_old = last_old_segment();
+  if (std::exchange(reported_segment_, newest) == newest || last_old < segments_.begin()->first) {
+    return {};
+  }
+  const std::uint64_t written = groups_.live().up_to(newest).ever_bytes;
+  std::vector<OldEntries> found;
+  for (const auto& [id, group] : groups_.all()) {
+    const Ring<Extent>& extents = group.extents();
+    std::size_t end = extents.size();
+    while (end > 0 && extents[end - 1].segment > last_old) {
+      --end;
+    }
+    if (end > 0) {
+      const Index covered = group.snapshot().value_or(SnapshotMeta{}).last.index;
+      const std::uint64_t bytes = group.bytes_between(covered, group.last().index);
+      found.push_back(
+          {id, extents[end - 1].last(), bytes, 4 * bytes * groups_.all().size() >= written});
+    }
+  }
+  return found;
+}
+
 // ---- Copying old entries
 
+// Returns whether copying frees at least as much as it writes: for the whole log, or for its old
+// segments. The young segments of busy groups are often needed almost completely.
+bool Wal::is_worth_copying() const {
+  const auto is_mostly_unneeded = [this](std::uint32_t last_segment) {
+    const LiveEntries::Count count = groups_.live().up_to(last_segment);
+    return count.live_bytes * 2 <= count.ever_bytes;
+  };
+  return is_mostly_unneeded(segments_.rbegin()->first) || is_mostly_unneeded(last_old_segment());
+}
+
 void Wal::rewrite_oldest() {
-  const LiveEntries::Count count = groups_.live().all();
   const auto oldest = segments_.begin();
   if (corrupt_entry_ && !needs(*corrupt_entry_)) {
     corrupt_entry_.reset();
   }
-  if (segments_.size() <= options_.max_segments || count.live * 2 > count.ever || corrupt_entry_ ||
+  if (segments_.size() <= options_.max_segments || !is_worth_copying() || corrupt_entry_ ||
       oldest->first == skipped_segment_) {
     to_rewrite_.clear();
     return;

@@ -103,6 +103,7 @@ class QUORATE_API Raft {
   [[nodiscard]] std::string describe() const;
 
  private:
+  friend class GroupShare;
   friend struct TestOptions;
   explicit Raft(std::unique_ptr<Core> core);
   std::unique_ptr<Core> core_;

@@ -140,6 +140,9 @@ class Run {
       options.is_witness = is_witness(id.value() - 1);
       options.log.segment_bytes = setup_.segment_bytes;
       options.snapshots.after_bytes = setup_.snapshot_after_bytes;
+      options.log.max_segments = setup_.max_segments;
+      options.limits.budgets = setup_.budgets;
+      options.limits.budgets.are_checked = true;
       options.apply_threads = setup_.apply_threads;
       if (setup_.side_groups) {
         set_side_group_options(options);

@@ -62,8 +62,10 @@ struct ClusterSetup {
   bool damage_all_disks_at_end = false;
   std::uint64_t snapshot_after_bytes = 20'000;
   std::uint32_t segment_bytes = 256U << 10U;  // small, so that segments end often
-  std::int64_t drift_ppm = 0;                 // clocks run too fast or too slow by up to this much
-  std::size_t padding = 0;                    // bytes added to the values of puts
+  std::uint32_t max_segments = wal::WalOptions{}.max_segments;
+  Budgets budgets = {};
+  std::int64_t drift_ppm = 0;  // clocks run too fast or too slow by up to this much
+  std::size_t padding = 0;     // bytes added to the values of puts
   Delays delays = {};
   bool uses_tls = false;
 
@@ -81,6 +83,8 @@ struct ClusterSetup {
 
 RunReport run_cluster(const ClusterSetup& setup);
 
+// Makes the budgets of the nodes so small that the main group and the side groups exceed them.
+void draw_budgets(ClusterSetup& setup, Random& random);
 // Returns a setup with random options, faults and limits, which depend only on the seed. Half of
 // the setups have disk faults during the run, or all if `needs_disk_faults` is set.
 ClusterSetup draw_cluster(std::uint64_t seed, bool needs_disk_faults = false);

@@ -175,6 +175,17 @@ TEST(Cluster, UnderFaultsTheCallsOfAStateMachineNeverOverlap) {
   EXPECT_GT(counts["call beside that of another group"], 0U);
 }
 
+TEST(Cluster, UnderFaultsGroupsShareTinyBudgets) {
+  Counts counts = run_seeds(4, [](std::uint64_t seed) {
+    ClusterSetup setup = setup_of(seed);
+    setup.side_groups = true;
+    Random random{seed};
+    draw_budgets(setup, random);
+    return setup;
+  });
+  EXPECT_GT(counts["flushed state machine"], 0U);
+}
+
 // Tests rule 12.
 TEST(Cluster, CorruptEntriesOfOneLogAreFetchedFromTheOthers) {
   const Counts counts = run_seeds(40, [](std::uint64_t seed) {
@@ -193,6 +204,7 @@ TEST(Cluster, NodesThatHaveEachLostOtherEntriesRepairEachOther) {
     ClusterSetup setup = setup_with_old_segments(seed);
     setup.faults = false;
     setup.snapshot_after_bytes = 200'000;  // so that the nodes need the whole log
+    setup.max_segments = 1000;
     setup.corrupt_all_logs_at_end = true;
     const RunReport report = run_cluster(setup);
     EXPECT_EQ(report.wrong, "") << "seed " << seed;

@@ -6,6 +6,15 @@
 
 namespace quorate::simenv {
 
+void draw_budgets(ClusterSetup& setup, Random& random) {
+  setup.segment_bytes = 16U << 10U;
+  setup.max_segments = static_cast<std::uint32_t>(random.between(2, 8));
+  setup.budgets.cache_bytes = random.below(20'000);
+  setup.budgets.window_bytes = random.between(2, 2000);
+  setup.budgets.window_snapshots = random.between(2, 3);
+  setup.budgets.log_snapshots = random.between(1, 3);
+}
+
 ClusterSetup draw_cluster(std::uint64_t seed, bool needs_disk_faults) {
   Random random{seed};
   ClusterSetup setup;
@@ -60,6 +69,9 @@ ClusterSetup draw_cluster(std::uint64_t seed, bool needs_disk_faults) {
   const bool is_fast = setup.delays.round_trip() == Duration{0} && setup.delays.sync == Duration{0};
   setup.side_groups = random.one_in(2) && trouble > 4 && is_fast && !setup.witness;
   setup.apply_threads = random.one_in(2) ? 1 : random.between(2, 3);
+  if (setup.side_groups && random.one_in(2)) {
+    draw_budgets(setup, random);
+  }
   return setup;
 }
 

@@ -13,9 +13,12 @@ constexpr std::uint64_t kSideSnapshotBytes = 1000;
 }  // namespace
 
 void set_side_group_options(RuntimeOptions& options) {
-  options.group_options[kSideGroups.front()].snapshot_after_bytes = kSideSnapshotBytes;
+  // If the log is small, only its budget causes snapshots and flushes.
+  const bool is_small = options.log.max_segments < wal::WalOptions{}.max_segments;
+  const std::uint64_t bytes = is_small ? SnapshotPolicy{}.after_bytes : kSideSnapshotBytes;
+  options.group_options[kSideGroups.front()].snapshot_after_bytes = bytes;
   options.group_options[kFlushedSideGroup].snapshot_after_bytes = 0;
-  options.snapshots.flush_after_bytes = kSideSnapshotBytes;
+  options.snapshots.flush_after_bytes = bytes;
 }
 
 void create_side_groups(Runtime& node, const Members& members) {

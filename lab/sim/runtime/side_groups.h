@@ -1,6 +1,6 @@
 // Side groups: two more groups on all nodes of a simulated cluster, which compete with the main
-// group for the appliers. They write so often that a node usually needs their snapshots after a
-// fault. The first one takes snapshots regularly, and the second one is flushed instead.
+// group for the appliers and the budgets. They write so often that a node usually needs their
+// snapshots after a fault. The first one takes snapshots, and the second one is flushed instead.
 #pragma once
 
 #include <array>

@@ -10,6 +10,18 @@
 
 namespace quorate {
 
+// What all groups of a node may use together. The budget of the log is WalOptions::max_segments.
+struct Budgets {
+  std::uint64_t cache_bytes = 32U << 20U;  // the entries in memory (memory_budget.h)
+  // The window of each peer (peer_windows.h): the unacknowledged entries, half of which are new and
+  // half for catching up, and the snapshots in transfer. Both fit into the transport's queues.
+  std::uint64_t window_bytes = 16U << 20U;
+  std::uint64_t window_snapshots = 4;
+  // How many snapshots and flushes the budget of the log requests at a time (log_budget.h).
+  std::size_t log_snapshots = 4;
+  bool are_checked = false;  // asserts the invariants of the budgets after each turn, which is slow
+};
+
 struct DriverLimits {
   // The highest number of waiting requests. Further requests are refused as busy. The limit
   // applies separately to the mailbox, to the reads that wait for the applier, and to the
@@ -20,6 +32,7 @@ struct DriverLimits {
   Duration timer_precision = std::chrono::milliseconds{5};
   // The time that a stopping node has to hand leadership over.
   Duration transfer_timeout = std::chrono::milliseconds{500};
+  Budgets budgets = {};
 };
 
 struct SnapshotPolicy {

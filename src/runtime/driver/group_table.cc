@@ -24,6 +24,8 @@ std::shared_ptr<Replica> GroupTable::remove(GroupId group) {
   }
   QUORATE_ASSERT(!removed.mapped()->is_scheduled);
   std::erase(replicas_, removed.mapped().get());
+  memory_.forget(*removed.mapped());
+  windows_.forget(*removed.mapped());
   return removed.mapped();
 }
 
@@ -40,6 +42,26 @@ void GroupTable::run_due_timers() {
         context_.observer->on_timer_delay(turn_.now - std::max(timer.at, replica->wake_at()));
       }
     }
+  }
+}
+
+void GroupTable::begin_turn(Replica& replica) {
+  replica.is_scheduled = false;
+  memory_.limit(replica);
+  windows_.limit(replica);
+}
+
+void GroupTable::end_turn(Replica& replica) {
+  memory_.record(replica, turn_.now);
+  windows_.record(replica);
+  set_timer(replica);
+}
+
+void GroupTable::enforce_budgets() {
+  memory_.enforce(replicas_);
+  if (context_.limits.budgets.are_checked) {
+    memory_.check_invariants(replicas_);
+    windows_.check_invariants(replicas_);
   }
 }
 

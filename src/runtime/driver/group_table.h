@@ -1,5 +1,6 @@
 // GroupTable: owns the running replicas of a node, and decides which of them get a turn: those with
-// events, and those whose timer has expired. An idle replica costs no time.
+// events, and those whose timer has expired. An idle replica costs no time. Each turn is
+// subject to the node's budget for memory, and to the windows of its peers.
 #pragma once
 
 #include <cstddef>
@@ -12,6 +13,8 @@
 #include "base/assert.h"
 #include "base/vector_reuse.h"
 #include "runtime/driver/driver_context.h"
+#include "runtime/driver/memory_budget.h"
+#include "runtime/driver/peer_windows.h"
 #include "runtime/replica/replica.h"
 
 namespace quorate {
@@ -45,20 +48,27 @@ class GroupTable {
   }
   // Schedules each replica whose timer has expired.
   void run_due_timers();
-  // Calls `run` with each scheduled replica, and then sets the replica's timer. Requires: `run`
-  // calls Replica::turn(), and schedules no replica.
+  // Calls `run` with each scheduled replica, and then with each one for which a peer's window has
+  // room again. Sets their timers. Requires: `run` calls Replica::turn(), and schedules no replica.
   template <class Run>
   void run_scheduled(Run run) {
     turn_.timestamp.reset();
     const std::size_t count = scheduled_.size();
-    for (Replica* replica : scheduled_) {
-      replica->is_scheduled = false;
-      run(*replica);
+    const auto give_turn = [&](Replica& replica) {
+      begin_turn(replica);
+      run(replica);
       QUORATE_ASSERT(scheduled_.size() == count);
-      set_timer(*replica);
+      end_turn(replica);
+    };
+    for (Replica* replica : scheduled_) {
+      give_turn(*replica);
+    }
+    while (Replica* replica = windows_.admit_next()) {
+      give_turn(*replica);
     }
     turn_.event_queues.clear();
     recycle(scheduled_);
+    enforce_budgets();
   }
   [[nodiscard]] Instant next_timer() const { return timers_.empty() ? kNever : timers_.top().at; }
 
@@ -75,6 +85,9 @@ class GroupTable {
     }
   };
 
+  void begin_turn(Replica& replica);
+  void end_turn(Replica& replica);
+  void enforce_budgets();
   void set_timer(Replica& replica);
 
   const DriverContext& context_;
@@ -84,6 +97,8 @@ class GroupTable {
   std::vector<Replica*> replicas_;
   std::vector<Replica*> scheduled_;
   std::priority_queue<GroupTimer> timers_;
+  MemoryBudget memory_{context_.limits.budgets.cache_bytes};
+  PeerWindows windows_{context_.limits.budgets};
   // How many groups became quiescent since memory was last released, and when the last one did.
   std::size_t newly_quiescent_ = 0;
   Instant last_quiescent_;

@@ -8,7 +8,7 @@
 // A part uses only the parts that are listed before it, and never the driver:
 //
 //     DriverState         running, stopping or stopped; the state of the disk
-//     GroupTable          the running replicas and their timers
+//     GroupTable          the running replicas, their timers, their memory and the peers' windows
 //     PeerTracker         which nodes are members, unreachable or slow
 //     RepairCoordinator   the groups with corrupt entries or snapshots
 //     RequestGate         whether a group accepts requests
@@ -17,6 +17,7 @@
 //     RequestForwarder    the requests between members
 //     ClientRequests      proposals and reads
 //     AdminRequests       membership changes, transfers, snapshots and statuses
+//     LogBudget           the snapshots and flushes that keep the log within its budget
 #pragma once
 
 #include <cstddef>
@@ -31,6 +32,7 @@
 #include "runtime/driver/driver_state.h"
 #include "runtime/driver/group_lifecycle.h"
 #include "runtime/driver/group_table.h"
+#include "runtime/driver/log_budget.h"
 #include "runtime/driver/peer_tracker.h"
 #include "runtime/driver/repair_coordinator.h"
 #include "runtime/driver/request_forwarder.h"
@@ -116,6 +118,7 @@ class RaftDriver final : public PeerTransportEvents {
   RequestForwarder forwarder_;
   ClientRequests clients_{context_, turn_, groups_, gate_, retries_, forwarder_};
   AdminRequests admin_{context_, turn_, groups_, gate_, retries_};
+  LogBudget log_budget_{context_, turn_, groups_, gate_};
 
   std::uint64_t direct_bytes_ = 0;     // of the commands that have bypassed the mailbox
   std::vector<DriverTask> tasks_;      // reused for each turn

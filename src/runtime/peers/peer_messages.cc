@@ -282,6 +282,10 @@ void Outbox::add(GroupId group, const Message& message, const Bytes& entries,
   }
 }
 
+// Ignores refusals. The peer's window (peer_windows.h) keeps the appends below the limit of the
+// transport's queue, so a refusal usually means that there is no connection. The cores treat it
+// like any other loss, and repeat the entries after their deadline. An earlier repetition would
+// only fill the queue with entries that it already contains.
 void Outbox::flush(const Send& send) {
   for (PeerOutbox& peer : peers_) {
     if (!peer.control.empty()) {

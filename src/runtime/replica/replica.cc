@@ -406,10 +406,11 @@ void Replica::send(Message& message, DriverTurn& turn) {
   turn.output.give_back(std::move(message));
 }
 
-void Replica::request_snapshot(Index reaching, Done done, DriverTurn& turn) const {
+void Replica::request_snapshot(Index reaching, Done done, DriverTurn& turn,
+                               bool is_for_log_budget) const {
   const Index index = raft().basic_status().snapshot;
   const LogPosition newest{index, raft().term_at(index).value_or(Term{})};
-  turn.applier.push_back({id_, TakeSnapshot{newest, std::move(done), reaching}});
+  turn.applier.push_back({id_, TakeSnapshot{newest, std::move(done), reaching, is_for_log_budget}});
 }
 
 void Replica::update_configuration() {

@@ -13,6 +13,7 @@
 //                                                      +--> status ---> StatusReporter
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -32,6 +33,18 @@
 
 namespace quorate {
 
+// What a replica uses of the node's budgets, as of its last turn.
+struct BudgetUse {
+  struct OfPeer {
+    NodeId peer;
+    raft::SendAmounts unacknowledged{};
+    std::array<bool, raft::kSendKinds.size()> is_queued{};  // the replica waits for the window
+  };
+  raft::GroupShare::MemoryUse memory;
+  Instant last_append;
+  std::vector<OfPeer> peers;
+};
+
 class Replica {
  public:
   // `history` records events for bug reports. All groups share it.
@@ -41,6 +54,8 @@ class Replica {
   [[nodiscard]] GroupId id() const { return id_; }
   [[nodiscard]] const Raft& raft() const { return core_.raft(); }
   [[nodiscard]] bool poisoned() const { return core_.poisoned(); }
+  // Requires: the replica is not poisoned.
+  [[nodiscard]] raft::GroupShare share() { return core_.share(); }
   [[nodiscard]] std::string report() const { return core_.report(); }
   [[nodiscard]] MachineVersions& versions() { return admission_.versions(); }
   [[nodiscard]] const MachineVersions& versions() const { return admission_.versions(); }
@@ -68,7 +83,8 @@ class Replica {
     pending_work().requests.serve_read(std::move(completion), index, turn);
   }
   // Lets the applier take a snapshot (RequestSnapshotTask).
-  void request_snapshot(Index reaching, Done done, DriverTurn& turn) const;
+  void request_snapshot(Index reaching, Done done, DriverTurn& turn,
+                        bool is_for_log_budget = false) const;
   Result<void> set_durations(const Options& options) { return core_.set_durations(options); }
   // Stops or continues passing committed entries and received snapshots to the applier.
   void set_paused(bool paused) { feed_.set_paused(paused); }
@@ -109,6 +125,7 @@ class Replica {
   // Used by the driver: the earliest timer of this group, and whether the group has a turn soon.
   Instant timer_at = kNever;
   bool is_scheduled = false;
+  BudgetUse budget_use;
 
  private:
   struct SnapshotWrite {

@@ -28,6 +28,7 @@
 #include "runtime/peers/peer_requests.h"
 #include "runtime/repair/log_repairs.h"
 #include "wal/corruption.h"
+#include "wal/wal.h"
 
 namespace quorate {
 
@@ -140,6 +141,10 @@ struct DiskStatus {
   DiskState state = DiskState::kHealthy;
   std::string why;
 };
+// Reports that the log is about to exceed its budget (log_budget.h).
+struct OldEntriesFound {
+  std::vector<wal::OldEntries> groups;
+};
 // Reports that the state machine of a group has failed. The replica then stops, with two
 // exceptions: it continues if a command has caused the failure, or if another member may still have
 // an entry that the state machine needs.
@@ -198,13 +203,12 @@ struct SendToPeer {
 struct StopDriver {
   std::function<void()> done;
 };
-using DriverTask =
-    std::variant<ProposeTask, ReadTask, PeerRequestTask, ChangeMembershipTask,
-                 TransferLeadershipTask, SkipCommandTask, StatusTask, AllStatusesTask,
-                 RequestSnapshotTask, PeerResponseTask, CallFunction, CoreEvent, AddReplica,
-                 CreateReplica, DiskStatus, MachineFailed, ApplierBlocked, MachineReplaced,
-                 FenceReplica, CorruptEntryFound, CorruptSnapshotFound, RepairCompleted,
-                 AnswerMissingEntry, SendToPeer, StopDriver, RemoveGroupTask, SetCommandTimer>;
+using DriverTask = std::variant<
+    ProposeTask, ReadTask, PeerRequestTask, ChangeMembershipTask, TransferLeadershipTask,
+    SkipCommandTask, StatusTask, AllStatusesTask, RequestSnapshotTask, PeerResponseTask,
+    CallFunction, CoreEvent, AddReplica, CreateReplica, DiskStatus, MachineFailed, ApplierBlocked,
+    MachineReplaced, FenceReplica, CorruptEntryFound, CorruptSnapshotFound, RepairCompleted,
+    AnswerMissingEntry, SendToPeer, StopDriver, RemoveGroupTask, SetCommandTimer, OldEntriesFound>;
 
 // ---- Tasks of the log writer
 
@@ -250,7 +254,8 @@ struct HashEnded {
 struct TakeSnapshot {
   LogPosition newest;
   Done done;
-  Index reaching;  // see RequestSnapshotTask
+  Index reaching;                  // see RequestSnapshotTask
+  bool is_for_log_budget = false;  // a group without automatic snapshots is then only flushed
 };
 // Takes a new snapshot in place of one that is corrupt or was deleted.
 struct RemakeSnapshot {

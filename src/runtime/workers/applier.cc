@@ -553,6 +553,10 @@ void Applier::on_take_snapshot(GroupId group, GroupState& state, TakeSnapshot& t
     take.done(refused(Refusal::kBusy, "the requested entry is not applied yet"));
     return;
   }
+  if (take.is_for_log_budget && state.after_bytes == 0) {
+    begin_flush(group, state, take.reaching, take.done);
+    return;
+  }
   if (state.snapshot == state.open_machine.at.last) {
     take.done(done_at(*state.snapshot));
     return;
@@ -565,7 +569,7 @@ void Applier::on_take_snapshot(GroupId group, GroupState& state, TakeSnapshot& t
   }
   // Without automatic snapshots, other members request most snapshots, and immediately repeat a
   // refused request. The pause after a failure prevents an attempt for each of these requests.
-  if (state.after_bytes == 0 && env_.now() < state.next_snapshot) {
+  if ((state.after_bytes == 0 || take.is_for_log_budget) && env_.now() < state.next_snapshot) {
     take.done(refused(Refusal::kBusy, "the last snapshot has failed; try again later"));
     return;
   }
@@ -592,7 +596,7 @@ void Applier::on_remake_snapshot(GroupId group, GroupState& state, RemakeSnapsho
       state.open_machine.at.last.index < corrupt_index) {
     return;
   }
-  // If the snapshot has no files, it is only a flushed state (see flush_if_due), and another member
+  // If the snapshot has no files, it is only a flushed state (see begin_flush), and another member
   // needs a snapshot with files. If it has files, they are corrupt.
   const auto kept = snapshots_.list(group);
   const bool was_there = kept && std::ranges::count(kept.value(), remake.last) > 0;
@@ -626,25 +630,34 @@ void Applier::snapshot_if_due(GroupId group, GroupState& state) {
   static_cast<void>(begin_snapshot(group, state));
 }
 
+void Applier::flush_if_due(GroupId group, GroupState& state) {
+  if (state.open_machine.bytes_since_snapshot >= policy_.flush_after_bytes) {
+    begin_flush(group, state, state.last_flush_due.next(), [](const Outcome&) {});
+  }
+}
+
 // Flushes the state machine, so that the log can be compacted. The core treats the flushed state
 // like a snapshot, although it has no files. If another member needs the files, the applier takes a
 // real snapshot (RemakeSnapshot).
-void Applier::flush_if_due(GroupId group, GroupState& state) {
-  const bool is_due = state.open_machine.bytes_since_snapshot >= policy_.flush_after_bytes;
-  if (!is_due || state.snapshotting || env_.now() < state.next_flush) {
+void Applier::begin_flush(GroupId group, GroupState& state, Index reaching, const Done& done) {
+  if (state.snapshotting || env_.now() < state.next_flush) {
+    done(refused(Refusal::kBusy, "another member may need the newest snapshot"));
     return;
   }
   state.open_machine.bytes_since_snapshot = 0;
-  continue_on(flushers_, state, [this, group, &state] { flush(group, state); });
+  continue_on(flushers_, state, [this, group, &state, reaching, done] {
+    flush(group, state, reaching);
+    done(done_at({}));
+  });
 }
 
 // A flush delays the commands of its group. So it is omitted if the state machine has persisted
-// some of the commands since the previous one by itself.
-void Applier::flush(GroupId group, GroupState& state) {
+// the entry at `reaching` by itself.
+void Applier::flush(GroupId group, GroupState& state, Index reaching) {
   StateMachine& machine = *state.open_machine.machine;
-  const Index previous = std::exchange(state.last_flush_due, state.open_machine.at.last.index);
+  state.last_flush_due = state.open_machine.at.last.index;
   auto at = persisted_state(machine);
-  if (at && (at->last.index <= previous || !knows_members(*at))) {
+  if (at && (at->last.index < reaching || !knows_members(*at))) {
     const auto flushed = call_user_code("flush()", [&] { return machine.flush(); });
     at = flushed.and_then([&] { return persisted_state(machine); });
   }

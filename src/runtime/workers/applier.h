@@ -135,7 +135,8 @@ class Applier {
   void set_snapshot_interval(GroupState& state, std::uint64_t bytes);
   void snapshot_if_due(GroupId group, GroupState& state);
   void flush_if_due(GroupId group, GroupState& state);
-  void flush(GroupId group, GroupState& state);
+  void begin_flush(GroupId group, GroupState& state, Index reaching, const Done& done);
+  void flush(GroupId group, GroupState& state, Index reaching);
   Result<void> begin_snapshot(GroupId group, GroupState& state);
   void fail(GroupId group, GroupState& state, const std::string& why, CommandId command = {});
   void report_work(MachineWork what, Instant since);

@@ -97,6 +97,9 @@ void LogWriter::work() {
   if (const auto lost = wal_.take_corrupt_entry()) {
     driver_.post(CorruptEntryFound{*lost});
   }
+  if (auto old = wal_.take_old_entries(); !old.empty()) {
+    driver_.post(OldEntriesFound{std::move(old)});
+  }
   if (wal_.needs_maintenance()) {
     request_maintenance_();
   }

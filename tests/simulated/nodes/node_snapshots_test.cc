@@ -686,9 +686,7 @@ TEST_F(NodeSnapshotsRestoredSlowly, ASnapshotIsKeptUntilTheStateMachineHasRestor
 
 // If the unfinished snapshot remained, the disk would stay full.
 TEST_F(NodeSnapshots, AnUnfinishedSnapshotIsDeletedIfTheDiskIsFull) {
-  for (int i = 0; i < 20; ++i) {
-    put_until_done("k" + std::to_string(i), std::string(50'000, 'a'));
-  }
+  put_until_done("large", std::string(1'000'000, 'a'));
   const std::size_t victim = other_than(leader());
   world.run_for(1s);
   disk(victim).set_quota(disk(victim).used_bytes() + 900'000);

@@ -63,6 +63,12 @@ class SimulatedNodes : public ::testing::Test, private RuntimeObserver {
       env::Env& env, simenv::Registers::Persistence persistence) {
     return std::make_unique<simenv::Registers>(env.files(), std::move(persistence));
   }
+  virtual std::unique_ptr<StateMachine> make_machine(env::Env& env, NodeId /*node*/,
+                                                     GroupId /*group*/) {
+    return make_registers(env, persistence_);
+  }
+  // Changes the options of a node before each restart.
+  virtual void configure(RuntimeOptions& /*options*/) {}
 
   simenv::Machine& machine(std::size_t i) { return *world.machines()[i]; }
   [[nodiscard]] const Members& members() const { return members_; }
@@ -207,8 +213,10 @@ class SimulatedNodes : public ::testing::Test, private RuntimeObserver {
       for (const Location& member : members_.all()) {
         mine.contacts[member.id] = member.address;
       }
+      configure(mine);
       auto node = Runtime::open(
-          env, mine, [this, &env](GroupId) { return make_registers(env, persistence_); }, this);
+          env, mine,
+          [this, &env, id = mine.id](GroupId group) { return make_machine(env, id, group); }, this);
       if (!node) {
         notes_ += node.error().message + "\n";
         return nullptr;
