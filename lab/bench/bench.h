@@ -65,11 +65,14 @@ struct RecoverWork {
 };
 Result<void> bench_recover(const Setting& setting, const RecoverWork& work, const Find& find);
 
-// ---- groups: many groups that are idle, then busy, and then lose a member
+// ---- node --groups: many groups that are idle, then busy, lose a member, and get it back
 
 struct GroupsWork {
-  std::vector<std::uint32_t> groups = {1, 10, 100, 1000, 10'000};
-  Duration busy = std::chrono::seconds{3};   // length of the load
+  std::vector<std::uint32_t> groups;
+  std::uint32_t payload = 256;
+  std::uint32_t outstanding = 100;          // of all members together
+  std::uint32_t megabytes = 500;            // written with all members, and again while one is away
+  Duration busy = std::chrono::seconds{3};  // length of the load
   Duration idle = std::chrono::seconds{60};  // length of the measurement without load
 };
 Result<void> bench_groups(const Setting& setting, const GroupsWork& work, const Find& find);

@@ -143,7 +143,8 @@ Usage usage_now() {
   rusage usage{};
   ::getrusage(RUSAGE_SELF, &usage);
   return {.cpu_us = micros(usage.ru_utime) + micros(usage.ru_stime),
-          .resident_bytes = resident_bytes()};
+          .resident_bytes = resident_bytes(),
+          .peak_resident_bytes = static_cast<std::uint64_t>(usage.ru_maxrss) * 1024};
 }
 
 }  // namespace quorate::bench

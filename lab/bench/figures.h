@@ -78,6 +78,7 @@ std::string short_number(double value);
 struct Usage {
   double cpu_us = 0;  // CPU time of all threads since the start, in user mode and in the kernel
   std::uint64_t resident_bytes = 0;
+  std::uint64_t peak_resident_bytes = 0;
 };
 
 Usage usage_now();

@@ -41,6 +41,7 @@ struct LocalClusterSetup {
   std::string parent;                         // the temporary directory is created here
   std::uint64_t snapshot_bytes = 64U << 20U;  // MemberSetup::snapshot_bytes
   Duration quiesce_after{0};
+  std::uint32_t segment_bytes = wal::WalOptions{}.segment_bytes;
   const std::atomic<bool>* interrupted = nullptr;
 };
 
@@ -67,6 +68,10 @@ class LocalCluster {
   // Returns the applied index of a member in group 1.
   Result<std::uint64_t> applied_index(std::size_t which) {
     return request_number(which, "applied 1");
+  }
+  // Returns the sum of the applied indexes of a member in all groups.
+  Result<std::uint64_t> applied_entries(std::size_t which) {
+    return request_number(which, "applied 0");
   }
   // Returns the number of groups that this member leads.
   Result<std::uint64_t> groups_led_by(std::size_t which) { return request_number(which, "leads"); }

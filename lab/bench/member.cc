@@ -65,6 +65,10 @@ void Load::answered(Instant begun, const Outcome& outcome) {
     propose(now);
     return;
   }
+  if (work_.ignores_failures) {
+    propose(env::read_clock());
+    return;
+  }
   {
     const std::lock_guard hold{mutex_};
     if (!failed_.exchange(true)) {
@@ -155,6 +159,7 @@ Result<std::unique_ptr<MemberProcess>> MemberProcess::open(const MemberSetup& se
   options.create = true;
   options.listen = self->address;
   options.core.quiesce_after = setup.quiesce_after;
+  options.log.segment_bytes = setup.segment_bytes;
   options.snapshots.after_bytes = setup.snapshot_bytes;
   for (const Location& member : setup.members.all()) {
     options.contacts[member.id] = member.address;
@@ -187,7 +192,8 @@ void MemberProcess::run(int in, int out) {
   });
 }
 
-void MemberProcess::on_state_change(GroupId group, const BasicStatus& at, StateChange /*what*/) {
+void MemberProcess::on_state_change(GroupId group, const BasicStatus& at, StateChange what) {
+  won_elections_ += what == StateChange::kBecameLeader ? 1 : 0;
   const std::lock_guard hold{leading_};
   if (at.role == Role::kLeader) {
     led_.insert(group);
@@ -238,7 +244,8 @@ void MemberProcess::handle(const std::string& line) {
   } else if (verb == "usage") {
     const Usage usage = usage_now();
     answer.ok(std::to_string(usage.cpu_us) + " " + std::to_string(usage.resident_bytes) + " " +
-              std::to_string(node_->syncs()));
+              std::to_string(node_->syncs()) + " " + std::to_string(usage.peak_resident_bytes) +
+              " " + std::to_string(won_elections_));
   } else if (verb == "leads") {
     const std::lock_guard hold{leading_};
     answer.ok(std::to_string(led_.size()));
@@ -261,6 +268,16 @@ void MemberProcess::create(const Answer& answer, std::uint64_t first, std::uint6
 }
 
 void MemberProcess::applied(const Answer& answer, GroupId group) {
+  if (group == GroupId{}) {
+    node_->statuses([answer](const std::vector<std::pair<GroupId, Status>>& statuses) {
+      std::uint64_t sum = 0;
+      for (const auto& [id, status] : statuses) {
+        sum += status.at.applied.value();
+      }
+      answer.ok(std::to_string(sum));
+    });
+    return;
+  }
   node_->status(group, [answer](const Result<Status>& status) {
     if (!status) {
       answer.error(status.error().message);
@@ -301,6 +318,7 @@ void MemberProcess::load(const Answer& answer, const std::string& arguments) {
   if (group == 0) {
     const std::lock_guard hold{leading_};
     work.groups.assign(led_.begin(), led_.end());
+    work.ignores_failures = true;  // one of many groups may elect another leader
   }
   if (work.groups.empty()) {
     answer.error("load: this member leads no group");

@@ -6,10 +6,10 @@
 // a notice. The first line is `* ready`: the node has read its directory.
 //
 //     create FIRST COUNT   Creates groups. Every member must get this request.
-//     applied GROUP        Returns the applied index.
+//     applied GROUP        Returns the applied index, or its sum for all groups if GROUP is 0.
 //     commit GROUP         Repeats a proposal until it is committed.
 //     cease                Ends all requests `commit`.
-//     usage                Returns CPU_US RESIDENT_BYTES SYNCS.
+//     usage                Returns CPU_US RESIDENT_BYTES SYNCS PEAK_RESIDENT_BYTES WON_ELECTIONS.
 //     leads                Returns the number of groups that this member leads.
 //     load GROUP PAYLOAD OUTSTANDING TOTAL LENGTH_US KEYS
 //                          Runs Load on a group, or on all groups that this member leads if GROUP
@@ -48,7 +48,8 @@ struct LoadWork {
   std::uint32_t outstanding = 1;
   std::uint64_t total = std::numeric_limits<std::uint64_t>::max();
   Duration length = std::chrono::hours{24};
-  std::uint32_t keys = 1024;  // the number of different keys that are written
+  std::uint32_t keys = 1024;      // the number of different keys that are written
+  bool ignores_failures = false;  // a proposal that is not done is only not counted
 };
 
 struct LoadDone {
@@ -92,6 +93,7 @@ struct MemberSetup {
   Members members;                            // the members of all groups
   std::uint64_t snapshot_bytes = 64U << 20U;  // SnapshotPolicy::after_bytes
   Duration quiesce_after{0};                  // Options::quiesce_after
+  std::uint32_t segment_bytes = wal::WalOptions{}.segment_bytes;
 };
 // Converts between members and text such as `1=127.0.0.1:4001,2=127.0.0.1:4002`.
 Result<Members> parse_members(const std::string& text);
@@ -127,6 +129,7 @@ class MemberProcess final : private RuntimeObserver {
   LineWriter writer_;
   std::mutex leading_;
   std::set<GroupId> led_;
+  std::atomic<std::uint64_t> won_elections_{0};
   std::atomic<std::uint64_t> ceased_{0};  // the number of requests `cease`
   std::unique_ptr<Runtime> node_;
   std::vector<std::thread> tasks_;

@@ -82,6 +82,13 @@ void print_line(Progress& progress, const std::string& line) {
   std::fflush(stdout);
 }
 
+// Returns a function that prints each finding.
+bench::Find printer(const Common& common, Progress& progress) {
+  return [&common, &progress](const bench::Finding& found) {
+    print_line(progress, common.json ? found.json.text() : found.text);
+  };
+}
+
 CLI::App* add_benchmark(CLI::App& bench, const char* name, const char* what, Common& common) {
   CLI::App* command = bench.add_subcommand(name, what);
   command
@@ -99,6 +106,8 @@ struct NodeArguments {
   bench::NodeWork work;
   double seconds = 1;
   bool no_baseline = false;
+  bench::GroupsWork groups;
+  double idle = 60;
 };
 
 std::string times(double ours, double baselines) {
@@ -152,16 +161,37 @@ int run_node(NodeArguments& arguments) {
   });
 }
 
+int run_groups(NodeArguments& arguments, const CLI::App& command) {
+  bench::GroupsWork& work = arguments.groups;
+  work.idle = Duration{static_cast<std::int64_t>(arguments.idle * 1e6)};
+  if (command.count("--seconds") > 0) {
+    work.busy = Duration{static_cast<std::int64_t>(arguments.seconds * 1e6)};
+  }
+  if (command.count("--payload") > 0) {
+    work.payload = arguments.work.payloads.front();
+  }
+  if (command.count("--outstanding") > 0) {
+    work.outstanding = arguments.work.outstanding.front();
+  }
+  return run("node", arguments.common, [&](const bench::Setting& setting, Progress& progress) {
+    return bench::bench_groups(setting, work, printer(arguments.common, progress));
+  });
+}
+
 void add_node(CLI::App& bench, int& exit_code) {
   const auto arguments = std::make_shared<NodeArguments>();
-  CLI::App* command =
-      add_benchmark(bench, "node", "Measure one group with three members, and the I/O baseline",
-                    arguments->common);
+  CLI::App* command = add_benchmark(
+      bench, "node", "Measure one group and the I/O baseline, or many groups", arguments->common);
   command->footer(
       "\nThe baseline is the time that this disk and network need for two durable copies of three,"
       "\nwithout Raft and a state machine. The last columns divide the node's figures by those of\n"
       "the baseline. `depth` is the number of outstanding proposals, `op/sync` the number of\n"
-      "proposals for each fdatasync. The CPU time is that of all three processes.\n");
+      "proposals for each fdatasync. The CPU time is that of all three processes.\n"
+      "\nWith --groups, the groups are idle, then busy, and write much. Then they lose a member, "
+      "write\n"
+      "much again, and get it back. Only the first --payload and --outstanding count; the defaults "
+      "are\n"
+      "256 and 100, for three seconds. Each figure is that of the process that needs most.\n");
   command->add_option("--payload", arguments->work.payloads, "Sizes of a command in bytes")
       ->check(CLI::Range(4, 1 << 20))
       ->delimiter(',')
@@ -179,7 +209,24 @@ void add_node(CLI::App& bench, int& exit_code) {
       ->check(CLI::Range(1, 99))
       ->capture_default_str();
   command->add_flag("--no-baseline", arguments->no_baseline, "Do not measure the baseline");
-  command->callback([arguments, &exit_code] { exit_code = run_node(*arguments); });
+  CLI::Option* groups =
+      command->add_option("--groups", arguments->groups.groups, "Numbers of groups")
+          ->check(CLI::Range(1, 1'000'000))
+          ->delimiter(',');
+  command->add_option("--idle", arguments->idle, "Seconds without load")
+      ->check(CLI::Range(0.1, 3600.0))
+      ->needs(groups)
+      ->capture_default_str();
+  command
+      ->add_option("--megabytes", arguments->groups.megabytes,
+                   "Size of the commands that are written with all members, and again without one")
+      ->check(CLI::Range(0, 1'000'000))
+      ->needs(groups)
+      ->capture_default_str();
+  command->callback([arguments, command, &exit_code] {
+    exit_code =
+        arguments->groups.groups.empty() ? run_node(*arguments) : run_groups(*arguments, *command);
+  });
 }
 
 // ---- recover
@@ -188,13 +235,6 @@ struct RecoverArguments {
   Common common;
   bench::RecoverWork work;
 };
-
-// Returns a function that prints each finding.
-bench::Find printer(const Common& common, Progress& progress) {
-  return [&common, &progress](const bench::Finding& found) {
-    print_line(progress, common.json ? found.json.text() : found.text);
-  };
-}
 
 void add_recover(CLI::App& bench, int& exit_code) {
   const auto arguments = std::make_shared<RecoverArguments>();
@@ -217,44 +257,6 @@ void add_recover(CLI::App& bench, int& exit_code) {
         run("recover", arguments->common, [&](const bench::Setting& setting, Progress& progress) {
           return bench::bench_recover(setting, arguments->work,
                                       printer(arguments->common, progress));
-        });
-  });
-}
-
-// ---- groups
-
-struct GroupsArguments {
-  Common common;
-  bench::GroupsWork work;
-  double busy = 3;
-  double idle = 60;
-};
-
-void add_groups(CLI::App& bench, int& exit_code) {
-  const auto arguments = std::make_shared<GroupsArguments>();
-  CLI::App* command = add_benchmark(
-      bench, "groups", "Measure many groups: idle, under load, and after a member was killed",
-      arguments->common);
-  command->footer(
-      "\nThe figures of idle groups are those of the process that needs most, the latencies those\n"
-      "of the slowest process.\n");
-  command->add_option("--groups", arguments->work.groups, "Numbers of groups")
-      ->check(CLI::Range(1, 1'000'000))
-      ->delimiter(',')
-      ->capture_default_str();
-  command->add_option("--busy", arguments->busy, "Seconds with load")
-      ->check(CLI::Range(0.1, 3600.0))
-      ->capture_default_str();
-  command->add_option("--idle", arguments->idle, "Seconds without load")
-      ->check(CLI::Range(0.1, 3600.0))
-      ->capture_default_str();
-  command->callback([arguments, &exit_code] {
-    arguments->work.busy = Duration{static_cast<std::int64_t>(arguments->busy * 1e6)};
-    arguments->work.idle = Duration{static_cast<std::int64_t>(arguments->idle * 1e6)};
-    exit_code =
-        run("groups", arguments->common, [&](const bench::Setting& setting, Progress& progress) {
-          return bench::bench_groups(setting, arguments->work,
-                                     printer(arguments->common, progress));
         });
   });
 }
@@ -365,6 +367,7 @@ struct MemberArguments {
   std::string members;
   std::uint64_t snapshot_bytes = 0;
   std::int64_t quiesce_us = 0;
+  std::uint32_t segment_bytes = wal::WalOptions{}.segment_bytes;
 };
 
 // Runs one member until its input ends. This means that the benchmark has ended, so the process
@@ -381,7 +384,8 @@ int run_member(const MemberArguments& arguments) {
                                             .directory = arguments.directory,
                                             .members = members.value(),
                                             .snapshot_bytes = arguments.snapshot_bytes,
-                                            .quiesce_after = Duration{arguments.quiesce_us}});
+                                            .quiesce_after = Duration{arguments.quiesce_us},
+                                            .segment_bytes = arguments.segment_bytes});
   if (!member) {
     std::fprintf(stderr, "quorate-lab bench-member: %s\n", member.error().message.c_str());
     return 1;
@@ -397,7 +401,6 @@ void add_bench_command(CLI::App& app, int& exit_code) {
       "bench", "Measure the runtime on this machine, or compare the server with etcd");
   command->require_subcommand(1);
   add_node(*command, exit_code);
-  add_groups(*command, exit_code);
   add_recover(*command, exit_code);
   add_snapshots(*command, exit_code);
   add_fleet(*command, exit_code);
@@ -412,6 +415,7 @@ void add_bench_member_command(CLI::App& app, int& exit_code) {
   command->add_option("--members", arguments->members)->required();
   command->add_option("--snapshot-bytes", arguments->snapshot_bytes);
   command->add_option("--quiesce-us", arguments->quiesce_us);
+  command->add_option("--segment-bytes", arguments->segment_bytes);
   command->callback([arguments, &exit_code] { exit_code = run_member(*arguments); });
 }
 

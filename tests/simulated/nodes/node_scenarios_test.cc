@@ -219,7 +219,7 @@ class ManyGroups : public NodeScenarios {
   }
 };
 
-// `quorate-lab bench groups` measures the same with 10,000 groups in real processes.
+// `quorate-lab bench node --groups 10000` measures the same in real processes.
 TEST_F(ManyGroups, Scenario38QuiescentGroupsElectNewLeadersSoonAfterANodeIsLost) {
   world.run_for(10s);
   std::size_t lost = 0;
