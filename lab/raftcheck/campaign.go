@@ -67,6 +67,11 @@ func runCampaign(ctx context.Context, r *runner, tests []string, opts options) (
 				screen.printf("The loop in %s spins without waiting. raftcheck pauses it for 1 ms in each round.", place)
 			}
 		}
+		for _, warning := range run.warnings {
+			if isNew(warning) {
+				screen.printf("%s printed: %s", run.test, warning)
+			}
+		}
 		// Many tests fail in the same way, and the summary lists them all.
 		if run.hasFailed() && (isNew([2]string{run.Kind, run.Where}) || run.showOutput) {
 			printFailure(run, opts.race)

@@ -17,7 +17,7 @@ type samples []probe.Sample
 
 var (
 	termName     = regexp.MustCompile(`(?i)(^|\.)(cur|curr|current|my)?_?term(\.v)?$`)
-	voteName     = regexp.MustCompile(`(?i)vote`)
+	voteName     = regexp.MustCompile(`(?i)(^|\.)voted?_?for(\.v)?$`)
 	roleName     = regexp.MustCompile(`(?i)(role|state|status|identity|type)(\.v)?$`)
 	commitName   = regexp.MustCompile(`(?i)(^|\.)(last)?commit(ted|ed)?_?(index|idx|id)?(\.v)?$`)
 	logName      = regexp.MustCompile(`(?i)(^|\.)(logs?|(log)?entries)$`)
@@ -60,7 +60,7 @@ func guessTerm(all samples) string {
 func guessVote(all samples) string {
 	return choose(all.paths(), voteName, func(path string) bool {
 		// The check of the name excludes a field for the leader, and one that is 0 by chance.
-		return voteName.MatchString(path) &&
+		return strings.Contains(strings.ToLower(path), "vote") &&
 			all.of("grant").share(func(s probe.Sample) bool { return s.Values[path] == strconv.Itoa(s.From) }) >= 0.9 &&
 			all.of("campaign").share(func(s probe.Sample) bool { return s.Values[path] == strconv.Itoa(s.Server) }) >= 0.5
 	})
@@ -90,7 +90,7 @@ func guessRole(all samples, layout *probe.Layout) {
 		candidate, ofCandidates := campaigning.usualValue(path)
 		follower := all.firstStart().Values[path]
 		return ofLeaders >= 0.7 && ofCandidates >= 0.6 && leader != candidate && leader != follower && candidate != follower &&
-			following.share(func(s probe.Sample) bool { return s.Values[path] != leader }) >= 0.7
+			following.share(func(s probe.Sample) bool { return s.Values[path] == leader }) <= 0.3 // Part A may never set Success.
 	})
 	if layout.Role != "" {
 		layout.Leader, _ = leading.usualValue(layout.Role)
@@ -130,6 +130,9 @@ func snapshotCandidates(all samples, base probe.Layout) (candidates []probe.Layo
 	base.SawSnapshots = len(later) > 0
 	for _, path := range all.paths() {
 		for _, offset := range []int{0, -1} {
+			if offset != 0 && strings.Contains(path, ".0.") {
+				continue // A log without a dummy can be empty, and then says nothing about the snapshot.
+			}
 			if later.share(func(s probe.Sample) bool { return number(s, path)+offset == s.Snapshot }) >= 0.6 &&
 				number(all.firstStart(), path)+offset <= 0 {
 				candidate := base

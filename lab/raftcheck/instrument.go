@@ -33,6 +33,12 @@ func (w *workspace) instrument() error {
 		if !w.owns(file.name()) {
 			instrumentSolution(file)
 		}
+		for _, function := range file.functions() {
+			// Some students add methods to the course's files, such as persister.go.
+			if !w.owns(file.name()) || receiverType(function) == "Raft" {
+				instrumentFunction(file, function)
+			}
+		}
 	}
 	if starts == 0 || appliers == 0 {
 		return unknownFramework("the tester does not call Make or read applyCh as the course's does")
@@ -85,9 +91,11 @@ func instrumentNetwork(labrpc []*source) error {
 		return unknownFramework("the package labrpc has no ClientEnd.Call")
 	}
 	file.replace(call.Name, "untracedCall")
-	file.suffix += `func (e *ClientEnd) Call(method string, args, reply interface{}) bool {
+	file.suffix += fmt.Sprintf(`func (e *ClientEnd) Call(method string, args, reply interface{}) bool {
+		raftcheck.CheckCall(e.endname, method, args, %t)
 		return raftcheck.Call(e.endname, e.untracedCall, method, args, reply)
-	}`
+	}`, strings.Contains(file.text, "reflect.New(req.argsType)"))
+	panicInsteadOfExit(file)
 
 	isFound := false
 	if file, dispatch := findFunction(labrpc, "Service.dispatch"); dispatch != nil {
@@ -144,22 +152,22 @@ func replaceMutexes(file *source) {
 	})
 }
 
-func instrumentSolution(file *source) {
-	for _, function := range file.functions() {
-		raft := "nil"
-		if receiverType(function) == "Raft" && firstName(function.Recv) != "" {
-			raft = firstName(function.Recv)
-			instrumentMethod(file, function, raft)
+// panicInsteadOfExit turns log.Fatal into log.Panic, whose stack shows the student's line.
+func panicInsteadOfExit(file *source) {
+	for _, spec := range file.Imports {
+		if importPath(spec) != "log" || spec.Name != nil {
+			continue
 		}
-		instrumentSends(file, function)
-		each(function, func(loop *ast.ForStmt) {
-			if loop.Init == nil && loop.Post == nil && !strings.Contains(file.text[loop.Pos()-file.base:loop.Body.Pos()-file.base], ";") {
-				file.insert(loop.For+token.Pos(len("for")), " raftcheckLoop := (raftcheck.Loop{}); ")
-				file.insert(loop.Body.Lbrace, "; ")
-				file.prepend(loop.Body, "raftcheckLoop.Next("+raft+")")
+		each(file.File, func(selector *ast.SelectorExpr) {
+			if name := selector.Sel.Name; identName(selector.X) == "log" && strings.HasPrefix(name, "Fatal") {
+				file.replace(selector.Sel, strings.Replace(name, "Fatal", "Panic", 1))
 			}
 		})
 	}
+}
+
+func instrumentSolution(file *source) {
+	panicInsteadOfExit(file)
 	if file.function("Raft.TraceState") != nil {
 		file.suffix += "type TraceState = raftcheck.TraceState\n"
 	}
@@ -168,6 +176,22 @@ func instrumentSolution(file *source) {
 	if usesTraceName {
 		file.suffix += "var TraceName = raftcheck.TraceName\n"
 	}
+}
+
+func instrumentFunction(file *source, function *ast.FuncDecl) {
+	raft := "nil"
+	if receiverType(function) == "Raft" && firstName(function.Recv) != "" {
+		raft = firstName(function.Recv)
+		instrumentMethod(file, function, raft)
+	}
+	instrumentSends(file, function)
+	each(function, func(loop *ast.ForStmt) {
+		if loop.Init == nil && loop.Post == nil && !strings.Contains(file.text[loop.Pos()-file.base:loop.Body.Pos()-file.base], ";") {
+			file.insert(loop.For+token.Pos(len("for")), " raftcheckLoop := (raftcheck.Loop{}); ")
+			file.insert(loop.Body.Lbrace, "; ")
+			file.prepend(loop.Body, "raftcheckLoop.Next("+raft+")")
+		}
+	})
 }
 
 func instrumentMethod(file *source, method *ast.FuncDecl, raft string) {

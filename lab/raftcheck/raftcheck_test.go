@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -28,8 +29,26 @@ func TestMain(m *testing.M) {
 func copyCourse(t *testing.T, replacements ...string) string {
 	src := filepath.Join(t.TempDir(), "src")
 	must(t, exec.Command("cp", "-R", "testdata/src", src).Run())
-	must(t, writeFile(src+"/raft/raft.go", strings.NewReplacer(replacements...).Replace(read(t, src+"/raft/raft.go"))))
+	replaceIn(t, src+"/raft/raft.go", replacements...)
 	return src
+}
+
+// copyCourseOf returns a copy of the folder src in the framework of 2025 or 2026.
+func copyCourseOf(t *testing.T, year string) string {
+	src := copyCourse(t)
+	must(t, os.Rename(src+"/raft", src+"/raft1"))
+	must(t, os.Remove(src+"/raft1/config.go"))
+	must(t, os.Remove(src+"/raft1/persister.go"))
+	must(t, exec.Command("cp", "-R", "testdata/2025/.", src).Run())
+	if year == "2026" {
+		must(t, exec.Command("cp", "-R", "testdata/2026/.", src).Run())
+		replaceIn(t, src+"/labrpc/labrpc.go", "reflect.New(req.argsType)", "reflect.New(method.Type.In(1))")
+	}
+	return src
+}
+
+func replaceIn(t *testing.T, path string, replacements ...string) {
+	must(t, writeFile(path, strings.NewReplacer(replacements...).Replace(read(t, path))))
 }
 
 func must(t *testing.T, err error) {
@@ -130,6 +149,59 @@ func TestEachKindOfFailureNamesItsLine(t *testing.T) {
 		"in an endless loop\n    in "+place(t, "misbehave", "endless loop"))
 }
 
+func TestAFailureInLabrpcNamesTheLineOfTheCall(t *testing.T) {
+	in := func(mark string) string { return "\n    in " + place(t, "callWrongly", mark) }
+	raftcheck(t, copyCourse(t), "-run Wrong|Exit -seeds 1", 1, "5 of 5 runs failed",
+		`the RPC "Raft.requestVote" has no handler`, "[Raft.AppendEntries Raft.RequestVote]"+in("wrong name"),
+		"passes raft.VoteArgs, but its handler takes *raft.VoteArgs"+in("no pointer"), in("wrong arguments"), in("wrong reply"),
+		"gave up in term 1"+in("exit"), "TestExit printed: labgob error: lower-case field term")
+}
+
+func TestTheFrameworksOf2025And2026Work(t *testing.T) {
+	// In 2026, labrpc takes the arguments with or without a pointer.
+	for year, failures := range map[string]int{"2025": 3, "2026": 2} {
+		src := copyCourseOf(t, year)
+		output := raftcheck(t, src, "-run Agree|Snapshot|NoCommit|WrongPointer|WrongArguments -seeds 1", 1,
+			"(the course of "+year+")", "in virtual time", "snapshot  rf.disk.Cut", fmt.Sprint(failures, " of 5 runs failed"),
+			"no agreement on 7\n    in cluster_test.go:", "in "+place(t, "callWrongly", "wrong arguments"))
+		if strings.Contains(output, "unsure") {
+			t.Error(output)
+		}
+		trace := tracesOf(t, src)["TestFailAgree1 seed 1"]
+		expect(t, trace, `"raft":"apply"`, `"raft":"receive"`, `"raft":"disconnect"`)
+		if crashes := strings.Count(trace, `"raft":"crash"`); crashes != 6 {
+			t.Errorf("the trace of %s has %d crashes instead of 6", year, crashes)
+		}
+		if year == "2026" && strings.Contains(trace, `"killed":true`) {
+			t.Error("a server has sent a request after the end of its process")
+		}
+	}
+}
+
+func TestTheWorkOfTheGarbageCollectorDoesNotChangeTheOrderOfGoroutines(t *testing.T) {
+	src := copyCourse(t)
+	orderWith := func(ballast string) string {
+		t.Setenv("BALLAST", ballast)
+		output := raftcheck(t, src, "-run Order -seed 1", 0, "order:")
+		return strings.Join(regexp.MustCompile(`order: \d+`).FindAllString(output, -1), ", ")
+	}
+	if light, heavy := orderWith("0"), orderWith("200000"); light != heavy {
+		t.Errorf("the order depends on the heap:\n%s\n%s", light, heavy)
+	}
+}
+
+func TestUnusualNamesAndPlacesAreUnderstood(t *testing.T) {
+	src := copyCourse(t, "PrevLogIndex", "IndexBeforeNewEntries", "PrevLogTerm", "TermBeforeNewEntries", "Entries", "NewEntries",
+		"LeaderCommit", "HighestCommittedIndex", "rf.disk.Voted = args.CandidateID", "rf.disk.VotedFor, rf.lastVoter = args.CandidateID, args.CandidateID",
+		"rf.mode, rf.disk.Voted = \"candidate\", rf.me", "rf.mode, rf.disk.VotedFor, rf.lastVoter = \"candidate\", rf.me, rf.me",
+		"Voted", "VotedFor", "isKilled  bool", "isKilled bool; lastVoter int", "Snapshot(index", "cut(index")
+	replaceIn(t, src+"/raft/persister.go", "atomic.Value }", "atomic.Value }\nfunc (rf *Raft) Snapshot(index int) { rf.cut(index) }")
+	if output := raftcheck(t, src, "-run Agree -seeds 1", 0, "vote      rf.disk.VotedFor", "snapshot  rf.disk.Cut"); strings.Contains(output, "unsure") {
+		t.Error(output)
+	}
+	expect(t, tracesOf(t, src)["TestFailAgree1 seed 1"], `"prevLogIndex":1`, `"prevLogTerm":`, `"entries":1`, `"leaderCommit":1`)
+}
+
 // skipIfShort keeps CI from compiling Go's library a second time, without the overlay.
 func skipIfShort(t *testing.T) {
 	if testing.Short() {
@@ -146,7 +218,7 @@ func TestAFieldThatTheMessagesContradictIsNotUsed(t *testing.T) {
 	// The messages count entries from 1, but the tester gets other indexes.
 	src := copyCourse(t, "Command, rf.applied + 1}", "Command, rf.applied + 1001}", "Success", "Fine")
 	raftcheck(t, src, "-run Agree -seeds 1", 0, "is unsure", "log       the messages confirm no field", "func (rf *Raft) TraceState()",
-		`TraceName("success", "YourField")`)
+		`TraceName("success", "YourField")`, "role      rf.mode")
 	header, _, _ := strings.Cut(tracesOf(t, src)["TestFailAgree1 seed 1"], "\n")
 	expect(t, header, `"unsure":[`, `"log"`, `"commit"`, `"messages"`)
 }
@@ -154,7 +226,8 @@ func TestAFieldThatTheMessagesContradictIsNotUsed(t *testing.T) {
 func TestTheStudentCanSettleDoubtsInASolutionWithoutAModule(t *testing.T) {
 	src := copyCourse(t, "Success", "Fine", "course.test/labrpc", "../labrpc")
 	must(t, os.Remove(src+"/go.mod"))
-	must(t, writeFile(src+"/raft/config.go", strings.ReplaceAll(read(t, src+"/raft/config.go"), "course.test/", "../")))
+	replaceIn(t, src+"/raft/config.go", "course.test/", "../")
+	replaceIn(t, src+"/raft/cluster_test.go", "course.test/", "../")
 	must(t, writeFile(src+"/raft/raftcheck.go", `//go:build raftcheck
 
 package raft
@@ -195,5 +268,12 @@ func TestANameAloneConfirmsNoField(t *testing.T) {
 	}
 	if layout, doubts := guessLayout(all); layout.Term != "epoch" || len(doubts) != 4 {
 		t.Errorf("the layout is %+v, and the doubts are %v", layout, doubts)
+	}
+}
+
+func TestALogWithoutADummyDoesNotGiveTheIndexOfTheSnapshot(t *testing.T) {
+	all := samples{{Event: "start"}, {Event: "apply", Snapshot: 9, Values: map[string]string{"log.0.Index": "10", "cut": "9"}}}
+	if candidates := snapshotCandidates(all, probe.Layout{}); len(candidates) != 2 || candidates[0].Snapshot != "cut" {
+		t.Errorf("the candidates are %+v", candidates)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
@@ -45,7 +46,11 @@ type result struct {
 	samples   []probe.Sample
 	doubts    []probe.Doubt
 	spins     []string
+	warnings  []string // of labgob
 }
+
+// labgob only prints these lines, although they are the cause of many failures.
+var labgobWarning = regexp.MustCompile(`labgob (error|warning): .*`)
 
 // clockStopped is the error of a run whose virtual time does not advance.
 type clockStopped struct{ where string }
@@ -90,6 +95,7 @@ func (r *runner) runProcess(ctx context.Context, job job) (*result, error) {
 	}
 	outcome := &result{job: job, isVirtual: isVirtual, doubts: append([]probe.Doubt{}, r.doubts...)}
 	outcome.verdict = verdictOf(text, command.ProcessState, limit, settings.Folder)
+	outcome.warnings = labgobWarning.FindAllString(text, 5)
 	if job.showOutput {
 		outcome.output = text
 	}

@@ -76,7 +76,7 @@ func init() {
 
 // TraceName tells the probe the student's name for a field of the messages.
 func TraceName(inPaper, inSolution string) {
-	traceOtherNames[inPaper] += "|" + regexp.QuoteMeta(inSolution)
+	traceOtherNames[inPaper] = append([]string{regexp.QuoteMeta(inSolution)}, traceOtherNames[inPaper]...)
 }
 
 func writeNote(note Note) {

@@ -404,21 +404,22 @@ func traceOtherNumbers(reply reflect.Value) traceFields {
 
 // ---- The fields of your structs
 
-// The tracer finds a field by its name in the paper, or else by these patterns. It ignores the case.
-var traceOtherNames = map[string]string{
-	"term":              "(cur|curr|current|leaders?|candidate|follower|peer|my|reply|log|entry|command)_?Term|term(Num|Number|Id|Received)",
-	"from":              "(candidate|leader)_?(Id|Index|Idx)?",
-	"lastLogIndex":      "last_?(Log)?_?(Index|Idx)",
-	"lastLogTerm":       "last_?(Log_)?Term",
-	"prevLogIndex":      "pre(v|vious)?_?(Log)?_?(Index|Idx|Entry)",
-	"prevLogTerm":       "pre(v|vious)?_?(Log)?_?Term",
-	"entries":           "logs?|(log_?)?Entr(y|ys|ies)",
-	"leaderCommit":      "(leaders?)?_?Commit(ted)?_?(Index|Idx|Id)?",
-	"lastIncludedIndex": "(last_?(Included?|Log|Snapshot)?|snapshot(Last)?)_?(Index|Idx)",
-	"voteGranted":       ".*grant.*|success|ok|voted?|agreed?|accept(ed)?",
-	"success":           ".*succ.*|ok|accept(ed)?",
-	"preVote":           "isPreVote",
-	"command":           "cmd|data|value|op|content|.*command",
+// The tracer finds a field by its name in the paper, or else by the first of these patterns that
+// matches exactly one field. It ignores the case.
+var traceOtherNames = map[string][]string{
+	"term":              {"(cur|curr|current|leaders?|candidate|follower|peer|my|reply|log|entry|command|election)_?Term|term(Num|Number|Id|Received)"},
+	"from":              {"(candidate|leader)_?(Id|Index|Idx)?"},
+	"lastLogIndex":      {"last_?(Log)?_?(Index|Idx)", ".*last.*(Index|Idx)"},
+	"lastLogTerm":       {"last_?(Log_)?Term", ".*last.*Term"},
+	"prevLogIndex":      {"pre(v|vious)?_?(Log)?_?(Index|Idx|Entry)", ".*(prev|preced).*(Index|Idx)|(Index|Idx).*before.*"},
+	"prevLogTerm":       {"pre(v|vious)?_?(Log)?_?Term", ".*(prev|preced).*Term|Term.*before.*"},
+	"entries":           {"logs?|(log_?)?Entr(y|ys|ies)", ".*(log|entr).*"},
+	"leaderCommit":      {"(leaders?)?_?Commit(ted)?_?(Index|Idx|Id)?", ".*commit.*(Index|Idx)"},
+	"lastIncludedIndex": {"(last_?(Included?|Log|Snapshot)?|snapshot(Last)?)_?(Index|Idx)"},
+	"voteGranted":       {".*grant.*|success|ok|voted?|agreed?|accept(ed)?"},
+	"success":           {".*succ.*|ok|accept(ed)?"},
+	"preVote":           {"isPreVote"},
+	"command":           {"cmd|data|value|op|content|.*command"},
 }
 
 var traceFieldIndexes sync.Map
@@ -429,9 +430,14 @@ func traceFieldIndex(of reflect.Type, name string) []int {
 	if index, found := traceFieldIndexes.Load(key); found {
 		return index.([]int)
 	}
-	field, found := of.FieldByNameFunc(func(each string) bool { return strings.EqualFold(each, name) })
-	if !found {
-		field, _ = of.FieldByNameFunc(regexp.MustCompile("(?i)^(" + traceOtherNames[name] + ")$").MatchString)
+	var field reflect.StructField
+	for _, pattern := range append([]string{name}, traceOtherNames[name]...) {
+		if matches := regexp.MustCompile("(?i)^(" + pattern + ")$").MatchString; field.Index == nil {
+			field, _ = of.FieldByNameFunc(func(each string) bool {
+				candidate, isUnique := of.FieldByName(each)
+				return matches(each) && isUnique && (name != "entries" || candidate.Type.Kind() == reflect.Slice)
+			})
+		}
 	}
 	traceFieldIndexes.Store(key, field.Index)
 	return field.Index

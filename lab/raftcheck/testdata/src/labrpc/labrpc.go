@@ -5,6 +5,7 @@ package labrpc
 import (
 	"bytes"
 	"encoding/gob"
+	"log"
 	"math/rand"
 	"reflect"
 	"strings"
@@ -15,12 +16,13 @@ import (
 type Network struct {
 	mu       sync.Mutex
 	isLossy  bool
+	ends     map[interface{}]*ClientEnd
 	enabled  map[interface{}]bool
 	services map[interface{}]*Service
 }
 
 func MakeNetwork() *Network {
-	return &Network{enabled: map[interface{}]bool{}, services: map[interface{}]*Service{}}
+	return &Network{ends: map[interface{}]*ClientEnd{}, enabled: map[interface{}]bool{}, services: map[interface{}]*Service{}}
 }
 
 func (n *Network) locked(action func()) {
@@ -36,17 +38,37 @@ func (n *Network) Enable(endname interface{}, yes bool) {
 }
 func (n *Network) DeleteServer(name interface{}) { n.locked(func() { delete(n.services, name) }) }
 
-func (n *Network) AddServer(name, receiver interface{}) {
-	n.locked(func() { n.services[name] = &Service{reflect.ValueOf(receiver)} })
+func (n *Network) AddServer(name interface{}, server *Server) {
+	n.locked(func() { n.services[name] = server.services[0] })
 }
+
+// A Server gives all requests to its first service.
+type Server struct{ services []*Service }
+
+func MakeServer() *Server                       { return &Server{} }
+func (s *Server) AddService(service *Service)   { s.services = append(s.services, service) }
+func MakeService(receiver interface{}) *Service { return &Service{reflect.ValueOf(receiver)} }
+func ServerOf(receiver interface{}) *Server     { return &Server{[]*Service{MakeService(receiver)}} }
 
 type ClientEnd struct {
 	network         *Network
 	endname, server interface{}
 }
 
-func (n *Network) MakeEnd(endname, server interface{}) *ClientEnd {
-	return &ClientEnd{n, endname, server}
+func (n *Network) MakeEnd(endname, server interface{}) {
+	n.locked(func() { n.ends[endname] = &ClientEnd{n, endname, server} })
+}
+
+func (n *Network) LookupEnd(endname interface{}) (end *ClientEnd) {
+	n.locked(func() { end = n.ends[endname] })
+	return end
+}
+
+func (n *Network) LookupEnds(endnames []string) (ends []*ClientEnd) {
+	for _, name := range endnames {
+		ends = append(ends, n.LookupEnd(name))
+	}
+	return ends
 }
 
 // reach returns nil if a message is lost.
@@ -60,14 +82,17 @@ func (e *ClientEnd) reach() (service *Service) {
 }
 
 type request struct {
-	endname interface{}
-	args    []byte
+	endname  interface{}
+	argsType reflect.Type
+	args     []byte
 }
 
 func (e *ClientEnd) Call(method string, args, reply interface{}) bool {
 	if service := e.reach(); service != nil {
-		results := service.dispatch(strings.TrimPrefix(method, "Raft."), request{e.endname, Encode(args)})
-		if e.reach() == service {
+		// As in the course, the handler has its own goroutine.
+		req, done := request{e.endname, reflect.TypeOf(args), Encode(args)}, make(chan []byte)
+		go func() { done <- service.dispatch(strings.TrimPrefix(method, "Raft."), req) }()
+		if results := <-done; e.reach() == service {
 			Decode(results, reply)
 			return true
 		}
@@ -80,7 +105,7 @@ type Service struct{ rcvr reflect.Value }
 
 func (svc *Service) dispatch(name string, req request) []byte {
 	method, _ := svc.rcvr.Type().MethodByName(name)
-	function, args, replyv := method.Func, reflect.New(method.Type.In(1)), reflect.New(method.Type.In(2).Elem())
+	function, args, replyv := method.Func, reflect.New(req.argsType), reflect.New(method.Type.In(2).Elem())
 	Decode(req.args, args.Interface())
 	function.Call([]reflect.Value{svc.rcvr, args.Elem(), replyv})
 	return Encode(replyv.Interface())
@@ -96,6 +121,6 @@ func Encode(value interface{}) []byte {
 
 func Decode(encoded []byte, value interface{}) {
 	if err := gob.NewDecoder(bytes.NewReader(encoded)).Decode(value); err != nil {
-		panic(err)
+		log.Fatal(err)
 	}
 }

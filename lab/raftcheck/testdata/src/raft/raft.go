@@ -3,6 +3,7 @@
 package raft
 
 import (
+	"log"
 	"math/rand"
 	"sync"
 	"time"
@@ -155,6 +156,7 @@ func (rf *Raft) onTimeout() {
 
 // askForVote needs only one vote, because there are three servers.
 func (rf *Raft) askForVote(peer int, args VoteArgs) {
+	rf.callWrongly(rf.peers[peer], args)
 	var reply Reply
 	if !rf.peers[peer].Call("Raft.RequestVote", &args, &reply) {
 		return
@@ -165,6 +167,22 @@ func (rf *Raft) askForVote(peer int, args VoteArgs) {
 	if reply.Success && rf.mode == "candidate" && rf.disk.Epoch == args.Term {
 		next := rf.last() + 1
 		rf.mode, rf.nextIndex, rf.match, rf.deadline = "leader", []int{next, next, next}, make([]int, 3), time.Now()
+	}
+}
+
+func (rf *Raft) callWrongly(peer *labrpc.ClientEnd, args VoteArgs) {
+	switch bug {
+	case "wrong name":
+		peer.Call("Raft.requestVote", &args, &Reply{}) // at: wrong name
+	case "no pointer":
+		peer.Call("Raft.RequestVote", VoteArgs{}, &Reply{}) // at: no pointer
+	case "wrong arguments":
+		peer.Call("Raft.RequestVote", &struct{ Term string }{}, &Reply{}) // at: wrong arguments
+	case "wrong reply":
+		peer.Call("Raft.RequestVote", &args, &struct{ Term string }{}) // at: wrong reply
+	case "exit":
+		log.Println("labgob error: lower-case field term")
+		log.Fatalf("gave up in term %d", args.Term) // at: exit
 	}
 }
 

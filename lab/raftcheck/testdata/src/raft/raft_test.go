@@ -1,6 +1,10 @@
 package raft
 
 import (
+	"fmt"
+	"os"
+	"runtime"
+	"strconv"
 	"testing"
 	"time"
 )
@@ -35,6 +39,36 @@ func TestEndlessLoop(t *testing.T) { agreeWith(t, "endless loop") }
 func TestNoCommit(t *testing.T)    { agreeWith(t, "no commit") }
 func TestHang(t *testing.T)        { agreeWith(t, "hang") }
 func TestPolling(t *testing.T)     { agreeWith(t, "polling") }
+
+func TestWrongName(t *testing.T)      { agreeWith(t, "wrong name") }
+func TestWrongPointer(t *testing.T)   { agreeWith(t, "no pointer") }
+func TestWrongArguments(t *testing.T) { agreeWith(t, "wrong arguments") }
+func TestWrongReply(t *testing.T)     { agreeWith(t, "wrong reply") }
+func TestExit(t *testing.T)           { agreeWith(t, "exit") }
+
+var ballast [][]*int
+
+// TestOrder prints the order of some goroutines after each garbage collection. BALLAST changes only
+// the work of the collector.
+func TestOrder(t *testing.T) {
+	size, _ := strconv.Atoi(os.Getenv("BALLAST"))
+	for round := 0; round < 10; round++ {
+		ballast = append(ballast, make([]*int, size))
+		for i := range ballast[round] {
+			ballast[round][i] = new(int)
+		}
+		time.Sleep(1100 * time.Millisecond)
+		steps, done := 0, make(chan int)
+		go func() { // waits in the global run queue, while the others keep the local one busy
+			runtime.Gosched()
+			done <- steps
+		}()
+		for i := 0; i < 200; i++ {
+			go func() { steps++ }()
+		}
+		fmt.Println("order:", <-done)
+	}
+}
 
 // TestStoppedClock spins in the tester's code, whose loops raftcheck does not pause.
 func TestStoppedClock(t *testing.T) {

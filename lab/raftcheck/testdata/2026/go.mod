@@ -1,0 +1,3 @@
+module course.test
+
+go 1.18

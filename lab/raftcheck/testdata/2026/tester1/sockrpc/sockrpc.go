@@ -1,0 +1,2 @@
+// Package sockrpc is empty, because raftcheck replaces it.
+package sockrpc
