@@ -405,6 +405,42 @@ await test("a failed limit of the course names the server that has exceeded it",
   }
   const failure = "expected one leader, got none";
   assert.match(await drop(page, ofCommand(1, STARTS, { failure })), /No server has sent a request/);
+  const restart = [...STARTS, ["crash", 1], STARTS[1]];
+  const order = { failure: "apply error: server 1 apply out of order, expected index 1, got 10" };
+  assert.match(
+    await drop(page, ofCommand(1, restart, order)),
+    /n1 applied entry 10 first, but its service had no/,
+  );
+  assert.doesNotMatch(await drop(page, ofCommand(1, STARTS, order)), /After its restart/);
+});
+
+await test("an entry that each new leader appends explains an unexpected index", async () => {
+  const page = await open(PAGE);
+  const titleWith = (time) => {
+    const lines = [...ELECTED.slice(0, -1), ["state", 0, state("leader", 1, 0, { time: 100_000 })]];
+    lines.push(["state", 0, state("leader", 1, 0, { time, firstIndex: 1, log: [{ term: 1 }] })]);
+    return drop(page, ofCommand(1, lines, { failure: "got index 2 but expected 1", time: 900_000 }));
+  };
+  assert.match(await titleWith(100_010), /n0 appended an entry as soon as it became the leader/);
+  assert.doesNotMatch(await titleWith(150_000), /as soon as/);
+});
+
+await test("the messages alone explain why no server has ever led", async () => {
+  const page = await open(PAGE);
+  const vote = (voteGranted) => [
+    ...STARTS,
+    ["call", 0, { id: 1, to: 1, rpc: "RequestVote", term: 1 }],
+    ["receive", 1, { id: 1, from: 0, rpc: "RequestVote", term: 1 }],
+    ["reply", 1, { id: 1, term: 1, voteGranted }],
+  ];
+  const [failure, unsure] = ["expected one leader, got none", ["role", "vote", "term"]];
+  for (const [isGranted, time, expected] of [
+    [true, 4_000_000, /Votes were granted, but no server has sent an AppendEntries/],
+    [false, 4_000_000, /No server has begun another election/],
+    [false, 1_000_000, /No server has ever granted a vote/],
+  ]) {
+    assert.match(await drop(page, ofCommand(1, vote(isGranted), { failure, time }, { unsure })), expected);
+  }
 });
 
 await test("a deadlock is the title, with the holder of the mutex", async () => {

@@ -195,7 +195,9 @@ function clueAbout(reason: string, event: RunEvent, foreign: ForeignTrace, arriv
       change: changeOf("match_index", peer),
       shift: 0,
     })),
-  ].filter(({ value, shift }) => value - shift < snapshot || value - shift > end);
+  ]
+    .filter(({ name }) => !name.endsWith(`[${event.node}]`)) // A leader's own slots may hold anything.
+    .filter(({ value, shift }) => value - shift < snapshot || value - shift > end);
   const fits = (index: number, value: number) =>
     Math.abs(value - snapshot - index) <= 2 ||
     Math.abs(value - index) <= 1 ||
