@@ -133,7 +133,8 @@ func snapshotCandidates(all samples, base probe.Layout) (candidates []probe.Layo
 			if offset != 0 && strings.Contains(path, ".0.") {
 				continue // A log without a dummy can be empty, and then says nothing about the snapshot.
 			}
-			if later.share(func(s probe.Sample) bool { return number(s, path)+offset == s.Snapshot }) >= 0.6 &&
+			// Some solutions take a snapshot later, in a goroutine. placesEntries rejects chance matches.
+			if later.share(func(s probe.Sample) bool { return number(s, path)+offset == s.Snapshot }) > 0 &&
 				number(all.firstStart(), path)+offset <= 0 {
 				candidate := base
 				candidate.Snapshot, candidate.SnapshotOffset = path, offset

@@ -26,6 +26,7 @@ func (w *workspace) instrument() error {
 		if w.owns(file.name()) {
 			starts += instrumentMake(file)
 			appliers += instrumentAppliers(file)
+			replaceFatal(file)
 		}
 		if !w.owns(file.name()) || strings.HasSuffix(file.name(), "_test.go") {
 			replaceMutexes(file) // The student's own tests may build his structs.
@@ -154,13 +155,28 @@ func replaceMutexes(file *source) {
 
 // panicInsteadOfExit turns log.Fatal into log.Panic, whose stack shows the student's line.
 func panicInsteadOfExit(file *source) {
+	eachFatal(file, func(selector *ast.SelectorExpr) {
+		file.replace(selector.Sel, strings.Replace(selector.Sel.Name, "Fatal", "Panic", 1))
+	})
+}
+
+// replaceFatal lets the probe print the tester's failures, wherever the solution sends its log.
+func replaceFatal(tester *source) {
+	eachFatal(tester, func(selector *ast.SelectorExpr) {
+		tester.replace(selector, probePackage+"."+strings.TrimSuffix(selector.Sel.Name, "ln"))
+		tester.suffix += "var _ log.Logger // keeps the import in use\n"
+	})
+}
+
+// eachFatal visits each log.Fatal, log.Fatalf and log.Fatalln of Go's library.
+func eachFatal(file *source, visit func(*ast.SelectorExpr)) {
 	for _, spec := range file.Imports {
 		if importPath(spec) != "log" || spec.Name != nil {
 			continue
 		}
 		each(file.File, func(selector *ast.SelectorExpr) {
-			if name := selector.Sel.Name; identName(selector.X) == "log" && strings.HasPrefix(name, "Fatal") {
-				file.replace(selector.Sel, strings.Replace(name, "Fatal", "Panic", 1))
+			if identName(selector.X) == "log" && strings.HasPrefix(selector.Sel.Name, "Fatal") {
+				visit(selector)
 			}
 		})
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"regexp"
+	"strconv"
 	"strings"
 
 	probe "quorate/lab/trace"
@@ -73,7 +74,7 @@ func printDoubts(doubts []probe.Doubt, layout probe.Layout) {
 	for _, doubt := range doubts {
 		lines += fmt.Sprintf("  %-9s %s\n", doubt.Subject, doubt.Reason)
 		if doubt.Field != "" {
-			names += fmt.Sprintf("  func init() { TraceName(%q, \"YourField\") } // an integer or a bool\n", doubt.Field)
+			names += fmt.Sprintf("  func init() { TraceName(%q, \"YourField\") }\n", doubt.Field)
 		} else {
 			needsState = true
 		}
@@ -94,12 +95,20 @@ func stateMethod(layout probe.Layout) string {
 		}
 		return expression(path)
 	}
-	role := or(layout.Role, "role")
+	role, leader, candidate := or(layout.Role, "role"), "Leader", "Candidate"
+	if _, err := strconv.Atoi(layout.Leader); err == nil {
+		leader, candidate = layout.Leader, layout.Candidate
+	}
+	snapshot := or(layout.Snapshot, "lastIncludedIndex") + map[int]string{-1: " - 1"}[layout.SnapshotOffset]
+	log := or(layout.Log, "log")
+	if layout.Log == "" || layout.Dummies == 1 {
+		log += "[1:]"
+	}
 	return fmt.Sprintf(`  func (rf *Raft) TraceState() TraceState { // Do not lock.
-      return TraceState{Leader: %s == Leader, Candidate: %[1]s == Candidate,
+      return TraceState{Leader: %s == %s, Candidate: %s == %s,
           CurrentTerm: %s, VotedFor: %s, // -1 without a vote
           CommitIndex: %s, LastIncludedIndex: %s, // 0 without a snapshot
-          Log: %s[1:]} // the entries after the snapshot, without a dummy
-  }`, role, or(layout.Term, "currentTerm"), or(layout.Vote, "votedFor"), or(layout.Commit, "commitIndex"),
-		or(layout.Snapshot, "lastIncludedIndex"), or(layout.Log, "log"))
+          Log: %s} // the entries after the snapshot, without a dummy
+  }`, role, leader, role, candidate, or(layout.Term, "currentTerm"), or(layout.Vote, "votedFor"),
+		or(layout.Commit, "commitIndex"), snapshot, log)
 }

@@ -51,8 +51,13 @@ type options struct {
 }
 
 func main() {
-	// An interrupt ends the runs, so that the command can still report and remove its files.
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	// An interrupt ends the runs, so that the command can still report and remove its files. The tests
+	// have their own process groups, so they would also survive a closed terminal or pipe.
+	signals := []os.Signal{os.Interrupt, syscall.SIGTERM, syscall.SIGPIPE}
+	if !signal.Ignored(syscall.SIGHUP) { // nohup ignores it
+		signals = append(signals, syscall.SIGHUP)
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), signals...)
 	defer stop()
 	passed := false
 	opts, err := parseFlags()

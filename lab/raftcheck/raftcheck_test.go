@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"bytes"
 	"compress/gzip"
 	"encoding/json"
@@ -8,9 +9,11 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 
 	probe "quorate/lab/trace"
@@ -194,7 +197,8 @@ func TestUnusualNamesAndPlacesAreUnderstood(t *testing.T) {
 	src := copyCourse(t, "PrevLogIndex", "IndexBeforeNewEntries", "PrevLogTerm", "TermBeforeNewEntries", "Entries", "NewEntries",
 		"LeaderCommit", "HighestCommittedIndex", "rf.disk.Voted = args.CandidateID", "rf.disk.VotedFor, rf.lastVoter = args.CandidateID, args.CandidateID",
 		"rf.mode, rf.disk.Voted = \"candidate\", rf.me", "rf.mode, rf.disk.VotedFor, rf.lastVoter = \"candidate\", rf.me, rf.me",
-		"Voted", "VotedFor", "isKilled  bool", "isKilled bool; lastVoter int", "Snapshot(index", "cut(index")
+		"Voted", "VotedFor", "isKilled  bool", "isKilled bool; lastVoter int", "Snapshot(index", "cut(index",
+		"Term, Command int }", "Term int; Payload interface{} }", "+ 1).Command", "+ 1).Payload")
 	replaceIn(t, src+"/raft/persister.go", "atomic.Value }", "atomic.Value }\nfunc (rf *Raft) Snapshot(index int) { rf.cut(index) }")
 	if output := raftcheck(t, src, "-run Agree -seeds 1", 0, "vote      rf.disk.VotedFor", "snapshot  rf.disk.Cut"); strings.Contains(output, "unsure") {
 		t.Error(output)
@@ -223,8 +227,59 @@ func TestAFieldThatTheMessagesContradictIsNotUsed(t *testing.T) {
 	expect(t, header, `"unsure":[`, `"log"`, `"commit"`, `"messages"`)
 }
 
+// The page would take each vote for a refusal, and prove that each leader lacks a majority.
+func TestAnIntegerIsNotTakenForABool(t *testing.T) {
+	src := copyCourse(t, "Success    bool", "Success bool; VoteGranted int")
+	raftcheck(t, src, "-run Agree -seeds 1", 0, `has no bool field for "voteGranted"`)
+	header, _, _ := strings.Cut(tracesOf(t, src)["TestFailAgree1 seed 1"], "\n")
+	expect(t, header, `"messages"`)
+}
+
+func TestTheTestersFailureIsShownIfTheSolutionDiscardsItsLog(t *testing.T) {
+	raftcheck(t, copyCourse(t), "-run SilentLog -seeds 1", 1, "\n  apply error: 7 differs\n    in raft_test.go:")
+}
+
+func TestAClosedTerminalEndsTheRunsAndRemovesTheCopy(t *testing.T) {
+	// If the tests run under nohup, the command must not inherit that the signal is ignored.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
+	defer signal.Reset(syscall.SIGHUP)
+	self, err := os.Executable()
+	must(t, err)
+	command, temporary := exec.Command(self, "-run", "Agree", "-seeds", "100000"), t.TempDir()
+	command.Dir, command.Env = copyCourse(t), append(os.Environ(), "BE_RAFTCHECK=1", "CGO_ENABLED=0", "TMPDIR="+temporary)
+	output, err := command.StdoutPipe()
+	must(t, err)
+	must(t, command.Start())
+	for lines := bufio.NewScanner(output); lines.Scan(); {
+		if strings.HasPrefix(lines.Text(), "Running") {
+			must(t, command.Process.Signal(syscall.SIGHUP))
+		}
+	}
+	command.Wait()
+	if left, _ := os.ReadDir(temporary); len(left) > 0 || command.ProcessState.ExitCode() != 2 {
+		t.Errorf("the command has ended with %v, and has left %v", command.ProcessState, left)
+	}
+}
+
+func TestTheProposedMethodUsesWhatIsConfirmed(t *testing.T) {
+	layout := probe.Layout{Role: "state", Leader: "2", Candidate: "1", Log: "entries", Snapshot: "offset", SnapshotOffset: -1}
+	expect(t, stateMethod(layout), "Leader: rf.state == 2, Candidate: rf.state == 1,", "rf.offset - 1,", "Log: rf.entries}")
+}
+
+func TestASnapshotThatIsTakenLateIsFound(t *testing.T) {
+	apply := func(index, cut int) probe.Sample {
+		return probe.Sample{Event: "apply", Index: index, Snapshot: 9, Values: map[string]string{"cut": fmt.Sprint(cut), "by chance": fmt.Sprint(index - 1)},
+			Logs: map[string]probe.LogSample{"log": {Positions: []int{index - cut}}}}
+	}
+	start := probe.Sample{Event: "start", Values: map[string]string{"cut": "0", "by chance": "0"}, Logs: map[string]probe.LogSample{"log": {Length: 1}}}
+	var layout probe.Layout
+	if guessLog(samples{start, apply(10, 0), apply(11, 0), apply(12, 0), apply(13, 9)}, &layout); layout.Snapshot != "cut" {
+		t.Errorf("the layout is %+v", layout)
+	}
+}
+
 func TestTheStudentCanSettleDoubtsInASolutionWithoutAModule(t *testing.T) {
-	src := copyCourse(t, "Success", "Fine", "course.test/labrpc", "../labrpc")
+	src := copyCourse(t, "Success", "Fine", "course.test/labrpc", "in/gopath/src/labrpc")
 	must(t, os.Remove(src+"/go.mod"))
 	replaceIn(t, src+"/raft/config.go", "course.test/", "../")
 	replaceIn(t, src+"/raft/cluster_test.go", "course.test/", "../")

@@ -61,7 +61,7 @@ func verdictOf(output string, process *os.ProcessState, limit, folder string) ve
 	return withStack(verdict{Kind: "panic", Failure: panicSuffix.ReplaceAllString(line, "")}, stackWith(text, "goroutine "), folder)
 }
 
-// verdictOfExit explains a call of log.Fatal, with which the tester reports an apply error.
+// verdictOfExit explains an exit without a known message, such as log.Fatal in a run with -race.
 func verdictOfExit(output string, process *os.ProcessState) verdict {
 	lines := strings.Split(strings.TrimSpace(output), "\n")
 	last := logPrefix.ReplaceAllString(lines[len(lines)-1], "")

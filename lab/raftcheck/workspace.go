@@ -117,8 +117,8 @@ func (w *workspace) folderOfImport(importer, imported string) (folder string) {
 		folder = path.Join(importer, imported)
 	case w.module != "" && strings.HasPrefix(imported, w.module+"/"):
 		folder = strings.TrimPrefix(imported, w.module+"/")
-	case imported == "labrpc" || imported == "labgob": // with GOPATH
-		folder = w.sibling(imported)
+	case path.Base(imported) == "labrpc" || path.Base(imported) == "labgob": // anywhere in GOPATH
+		folder = w.sibling(path.Base(imported))
 	}
 	if !exists(filepath.Join(w.root, folder)) || strings.HasPrefix(folder, "..") {
 		return ""

@@ -69,8 +69,8 @@ func init() {
 	TraceClock = func() time.Duration { return time.Since(begin) }
 	traceOutput = func() *os.File { return file }
 	traceFolder = settings.Folder
-	traceMissing = func(of reflect.Type, name string) {
-		doubt(Doubt{"messages", fmt.Sprintf("%v has no field for %q", of, name), name})
+	traceMissing = func(of reflect.Type, name, kind string) {
+		doubt(Doubt{"messages", fmt.Sprintf("%v has no %s field for %q", of, kind, name), name})
 	}
 }
 

@@ -4,10 +4,12 @@ package raft
 
 import (
 	"fmt"
+	"os"
 	"reflect"
 	"regexp"
 	"runtime"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 )
@@ -253,6 +255,19 @@ func NotePanic(raft interface{}) {
 		})
 	}
 	panic(cause)
+}
+
+// Fatal replaces log.Fatal in the tester, because many solutions discard the output of the package log,
+// or send it to a file. It prints the message as the testers since 2025 do.
+func Fatal(values ...interface{}) { exit(fmt.Sprint(values...)) }
+
+// Fatalf replaces log.Fatalf.
+func Fatalf(format string, values ...interface{}) { exit(fmt.Sprintf(format, values...)) }
+
+func exit(message string) {
+	_, file, line, _ := runtime.Caller(2)
+	fmt.Printf("\nFatal: %s\n        %s:%d\n", strings.TrimSpace(message), file, line)
+	os.Exit(1)
 }
 
 func (s *Server) write(kind string, fields traceFields) {

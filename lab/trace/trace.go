@@ -335,7 +335,7 @@ func traceApplied(msg interface{}) traceFields {
 	if traceIsSet(value, "snapshotValid") {
 		return traceFields{"index": traceInt(traceRequire(value, "snapshotIndex")), "snapshot": true}
 	}
-	if traceIsTrue(traceRequire(value, "commandValid")) {
+	if traceRequireBool(value, "commandValid") {
 		return traceFields{"index": traceInt(traceRequire(value, "commandIndex")), "command": traceCommand(value)}
 	}
 	return nil
@@ -371,9 +371,9 @@ func traceReply(request traceFields, reply interface{}) traceFields {
 	fields := traceFields{"id": request["id"], "term": traceInt(traceRequire(value, "term"))}
 	switch request["rpc"] {
 	case "PreVote", "RequestVote":
-		fields["voteGranted"] = traceIsTrue(traceRequire(value, "voteGranted"))
+		fields["voteGranted"] = traceRequireBool(value, "voteGranted")
 	case "AppendEntries":
-		fields["success"] = traceIsTrue(traceRequire(value, "success"))
+		fields["success"] = traceRequireBool(value, "success")
 	}
 	if numbers := traceOtherNumbers(traceIndirect(value)); len(numbers) > 0 {
 		fields["numbers"] = numbers
@@ -439,6 +439,12 @@ func traceFieldIndex(of reflect.Type, name string) []int {
 			})
 		}
 	}
+	if field.Index == nil && name == "command" { // It is usually the only field that can hold any type.
+		field, _ = of.FieldByNameFunc(func(each string) bool {
+			candidate, isUnique := of.FieldByName(each)
+			return isUnique && candidate.Type.Kind() == reflect.Interface
+		})
+	}
 	traceFieldIndexes.Store(key, field.Index)
 	return field.Index
 }
@@ -463,16 +469,25 @@ func traceField(of reflect.Value, name string) reflect.Value {
 }
 
 // traceMissing reports a struct that lacks a necessary field.
-var traceMissing = func(of reflect.Type, name string) {
-	panic(fmt.Sprintf("trace.go: %v has no field %q; add your name for it to traceOtherNames", of, name))
+var traceMissing = func(of reflect.Type, name, kind string) {
+	panic(fmt.Sprintf("trace.go: %v has no %s field %q; add your name for it to traceOtherNames", of, kind, name))
 }
 
 func traceRequire(of reflect.Value, name string) reflect.Value {
 	field := traceField(of, name)
-	if !traceIsInt(field) && field.Kind() != reflect.Bool {
-		traceMissing(of.Type(), name)
+	if !traceIsInt(field) {
+		traceMissing(of.Type(), name, "integer")
 	}
 	return field
+}
+
+// traceRequireBool accepts no integer, because 0 means success in some programs, and failure in others.
+func traceRequireBool(of reflect.Value, name string) bool {
+	field := traceField(of, name)
+	if field.Kind() != reflect.Bool {
+		traceMissing(of.Type(), name, "bool")
+	}
+	return traceIsTrue(field)
 }
 
 func traceIsSet(of reflect.Value, name string) bool { return traceIsTrue(traceField(of, name)) }

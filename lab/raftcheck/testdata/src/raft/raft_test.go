@@ -2,6 +2,8 @@ package raft
 
 import (
 	"fmt"
+	"io"
+	"log"
 	"os"
 	"runtime"
 	"strconv"
@@ -45,6 +47,11 @@ func TestWrongPointer(t *testing.T)   { agreeWith(t, "no pointer") }
 func TestWrongArguments(t *testing.T) { agreeWith(t, "wrong arguments") }
 func TestWrongReply(t *testing.T)     { agreeWith(t, "wrong reply") }
 func TestExit(t *testing.T)           { agreeWith(t, "exit") }
+
+func TestSilentLog(t *testing.T) {
+	log.SetOutput(io.Discard)
+	log.Fatalf("apply error: %d differs\n", 7)
+}
 
 var ballast [][]*int
 
