@@ -507,6 +507,19 @@ await test("the page omits the rules that read what the tracer is unsure about, 
   }
 });
 
+await test("without the logs, two candidates that refuse each other are a suspicion", async () => {
+  const page = await open(PAGE);
+  const run = JSON.stringify({ raft: "run", time: 0, test: "TestSmall", unsure: ["log"] });
+  await drop(page, `${run}\n${outputWith("equal-log-refused")}`);
+  assert.match(await textOf(page, "main"), /and another candidate refused each other's votes/);
+});
+
+await test("a leader that keeps its role in a higher term is told so", async () => {
+  const page = await open(PAGE);
+  await drop(page, traceOf(...ELECTED, ["state", 0, state("leader", 2, -1)]));
+  assert.match(await textOf(page, ".heading"), /adopted a higher term without becoming a follower/);
+});
+
 await test("a follower that asks for votes has not voted twice", async () => {
   const page = await open(PAGE);
   const asks = [

@@ -176,7 +176,14 @@ function electionWithoutMajority(event: RunEvent, history: History): Finding {
           ? `第 $1 步中 n${late.record.from} 的选票属于任期 ${late.record.term} 的那次选举，不能计入。`
           : ""),
     );
-    return { text, related: late ? [late, late.message?.author ?? late] : [] };
+    const advice =
+      event.record.role === "leader"
+        ? say(
+            ` It has led term ${event.record.in_term}, and has adopted a higher term without becoming a follower.`,
+            `它原是任期 ${event.record.in_term} 的领导者，采用了更高的任期，却没有变回跟随者。`,
+          )
+        : "";
+    return { text: text + advice, related: late ? [late, late.message?.author ?? late] : [] };
   }
 }
 

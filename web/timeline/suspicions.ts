@@ -8,6 +8,7 @@ import {
   type RunEvent,
   effectOf,
   entryOf,
+  findBack,
   firstFrom,
   isCrash,
   isRestart,
@@ -184,6 +185,7 @@ interface Context {
   heartbeat: number; // the typical time between two heartbeats
   interval: number; // the typical time between two requests of a leader to a follower, if it is longer than a burst
   applied: Set<number>; // the indexes that any node applies
+  unsure: Set<Part>;
 }
 
 const campaigns = (event: RunEvent) => effectOf(event, "happened", "became candidate") !== undefined;
@@ -512,6 +514,40 @@ function refusalOfGoodCandidate(event: RunEvent): Finding {
   }
 }
 
+// Replaces the previous rule if the logs are unknown: of two logs, one is always at least as new as the other.
+function mutualRefusal(event: RunEvent, { unsure }: Context): Finding {
+  const refuses = (each: RunEvent, candidate: number) => {
+    const { name, from, term, in_term } = each.record;
+    return (
+      name === "request-vote" &&
+      from === candidate &&
+      term > in_term &&
+      stateAfter(each).in_term === term &&
+      effectOf(each, "sends", "vote-answer")?.granted === false
+    );
+  };
+  const mayChangeLog = (each: RunEvent) =>
+    each.record.role === "leader" ||
+    isRestart(each) ||
+    ["append", "install-snapshot"].includes(each.record.name);
+  const { node, from } = event.record;
+  if (!unsure.has("log") || !event.message || !refuses(event, from) || mayChangeLog(event)) {
+    return;
+  }
+  const other = findBack(event.message.author, (each) => mayChangeLog(each) || refuses(each, node));
+  const request = other && !mayChangeLog(other) && other.message?.author;
+  if (request && findBack(event, (each) => each === request || mayChangeLog(each)) === request) {
+    const [own, theirs] = [other, event].map(
+      ({ record }) => `lastLogIndex ${record.lastLogIndex ?? "?"}, lastLogTerm ${record.lastLogTerm ?? "?"}`,
+    );
+    const text = say(
+      `n${from} has refused n${node} in step $1 (${own}), and now n${node} refuses n${from} (${theirs}). Both votes were free, and no log has changed, so one of the two logs must be new enough. Check how a candidate fills in these fields, how a voter compares them, and that a new term clears votedFor.`,
+      `n${from} 在第 $1 步拒绝了 n${node}（${own}），现在 n${node} 又拒绝了 n${from}（${theirs}）。双方都还有票可投，日志也没有变化，所以必有一方的日志足够新。请检查候选人怎样填写这些字段、投票者怎样比较它们，以及新任期是否清空了 votedFor。`,
+    );
+    return { text, related: [other] };
+  }
+}
+
 function unsentEntries({ record, time }: RunEvent, { past: { waiting, confirmed } }: Context): Finding {
   const { name, node, from, role, log_end, next_index } = record;
   const since = name === "append-accepted" && role === "leader" && waiting.get(from);
@@ -640,6 +676,12 @@ const RULES: Rule<Context>[] = [
     LOGS,
   ],
   [
+    mutualRefusal,
+    "Figure 2, RequestVote, rule 2; §5.4.1",
+    "and another candidate refused each other's votes.",
+    "与另一个候选人互相拒绝投票。",
+  ],
+  [
     unsentEntries,
     "Figure 2, Leaders; §5.3",
     "did not send the entries that a follower lacks.",
@@ -712,7 +754,7 @@ export function findSuspicions(run: Run, logs: Logs, unsure: Set<Part>): Mistake
   const rules = rulesWithout(unsure, RULES);
   const found = rules.map(() => new Map<RunEvent, Mistake>()); // by the event at which the symptom begins
   forEachEvent(run, (event, past) => {
-    const context = { run, logs, past, timeout, heartbeat, interval, applied };
+    const context = { run, logs, past, timeout, heartbeat, interval, applied, unsure };
     rules.forEach((rule, i) => {
       const mistake = mistakeOf(rule, event, context);
       if (mistake) {
