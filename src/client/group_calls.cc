@@ -108,6 +108,11 @@ void GroupCalls::finish(Calls::iterator at, Outcome outcome) {
   if (call.numbered.sequence != 0) {
     session_->give_up(call.numbered.sequence);
   }
+  if (call.kind == ClientRequestKind::kMembers) {
+    has_no_timeout_ = std::ranges::any_of(calls_, [](const auto& each) {
+      return each.second.kind == ClientRequestKind::kMembers && each.second.is_sent;
+    });
+  }
   // An exception from the callback is dropped, because no caller could catch it.
   static_cast<void>(call_user_code("a callback", [&] {
     call.done(std::move(outcome));

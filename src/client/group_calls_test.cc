@@ -156,6 +156,18 @@ TEST_F(GroupCallsTest, ALateResultOfASlowNodeCountsButALateRefusalDoesNot) {
   EXPECT_EQ(outcomes_.at(1).fate, Fate::kUnknown);
 }
 
+TEST_F(GroupCallsTest, ASilentNodeIsLeftOnlyAfterAllMembershipChangesHaveEnded) {
+  call(ClientRequestKind::kMembers);
+  call(ClientRequestKind::kMembers);
+  call(ClientRequestKind::kQuery);
+  answer(done_at({}));
+  pass(kMaxResponseTimeout);
+  EXPECT_EQ(sent_.back().port, 0U);
+  answer(done_at({}));
+  pass(kFirstResponseTimeout);
+  EXPECT_EQ(sent_.back().port, 1U);
+}
+
 TEST_F(GroupCallsTest, ACommandWhoseResultWasDroppedIsNotReportedAsRefused) {
   call(ClientRequestKind::kCommand);
   answer_in_session(session::Opened{session::SessionId{1}});
