@@ -24,6 +24,11 @@ class BlockedCalls {
     const std::scoped_lock lock{mutex_};
     blocked_.insert(call);
   }
+  void release(const std::string& call) {
+    const std::scoped_lock lock{mutex_};
+    blocked_.erase(call);
+    changed_.notify_all();
+  }
   void release_all() {
     const std::scoped_lock lock{mutex_};
     blocked_.clear();
@@ -74,7 +79,9 @@ class SlowTally final : public StateMachine {
     return tally_.apply(batch, position, results);
   }
   Result<FinishSnapshot> snapshot(const std::string& folder) override {
-    return FinishSnapshot{[this, finish = tally_.snapshot(folder).value()] {
+    const std::shared_ptr<void> capture{
+        nullptr, [&calls = calls_, group = group_](void*) { calls.pass("release " + group); }};
+    return FinishSnapshot{[this, capture, finish = tally_.snapshot(folder).value()] {
       calls_.pass("finish " + group_);
       return finish();
     }};
@@ -281,6 +288,22 @@ TEST_F(SlowGroupTest, ASlowSnapshotDelaysNoSnapshotOfAnotherGroup) {
   EXPECT_TRUE(group(1, 2).snapshot().get().done());
   calls_.release_all();
   EXPECT_TRUE(slow.get().done());
+}
+
+// The captures may refer to the state machine, which the node can destroy after the snapshot.
+TEST_F(SlowGroupTest, ASnapshotEndsOnlyAfterItsFunctionWasDestroyed) {
+  open_first(1);
+  propose_many({1}, 1);
+  calls_.block("finish 1");
+  auto taken = group(1, 1).snapshot();
+  calls_.await("finish 1");
+  calls_.block("release 1");
+  calls_.release("finish 1");
+  calls_.await("release 1");
+  propose_many({1}, 1);  // the applier handles its tasks in order
+  EXPECT_FALSE(is_ready(taken));
+  calls_.release_all();
+  EXPECT_TRUE(taken.get().done());
 }
 
 TEST_F(SlowGroupTest, ReopeningAfterASkippedCommandDelaysNoOtherGroup) {

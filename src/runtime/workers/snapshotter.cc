@@ -145,11 +145,13 @@ void Snapshotter::on_complete_snapshot(GroupId group, CompleteSnapshot& complete
   } else {
     ended.why = made.error().message;
   }
+  complete.finish = nullptr;  // its captures may need the state machine, which can end from now on
   to_applier_({group, std::move(ended)});
 }
 
 void Snapshotter::on_complete_hash(GroupId group, CompleteHash& computing) {
   auto hash = call_user_code("hash()", [&] { return Result<std::uint64_t>{computing.finish()}; });
+  computing.finish = nullptr;  // see on_complete_snapshot()
   to_applier_({group, HashEnded{computing.applied, computing.begun, std::move(hash)}});
 }
 
