@@ -9,6 +9,7 @@
 #include "quorate/detail/timed_machine.h"
 #include "runtime/common/members.h"
 #include "runtime/common/user_callback.h"
+#include "runtime/common/witness.h"
 #include "runtime/workers/applied_state.h"
 #include "runtime/workers/machine_versions.h"
 
@@ -610,7 +611,11 @@ void Applier::on_remake_snapshot(GroupId group, GroupState& state, RemakeSnapsho
   static_cast<void>(begin_snapshot(group, state));
 }
 
+// A witness has no state to flush, so only snapshots can shorten its log.
 void Applier::set_snapshot_interval(GroupState& state, std::uint64_t bytes) {
+  if (bytes == 0 && dynamic_cast<WitnessMachine*>(state.open_machine.machine.get()) != nullptr) {
+    bytes = SnapshotPolicy{}.after_bytes;
+  }
   state.after_bytes = bytes;
   state.snapshot_after = bytes + env_.random() % (bytes / 4 + 1);
 }

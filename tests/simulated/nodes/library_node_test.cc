@@ -91,6 +91,21 @@ TEST(LibraryNodes, AStalledLeaderHandsOverButAPausedOneDoesNot) {
   EXPECT_TRUE(cluster.await(stalled).done());
 }
 
+TEST(LibraryNodes, AWitnessCompactsItsLogAlthoughTheMembersOnlyFlush) {
+  constexpr NodeId kWitness{3};
+  LibraryCluster cluster{1, [](NodeId, NodeOptions& options, env::Files& files) -> Node::Machines {
+                           options.members[2].witness = true;
+                           options.snapshot_after_bytes = 0;
+                           options.segment_bytes = 16384;
+                           options.log_bytes = 65536;
+                           return [&files](GroupId) { return std::make_unique<Registers>(files); };
+                         }};
+  for (int i = 0; i < 1500; ++i) {
+    ASSERT_TRUE(cluster.append("x").done());
+  }
+  EXPECT_GT(cluster.await(cluster.group(kWitness).status())->snapshot, Index{});
+}
+
 TEST(LibraryNodes, AStopWaitsForAReadOfTheLog) {
   LibraryCluster cluster{2};
   ASSERT_TRUE(cluster.append("a").done());
