@@ -279,6 +279,19 @@ TEST_F(SlowGroupTest, ASlowDestructorDelaysNoOtherGroup) {
   EXPECT_TRUE(removed.get().done());
 }
 
+// Destructors and flushes share their threads.
+TEST_F(SlowGroupTest, ADozenSlowDestructorsRunAtTheSameTime) {
+  open_first(1);
+  for (std::uint64_t id = 11; id <= 22; ++id) {
+    const std::string call = "destroy " + std::to_string(id);
+    ASSERT_TRUE(node(1).create(GroupId{id}, members_).get().done());
+    calls_.block(call);
+    std::ignore = node(1).remove(GroupId{id}, Removal::kAllMembers);
+    calls_.await(call);
+  }
+  propose_many({1}, 1);
+}
+
 TEST_F(SlowGroupTest, ASlowSnapshotDelaysNoSnapshotOfAnotherGroup) {
   open_first(1);
   propose_many({1, 2}, 1);

@@ -24,8 +24,11 @@ constexpr Duration kFlushDelayAfterSnapshot = std::chrono::seconds{20};
 constexpr Duration kSnapshotRetryDelay = std::chrono::seconds{10};
 // replay() applies the log again in batches of this many bytes.
 constexpr std::uint64_t kReplayBytes = 1U << 20U;
-// The number of groups that can restore at the same time, and of those that can flush.
-constexpr std::size_t kMaxLongSteps = 4;
+// The number of groups that can restore at the same time.
+constexpr std::size_t kMaxRestores = 4;
+// The number of groups that can flush at the same time. It is far above what the log's budget
+// requests at once, because a healthy group applies nothing while it waits for its flush.
+constexpr std::size_t kMaxFlushes = 32;
 
 std::string machine_failed(const std::string& why) {
   return "the state machine of this node has failed: " + why;
@@ -66,8 +69,8 @@ Applier::Applier(env::Env& env, wal::SnapshotStore& snapshots, SnapshotPolicy po
       // A single applier may run on the thread of the event loop, which saves wake-ups (ADR 23).
       appliers_(env, "machine", threads,
                 threads == 1 ? ActorPool::Kind::kBlocking : ActorPool::Kind::kLong),
-      restorers_(env, "restore", kMaxLongSteps),
-      flushers_(env, "flush", kMaxLongSteps) {}
+      restorers_(env, "restore", kMaxRestores),
+      flushers_(env, "flush", kMaxFlushes) {}
 
 void Applier::add_group(GroupId group, OpenMachine open_machine) {
   GroupState state;
