@@ -34,10 +34,16 @@ std::string text_of(const Outcome& outcome) { return outcome.done() ? "ok" : des
 // Adds the new member, waits until it has the data and votes, and then removes the old one. So the
 // shard never has fewer copies than before. After a failure, the move can be repeated.
 std::string move_shard(const Group& shard, NodeId from, const Member& to) {
+  if (from == to.id) {
+    return "FROM and TO must be different nodes";
+  }
   for (int attempt = 0; attempt < 600; ++attempt) {
     const Result<GroupStatus> status = shard.status().get();
     if (!status) {
       return status.error().message;
+    }
+    if (status->role != Role::kLeader) {
+      return "this node does not lead the shard; repeat the move on the leader";
     }
     if (std::ranges::count(status->members, to.id, &Member::id) == 0) {
       if (const Outcome added = shard.add(to).get(); !added.done()) {
