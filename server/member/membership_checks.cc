@@ -113,14 +113,16 @@ bool latest_lacks_member(NodeId self, ClusterId cluster,
   return static_cast<std::size_t>(std::ranges::count_if(voters, agrees)) > voters.size() / 2;
 }
 
-// Keeps only the reports of incarnations that this member knows. A cluster that was founded or
-// restored again has the same ids, and its configurations say nothing about this member.
-void drop_reports_of_strangers(std::vector<DiscoveryAnswer>& answers, const ServerConfig& config,
-                               env::Files& files) {
+// Keeps only the reports of incarnations that this member knows from its own configuration. A
+// cluster that was founded or restored again has the same ids, and its configurations say nothing
+// about this member. Its later members have new ids, which become known as soon as they connect.
+void drop_reports_of_strangers(std::vector<DiscoveryAnswer>& answers, const Configuration& own,
+                               const ServerConfig& config, env::Files& files) {
   const auto known = KnownPeers::load(files, env::join(config.node_directory, kKnownPeersFile))
                          .value_or(KnownPeers{});
   std::erase_if(answers, [&](const DiscoveryAnswer& answer) {
-    return answer.report && !known.knows(answer.report->sender, answer.report->incarnation);
+    return answer.report && !(own.contains(answer.report->sender) &&
+                              known.knows(answer.report->sender, answer.report->incarnation));
   });
 }
 
@@ -313,7 +315,7 @@ void MembershipChecks::check_membership(
                                               : addresses_except(config_.self, Members::of(known));
   query(addresses, kStoreGroup, kQueryTimeout, [this, status, done](auto answers) {
     if (status.configuration.contains(config_.self)) {
-      drop_reports_of_strangers(answers, config_, env_.files());
+      drop_reports_of_strangers(answers, status.configuration, config_, env_.files());
     }
     if (proves_removal(answers, config_, status)) {
       done(Membership::kRemoved);

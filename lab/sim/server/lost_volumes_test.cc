@@ -182,6 +182,8 @@ TEST_F(SelfHealing, AClusterThatWasFoundedAgainDoesNotRemoveAMemberOfTheFirstOne
     empty(number);
   }
   ASSERT_TRUE(until_serving(3));
+  empty(3);  // so the second cluster has a member whose id the first one has never seen
+  ASSERT_TRUE(until_serving(3));
   empty(1);  // so the second cluster removes the id that both clusters have used
   ASSERT_TRUE(until_serving(3));
   machine(1).kill();
