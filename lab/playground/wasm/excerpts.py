@@ -41,7 +41,7 @@ PLACES = {
     "membership event change": ("membership_change.cc", "change_membership", "append_configuration("),
     "membership received removed": ("membership_change.cc", "on_removed", "set_removed("),
     "transfer": ("transfer.cc", "drive_transfer", "TimeoutNow{"),
-    "snapshot": ("snapshot.cc", "snapshot_taken", "log.compact("),
+    "snapshot": ("snapshot.cc", "snapshot_taken", "compact_to("),
     "snapshot received install-snapshot": ("snapshot.cc", "on_install_snapshot", "persistence.install("),
     "snapshot event persisted": ("snapshot.cc", "install_persisted", "log.reset("),
 }
