@@ -154,6 +154,28 @@ TEST(LogRules, ALeaderWithAHangingDiskStaysWhileTheOthersNeedItsVote) {
   EXPECT_TRUE(member.follows());
 }
 
+TEST(LogRules, AVoterThatNeedsTheHangingDiskHelpsToReplaceTheLeaderIfItAnswers) {
+  TestOptions options = unwatched();
+  options.compaction_tail = 0;
+  Member member{options, with_terms({1, 1, 1}, 3)};
+  member.snapshot(2);
+  member.campaign();
+  member.write();
+  member.grant(2);
+  member.write();
+  member.hear(3, member.term(), AppendRejected{Index{3}, Index{}, {TermRun{}}, member.round_to(3)});
+  ASSERT_EQ(member.sent<InstallSnapshot>(3).size(), 1U);
+  member.propose();
+  member.pass(options.persist_timeout);
+  member.accept(2, member.basic_status().last.index.value());
+  member.pass(std::chrono::minutes{1});
+  EXPECT_TRUE(member.leads());
+  member.beat(3);
+  member.pass(options.heartbeat_interval);
+  EXPECT_TRUE(member.follows());
+  EXPECT_EQ(member.sent<TimeoutNow>(2).size(), 1U);
+}
+
 TEST(LogRules, ALeaderStaysIfTheOtherDisksBeginToHangAfterItsOwn) {
   Member member = leading(unwatched());
   member.propose();

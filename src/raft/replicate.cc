@@ -115,13 +115,19 @@ void check_quorum(Core& core, Leader& leader, Output& output) {
   }
 }
 
+// Returns whether the peer answers, but needs a snapshot or entries from the leader's disk.
+bool waits_for_leaders_disk(const Core& core, const Progress& peer) {
+  return peer.heard() + core.options.election_timeout > core.now &&
+         (peer.pace() == ProgressState::kSnapshot || peer.next() < core.log.window_first());
+}
+
 // Returns whether the other voters have stored the entry at `probe`, and can elect one of them
-// without the leader's vote. A witness does not receive this entry (last_for()), so it counts if it
-// has answered its appends.
+// without the leader's vote. Two kinds of voters cannot receive this entry, and count if they
+// answer: a witness (last_for()), and a peer that waits for the leader's disk.
 bool others_can_succeed(const Core& core, const Leader& leader, Index probe) {
   const auto stored = [&](const Progress& peer) {
     const bool is_exempt = core.is_witness(peer.id()) && peer.pace() == ProgressState::kReplicate;
-    return is_exempt ? probe : peer.match();
+    return is_exempt || waits_for_leaders_disk(core, peer) ? probe : peer.match();
   };
   const auto can_lead = [&](const Progress& peer) {
     return peer.votes() && !core.is_witness(peer.id()) && peer.match() >= probe;
