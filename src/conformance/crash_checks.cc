@@ -15,7 +15,7 @@ namespace {
 constexpr std::size_t kMaxCrashPoints = 200;
 constexpr std::size_t kMaxSecondCrashes = 50;
 
-// What a node knows when it crashes. Each field is a number of commands.
+// The progress of the state machine at a crash point. Each field is a number of commands.
 struct Progress {
   std::size_t flushed = 0;    // at the last flush() that has returned
   std::size_t persisted = 0;  // the highest answer of persisted()

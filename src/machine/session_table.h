@@ -84,7 +84,7 @@ class SessionTable {
   using OwnerName = std::optional<std::string>;  // an Identity
   // The last index of each session's lifetime, in ascending order.
   using Ends = std::set<std::pair<std::uint64_t, SessionId>>;
-  // What the sessions of one identity use. decode() computes it from the sessions.
+  // The totals that count against the limits of one identity. decode() recomputes them.
   struct Owner {
     Ends ends;
     std::size_t commands = 0;

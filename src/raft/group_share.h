@@ -15,7 +15,7 @@
 
 namespace quorate::raft {
 
-// What a leader sends to a peer. Each kind has its own limit, so that none displaces another.
+// The kinds of data that a leader sends. Each has its own limit, so that none displaces another.
 enum SendKind : std::uint8_t {
   kNewEntries,     // entries that are not committed yet, in bytes
   kMissedEntries,  // entries that are committed without this peer, or come from disk, in bytes

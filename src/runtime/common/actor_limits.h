@@ -10,7 +10,7 @@
 
 namespace quorate {
 
-// What all groups of a node may use together. The budget of the log is WalOptions::max_segments.
+// The limits that all groups of a node share. The budget of the log is WalOptions::max_segments.
 struct Budgets {
   std::uint64_t cache_bytes = 32U << 20U;  // the entries in memory (memory_budget.h)
   // The window of each peer (peer_windows.h): the unacknowledged entries, half of which are new and

@@ -35,7 +35,7 @@ class MemoryBudget {
   std::uint64_t uncommitted_bytes_ = 0;
   std::uint64_t committing_groups_ = 0;  // the leaders with uncommitted entries
   std::uint64_t applying_groups_ = 0;
-  // Whether the last eviction could not make room. Until there is room, each replica evicts its
+  // True if the last eviction freed too little memory. While it is set, each replica evicts its
   // entries at the end of its turn.
   bool is_exhausted_ = false;
 };

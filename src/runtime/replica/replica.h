@@ -33,7 +33,7 @@
 
 namespace quorate {
 
-// What a replica uses of the node's budgets, as of its last turn.
+// A replica's share of the node's budgets, measured at the end of its last turn.
 struct BudgetUse {
   struct OfPeer {
     NodeId peer;
