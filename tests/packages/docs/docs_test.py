@@ -239,7 +239,7 @@ def test_comments_belong_to_the_right_names(compounds):
     said = {name: text for name, _, text in names(compounds)}
     for name, text in {
             "quorate::Fate::kUnknown": "the request may have taken effect, may still do so, or may never do so",
-            "quorate.h::quorate_status::QUORATE_BUSY": "Too many requests are pending",
+            "common.h::quorate_status::QUORATE_BUSY": "Too many requests are pending",
             "quorate::GroupStatus::committed": "entries up to here are committed, and cannot be lost",
             "quorate::Node": "a member of a cluster"}.items():
         assert text in said.get(name, "(there is no such name)"), name
