@@ -26,7 +26,7 @@ def pytest_addoption(parser):
     group.addoption("--night", action="store_true", help="also run the tests with the mark `night`")
     group.addoption("--seeds", metavar="FIRST..LAST", type=seed_range, help="other seeds for the random tests")
     group.addoption("--record", action="store_true",
-                    help="first record etcd's answers (rpcs_test.py), or a data directory (stored_directories_test.py)")
+                    help="first record etcd's answers (rpcs_test.py), or missing directories (stored_directories_test.py)")
 
 
 def pytest_collection_modifyitems(config, items):

@@ -1,4 +1,4 @@
-// Tests that this version reads the data of all supported formats. For each format, tests/formats
+// Tests that this version reads the data of all supported formats. For each release, tests/formats
 // contains the data directory of a node (docs/internals/testing.md). The commands and snapshots in
 // these directories have the types below, so change these types only as docs/library/upgrades.md
 // permits.
@@ -11,6 +11,7 @@
 #include <set>
 
 #include "quorate/client.h"
+#include "quorate/version.h"
 #include "runtime/common/members.h"
 #include "tests/support/typed_fixture.h"
 
@@ -71,7 +72,7 @@ class StoredFormats : public TypedApiTest {
   }
 
   // Checks the state that DISABLED_WriteTheCurrentFormat has left in the node's directory.
-  void expect_written_state() {
+  void expect_written_state(bool has_removed_group) {
     options_.start = Start::kAgain;
     const auto archive = quorate::open<Archive>(options_);
     ASSERT_TRUE(archive.has_value()) << archive.error().message;
@@ -85,8 +86,23 @@ class StoredFormats : public TypedApiTest {
     EXPECT_GT(status.snapshot, Index{});
     EXPECT_EQ(status.members.at(0).data, "zone a");
     EXPECT_TRUE(archive->propose(Record{"new"}).get());
+    if (has_removed_group) {
+      EXPECT_THAT(describe(archive->node()->create(kRemovedGroup, members_).get()),
+                  ::testing::HasSubstr("has existed before"));
+    }
   }
 
+  // Makes the node start from the backup of another one, so that its group has an origin (ADR 38).
+  void start_from_a_backup() {
+    NodeOptions source = options_;
+    source.directory += "-source";
+    options_.initial_snapshot = options_.directory + "-backup";
+    const auto archive = quorate::open<Archive>(source).value();
+    ASSERT_TRUE(archive.propose(full_record("in the snapshot")).get());
+    ASSERT_TRUE(archive.group().backup(options_.initial_snapshot).get().done());
+  }
+
+  static constexpr GroupId kRemovedGroup{2};
   NodeOptions options_;
 };
 
@@ -96,7 +112,8 @@ TEST_F(StoredFormats, TheSnapshotAndTheLogOfEachFormatAreReplayed) {
     SCOPED_TRACE(stored.path());
     std::filesystem::remove_all(options_.directory);
     std::filesystem::copy(stored, options_.directory, std::filesystem::copy_options::recursive);
-    expect_written_state();
+    // Only the directories of releases, whose names have dots, contain a removed group.
+    expect_written_state(stored.path().has_extension());
   }
 }
 
@@ -110,14 +127,14 @@ TEST_F(StoredFormats, TheDirectoryOfADevelopmentBuildIsRefused) {
   }
 }
 
-// Writes tests/formats/new. Its snapshot contains a timer and a session, and the commands in its
-// log need both.
+// Writes tests/formats/VERSION. Its snapshot contains a timer and a session, and the commands in
+// its log need both.
 TEST_F(StoredFormats, DISABLED_WriteTheCurrentFormat) {
+  start_from_a_backup();
   {
     const auto archive = quorate::open<Archive>(options_).value();
     const Client<Archive> client{client_ports_};
-    ASSERT_TRUE(client.call(full_record("in the snapshot")).get());
-    ASSERT_TRUE(archive.propose(RecordLater{{"timer"}}).get());
+    ASSERT_TRUE(client.call(RecordLater{{"timer"}}).get());
     ASSERT_TRUE(archive.group().snapshot().get().done());
     wait_until([&] { return archive.read(&Archive::records).get()->size() == 2; });
     ASSERT_TRUE(client.call(full_record("in a session")).get());
@@ -125,10 +142,12 @@ TEST_F(StoredFormats, DISABLED_WriteTheCurrentFormat) {
     members_[0].data = "zone a";
     ASSERT_TRUE(archive.group().change({members_, {}}).get().done());
     ASSERT_TRUE(archive.propose(full_record("in the log")).get());
+    ASSERT_TRUE(archive.node()->create(kRemovedGroup, members_).get().done());
+    ASSERT_TRUE(archive.node()->remove(kRemovedGroup, Removal::kAllMembers).get().done());
   }
-  std::filesystem::copy(options_.directory, "tests/formats/new",
+  std::filesystem::copy(options_.directory, "tests/formats/" + describe(kHeaderVersion),
                         std::filesystem::copy_options::recursive);
-  expect_written_state();
+  expect_written_state(true);
 }
 
 // The directories use only some fields of this format (runtime/common/members.h).

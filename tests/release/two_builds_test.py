@@ -27,8 +27,8 @@ def test_the_builds_have_different_versions_of_rocksdb(quorate):
 
 def test_the_other_build_reads_a_data_directory(programs, folder):
     writer, reader = programs
-    stored_directories.save(writer, folder / "stored.tar.xz")
-    stored_directories.check(reader, folder / "stored.tar.xz")
+    stored_directories.save(writer, "member", folder / "stored.tar.xz")
+    stored_directories.check(reader, "member", folder / "stored.tar.xz")
 
 
 def test_the_other_build_installs_a_snapshot_and_both_exchange_their_programs(programs, cluster):
