@@ -50,9 +50,10 @@ test:
 	@./dev build release quorate quorate-lab all_tests
 	@./dev test -L user
 
+# SIGNING_KEY names the key of GnuPG that signs the checksums.
 release:
 	@scripts/setup build wasm release
-	@scripts/release
+	@scripts/release $(if $(SIGNING_KEY),--key '$(SIGNING_KEY)')
 
 clean:
 	@rm -rf build

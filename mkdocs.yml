@@ -129,5 +129,6 @@ nav:
           - internals/testing.md
           - internals/transcripts.md
           - internals/scenarios.md
+          - internals/releasing.md
   - Playground: playground.html
   - Check your Raft: timeline.html

@@ -1,4 +1,5 @@
-# Makes and tests the files of a release, and attaches them to a draft. A maintainer publishes the draft.
+# Makes and tests the files of a release, and attaches them to a draft. A maintainer signs and publishes the draft
+# (docs/internals/releasing.md).
 name: Release
 on:
   push:
@@ -30,6 +31,8 @@ jobs:
           path: dist
       - name: Check that the tag names the version in include/quorate/version.h
         run: ls "dist/quorate-${GITHUB_REF_NAME#v}.spdx.json"
-      - run: gh release create "$GITHUB_REF_NAME" dist/* --draft --verify-tag --notes "CHANGELOG.md lists the changes."
+      - run: >-
+          gh release create "$GITHUB_REF_NAME" dist/* --draft --verify-tag
+          --notes "This release is NOT signed yet. CHANGELOG.md lists the changes."
         env:
           GH_TOKEN: ${{ github.token }}

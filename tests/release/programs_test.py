@@ -19,6 +19,7 @@ import pytest
 from containers import release_file
 from harness import ROOT, output_of
 from harness.pages import blocks
+from harness.signing import create_key, empty_keyring, export_key
 
 pytestmark = pytest.mark.night
 DIST = ROOT / "dist"
@@ -201,7 +202,7 @@ def test_both_architectures_share_a_cluster_and_their_data(program, cluster, fol
 
 
 def test_each_file_has_its_checksum():
-    sums = {file.name: hashlib.sha256(file.read_bytes()).hexdigest() for file in DIST.iterdir() if file.name != "SHA256SUMS"}
+    sums = {file.name: hashlib.sha256(file.read_bytes()).hexdigest() for file in DIST.iterdir() if file.stem != "SHA256SUMS"}
     assert dict(line.split()[::-1] for line in (DIST / "SHA256SUMS").read_text().splitlines()) == sums
     del sums[release_file("*.spdx.json").name]
     described = [each for each in json.loads(release_file("*.spdx.json").read_text())["packages"] if "checksums" in each]
@@ -209,8 +210,11 @@ def test_each_file_has_its_checksum():
 
 
 def test_the_guide_installs_the_program_and_links_it_with_a_changed_glibc(folder):
-    for file in DIST.iterdir():
+    for file in set(DIST.iterdir()) - {DIST / "SHA256SUMS.asc"}:
         (folder / file.name).symlink_to(file)
+    with empty_keyring():
+        export_key(create_key("maintainer"), folder)
+        output_of("gpg", "--armor", "--detach-sign", "SHA256SUMS", cwd=folder)
     output_of("mkdir", "bin", "my-libraries", cwd=folder)
     glibc = (ROOT / "build/debian13/root/usr/lib/x86_64-linux-gnu/libc.a").read_bytes()
     (folder / "my-libraries/libc.a").write_bytes(glibc.replace(b"File exists", b"Other glibc"))

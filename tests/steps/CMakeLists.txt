@@ -153,6 +153,7 @@ step(ci waits bench_fleet ${pytest} tests/server/bench_fleet_test.py)
 step(ci busy examples ${pytest} tests/packages/examples)
 step(ci waits packages ${pytest} tests/packages/packages_test.py tests/packages/headers_test.py)
 step(ci waits docs ${pytest} tests/packages/docs)
+step(ci waits signature ${pytest} tests/release/signature_test.py)
 
 # The nightly tests: CI's tests in other builds, and long runs with new seeds. A step takes at most 45 minutes on two cores.
 seeds(runs 50000)
