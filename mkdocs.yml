@@ -35,6 +35,7 @@ nav:
       - README.md
       - Introduction: source/README.md
       - 中文简介: source/README.zh-CN.md
+      - evidence.md
       - Changes: source/CHANGELOG.md
   - Server:
       - Overview: server/README.md
@@ -66,6 +67,7 @@ nav:
           - server/attacks.md
       - Evaluate:
           - server/differences.md
+          - server/clients.md
           - Accidents: server/accidents.md
           - server/limits.md
           - server/performance.md
